@@ -167,6 +167,8 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   void snapshot_failed(const Error& why);
   void drop_old_snapshots();
   void drop_snapshot(Index index);
+  void remove_from_store(Index index);
+  void retry_removal();
   void take_snapshot(Completion<Index> done);
   void answer_snapshot_callers();
   void read_snapshot(Index index, std::uint64_t offset, std::size_t max_bytes, Completion<Bytes> done);

@@ -85,7 +85,7 @@ void Node::Impl::handle_snapshot_offer(NodeId from, const SnapshotOffer& offer) 
     return;
   }
   if (snapshots.saving) *snapshots.saving = true;  // its place is needed; the next offer finds the store free
-  if (snapshots.saving || executor.now() < snapshots.next_try) return;
+  if (snapshots.saving || snapshots.dropping.contains(index) || executor.now() < snapshots.next_try) return;
   auto base = base_of(offer);
   if (!base) return reject(from, "SnapshotOffer", RejectReason::malformed);
   receive_snapshot(from, offer, std::move(*base));
@@ -110,7 +110,7 @@ void Node::Impl::receive_snapshot(NodeId from, const SnapshotOffer& offer, LogBa
                           snapshots.arriving = nullptr;
                           if (!saved && transfer->overtaken) return wake();
                           if (!saved && saved.error().code == ErrorCode::exists) {
-                            // This node gave it up before, but could not remove it. The leader will offer it again.
+                            // Its own one at this index has other bytes. The leader will offer this one again.
                             return drop_snapshot(id.position.index), wake();
                           }
                           if (!saved) return snapshot_failed(saved.error());

@@ -28,6 +28,7 @@ bool is_worth_a_snapshot(const SnapshotSituation& now, const NodeOptions& option
 // Runs once per turn.
 void Node::Impl::tend_snapshots() {
   if (pilot.snapshots == nullptr) return;
+  retry_removal();
   replace_unreadable();
   answer_snapshot_callers();
   if (needs_snapshot()) save_snapshot();
@@ -58,6 +59,7 @@ bool Node::Impl::needs_snapshot() {
   if (applier.is_applying() || applier.position() != applier.applied() || applier.position() <= snapshots.newest())
     return false;
   if (applier.position() < reported_applied) return false;  // it was restored from an older snapshot
+  if (snapshots.dropping.contains(applier.position())) return false;
   if (!snapshots.callers.empty()) return true;
   if (executor.now() < snapshots.next_try) return false;
   if (unreadable_from && applier.position() >= *unreadable_from) return true;
@@ -141,10 +143,27 @@ void Node::Impl::drop_old_snapshots() {
 void Node::Impl::drop_snapshot(Index index) {
   snapshots.served.erase(index);
   std::erase_if(snapshots.stored, [&](const SnapshotInfo& each) { return each.base.position.index == index; });
-  pilot.snapshots->drop(index, [this, weak = alive()](const Result<void>& dropped) {
+  if (!snapshots.dropping.contains(index)) remove_from_store(index);
+}
+
+// A snapshot that stayed in the store would waste its space, and no other could be saved at its index.
+void Node::Impl::remove_from_store(Index index) {
+  const bool is_first_try = snapshots.dropping.insert_or_assign(index, Instant::max()).second;
+  pilot.snapshots->drop(index, [this, weak = alive(), index, is_first_try](const Result<void>& dropped) {
     const auto self = weak.lock();
-    if (self != nullptr && runs() && !dropped) events.record(SnapshotFailed{dropped.error()});
+    if (self == nullptr || !runs()) return;
+    wake();
+    if (dropped || dropped.error().code == ErrorCode::not_found) return void(snapshots.dropping.erase(index));
+    snapshots.dropping[index] = executor.now() + raft.options().election_timeout;
+    if (index == applier.position() && !snapshots.callers.empty()) return snapshot_failed(dropped.error());
+    if (is_first_try) events.record(SnapshotFailed{dropped.error()});
   });
+}
+
+void Node::Impl::retry_removal() {
+  const auto due =
+      std::ranges::find_if(snapshots.dropping, [this](const auto& each) { return each.second <= raft.now(); });
+  if (due != snapshots.dropping.end()) remove_from_store(due->first);
 }
 
 void Node::Impl::take_snapshot(Completion<Index> done) {

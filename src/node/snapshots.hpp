@@ -55,6 +55,7 @@ struct SnapshotCaller {
 struct Snapshots {
   std::vector<SnapshotInfo> stored;            // oldest first
   std::map<Index, Instant> served;             // when each of them was last read, by a peer or a caller
+  std::map<Index, Instant> dropping;           // given up, but still in the store: when to try again to remove each
   std::map<NodeId, SnapshotRequest> requests;  // the last one of each peer, while the limit on bytes lets it wait
   NodeId last_served{};                        // the peer that was answered last
   Instant next_part{};                         // when that limit allows to send again

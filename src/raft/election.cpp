@@ -61,11 +61,19 @@ void Raft::campaign(bool for_transfer) {
     return reset_election_deadline();
   }
   reset_election_deadline();
-  if (options_.pre_vote && !for_transfer) {
+  if ((options_.pre_vote || campaigns_in_vain()) && !for_transfer) {
     start_pre_vote();
   } else {
     start_election(for_transfer);
   }
+}
+
+// Deviation: without PreVote, Figure 2 raises the term with every campaign. A node that lacks entries cannot win. But if it
+// campaigns more often than the others, because its log has older settings, their terms are always out of date, and nobody
+// wins. So after a few such terms it asks for pre-votes, until there is a leader again.
+bool Raft::campaigns_in_vain() const {
+  constexpr std::uint64_t wasted_terms = 4;
+  return behind_since_ != Term() && hard_state_.term >= behind_since_ + wasted_terms;
 }
 
 // PreVote (thesis 9.6): asks who would vote for this node before raising the term. Writes nothing.
@@ -184,6 +192,8 @@ void Raft::handle_vote_reply(const Message& message, const VoteReply& reply) {
     if (!cluster().is_member(message.from)) reject(message, RejectReason::non_member);
     return;
   }
+  const bool is_behind = reply.refusal == Refusal::log_behind || reply.refusal == Refusal::not_ready;
+  if (is_behind && !options_.pre_vote && behind_since_ == Term()) behind_since_ = hard_state_.term;
   record_ballot({message.from, reply.granted, reply.granted ? options_.id : reply.voted_for});
 }
 
@@ -258,6 +268,7 @@ bool Raft::accept_leader(NodeId leader) {
                            std::to_string(follower.leader.value()) + " and " + std::to_string(leader.value())});
     return false;
   }
+  behind_since_ = Term();
   follower.last_heard = now_;
   // A promise of the last run was made to this leader, or to an earlier one, whose lease has ended.
   if (promised_to_ == nobody) promised_to_ = leader;
@@ -268,6 +279,7 @@ bool Raft::accept_leader(NodeId leader) {
 // Raft, Figure 2, "Leaders": the new leader appends an entry of its own term at once; committing it also commits the
 // entries of earlier terms (section 8; H2).
 void Raft::become_leader() {
+  behind_since_ = Term();
   Leader leader;
   leader.term_start = log_.last().index.next();
   leader.released = log_.last().index;

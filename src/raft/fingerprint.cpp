@@ -114,7 +114,7 @@ std::uint64_t Raft::fingerprint() const {
     hash.add(now_ >= leader->heartbeat_due).add(lost_quorum(*leader, now_));
     if (options_.lease > Duration()) hash.add(now_ < leader->lease.until).add(leader->lease.given_up);
   } else {
-    hash.add(now_ >= election_due_);
+    hash.add(now_ >= election_due_).add(campaigns_in_vain());
     if (const auto* candidate = std::get_if<Candidate>(&role_)) add(hash, *candidate);
     if (const auto* follower = std::get_if<Follower>(&role_)) add(hash, *follower, hears_leader_other_than(nobody));
   }
@@ -126,7 +126,7 @@ bool Raft::operator==(const Raft& other) const {
     return std::tie(raft.now_, raft.random_, raft.hard_state_, raft.log_, raft.writes_, raft.configurations_,
                     raft.commit_, raft.applied_, raft.apply_until_, raft.vote_floor_, raft.removed_at_,
                     raft.election_due_, raft.promised_until_, raft.promised_to_, raft.stalled_, raft.read_context_,
-                    raft.implausible_terms_, raft.role_);
+                    raft.implausible_terms_, raft.behind_since_, raft.role_);
   };
   return options_.id == other.options_.id && options_.group == other.options_.group && state(*this) == state(other);
 }

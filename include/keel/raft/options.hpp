@@ -34,7 +34,8 @@ struct RaftOptions {
   Duration lease{};
 
   // Pre-votes (thesis 9.6). Should be used with check_quorum: followers that hear a leader grant no pre-vote, so a
-  // leader that can send but not receive would otherwise keep its role and commit nothing.
+  // leader that can send but not receive would otherwise keep its role and commit nothing. Even if this is off, a node
+  // asks for pre-votes once it has been refused for five terms because it lacks entries.
   bool pre_vote = true;
   bool check_quorum = true;  // the leader steps down if it does not hear from a quorum (thesis 6.2)
   bool stickiness = true;    // ignore vote requests while a leader is heard (thesis 4.2.3); needs check_quorum

@@ -243,6 +243,7 @@ class Raft {
   [[nodiscard]] bool is_loyal_to_other_than(NodeId id) const;
   [[nodiscard]] bool may_campaign() const;
   [[nodiscard]] bool may_lead() const;
+  [[nodiscard]] bool campaigns_in_vain() const;
   [[nodiscard]] LogPosition removal_of(NodeId id) const;
   void learn_removal(LogPosition at);
   [[nodiscard]] bool is_reluctant() const;
@@ -328,6 +329,7 @@ class Raft {
   LogPosition vote_floor_;
   LogPosition removed_at_;  // see VoteReply
   Instant election_due_{};  // follower, candidate: when the next campaign starts
+  Term behind_since_;       // the first term since the last leader in which a voter found this log too short; 0: none
   // This node votes for nobody but `promised_to_` before this time.
   Instant promised_until_{};
   NodeId promised_to_{};

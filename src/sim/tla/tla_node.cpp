@@ -140,6 +140,9 @@ void TlaNode::deliver(PeerMessage message) {
   if (inner == nullptr || raft == nullptr) return receiver_->on_message(std::move(message));
   // The specification has no message that would tell the node of the new term, so this one is lost.
   if (!TlaWriter::knows(*inner) && inner->term > raft->term()) return;
+  // Its refusals have no reasons either. A node that knew this one would begin to ask for pre-votes.
+  auto* ballot = std::get_if<VoteReply>(&std::get<Message>(message.body).body);
+  if (ballot != nullptr && ballot->refusal == Refusal::log_behind) ballot->refusal = Refusal::voted_for_another;
   const Message seen = *inner;
   const Raft before = *raft;
   receiver_->on_message(std::move(message));

@@ -393,5 +393,24 @@ TEST_F(Snapshotting, AFullStoreIsReportedAndTriedAgain) {
   EXPECT_GT(node(1).status().snapshot, Index(1));
 }
 
+TEST_F(Snapshotting, ADamagedOneThatCannotBeRemovedAtFirstIsReplacedLater) {
+  submit(3);
+  ASSERT_TRUE(take(1)->ok());
+  const Index index = node(1).status().snapshot;
+  servers_[1].snapshots->fail_with(Error{ErrorCode::corrupt, "bad sector"});
+  node(1).read_snapshot(index, 0, 100, [](const auto&) {});
+  executor_.advance(10s);
+  EXPECT_EQ(observer(1).count("SnapshotFailed"), 2u) << "the read, and the first try to remove it";
+  const auto refused = take(1);
+  executor_.advance(2s);
+  EXPECT_EQ(refused->code(), ErrorCode::corrupt) << "the caller learns the cause";
+
+  servers_[1].snapshots->fail_with(std::nullopt);
+  executor_.advance(2s);
+  EXPECT_TRUE(servers_[1].snapshot_image->snapshots.empty());
+  EXPECT_TRUE(take(1)->ok());
+  EXPECT_EQ(node(1).status().snapshot, index);
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -148,5 +148,25 @@ TEST(Priority, ALowOneNeverDelaysAnElection) {
   EXPECT_EQ(group.raft(2).role(), RoleName::leader) << "only it can win";
 }
 
+// Node 3 has missed a change of the settings: it campaigns ten times as often as the others, and without PreVote. Its
+// requests reach only node 2. Node 1 needs the vote of node 2, whose term is always newer by the time it asks.
+TEST(Settings, ALaggingNodeWithAShorterTimeoutDoesNotPreventElections) {
+  for (const bool pre_vote : {true, false}) {
+    Group group(3, [](RaftOptions& options) { options.pre_vote = false; });
+    group.elect(1);
+    ASSERT_TRUE(set(group, 1, {.election_timeout = 10s, .pre_vote = pre_vote}));
+    group.settle(touching(3));
+    group.crash(1);
+    group.restart(1);
+    group.crash(2);
+    group.restart(2);
+    const auto lost = [](const Message& message) {
+      return is<VoteRequest>(message) && (message.from == NodeId(2) || message.to == NodeId(1));
+    };
+    group.run(60s, lost);
+    EXPECT_EQ(group.raft(3).leader(), NodeId(1)) << "pre_vote " << pre_vote;
+  }
+}
+
 }  // namespace
 }  // namespace keel::test
