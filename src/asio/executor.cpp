@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include <boost/asio/posix/stream_descriptor.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 
@@ -55,6 +56,8 @@ class AsioExecutor::Tasks : public std::enable_shared_from_this<Tasks> {
     const std::lock_guard lock(mutex_);
     return runner_ != std::thread::id() && runner_ != std::this_thread::get_id() && !runner_life_.expired();
   }
+
+  [[nodiscard]] bool is_closed() const { return closed_; }  // on the loop's thread, which alone changes it
 
   void close() {
     const std::vector<Task> unrun = std::exchange(round_, {});  // destroyed unlocked: destructors may call post
@@ -169,6 +172,30 @@ class AsioExecutor::Timers : public std::enable_shared_from_this<Timers> {
   bool running_ = false;
 };
 
+class AsioExecutor::Watch final : public DescriptorWatch {
+ public:
+  Watch(boost::asio::posix::stream_descriptor descriptor, std::shared_ptr<Tasks> tasks)
+      : descriptor_(std::move(descriptor)), waiting_(std::make_shared<Waiting>(Waiting{std::move(tasks), nullptr})) {}
+  ~Watch() override { descriptor_.release(); }  // its owner closes it
+
+  void when_readable(Task task) override {
+    waiting_->task = std::move(task);
+    descriptor_.async_wait(boost::asio::posix::descriptor_base::wait_read,
+                           [weak = std::weak_ptr(waiting_)](const boost::system::error_code&) {
+                             const auto waiting = weak.lock();
+                             if (waiting && !waiting->tasks->is_closed()) std::exchange(waiting->task, nullptr)();
+                           });
+  }
+
+ private:
+  struct Waiting {
+    std::shared_ptr<Tasks> tasks;
+    Task task;
+  };
+  boost::asio::posix::stream_descriptor descriptor_;
+  std::shared_ptr<Waiting> waiting_;
+};
+
 AsioExecutor::AsioExecutor(boost::asio::io_context& context)
     : context_(context), tasks_(std::make_shared<Tasks>(context)), timers_(std::make_shared<Timers>(context)) {}
 
@@ -195,6 +222,13 @@ Instant AsioExecutor::now() const { return read_clock(); }
 
 bool AsioExecutor::is_here() const {
   return context_.get_executor().running_in_this_thread() || context_.stopped() || !tasks_->another_thread_runs();
+}
+
+std::unique_ptr<DescriptorWatch> AsioExecutor::watch(int descriptor) {
+  boost::asio::posix::stream_descriptor watched(context_);
+  boost::system::error_code error;
+  if (watched.assign(descriptor, error)) return nullptr;
+  return std::make_unique<Watch>(std::move(watched), tasks_);
 }
 
 WallTime AsioExecutor::wall_now() const {

@@ -11,12 +11,18 @@ namespace keel {
 
 Block* Block::make(std::size_t size) {
   void* memory = ::operator new(sizeof(Block) + size);
-  return new (memory) Block(size);
+  return new (memory) Block(size, ::operator delete);
+}
+
+Block* Block::make_in(std::span<std::byte> memory, GiveBack give_back) {
+  KEEL_ASSERT(memory.size() >= sizeof(Block), "the memory of a block includes its header");
+  return new (memory.data()) Block(memory.size() - sizeof(Block), give_back);
 }
 
 void Block::free() {
+  const GiveBack give_back = give_back_;
   this->~Block();
-  ::operator delete(this);
+  give_back(this);
 }
 
 Payload Payload::with_size(std::size_t size) {
@@ -32,7 +38,7 @@ Payload Payload::with_size(std::size_t size) {
 
 Payload Payload::copy_of(ByteView bytes) {
   Payload payload = with_size(bytes.size());
-  std::ranges::copy(bytes, payload.begin());
+  std::copy_n(bytes.data(), bytes.size(), payload.begin());
   return payload;
 }
 

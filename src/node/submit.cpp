@@ -4,6 +4,7 @@
 #include "keel/wire/envelope.hpp"
 #include "keel/wire/frame.hpp"
 #include "node/impl.hpp"
+#include "wire/arena.hpp"
 
 namespace keel {
 namespace {
@@ -39,7 +40,7 @@ void Node::Impl::submit(ByteView bytes, SubmitOptions submitted, Completion<Appl
     if (auto no_space = check_space_for(bytes.size())) {
       position = std::unexpected(std::move(*no_space));
     } else {
-      position = propose(submitted.kind, Payload::copy_of(bytes),
+      position = propose(submitted.kind, wire::copy_command(bytes),
                          {.session = submitted.session, .sequence = submitted.sequence}, submitted.expected_term);
     }
   });
@@ -197,7 +198,7 @@ void Node::Impl::answer_forward(NodeId from, const ForwardRequest& request, cons
         request.expected_term == Term() ? std::nullopt : std::optional(request.expected_term);
     // Copied, because a duplicate of the message that is delivered elsewhere may share its bytes.
     return propose(
-        request.kind, Payload::copy_of(request.command.bytes()),
+        request.kind, wire::copy_command(request.command.bytes()),
         {.session = request.session, .sequence = request.sequence, .origin = from, .origin_tag = request.tag}, term);
   };
   const auto position = attempt();

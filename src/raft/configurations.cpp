@@ -47,6 +47,7 @@ bool Configurations::truncate_from(Index index) {
 }
 
 void Configurations::forget_before(Index index) {
+  if (known_.size() < 2) return;
   const auto after = std::ranges::upper_bound(known_, index, {}, &Known::index);
   if (after - known_.begin() > 1) known_.erase(known_.begin(), std::prev(after));
 }

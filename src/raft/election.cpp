@@ -7,10 +7,10 @@
 namespace keel {
 
 // Voters that could lead only for a moment (see may_lead) leave the others time to campaign first.
-bool Raft::is_reluctant() const { return cluster().is_voter(options_.id) && !cluster().can_still_lead(options_.id); }
+bool Raft::is_reluctant() const { return !cluster().can_still_lead(options_.id) && cluster().is_voter(options_.id); }
 
 void Raft::reset_election_deadline() {
-  const int patience = is_reluctant() && leader() == nobody ? 4 : 1;
+  const int patience = leader() == nobody && is_reluctant() ? 4 : 1;
   election_due_ = now_ + patience * options_.election_timeout + random_.below(options_.election_timeout);
 }
 

@@ -15,10 +15,9 @@ Log::Log(const Recovered& recovered)
 
 Log::Log(LogPosition base) : base_(base), last_(base.index), last_term_(base.term), stable_(base.index) {}
 
-std::optional<Term> Log::term_at(Index index) const {
+std::optional<Term> Log::earlier_term_at(Index index) const {
   if (index == base_.index) return base_.term;
-  if (index < base_.index || index > last_) return std::nullopt;
-  if (index >= terms_.back().first) return last_term_;
+  if (index < base_.index) return std::nullopt;
   const auto after = std::ranges::upper_bound(terms_, index, {}, &TermRun::first);
   return std::prev(after)->term;
 }

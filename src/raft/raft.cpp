@@ -14,21 +14,20 @@ constexpr IndexRange nothing_to_apply{Index(1), Index(0)};
 
 // Most of these vectors are empty in most turns. The others are swapped, so that their memory is reused.
 template <class T>
-void take_vector(std::vector<T>& done, std::vector<T>& next) {
-  done.clear();
+inline void take_vector(std::vector<T>& done, std::vector<T>& next) {
+  if (!done.empty()) done.clear();
   if (!next.empty()) done.swap(next);
 }
 
 // Everything except the write, which `take_output` gets from the queue.
 void hand_over(Output& next, Output& output) {
-  output.write.reset();
   take_vector(output.send, next.send);
   take_vector(output.send_after_write, next.send_after_write);
   output.apply = std::exchange(next.apply, nothing_to_apply);
   take_vector(output.fetch, next.fetch);
   take_vector(output.send_snapshot, next.send_snapshot);
   take_vector(output.reads_ready, next.reads_ready);
-  output.members = std::move(next.members);
+  if (output.members != nullptr || next.members != nullptr) output.members = std::move(next.members);
   take_vector(output.events, next.events);
 }
 
@@ -234,10 +233,9 @@ bool Raft::is_acceptable(const Message& message) {
   const bool answers = std::holds_alternative<VoteReply>(message.body) ||
                        std::holds_alternative<AppendReply>(message.body) ||
                        std::holds_alternative<HeartbeatReply>(message.body);
-  const auto* leader = std::get_if<Leader>(&role_);
-  const bool leaves =
-      leader != nullptr && std::ranges::find(leader->peers, message.from, &Progress::id) != leader->peers.end();
-  if (answers && !cluster().is_member(message.from) && !leaves) {
+  auto* leader = std::get_if<Leader>(&role_);
+  const auto leaves = [&] { return leader != nullptr && leader->find(message.from) != nullptr; };
+  if (answers && !cluster().is_member(message.from) && !leaves()) {
     reject(message, RejectReason::non_member);
     return false;
   }
@@ -401,11 +399,10 @@ void Raft::finish_turn() {
 
 void Raft::take_output(Output& output) {
   finish_turn();
-  std::vector<Entry> memory;
-  if (output.write) memory = std::move(output.write->batch.entries);
   hand_over(out_, output);
+  if (output.write) writes_.reuse(std::move(output.write->batch.entries));
+  output.write.reset();
   if (writes_.has_pending()) output.write = writes_.issue(now_);
-  if (memory.capacity() > 0) writes_.reuse(std::move(memory));
   has_input_ = false;
 }
 
@@ -441,8 +438,6 @@ NodeId Raft::leader() const {
   if (const auto* follower = std::get_if<Follower>(&role_)) return follower->leader;
   return role() == RoleName::leader ? options_.id : nobody;
 }
-
-RoleName Raft::role() const { return static_cast<RoleName>(role_.index()); }
 
 RaftStatus Raft::status() const {
   RaftStatus status{.id = options_.id,

@@ -22,7 +22,10 @@ void WriteQueue::save(HardState state) {
 void WriteQueue::append(const Entry& entry) {
   KEEL_ASSERT(entry.index == pending_last_.next(), "entries must be appended directly after the end");
   pending_last_ = entry.index;
-  if (pending_.entries.capacity() == 0) pending_.entries.reserve(last_batch_);
+  if (pending_.entries.capacity() == 0) {
+    pending_.entries.swap(spare_);
+    pending_.entries.reserve(last_batch_);
+  }
   pending_.entries.push_back(entry);
 }
 
@@ -65,10 +68,9 @@ std::optional<Write> WriteQueue::issue(Instant now) {
   return write;
 }
 
-void WriteQueue::reuse(std::vector<Entry> memory) {
-  if (!pending_.entries.empty() || memory.capacity() <= pending_.entries.capacity()) return;
+void WriteQueue::reuse(std::vector<Entry>&& memory) {
   memory.clear();
-  pending_.entries = std::move(memory);
+  if (memory.capacity() > spare_.capacity()) spare_.swap(memory);
 }
 
 Index WriteQueue::written(WriteId id, Instant now) {

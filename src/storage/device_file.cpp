@@ -48,7 +48,7 @@ int gather(std::span<const DiskBuffer> buffers, const Staging& staging, std::siz
 }  // namespace
 
 DeviceFile::DeviceFile(int number) : descriptor_(number) {
-  if (const int flags = ::fcntl(number, F_GETFL); flags >= 0) (void)::fcntl(number, F_SETFL, flags | O_DIRECT);
+  if (const int flags = ::fcntl(number, F_GETFL); flags >= 0) direct_ = ::fcntl(number, F_SETFL, flags | O_DIRECT) == 0;
 }
 
 // Some file systems accept O_DIRECT but fail the first transfer with EINVAL. Turns the flag off then, so that the call
@@ -57,6 +57,7 @@ bool DeviceFile::may_try_through_cache() const {
   if (errno != EINVAL) return false;
   const int flags = ::fcntl(number(), F_GETFL);
   const bool may = flags >= 0 && (flags & O_DIRECT) != 0 && ::fcntl(number(), F_SETFL, flags & ~O_DIRECT) == 0;
+  if (may) direct_ = false;
   errno = EINVAL;
   return may;
 }
@@ -116,8 +117,14 @@ int write_zeros(const DeviceFile& file, std::uint64_t size, const std::atomic<bo
   return until_done([&] { return ::fsync(file.number()); });
 }
 
-int write_contents(const DeviceFile& file, std::span<const DiskBuffer> contents, const std::atomic<bool>& stopping) {
-  const Staging staging;
+int reserve_zeros(const DeviceFile& file, std::uint64_t size, const std::atomic<bool>& stopping) {
+  const int reason = until_done([&] { return ::fallocate(file.number(), 0, 0, static_cast<off_t>(size)); });
+  if (reason == EOPNOTSUPP) return write_zeros(file, size, stopping);
+  return reason != 0 ? reason : until_done([&] { return ::fsync(file.number()); });
+}
+
+int write_contents(const DeviceFile& file, std::span<const DiskBuffer> contents, const Staging& staging,
+                   const std::atomic<bool>& stopping) {
   std::uint64_t at = 0;
   const auto put = [&](std::size_t size) {
     if (stopping.load(std::memory_order_relaxed)) return ECANCELED;
@@ -151,16 +158,40 @@ int BlockWriter::write(const std::shared_ptr<DeviceFile>& file, std::span<const 
   if (const int reason = gather(buffers, staging_, filled, put_full); reason != 0) return reason;
   std::fill(staging_.data() + filled, staging_.data() + up(filled), std::byte{});
   if (const int reason = put(*file, at, up(filled)); reason != 0) return reason;
-  if (filled == down(filled)) return 0;
-  last_file_ = file;
-  last_block_ = at + down(filled);
-  std::copy_n(staging_.data() + down(filled), block_bytes, last_.data());
+  written(file, {{staging_.data(), up(filled)}, at});
   return 0;
+}
+
+std::optional<BlockWriter::Blocks> BlockWriter::stage(const std::shared_ptr<DeviceFile>& file,
+                                                      std::span<const DiskBuffer> buffers, std::uint64_t offset,
+                                                      std::size_t max_bytes) {
+  const std::size_t kept = offset % block_bytes;
+  std::size_t size = kept;
+  for (const DiskBuffer& buffer : buffers)
+    size += buffer.bytes.size();
+  if (size > std::min(max_bytes, Staging::size) || (kept > 0 && !remembers(file, offset - kept))) return std::nullopt;
+  last_file_.reset();
+  std::byte* end = std::copy_n(last_.data(), kept, staging_.data());
+  for (const DiskBuffer& buffer : buffers)
+    end = std::copy_n(buffer.bytes.data(), buffer.bytes.size(), end);
+  std::fill_n(end, up(size) - size, std::byte{});
+  return Blocks{{staging_.data(), up(size)}, offset - kept};
+}
+
+void BlockWriter::written(const std::shared_ptr<DeviceFile>& file, const Blocks& blocks) {
+  if (blocks.bytes.empty()) return;
+  last_file_ = file;
+  last_block_ = blocks.offset + blocks.bytes.size() - block_bytes;
+  std::copy_n(blocks.bytes.last(block_bytes).data(), block_bytes, last_.data());
+}
+
+bool BlockWriter::remembers(const std::shared_ptr<DeviceFile>& file, std::uint64_t block) const {
+  return last_block_ == block && last_file_.lock() == file;
 }
 
 // Loads the block at this offset of the file into the start of the staging buffer.
 int BlockWriter::load(const std::shared_ptr<DeviceFile>& file, std::uint64_t block) {
-  if (last_block_ == block && last_file_.lock() == file) {
+  if (remembers(file, block)) {
     std::copy_n(last_.data(), block_bytes, staging_.data());
     return 0;
   }

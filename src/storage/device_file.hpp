@@ -6,14 +6,14 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <cstdlib>
 #include <memory>
-#include <new>
+#include <optional>
 #include <span>
 #include <vector>
 
 #include "keel/port/disk.hpp"
 #include "storage/posix_io.hpp"
+#include "wire/huge_page.hpp"
 
 // File access that bypasses the page cache (O_DIRECT): a log is written once and seldom read, so a cached copy is
 // wasted memory. Falls back to the cache where the file system does not support this. Errors are errno values; 0 is
@@ -28,6 +28,7 @@ class DeviceFile {
   explicit DeviceFile(int number);
 
   [[nodiscard]] int number() const { return descriptor_.number; }
+  [[nodiscard]] bool bypasses_cache() const { return direct_; }
   // Like pread and pwrite, for whole blocks.
   [[nodiscard]] ssize_t read(std::byte* at, std::size_t size, std::uint64_t offset) const;
   [[nodiscard]] ssize_t write(const std::byte* at, std::size_t size, std::uint64_t offset) const;
@@ -38,6 +39,7 @@ class DeviceFile {
   [[nodiscard]] bool may_try_through_cache() const;
 
   const Descriptor descriptor_;
+  mutable std::atomic<bool> direct_ = false;
 };
 
 // An aligned buffer for transfers to and from a device. Not thread-safe.
@@ -45,16 +47,10 @@ class Staging {
  public:
   static constexpr std::size_t size = 1u << 20;
 
-  Staging() : bytes_(static_cast<std::byte*>(std::aligned_alloc(block_bytes, size))) {
-    if (bytes_ == nullptr) throw std::bad_alloc();
-  }
   [[nodiscard]] std::byte* data() const { return bytes_.get(); }
 
  private:
-  struct Free {
-    void operator()(std::byte* bytes) const { std::free(bytes); }
-  };
-  std::unique_ptr<std::byte[], Free> bytes_;
+  HugePage bytes_ = map_huge_page();  // one piece for the device instead of up to 256
 };
 
 // Fills `into` up to the end of the file; `got` is the number of bytes read.
@@ -64,8 +60,11 @@ int read_bytes(const DeviceFile& file, const Staging& staging, std::span<std::by
 // block that is only reserved costs a journal commit. They are synced piece by piece, so that a large file does not
 // delay small writes in the device's queue, and so that `stopping` takes effect soon: the result is then ECANCELED.
 int write_zeros(const DeviceFile& file, std::uint64_t size, const std::atomic<bool>& stopping);
+// Only allocates them, if the file system can.
+int reserve_zeros(const DeviceFile& file, std::uint64_t size, const std::atomic<bool>& stopping);
 // Writes and syncs the whole contents of a new file. One sync at the end: callers create large data as several files.
-int write_contents(const DeviceFile& file, std::span<const DiskBuffer> contents, const std::atomic<bool>& stopping);
+int write_contents(const DeviceFile& file, std::span<const DiskBuffer> contents, const Staging& staging,
+                   const std::atomic<bool>& stopping);
 
 // Writes buffers of any size at any offset. Keeps the bytes before them in their first block and fills the rest of the
 // last block with zeros. Remembers the block written last, so that appending needs no read.
@@ -73,7 +72,19 @@ class BlockWriter {
  public:
   int write(const std::shared_ptr<DeviceFile>& file, std::span<const DiskBuffer> buffers, std::uint64_t offset);
 
+  // For a caller that does the write itself: the blocks to write, valid until the next call. Empty if they would be more than
+  // `max_bytes`, or the first one would have to be read. Call `written` if the write succeeds.
+  struct Blocks {
+    ByteView bytes;
+    std::uint64_t offset = 0;
+  };
+  [[nodiscard]] std::optional<Blocks> stage(const std::shared_ptr<DeviceFile>& file,
+                                            std::span<const DiskBuffer> buffers, std::uint64_t offset,
+                                            std::size_t max_bytes);
+  void written(const std::shared_ptr<DeviceFile>& file, const Blocks& blocks);
+
  private:
+  [[nodiscard]] bool remembers(const std::shared_ptr<DeviceFile>& file, std::uint64_t block) const;
   [[nodiscard]] int load(const std::shared_ptr<DeviceFile>& file, std::uint64_t block);
   [[nodiscard]] int put(const DeviceFile& file, std::uint64_t at, std::size_t size);
 

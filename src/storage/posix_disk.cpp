@@ -20,6 +20,7 @@
 #include "keel/base/assert.hpp"
 #include "storage/device_file.hpp"
 #include "storage/posix_io.hpp"
+#include "storage/write_ring.hpp"
 
 namespace keel {
 namespace {
@@ -135,8 +136,9 @@ struct PosixDisk::Directory {
   std::string path;
   const bool read_only;
   std::unique_ptr<Descriptor> lock;
-  BlockWriter writer;                 // of the write lane
   Staging staging;                    // of the read lane
+  Staging opening;                    // of read_now
+  Staging contents;                   // of the lane that creates files
   bool stopped = false;               // used on the executor only: completions that are still posted do nothing
   std::atomic<bool> stopping{false};  // read by the lanes
 };
@@ -206,9 +208,106 @@ class PosixDisk::Lane {
   std::thread thread_;
 };
 
+// The lane of durable writes. One is in progress at a time, in the ring or on the thread, and has `writer_` to itself.
+class PosixDisk::Writes {
+ public:
+  struct Request {
+    std::shared_ptr<DeviceFile> file;
+    std::string name;
+    std::uint64_t offset;
+    std::vector<DiskBuffer> buffers;
+    Completion<void> done;
+  };
+
+  Writes(Executor& executor, std::shared_ptr<Directory> directory) : thread_(executor, std::move(directory), true) {
+    if (ring_ != nullptr) watch_ = executor.watch(ring_->descriptor());
+    if (watch_ == nullptr) ring_.reset();
+  }
+
+  void submit(Request request) {
+    queue_.push_back(std::move(request));
+    start_queued();
+  }
+
+  void stop() {
+    if (std::exchange(in_ring_, std::nullopt)) {
+      ring_->wait_for_result();
+      queue_.pop_front();
+    }
+    close_ring();
+    start_queued();
+    thread_.stop();
+  }
+
+ private:
+  // Copying more would delay the executor for longer than the hand-over to the thread takes.
+  static constexpr std::size_t max_ring_bytes = 256u << 10;
+
+  void start_queued() {
+    while (!queue_.empty() && !in_ring_ && !start_in_ring())
+      start_on_thread();
+  }
+
+  bool start_in_ring() {
+    const Request& next = queue_.front();
+    if (ring_ == nullptr || on_thread_ > 0 || !next.file->bypasses_cache()) return false;
+    const auto blocks = writer_.stage(next.file, next.buffers, next.offset, max_ring_bytes);
+    if (!blocks || !ring_->submit(next.file->number(), blocks->bytes, blocks->offset)) return false;
+    in_ring_ = blocks;
+    watch_->when_readable([this] { check_ring(); });
+    return true;
+  }
+
+  void start_on_thread() {
+    Request next = std::move(queue_.front());
+    queue_.pop_front();
+    ++on_thread_;
+    Completion<void> done = [this, done = std::move(next.done)](Result<void> result) mutable {
+      --on_thread_;
+      done(std::move(result));
+    };
+    thread_.submit(std::move(done), [this, next = std::move(next)] {
+      return result_of("write and sync", next.name, writer_.write(next.file, next.buffers, next.offset));
+    });
+  }
+
+  // An error of the device is final. What the ring only declined, or did in part, is left to the thread.
+  void check_ring() {
+    const std::optional<int> result = ring_->take_result();
+    if (!result) return watch_->when_readable([this] { check_ring(); });
+    const BlockWriter::Blocks blocks = *std::exchange(in_ring_, std::nullopt);
+    const int reason = std::max(0, -*result);
+    const bool unsupported = reason == EINVAL || reason == EOPNOTSUPP;
+    const bool partial = reason == 0 && std::cmp_less(*result, blocks.bytes.size());
+    if (unsupported) close_ring();
+    if (unsupported || partial || reason == EAGAIN || reason == EINTR || reason == ECANCELED) {
+      start_on_thread();
+      return start_queued();
+    }
+    Request ended = std::move(queue_.front());
+    queue_.pop_front();
+    if (reason == 0) writer_.written(ended.file, blocks);
+    start_queued();
+    ended.done(result_of("write and sync", ended.name, reason));  // last: it may destroy the disk
+  }
+
+  void close_ring() {
+    watch_.reset();
+    ring_.reset();
+  }
+
+  BlockWriter writer_;
+  std::unique_ptr<WriteRing> ring_ = WriteRing::open();
+  std::unique_ptr<DescriptorWatch> watch_;
+  std::deque<Request> queue_;                   // the one in the ring, and those that wait for it
+  std::optional<BlockWriter::Blocks> in_ring_;  // of the first in the queue
+  std::size_t on_thread_ = 0;                   // given to the thread, and not completed yet
+  Lane thread_;
+};
+
 PosixDisk::PosixDisk(std::shared_ptr<Directory> directory, Executor& executor)
     : directory_(std::move(directory)),
-      writes_(std::make_unique<Lane>(executor, directory_, true)),
+      writes_(std::make_unique<Writes>(executor, directory_)),
       reads_(std::make_unique<Lane>(executor, directory_)),
       files_(std::make_unique<Lane>(executor, directory_)) {}
 
@@ -293,7 +392,7 @@ Result<std::uint64_t> PosixDisk::size(File& file) {
 Result<std::vector<std::byte>> PosixDisk::read_now(File& file, std::uint64_t offset, std::size_t size) {
   std::vector<std::byte> bytes(size);
   std::size_t got = 0;
-  const int reason = read_bytes(*mine(file).device(), Staging(), bytes, offset, got);
+  const int reason = read_bytes(*mine(file).device(), directory_->opening, bytes, offset, got);
   if (reason != 0) return failed("read", file.name(), reason);
   bytes.resize(got);
   return bytes;
@@ -324,12 +423,19 @@ void PosixDisk::create(std::string name, std::uint64_t size, Completion<std::uni
   });
 }
 
+void PosixDisk::reserve(std::string name, std::uint64_t size, Completion<std::unique_ptr<File>> done) {
+  files_->submit(std::move(done), [directory = directory_, name = std::move(name), size]() {
+    return directory->create(name,
+                             [&](const DeviceFile& file) { return reserve_zeros(file, size, directory->stopping); });
+  });
+}
+
 void PosixDisk::create_with(std::string name, std::vector<DiskBuffer> contents,
                             Completion<std::unique_ptr<File>> done) {
   files_->submit(std::move(done),
                  [directory = directory_, name = std::move(name), contents = std::move(contents)]() mutable {
                    return directory->create(name, [&](const DeviceFile& file) {
-                     const int reason = write_contents(file, contents, directory->stopping);
+                     const int reason = write_contents(file, contents, directory->contents, directory->stopping);
                      contents.clear();  // now: the completion may run before this function object is destroyed
                      return reason;
                    });
@@ -357,10 +463,7 @@ void PosixDisk::remove(std::string name, Completion<void> done) {
 }
 
 void PosixDisk::write_sync(File& file, std::uint64_t offset, std::vector<DiskBuffer> buffers, Completion<void> done) {
-  writes_->submit(std::move(done), [directory = directory_, device = mine(file).device(), name = file.name(), offset,
-                                    buffers = std::move(buffers)]() {
-    return result_of("write and sync", name, directory->writer.write(device, buffers, offset));
-  });
+  writes_->submit({mine(file).device(), file.name(), offset, std::move(buffers), std::move(done)});
 }
 
 void PosixDisk::read(File& file, std::uint64_t offset, std::size_t size, Completion<BlockPtr> done) {

@@ -12,6 +12,9 @@ namespace {
 
 constexpr Duration retry_after = std::chrono::seconds(1);
 constexpr std::uint64_t low_space = 1u << 30;  // below this, the pool checks free space periodically
+// A write into reserved space also commits the file system's journal. From this size on, that costs less than writing
+// zeros first.
+constexpr std::uint64_t large_record = 256u << 10;
 
 std::uint64_t salt_of(std::uint64_t seed, const LogIdentity& identity, std::uint64_t sequence) {
   std::vector<std::byte> bytes;
@@ -141,13 +144,14 @@ void SegmentPool::make() {
       pool.fail_making(renamed.error());
     }));
   }
-  disk_.create(std::move(name), wanted_->size,
-               guarded([size = wanted_->size](SegmentPool& pool, Result<std::unique_ptr<File>> made) {
-                 if (!made) return pool.fail_making(made.error());
-                 pool.allocated_ += size;
-                 pool.free_ -= std::min(pool.free_, size);
-                 pool.write_header(std::move(*made), size, false);
-               }));
+  auto done = guarded([size = wanted_->size](SegmentPool& pool, Result<std::unique_ptr<File>> made) {
+    if (!made) return pool.fail_making(made.error());
+    pool.allocated_ += size;
+    pool.free_ -= std::min(pool.free_, size);
+    pool.write_header(std::move(*made), size, false);
+  });
+  if (usual_record_ >= large_record) return disk_.reserve(std::move(name), wanted_->size, std::move(done));
+  disk_.create(std::move(name), wanted_->size, std::move(done));
 }
 
 void SegmentPool::write_header(const std::shared_ptr<File>& file, std::uint64_t size, bool recycled) {

@@ -30,6 +30,8 @@ class SegmentPool : public std::enable_shared_from_this<SegmentPool> {
   void prepare(std::uint64_t sequence, std::uint64_t size, bool needed);
   [[nodiscard]] bool has_ready(std::uint64_t size) const { return ready_ && ready_->header.size >= size; }
   Segment take();
+  // The log has written a record of this size. New files are made to suit the recent ones.
+  void count_record(std::uint64_t bytes) { usual_record_ = (15 * usual_record_ + bytes) / 16; }
   // Takes back a segment that the log no longer needs.
   void recycle(Segment segment);
   // Removes these files.
@@ -77,6 +79,7 @@ class SegmentPool : public std::enable_shared_from_this<SegmentPool> {
   TimerId retry_;
   std::uint64_t allocated_ = 0;
   std::uint64_t free_ = 0;
+  std::uint64_t usual_record_ = 0;  // a moving average
 };
 
 }  // namespace keel

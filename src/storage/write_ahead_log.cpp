@@ -291,6 +291,7 @@ void WriteAheadLog::Log::write_record() {
   segment.chain_after = head_.checksum;
   segment.records_end += head_.size();
   bytes_written_ += head_.size();
+  pool_->count_record(head_.size());
   queued_bytes_ -= in_flight_->bytes;
   last_begin_ = executor_.now();
   disk_.write_sync(*segment.file, offset, std::move(buffers),
@@ -309,14 +310,15 @@ std::vector<DiskBuffer> WriteAheadLog::Log::buffers_of(const std::vector<Entry>&
   std::vector<DiskBuffer> buffers;
   std::byte* const begin = slab.mutable_bytes().data();
   std::byte* from = begin;
-  std::byte* at = std::ranges::copy(head_bytes_, begin).out;
+  std::byte* at = std::copy_n(head_bytes_.data(), head_bytes_.size(), begin);
   const auto end_piece = [&] {
     if (at != from) buffers.push_back({{from, at}, slab});
     from = at;
   };
   for (const Entry& entry : entries) {
     if (is_small(entry)) {
-      at = std::ranges::copy(entry.payload.frame(), at).out;
+      const ByteView frame = entry.payload.frame();
+      at = std::copy_n(frame.data(), frame.size(), at);
     } else {
       end_piece();
       buffers.push_back({entry.payload.frame(), entry.payload});

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "keel/base/assert.hpp"
+#include "wire/arena.hpp"
 #include "wire/checksum.hpp"
 #include "wire/envelope_bytes.hpp"
 #include "wire/headroom.hpp"
@@ -136,9 +137,7 @@ Result<Entry> decode_frame(const FrameHeader& header, Block& block, std::size_t 
   if (shares_block(header.frame_size(), block.size())) {
     entry.payload = Payload::slice_of(block, offset + header.header_size, header.payload_size, header.header_size);
   } else {
-    entry.payload = Payload::with_size(header.payload_size);
-    copy_bytes(entry.payload.begin() - header.header_size, bytes.first(header.frame_size()));
-    entry.payload.set_head(header.header_size);
+    entry.payload = copy_frame(bytes.first(header.frame_size()), header.header_size);
   }
   return entry;
 }

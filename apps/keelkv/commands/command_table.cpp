@@ -115,7 +115,7 @@ const CommandSpec* CommandTable::find_in(Args args) const {
 std::variant<const CommandSpec*, CommandTable::Unknown> CommandTable::resolve(Args args) const {
   const CommandSpec* const container = find(args[0]);
   if (container == nullptr) return Unknown{unknown_command(args)};
-  const CommandSpec* const command = find_in(args);
+  const CommandSpec* const command = container->subcommands.empty() ? container : find_in(args);
   if (command == nullptr) {
     return Unknown{
         fmt::format("ERR unknown subcommand '{}'. Try {} HELP.", shortened(args[1]), upper(container->name))};

@@ -32,6 +32,7 @@ class AsioExecutor final : public Executor {
   [[nodiscard]] WallTime wall_now() const override;
   // A thread counts as running the loop from its first task until the thread ends or the loop is stopped.
   [[nodiscard]] bool is_here() const override;
+  [[nodiscard]] std::unique_ptr<DescriptorWatch> watch(int descriptor) override;
 
   // Destroys all pending tasks, and every task posted from now on. Call it on the loop's thread, or while no thread
   // runs the loop. The destructor calls it.
@@ -42,6 +43,7 @@ class AsioExecutor final : public Executor {
  private:
   class Tasks;
   class Timers;
+  class Watch;
 
   boost::asio::io_context& context_;
   std::shared_ptr<Tasks> tasks_;  // shared with handlers queued in the loop, which may outlive this object

@@ -16,6 +16,10 @@ class Block {
  public:
   // A new block with one reference, uninitialised. Throws std::bad_alloc.
   [[nodiscard]] static Block* make(std::size_t size);
+  // The same in the caller's memory, which includes this object and is aligned for it. `give_back` gets the memory's address
+  // when the last reference is gone.
+  using GiveBack = void (*)(void* memory);
+  [[nodiscard]] static Block* make_in(std::span<std::byte> memory, GiveBack give_back);
 
   void retain() { references_.fetch_add(1, std::memory_order_relaxed); }
   void release() {
@@ -27,11 +31,12 @@ class Block {
   [[nodiscard]] bool shared() const { return references_.load(std::memory_order_acquire) != 1; }
 
  private:
-  explicit Block(std::size_t size) : size_(size) {}
+  Block(std::size_t size, GiveBack give_back) : size_(size), give_back_(give_back) {}
   // The holder of the only reference can skip the decrement: nobody else can add a reference.
   bool last_reference() { return !shared() || references_.fetch_sub(1, std::memory_order_acq_rel) == 1; }
   void free();
   std::size_t size_;
+  GiveBack give_back_;
   std::atomic<std::uint32_t> references_{1};
 };
 

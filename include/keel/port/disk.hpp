@@ -37,7 +37,7 @@ using BlockPtr = std::unique_ptr<Block, ReleaseBlock>;
 // while a store opens are synchronous. Names are plain file names without a slash.
 //
 // The asynchronous operations form three lanes, so that neither reading old entries nor allocating a file delays a
-// write: `write_sync`; `read` and `read_file`; and `create`, `create_with`, `rename`, `remove` and `free_bytes`. Within a
+// write: `write_sync`; `read` and `read_file`; and all others, which create, rename or remove files. Within a
 // lane, operations take effect and complete in the order of their calls; between lanes there is no order. A read sees
 // every write whose `done` has run when the read is called. Of a write that is still in progress, or begins later, it
 // may see any part. All calls are made on the executor. All completions run there too, none from inside the call that
@@ -76,6 +76,11 @@ class Disk {
   // its directory entry are synced. `exists` if there already is one. A crash before completion may leave no file, or
   // one of any size up to `size`.
   virtual void create(std::string name, std::uint64_t size, Completion<std::unique_ptr<File>> done) = 0;
+  // Like `create`, but the blocks need only be allocated. They read as zeros. That is faster, but the first write to each
+  // is slower: for files that get few, large writes.
+  virtual void reserve(std::string name, std::uint64_t size, Completion<std::unique_ptr<File>> done) {
+    create(std::move(name), size, std::move(done));
+  }
   // Creates a file with these contents. The file and its directory entry are synced. For bulk data: it takes as long as
   // the device needs, without delaying the other lanes. `exists` if there already is one; `overloaded` if there is no
   // space, and then no file is left. A crash before completion may leave no file, or one with any part of the contents.

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 
 #include "keel/base/ids.hpp"
 #include "keel/base/time.hpp"
@@ -10,6 +11,14 @@ namespace keel {
 
 // Identifies a timer, to cancel it.
 using TimerId = Number<struct TimerTag>;
+
+// Tells when a file descriptor is readable. Use and destroy it on its executor; no task runs after its destruction.
+class DescriptorWatch {
+ public:
+  virtual ~DescriptorWatch() = default;
+  // Runs `task` once, when the descriptor is readable or may be; soon, if it already is. One task waits at a time.
+  virtual void when_readable(Task task) = 0;
+};
 
 // Threading, time and the event loop in one interface. Everything that belongs to one Node runs on one Executor, one
 // task at a time, in the order in which the tasks were posted. No task runs from inside `post` or `at`.
@@ -32,6 +41,9 @@ class Executor {
   // Whether the caller may use objects that live on this executor: it is on the executor's thread, or no thread runs
   // the executor. A Node checks this at each call. An executor that cannot tell returns true, which disables the check.
   [[nodiscard]] virtual bool is_here() const { return true; }
+
+  // Optional: null if this executor cannot watch the descriptor. If it can, a PosixDisk needs no thread for most writes.
+  [[nodiscard]] virtual std::unique_ptr<DescriptorWatch> watch(int /*descriptor*/) { return nullptr; }
 };
 
 }  // namespace keel

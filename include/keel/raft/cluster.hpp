@@ -67,6 +67,11 @@ class Cluster {
   }
   template <class Value>
   static auto majority_value(const std::vector<NodeId>& half, Value value) -> decltype(value(NodeId{})) {
+    if (half.size() == 3) {  // the usual case, without sorting
+      const auto a = value(half[0]);
+      const auto b = value(half[1]);
+      return std::clamp(value(half[2]), std::min(a, b), std::max(a, b));
+    }
     return half.size() <= 8 ? majority_value_of<8>(half, value) : majority_value_of<max_members>(half, value);
   }
   template <std::size_t capacity, class Value>

@@ -26,7 +26,11 @@ class Log {
   // The last index that is durable on this node.
   [[nodiscard]] Index stable() const { return stable_; }
   // The term of the entry at `index`, or of the base; nullopt outside the log.
-  [[nodiscard]] std::optional<Term> term_at(Index index) const;
+  [[nodiscard]] std::optional<Term> term_at(Index index) const {
+    if (index > last_) return std::nullopt;
+    if (!terms_.empty() && index >= terms_.back().first) return last_term_;
+    return earlier_term_at(index);
+  }
   [[nodiscard]] bool has(LogPosition position) const { return term_at(position.index) == position.term; }
   // The last entry at or before `from` whose term is at most `term`; the base if there is none.
   [[nodiscard]] LogPosition last_not_above(Index from, Term term) const;
@@ -55,6 +59,8 @@ class Log {
   static std::size_t fitting(std::span<const Entry> entries, std::size_t max_bytes);
 
  private:
+  [[nodiscard]] std::optional<Term> earlier_term_at(Index index) const;
+
   LogPosition base_;
   Index last_;
   Term last_term_;

@@ -177,7 +177,7 @@ class Raft {
   // The best target for a transfer: of the peers that can lead, also after a change in progress, and were heard within an
   // election timeout, the one with the longest matching log. `nobody` if there is none or this node does not lead.
   [[nodiscard]] NodeId best_successor() const;
-  [[nodiscard]] RoleName role() const;
+  [[nodiscard]] RoleName role() const { return static_cast<RoleName>(role_.index()); }
   [[nodiscard]] Index commit() const { return commit_; }
   [[nodiscard]] Index last_applied() const { return applied_; }
   [[nodiscard]] const Log& log() const { return log_; }

@@ -28,7 +28,7 @@ class WriteQueue {
 
   [[nodiscard]] std::optional<Write> issue(Instant now);
   // Takes back the memory of a completed write for the next one.
-  void reuse(std::vector<Entry> memory);
+  void reuse(std::vector<Entry>&& memory);
   // Returns the last durable index: the last index of write `id`, but below every truncation that is not durable yet.
   // So a late notification never covers entries that were overwritten since (H42; see docs/design/hazards.md).
   Index written(WriteId id, Instant now);
@@ -52,7 +52,8 @@ class WriteQueue {
 
  private:
   WriteBatch pending_;
-  bool awaited_ = false;  // a message waits for the pending batch: issue it even if it turns out empty
+  std::vector<Entry> spare_;  // empty: memory for the next batch
+  bool awaited_ = false;      // a message waits for the pending batch: issue it even if it turns out empty
   WriteId next_ = WriteId(1);
   WriteId written_;
   WriteId hard_state_write_;

@@ -11,6 +11,10 @@ namespace keel {
 // A directory of a real file system. Three threads, one per lane, run the calls that may block. The lock is held on the
 // file LOCK, which `list` omits. Destruction stops the disk: it waits for running system calls and for all writes
 // already requested, but abandons a file that is still being created.
+//
+// Small durable writes go from the executor straight to the kernel, with io_uring, which never waits for the device. The
+// thread does them instead if the executor cannot watch descriptors, before Linux 6.12, under a seccomp filter (as in most
+// containers), and if the environment variable KEEL_NO_IO_URING is set.
 class PosixDisk final : public Disk {
  public:
   // Creates the directory and its missing parents, and syncs their entries. Errors: `io`.
@@ -31,6 +35,7 @@ class PosixDisk final : public Disk {
   Result<void> replace_now(std::string_view name, ByteView contents) override;
 
   void create(std::string name, std::uint64_t size, Completion<std::unique_ptr<File>> done) override;
+  void reserve(std::string name, std::uint64_t size, Completion<std::unique_ptr<File>> done) override;
   void create_with(std::string name, std::vector<DiskBuffer> contents, Completion<std::unique_ptr<File>> done) override;
   void rename(File& file, std::string to, Completion<void> done) override;
   void remove(std::string name, Completion<void> done) override;
@@ -43,11 +48,12 @@ class PosixDisk final : public Disk {
 
  private:
   class Lane;
+  class Writes;
   struct Directory;
   explicit PosixDisk(std::shared_ptr<Directory> directory, Executor& executor);
 
   std::shared_ptr<Directory> directory_;
-  std::unique_ptr<Lane> writes_;
+  std::unique_ptr<Writes> writes_;
   std::unique_ptr<Lane> reads_;
   std::unique_ptr<Lane> files_;
 };
