@@ -42,7 +42,7 @@ Result<void> KeelkvServers::start() {
       allocations_.emplace(std::move(*allocations));
     }
   }
-  program.push_back(built_program("keelkv"));
+  program.push_back(program_);
   program.insert(program.end(), flags_.begin(), flags_.end());
   if (leases_) program.insert(program.end(), {"--admin", "127.0.0.1:0"});
   nodes_.emplace(program, folder_.string(), *ports, election_timeout);
@@ -89,9 +89,11 @@ Contender keelkv_with_leases() {
           }};
 }
 
-Contender keelkv_contender() {
-  return {"keelkv", [](const std::filesystem::path& folder, bool counted) {
-            return std::make_unique<KeelkvServers>(folder, counted);
+Contender keelkv_contender(std::string name, std::string program) {
+  return {std::move(name), [program = std::move(program)](const std::filesystem::path& folder, bool counted) {
+            auto servers = std::make_unique<KeelkvServers>(folder, counted);
+            servers->use_program(program);
+            return servers;
           }};
 }
 

@@ -21,6 +21,8 @@ class KeelkvServers final : public Replicas {
                          bool leases = false)
       : folder_(std::move(folder)), counted_(counted), flags_(std::move(flags)), leases_(leases) {}
 
+  void use_program(std::string program) { program_ = std::move(program); }  // before `start`
+
   [[nodiscard]] std::string name() const override { return "keelkv"; }
   keel::Result<void> start() override;
   [[nodiscard]] std::vector<pid_t> processes() const override;
@@ -46,6 +48,7 @@ class KeelkvServers final : public Replicas {
   keel::Result<void> switch_leases_on();
 
   std::filesystem::path folder_;
+  std::string program_ = built_program("keelkv");
   bool counted_;
   std::vector<std::string> flags_;
   bool leases_;

@@ -18,6 +18,8 @@
 #include <fmt/format.h>
 
 #include "keel-bench/interrupt.hpp"
+#include "keel/raft/log.hpp"
+#include "keel/raft/options.hpp"
 
 namespace {
 
@@ -45,7 +47,7 @@ class ThreeMembers::Process {
       setpgid(0, 0);  // the terminal must send Ctrl-C only to us
       dup2(in[0], STDIN_FILENO);
       dup2(out[1], STDOUT_FILENO);
-      execv("/proc/self/exe", argv.data());
+      execv(argv[0], argv.data());
       _exit(127);
     }
     close(in[0]);
@@ -135,8 +137,13 @@ bench::Folder folder_under(const std::string& parent) {
 
 }  // namespace
 
-ThreeMembers::ThreeMembers(const std::string& folder, unsigned spin_us, std::string store)
-    : folder_(folder_under(folder)), ports_(free_ports()), spin_us_(spin_us), store_(std::move(store)), members_(3) {
+ThreeMembers::ThreeMembers(const std::string& folder, unsigned spin_us, std::string store, std::string program)
+    : folder_(folder_under(folder)),
+      ports_(free_ports()),
+      spin_us_(spin_us),
+      store_(std::move(store)),
+      program_(std::move(program)),
+      members_(3) {
   for (int id = 1; id <= 3; ++id)
     start(id);
   find_leader();
@@ -145,12 +152,12 @@ ThreeMembers::ThreeMembers(const std::string& folder, unsigned spin_us, std::str
 ThreeMembers::~ThreeMembers() = default;
 
 void ThreeMembers::start(int id) {
-  std::vector<std::string> words{"keel-bench", "member",
-                                 "--id",       std::to_string(id),
-                                 "--ports",    ports_,
-                                 "--data",     folder_.path() / std::to_string(id),
-                                 "--spin",     std::to_string(spin_us_),
-                                 "--store",    store_};
+  std::vector<std::string> words{program_,  "member",
+                                 "--id",    std::to_string(id),
+                                 "--ports", ports_,
+                                 "--data",  folder_.path() / std::to_string(id),
+                                 "--spin",  std::to_string(spin_us_),
+                                 "--store", store_};
   members_[static_cast<std::size_t>(id) - 1] = std::make_unique<Process>(words);
 }
 
@@ -169,6 +176,14 @@ void ThreeMembers::find_leader() {
 }
 
 void ThreeMembers::stop(int id) { members_[static_cast<std::size_t>(id) - 1].reset(); }
+
+bool ThreeMembers::warm_up(std::size_t payload, double seconds) {
+  const std::uint64_t cached = keel::RaftOptions{.seed = 0}.log_cache_bytes / (payload + keel::Log::entry_overhead);
+  constexpr double step = 0.25;
+  for (int steps = 0; applied(leader_) <= cached && steps * step < seconds; ++steps)
+    run(64, step, payload);
+  return applied(leader_) > cached;
+}
 
 Figures ThreeMembers::run(std::size_t in_flight, double seconds, std::size_t payload) {
   const double cpu = cpu_of_all();

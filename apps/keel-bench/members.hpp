@@ -21,14 +21,17 @@ struct Figures {
   unsigned long long failures = 0;
 };
 
-// Three processes of this program, each running one member (see run_member). Functions throw std::runtime_error on
+// Three processes of keel-bench, each running one member (see run_member). Functions throw std::runtime_error on
 // failure.
 class ThreeMembers {
  public:
   // Stores the data in a new directory under `folder`, or under data_folder() if that is empty.
-  explicit ThreeMembers(const std::string& folder, unsigned spin_us = 0, std::string store = "wal");
+  explicit ThreeMembers(const std::string& folder, unsigned spin_us = 0, std::string store = "wal",
+                        std::string program = bench::built_program("keel-bench"));
   ~ThreeMembers();
 
+  // Runs a load until the caches of log entries are full, but for at most `seconds`. Returns whether they are.
+  bool warm_up(std::size_t payload, double seconds);
   // Runs a load for `seconds`, generated inside the leader's process.
   Figures run(std::size_t in_flight, double seconds, std::size_t payload);
   // Runs it until `meanwhile` returns, which may use the other members.
@@ -56,6 +59,7 @@ class ThreeMembers {
   std::string ports_;
   unsigned spin_us_;
   std::string store_;
+  std::string program_;
   std::vector<std::unique_ptr<Process>> members_;
   int leader_ = 0;
 };

@@ -7,6 +7,7 @@
 
 #include "keel-bench/bench.hpp"
 #include "keel-bench/interrupt.hpp"
+#include "keel-bench/limits.hpp"
 #include "keel-bench/member.hpp"
 #include "keel-bench/members.hpp"
 #include "keel/base/json.hpp"
@@ -51,8 +52,9 @@ void measure_restart(const NodeBenchOptions& options, ThreeMembers& members, std
 void measure(const NodeBenchOptions& options, const std::string& store) {
   ThreeMembers members(options.folder, options.spin_us, store);
   const std::string who = store == "wal" ? "node" : "node with " + store;
-  members.run(64, 0.5, options.payload);  // warm up
   if (options.restart_after > 0) measure_restart(options, members, who);
+  const bool is_warm = members.warm_up(options.payload, 5 * options.seconds);
+  fmt::print(stderr, "{}: {}\n", who, is_warm ? "warm: the log's cache is full" : "fresh: the log's cache still grows");
   for (const std::size_t in_flight : options.in_flight) {
     std::vector<Figures> all;
     all.reserve(static_cast<std::size_t>(options.runs));
@@ -80,9 +82,10 @@ void measure(const NodeBenchOptions& options, const std::string& store) {
           "{}, {:>4} in flight, spin {} µs: {:>8.0f} commands/s (min {:.0f}, max {:.0f}); median {:.0f} µs, "
           "p99 {:.0f} µs; per command {:.4f} syncs and {:.0f} bytes written on the leader, and {:.2f} µs of CPU time "
           "on all three nodes; "
-          "{} failures\n",
+          "{} failures; bare durable writes: {:.0f} commands/s\n",
           who, in_flight, options.spin_us, median.per_second, all.front().per_second, all.back().per_second,
-          median.median_us, median.p99_us, median.syncs, median.bytes, median.cpu_us, median.failures);
+          median.median_us, median.p99_us, median.syncs, median.bytes, median.cpu_us, median.failures,
+          bench::bare_writes(bench::data_folder(options.folder), in_flight, options.payload, options.seconds / 4));
     }
     std::fflush(stdout);
   }

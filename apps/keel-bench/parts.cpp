@@ -7,8 +7,6 @@
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
-#include "keel-bench/servers.hpp"
-
 namespace bench {
 
 using keel::ErrorCode;
@@ -48,8 +46,8 @@ Result<Row> row_of(const std::string& json_line) {
   return row;
 }
 
-Result<std::vector<Row>> run_part(const std::string& bench, int runs) {
-  const std::string command = fmt::format("'{}' {} --json --runs {}", built_program("keel-bench"), bench, runs);
+Result<std::vector<Row>> run_part(const std::string& bench, int runs, const std::string& program) {
+  const std::string command = fmt::format("'{}' {} --json --runs {}", program, bench, runs);
   std::FILE* const out = popen(command.c_str(), "r");
   if (out == nullptr) return keel::fail(ErrorCode::io, "cannot run " + command);
   std::string text;

@@ -11,6 +11,7 @@
 #include "keel-bench/counts.hpp"
 #include "keel-bench/failover.hpp"
 #include "keel-bench/interrupt.hpp"
+#include "keel-bench/node_rounds.hpp"
 #include "keel-bench/parts.hpp"
 #include "keel-bench/report.hpp"
 #include "keel-bench/rounds.hpp"
@@ -29,6 +30,7 @@ struct PeerOptions {
   int runs = 5;
   std::string folder;
   std::string out;
+  fs::path against;  // the programs of another build
   bool json = false;
 };
 
@@ -67,11 +69,6 @@ void add_plan(std::vector<Plan>& plans, const keel::Result<Contender>& contender
   }
 }
 
-void add_redis(std::vector<Plan>& plans, const PeerOptions& options, Report& report) {
-  for (const RedisSync sync : {RedisSync::always, RedisSync::none})
-    add_plan(plans, redis_contender(sync), "redis-server", resp_loads(options, {64}), report);
-}
-
 bool write_file(const fs::path& file, const std::string& text) {
   std::ofstream out(file);
   out << text;
@@ -92,7 +89,7 @@ bool show(const Report& report, const Machine& machine, const PeerOptions& optio
   return true;
 }
 
-enum class Which { kv, redis, etcd, reads, failover, snapshot, all };
+enum class Which { kv, redis, etcd, reads, failover, snapshot, aims, all };
 
 keel::Result<void> fail_over(const fs::path& parent, const PeerOptions& options, Report& report) {
   for (const bool ours : {true, false}) {
@@ -123,23 +120,39 @@ keel::Result<void> measure_reads(const fs::path& folder, const PeerOptions& opti
   return {};
 }
 
+std::vector<Plan> plans_for(Which which, const PeerOptions& options, Report& report) {
+  const bool compares = which == Which::all || which == Which::aims;
+  std::vector<Plan> plans;
+  if (compares || which == Which::kv) {
+    const auto loads = resp_loads(options, which == Which::aims ? std::vector<std::size_t>{64} : options.clients);
+    plans.push_back({keelkv_contender("keelkv", built_program("keelkv")), loads});
+    if (!options.against.empty())
+      plans.push_back({keelkv_contender(of_other_build("keelkv"), options.against / "keelkv"), loads});
+  }
+  if (compares || which == Which::etcd) add_plan(plans, etcd_contender(), "etcd", etcd_loads(options), report);
+  if (compares || which == Which::redis)
+    add_plan(plans, redis_contender(RedisSync::always), "redis-server", resp_loads(options, {64}), report);
+  if (which == Which::all || which == Which::redis)
+    add_plan(plans, redis_contender(RedisSync::none), "redis-server", resp_loads(options, {64}), report);
+  return plans;
+}
+
 keel::Result<void> measure_all(Which which, const PeerOptions& options, Report& report) {
   const bool all = which == Which::all;
-  std::vector<Plan> plans;
-  if (all || which == Which::kv) plans.push_back({keelkv_contender(), resp_loads(options, options.clients)});
-  if (all || which == Which::etcd) add_plan(plans, etcd_contender(), "etcd", etcd_loads(options), report);
-  if (all || which == Which::redis) add_redis(plans, options, report);
+  const std::vector<Plan> plans = plans_for(which, options, report);
   const fs::path folder = data_folder(options.folder);
   if (in_memory(folder))
     report.notes.push_back(folder.string() + " is an in-memory file system, so syncs cost nothing");
   if (auto ran = run_rounds(plans, options.runs, folder, report); !ran) return ran;
   if (auto counted = run_counted(plans, folder, report); !counted) return counted;
   report.ratios = ratios_of(report);
-  for (const std::string part :
-       {"core", "node", "node --in-flight 1 --spin 300", "node --in-flight 64 --store sqlite", "catchup"}) {
+  if (all || which == Which::aims) run_node_rounds(options.load, options.runs, folder, options.against, report);
+  compare_builds(report);
+  for (const std::string part : {"node --in-flight 1 --spin 300", "node --in-flight 64 --store sqlite", "catchup"}) {
     if (!all) break;
     fmt::print(stderr, "{}\n", part);
-    auto rows = run_part(part == "core" ? part : fmt::format("{} --folder '{}'", part, folder.string()), options.runs);
+    auto rows =
+        run_part(fmt::format("{} --folder '{}'", part, folder.string()), options.runs, built_program("keel-bench"));
     if (!rows) return std::unexpected(rows.error());
     report.rows.insert(report.rows.end(), rows->begin(), rows->end());
   }
@@ -194,6 +207,11 @@ void add(CLI::App& app, Which which, const char* name, const char* help) {
   option("--folder", options->folder, "Directory for the data, on a disk; default: a temporary directory");
   option("--out", options->out, "Directory for bench.json and bench.svg");
   command->add_flag("--json", options->json, "Print JSON instead of a table");
+  if (which == Which::kv || which == Which::aims || which == Which::all) {
+    command
+        ->add_option("--against", options->against, "Directory with keelkv and keel-bench of a build to compare with")
+        ->check(CLI::ExistingDirectory);
+  }
   if (which == Which::kv || which == Which::all) {
     option("--clients", options->clients, "Numbers of clients for keelkv, one run for each")
         ->delimiter(',')
@@ -219,6 +237,7 @@ void add_peer_benches(CLI::App& app) {
       "Time without acknowledged writes after the leader is killed, for keelkv and etcd");
   add(app, Which::snapshot, "snapshot",
       "Latency while a snapshot is taken, sent and installed; restarts with a large state and after many commands");
+  add(app, Which::aims, "aims", "keelkv beside etcd and redis-server, and nodes beside the limits of the machine");
   add(app, Which::all, "all",
       "All benchmarks: keelkv, etcd and redis-server in turn, parts of Keel, snapshots, and failover");
 }

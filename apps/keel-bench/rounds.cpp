@@ -23,6 +23,12 @@ Result<void> run_one(const Plan& plan, const std::filesystem::path& parent, cons
     return keel::fail(error.code, plan.contender.name + ": " + error.message);
   };
   if (auto started = servers->start(); !started) return wrong(started.error());
+  // Creates the keys and fills the caches: with the default load, as in a server that has run for long.
+  Load warm_up = plan.loads.front().load;
+  warm_up.clients = 64;
+  warm_up.pipeline = warm_up.value <= 4096 ? 16 : 1;
+  warm_up.seconds = 4 * warm_up.warm_up;
+  if (const auto warm = servers->load(warm_up, [] {}, [] {}); !warm) return wrong(warm.error());
   for (const NamedLoad& load : plan.loads) {
     const auto sample = measure(*servers, load.load);
     if (!sample) return wrong(sample.error());
@@ -79,6 +85,19 @@ Result<void> run_rounds(const std::vector<Plan>& plans, int rounds, const std::f
   return {};
 }
 
+void add_rate_ratio(std::vector<Ratio>& ratios, const std::string& what, const Row* ours, const Row* theirs,
+                    const std::string& wanted) {
+  const auto counts = [](const Row* row) { return row != nullptr && row->median.failures == 0; };
+  if (counts(ours) && counts(theirs)) add_ratio(ratios, what, ours, theirs, rate, wanted);
+}
+
+void compare_builds(Report& report) {
+  for (const Row& row : report.rows) {
+    add_rate_ratio(report.ratios, fmt::format("{}, {} / other build", row.who, row.load), &row,
+                   find(report, of_other_build(row.who), row.load), "");
+  }
+}
+
 std::vector<Ratio> ratios_of(const Report& report) {
   if (has_failed(report, "keelkv")) return {};
   std::vector<Ratio> ratios;
@@ -86,16 +105,18 @@ std::vector<Ratio> ratios_of(const Report& report) {
   const Row* const piped = find(report, "keelkv", "64 clients, -P 16");
   if (const Row* const etcd = best_of(report, "etcd"); etcd != nullptr && !has_failed(report, "etcd")) {
     const std::string with = " (" + etcd->load + ")";
-    add_ratio(ratios, "keelkv 64 clients / etcd" + with, ours, etcd, rate, "floor: at least 5");
+    add_ratio(ratios, "keelkv 64 clients / etcd" + with, ours, etcd, rate, "floor: at least 5; aim: 8");
     add_ratio(ratios, "keelkv -P 16 / etcd" + with, piped, etcd, rate, "floor: at least 15");
-    add_ratio(ratios, "p99: keelkv 64 clients / etcd" + with, ours, etcd, p99, "floor: at most 0.33");
+    add_ratio(ratios, "p99: keelkv 64 clients / etcd" + with, ours, etcd, p99, "floor: at most 0.33; aim: 0.25");
     add_ratio(ratios, "CPU time: keelkv 64 clients / etcd" + with, ours, etcd, cpu, "");
   }
   for (const std::string redis : {"redis, appendfsync always", "redis, in memory"}) {
     if (has_failed(report, redis)) continue;
-    const std::string wanted = redis.ends_with("always") ? "aim: at least 1" : "";
-    add_ratio(ratios, "keelkv / " + redis + ", 64 clients", ours, find(report, redis, "64 clients"), rate, wanted);
-    add_ratio(ratios, "keelkv / " + redis + ", -P 16", piped, find(report, redis, "64 clients, -P 16"), rate, wanted);
+    const bool syncs = redis.ends_with("always");
+    add_ratio(ratios, "keelkv / " + redis + ", 64 clients", ours, find(report, redis, "64 clients"), rate,
+              syncs ? "aim: at least 1" : "");
+    add_ratio(ratios, "keelkv / " + redis + ", -P 16", piped, find(report, redis, "64 clients, -P 16"), rate,
+              syncs ? "aim: at least 1.3" : "");
   }
   return ratios;
 }

@@ -14,7 +14,7 @@ struct NamedLoad {
   Load load;
 };
 
-// One contender and its loads. Each round starts new servers and runs the loads one after the other.
+// One contender and its loads. Each round starts new servers, warms them up, and runs the loads one after the other.
 struct Plan {
   Contender contender;
   std::vector<NamedLoad> loads;
@@ -25,6 +25,13 @@ struct Plan {
 [[nodiscard]] keel::Result<void> run_rounds(const std::vector<Plan>& plans, int rounds,
                                             const std::filesystem::path& folder, Report& report);
 
+// Adds the ratio of two throughputs, unless a row is null or had failed commands.
+void add_rate_ratio(std::vector<Ratio>& ratios, const std::string& what, const Row* ours, const Row* theirs,
+                    const std::string& wanted);
+// The name of the rows that were measured with --against.
+[[nodiscard]] inline std::string of_other_build(const std::string& who) { return who + ", other build"; }
+// Adds the ratio of each row to the same one of the other build.
+void compare_builds(Report& report);
 // The ratios of keelkv to its peers. Servers that were not measured or had failed commands get no ratio.
 [[nodiscard]] std::vector<Ratio> ratios_of(const Report& report);
 // The ratios of reads at each level, with the loads that `read_loads` names.

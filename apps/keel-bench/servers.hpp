@@ -81,7 +81,7 @@ struct Contender {
 };
 
 enum class RedisSync { always, none };
-[[nodiscard]] Contender keelkv_contender();
+[[nodiscard]] Contender keelkv_contender(std::string name, std::string program);
 [[nodiscard]] Contender keelkv_with_leases();
 // Errors: `not_found` if the program is not installed, with the name of its Debian package.
 [[nodiscard]] keel::Result<Contender> redis_contender(RedisSync sync);

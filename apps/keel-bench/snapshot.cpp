@@ -105,6 +105,19 @@ class LoadedServers {
     return keel::fail(ErrorCode::timed_out, fmt::format("node {} did not catch up", node + 1));
   }
 
+  // Kills all nodes and starts them again. Returns the seconds until a write is acknowledged.
+  Result<double> restart_all() {
+    for (std::size_t node = 0; node < Replicas::count; ++node)
+      kill(node);
+    const auto began = Clock::now();
+    for (std::size_t node = 0; node < Replicas::count; ++node) {
+      if (auto started = servers_.start_again(node); !started) return std::unexpected(started.error());
+    }
+    if (auto found = find_leader(); !found) return std::unexpected(found.error());
+    if (servers_.writer_to(leader())->put("restarted", "yes", longest_step)) return seconds_since(began);
+    return keel::fail(ErrorCode::failed, "the first write after a restart of all nodes failed");
+  }
+
  private:
   Result<void> write(std::size_t keys, std::uint64_t commands, bool in_order) {
     const Load load{
@@ -259,6 +272,11 @@ Result<void> measure_history(const SnapshotPlan& plan, const std::filesystem::pa
   }
   report.ratios.push_back({fmt::format("seconds to restart after {} commands", plan.commands),
                            median(restarts).value_or(0), "aim: at most 2"});
+  // So that there is a log to apply after the last snapshot.
+  if (auto more = servers.write_history(plan.commands / 20); !more) return more;
+  const auto all = servers.restart_all();
+  if (!all) return std::unexpected(all.error());
+  report.ratios.push_back({"seconds from a restart of all nodes to the first write", *all, ""});
   return {};
 }
 

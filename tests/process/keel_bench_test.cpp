@@ -51,7 +51,8 @@ class KeelBench : public testing::Test {
 
 TEST_F(KeelBench, MeasuresKeelkvAndWritesTableJsonAndPicture) {
   auto words = command("kv");
-  words.insert(words.end(), {"--clients", "1,8", "--pipeline", "4"});
+  words.insert(words.end(), {"--clients", "1,8", "--pipeline", "4", "--against",
+                             std::filesystem::path(KEEL_APP_KEELKV).parent_path()});
   ChildProcess bench(words);
   EXPECT_EQ(bench.wait(soon()), std::optional(0)) << bench.err().text();
 
@@ -62,6 +63,7 @@ TEST_F(KeelBench, MeasuresKeelkvAndWritesTableJsonAndPicture) {
     EXPECT_THAT(json,
                 HasSubstr("{\"who\":\"keelkv\",\"load\":\"" + std::string(load) + "\",\"median\":{\"per_second\":"));
   }
+  EXPECT_THAT(table, ContainsRegex("keelkv, 8 clients / other build +[0-9]"));
   EXPECT_THAT(json, HasSubstr("\"failures\":0}"));
   EXPECT_THAT(json, Not(ContainsRegex("\"failures\":[1-9]")));
   EXPECT_THAT(json, Not(HasSubstr("\"cpu_us_each\":0,")));

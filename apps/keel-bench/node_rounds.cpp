@@ -1,0 +1,105 @@
+#include "keel-bench/node_rounds.hpp"
+
+#include <algorithm>
+#include <stdexcept>
+
+#include <fmt/format.h>
+
+#include "keel-bench/limits.hpp"
+#include "keel-bench/members.hpp"
+#include "keel-bench/parts.hpp"
+#include "keel-bench/rounds.hpp"
+
+namespace bench {
+namespace {
+
+class NodeRounds {
+ public:
+  NodeRounds(const Load& load, Report& report) : load_(load), report_(report) {}
+
+  void core(const std::string& who, const std::string& program) {
+    const auto rows = run_part("core", 1, program);
+    if (!rows) throw std::runtime_error(rows.error().message);
+    for (const Row& row : *rows)
+      add(who, row.load, row.median);
+  }
+
+  void nodes(const std::string& who, const std::string& program, const std::filesystem::path& folder) {
+    ThreeMembers members(folder, 0, "wal", program);
+    const bool on_disk = !in_memory(folder);
+    const double seconds = on_disk ? load_.seconds : load_.seconds / 2;  // these logs are never compacted
+    if (on_disk) add(who, "64 in flight, fresh", members.run(64, seconds, load_.value));
+    members.warm_up(load_.value, 5 * seconds);
+    for (const std::size_t in_flight : {64u, 256u, 1u})
+      add(who, fmt::format("{} in flight", in_flight), members.run(in_flight, seconds, load_.value));
+  }
+
+  void machine(const std::filesystem::path& folder) {
+    Sample sample;
+    for (const std::size_t in_flight : {64u, 256u, 1u}) {
+      sample.per_second = bare_writes(folder, in_flight, load_.value, load_.seconds / 4);
+      add("bare durable writes", fmt::format("{} in flight", in_flight), sample);
+    }
+    sample.per_second = bare_round_trips(load_.seconds / 4);
+    add("bare round trips", "1 in flight", sample);
+  }
+
+  void add_ratios() {
+    ratio("node", "64 in flight", "node, data in memory", "64 in flight", "aim: at least 0.5");
+    ratio("node", "256 in flight", "node, data in memory", "256 in flight", "aim: at least 0.6");
+    ratio("node", "64 in flight, fresh", "node", "64 in flight", "aim: at least 0.95");
+    for (const char* load : {"1 in flight", "64 in flight", "256 in flight"})
+      ratio("node", load, "bare durable writes", load, "");
+    ratio("keelkv", "64 clients", "bare durable writes", "64 in flight", "");
+  }
+
+ private:
+  void add(const std::string& who, const std::string& load, const Figures& figures) {
+    Sample sample;
+    sample.per_second = figures.per_second;
+    sample.p50_us = figures.median_us;
+    sample.p99_us = figures.p99_us;
+    sample.cpu_us = figures.cpu_us;
+    sample.syncs = figures.syncs;
+    sample.failures = figures.failures;
+    add(who, load, sample);
+  }
+
+  void add(const std::string& who, const std::string& load, const Sample& sample) {
+    auto row =
+        std::ranges::find_if(report_.rows, [&](const Row& each) { return each.who == who && each.load == load; });
+    if (row == report_.rows.end()) row = report_.rows.insert(row, {.who = who, .load = load, .median = {}, .runs = {}});
+    row->add(sample);
+  }
+
+  void ratio(const char* who, const char* load, const char* base, const char* base_load, const char* wanted) {
+    add_rate_ratio(report_.ratios, fmt::format("{}, {} / {}, {}", who, load, base, base_load), find(report_, who, load),
+                   find(report_, base, base_load), wanted);
+  }
+
+  const Load& load_;
+  Report& report_;
+};
+
+}  // namespace
+
+void run_node_rounds(const Load& load, int rounds, const std::filesystem::path& folder,
+                     const std::filesystem::path& other, Report& report) {
+  const std::filesystem::path memory = "/dev/shm";
+  const bool has_memory = in_memory(memory) && std::filesystem::space(memory).available > std::uint64_t{4} << 30;
+  if (!has_memory) report.notes.emplace_back("skipped nodes with data in memory: /dev/shm has less than 4 GiB free");
+  const std::string own = built_program("keel-bench");
+  NodeRounds measured(load, report);
+  for (int round = 1; round <= rounds; ++round) {
+    fmt::print(stderr, "round {} of {}: core and nodes\n", round, rounds);
+    measured.core("core", own);
+    if (!other.empty()) measured.core(of_other_build("core"), other / "keel-bench");
+    measured.nodes("node", own, folder);
+    if (!other.empty()) measured.nodes(of_other_build("node"), other / "keel-bench", folder);
+    if (has_memory) measured.nodes("node, data in memory", own, memory);
+    measured.machine(folder);
+  }
+  measured.add_ratios();
+}
+
+}  // namespace bench
