@@ -17,8 +17,9 @@ add_compile_options(-Wall -Wextra -Wconversion -Wno-sign-conversion $<$<BOOL:${K
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # GCC 12 reports these falsely in its own library headers after inlining.
   add_compile_options(-Wno-restrict -Wno-stringop-overflow -Wno-array-bounds -Wno-stringop-overread)
-  if(CMAKE_UNITY_BUILD)
+  if(CMAKE_UNITY_BUILD OR KEEL_BUILD_TESTS)
     add_compile_options(-Wno-subobject-linkage)  # GCC takes the sources included in a unity file for headers
+    add_compile_options(--param=ggc-min-heapsize=1048576)  # no garbage collection in the compiler below 1 GiB
   endif()
   if(KEEL_SANITIZE OR NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
     # False positives with std::variant and std::expected in instrumented or fully optimized code.

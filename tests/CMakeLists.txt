@@ -17,6 +17,7 @@ set(sanitized)
 if(KEEL_SANITIZE)
   set(patience 5)
   set(sanitized KEEL_SANITIZED)
+  list(FILTER apps EXCLUDE REGEX "^keel-(check|demo)$")  # they handle no foreign bytes
 endif()
 
 # keel_test(<target> FROM <sources> LINKS <targets> [PROPERTIES ...] [LANES <filter>...])
@@ -26,10 +27,15 @@ function(keel_test target)
   cmake_parse_arguments(ARG "" "" "FROM;LINKS;PROPERTIES;LANES" ${ARGN})
   keel_no_unity(${ARG_FROM})
   add_executable(${target} ${ARG_FROM})
+  set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 32)  # also in the tree of the mutants
   target_include_directories(${target} PRIVATE support "${PROJECT_SOURCE_DIR}/src")
   target_compile_definitions(${target} PRIVATE KEEL_SOURCE_DIR="${PROJECT_SOURCE_DIR}" ${sanitized})
   target_link_libraries(${target} PRIVATE ${ARG_LINKS} GTest::gmock GTest::gtest_main)
   keel_precompile(${target} test GTest::gmock)
+  if(KEEL_SANITIZE)  # optimizing instrumented tests takes much longer than running them
+    target_compile_options(${target} PRIVATE -O0)
+    target_compile_options(pch_test PRIVATE -O0)
+  endif()
   math(EXPR timeout "300 * ${patience}")
   if(NOT ARG_LANES)
     set(ARG_LANES "*")
@@ -106,6 +112,9 @@ if(sources)
 endif()
 
 file(GLOB sources CONFIGURE_DEPENDS "process/*.cpp")
+if(KEEL_SANITIZE)
+  list(FILTER sources EXCLUDE REGEX "/process/(keel_sim|keel_check|demo)_")
+endif()
 if(NOT TARGET keel-bench)
   list(FILTER sources EXCLUDE REGEX "/process/keel_bench_")
 endif()
@@ -193,6 +202,7 @@ foreach(source IN LISTS sources)
   add_executable(fuzz_${name} ${source})
   target_link_libraries(fuzz_${name} PRIVATE ${links})
   target_include_directories(fuzz_${name} PRIVATE support "${PROJECT_SOURCE_DIR}/src")
+  keel_precompile(fuzz_${name} std)
   set(corpus "${CMAKE_CURRENT_SOURCE_DIR}/fuzz/corpus/${name}")
   if(KEEL_FUZZ)
     target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
@@ -248,7 +258,7 @@ $(pkg-config --cflags --libs keel-sqlite)")
     add_test(NAME example_${name}
              COMMAND ${CMAKE_CTEST_COMMAND} --build-and-test "${folder}" "${PROJECT_BINARY_DIR}/examples/${name}"
                      --build-generator ${CMAKE_GENERATOR} --build-options
-                     -DCMAKE_PREFIX_PATH=${prefix} -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER} -DCMAKE_BUILD_TYPE=Debug
+                     -DCMAKE_PREFIX_PATH=${prefix} -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER} -DCMAKE_BUILD_TYPE=None
                      --test-command ${CMAKE_CTEST_COMMAND} --output-on-failure --no-tests=error)
     set_tests_properties(example_${name} PROPERTIES FIXTURES_REQUIRED install_tree TIMEOUT 300)
   endforeach()

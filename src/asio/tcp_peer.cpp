@@ -15,8 +15,6 @@ namespace {
 // target without them would lose the election to a node that has them.
 bool is_bulk(const PeerMessage& message) {
   if (const auto* raft = std::get_if<Message>(&message.body)) {
-    // A mere notice of a commit often leaves together with the next append: then both take one system call.
-    if (const auto* heartbeat = std::get_if<Heartbeat>(&raft->body)) return heartbeat->round == 0;
     return std::holds_alternative<AppendRequest>(raft->body) || std::holds_alternative<TimeoutNow>(raft->body);
   }
   return std::holds_alternative<ForwardRequest>(message.body) || std::holds_alternative<SnapshotPart>(message.body) ||

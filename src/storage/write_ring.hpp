@@ -2,6 +2,7 @@
 
 #include <linux/io_uring.h>
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <optional>

@@ -8,6 +8,14 @@
 #include "wire/bytes.hpp"
 #include "wire/huge_page.hpp"
 
+// AddressSanitizer is told which bytes belong to no entry.
+#if __has_include(<sanitizer/asan_interface.h>)
+#include <sanitizer/asan_interface.h>
+#else
+#define ASAN_POISON_MEMORY_REGION(begin, size)
+#define ASAN_UNPOISON_MEMORY_REGION(begin, size)
+#endif
+
 namespace keel::wire {
 namespace {
 
@@ -27,6 +35,7 @@ class BlockPool {
     if (free_.empty()) return nullptr;
     std::byte* const memory = free_.back();
     free_.pop_back();
+    ASAN_UNPOISON_MEMORY_REGION(memory, sizeof(Block));
     return Block::make_in({memory, arena_block_bytes}, give_back);
   }
 
@@ -40,12 +49,14 @@ class BlockPool {
 
   void grow() {
     std::byte* const page = map_huge_page().release();
+    ASAN_POISON_MEMORY_REGION(page, huge_page_bytes);
     bytes_ += huge_page_bytes;
     for (std::size_t end = huge_page_bytes; end > 0; end -= arena_block_bytes)
       free_.push_back(page + end - arena_block_bytes);
   }
 
   static void give_back(void* memory) {
+    ASAN_POISON_MEMORY_REGION(memory, arena_block_bytes);
     BlockPool& pool = get();
     const std::scoped_lock lock(pool.mutex_);
     pool.free_.push_back(static_cast<std::byte*>(memory));
@@ -68,6 +79,7 @@ class OpenBlock {
     if (whole > max_arena_frame) return Payload::with_size(size);
     if (block_ == nullptr || used_ + whole > block_->size()) replace(BlockPool::get().take());
     if (block_ == nullptr) return Payload::with_size(size);
+    ASAN_UNPOISON_MEMORY_REGION(block_->data() + used_, whole);
     return Payload::slice_of(*block_, std::exchange(used_, used_ + whole) + before, size, 0);
   }
 

@@ -1,4 +1,7 @@
 // Power cuts under a real file system: what keelkv has acknowledged must be on the disk, and not only in a cache.
+#include <fcntl.h>
+#include <sys/ioctl.h>
+
 #include <cstdio>
 #include <random>
 
@@ -7,6 +10,7 @@
 #include "cached_disk.hpp"
 #include "keelkv_cluster.hpp"
 #include "keelkv_load.hpp"
+#include "storage/posix_io.hpp"
 
 namespace keel::test {
 namespace {
@@ -52,6 +56,23 @@ TEST_F(KeelkvPower, CutsUnderLoadLoseNothing) {
     ASSERT_EQ(cluster_.stop(0), std::optional(0));
   }
   std::printf("%d power cuts, %zu written sectors lost, no acknowledged write\n", power_cuts(), lost_sectors);
+}
+
+// hazard: H53  Writes are submitted by the event loop's own thread, which must not wait for them.
+TEST_F(KeelkvPower, AFrozenFileSystemDoesNotStopTheEventLoop) {
+  constexpr auto freeze = _IOWR('X', 119, int);  // FIFREEZE and FITHAW: their header conflicts with <sys/mount.h>
+  constexpr auto thaw = _IOWR('X', 120, int);
+  ASSERT_TRUE(cluster_.start(0));
+  KeelkvLoad load(cluster_, 4);
+  ASSERT_TRUE(load.await_acknowledged(100));
+  const Descriptor directory(::open(cluster_.data(0).c_str(), O_RDONLY | O_CLOEXEC));
+  ASSERT_EQ(::ioctl(directory.number, freeze, 0), 0);
+  int answered = 0;
+  for (auto client = cluster_.client(0); answered < 2000 && client && client->call({"PING"});)
+    ++answered;
+  ASSERT_EQ(::ioctl(directory.number, thaw, 0), 0);
+  EXPECT_EQ(answered, 2000);
+  EXPECT_TRUE(load.await_acknowledged(1000));
 }
 
 }  // namespace

@@ -58,7 +58,7 @@ void frame(Entry& entry, ClusterId cluster, GroupId group);
 
 // Decodes the entry whose frame starts at `offset` of `block` and ends at or before `limit`. The entry shares the
 // block, unless its frame is a small part of it: then it is copied, so that a small entry never keeps a large block
-// alive.
+// alive. Such copies share blocks of 64 KiB, of which a process has at most 128 MiB.
 // Errors: as decode_header; also `corrupt` if the payload's checksum does not match.
 [[nodiscard]] Result<Entry> decode_frame(Block& block, std::size_t offset, std::size_t limit);
 // The same, for a caller that has already decoded the header at `offset`.

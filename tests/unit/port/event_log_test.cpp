@@ -14,10 +14,17 @@ using testing::ElementsAre;
 using testing::HasSubstr;
 using testing::IsEmpty;
 
-const std::vector<NodeEvent> events = {
-    NodeStarted{},         LeaderChanged{NodeId(1), Term(2)},      StorageStalled{true},
-    StorageStalled{false}, EntrySkipped{Index(5), EntryKind(200)}, MachineFailed{Index(9), {ErrorCode::failed, "ouch"}},
-};
+// One by one: GCC 12 needs minutes to optimize an initializer list of these variants.
+std::vector<NodeEvent> some_events() {
+  std::vector<NodeEvent> all;
+  all.emplace_back(NodeStarted{});
+  all.emplace_back(LeaderChanged{NodeId(1), Term(2)});
+  all.emplace_back(StorageStalled{true});
+  all.emplace_back(StorageStalled{false});
+  all.emplace_back(EntrySkipped{Index(5), EntryKind(200)});
+  all.emplace_back(MachineFailed{Index(9), {ErrorCode::failed, "ouch"}});
+  return all;
+}
 
 std::vector<std::string> lines(LogLevels levels) {
   std::vector<std::string> all;
@@ -27,7 +34,7 @@ std::vector<std::string> lines(LogLevels levels) {
                       std::string(line.text));
       },
       levels);
-  for (const NodeEvent& event : events)
+  for (const NodeEvent& event : some_events())
     log.on_event({.number = 1, .at = {}, .what = event});
   return all;
 }

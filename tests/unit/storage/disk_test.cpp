@@ -334,6 +334,14 @@ TYPED_TEST(DiskTest, SaysNothingOnceStopped) {
   EXPECT_FALSE(told);
 }
 
+TYPED_TEST(DiskTest, AReservedFileReadsAsZeros) {
+  const auto reserve = [&](auto done) { this->disk_->reserve("a", 12'288, std::move(done)); };
+  const auto file = this->template wait<std::unique_ptr<File>>(reserve).value();
+  ASSERT_TRUE(this->write(*file, 5'000, {"x"}));
+  EXPECT_EQ(this->read(*file, 0, 20'000), std::string(5'000, '\0') + "x" + std::string(7'287, '\0'));
+  EXPECT_EQ(this->template wait<std::unique_ptr<File>>(reserve).error().code, ErrorCode::exists);
+}
+
 TYPED_TEST(DiskTest, TellsWhatIsFree) {
   EXPECT_GT(this->disk_->free_bytes_now().value(), 0u);
   EXPECT_GT(this->template wait<std::uint64_t>([&](auto done) { this->disk_->free_bytes(std::move(done)); }).value(),
@@ -433,6 +441,8 @@ TEST_F(PosixDiskTest, SyncsInTheOrderThatAPowerCutDemands) {
   EXPECT_EQ(taken(), (Calls{"write c.tmp", "sync c.tmp", "rename c.tmp to c", "sync data"}));
   ASSERT_TRUE(create_with("d", {std::string(2'000'000, 'x')}));
   EXPECT_EQ(taken(), (Calls{"write d", "sync d", "sync data"}));
+  ASSERT_TRUE(wait<std::unique_ptr<File>>([&](auto done) { disk_->reserve("e", 4'096, std::move(done)); }));
+  EXPECT_EQ(taken(), (Calls{"sync e", "sync data"}));
 }
 
 TEST_F(PosixDiskTest, LeavesItsLockAndUnfinishedFilesOutOfTheList) {
