@@ -114,8 +114,12 @@ class LoadedServers {
       if (auto started = servers_.start_again(node); !started) return std::unexpected(started.error());
     }
     if (auto found = find_leader(); !found) return std::unexpected(found.error());
-    if (servers_.writer_to(leader())->put("restarted", "yes", longest_step)) return seconds_since(began);
-    return keel::fail(ErrorCode::failed, "the first write after a restart of all nodes failed");
+    for (const auto writer = servers_.writer_to(leader()); !writer->put("restarted", "yes", 10s);) {  // LOADING
+      if (auto on = go_on(); !on) return std::unexpected(on.error());
+      if (Clock::now() > began + longest_step) return keel::fail(ErrorCode::timed_out, "no write after the restart");
+      std::this_thread::sleep_for(10ms);
+    }
+    return seconds_since(began);
   }
 
  private:

@@ -1,7 +1,9 @@
 #include "storage/device_file.hpp"
 
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <sys/uio.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -45,9 +47,20 @@ int gather(std::span<const DiskBuffer> buffers, const Staging& staging, std::siz
   return 0;
 }
 
+bool is_ext4_or_xfs(int number) {
+  struct statfs system{};
+  return ::fstatfs(number, &system) == 0 && (system.f_type == EXT4_SUPER_MAGIC || system.f_type == XFS_SUPER_MAGIC);
+}
+
+int lock_file(int number, int command, short type) {
+  struct flock whole{};
+  whole.l_type = type;
+  return until_done([&] { return ::fcntl(number, command, &whole); });
+}
+
 }  // namespace
 
-DeviceFile::DeviceFile(int number) : descriptor_(number) {
+DeviceFile::DeviceFile(int number) : descriptor_(number), is_ext4_or_xfs_(is_ext4_or_xfs(number)) {
   if (const int flags = ::fcntl(number, F_GETFL); flags >= 0) direct_ = ::fcntl(number, F_SETFL, flags | O_DIRECT) == 0;
 }
 
@@ -82,6 +95,15 @@ ssize_t DeviceFile::write_durably(const std::byte* at, std::size_t size, std::ui
   if (result >= 0 || errno != EOPNOTSUPP) return result;
   const ssize_t written = write(at, size, offset);  // the kernel does not support RWF_DSYNC
   return written < 0 || ::fdatasync(number()) == 0 ? written : -1;
+}
+
+bool DeviceFile::mark_in_use() const { return lock_file(number(), F_OFD_SETLK, F_RDLCK) == 0; }
+
+void DeviceFile::remove_mark() const { lock_file(number(), F_OFD_SETLK, F_UNLCK); }
+
+// Where locks do not work, nobody has marked the file either.
+void DeviceFile::wait_until_unmarked() const {
+  if (lock_file(number(), F_OFD_SETLKW, F_WRLCK) == 0) remove_mark();
 }
 
 int read_bytes(const DeviceFile& file, const Staging& staging, std::span<std::byte> into, std::uint64_t offset,

@@ -28,17 +28,25 @@ class DeviceFile {
   explicit DeviceFile(int number);
 
   [[nodiscard]] int number() const { return descriptor_.number; }
-  [[nodiscard]] bool bypasses_cache() const { return direct_; }
+  // Whether it bypasses the cache, on a file system whose writes and locks are known not to block the submitting thread.
+  [[nodiscard]] bool suits_io_uring() const { return direct_ && is_ext4_or_xfs_; }
   // Like pread and pwrite, for whole blocks.
   [[nodiscard]] ssize_t read(std::byte* at, std::size_t size, std::uint64_t offset) const;
   [[nodiscard]] ssize_t write(const std::byte* at, std::size_t size, std::uint64_t offset) const;
   // Like `write`, but durable on return: a write and an fdatasync in one call.
   [[nodiscard]] ssize_t write_durably(const std::byte* at, std::size_t size, std::uint64_t offset) const;
 
+  // A write in an io_uring outlives a process that is killed, and could overwrite what the next process writes. But it keeps
+  // its file open, and with it this mark. So the writer marks the file first, and the next process waits for the mark to go.
+  [[nodiscard]] bool mark_in_use() const;
+  void remove_mark() const;
+  void wait_until_unmarked() const;
+
  private:
   [[nodiscard]] bool may_try_through_cache() const;
 
   const Descriptor descriptor_;
+  const bool is_ext4_or_xfs_;
   mutable std::atomic<bool> direct_ = false;
 };
 

@@ -7,7 +7,6 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include <array>
 #include <atomic>
 #include <condition_variable>
 #include <deque>
@@ -229,6 +228,8 @@ class PosixDisk::Writes {
     start_queued();
   }
 
+  [[nodiscard]] bool has_marked() const { return !marked_.expired(); }
+
   void stop() {
     if (std::exchange(in_ring_, std::nullopt)) {
       ring_->wait_for_result();
@@ -250,7 +251,8 @@ class PosixDisk::Writes {
 
   bool start_in_ring() {
     const Request& next = queue_.front();
-    if (ring_ == nullptr || on_thread_ > 0 || !next.file->bypasses_cache()) return false;
+    if (ring_ == nullptr || on_thread_ > 0 || !next.file->suits_io_uring()) return false;
+    if (!mark(next.file)) return false;
     const auto blocks = writer_.stage(next.file, next.buffers, next.offset, max_ring_bytes);
     if (!blocks || !ring_->submit(next.file->number(), blocks->bytes, blocks->offset)) return false;
     in_ring_ = blocks;
@@ -291,7 +293,20 @@ class PosixDisk::Writes {
     ended.done(result_of("write and sync", ended.name, reason));  // last: it may destroy the disk
   }
 
+  // Only the file of the last write in the ring is marked, so that a series of writes costs no further system call.
+  bool mark(const std::shared_ptr<DeviceFile>& file) {
+    if (marked_.lock() == file) return true;
+    unmark();
+    if (file->mark_in_use()) marked_ = file;
+    return has_marked();
+  }
+
+  void unmark() {
+    if (const auto file = std::exchange(marked_, {}).lock()) file->remove_mark();
+  }
+
   void close_ring() {
+    unmark();
     watch_.reset();
     ring_.reset();
   }
@@ -299,6 +314,7 @@ class PosixDisk::Writes {
   BlockWriter writer_;
   std::unique_ptr<WriteRing> ring_ = WriteRing::open();
   std::unique_ptr<DescriptorWatch> watch_;
+  std::weak_ptr<DeviceFile> marked_;
   std::deque<Request> queue_;                   // the one in the ring, and those that wait for it
   std::optional<BlockWriter::Blocks> in_ring_;  // of the first in the queue
   std::size_t on_thread_ = 0;                   // given to the thread, and not completed yet
@@ -380,7 +396,10 @@ Result<std::vector<std::string>> PosixDisk::list() {
 Result<std::unique_ptr<File>> PosixDisk::open(std::string_view name) {
   const int number = directory_->open(std::string(name), directory_->read_only ? O_RDONLY : O_RDWR);
   if (number < 0) return failed("open", name, errno);
-  return std::make_unique<PosixFile>(number, std::string(name));
+  auto file = std::make_unique<PosixFile>(number, std::string(name));
+  // With the directory locked, a mark can only be our own or that of a dead process.
+  if (directory_->lock != nullptr && !writes_->has_marked()) file->device()->wait_until_unmarked();
+  return file;
 }
 
 Result<std::uint64_t> PosixDisk::size(File& file) {

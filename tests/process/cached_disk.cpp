@@ -154,7 +154,12 @@ void CachedDisk::lose_power(std::mt19937& random) {
 }
 
 bool CachedDisk::restore_power() {
-  if (::umount2(path_.c_str(), 0) != 0) return false;
+  // The last write of a killed process may keep its file open for a moment.
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(30);
+  while (::umount2(path_.c_str(), 0) != 0) {
+    if (errno != EBUSY || std::chrono::steady_clock::now() > deadline) return false;
+    std::this_thread::yield();
+  }
   {
     const std::lock_guard lock(mutex_);
     has_power_ = true;

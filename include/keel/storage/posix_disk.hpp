@@ -14,7 +14,7 @@ namespace keel {
 //
 // Small durable writes go from the executor straight to the kernel, with io_uring, which never waits for the device. The
 // thread does them instead if the executor cannot watch descriptors, before Linux 6.12, under a seccomp filter (as in most
-// containers), and if the environment variable KEEL_NO_IO_URING is set.
+// containers), on other file systems than ext4 and XFS, and if the environment variable KEEL_NO_IO_URING is set.
 class PosixDisk final : public Disk {
  public:
   // Creates the directory and its missing parents, and syncs their entries. Errors: `io`.

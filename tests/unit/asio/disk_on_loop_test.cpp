@@ -1,5 +1,9 @@
 // A PosixDisk on an executor that watches descriptors, so that small writes use io_uring where the system allows it.
+#include <fcntl.h>
+#include <sys/stat.h>
+
 #include <fstream>
+#include <future>
 #include <iterator>
 
 #include <gtest/gtest.h>
@@ -8,6 +12,8 @@
 #include "keel/asio/executor.hpp"
 #include "keel/raft/random.hpp"
 #include "keel/storage/posix_disk.hpp"
+#include "storage/device_file.hpp"
+#include "storage/write_ring.hpp"
 #include "temporary_directory.hpp"
 
 namespace keel {
@@ -30,6 +36,8 @@ class DiskOnLoop : public testing::Test {
     std::ifstream(directory_.path() / "log").read(found.data(), std::ssize(found));
     return found == expected_ + '\0';
   }
+
+  [[nodiscard]] int open_again() const { return ::open((directory_.path() / "log").c_str(), O_RDWR | O_CLOEXEC); }
 
   test::TemporaryDirectory directory_;
   boost::asio::io_context context_;
@@ -80,6 +88,45 @@ TEST_F(DiskOnLoop, AFailedWriteIsReported) {
   ASSERT_TRUE(test::run_until(context_, [&] { return result.has_value(); }));
   ASSERT_FALSE(*result);
   EXPECT_EQ(result->error().message, "write and sync log: Bad file descriptor");
+}
+
+TEST_F(DiskOnLoop, AFileIsMarkedWhileTheKernelMayWriteToIt) {
+  const DeviceFile other(open_again());
+  const auto is_marked = [&other] {
+    struct flock whole{};
+    whole.l_type = F_WRLCK;
+    return ::fcntl(other.number(), F_OFD_GETLK, &whole) == 0 && whole.l_type != F_UNLCK;
+  };
+  ASSERT_TRUE(disk_->lock());
+  append(100, [](const auto&) {});
+  EXPECT_EQ(is_marked(), WriteRing::open() != nullptr && other.suits_io_uring());
+  EXPECT_TRUE(disk_->open("log")) << "a disk does not wait for its own mark";
+  disk_->stop();
+  EXPECT_FALSE(is_marked());
+}
+
+// The kernel lists those who wait for a lock with an arrow.
+bool somebody_waits_for(const DeviceFile& file) {
+  struct stat status{};
+  ::fstat(file.number(), &status);
+  std::ifstream locks("/proc/locks");
+  for (std::string line; std::getline(locks, line);) {
+    if (line.contains("->") && line.contains(":" + std::to_string(status.st_ino) + " ")) return true;
+  }
+  return false;
+}
+
+TEST_F(DiskOnLoop, OpeningWaitsForTheLastWriteOfAKilledProcess) {
+  std::optional<DeviceFile> held_by_the_write(open_again());
+  ASSERT_TRUE(held_by_the_write->mark_in_use());
+  ASSERT_TRUE(disk_->lock());
+  auto opened = std::async(std::launch::async, [this] { return disk_->open("log").has_value(); });
+  const auto deadline = std::chrono::steady_clock::now() + test::patience;
+  do {
+    ASSERT_EQ(opened.wait_for(std::chrono::milliseconds(1)), std::future_status::timeout);
+  } while (!somebody_waits_for(*held_by_the_write) && std::chrono::steady_clock::now() < deadline);
+  held_by_the_write.reset();
+  EXPECT_TRUE(opened.get());
 }
 
 }  // namespace
