@@ -8,6 +8,7 @@
 #include "keel/sim/random_run.hpp"
 #include "keel/sim/sim_disk.hpp"
 #include "keel/storage/content_store.hpp"
+#include "seeds.hpp"
 
 namespace keel::sim {
 namespace {
@@ -287,7 +288,7 @@ INSTANTIATE_TEST_SUITE_P(Fixed, LateData, ::testing::Values("calm", "network", "
                          [](const auto& one) { return std::string(one.param); });
 
 TEST_P(LateData, KeepsEveryPromise) {
-  for (std::uint64_t seed = 1; seed <= 10; ++seed) {
+  for (std::uint64_t seed = 1; seed <= seed_count(10); ++seed) {
     std::map<NodeId, LateGate::Data> data;
     std::uint64_t starts = seed;
     RunOptions options{.tail = 0};
