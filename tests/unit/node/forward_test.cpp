@@ -264,6 +264,12 @@ TEST(Forward, RestartedLeaderDoesNotClaimThatNothingWasAppended) {  // hazard: H
   EXPECT_EQ(command->times, 0);
   cluster.crash(1);
   cluster.start(1);
+  // The request is repeated once node 2 knows of the restart. Before that, node 1 would ignore it.
+  cluster.network.lose = [&](const PeerMessage& m) {
+    if (m.from == NodeId(2) && m.to == NodeId(1)) copy.sender = m.sender;
+    return false;
+  };
+  cluster.run();
   cluster.network.heal();
   cluster.network.deliver(copy);
   cluster.run();

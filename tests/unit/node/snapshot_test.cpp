@@ -193,6 +193,7 @@ TEST_F(Snapshotting, ADamagedNewestOneIsReplacedByTheOneBefore) {
   servers_[2].snapshot_image->snapshots.at(newest).damaged = true;
   start(2);
   executor_.advance(1s);
+  EXPECT_EQ(observer(2).count("RepairStarted"), 0u) << "it needs nothing from the others";
   EXPECT_EQ(text(2), text(1));
   EXPECT_GE(observer(2).count("SnapshotFailed"), 1u);
 }
@@ -316,6 +317,7 @@ TEST_F(Snapshotting, OldSnapshotsStayUntilTheNewLogIsDurable) {
   network_.lose = nullptr;
   executor_.advance(2s);
   ASSERT_EQ(observer(3).count("LogReplaced"), 1u);
+  EXPECT_EQ(servers_[3].snapshot_image->snapshots.size(), 3u) << "its own two, and the leader's";
   crash(3);
   start(3);
   executor_.advance(5s);

@@ -159,5 +159,14 @@ TEST_F(Leases, DoNotExistUnlessTheClusterHasTheSetting) {
   EXPECT_FALSE(group.raft(1).lease_index(group.now));
 }
 
+// hazard: H38
+TEST_F(Leases, AVoterDoesNotCampaignDuringItsPromise) {
+  group_.elect(1);
+  beat();
+  group_.fire(2, Timer::election);
+  EXPECT_EQ(group_.raft(2).role(), RoleName::follower);
+  EXPECT_EQ(group_.under_way(of<VoteRequest>()), 0u);
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -168,5 +168,16 @@ TEST(Term, AdoptsHighTermOfMajority) {
   EXPECT_EQ(node.raft->term(), Term(far)) << "the highest term that both have reached";
 }
 
+// hazard: H51
+TEST(DamagedEntry, IsMissedIfItIsFoundWhileTheNodeRuns) {
+  Group group(3);
+  group.elect(1);
+  group.node(2).instant_machine = false;
+  ASSERT_TRUE(group.propose(1, "acknowledged"));
+  group.settle();
+  group.raft(2).lose_from(group.raft(2).log().last().index);
+  EXPECT_TRUE(group.raft(2).lacks_entries());
+}
+
 }  // namespace
 }  // namespace keel::test

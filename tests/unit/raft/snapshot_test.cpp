@@ -126,7 +126,11 @@ TEST(Snapshot, LateWriteOfTheOldLogDoesNotCount) {
   LogBase other = base;  // of an entry that node 3 does not have
   other.position.term = Term(1);
   ASSERT_TRUE(group.raft(3).install(other));
-  group.raft(3).written(WriteId(1));
+  const Term term = group.raft(3).term();
+  const Entry next{end - 2, term, EntryKind::command, Group::payload("new")};
+  group.raft(3).receive({GroupId(), NodeId(1), NodeId(3), term, AppendRequest{other.position, Index(), {next}}});
+  ASSERT_EQ(group.raft(3).log().last().index, end - 2);
+  group.raft(3).written(group.node(3).writes.back().id);
   EXPECT_EQ(group.raft(3).log().stable(), end - 3);
 }
 

@@ -443,5 +443,18 @@ TEST(WalDamage, TellsANewerFormatFromDamage) {
   EXPECT_THAT(opened.error().message, HasSubstr("log-00000001: format 2, this build reads format 1"));
 }
 
+// Not only when the log is idle or closed, which writes the vote file too.
+TEST(WalDamage, AVoteHasItsSecondCopyWhenItIsAcknowledged) {
+  SimMedia media(1);
+  WalLife life(media);
+  ASSERT_TRUE(life.open());
+  const auto vote_file = [&] { return life.disk.read_now(*life.disk.open("vote").value(), 0, 1u << 20).value(); };
+  const auto before = vote_file();
+  WriteBatch batch;
+  batch.hard_state = HardState{Term(2), NodeId(7)};
+  ASSERT_TRUE(life.write(batch));
+  EXPECT_FALSE(vote_file() == before);
+}
+
 }  // namespace
 }  // namespace keel
