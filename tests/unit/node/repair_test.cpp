@@ -116,6 +116,16 @@ TEST_F(ADamagedLog, IsOnlyChangedWhenTheLossIsRecorded) {
   }
 }
 
+// hazard: H51
+TEST_F(ADamagedLog, IsStillMissedAfterARestartWithItsReplacement) {
+  cluster.log(2).fail_open = damage;
+  cluster.log(2).acknowledged = last;
+  start_alone();
+  cluster.crash(2);
+  start_alone();
+  EXPECT_TRUE(cluster.node(2).raft().lacks_entries());
+}
+
 TEST_F(ADamagedLog, StopsNodeIfItsVoteMayBeLostToo) {
   cluster.log(2).fail_open = damage;
   const auto started = cluster.try_start(2);
