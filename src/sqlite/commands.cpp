@@ -50,14 +50,14 @@ const char* vfs_with_log_time() {
   return vfs.zName;
 }
 
-void Commands::guard() {
+void SqliteCommands::guard() {
   db_.check(sqlite3_set_authorizer(db_.handle(), authorize, &is_running_));
   // After a rollback by SQLite itself, nothing that the command does may count.
   const auto veto = [](void* is_running) { return *static_cast<const bool*>(is_running) ? 1 : 0; };
   sqlite3_commit_hook(db_.handle(), veto, &is_running_);
 }
 
-Reply Commands::run(const Command& command, const std::function<Result<Reply>()>& execute) {
+Reply SqliteCommands::run(const Command& command, const std::function<Result<Reply>()>& execute) {
   begin_.with().run();
   if (!db_.ok()) return {};
   current_command = &command;

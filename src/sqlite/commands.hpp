@@ -12,9 +12,9 @@ namespace keel {
 [[nodiscard]] const char* vfs_with_log_time();
 
 // Runs the application's commands on a connection opened with that file system, each in a savepoint.
-class Commands {
+class SqliteCommands {
  public:
-  explicit Commands(Connection& db) : db_(db) {}
+  explicit SqliteCommands(Connection& db) : db_(db) {}
   // Call once, when the connection is open.
   void guard();
   [[nodiscard]] Reply run(const Command& command, const std::function<Result<Reply>()>& execute);

@@ -45,7 +45,7 @@ class SqliteDatabase final : public StateDatabase {
 
   const SqliteOptions& options_;
   Connection db_;
-  Commands commands_{db_};
+  SqliteCommands commands_{db_};
   Face face_ = Face::log;
   Connection reader_;
 

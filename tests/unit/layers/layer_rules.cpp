@@ -104,6 +104,7 @@ class Walk {
     }
     for (const File& file : files_) {
       check(file);
+      check_types(file);
     }
     return broken_;
   }
@@ -129,6 +130,25 @@ class Walk {
         if (reached != layer && !may_reach.at(layer).contains(reached)) {
           broken_.push_back(place + layer + " may not use " + reached + ", reached through " + include.name);
         }
+      }
+    }
+  }
+
+  // Two types with one name compile and link without a word, and then one is destroyed by the other's destructor.
+  void check_types(const File& file) {
+    static const std::regex opens(R"(namespace ?([\w:]*) \{)");
+    static const std::regex defines(R"((?:class|struct|union|enum class) (?:\[\[\w+\]\] )?([\w:]+)(?: final)? [:{].*)");
+    std::vector<std::string> scopes = {""};  // an unnamed namespace is called like its file
+    std::ifstream in(root_ / file);
+    std::smatch match;
+    for (std::string text; std::getline(in, text);) {
+      if (std::regex_match(text, match, opens)) {
+        scopes.push_back(scopes.back() + (match.length(1) == 0 ? file : match.str(1)) + "::");
+      } else if (text.starts_with("}  // namespace") && scopes.size() > 1) {
+        scopes.pop_back();
+      } else if (std::regex_match(text, match, defines)) {
+        const auto& [name, first] = *types_.try_emplace(scopes.back() + match.str(1), file).first;
+        if (first != file) broken_.push_back(file + ": " + name + " is also defined in " + first);
       }
     }
   }
@@ -169,6 +189,7 @@ class Walk {
   fs::path root_;
   std::set<File> files_;
   std::map<File, LayerNames> reach_;
+  std::map<std::string, File> types_;
   std::vector<std::string> broken_;
 };
 

@@ -60,6 +60,15 @@ TEST_F(Layers, SiblingsDoNotMeet) {
   EXPECT_THAT(broken_layer_rules(root_), ElementsAre(HasSubstr("node may not use storage")));
 }
 
+TEST_F(Layers, NoTypeIsDefinedTwice) {
+  const std::string text = "namespace keel {\nnamespace {\nstruct Own {};\n}  // namespace\nclass Commands {\n};\n";
+  file("src/node/commands.cpp", text);
+  file("src/sqlite/commands.cpp", text);
+  file("src/sim/commands.cpp", "namespace keel::sim {\nclass Commands {\n};\n");
+  EXPECT_THAT(broken_layer_rules(root_),
+              ElementsAre("src/sqlite/commands.cpp: keel::Commands is also defined in src/node/commands.cpp"));
+}
+
 TEST_F(Layers, ADetourIsSeen) {
   file("include/keel/node/node.hpp", "");
   file("src/port/submit.hpp", "#include \"keel/node/node.hpp\"\n");
