@@ -14,7 +14,7 @@ function(keel_layer name)
   add_library(${target} ${sources})
   target_include_directories(${target} PRIVATE "${PROJECT_SOURCE_DIR}/src")
   if(name MATCHES "^(asio|client|replica)$")
-    keel_precompile(${target} asio Boost::headers)
+    keel_precompile(${target} asio Boost::headers fmt::fmt)
   else()
     keel_precompile(${target} std)
   endif()
@@ -61,6 +61,7 @@ function(keel_embed target header namespace folder)
                      DEPENDS ${files} "${script}"
                      COMMENT "Embedding the page of ${target}" VERBATIM)
   target_sources(${target} PRIVATE "${embedded}")
+  set_source_files_properties("${embedded}" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)  # so clang-tidy needs no build
 endfunction()
 
 # Private settings of single layers.

@@ -40,6 +40,25 @@ if(KEEL_SANITIZE)
   add_link_options(-fsanitize=${KEEL_SANITIZE})
 endif()
 
+# Tests run most code for much less time than it takes to optimize it. KEEL_COLD_OPTIONS are for that code.
+# docs/internal/ci-time.md says what each group of options saves.
+set(KEEL_COLD_OPTIONS)
+if(KEEL_QUICK_BUILD AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  # Inlines small functions and little else. This compiles as fast as -O0, which has many more functions to emit.
+  set(KEEL_COLD_OPTIONS -fno-inline-functions-called-once -fno-ipa-modref -fno-tree-pta -fno-tree-fre -fno-tree-dse
+                        -fno-tree-dominator-opts -fno-tree-loop-optimize -fno-dse -fno-forward-propagate
+                        -Wno-maybe-uninitialized)
+elseif(KEEL_QUICK_BUILD)
+  set(KEEL_COLD_OPTIONS -O0)
+  if(KEEL_SANITIZE MATCHES "address")
+    # These add a check to every use of a pointer. ASan or a crash reports most of what they find.
+    add_compile_options(-fno-sanitize=null,alignment,vptr,object-size,function,pointer-overflow)
+    # Less machine code, generated as with -O0.
+    add_compile_options(-fsanitize-address-outline-instrumentation "SHELL:-mllvm -fast-isel"
+                        "SHELL:-mllvm -optimize-regalloc=0")
+  endif()
+endif()
+
 if(PROJECT_IS_TOP_LEVEL)
   find_program(KEEL_CCACHE ccache)
   if(KEEL_CCACHE AND NOT CMAKE_DISABLE_PRECOMPILE_HEADERS)
@@ -61,7 +80,8 @@ endif()
 
 # keel_precompile(<target> <set> [<targets whose headers are in the set>...])
 #
-# Precompiles cmake/pch/<set>.hpp once and uses it for all targets that name the set.
+# Precompiles cmake/pch/<set>.hpp once and uses it for all targets that name the set. All that the simulator runs
+# has the set `std`; the other sets are cold.
 function(keel_precompile target set)
   if(NOT TARGET pch_${set})
     set(source "${PROJECT_BINARY_DIR}/pch/${set}.cpp")
@@ -71,4 +91,8 @@ function(keel_precompile target set)
     target_precompile_headers(pch_${set} PRIVATE "${PROJECT_SOURCE_DIR}/cmake/pch/${set}.hpp")
   endif()
   target_precompile_headers(${target} REUSE_FROM pch_${set})
+  if(NOT set STREQUAL "std")
+    target_compile_options(pch_${set} PRIVATE ${KEEL_COLD_OPTIONS})
+    target_compile_options(${target} PRIVATE ${KEEL_COLD_OPTIONS})
+  endif()
 endfunction()

@@ -19,6 +19,23 @@ if(KEEL_SANITIZE)
   set(sanitized KEEL_SANITIZED)
   list(FILTER apps EXCLUDE REGEX "^keel-(check|demo)$")  # they handle no foreign bytes
 endif()
+if(KEEL_SANITIZE AND KEEL_QUICK_BUILD)
+  include(quick.cmake)
+endif()
+foreach(app IN LISTS left_out_apps)
+  list(REMOVE_ITEM apps ${app})
+  set_target_properties(${app} app_${app} PROPERTIES EXCLUDE_FROM_ALL ON)
+endforeach()
+
+# keel_sources(<variable> <folder>): the sources in this folder of tests/ that are not left out.
+function(keel_sources variable folder)
+  file(GLOB found RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" CONFIGURE_DEPENDS "${folder}/*.cpp")
+  foreach(pattern IN LISTS left_out_sources)
+    list(FILTER found EXCLUDE REGEX "^${pattern}")
+  endforeach()
+  list(TRANSFORM found PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/")
+  set(${variable} ${found} PARENT_SCOPE)
+endfunction()
 
 # keel_test(<target> FROM <sources> LINKS <targets> [PROPERTIES ...] [LANES <filter>...])
 # A timeout only ends a test that hangs; no test measures itself by it. Of the tests that a lane's filter selects, only one
@@ -27,17 +44,13 @@ function(keel_test target)
   cmake_parse_arguments(ARG "" "" "FROM;LINKS;PROPERTIES;LANES" ${ARGN})
   keel_no_unity(${ARG_FROM})
   add_executable(${target} ${ARG_FROM})
-  set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 32)  # also in the tree of the mutants
+  set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)  # also in the tree of the mutants
   target_include_directories(${target} PRIVATE support "${PROJECT_SOURCE_DIR}/src")
   target_compile_definitions(${target} PRIVATE KEEL_SOURCE_DIR="${PROJECT_SOURCE_DIR}" ${sanitized})
-  target_link_libraries(${target} PRIVATE ${ARG_LINKS} GTest::gmock GTest::gtest_main)
-  keel_precompile(${target} test GTest::gmock)
-  if(KEEL_SANITIZE)  # optimizing instrumented tests takes much longer than running them
-    target_compile_options(${target} PRIVATE -O0)
-    target_compile_options(pch_test PRIVATE -O0)
-  endif()
-  if(KEEL_SANITIZE AND target MATCHES "^(sim_tests|unit_node|unit_storage)$")
-    # The linker keeps the first copy of each inline function. In these long tests that should be the optimized one.
+  target_link_libraries(${target} PRIVATE ${ARG_LINKS} GTest::gmock GTest::gtest_main fmt::fmt)
+  keel_precompile(${target} test GTest::gmock fmt::fmt)
+  if(KEEL_SANITIZE MATCHES "address" AND KEEL_QUICK_BUILD)
+    # The linker keeps the first copy of each inline function. That should be the optimized one.
     set(first base raft wire port node storage sim)
     list(TRANSFORM first REPLACE ".+" "$<TARGET_FILE:keel_\\0>")
     target_link_options(${target} PRIVATE LINKER:--whole-archive ${first} LINKER:--no-whole-archive)
@@ -53,8 +66,12 @@ function(keel_test target)
     if(lanes GREATER 1)
       set(lock RESOURCE_LOCK "${target} ${lane}")
     endif()
+    if(NOT lane MATCHES "-")
+      string(APPEND lane "-")
+    endif()
+    string(JOIN ":" filter ${lane} ${left_out_tests})
     # Without "pretty" names, which contain spaces: ctest could not remember how long those tests take.
-    gtest_discover_tests(${target} TEST_PREFIX ${target}. TEST_FILTER ${lane} DISCOVERY_MODE PRE_TEST DISCOVERY_TIMEOUT 60
+    gtest_discover_tests(${target} TEST_PREFIX ${target}. TEST_FILTER ${filter} DISCOVERY_MODE PRE_TEST DISCOVERY_TIMEOUT 60
                          NO_PRETTY_TYPES NO_PRETTY_VALUES
                          PROPERTIES TIMEOUT ${timeout} ${lock} ${ARG_PROPERTIES})
   endforeach()
@@ -88,7 +105,7 @@ endfunction()
 file(GLOB unit_folders CONFIGURE_DEPENDS LIST_DIRECTORIES true "unit/*")
 foreach(folder IN LISTS unit_folders)
   cmake_path(GET folder FILENAME name)
-  file(GLOB sources CONFIGURE_DEPENDS "${folder}/*.cpp")
+  keel_sources(sources unit/${name})
   keel_target_of(${name} links)
   if(sources AND NOT links STREQUAL "NOTFOUND")
     if(name STREQUAL "node")
@@ -101,12 +118,12 @@ foreach(folder IN LISTS unit_folders)
   endif()
 endforeach()
 
-file(GLOB sources CONFIGURE_DEPENDS "scenario/*.cpp")
+keel_sources(sources scenario)
 if(sources)
   keel_test(scenario FROM ${sources} LINKS keel_sim)
 endif()
 
-file(GLOB sources CONFIGURE_DEPENDS "sim/*.cpp")
+keel_sources(sources sim)
 if(sources)
   set(links keel_sim)
   if(TARGET app_keelkv)  # its machine, in random runs
@@ -118,7 +135,7 @@ if(sources)
   keel_test(sim_tests FROM ${sources} LINKS ${links} keel_client PROPERTIES COST 5)
 endif()
 
-file(GLOB sources CONFIGURE_DEPENDS "process/*.cpp")
+keel_sources(sources process)
 if(KEEL_SANITIZE)
   list(FILTER sources EXCLUDE REGEX "/process/(keel_sim|keel_check|demo)_")
 endif()
@@ -156,7 +173,7 @@ if(sources AND apps)
 endif()
 
 # The page of a trace, and its diagrams, in a headless Chromium.
-if(TARGET keel-sim)
+if(TARGET keel-sim AND NOT KEEL_SANITIZE)
   find_program(KEEL_NODE node REQUIRED)
   find_program(KEEL_CHROMIUM chromium REQUIRED)
   find_program(KEEL_CHROMEDRIVER chromedriver REQUIRED)
@@ -170,33 +187,33 @@ if(TARGET keel-sim)
                    "${KEEL_CHROMEDRIVER}" "${KEEL_CHROMIUM}"
                    "${diagrams}/node_modules/@mermaid-js/tiny/dist/mermaid.tiny.js" "${diagrams}"
                    "${PROJECT_SOURCE_DIR}/docs/scenarios")
-  math(EXPR timeout "300 * ${patience}")
-  set_tests_properties(trace_page trace_mermaid PROPERTIES TIMEOUT ${timeout} COST 20)
+  set_tests_properties(trace_page trace_mermaid PROPERTIES TIMEOUT 300 COST 20)
 endif()
 
 # The page of the admin port, likewise.
-if(TARGET keelkv)
+if(TARGET keelkv AND NOT KEEL_SANITIZE)
   find_program(KEEL_NODE node REQUIRED)
   find_program(KEEL_CHROMIUM chromium REQUIRED)
   find_program(KEEL_CHROMEDRIVER chromedriver REQUIRED)
   add_test(NAME admin_page
            COMMAND "${KEEL_NODE}" "${CMAKE_CURRENT_SOURCE_DIR}/page/admin_page.mjs" "$<TARGET_FILE:keelkv>"
                    "${KEEL_CHROMEDRIVER}" "${KEEL_CHROMIUM}" "${CMAKE_CURRENT_BINARY_DIR}/page")
-  math(EXPR timeout "120 * ${patience}")
-  set_tests_properties(admin_page PROPERTIES TIMEOUT ${timeout})
+  set_tests_properties(admin_page PROPERTIES TIMEOUT 120)
 endif()
 
 # libFuzzer follows what these do with an input. The core and the simulator have no parsers, and would only be slower.
 if(KEEL_FUZZ)
   foreach(target keel_wire keel_port keel_storage keel_node keel_asio keel_client keel_replica app_keelkv)
     if(TARGET ${target})
-      target_compile_options(${target} PRIVATE -fsanitize-coverage=inline-8bit-counters,pc-table,trace-cmp)
+      target_compile_options(${target} PRIVATE -fsanitize-coverage=inline-8bit-counters,pc-table
+                             $<$<NOT:$<BOOL:${KEEL_QUICK_BUILD}>>:-fsanitize-coverage=trace-cmp>)
     endif()
   endforeach()
 endif()
 
 # A target is named <layer or app>_<what> and links that layer or app; with any other name it links every layer.
-file(GLOB sources CONFIGURE_DEPENDS "fuzz/*.cpp")
+add_library(fuzz_replay OBJECT EXCLUDE_FROM_ALL fuzz/replay/main.cpp)
+keel_sources(sources fuzz)
 foreach(source IN LISTS sources)
   cmake_path(GET source STEM name)
   string(REGEX REPLACE "_.*" "" owner ${name})
@@ -213,28 +230,16 @@ foreach(source IN LISTS sources)
   set(corpus "${CMAKE_CURRENT_SOURCE_DIR}/fuzz/corpus/${name}")
   if(KEEL_FUZZ)
     target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
-    add_test(NAME fuzz_${name}.corpus COMMAND fuzz_${name} -runs=0 "${corpus}")
+    set(grown "${PROJECT_BINARY_DIR}/corpus/${name}")  # after the replay, it looks for new inputs for a moment
+    file(MAKE_DIRECTORY "${grown}")
+    add_test(NAME fuzz_${name}.corpus
+             COMMAND fuzz_${name} -max_total_time=2 -malloc_limit_mb=256 "${grown}" "${corpus}")
   else()
-    target_sources(fuzz_${name} PRIVATE fuzz/replay/main.cpp)
+    target_link_libraries(fuzz_${name} PRIVATE fuzz_replay)
     add_test(NAME fuzz_${name}.corpus COMMAND fuzz_${name} "${corpus}")
   endif()
   set_tests_properties(fuzz_${name}.corpus PROPERTIES TIMEOUT 120)
 endforeach()
-
-# The tests that are worth running under ThreadSanitizer, and under AddressSanitizer and UndefinedBehaviorSanitizer.
-# ./dev names the same ones for ctest.
-add_custom_target(threaded_tests)
-add_custom_target(memory_tests)
-foreach(name storage sqlite transport asio replica client)
-  if(TARGET unit_${name})
-    add_dependencies(threaded_tests unit_${name})
-  endif()
-endforeach()
-get_property(targets DIRECTORY PROPERTY BUILDSYSTEM_TARGETS)
-list(FILTER targets INCLUDE REGEX "^(unit_(wire|storage|sqlite|rocksdb|lmdb|transport|node|asio|replica|client|keelkv)|sim_tests|process_tests|fuzz_.*)$")
-if(targets)
-  add_dependencies(memory_tests ${targets})
-endif()
 
 # Each example is a separate project that uses an installed Keel, as a user's project would.
 file(GLOB examples CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/examples/*/CMakeLists.txt")
@@ -246,19 +251,16 @@ if(examples AND NOT KEEL_SANITIZE)
   add_test(NAME install_tree
            COMMAND ${CMAKE_COMMAND} --install "${PROJECT_BINARY_DIR}" --component dev --prefix "${prefix}")
   set_tests_properties(install_tree PROPERTIES FIXTURES_SETUP install_tree TIMEOUT 60)
-  # With pkg-config and no CMake.
   add_test(NAME pkg_config
-           COMMAND sh -c "PKG_CONFIG_PATH=$(find '${prefix}' -name pkgconfig) && export PKG_CONFIG_PATH && \
-'${CMAKE_CXX_COMPILER}' -o '${PROJECT_BINARY_DIR}/hello-pkg-config' '${PROJECT_SOURCE_DIR}/examples/hello/main.cpp' \
-$(pkg-config --cflags --libs keel)")
+           COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/install/with-pkg-config" "${CMAKE_CXX_COMPILER}" "${prefix}" keel
+                   "${PROJECT_BINARY_DIR}/examples/hello")
+  set_tests_properties(pkg_config PROPERTIES FIXTURES_REQUIRED example_hello TIMEOUT 300)
   if(KEEL_WITH_SQLITE)
     add_test(NAME pkg_config_sqlite
-             COMMAND sh -c "PKG_CONFIG_PATH=$(find '${prefix}' -name pkgconfig) && export PKG_CONFIG_PATH && \
-'${CMAKE_CXX_COMPILER}' -o '${PROJECT_BINARY_DIR}/bank-pkg-config' '${PROJECT_SOURCE_DIR}/examples/bank/main.cpp' \
-$(pkg-config --cflags --libs keel-sqlite)")
-    set_tests_properties(pkg_config_sqlite PROPERTIES FIXTURES_REQUIRED install_tree TIMEOUT 300)
+             COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/install/with-pkg-config" "${CMAKE_CXX_COMPILER}" "${prefix}" keel-sqlite
+                     "${PROJECT_BINARY_DIR}/examples/bank")
+    set_tests_properties(pkg_config_sqlite PROPERTIES FIXTURES_REQUIRED example_bank TIMEOUT 300)
   endif()
-  set_tests_properties(pkg_config PROPERTIES FIXTURES_REQUIRED install_tree TIMEOUT 300)
   foreach(example IN LISTS examples)
     cmake_path(GET example PARENT_PATH folder)
     cmake_path(GET folder FILENAME name)
@@ -267,7 +269,8 @@ $(pkg-config --cflags --libs keel-sqlite)")
                      --build-generator ${CMAKE_GENERATOR} --build-options
                      -DCMAKE_PREFIX_PATH=${prefix} -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER} -DCMAKE_BUILD_TYPE=None
                      --test-command ${CMAKE_CTEST_COMMAND} --output-on-failure --no-tests=error)
-    set_tests_properties(example_${name} PROPERTIES FIXTURES_REQUIRED install_tree TIMEOUT 300)
+    set_tests_properties(example_${name} PROPERTIES FIXTURES_REQUIRED install_tree FIXTURES_SETUP example_${name}
+                                                    TIMEOUT 300 COST 8)
   endforeach()
   add_test(NAME other_project COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/install/check" "${PROJECT_SOURCE_DIR}"
                                       "${PROJECT_BINARY_DIR}/other-project" "${prefix}")

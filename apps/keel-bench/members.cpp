@@ -76,7 +76,7 @@ class ThreeMembers::Process {
     const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(milliseconds);
     for (;;) {
       end_if_interrupted();
-      while (heard_.find('\n') != std::string::npos) {
+      while (heard_.contains('\n')) {
         const std::string line = heard_.substr(0, heard_.find('\n'));
         heard_.erase(0, line.size() + 1);
         if (line.starts_with(word)) return line;
@@ -89,7 +89,7 @@ class ThreeMembers::Process {
   [[nodiscard]] bool has_heard(const std::string& word) {
     while (more(0)) {
     }
-    return heard_.find(word) != std::string::npos;
+    return heard_.contains(word);
   }
 
  private:

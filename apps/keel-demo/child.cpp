@@ -43,7 +43,7 @@ keel::Result<int> open_log(const std::string& log) {
 keel::Result<std::string> first_line(int fd, std::chrono::milliseconds patience) {
   const auto deadline = Clock::now() + patience;
   std::string text;
-  while (text.find('\n') == std::string::npos) {
+  while (!text.contains('\n')) {
     const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(deadline - Clock::now());
     pollfd wait{fd, POLLIN, 0};
     if (left.count() <= 0 || poll(&wait, 1, static_cast<int>(left.count())) <= 0) {

@@ -182,7 +182,7 @@ RunOptions run_options(const Flags& flags) {
 std::string quoted(const std::string& word) {
   const auto plain = [](char c) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-           std::string_view("-_./+,:@%").find(c) != std::string_view::npos;
+           std::string_view("-_./+,:@%").contains(c);
   };
   if (!word.empty() && std::ranges::all_of(word, plain)) return word;
   std::string text = "'";

@@ -1,3 +1,4 @@
 #include <boost/asio.hpp>
+#include <fmt/format.h>
 
 #include "std.hpp"

@@ -1,3 +1,8 @@
+#include <fstream>
+#include <future>
+#include <random>
+
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

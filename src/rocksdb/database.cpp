@@ -126,7 +126,7 @@ Result<void> RocksdbDatabase::connect() {
   const auto opened = rocksdb::DB::Open(all, options_.directory.string(), wanted, &open->handles, &db);
   if (!opened.ok()) {
     Error error = error_of(opened, options_.directory);
-    if (error.message.find("/LOCK") != std::string::npos) {
+    if (error.message.contains("/LOCK")) {
       error = {ErrorCode::locked, fmt::format("{}: the database is still open, in this or another program: close it",
                                               options_.directory.string())};
     }

@@ -47,6 +47,9 @@ export class Browser {
     return this.call('POST', '/execute/async', {script, args: []});
   }
 
+  // Fails if Mermaid cannot parse the diagram.
+  parseMermaid(text) { return this.value('mermaid.parse(arguments[0]).then(() => true)', text); }
+
   // Renders a diagram on a page with Mermaid, and counts its elements. Returns `error` if the diagram does not parse.
   drawMermaid(text) {
     const script = `const [text, done] = arguments;

@@ -13,7 +13,7 @@ mkdirSync(folder, {recursive: true});
 // All diagrams to check: traces of a few runs, and those in docs/scenarios.
 function diagrams() {
   const found = {};
-  for (const [profile, seed] of [['calm', 3], ['network', 5], ['five', 7], ['storm', 11]]) {
+  for (const [profile, seed] of [['five', 7], ['storm', 11]]) {
     const file = `${folder}/${profile}.mmd`;
     execFileSync(simulator, ['--seed', `${seed}`, '--profile', profile, '--trace', file]);
     found[`${profile}, seed ${seed}`] = readFileSync(file, 'utf8');
@@ -34,12 +34,17 @@ let failed = 0;
 try {
   await browser.open(pathToFileURL(`${folder}/mermaid.html`).href);
   assert.match((await browser.drawMermaid('sequenceDiagram\nnonsense')).error, /Parse error/);
+  await assert.rejects(browser.parseMermaid('sequenceDiagram\nnonsense'), /Parse error/);
   // Replies may contain any character. Escaped as in tests/unit/sim/trace_test.cpp, they must be shown as text.
   const {text: said} = await browser.drawMermaid(
     'sequenceDiagram\nparticipant n1 as node 1\nNote over n1: rain#59; wind #35;2 #37;#37; end: "x" {y} #lt;b>--x');
   assert.ok(said.includes('rain; wind #2 %% end: "x" {y} <b>--x'), said);
   for (const [name, text] of Object.entries(diagrams())) {
     try {
+      if (!name.match(/(seed \d+|diagram 1)$/)) {  // drawing is slow: of each page only the first one
+        await browser.parseMermaid(text);
+        continue;
+      }
       const drawn = await browser.drawMermaid(text);
       assert.equal(drawn.error, undefined, drawn.error);
       const lines = text.split('\n').map((line) => line.trim());

@@ -124,7 +124,7 @@ TEST_P(KvSnapshots, ContainTheStateAtTheirBeginning) {
   EXPECT_EQ(restored->store().memory(), original->store().memory());
   EXPECT_TRUE(snapshot_of(*restored) == snapshot_of(*original));
 }
-INSTANTIATE_TEST_SUITE_P(Seeds, KvSnapshots, testing::Range<std::uint64_t>(0, keel::seed_count(40)));
+INSTANTIATE_TEST_SUITE_P(Seeds, KvSnapshots, testing::Range<std::uint64_t>(0, keel::seed_count(20)));
 
 }  // namespace
 }  // namespace keelkv

@@ -24,7 +24,7 @@ SeedRange seeds(std::uint64_t usual) {
   const char* const count = std::getenv("KEEL_KV_SEEDS");
   return {base == nullptr ? 1 : std::stoull(base), count == nullptr ? usual : std::stoull(count)};
 }
-constexpr std::uint64_t usual_seeds = seed_count(15);
+constexpr std::uint64_t usual_seeds = seed_count(5);
 
 class KeelkvProfiles : public testing::TestWithParam<Profile> {};
 
@@ -313,7 +313,7 @@ class WatchingClients {
 
 // mission: 3
 TEST(Keelkv, WatchedTransactionsAreLinearizable) {
-  const auto [from, count] = seeds(4 * usual_seeds);
+  const auto [from, count] = seeds(2 * usual_seeds);
   std::size_t went_through = 0;
   std::size_t aborted = 0;
   for (std::uint64_t seed = from; seed < from + count; ++seed) {

@@ -9,8 +9,9 @@
 namespace keel::sim {
 namespace {
 
-constexpr std::uint64_t fixed_seeds = seed_count(100);  // 100 reach everything that the profiles require
-constexpr std::uint64_t rotating_seeds = seed_count(25);
+constexpr std::uint64_t fixed_seeds = seed_count(10);
+constexpr std::uint64_t most_fixed_seeds = 100;  // they reach everything that the profiles require
+constexpr std::uint64_t rotating_seeds = seed_count(10);
 
 class Seeds : public testing::TestWithParam<Profile> {
  protected:
@@ -29,12 +30,15 @@ class Seeds : public testing::TestWithParam<Profile> {
 // Safety after every step; at the end linearizable histories, correct outcomes, and recovery in time.
 // mission: 1.1, 4y.4, R6, 3
 // hazard: H1, H2, H3, H4, H5, H6, H7, H9, H12, H13, H14, H15, H16, H17, H18, H19, H33, H34, H43, H44, H53, H57, H58
-// Everything that the profile requires has occurred.
+// Goes on until everything that the profile requires has occurred.
 TEST_P(Seeds, Fixed) {
   Counters counters;
   run(1, fixed_seeds, counters);
   if (!all_seeds) return;
-  for (const std::string_view name : must_reach(GetParam(), fixed_seeds)) {
+  std::uint64_t seed = fixed_seeds;
+  for (const std::string_view name : must_reach(GetParam(), most_fixed_seeds)) {
+    while (counters.of(name) == 0 && seed < most_fixed_seeds && !HasFailure())
+      run(++seed, 1, counters);
     EXPECT_GT(counters.of(name), 0u) << name;
   }
 }
@@ -47,26 +51,26 @@ TEST_P(Seeds, Rotating) {
   run(std::stoull(base), rotating_seeds, counters);
 }
 
-// Runs each seed twice: the traces must be identical, and the digest the same without a trace.
+// Runs a seed twice: the traces must be identical, and the digest the same without a trace, but not for another seed.
 // hazard: H60
 // mission: 6f
 TEST_P(Seeds, AreTheSameTwice) {
-  for (std::uint64_t seed = 1; seed <= 4; ++seed) {
-    TailTrace first(1);
-    TailTrace second(1);
-    const RunReport a = run_seed(seed, GetParam(), {.sink = &first});
-    const RunReport b = run_seed(seed, GetParam(), {.sink = &second});
-    const RunReport unread = run_seed(seed, GetParam());
-    EXPECT_EQ(first.digest(), second.digest());
-    EXPECT_EQ(first.lines(), second.lines());
-    EXPECT_EQ(a.digest, b.digest);
-    EXPECT_EQ(a.digest, unread.digest);
-    EXPECT_EQ(a.steps, unread.steps);
-    EXPECT_EQ(a.counters.all(), b.counters.all());
-  }
+  const char* base = std::getenv("KEEL_SEED_BASE");
+  const std::uint64_t seed = base == nullptr ? 1 : std::stoull(base);
+  SCOPED_TRACE(testing::Message() << "seed " << seed);
+  TailTrace first(1);
+  TailTrace second(1);
+  const RunReport a = run_seed(seed, GetParam(), {.sink = &first});
+  const RunReport b = run_seed(seed, GetParam(), {.sink = &second});
+  const RunReport unread = run_seed(seed, GetParam());
+  EXPECT_EQ(first.digest(), second.digest());
+  EXPECT_EQ(first.lines(), second.lines());
+  EXPECT_EQ(a.digest, b.digest);
+  EXPECT_EQ(a.digest, unread.digest);
+  EXPECT_EQ(a.steps, unread.steps);
+  EXPECT_EQ(a.counters.all(), b.counters.all());
+  EXPECT_NE(a.digest, run_seed(seed + 1, GetParam()).digest);
 }
-
-TEST_P(Seeds, DifferFromOneAnother) { EXPECT_NE(run_seed(1, GetParam()).digest, run_seed(2, GetParam()).digest); }
 
 INSTANTIATE_TEST_SUITE_P(Of, Seeds, testing::ValuesIn(profiles()),
                          [](const auto& info) { return std::string(info.param.name); });

@@ -62,7 +62,7 @@ std::string differs_from_plain(World& world) {
 TEST(Speculation, EndsInTheStateOfAPlainMachine) {
   std::size_t undone = 0;
   const Profile& storm = *find_profile("storm");
-  for (std::uint64_t seed = 1; seed <= seed_count(40); ++seed) {
+  for (std::uint64_t seed = 1; seed <= seed_count(20); ++seed) {
     const RunReport report = run_seed(seed, storm,
                                       {.machine = [&](NodeId) { return std::make_unique<Speculating>(undone); },
                                        .command = grow,

@@ -442,7 +442,7 @@ Result<HostPort> parse_host_port(std::string_view text) {
   const bool bracketed = host.front() == '[';
   if (bracketed && (host.size() < 3 || host.back() != ']')) return refuse();
   if (bracketed) host = host.substr(1, host.size() - 2);
-  if (!bracketed && host.find(':') != std::string_view::npos) return refuse();
+  if (!bracketed && host.contains(':')) return refuse();
   if (host.find_first_of("[]") != std::string_view::npos) return refuse();
   if (!fits_into_lines(host)) {
     return fail(ErrorCode::invalid,
@@ -452,7 +452,7 @@ Result<HostPort> parse_host_port(std::string_view text) {
 }
 
 std::string to_string(const HostPort& address) {
-  const bool needs_brackets = address.host.find(':') != std::string::npos;
+  const bool needs_brackets = address.host.contains(':');
   return needs_brackets ? fmt::format("[{}]:{}", address.host, address.port)
                         : fmt::format("{}:{}", address.host, address.port);
 }

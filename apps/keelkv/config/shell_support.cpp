@@ -57,7 +57,7 @@ std::string value_of(const CLI::Option& option) {
 
 enum class ValueKind { other, choice, file, directory };
 ValueKind kind_of(std::string_view value) {
-  if (value.find('|') != value.npos) return ValueKind::choice;
+  if (value.contains('|')) return ValueKind::choice;
   return value.ends_with("FILE") ? ValueKind::file : value.ends_with("DIR") ? ValueKind::directory : ValueKind::other;
 }
 

@@ -99,7 +99,7 @@ std::string to_text(long double value) {
   char text[5120];
   const int size = std::snprintf(text, sizeof text, "%.17Lf", value);
   std::string_view out(text, static_cast<std::size_t>(size));
-  if (out.find('.') != std::string_view::npos) {
+  if (out.contains('.')) {
     while (out.ends_with('0'))
       out.remove_suffix(1);
     if (out.ends_with('.')) out.remove_suffix(1);

@@ -53,7 +53,7 @@ std::uint64_t container_memory(const std::filesystem::path& root) {
     const std::string controllers = "," + line.substr(first + 1, second - first - 1) + ",";
     const std::string group = line.substr(second + 1);
     if (controllers == ",,") least = std::min(least, group_limit(groups, group, "memory.max"));
-    if (controllers.find(",memory,") != std::string::npos)
+    if (controllers.contains(",memory,"))
       least = std::min(least, group_limit(groups / "memory", group, "memory.limit_in_bytes"));
   }
   return least;

@@ -15,7 +15,7 @@ constexpr unsigned lines_in_interval = 5;
 constexpr std::size_t max_kinds = 1024;
 
 // The line without numbers and addresses. Hexadecimal digits are removed because of IPv6 addresses and hashes.
-std::string kind_of(std::string_view line) {
+std::string kind_of_line(std::string_view line) {
   std::string kind;
   std::ranges::copy_if(line, std::back_inserter(kind),
                        [](unsigned char c) { return std::isxdigit(c) == 0 && c != '.' && c != ':'; });
@@ -26,7 +26,7 @@ std::string kind_of(std::string_view line) {
 
 std::optional<std::uint64_t> RepeatLimit::pass(std::string_view line, Instant now) {
   if (kinds_.size() >= max_kinds) kinds_.clear();
-  const auto [found, is_new] = kinds_.try_emplace(kind_of(line), Kind{.since = now});
+  const auto [found, is_new] = kinds_.try_emplace(kind_of_line(line), Kind{.since = now});
   Kind& kind = found->second;
   if (now - kind.since >= interval) {
     kind.since = now;

@@ -210,9 +210,8 @@ class AdminCall::Exchange : public std::enable_shared_from_this<Exchange> {
       : resolver_(loop), stream_(loop), done_(std::move(done)) {
     request_.method(change ? http::verb::post : http::verb::get);
     request_.target(target);
-    request_.set(
-        http::field::host,
-        (address.host.find(':') == std::string::npos ? address.host : "[" + address.host + "]") + ":" + address.port);
+    request_.set(http::field::host,
+                 (address.host.contains(':') ? "[" + address.host + "]" : address.host) + ":" + address.port);
     if (!address.token.empty()) request_.set(http::field::authorization, "Bearer " + address.token);
     if (change) request_.set(http::field::content_type, "application/json");
     if (change) request_.set("Keel-Request", "1");

@@ -14,7 +14,7 @@ std::string at(Index index) { return "index " + std::to_string(index.value()); }
 std::string in(Term term) { return "term " + std::to_string(term.value()); }
 
 // The beginning of a command or reply, which may be of any length and hold any bytes.
-std::string quoted(std::string_view bytes) {
+std::string in_quotes(std::string_view bytes) {
   constexpr std::size_t shown = 200;
   if (bytes.size() <= shown) return json_string(bytes);
   return json_string(bytes.substr(0, shown)) + "... (" + std::to_string(bytes.size()) + " bytes)";
@@ -334,16 +334,16 @@ void SafetyChecks::applied(NodeId node, const Command& command, std::string_view
                                         at(command.index) + ", which is not the committed one");
   }
   if (entry.digest != digest || entry.term != command.term) {
-    violate("state machine safety", node_text(node) + " applies " + quoted(text) + " at " + at(command.index) +
+    violate("state machine safety", node_text(node) + " applies " + in_quotes(text) + " at " + at(command.index) +
                                         ", where " + node_text(entry.first.node) + " applied " +
-                                        quoted(entry.first.command));
+                                        in_quotes(entry.first.command));
   } else if (entry.first.reply != reply) {
     const bool again = entry.first.node == node;
-    violate("state machine safety", "different replies to command " + quoted(text) + " at " + at(command.index) + ": " +
-                                        node_text(entry.first.node) + " replied " + quoted(entry.first.reply) + ", " +
-                                        (again ? "and after a restart " : node_text(node) + " replied ") +
-                                        quoted(reply) +
-                                        ". A state machine's replies must depend only on the commands before them");
+    violate("state machine safety",
+            "different replies to command " + in_quotes(text) + " at " + at(command.index) + ": " +
+                node_text(entry.first.node) + " replied " + in_quotes(entry.first.reply) + ", " +
+                (again ? "and after a restart " : node_text(node) + " replied ") + in_quotes(reply) +
+                ". A state machine's replies must depend only on the commands before them");
   }
 }
 

@@ -9,6 +9,7 @@
 #include "keelkv/data/row_reader.hpp"
 #include "keelkv/data/snapshot_format.hpp"
 #include "machine_fixture.hpp"
+#include "seeds.hpp"
 #include "snapshot_bytes.hpp"
 
 namespace keelkv {
@@ -130,7 +131,7 @@ TEST_P(WhileASnapshotIsRead, CommandsDoNotChangeIt) {
   Machine machine;
   fill_large(machine);
   const Bytes expected = snapshot_of(machine);
-  for (std::size_t before = 0; before < expected.size() / 1000; before += 1 + before / 4) {
+  for (std::size_t before = 0; before < expected.size() / 1000; before += 1 + before / (keel::all_seeds ? 4 : 1)) {
     Machine changing;
     fill_large(changing);
     const auto source = changing->snapshot().value();

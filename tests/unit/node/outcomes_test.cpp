@@ -1,6 +1,7 @@
 #include <random>
 
 #include "cluster.hpp"
+#include "seeds.hpp"
 
 namespace keel::test {
 namespace {
@@ -199,7 +200,7 @@ TEST_P(Storm, ReportedOutcomesAreTrue) {  // mission: 3, R4; hazard: H57, H59
   }
 }
 
-INSTANTIATE_TEST_SUITE_P(Seeds, Storm, testing::Range(1u, 41u));
+INSTANTIATE_TEST_SUITE_P(Seeds, Storm, testing::Range<unsigned>(1, 1 + seed_count(40)));
 
 }  // namespace
 }  // namespace keel::test

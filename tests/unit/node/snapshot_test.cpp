@@ -125,12 +125,12 @@ TEST_F(Snapshotting, LogStaysWithinBounds) {
 }
 
 TEST_F(Snapshotting, AreTakenAfterSomeTimeIfThereWereCommands) {
-  change_options = [](NodeOptions& options) { options.snapshot_interval = 1h; };
+  change_options = [](NodeOptions& options) { options.snapshot_interval = 1min; };
   crash(1), start(1), lead(1);
   submit(1);
   ASSERT_TRUE(take(1)->ok());
   const Index first = node(1).status().snapshot;
-  executor_.advance(2h);
+  executor_.advance(2min);
   EXPECT_EQ(node(1).status().snapshot, first) << "nothing has changed since";
   submit(1);
   executor_.advance(1s);

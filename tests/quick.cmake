@@ -1,0 +1,43 @@
+# What the presets asan-quick and tsan-quick leave out, to keep CI short. The presets asan and tsan leave out nothing of this,
+# and a new test is in all four. docs/internal/ci-time.md has the costs.
+#
+#   left_out_sources   regular expressions for the beginnings of paths in this folder; these files are not compiled
+#   left_out_tests     GoogleTest patterns; these tests are not run
+#   left_out_apps      programs that are not built
+
+# These have neither threads nor bytes from outside, or the random runs go through the same code.
+set(left_out_sources "unit/(base|raft|port|sim|layers|keel-[a-z]+|keelctl)/" "scenario/")
+
+if(KEEL_SANITIZE MATCHES "thread")
+  list(APPEND left_out_sources
+       # Only one thread.
+       "sim/" "fuzz/" "unit/(wire|node|client)/"
+       "unit/storage/(content_store|data_directory|log_check|memory|posix_io|sim_disk|snapshot|wal)_"
+       "unit/asio/(limited_log|message_reader|stream_corpus|tcp_(bytes|conformance|options|refusal|silence))_"
+       "unit/replica/(admin_request|admin_texts|cluster_watch|recover|report)_"
+       # The same threads as in the other tests of this store.
+       "unit/sqlite/sqlite_crash_")
+  set(left_out_tests "Sim*" "PosixDiskLarge*")
+
+  # Of the simulator, the remaining tests need only the disk.
+  get_target_property(sources keel_sim SOURCES)
+  list(FILTER sources INCLUDE REGEX "/sim_(disk|files)\\.cpp$")
+  set_target_properties(keel_sim PROPERTIES SOURCES "${sources}")
+else()
+  set(left_out_apps keelctl keel-sim keel-check keel-demo)
+  list(APPEND left_out_sources
+       # The tools.
+       "process/(keelctl|shell_support|keelkv_(admin|members|trace))_" "sim/(planted|schedule)_"
+       # The same server with other networks, directories or clients.
+       "process/keelkv_(directory|network|log|clients)_" "process/(name_server|routed_cluster)"
+       # Crashes of databases, whose libraries are not instrumented.
+       "process/store_power_" "unit/(rocksdb|sqlite)/[a-z]+_crash_"
+       # A flipped bit at every byte; the fuzzers and the random runs damage files too.
+       "sim/damage_")
+  set(left_out_tests
+      # They repeat a few lines up to a limit or for a long time.
+      "GlobSteps.*" "TransactionWork.GoesBy*" "*.ExpiredCommandsLeakNothing" "*.WhatItPromisesToHoldFits" "*.Benchmark*"
+      "*.AClientWhoseReadsTakeLong*" "WalDamage.OfAnyByte*"
+      # They run the same code as other tests.
+      "*DiskLarge*" "*.AreTheSameTwice/*" "*AreFound" "Sessions.WithoutThem*")
+endif()
