@@ -48,8 +48,9 @@ if(KEEL_QUICK_BUILD AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   set(KEEL_COLD_OPTIONS -fno-inline-functions-called-once -fno-ipa-modref -fno-tree-pta -fno-tree-fre -fno-tree-dse
                         -fno-tree-dominator-opts -fno-tree-loop-optimize -fno-dse -fno-forward-propagate
                         -Wno-maybe-uninitialized)
-elseif(KEEL_QUICK_BUILD)
+elseif(KEEL_QUICK_BUILD AND KEEL_SANITIZE)
   set(KEEL_COLD_OPTIONS -O0)
+  add_compile_options(-g0)  # reports name functions; for lines, repeat the test without KEEL_QUICK_BUILD
   if(KEEL_SANITIZE MATCHES "address")
     # These add a check to every use of a pointer. ASan or a crash reports most of what they find.
     add_compile_options(-fno-sanitize=null,alignment,vptr,object-size,function,pointer-overflow)

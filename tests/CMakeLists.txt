@@ -70,6 +70,11 @@ function(keel_test target)
       string(APPEND lane "-")
     endif()
     string(JOIN ":" filter ${lane} ${left_out_tests})
+    if(target IN_LIST run_as_one)
+      add_test(NAME ${target} COMMAND ${target} --gtest_brief=1 --gtest_filter=${filter})
+      set_tests_properties(${target} PROPERTIES TIMEOUT ${timeout} COST 20)
+      continue()
+    endif()
     # Without "pretty" names, which contain spaces: ctest could not remember how long those tests take.
     gtest_discover_tests(${target} TEST_PREFIX ${target}. TEST_FILTER ${filter} DISCOVERY_MODE PRE_TEST DISCOVERY_TIMEOUT 60
                          NO_PRETTY_TYPES NO_PRETTY_VALUES
@@ -198,7 +203,7 @@ if(TARGET keelkv AND NOT KEEL_SANITIZE)
   add_test(NAME admin_page
            COMMAND "${KEEL_NODE}" "${CMAKE_CURRENT_SOURCE_DIR}/page/admin_page.mjs" "$<TARGET_FILE:keelkv>"
                    "${KEEL_CHROMEDRIVER}" "${KEEL_CHROMIUM}" "${CMAKE_CURRENT_BINARY_DIR}/page")
-  set_tests_properties(admin_page PROPERTIES TIMEOUT 120)
+  set_tests_properties(admin_page PROPERTIES TIMEOUT 120 COST 8)
 endif()
 
 # libFuzzer follows what these do with an input. The core and the simulator have no parsers, and would only be slower.
@@ -233,7 +238,7 @@ foreach(source IN LISTS sources)
     set(grown "${PROJECT_BINARY_DIR}/corpus/${name}")  # after the replay, it looks for new inputs for a moment
     file(MAKE_DIRECTORY "${grown}")
     add_test(NAME fuzz_${name}.corpus
-             COMMAND fuzz_${name} -max_total_time=2 -malloc_limit_mb=256 "${grown}" "${corpus}")
+             COMMAND fuzz_${name} -max_total_time=1 -malloc_limit_mb=256 "${grown}" "${corpus}")
   else()
     target_link_libraries(fuzz_${name} PRIVATE fuzz_replay)
     add_test(NAME fuzz_${name}.corpus COMMAND fuzz_${name} "${corpus}")

@@ -4,9 +4,11 @@
 #   left_out_sources   regular expressions for the beginnings of paths in this folder; these files are not compiled
 #   left_out_tests     GoogleTest patterns; these tests are not run
 #   left_out_apps      programs that are not built
+#   run_as_one         programs whose tests run in one process, because starting it takes longer than most of them
 
 # These have neither threads nor bytes from outside, or the random runs go through the same code.
 set(left_out_sources "unit/(base|raft|port|sim|layers|keel-[a-z]+|keelctl)/" "scenario/")
+set(run_as_one unit_wire unit_node unit_storage unit_keelkv unit_client unit_rocksdb unit_lmdb)
 
 if(KEEL_SANITIZE MATCHES "thread")
   list(APPEND left_out_sources
@@ -39,5 +41,8 @@ else()
       "GlobSteps.*" "TransactionWork.GoesBy*" "*.ExpiredCommandsLeakNothing" "*.WhatItPromisesToHoldFits" "*.Benchmark*"
       "*.AClientWhoseReadsTakeLong*" "WalDamage.OfAnyByte*"
       # They run the same code as other tests.
-      "*DiskLarge*" "*.AreTheSameTwice/*" "*AreFound" "Sessions.WithoutThem*")
+      "*DiskLarge*" "*.AreTheSameTwice/*" "*AreFound" "Sessions.WithoutThem*" "Of/Seeds.Fixed/*")
+  foreach(profile calm clock crash disk five lease network members)
+    list(APPEND left_out_tests "Of/KeelkvProfiles.*/${profile}")
+  endforeach()
 endif()

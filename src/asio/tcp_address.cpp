@@ -25,7 +25,7 @@ Result<SplitAddress> split_address(std::string_view address) {
   const std::string_view port = colon == address.npos ? std::string_view{} : address.substr(colon + 1);
   const bool bracketed = host.size() >= 2 && host.front() == '[' && host.back() == ']';
   if (bracketed) host = host.substr(1, host.size() - 2);
-  const bool ambiguous = !bracketed && host.find(':') != host.npos;
+  const bool ambiguous = !bracketed && host.contains(':');
   if (host.empty() || ambiguous || !is_port(port)) {
     return fail(ErrorCode::invalid,
                 fmt::format("invalid address '{}': expected host:port, or [address]:port for IPv6, with a port from 0 "

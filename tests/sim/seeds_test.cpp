@@ -13,6 +13,11 @@ constexpr std::uint64_t fixed_seeds = seed_count(10);
 constexpr std::uint64_t most_fixed_seeds = 100;  // they reach everything that the profiles require
 constexpr std::uint64_t rotating_seeds = seed_count(10);
 
+std::uint64_t first_rotating_seed() {
+  const char* base = std::getenv("KEEL_SEED_BASE");
+  return base == nullptr ? most_fixed_seeds + 1 : std::stoull(base);
+}
+
 class Seeds : public testing::TestWithParam<Profile> {
  protected:
   static void run(std::uint64_t from, std::uint64_t count, Counters& counters) {
@@ -43,20 +48,17 @@ TEST_P(Seeds, Fixed) {
   }
 }
 
-// Different seeds each time. KEEL_SEED_BASE sets the first one, to repeat a failure.
+// In CI, different seeds each time. KEEL_SEED_BASE sets the first one, to repeat a failure.
 TEST_P(Seeds, Rotating) {
-  const char* base = std::getenv("KEEL_SEED_BASE");
-  if (base == nullptr) GTEST_SKIP() << "KEEL_SEED_BASE is not set";
   Counters counters;
-  run(std::stoull(base), rotating_seeds, counters);
+  run(first_rotating_seed(), rotating_seeds, counters);
 }
 
 // Runs a seed twice: the traces must be identical, and the digest the same without a trace, but not for another seed.
 // hazard: H60
 // mission: 6f
 TEST_P(Seeds, AreTheSameTwice) {
-  const char* base = std::getenv("KEEL_SEED_BASE");
-  const std::uint64_t seed = base == nullptr ? 1 : std::stoull(base);
+  const std::uint64_t seed = first_rotating_seed();
   SCOPED_TRACE(testing::Message() << "seed " << seed);
   TailTrace first(1);
   TailTrace second(1);

@@ -15,11 +15,12 @@ struct OnSqlite {
   void crash(std::unique_ptr<LogStore> old) { old.reset(); }
   bool run_until(const std::function<bool()>& done) { return executor->run_until(done); }
   bool fail_writes() {
-    test::CrashVfs::get().crash_at(1);
+    files.crash_at(1);
     return true;
   }
-  ~OnSqlite() { test::CrashVfs::get().crash_at(0); }
+  ~OnSqlite() { files.crash_at(0); }
 
+  test::CrashVfs& files = test::CrashVfs::get();  // registered before the database is opened
   std::unique_ptr<test::TestExecutor> executor = std::make_unique<test::TestExecutor>();
   std::unique_ptr<test::TemporaryDirectory> directory = std::make_unique<test::TemporaryDirectory>();
   SqliteStore store{{.file = directory->path() / "log.db", .schema = {}, .execute = {}}};
