@@ -397,9 +397,9 @@ void answer_stopped(Executor& executor, Completion<T> done) {
 constexpr auto ignore = [](const auto&) {};
 
 // The timeout and the deadline of a call as one deadline.
-std::optional<Instant> earliest_end(const auto& options, Instant now) {
+std::optional<Instant> earliest_end(const auto& options, const Executor& executor) {
   if (!options.timeout) return options.deadline;
-  const Instant end = now + *options.timeout;
+  const Instant end = executor.now() + *options.timeout;
   return options.deadline ? std::min(*options.deadline, end) : end;
 }
 
@@ -418,7 +418,7 @@ void Node::submit(ByteView command, SubmitOptions options, Completion<Applied> d
   check_thread(impl_->executor);
   if (!done) done = ignore;
   if (is_over(impl_->state)) return answer_stopped(impl_->executor, std::move(done));
-  options.deadline = earliest_end(options, impl_->executor.now());
+  options.deadline = earliest_end(options, impl_->executor);
   impl_->submit(command, std::move(options), std::move(done));
 }
 
@@ -426,7 +426,7 @@ void Node::read(ReadOptions options, Completion<Index> done) {
   check_thread(impl_->executor);
   if (!done) done = ignore;
   if (is_over(impl_->state)) return answer_stopped(impl_->executor, std::move(done));
-  options.deadline = earliest_end(options, impl_->executor.now());
+  options.deadline = earliest_end(options, impl_->executor);
   impl_->read(options, std::move(done));
 }
 

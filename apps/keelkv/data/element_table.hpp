@@ -41,6 +41,14 @@ class ElementTable {
   [[nodiscard]] const Place* home(std::uint64_t hash) const {
     return places_.empty() ? nullptr : &places_[home_of(hash)];
   }
+  // The first element with this hash, if any. Does not touch it.
+  [[nodiscard]] const Element* guess(std::uint64_t hash) const {
+    if (places_.empty()) return nullptr;
+    std::size_t place = home_of(hash);
+    while (places_[place].element != nullptr && places_[place].hash != hash)
+      place = next(place);
+    return places_[place].element;
+  }
 
   // Another element must not have the same key.
   void insert(const HashedKey& key, Element* element) {

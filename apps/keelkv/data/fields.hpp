@@ -41,7 +41,9 @@ inline void append_text(std::string& out, std::string_view text) {
 // A count of items of at least one byte each, so it cannot exceed the number of remaining bytes.
 [[nodiscard]] inline std::optional<std::size_t> take_count(std::string_view& bytes) {
   const auto count = take_number(bytes);
-  return count && *count <= bytes.size() ? count : std::nullopt;
+  if (!count || *count > bytes.size()) return std::nullopt;
+  const std::size_t value = *count;  // GCC would copy the whole optional through memory, which is slow
+  return value;
 }
 
 [[nodiscard]] inline std::optional<std::string_view> take_text(std::string_view& bytes) {

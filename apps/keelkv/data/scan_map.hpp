@@ -26,6 +26,7 @@ inline void prefetch_bytes(const void* begin, std::size_t size) {
   asm volatile("");  // otherwise GCC removes calls of a function that only prefetches
   for (std::size_t at = 0; at < size; at += cache_line)
     __builtin_prefetch(static_cast<const std::byte*>(begin) + at);
+  if (size > 1) __builtin_prefetch(static_cast<const std::byte*>(begin) + size - 1);  // `begin` need not be aligned
 }
 
 // A hash map whose elements are also in an array, the row, and know their position in it. New elements are added at the
@@ -72,19 +73,15 @@ class ScanMap {
   // about as long as one. `held` does the same for what an element holds.
   template <class Held>
   void prefetch(std::span<const std::uint64_t> hashes, Held held) const {
-    const auto element_at_home = [this](std::uint64_t hash) -> const Element* {
-      const auto* const home = table_of(hash).home(hash);
-      return home == nullptr ? nullptr : home->element;
-    };
     for (const std::uint64_t hash : hashes)
       prefetch_bytes(table_of(hash).home(hash), 1);
     for (const std::uint64_t hash : hashes) {
-      if (const Element* const element = element_at_home(hash)) prefetch_bytes(element, sizeof(Element));
+      if (const Element* const element = table_of(hash).guess(hash)) prefetch_bytes(element, sizeof(Element));
     }
     for (const std::uint64_t hash : hashes) {
-      const Element* const element = element_at_home(hash);
+      const Element* const element = table_of(hash).guess(hash);
       if (element == nullptr) continue;
-      prefetch_bytes(element->first.data(), 1);
+      prefetch_bytes(element->first.data(), std::min<std::size_t>(element->first.size(), 64));
       held(element->second.value);
     }
   }

@@ -116,7 +116,7 @@ Result<void> DecodedEntry::take_command(std::string_view& bytes) {
   for (std::size_t i = 0; i < *count; ++i) {
     const auto word = take_text(bytes);
     if (!word) return fail(ErrorCode::corrupt, fmt::format("invalid size of argument {} of a command", i));
-    words_.push_back(*word);
+    words_.emplace_back(word->data(), word->size());
   }
   ends_.push_back(words_.size());
   return {};

@@ -21,11 +21,15 @@ class InputBuffer {
     if (begin_ == end_) begin_ = end_ = 0;
   }
 
-  // Free space for the next read, never empty. Invalidates views of the readable bytes.
-  [[nodiscard]] std::span<char> writable() {
+  // Prepares for the next read. Invalidates views of the readable bytes.
+  void make_room() {
     if (begin_ == end_ && capacity_ > usual_size) reset();
     if (begin_ > 0 && capacity_ - end_ < capacity_ / 4) slide();
     if (end_ == capacity_) grow();
+  }
+  // Free space for the next read, never empty. Calls `make_room`.
+  [[nodiscard]] std::span<char> writable() {
+    make_room();
     return {bytes_.get() + end_, capacity_ - end_};
   }
   void commit(std::size_t size) { end_ += size; }

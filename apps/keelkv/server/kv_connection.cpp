@@ -1,9 +1,12 @@
 #include "keelkv/server/kv_connection.hpp"
 
+#include <sys/socket.h>
+#include <unistd.h>
+
 #include <algorithm>
+#include <cerrno>
 #include <utility>
 
-#include <boost/asio/buffer.hpp>
 #include <fmt/format.h>
 
 #include "keelkv/commands/command_table.hpp"
@@ -42,14 +45,14 @@ RespLimits limits_of(const KvSettings& settings) {
 
 KvConnection::KvConnection(KvServer& server, tcp::socket socket, std::uint64_t id)
     : server_(server),
-      socket_(std::move(socket)),
       parser_(limits_of(server.settings())),
       target_(std::make_shared<ReplyTarget>(RespVersion::resp2, server.settings().max_client_output,
                                             server.reply_budget())) {
   error_code ignored;
   session_.id = id;
-  session_.peer = describe(socket_.remote_endpoint(ignored));
-  session_.local = describe(socket_.local_endpoint(ignored));
+  session_.peer = describe(socket.remote_endpoint(ignored));
+  session_.local = describe(socket.local_endpoint(ignored));
+  socket_ = socket.release(ignored);
   session_.authenticated = server.settings().password.empty();
   session_.since = session_.last_active = server.executor().now();
 }
@@ -65,39 +68,35 @@ void KvConnection::close() {
   server_.log().debug("client {}: closed", session_.id);
   server_.add_memory(-static_cast<std::int64_t>(accounted_));
   server_.write_line().leave(write_turn);
-  error_code ignored;
-  socket_.close(ignored);
+  server_.poller().remove(socket_);
+  ::close(std::exchange(socket_, -1));
   server_.closed(*this);
 }
 
 void KvConnection::receive() {
   if (receiving_ || closed_ || ending_ || input_ended_ || waiting_ != Waiting::no) return;
   receiving_ = true;
-  const auto room = input_.writable();
-  socket_.async_read_some(boost::asio::buffer(room.data(), room.size()),
-                          [self = boost::intrusive_ptr(this)](const error_code& error, std::size_t bytes) {
-                            self->received(error, bytes);
-                          });
+  input_.make_room();  // now, so that a large buffer is freed even if nothing more arrives
+  if (!server_.poller().await_readable(socket_, *this)) close();
 }
 
-void KvConnection::received(const error_code& error, std::size_t bytes) {
+void KvConnection::on_readable() {
   receiving_ = false;
-  if (closed_) return;
-  session_.last_active = server_.executor().now();
-  if (error == boost::asio::error::eof) {
-    input_ended_ = true;  // a half-closed connection still gets its replies
-  } else if (error) {
-    return close();
-  }
-  input_.commit(bytes);
+  server_.touched(*this);  // which also keeps this object alive
+  const auto room = input_.writable();
+  const ssize_t bytes = ::recv(socket_, room.data(), room.size(), 0);
+  if (bytes < 0 && errno == EAGAIN) return;
+  if (bytes < 0) return close();
+  if (bytes == 0) input_ended_ = true;  // a half-closed connection still gets its replies
+  input_.commit(static_cast<std::size_t>(bytes));
   process();
-  server_.touched(*this);
+  session_.last_active = turn_began_;
 }
 
 // Processes the received requests, up to one that must wait.
 void KvConnection::process() {
   waiting_ = Waiting::no;
-  turn_ends_ = server_.executor().now() + longest_turn;
+  turn_began_ = server_.executor().now();
   while (!closed_ && !ending_ && take_request()) {
   }
 }
@@ -230,9 +229,10 @@ bool KvConnection::run_write() {
 bool KvConnection::submit_scratch(std::size_t bytes) {
   target_->update(session_.version, server_.settings().max_client_output);
   const ReplyQueue::Place place = replies_.open();
-  server_.write_line().submitted(write_id(place), bytes);
+  server_.write_line().submitted(write_id(place), bytes, turn_began_);
+  const Instant deadline = turn_began_ + server_.settings().command_timeout;
   // A larger capture would make the completion allocate memory.
-  server_.replica().submit(std::as_bytes(std::span(server_.scratch())), target_, server_.deadline(),
+  server_.replica().submit(std::as_bytes(std::span(server_.scratch())), target_, deadline,
                            [self = boost::intrusive_ptr(this), place, bytes = static_cast<std::uint32_t>(bytes)](
                                Result<Applied> result) { self->write_done(place, bytes, std::move(result)); });
   if (server_.scratch().capacity() > usual_scratch) release(server_.scratch());
@@ -247,7 +247,7 @@ bool KvConnection::run_read(ReadHandler handler) {
 
 // Reads are executed here, and delay other clients and the node's heartbeats; writes are only forwarded to the log.
 bool KvConnection::turn_is_over() {
-  if (server_.executor().now() < turn_ends_) return false;
+  if (server_.executor().now() < turn_began_ + longest_turn) return false;
   wait(Waiting::for_turn);
   server_.touched(*this);
   return true;
@@ -391,13 +391,12 @@ void KvConnection::settle() {
 }
 
 void KvConnection::send() {
-  if (wait_writable_) return;
+  if (closed_ || wait_writable_) return;
   while (sent_ < output_.size()) {
-    error_code error;
-    sent_ += socket_.write_some(boost::asio::buffer(output_.data() + sent_, output_.size() - sent_), error);
-    if (!error) session_.last_active = server_.executor().now();
-    if (error == boost::asio::error::would_block) return wait_until_writable();
-    if (error) return close();
+    const ssize_t bytes = ::send(socket_, output_.data() + sent_, output_.size() - sent_, MSG_NOSIGNAL);
+    if (bytes < 0) return errno == EAGAIN ? wait_until_writable() : close();
+    sent_ += static_cast<std::size_t>(bytes);
+    session_.last_active = server_.executor().now();
   }
   sent_ = 0;
   if (output_.capacity() > usual_output) release(output_);
@@ -408,21 +407,20 @@ void KvConnection::send() {
 void KvConnection::wait_until_writable() {
   if (sent_ > output_.size() / 2) output_.erase(0, std::exchange(sent_, 0));
   wait_writable_ = true;
-  socket_.async_wait(tcp::socket::wait_write, [self = boost::intrusive_ptr(this)](const error_code& error) {
-    self->wait_writable_ = false;
-    if (self->closed_) return;
-    if (error) return self->close();
-    self->server_.touched(*self);
-  });
+  if (!server_.poller().await_writable(socket_, *this)) close();
+}
+
+void KvConnection::on_writable() {
+  wait_writable_ = false;
+  server_.touched(*this);
 }
 
 // Closing a socket with unread bytes sends a reset, which may cost the client our last reply.
 void KvConnection::end() {
-  error_code error;
-  socket_.shutdown(tcp::socket::shutdown_send, error);
+  ::shutdown(socket_, SHUT_WR);
   char unread[4096];
-  for (std::size_t drained = 0; !error && drained < drained_at_close;) {
-    drained += socket_.read_some(boost::asio::buffer(unread), error);
+  for (std::size_t drained = 0; drained < drained_at_close; drained += sizeof(unread)) {
+    if (::recv(socket_, unread, sizeof(unread), 0) <= 0) break;
   }
   close();
 }

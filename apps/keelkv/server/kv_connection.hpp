@@ -16,6 +16,7 @@
 #include "keelkv/resp/reply_target.hpp"
 #include "keelkv/resp/resp_parser.hpp"
 #include "keelkv/resp/resp_writer.hpp"
+#include "keelkv/server/socket_poller.hpp"
 #include "keelkv/server/write_line.hpp"
 
 namespace keelkv {
@@ -47,7 +48,8 @@ struct KvSession {
 // client is served for longer than `longest_turn` at a time, except that a request which has begun is completed.
 //
 // Kept alive by the server until it is closed, and by its operations in flight.
-class KvConnection : public boost::intrusive_ref_counter<KvConnection, boost::thread_unsafe_counter> {
+class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boost::thread_unsafe_counter>,
+                           SocketPoller::Owner {
  public:
   KvConnection(KvServer& server, boost::asio::ip::tcp::socket socket, std::uint64_t id);
 
@@ -85,7 +87,7 @@ class KvConnection : public boost::intrusive_ref_counter<KvConnection, boost::th
   enum class Waiting : std::uint8_t { no, for_writes, for_room, for_window, for_read, for_output, for_turn };
 
   void receive();
-  void received(const boost::system::error_code& error, std::size_t bytes);
+  void on_readable() override;
   void process();
   bool take_request();
   bool dispatch();
@@ -121,20 +123,21 @@ class KvConnection : public boost::intrusive_ref_counter<KvConnection, boost::th
   void time_committed(const Result<void>& result);
   void send();
   void wait_until_writable();
+  void on_writable() override;
   void end();
   void account();
   bool within_bounds();
   void close_for_output();
 
   KvServer& server_;
-  boost::asio::ip::tcp::socket socket_;
+  int socket_ = -1;  // open until `close`
   KvSession session_;
 
   InputBuffer input_;
   RespParser parser_;
   std::uint64_t consumed_ = 0;  // bytes of the client's stream processed so far
   Waiting waiting_ = Waiting::no;
-  Instant turn_ends_;
+  Instant turn_began_;
   bool receiving_ = false;
   bool input_ended_ = false;
   bool ending_ = false;  // read nothing more; close when all output is sent

@@ -86,6 +86,7 @@ Result<void> KvServer::listen() {
   if (acceptor_.set_option(tcp::acceptor::reuse_address(true), error)) return refused(error);
   if (acceptor_.bind(endpoint, error)) return refused(error);
   if (acceptor_.listen(boost::asio::socket_base::max_listen_connections, error)) return refused(error);
+  if (auto opened = poller_.open(executor_); !opened) return opened;
   accept();
   watch_idleness();
   return {};
@@ -142,6 +143,7 @@ void KvServer::stop() {
   settle_touched();
   while (!connections_.empty())
     connections_.begin()->second->close();
+  poller_.close();
 }
 
 void KvServer::closed(KvConnection& connection) { connections_.erase(connection.session().id); }

@@ -19,6 +19,7 @@
 #include "keelkv/server/machine_memory.hpp"
 #include "keelkv/server/read_clock.hpp"
 #include "keelkv/server/roster.hpp"
+#include "keelkv/server/socket_poller.hpp"
 #include "keelkv/server/write_line.hpp"
 
 namespace keelkv {
@@ -69,6 +70,7 @@ class KvServer {
   void closed(KvConnection& connection);
   [[nodiscard]] bool stopping() const { return stopping_; }
   [[nodiscard]] AsioExecutor& executor() const { return executor_; }
+  [[nodiscard]] SocketPoller& poller() { return poller_; }
   [[nodiscard]] KvSettings& settings() const { return settings_; }
   [[nodiscard]] KvReplica& replica() const { return replica_; }
   [[nodiscard]] const KvMachine& machine() const { return machine_; }
@@ -118,6 +120,7 @@ class KvServer {
   std::shared_ptr<ReadClock> read_clock_ = std::make_shared<ReadClock>(executor_, replica_, machine_);
   spdlog::logger& log_;
   boost::asio::ip::tcp::acceptor acceptor_;
+  SocketPoller poller_;
   Instant started_;
   KvGate gate_{*this};
   Roster roster_;

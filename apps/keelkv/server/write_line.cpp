@@ -34,9 +34,7 @@ bool WriteLine::admits(KvConnection& connection, std::size_t bytes) {
   return false;
 }
 
-void WriteLine::submitted(std::uint64_t write, std::size_t bytes) {
-  window_.submitted(write, bytes, server_.executor().now());
-}
+void WriteLine::submitted(std::uint64_t write, std::size_t bytes, Instant now) { window_.submitted(write, bytes, now); }
 
 void WriteLine::answered(std::uint64_t write, std::size_t bytes, bool succeeded) {
   window_.answered(write, bytes, server_.executor().now(), succeeded);

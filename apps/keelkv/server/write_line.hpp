@@ -40,7 +40,7 @@ class WriteLine {
   // Whether the connection may submit a write of `bytes` bytes now. If not, it joins the line, and KvServer::touched is
   // called for it when it should ask again.
   [[nodiscard]] bool admits(KvConnection& connection, std::size_t bytes);
-  void submitted(std::uint64_t write, std::size_t bytes);
+  void submitted(std::uint64_t write, std::size_t bytes, Instant now);
   void answered(std::uint64_t write, std::size_t bytes, bool succeeded);
   // The connection no longer wants to write.
   void leave(WriteTurn& turn);
