@@ -94,6 +94,7 @@ void add(Hash& hash, const Leader& leader) {
   }
   hash.add(leader.transfer ? leader.transfer->target : nobody).add(leader.transfer && leader.transfer->asked);
   hash.add(leader.transfer && leader.transfer->ask_again).add(leader.tried_to_hand_over);
+  if (leader.gathered) hash.add(leader.gathered->first);
 }
 
 }  // namespace

@@ -33,6 +33,9 @@ Result<void> validate(const RaftOptions& options) {
   if (options.lease < Duration::zero() || options.lease > std::chrono::minutes(1)) {
     return bad("lease", microseconds_text(options.lease), "from 0 (no leases) to 1 minute");
   }
+  if (options.max_append_delay < Duration::zero() || options.max_append_delay > std::chrono::milliseconds(100)) {
+    return bad("max_append_delay", microseconds_text(options.max_append_delay), "from 0 to 100 ms");
+  }
   if (options.stickiness && !options.check_quorum) {
     return bad("stickiness", "on", "off if check_quorum is off: a leader that hears no follower would never step down");
   }

@@ -305,6 +305,7 @@ void Raft::advance(Instant now) {
     if (lost_quorum(*leader, now_)) return leave_leadership(StepDownReason::lost_quorum);
     if (leader->transfer && now_ >= leader->transfer->deadline) end_transfer(*leader, TransferEnd::timed_out);
     if (now_ >= leader->heartbeat_due) handle_heartbeat_timer(*leader);
+    if (leader->gathered && now_ >= leader->gathered->until) leader->gathered.reset();
   } else if (now_ >= election_due_) {
     campaign(false);
   }
@@ -354,6 +355,7 @@ void Raft::written(WriteId id) {
   log_.set_stable(writes_.written(id, now_));
   check_disk_stall();
   if (auto* leader = std::get_if<Leader>(&role_)) {
+    leader->gathered.reset();
     maybe_commit(*leader);  // our own log counts only once it is durable
   } else if (auto* candidate = std::get_if<Candidate>(&role_)) {
     // Our own vote counts only once it is durable, and only in the campaign that cast it (H12, H13).
@@ -411,6 +413,7 @@ std::optional<Instant> Raft::next_deadline() const {
   const auto sooner = [&](Instant at) { next = next ? std::min(*next, at) : at; };
   if (const auto* leader = std::get_if<Leader>(&role_)) {
     sooner(leader->heartbeat_due);
+    if (leader->gathered) sooner(leader->gathered->until);
     if (leader->transfer) sooner(leader->transfer->deadline);
     if (const auto due = quorum_deadline(*leader)) sooner(*due);
   } else {

@@ -29,7 +29,21 @@ Result<LogPosition> Raft::propose(EntryKind kind, Payload payload, std::optional
                 "too many proposed bytes are not yet committed and durable on the leader; try again");
   }
   append(kind, std::move(payload));
+  if (options_.max_append_delay > Duration()) gather_last_entry(*leader, cost);
   return LogPosition{hard_state_.term, log_.last().index};
+}
+
+// To the peers this is only a slower network. The delay counts from the beginning of the write, so a leader whose disk
+// hangs delays nothing, and the followers commit without it (thesis 10.2.1).
+void Raft::gather_last_entry(Leader& leader, std::size_t bytes) {
+  constexpr std::size_t enough_for_a_message = 64u << 10;
+  if (!leader.gathered) {
+    const auto writing_since = writes_.current_since();
+    if (!writing_since || now_ >= *writing_since + options_.max_append_delay) return;
+    leader.gathered = {.first = log_.last().index, .until = *writing_since + options_.max_append_delay};
+  }
+  leader.gathered->bytes += bytes;
+  if (leader.gathered->bytes >= enough_for_a_message) leader.gathered.reset();
 }
 
 void Raft::append(EntryKind kind, Payload payload) {
@@ -47,7 +61,7 @@ void Raft::replicate(Leader& leader) {
 
 void Raft::replicate_to(Leader& leader, Progress& peer) {
   while (peer.can_send(options_)) {
-    const Index last = log_.last().index;
+    const Index last = leader.gathered ? leader.gathered->first.previous() : log_.last().index;
     const bool probes = peer.state == ReplicationState::probe;
     if (peer.next > last && !probes) return;
     if (peer.next <= log_.base().index) {

@@ -62,6 +62,7 @@ struct KvSettings {
   std::uint64_t log_cache = 64u << 20;
   std::uint64_t snapshot_rate = 0;  // bytes a second; 0: no limit
   std::uint64_t max_append_bytes = 1u << 20;
+  Duration max_append_delay = std::chrono::milliseconds(2);
   std::uint64_t max_append_entries = 4096;
   std::uint64_t max_inflight_messages = 64;
   std::uint64_t max_inflight_bytes = 32u << 20;

@@ -256,6 +256,7 @@ void KvProcess::tune(NodeOptions& options) const {
   options.raft.write_stall_timeout = settings_.disk_stall_timeout;
   options.raft.log_cache_bytes = settings_.log_cache;
   options.raft.max_append_bytes = settings_.max_append_bytes;
+  options.raft.max_append_delay = settings_.max_append_delay;
   options.raft.max_append_entries = settings_.max_append_entries;
   options.raft.max_inflight_messages = settings_.max_inflight_messages;
   options.raft.max_inflight_bytes = settings_.max_inflight_bytes;

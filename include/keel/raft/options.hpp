@@ -41,6 +41,11 @@ struct RaftOptions {
   bool stickiness = true;    // ignore vote requests while a leader is heard (thesis 4.2.3); needs check_quorum
   bool split_vote_detection = true;
   bool eager_commit = true;  // send the new commit index at once, not with the next message
+  // A command that is proposed while the leader writes to its disk must wait for the next write, and on followers with the
+  // same disks too. So it may as well be sent later, together with others: when that write ends, 64 KiB have gathered, or
+  // the write has taken this long. With many independent clients that saves most messages. It delays commits only where
+  // the followers' disks are faster than the leader's. 0: commands are sent at once; at most 100 ms.
+  Duration max_append_delay{};
 
   std::size_t max_entry_bytes = 8u << 20;
   std::size_t max_append_bytes = 1u << 20;  // entries per message; a single entry always fits

@@ -254,6 +254,7 @@ class Raft {
   void handle_append_reply(const Message& message, const AppendReply& reply);
   void handle_heartbeat_reply(const Message& message, const HeartbeatReply& reply);
   void append(EntryKind kind, Payload payload);
+  void gather_last_entry(Leader& leader, std::size_t bytes);
   void replicate(Leader& leader);
   void replicate_to(Leader& leader, Progress& peer);
   void request_fetch(Leader& leader, Progress& peer);

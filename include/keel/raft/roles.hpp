@@ -75,6 +75,14 @@ struct Lease {
   bool operator==(const Lease&) const = default;
 };
 
+// The end of a leader's log that is not sent yet: see RaftOptions::max_append_delay.
+struct Gathered {
+  Index first;
+  Instant until;
+  std::size_t bytes = 0;
+  bool operator==(const Gathered&) const = default;
+};
+
 // Replicates the log, decides what is committed, and confirms reads.
 struct Leader {
   Index term_start;    // this term's first entry; nothing is committed, and no read served, before it is committed
@@ -85,6 +93,7 @@ struct Leader {
   Ring<LeaderRead> reads;     // ordered by `round`; those without a round come last
   std::uint64_t fetches = 0;  // numbers the fetches, so that late results are recognised
   Lease lease;
+  std::optional<Gathered> gathered;
   std::optional<Transfer> transfer;
   Instant next_preference{};        // when to look again for a member with a higher priority
   bool tried_to_hand_over = false;  // this leader must go, and has asked a successor to take over

@@ -24,7 +24,10 @@ struct WriteAheadLogOptions {
   // At this size `stats().free_bytes` is 0. The log still accepts writes, so that a vote never fails for lack of a few
   // hundred bytes.
   std::uint64_t max_log_bytes = ~std::uint64_t{0};
-  std::uint32_t spare_segments = 1;  // how many of the files freed by compaction are kept for reuse
+  // How many of the files freed by compaction are kept for reuse. A reused file need not be filled with zeros first, so more
+  // of them make a busy log faster. But in such a file, damage to the last record before a crash looks like a torn write
+  // (docs/guarantees.md).
+  std::uint32_t spare_segments = 1;
   // Source of the salts that mark the records of a segment. It must be secret, or a client could write a payload that
   // looks like a record.
   Seed salt_seed;

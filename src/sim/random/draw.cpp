@@ -84,6 +84,7 @@ WorldOptions draw_world(const Profile& profile, Random random) {
   if (has(profile.faults, Fault::members)) options.founders = founders;
   const Duration lease = micros(random, 50ms, raft.election_timeout);
   if (has(profile.faults, Fault::leases)) options.lease = lease;
+  if (random.chance(0.4)) raft.max_append_delay = micros(random, 100us, 10ms);
   return options;
 }
 

@@ -50,6 +50,7 @@ void each_setting(S& schedule, F f) {
   f("write_stall_timeout", raft.write_stall_timeout);
   f("split_vote_detection", raft.split_vote_detection);
   f("eager_commit", raft.eager_commit);
+  f("max_append_delay", raft.max_append_delay);
   f("max_append_entries", raft.max_append_entries);
   f("max_append_bytes", raft.max_append_bytes);
   f("max_inflight_messages", raft.max_inflight_messages);
