@@ -137,7 +137,7 @@ if(sources)
     list(FILTER sources EXCLUDE REGEX "/sim/keelkv_")
   endif()
   # The longest ones start early.
-  keel_test(sim_tests FROM ${sources} LINKS ${links} keel_client PROPERTIES COST 5)
+  keel_test(sim_tests FROM ${sources} LINKS ${links} keel_client PROPERTIES COST 5 ${sim_properties})
 endif()
 
 keel_sources(sources process)

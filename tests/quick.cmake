@@ -19,7 +19,7 @@ if(KEEL_SANITIZE MATCHES "thread")
        "unit/replica/(admin_request|admin_texts|cluster_watch|recover|report)_"
        # The same threads as in the other tests of this store.
        "unit/sqlite/sqlite_crash_")
-  set(left_out_tests "Sim*" "PosixDiskLarge*")
+  set(left_out_tests "Sim*" "PosixDiskLarge*" "*.TooManyBytesAreRefusedByName")
 
   # Of the simulator, the remaining tests need only the disk.
   get_target_property(sources keel_sim SOURCES)
@@ -39,10 +39,12 @@ else()
   set(left_out_tests
       # They repeat a few lines up to a limit or for a long time.
       "GlobSteps.*" "TransactionWork.GoesBy*" "*.ExpiredCommandsLeakNothing" "*.WhatItPromisesToHoldFits" "*.Benchmark*"
-      "*.AClientWhoseReadsTakeLong*" "WalDamage.OfAnyByte*"
+      "*.AClientWhoseReadsTakeLong*" "WalDamage.OfAnyByte*" "*.TooManyBytesAreRefusedByName" "*.AProducerThatIsTooFast*"
       # They run the same code as other tests.
-      "*DiskLarge*" "*.AreTheSameTwice/*" "*AreFound" "Sessions.WithoutThem*" "Of/Seeds.Fixed/*")
+      "*DiskLarge*" "*DiskMiddle*" "*.AreTheSameTwice/*" "*AreFound" "Sessions.WithoutThem*" "Of/Seeds.Fixed/*")
   foreach(profile calm clock crash disk five lease network members)
-    list(APPEND left_out_tests "Of/KeelkvProfiles.*/${profile}")
+    list(APPEND left_out_tests "Of/KeelkvProfiles.*/${profile}" "Fixed/LateData.*/${profile}")
   endforeach()
+  # This check doubles the time of random runs. The other tests keep it.
+  set(sim_properties ENVIRONMENT_MODIFICATION ASAN_OPTIONS=string_append::detect_stack_use_after_return=0)
 endif()

@@ -58,6 +58,8 @@ std::vector<std::string> KeelkvCluster::command(std::size_t node) const {
 bool KeelkvCluster::start(std::size_t node, void (*before_exec)(), const std::vector<std::string>& more_flags) {
   auto words = command(node);
   words.insert(words.end(), more_flags.begin(), more_flags.end());
+  // Filling larger files with zeros would be most of what a short test writes.
+  if (std::ranges::count(words, "--segment-size") == 0) words.insert(words.end(), {"--segment-size", "4mb"});
   auto process = std::make_unique<ChildProcess>(std::move(words), before_exec);
   const bool ready =
       process->out().wait_for([](std::string_view said) { return said.find('\n') != said.npos; }, in(patience));

@@ -12,6 +12,7 @@
 #include "replica/admin/event_record.hpp"
 #include "replica/admin/http_server.hpp"
 #include "reserved_port.hpp"
+#include "small_files.hpp"
 #include "temporary_directory.hpp"
 #include "test_executor.hpp"
 
@@ -38,7 +39,8 @@ class AdminPort : public testing::Test {
                           .directory = folder_.path() / "1",
                           .election_timeout = 100ms,
                           .heartbeat_interval = 30ms,
-                          .admin = std::move(admin)},
+                          .admin = std::move(admin),
+                          .tune = test::use_small_files},
                          machine_);
   }
   void start() {

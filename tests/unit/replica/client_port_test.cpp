@@ -18,6 +18,7 @@
 #include "keel/replica.hpp"
 #include "keel/replica/admin_client.hpp"
 #include "reserved_port.hpp"
+#include "small_files.hpp"
 #include "temporary_directory.hpp"
 
 namespace keel {
@@ -74,9 +75,9 @@ class ClientPortTest : public testing::Test {
             .directory = folder_.path() / std::to_string(i + 1),
             .election_timeout = servers_.size() == 1 ? 100ms : 1000ms,
             .heartbeat_interval = 30ms,
-            .clients = {.listen = address(i), .answer = [this, i](std::string_view query) {
-                          return servers_[i].state->total.answer(query);
-                        }}};
+            .clients = {.listen = address(i),
+                        .answer = [this, i](std::string_view query) { return servers_[i].state->total.answer(query); }},
+            .tune = test::use_small_files};
   }
   [[nodiscard]] std::string address(std::size_t i) const {
     return "127.0.0.1:" + std::to_string(servers_[i].clients.number());

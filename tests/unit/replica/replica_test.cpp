@@ -16,6 +16,7 @@
 #include "keel/base/assert.hpp"
 #include "keel/replica/recover.hpp"
 #include "reserved_port.hpp"
+#include "small_files.hpp"
 #include "temporary_directory.hpp"
 
 namespace keel {
@@ -76,7 +77,8 @@ class ReplicaTest : public testing::Test {
             .directory = folder_.path() / std::to_string(id),
             .election_timeout = ports_.size() == 1 ? 100ms : 1000ms,  // several need patience on a busy machine
             .heartbeat_interval = 30ms,
-            .observer = &transfers_};
+            .observer = &transfers_,
+            .tune = test::use_small_files};
   }
   void start(std::uint64_t id) {
     TestMember& started = members_[id - 1];

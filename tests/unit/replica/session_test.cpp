@@ -13,6 +13,7 @@
 
 #include "keel/replica.hpp"
 #include "reserved_port.hpp"
+#include "small_files.hpp"
 #include "snapshot_bytes.hpp"
 #include "temporary_directory.hpp"
 
@@ -96,6 +97,7 @@ class SessionTest : public testing::Test {
             .election_timeout = ports_.size() == 1 ? 100ms : 1000ms,
             .heartbeat_interval = 30ms,
             .tune = [this, i](ReplicaSettings& settings) {
+              test::use_small_files(settings);
               settings.wrap = [this, i](Transport& tcp) -> Transport& { return members_[i].ear.wrap(tcp); };
             }};
   }
