@@ -89,8 +89,8 @@ void KvConnection::on_readable() {
   if (bytes < 0) return close();
   if (bytes == 0) input_ended_ = true;  // a half-closed connection still gets its replies
   input_.commit(static_cast<std::size_t>(bytes));
+  session_.last_active = server_.executor().now();
   process();
-  session_.last_active = turn_began_;
 }
 
 // Processes the received requests, up to one that must wait.
@@ -229,8 +229,9 @@ bool KvConnection::run_write() {
 bool KvConnection::submit_scratch(std::size_t bytes) {
   target_->update(session_.version, server_.settings().max_client_output);
   const ReplyQueue::Place place = replies_.open();
-  server_.write_line().submitted(write_id(place), bytes, turn_began_);
-  const Instant deadline = turn_began_ + server_.settings().command_timeout;
+  const Instant now = server_.executor().now();
+  server_.write_line().submitted(write_id(place), bytes, now);
+  const Instant deadline = now + server_.settings().command_timeout;
   // A larger capture would make the completion allocate memory.
   server_.replica().submit(std::as_bytes(std::span(server_.scratch())), target_, deadline,
                            [self = boost::intrusive_ptr(this), place, bytes = static_cast<std::uint32_t>(bytes)](
