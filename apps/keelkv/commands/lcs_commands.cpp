@@ -122,8 +122,10 @@ void lcs(KvView& view, Args args, RespWriter& reply) {
   }
   LcsOptions options;
   if (!read_options(args.subspan(3), options, reply)) return;
-  const std::string_view a = one == nullptr ? std::string_view() : one->text();
-  const std::string_view b = other == nullptr ? std::string_view() : other->text();
+  // If one string is empty, no steps are counted, so the table must not have a row for each byte of the other.
+  const bool any_empty = one == nullptr || other == nullptr || one->bytes() == 0 || other->bytes() == 0;
+  const std::string_view a = any_empty ? std::string_view() : one->text();
+  const std::string_view b = any_empty ? std::string_view() : other->text();
   if (a.size() * b.size() > max_cells) {
     return reply.error("ERR Insufficient memory, failed allocating transient memory for LCS");
   }

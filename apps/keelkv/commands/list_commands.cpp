@@ -14,10 +14,10 @@ namespace {
 
 enum class End : std::uint8_t { left, right };
 
-void push(ListValue& list, std::string_view element, End end) {
-  end == End::left ? list.push_front(element) : list.push_back(element);
+void push(ListValue& list, ListValue::Element element, End end) {
+  end == End::left ? list.push_front(std::move(element)) : list.push_back(std::move(element));
 }
-std::string pop(ListValue& list, End end) { return end == End::left ? list.pop_front() : list.pop_back(); }
+ListValue::Element pop(ListValue& list, End end) { return end == End::left ? list.pop_front() : list.pop_back(); }
 
 template <End end, bool only_existing>
 void push(KvStore& store, Args args, RespWriter& reply) {
@@ -27,7 +27,7 @@ void push(KvStore& store, Args args, RespWriter& reply) {
   if (only_existing && entry == nullptr) return reply.integer(0);
   Edit<ListValue> list(store, entry == nullptr ? store.make<ListValue>(key) : *entry);
   for (const std::string_view element : args.subspan(2))
-    push(*list, element, end);
+    push(*list, ListValue::Element(element), end);
   list.changed();
   reply.integer(as_integer(list->size()));
 }
@@ -49,7 +49,7 @@ void pop(KvStore& store, Args args, RespWriter& reply) {
   const std::size_t taken = std::min(static_cast<std::size_t>(*count), list->size());
   if (counted) reply.array(taken);
   for (std::size_t i = 0; i < taken; ++i)
-    reply.bulk(pop(*list, end));
+    reply.bulk(pop(*list, end).text);
   if (taken > 0) list.changed();
 }
 
@@ -215,6 +215,13 @@ void lpos(KvView& view, Args args, RespWriter& reply) {
     reply.integer(as_integer(position));
 }
 
+// Only the reply, whose size is limited, reads the element.
+void move_element(ListValue& from, ListValue& to, End out, End in, RespWriter& reply) {
+  ListValue::Element element = pop(from, out);
+  reply.bulk(element.text);
+  push(to, std::move(element), in);
+}
+
 void move(KvStore& store, std::string_view from, std::string_view to, End out, End in, RespWriter& reply) {
   KvStore::Entry* const source = store.find(from);
   if (source == nullptr) return reply.null();
@@ -223,19 +230,15 @@ void move(KvStore& store, std::string_view from, std::string_view to, End out, E
   if (!fits<ListValue>(source, reply) || !fits<ListValue>(target, reply)) return;
   if (source == target) {
     Edit<ListValue> list(store, *source);
-    const std::string element = pop(*list, out);
-    push(*list, element, in);
-    list.changed();
-    return reply.bulk(element);
+    move_element(*list, *list, out, in, reply);
+    return list.changed();
   }
   KvStore::Entry& filled = target == nullptr ? store.make<ListValue>(target_key) : *target;
   Edit<ListValue> rest(store, *source);
   Edit<ListValue> list(store, filled);
-  const std::string element = pop(*rest, out);
-  push(*list, element, in);
+  move_element(*rest, *list, out, in, reply);
   rest.changed();
   list.changed();
-  reply.bulk(element);
 }
 
 std::optional<End> end_named(std::string_view word) {

@@ -147,14 +147,34 @@ bool collect(Args keys, Sets& sets, RespWriter& reply, Find find) {
   return true;
 }
 
+// In proportion to what steps_of counts for looking up all members.
+std::size_t work_to_look_up(const SetValue* set) {
+  constexpr std::size_t bytes_per_member = 440;
+  return set->size() * bytes_per_member + set->bytes();
+}
+
+// Sorts members of `set` by their positions in it.
+void order_as_in(const SetValue& set, std::vector<HashedKey>& members) {
+  std::vector<std::size_t> positions;
+  positions.reserve(members.size());
+  for (const HashedKey& member : members)
+    positions.push_back(set.members().find(member)->second.position);
+  std::ranges::sort(positions);
+  for (std::size_t i = 0; i < positions.size(); ++i)
+    members[i] = set.members().at(positions[i]).first;
+}
+
+// The result has the order of the set with the fewest members. That must never change, because SPOP depends on it.
 void intersect(const Sets& sets, std::size_t limit, std::vector<HashedKey>& members) {
   if (std::ranges::find(sets, nullptr) != sets.end()) return;
   const SetValue* const smallest = *std::ranges::min_element(sets, {}, &SetValue::size);
-  for (std::size_t i = 0; i < smallest->size() && members.size() < limit; ++i) {
-    const HashedKey member(smallest->members().at(i).first);
+  const SetValue* const cheapest = *std::ranges::min_element(sets, {}, work_to_look_up);
+  for (std::size_t i = 0; i < cheapest->size() && members.size() < limit; ++i) {
+    const HashedKey member(cheapest->members().at(i).first);
     if (std::ranges::all_of(sets, [&](const SetValue* set) { return set->contains(member); }))
       members.push_back(member);
   }
+  if (cheapest != smallest) order_as_in(*smallest, members);
 }
 
 // Removes the other sets' members from the first. The work is proportional to the stored members, not to the number of

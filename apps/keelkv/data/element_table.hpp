@@ -62,7 +62,7 @@ class ElementTable {
   void erase(const HashedKey& key) {
     empty_place(place_of(key));
     --used_;
-    if (places_.size() > smallest_shrunk && 16 * used_ < places_.size()) resize(places_.size() / 4);
+    if (places_.size() > smallest_shrunk && 6 * used_ < places_.size()) resize(places_.size() / 2);
   }
 
  private:

@@ -34,8 +34,7 @@ class HashValue {
       hash_ -= hash_of(field, old);
     }
     bytes_ += value.size() - old.size() + (is_new ? field.bytes.size() : 0);
-    if (old.capacity() > 2 * value.size() + 64) release(old);
-    old.assign(value);
+    assign_tightly(old, value);
     hash_ += hash_of(field, value);
     return is_new;
   }

@@ -1,6 +1,7 @@
 #include "keelkv/data/kv_store.hpp"
 
 #include <algorithm>
+#include <tuple>
 
 namespace keelkv {
 
@@ -103,7 +104,8 @@ KvStore::Entry& KvStore::set(const HashedKey& key, std::string_view text) {
 
 KvStore::Entry& KvStore::put(const HashedKey& key, KvValue value, std::int64_t expiry) {
   Entry& entry = replace(key);
-  entry.second.value.value = std::move(value);
+  // Moves the old value out first: a string keeps its buffer when a short one is assigned to it.
+  std::ignore = std::exchange(entry.second.value.value, std::move(value));
   entry.second.value.expiry = expiry;
   if (expiry != never) expiries_.insert(Expiry(expiry, entry.first));
   join_sums(key.hash, entry);

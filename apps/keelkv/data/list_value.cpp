@@ -1,6 +1,7 @@
 #include "keelkv/data/list_value.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 namespace keelkv {
@@ -24,35 +25,46 @@ void ListValue::rehash() {
   }
 }
 
-void ListValue::push_front(std::string_view element) {
-  elements_.emplace_front(element);
+// A deque frees its blocks, but never shrinks its array of pointers to them.
+void ListValue::shrink_after_removing(std::size_t count) {
+  constexpr std::size_t smallest_shrunk = 128;
+  peak_size_ = std::max(peak_size_, size() + count);
+  if (peak_size_ < smallest_shrunk || 16 * size() > peak_size_) return;
+  elements_ = std::deque<Element>(std::move_iterator(elements_.begin()), std::move_iterator(elements_.end()));
+  peak_size_ = size();
+}
+
+void ListValue::push_front(Element element) {
+  bytes_ += element.text.size();
+  elements_.push_front(std::move(element));
   --first_;
-  bytes_ += element.size();
   hash_ += hash_at(0);
 }
 
-void ListValue::push_back(std::string_view element) {
-  elements_.emplace_back(element);
-  bytes_ += element.size();
+void ListValue::push_back(Element element) {
+  bytes_ += element.text.size();
+  elements_.push_back(std::move(element));
   hash_ += hash_at(elements_.size() - 1);
 }
 
-std::string ListValue::pop_front() {
+ListValue::Element ListValue::pop_front() {
   observer_.before_change(first_);
   hash_ -= hash_at(0);
-  std::string element = std::move(elements_.front().text);
+  Element element = std::move(elements_.front());
   elements_.pop_front();
   ++first_;
-  bytes_ -= element.size();
+  bytes_ -= element.text.size();
+  shrink_after_removing(1);
   return element;
 }
 
-std::string ListValue::pop_back() {
+ListValue::Element ListValue::pop_back() {
   observer_.before_change(first_ + size() - 1);
   hash_ -= hash_at(elements_.size() - 1);
-  std::string element = std::move(elements_.back().text);
+  Element element = std::move(elements_.back());
   elements_.pop_back();
-  bytes_ -= element.size();
+  bytes_ -= element.text.size();
+  shrink_after_removing(1);
   return element;
 }
 
@@ -94,6 +106,7 @@ std::size_t ListValue::remove(std::string_view element, std::size_t count, bool 
   }
   const std::size_t removed = count - left;
   if (removed > 0) rehash();
+  shrink_after_removing(removed);
   return removed;
 }
 

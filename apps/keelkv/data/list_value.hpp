@@ -16,6 +16,15 @@ class ListValue {
  public:
   struct Element {
     explicit Element(std::string_view bytes) : text(bytes), hash(hash_bytes(bytes)) {}
+    Element(const Element&) = default;
+    Element(Element&&) = default;
+    // Swaps, because a string keeps its buffer when a short one is assigned to it.
+    Element& operator=(Element other) noexcept {
+      text.swap(other.text);
+      hash = other.hash;
+      return *this;
+    }
+
     std::string text;
     std::uint64_t hash;  // of the text, so that moving the element does not have to read it
   };
@@ -35,10 +44,10 @@ class ListValue {
   [[nodiscard]] std::uint64_t hash() const { return hash_; }
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
 
-  void push_front(std::string_view element);
-  void push_back(std::string_view element);
-  std::string pop_front();
-  std::string pop_back();
+  void push_front(Element element);
+  void push_back(Element element);
+  Element pop_front();
+  Element pop_back();
   void set(std::size_t position, std::string_view element);
   // Inserts before the element at `position`; `size()` appends.
   void insert(std::size_t position, std::string_view element);
@@ -54,11 +63,13 @@ class ListValue {
   [[nodiscard]] std::uint64_t hash_at(std::size_t position) const;
   void before_moving();
   void rehash();
+  void shrink_after_removing(std::size_t count);
 
   std::deque<Element> elements_;
   std::uint64_t first_ = 0;  // elements are hashed with their place
   std::uint64_t hash_ = 0;
   std::size_t bytes_ = 0;
+  std::size_t peak_size_ = 0;  // of this deque; updated when elements are removed
   Observed<std::deque<Element>> observer_;
 };
 

@@ -73,6 +73,8 @@ std::string positive_to_text(double value) {
 }  // namespace
 
 std::optional<std::int64_t> parse_integer(std::string_view text) {
+  constexpr std::size_t longest = 20;  // -9223372036854775808; a stored value may have millions of digits
+  if (text.size() > longest) return std::nullopt;
   std::int64_t value = 0;
   const char* const end = text.data() + text.size();
   const auto parsed = std::from_chars(text.data(), end, value);

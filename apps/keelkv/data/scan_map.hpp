@@ -110,7 +110,7 @@ class ScanMap {
     std::swap(row_[hole], row_.back());
     row_[hole]->second.position = hole;
     row_.pop_back();
-    if (row_.capacity() > smallest_shrunk && 16 * row_.size() < row_.capacity()) row_.shrink_to_fit();
+    if (row_.capacity() > smallest_shrunk && 4 * row_.size() < row_.capacity()) row_.shrink_to_fit();
   }
 
   // Returns the elements, because freeing very many takes long; an observer gets them instead.

@@ -26,7 +26,7 @@ std::unexpected<Error> damaged(std::string message) { return fail(ErrorCode::cor
 bool add(StringValue&, std::string_view) { return false; }
 
 bool add(std::unique_ptr<ListValue>& list, std::string_view record) {
-  list->push_back(record);
+  list->push_back(ListValue::Element(record));
   return true;
 }
 

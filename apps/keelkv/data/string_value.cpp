@@ -22,12 +22,21 @@ std::uint64_t hash_of_blocks(std::string_view text, std::size_t first, std::size
 
 std::size_t blocks_in(std::size_t bytes) { return (bytes + block_bytes - 1) / block_bytes; }
 
+// Grows the buffer by a quarter where std::string would double it, because spare capacity is not counted.
+void extend(std::string& text, std::size_t size) {
+  if (size > text.capacity()) {
+    std::string larger;
+    larger.reserve(std::max(size, text.size() + text.size() / 4));
+    larger.append(text);
+    text.swap(larger);
+  }
+  text.resize(size);
+}
+
 }  // namespace
 
 void StringValue::assign(std::string_view text) {
-  // A small value must not keep the memory of a previous large one.
-  if (text_.capacity() > 2 * text.size() + 64) release(text_);
-  text_.assign(text);
+  assign_tightly(text_, text);
   hash_ = hash_of_blocks(text_, 0, blocks_in(text_.size()));
 }
 
@@ -36,7 +45,7 @@ void StringValue::write(std::size_t at, std::string_view bytes) {
   const std::size_t first = std::min(at, text_.size()) / block_bytes;
   const std::size_t behind = blocks_in(end);
   hash_ -= hash_of_blocks(text_, first, behind);
-  if (end > text_.size()) text_.resize(end);
+  if (end > text_.size()) extend(text_, end);
   std::ranges::copy(bytes, text_.begin() + static_cast<std::ptrdiff_t>(at));
   hash_ += hash_of_blocks(text_, first, behind);
 }
