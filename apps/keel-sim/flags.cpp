@@ -179,7 +179,7 @@ RunOptions run_options(const Flags& flags) {
   return {.reads = flags.planted == stale_reads ? ReadLevel::local : ReadLevel::linearizable};
 }
 
-std::string quoted(const std::string& word) {
+std::string shell_quoted(const std::string& word) {
   const auto plain = [](char c) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
            std::string_view("-_./+,:@%").contains(c);
@@ -197,7 +197,7 @@ Origin origin_of_seed(std::uint64_t seed, std::string_view profile, std::string_
 }
 
 Origin origin_of_schedule(const std::string& file, std::string_view planted) {
-  return {fmt::format("keel-sim --schedule {}{}", quoted(file), with_planted(planted)),
+  return {fmt::format("keel-sim --schedule {}{}", shell_quoted(file), with_planted(planted)),
           std::filesystem::path(file).replace_extension().string()};
 }
 

@@ -59,6 +59,6 @@ struct Origin {
 [[nodiscard]] Origin origin_of_seed(std::uint64_t seed, std::string_view profile, std::string_view planted);
 [[nodiscard]] Origin origin_of_schedule(const std::string& file, std::string_view planted);
 // Quotes a word for a shell if necessary.
-[[nodiscard]] std::string quoted(const std::string& word);
+[[nodiscard]] std::string shell_quoted(const std::string& word);
 
 }  // namespace keel::sim

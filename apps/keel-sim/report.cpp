@@ -10,7 +10,7 @@ std::string describe_failure(const RunReport& report, const Origin& origin) {
   std::string text = fmt::format("seed {} failed: {}\n", report.seed, report.text);
   if (report.check == differing) return text + fmt::format("to repeat it: {} --twice\n", origin.command);
   return text + fmt::format("to view it: {} --trace {}\nto shrink it: {} --shrink\n", origin.command,
-                            quoted(origin.name + ".html"), origin.command);
+                            shell_quoted(origin.name + ".html"), origin.command);
 }
 
 std::string describe_counters(const Counters& counters) {

@@ -18,7 +18,7 @@ std::string replace_all(std::string text, std::string_view from, std::string_vie
   return text;
 }
 
-std::string quoted(const std::string& text) { return "'" + replace_all(text, "'", R"('\'')") + "'"; }
+std::string shell_quoted(const std::string& text) { return "'" + replace_all(text, "'", R"('\'')") + "'"; }
 
 // "keelctl log dump"
 std::string path_of(const CLI::App& command) {
@@ -70,7 +70,7 @@ std::string choices_in(std::string value) {
 // The arguments of bash's `compgen`.
 std::string compgen_for(std::string_view value) {
   switch (kind_of(value)) {
-    case ValueKind::choice: return "-W " + quoted(choices_in(std::string(value)));
+    case ValueKind::choice: return "-W " + shell_quoted(choices_in(std::string(value)));
     case ValueKind::file: return "-f";
     case ValueKind::directory: return "-d";
     case ValueKind::other: break;
@@ -85,12 +85,12 @@ std::string bash_words(const CLI::App& command) {
   std::vector<std::string> commands;
   for (const CLI::App* each : commands_in(command))
     commands.push_back(each->get_name());
-  std::string words = fmt::format("flags={}", quoted(fmt::format("{}", fmt::join(flags, " "))));
+  std::string words = fmt::format("flags={}", shell_quoted(fmt::format("{}", fmt::join(flags, " "))));
   const auto arguments = options_of(command, true);
   const auto first =
       std::ranges::find_if(arguments, [](const auto* each) { return kind_of(value_of(*each)) == ValueKind::file; });
   if (!commands.empty()) {
-    words += fmt::format(" how=(-W {})", quoted(fmt::format("{}", fmt::join(commands, " "))));
+    words += fmt::format(" how=(-W {})", shell_quoted(fmt::format("{}", fmt::join(commands, " "))));
   } else if (!arguments.empty()) {
     words += fmt::format(" how=({})", compgen_for(value_of(first == arguments.end() ? *arguments.front() : **first)));
   }
@@ -144,7 +144,7 @@ std::string zsh_text(std::string text) {
 std::string zsh_function(const CLI::App& command) {
   const std::string function = "_" + replace_all(path_of(command), " ", "_");
   std::string text = function + "() {\n  local context state state_descr line\n  typeset -A opt_args\n  _arguments -C";
-  const auto add = [&](const std::string& spec) { text += " \\\n    " + quoted(spec); };
+  const auto add = [&](const std::string& spec) { text += " \\\n    " + shell_quoted(spec); };
   for (const CLI::Option* option : options_of(command, false)) {
     const std::string value = value_of(*option);
     for (const std::string& flag : flags_of(*option)) {
@@ -160,7 +160,7 @@ std::string zsh_function(const CLI::App& command) {
       " \\\n    ':command:->command' '*::argument:->argument'\n  case $state in\n    command)\n      local -a "
       "commands=(";
   for (const CLI::App* each : commands)
-    text += "\n        " + quoted(each->get_name() + ":" + zsh_text(each->get_description()));
+    text += "\n        " + shell_quoted(each->get_name() + ":" + zsh_text(each->get_description()));
   text += "\n      )\n      _describe command commands\n      ;;\n    argument)\n      case $line[1] in\n";
   for (const CLI::App* each : commands)
     text += fmt::format("        {}) {}_{} ;;\n", each->get_name(), function, each->get_name());
@@ -207,12 +207,12 @@ std::string bash_completion(const CLI::App& app) {
   std::map<std::string, std::vector<std::string>> values;  // flags, by how their value is completed
   for_each_command(app, [&](const CLI::App& command) {
     const std::string path = path_of(command);
-    if (&command != &app) commands.push_back(quoted(path));
-    words.push_back(fmt::format("    {}) {} ;;", quoted(path), bash_words(command)));
+    if (&command != &app) commands.push_back(shell_quoted(path));
+    words.push_back(fmt::format("    {}) {} ;;", shell_quoted(path), bash_words(command)));
     for (const CLI::Option* option : options_of(command, false)) {
       if (value_of(*option).empty()) continue;
       for (const std::string& flag : flags_of(*option))
-        values[compgen_for(value_of(*option))].push_back(quoted(path + " " + flag));
+        values[compgen_for(value_of(*option))].push_back(shell_quoted(path + " " + flag));
     }
   });
   const std::string known =

@@ -54,14 +54,15 @@ std::string node_name(NodeId id) { return fmt::format("{:040x}", id.value()); }
 namespace {
 
 // What the leader knows about a follower.
-void add_peer_status(RosterEntry& entry, const RaftStatus& raft, const KvServer& server) {
+void add_peer_status(RosterEntry& entry, const NodeStatus& status, const KvServer& server) {
+  const RaftStatus& raft = status.raft;
   const auto peer = std::ranges::find(raft.peers, entry.id, &PeerStatus::id);
   entry.alive = false;
   if (peer == raft.peers.end()) return;
   entry.replicated = peer->match;
   if (!peer->last_heard) return;
   const Duration silence = server.executor().now() - *peer->last_heard;
-  entry.alive = silence < server.settings().election_timeout;
+  entry.alive = silence < status.members->settings.election_timeout.value_or(server.settings().election_timeout);
   entry.silent = std::chrono::duration_cast<std::chrono::seconds>(silence);
 }
 
@@ -87,7 +88,7 @@ std::vector<RosterEntry> roster_of(const KvServer& server) {
       entry.client = client_address(settings, server.address().port);
       entry.replicated = raft.stable;
     } else if (is_leader) {
-      add_peer_status(entry, raft, server);
+      add_peer_status(entry, status, server);
     } else {
       entry.alive = entry.leads || server.roster().connected(member.id);
     }

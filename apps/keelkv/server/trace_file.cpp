@@ -34,7 +34,7 @@ Result<std::unique_ptr<TraceFile>> TraceFile::open(const std::string& path, std:
                                                    std::function<void(const std::string&)> on_error,
                                                    TraceFileOptions options) {
   const bool broken = ends_within_a_line(path);
-  const int descriptor = ::open(path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0644);
+  const int descriptor = ::open(path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0600);
   if (descriptor < 0) return fail(ErrorCode::io, io_error(path, errno));
   std::unique_ptr<TraceFile> trace(new TraceFile(descriptor, path, std::move(on_error), std::move(options)));
   if (broken) trace->writer_.write_always("");

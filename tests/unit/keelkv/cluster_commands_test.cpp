@@ -265,5 +265,14 @@ TEST(AdvertisedAddress, IsWhatClientsCanReach) {
   EXPECT_EQ(advertised_address(settings), "kv.example.org:16401");
 }
 
+TEST_F(ClusterFace, JudgesSilenceByTheSharedElectionTimeout) {
+  replica_.state.members = std::make_shared<const Configuration>(
+      Configuration{.members = settings_.cluster, .settings = {.election_timeout = std::chrono::minutes(10)}});
+  lead_with(std::chrono::seconds(0), std::chrono::minutes(20));
+  const auto roster = roster_of(*server_);
+  EXPECT_TRUE(roster.at(1).alive);
+  EXPECT_FALSE(roster.at(2).alive);
+}
+
 }  // namespace
 }  // namespace keelkv

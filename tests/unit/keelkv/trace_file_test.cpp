@@ -131,5 +131,11 @@ TEST_F(TraceFileTest, CannotBeWhereNoFileCanBe) {
   EXPECT_EQ(file.error().message, "/nowhere/trace.jsonl: cannot write the trace: No such file or directory");
 }
 
+TEST_F(TraceFileTest, IsReadableOnlyByItsOwner) {
+  using std::filesystem::perms;
+  const auto file = open();
+  EXPECT_EQ(std::filesystem::status(path_).permissions(), perms::owner_read | perms::owner_write);
+}
+
 }  // namespace
 }  // namespace keelkv
