@@ -51,6 +51,7 @@ enum class Cost : std::uint8_t {
   frees,                // a write that frees memory: accepted even beyond maxmemory
   searches,             // reads everything that its keys hold
   searches_and_frees,   // both
+  renames,              // like `frees` once it is in the log: see AdmissionCost
   fills_bytes,          // extends a string up to the position in its second argument
   fills_bits,           // the same, for a bit position
   calculates,           // reads and writes a number that may have thousands of digits

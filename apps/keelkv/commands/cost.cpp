@@ -99,6 +99,7 @@ std::uint64_t least(const KvStore& store, std::span<const std::string_view> keys
 std::uint64_t growth_of(const CommandSpec& command, Args args, const KvStore& store) {
   switch (command.cost) {
     case Cost::frees:
+    case Cost::renames:
     case Cost::searches_and_frees: return 0;
     case Cost::fills_bytes: return bytes_in(args) + bytes_up_to(store, args, 1);
     case Cost::fills_bits: return bytes_in(args) + bytes_up_to(store, args, 8);
@@ -132,6 +133,21 @@ std::uint64_t steps_of(const CommandSpec& command, Args args, const KvStore& sto
     case Cost::passes_dead_keys: return made + store.count_dead(store.now());
     case Cost::aligns: return made + lcs_cells(store, args) / lcs_cells_in_a_step;
     default: return made;
+  }
+}
+
+AdmissionCost admission_cost_of(const CommandSpec& command, Args args, const KvStore& store) {
+  // For commands that read whole values: writes in flight may put a large one in a key that is still empty.
+  constexpr std::uint64_t least_steps = 1u << 15;
+  const std::uint64_t growth = command.is_write() ? growth_of(command, args, store) : 0;
+  switch (command.cost) {
+    case Cost::arguments:
+    case Cost::frees: return {.growth = growth};
+    case Cost::renames: return {.name_growth = args[2].size() - std::min(args[1].size(), args[2].size())};
+    case Cost::fills_bytes:
+    case Cost::fills_bits:
+    case Cost::calculates: return {.growth = growth, .steps = steps_of(command, args, store)};
+    default: return {.growth = growth, .steps = std::max(least_steps, steps_of(command, args, store))};
   }
 }
 

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "keel/base/ids.hpp"
+#include "keelkv/commands/cost.hpp"
 #include "keelkv/data/release.hpp"
 #include "keelkv/namespace.hpp"
 #include "keelkv/resp/command_bytes.hpp"
@@ -23,10 +24,9 @@ class KvTransaction {
   void open() { open_ = true; }
   // Marks the transaction as failed: EXEC will reply with an error.
   void mark_broken() { broken_ = open_; }
-  // `growth`: the maximum number of bytes by which the command may enlarge the state.
-  void queue(std::span<const std::string_view> args, std::uint64_t growth) {
+  void queue(std::span<const std::string_view> args, const AdmissionCost& cost) {
     append_queued(args, commands_);
-    growth_ += growth;
+    cost_.add(cost);
     ++count_;
   }
   // Watches the key as of `index`. A key that is already watched keeps its earlier index.
@@ -40,7 +40,7 @@ class KvTransaction {
   void clear() {
     open_ = broken_ = false;
     count_ = 0;
-    growth_ = 0;
+    cost_ = {};
     release(commands_);
     unwatch();
   }
@@ -55,7 +55,7 @@ class KvTransaction {
 
   // The number of queued commands, or -1 without a transaction.
   [[nodiscard]] std::int64_t queued() const { return open_ ? static_cast<std::int64_t>(count_) : -1; }
-  [[nodiscard]] std::uint64_t growth() const { return growth_; }
+  [[nodiscard]] const AdmissionCost& cost() const { return cost_; }
   [[nodiscard]] std::size_t queued_bytes() const { return commands_.size(); }
   [[nodiscard]] std::size_t memory() const { return commands_.capacity() + watched_bytes_; }
 
@@ -65,7 +65,7 @@ class KvTransaction {
   bool open_ = false;
   bool broken_ = false;
   std::size_t count_ = 0;
-  std::uint64_t growth_ = 0;
+  AdmissionCost cost_;
   std::string commands_;
   std::map<std::string, Index> watched_;
   std::size_t watched_bytes_ = 0;

@@ -5,6 +5,8 @@
 #include <unordered_set>
 #include <vector>
 
+#include <fmt/format.h>
+
 #include "keelkv/commands/typed_values.hpp"
 #include "keelkv/data/kv_view.hpp"
 
@@ -43,6 +45,10 @@ void reply_random(const Map* map, std::int64_t count, bool with_values, KvView& 
     for (const std::size_t place : places)
       write(map->at(place));
     return;
+  }
+  if (!view.take_repeating(wanted)) {
+    return reply.error(fmt::format("{}, a negative count may ask for at most {} elements per command or transaction",
+                                   errors::out_of_range, KvView::max_repeating));
   }
   begin(wanted);
   for (std::size_t i = 0; i < wanted && !reply.overflowed(); ++i)

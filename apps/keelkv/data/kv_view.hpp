@@ -42,6 +42,14 @@ class KvView {
   [[nodiscard]] std::uint64_t random() { return mix(random_++); }
   // Shared by all commands that read through this view.
   [[nodiscard]] GlobSteps& pattern_steps() { return pattern_steps_; }
+  // Counts random elements that may repeat, whose number no stored value limits. False if all commands that read through
+  // this view would have more than `max_repeating`.
+  [[nodiscard]] bool take_repeating(std::size_t count) {
+    if (count > max_repeating - repeating_) return false;
+    repeating_ += count;
+    return true;
+  }
+  static constexpr std::size_t max_repeating = 100'000;
   [[nodiscard]] bool found_due() const { return found_due_; }
 
  private:
@@ -49,6 +57,7 @@ class KvView {
   std::int64_t now_;
   std::uint64_t random_;
   GlobSteps pattern_steps_;
+  std::size_t repeating_ = 0;
   bool found_due_ = false;
 };
 

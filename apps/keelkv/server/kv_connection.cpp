@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <system_error>
 #include <utility>
 
 #include <fmt/format.h>
@@ -29,7 +30,6 @@ constexpr std::size_t output_pause = 1u << 20;      // with more unsent bytes of
 constexpr std::size_t usual_output = 64u << 10;     // a larger buffer is freed once it has been sent
 constexpr std::size_t usual_scratch = 1u << 20;
 constexpr std::size_t drained_at_close = 1u << 20;
-constexpr Duration longest_turn = std::chrono::milliseconds(5);
 
 std::string describe(const tcp::endpoint& endpoint) {
   return to_string(HostPort{endpoint.address().to_string(), endpoint.port()});
@@ -77,7 +77,7 @@ void KvConnection::receive() {
   if (receiving_ || closed_ || ending_ || input_ended_ || waiting_ != Waiting::no) return;
   receiving_ = true;
   input_.make_room();  // now, so that a large buffer is freed even if nothing more arrives
-  if (!server_.poller().await_readable(socket_, *this)) close();
+  if (!server_.poller().await_readable(socket_, *this)) close_unwatched();
 }
 
 void KvConnection::on_readable() {
@@ -96,7 +96,6 @@ void KvConnection::on_readable() {
 // Processes the received requests, up to one that must wait.
 void KvConnection::process() {
   waiting_ = Waiting::no;
-  turn_began_ = server_.executor().now();
   while (!closed_ && !ending_ && take_request()) {
   }
 }
@@ -132,16 +131,18 @@ bool KvConnection::dispatch() {
   if (const auto refusal = server_.gate().refusal(command, parser_.args(), session_)) {
     return transaction_.is_open() ? break_transaction(*refusal) : refuse(*refusal);
   }
-  if (command.is_write() && !fits_memory(growth_of(command, parser_.args(), server_.machine().store()))) {
+  const AdmissionCost cost =
+      command.is_write() ? admission_cost_of(command, parser_.args(), server_.machine().store()) : AdmissionCost();
+  if (command.is_write() && !fits_memory(cost)) {
     if (time_may_make_room()) return advance_log_time();
     return transaction_.is_open() ? break_transaction(out_of_memory()) : refuse(out_of_memory());
   }
   const auto* const step = std::get_if<TransactionStep>(&command.handler);
   if (step != nullptr && !(transaction_.is_open() && command.is_unwatch())) return run_step(*step);
   if (transaction_.is_open() && command.name != "quit" && command.name != "reset") return queue_command(command);
-  if (command.is_write()) return run_write();
+  if (command.is_write()) return run_write(cost.steps);
   if (!replies_.empty()) return wait(Waiting::for_writes);
-  if (turn_is_over()) return false;
+  if (!server_.turns().has_time()) return wait_for_turn();
   if (const auto* read = std::get_if<ReadHandler>(&command.handler)) return run_read(*read);
   RespWriter reply = bounded_reply();
   if (const auto* plain = std::get_if<PlainHandler>(&command.handler)) {
@@ -173,9 +174,15 @@ bool KvConnection::close_for_http() {
 
 // Writes in flight may still add to the data, so the entry carries the limit with it (see command_bytes.hpp). While
 // there are expired keys the replicas decide, because they remove those keys to free memory.
-bool KvConnection::fits_memory(std::uint64_t growth) const {
+//
+// Replicas do not count longer names, so those are decided here, as if every byte in flight were part of a name.
+bool KvConnection::fits_memory(const AdmissionCost& cost) const {
   const KvStore& store = server_.machine().store();
-  return keelkv::fits_memory(growth, store, server_.max_memory()) || store.count_dead(store.now()) > 0;
+  if (cost.name_growth > 0) {
+    const std::uint64_t growth = cost.growth + cost.name_growth + server_.write_line().window().bytes();
+    return keelkv::fits_memory(growth, store, server_.max_memory());
+  }
+  return keelkv::fits_memory(cost.growth, store, server_.max_memory()) || store.count_dead(store.now()) > 0;
 }
 
 // Keys expire by the log's time, which does not advance while every write is refused.
@@ -214,23 +221,23 @@ bool KvConnection::answer(std::string_view reply) {
 }
 
 // False if it has to wait until fewer writes are in flight on this node, from all clients.
-bool KvConnection::may_submit(std::size_t bytes) {
-  return has_room_for_reply() && (server_.write_line().admits(*this, bytes) || wait(Waiting::for_window));
+bool KvConnection::may_submit(std::size_t bytes, std::uint64_t steps) {
+  return has_room_for_reply() && (server_.write_line().admits(*this, bytes, steps) || wait(Waiting::for_window));
 }
 
-bool KvConnection::run_write() {
+bool KvConnection::run_write(std::uint64_t steps) {
   const std::size_t bytes = parser_.consumed();
-  if (!may_submit(bytes)) return false;
+  if (!may_submit(bytes, steps)) return false;
   encode_command(parser_.args(), server_.scratch(), server_.max_memory());
-  return submit_scratch(bytes);
+  return submit_scratch(bytes, steps);
 }
 
-// `bytes`: the size that was admitted.
-bool KvConnection::submit_scratch(std::size_t bytes) {
+// `bytes` and `steps`: what was admitted.
+bool KvConnection::submit_scratch(std::size_t bytes, std::uint64_t steps) {
   target_->update(session_.version, server_.settings().max_client_output);
   const ReplyQueue::Place place = replies_.open();
   const Instant now = server_.executor().now();
-  server_.write_line().submitted(write_id(place), bytes, now);
+  server_.write_line().submitted(write_id(place), bytes, steps, now);
   const Instant deadline = now + server_.settings().command_timeout;
   // A larger capture would make the completion allocate memory.
   server_.replica().submit(std::as_bytes(std::span(server_.scratch())), target_, deadline,
@@ -247,11 +254,17 @@ bool KvConnection::run_read(ReadHandler handler) {
 }
 
 // Reads are executed here, and delay other clients and the node's heartbeats; writes are only forwarded to the log.
-bool KvConnection::turn_is_over() {
-  if (server_.executor().now() < turn_began_ + longest_turn) return false;
-  wait(Waiting::for_turn);
-  server_.touched(*this);
-  return true;
+bool KvConnection::wait_for_turn() {
+  server_.turns().wait([&server = server_, id = session_.id] {
+    const auto found = server.connections().find(id);  // a closed connection must not keep its buffers until its turn
+    if (found != server.connections().end()) found->second->take_turn();
+  });
+  return wait(Waiting::for_turn);
+}
+
+void KvConnection::take_turn() {
+  server_.touched(*this);  // which also keeps this object alive
+  process();
 }
 
 // False while it has to wait: for the read to be confirmed, or for the log's time to advance.
@@ -330,7 +343,7 @@ void KvConnection::refuse_late_write() {
   answer(reply);                                     // there is room: only a write that has it may wait in line
   if (transaction_.is_open()) transaction_.clear();  // it was EXEC
   ++server_.counters().not_appended;
-  wait(Waiting::for_turn);
+  wait(Waiting::for_settle);
   server_.touched(*this);
 }
 
@@ -382,7 +395,7 @@ void KvConnection::settle() {
   const bool can_go_on = (waiting_ == Waiting::for_writes && replies_.empty()) ||
                          (waiting_ == Waiting::for_room && replies_.size() <= max_writes_in_flight / 2) ||
                          (waiting_ == Waiting::for_output && output_bytes() <= output_pause) ||
-                         waiting_ == Waiting::for_window || waiting_ == Waiting::for_turn;
+                         waiting_ == Waiting::for_window || waiting_ == Waiting::for_settle;
   if (can_go_on && !server_.stopping()) process();
   send();
   if (closed_ || !within_bounds()) return;
@@ -408,7 +421,7 @@ void KvConnection::send() {
 void KvConnection::wait_until_writable() {
   if (sent_ > output_.size() / 2) output_.erase(0, std::exchange(sent_, 0));
   wait_writable_ = true;
-  if (!server_.poller().await_writable(socket_, *this)) close();
+  if (!server_.poller().await_writable(socket_, *this)) close_unwatched();
 }
 
 void KvConnection::on_writable() {
@@ -449,6 +462,15 @@ void KvConnection::close_for_output() {
       "client {} at {}: connection closed: its unsent replies would exceed max-client-output ({} bytes), or the memory "
       "of all clients max-client-memory ({} bytes)",
       session_.id, session_.peer, server_.settings().max_client_output, server_.settings().max_client_memory);
+  close();
+}
+
+void KvConnection::close_unwatched() {
+  const std::string why = std::generic_category().message(errno);
+  server_.log().warn(
+      "client {} at {}: connection closed: cannot watch its socket: {}; check fs.epoll.max_user_watches and free "
+      "memory",
+      session_.id, session_.peer, why);
   close();
 }
 

@@ -44,8 +44,8 @@ struct KvSession {
 
 // One client connection. Requests take effect in order: consecutive writes are in flight together; anything else waits
 // until they are answered, and a write waits for the reads before it. Replies that do not depend on the store, such as
-// those to commands queued by MULTI, wait for nothing. While a connection waits it does not read from its socket. No
-// client is served for longer than `longest_turn` at a time, except that a request which has begun is completed.
+// those to commands queued by MULTI, wait for nothing. While a connection waits it does not read from its socket. Requests
+// that this node executes itself share their time with those of all other connections: see ClientTurns.
 //
 // Kept alive by the server until it is closed, and by its operations in flight.
 class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boost::thread_unsafe_counter>,
@@ -84,7 +84,16 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   }
 
  private:
-  enum class Waiting : std::uint8_t { no, for_writes, for_room, for_window, for_read, for_output, for_turn };
+  enum class Waiting : std::uint8_t {
+    no,
+    for_writes,
+    for_room,
+    for_window,
+    for_read,
+    for_output,
+    for_turn,
+    for_settle
+  };
 
   void receive();
   void on_readable() override;
@@ -93,17 +102,18 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   bool dispatch();
   bool refuse(std::string_view error);
   bool close_for_http();
-  [[nodiscard]] bool fits_memory(std::uint64_t growth) const;
+  [[nodiscard]] bool fits_memory(const AdmissionCost& cost) const;
   [[nodiscard]] bool time_may_make_room() const;
   [[nodiscard]] std::string_view out_of_memory();
   bool wait(Waiting what);
   bool has_room_for_reply();
-  bool may_submit(std::size_t bytes);
+  bool may_submit(std::size_t bytes, std::uint64_t steps);
   bool answer(std::string_view reply);
-  bool run_write();
-  bool submit_scratch(std::size_t bytes);
+  bool run_write(std::uint64_t steps);
+  bool submit_scratch(std::size_t bytes, std::uint64_t steps);
   bool run_read(ReadHandler handler);
-  bool turn_is_over();
+  bool wait_for_turn();
+  void take_turn();
   bool may_read();
   bool read(ReadHandler handler, RespWriter& reply);
   [[nodiscard]] bool read_failed() const;
@@ -128,6 +138,7 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   void account();
   bool within_bounds();
   void close_for_output();
+  void close_unwatched();
 
   KvServer& server_;
   int socket_ = -1;  // open until `close`
@@ -137,7 +148,6 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   RespParser parser_;
   std::uint64_t consumed_ = 0;  // bytes of the client's stream processed so far
   Waiting waiting_ = Waiting::no;
-  Instant turn_began_;
   bool receiving_ = false;
   bool input_ended_ = false;
   bool ending_ = false;  // read nothing more; close when all output is sent

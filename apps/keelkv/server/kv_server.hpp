@@ -14,6 +14,7 @@
 #include "keelkv/commands/kv_machine.hpp"
 #include "keelkv/config/settings.hpp"
 #include "keelkv/namespace.hpp"
+#include "keelkv/server/client_turns.hpp"
 #include "keelkv/server/gate.hpp"
 #include "keelkv/server/kv_replica.hpp"
 #include "keelkv/server/machine_memory.hpp"
@@ -70,6 +71,7 @@ class KvServer {
   void closed(KvConnection& connection);
   [[nodiscard]] bool stopping() const { return stopping_; }
   [[nodiscard]] AsioExecutor& executor() const { return executor_; }
+  [[nodiscard]] ClientTurns& turns() { return turns_; }
   [[nodiscard]] SocketPoller& poller() { return poller_; }
   [[nodiscard]] KvSettings& settings() const { return settings_; }
   [[nodiscard]] KvReplica& replica() const { return replica_; }
@@ -126,6 +128,7 @@ class KvServer {
   Roster roster_;
   KvCounters counters_;
   WriteLine write_line_;
+  ClientTurns turns_{executor_};
   Connections connections_;
   std::uint64_t next_id_ = 1;
   std::uint64_t memory_ = 0;

@@ -36,7 +36,7 @@ class SocketPoller {
   // Call it when all sockets are removed.
   void close();
 
-  // False if the kernel cannot watch the socket.
+  // False if the kernel cannot watch the socket; `errno` then says why.
   [[nodiscard]] bool await_readable(int socket, Owner& owner);
   [[nodiscard]] bool await_writable(int socket, Owner& owner);
   // Call it before the socket is closed.

@@ -92,7 +92,7 @@ bool KvConnection::queue_command(const CommandSpec& command) {
   }
   const Args args = parser_.args();
   if (!has_room_for_reply()) return false;
-  transaction_.queue(args, command.is_write() ? growth_of(command, args, server_.machine().store()) : 0);
+  transaction_.queue(args, admission_cost_of(command, args, server_.machine().store()));
   return answer("+QUEUED\r\n");
 }
 
@@ -103,14 +103,15 @@ bool KvConnection::run_transaction() {
     transaction_.clear();
     return answer("-EXECABORT Transaction discarded because of previous errors.\r\n");
   }
-  if (!fits_memory(transaction_.growth())) {
+  if (!fits_memory(transaction_.cost())) {
     return time_may_make_room() ? advance_log_time() : abort_transaction(out_of_memory());
   }
   const std::size_t bytes = transaction_.queued_bytes() + parser_.consumed();
-  if (!may_submit(bytes)) return false;
+  const std::uint64_t steps = transaction_.cost().steps;
+  if (!may_submit(bytes, steps)) return false;
   transaction_.encode(server_.scratch(), server_.max_memory());
   transaction_.clear();
-  return submit_scratch(bytes);
+  return submit_scratch(bytes, steps);
 }
 
 // Any later change to these keys has a higher index than the one at which they were read.

@@ -14,14 +14,15 @@ WriteLine::~WriteLine() {
   if (timer_) server_.executor().cancel(*timer_);
 }
 
-bool WriteLine::admits(KvConnection& connection, std::size_t bytes) {
+bool WriteLine::admits(KvConnection& connection, std::size_t bytes, std::uint64_t steps) {
+  const std::size_t weight = bytes + steps / WriteTurn::steps_per_byte;
   WriteTurn& turn = connection.write_turn;
   const bool is_next = line_.empty() || line_.begin()->first == turn.place;
-  if (is_next) turn.may_pass = std::max(WriteTurn::bytes, bytes);
-  const bool fits = window_.fits(bytes) && (is_next || passed_ < most_passed);
-  if (fits && turn.may_pass >= bytes) {
-    turn.may_pass -= bytes;
-    passed_ = is_next ? 0 : passed_ + bytes;
+  if (is_next) turn.may_pass = std::max(WriteTurn::bytes, weight);
+  const bool fits = window_.fits(bytes) && window_.fits_steps(steps) && (is_next || passed_ < most_passed);
+  if (fits && turn.may_pass >= weight) {
+    turn.may_pass -= weight;
+    passed_ = is_next ? 0 : passed_ + weight;
     leave(turn);
     return true;
   }
@@ -34,7 +35,9 @@ bool WriteLine::admits(KvConnection& connection, std::size_t bytes) {
   return false;
 }
 
-void WriteLine::submitted(std::uint64_t write, std::size_t bytes, Instant now) { window_.submitted(write, bytes, now); }
+void WriteLine::submitted(std::uint64_t write, std::size_t bytes, std::uint64_t steps, Instant now) {
+  window_.submitted(write, bytes, now, steps);
+}
 
 void WriteLine::answered(std::uint64_t write, std::size_t bytes, bool succeeded) {
   window_.answered(write, bytes, server_.executor().now(), succeeded);

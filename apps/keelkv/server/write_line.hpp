@@ -19,9 +19,10 @@ class KvServer;
 // A connection's place in the line of those whose next write does not fit the window yet.
 struct WriteTurn {
   static constexpr std::size_t bytes = 16u << 10;
-  std::uint64_t place = 0;       // 0: not in line
-  std::size_t may_pass = bytes;  // what it may still submit before it has to queue again
-  Instant ends;                  // while in line: when its write is refused
+  static constexpr std::uint64_t steps_per_byte = 16;  // work uses up a turn too: about 5 ms of it
+  std::uint64_t place = 0;                             // 0: not in line
+  std::size_t may_pass = bytes;                        // what it may still submit before it has to queue again
+  Instant ends;                                        // while in line: when its write is refused
 };
 
 // The queue of clients whose writes must wait because too much is in flight. The server does not read from a client in
@@ -39,8 +40,8 @@ class WriteLine {
 
   // Whether the connection may submit a write of `bytes` bytes now. If not, it joins the line, and KvServer::touched is
   // called for it when it should ask again.
-  [[nodiscard]] bool admits(KvConnection& connection, std::size_t bytes);
-  void submitted(std::uint64_t write, std::size_t bytes, Instant now);
+  [[nodiscard]] bool admits(KvConnection& connection, std::size_t bytes, std::uint64_t steps);
+  void submitted(std::uint64_t write, std::size_t bytes, std::uint64_t steps, Instant now);
   void answered(std::uint64_t write, std::size_t bytes, bool succeeded);
   // The connection no longer wants to write.
   void leave(WriteTurn& turn);

@@ -9,7 +9,7 @@ void WriteWindow::did_not_fit(std::size_t bytes) {
   bytes_.was_full = bytes_.was_full || !bytes_.fits(bytes);
 }
 
-void WriteWindow::submitted(std::uint64_t write, std::size_t bytes, Instant now) {
+void WriteWindow::submitted(std::uint64_t write, std::size_t bytes, Instant now, std::uint64_t steps) {
   if (!timed_) {
     timed_ = {.write = write, .since = now, .alone = writes_.used == 0};
     for (Measure* const measure : {&bytes_, &writes_}) {
@@ -19,11 +19,16 @@ void WriteWindow::submitted(std::uint64_t write, std::size_t bytes, Instant now)
   }
   bytes_.add(bytes);
   writes_.add(1);
+  if (steps > 0) steps_by_write_[write] += steps;
+  steps_ += steps;
 }
 
 void WriteWindow::answered(std::uint64_t write, std::size_t bytes, Instant now, bool succeeded) {
   bytes_.used -= bytes;
   writes_.used -= 1;
+  if (steps_ > 0) {
+    if (const auto found = steps_by_write_.extract(write)) steps_ -= found.mapped();
+  }
   if (!timed_ || timed_->write != write) return;
   const Timed timed = *std::exchange(timed_, std::nullopt);
   if (!succeeded) return;

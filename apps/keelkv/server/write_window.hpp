@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <unordered_map>
 
 #include "keel/base/time.hpp"
 #include "keelkv/namespace.hpp"
@@ -17,12 +18,14 @@ namespace keelkv {
 //   A write alone takes 10 ms, the window is 4 MiB, and the disk writes 20 MB/s. The timed write waits 200 ms for those
 //   before it. So the window shrinks to 2 MiB, and the next write is answered after 110 ms.
 //
-// The number of writes is limited in the same way, because a few bytes can cause much work.
+// The number of writes is limited in the same way, because a few bytes can cause much work. Where that work can be
+// estimated (AdmissionCost::steps), it has a fixed limit too, which does not hold up writes without steps.
 class WriteWindow {
  public:
   static constexpr Duration longest_wait = std::chrono::milliseconds(100);
   static constexpr std::size_t least_bytes = 1u << 20;
   static constexpr std::size_t least_writes = 128;
+  static constexpr std::uint64_t most_steps = 1u << 23;  // about 170 ms
 
   WriteWindow(std::size_t most_bytes, std::size_t most_writes)
       : bytes_{.least = least_bytes, .most = most_bytes}, writes_{.least = least_writes, .most = most_writes} {}
@@ -30,10 +33,13 @@ class WriteWindow {
   [[nodiscard]] bool fits(std::size_t bytes) const {
     return writes_.used == 0 || (writes_.fits(1) && bytes_.fits(bytes));
   }
+  [[nodiscard]] bool fits_steps(std::uint64_t steps) const {
+    return steps == 0 || steps_ == 0 || steps_ + steps <= most_steps;
+  }
   // A write of `bytes` bytes has to wait because it does not fit.
   void did_not_fit(std::size_t bytes);
   // `write` identifies the write among those in flight.
-  void submitted(std::uint64_t write, std::size_t bytes, Instant now);
+  void submitted(std::uint64_t write, std::size_t bytes, Instant now, std::uint64_t steps = 0);
   // Failed writes are not measured: a refusal is fast, and a lost leader slow.
   void answered(std::uint64_t write, std::size_t bytes, Instant now, bool succeeded);
 
@@ -62,7 +68,9 @@ class WriteWindow {
 
   Measure bytes_;
   Measure writes_;
-  std::optional<Timed> timed_;  // one at a time; the window changes once for each
+  std::unordered_map<std::uint64_t, std::uint64_t> steps_by_write_;  // only writes that have steps
+  std::uint64_t steps_ = 0;                                          // their sum
+  std::optional<Timed> timed_;                                       // one at a time; the window changes once for each
   Duration alone_takes_{};
 };
 

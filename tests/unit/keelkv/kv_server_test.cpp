@@ -1,4 +1,5 @@
 #include <gmock/gmock.h>
+#include <spdlog/sinks/ringbuffer_sink.h>
 
 #include "server_fixture.hpp"
 
@@ -229,6 +230,7 @@ TEST_F(KvServerTest, LargeAnswersAreBoundedTogetherWithinOneTurn) {
 }
 
 TEST_F(KvServerTest, AClientWhoseReadsTakeLongLetsOthersComeBetween) {
+  server_->turns().set_length(ClientTurns::longest_turn);
   const auto client = connect();
   const auto other = connect();
   client->send("MSET a " + std::string(1000, 'x') + " b " + std::string(1000, 'y') + "\r\n");
@@ -363,6 +365,36 @@ TEST_F(KvServerTest, APortThatIsTakenIsNamed) {
   ASSERT_FALSE(listening);
   EXPECT_THAT(listening.error().message, HasSubstr("cannot listen for clients on " + to_string(settings.listen)));
   EXPECT_THAT(listening.error().message, HasSubstr("choose another --listen"));
+}
+
+// Together the reads fill 100 million cells, which no machine does in one turn.
+TEST_F(KvServerTest, SlowReadsOfManyClientsShareOneTurn) {
+  server_->turns().set_length(ClientTurns::longest_turn);
+  constexpr std::size_t count = 100;
+  const auto writer = connect();
+  writer->send("SETRANGE a 1000 x\r\n");
+  await_writes(1);
+  replica_.apply();
+  std::vector<std::unique_ptr<Client>> clients;
+  for (std::size_t i = 0; i < count; ++i) {
+    clients.push_back(connect());
+    clients.back()->send("LCS a a LEN\r\n");
+  }
+  await_reads(count);
+  const std::uint64_t before = server_->counters().requests;
+  while (!replica_.reads.empty())
+    replica_.confirm();
+  const std::uint64_t in_one_turn = server_->counters().requests - before;
+  ASSERT_LT(in_one_turn, count);
+  EXPECT_TRUE(run_until([&] { return server_->counters().requests > before + in_one_turn; }));
+}
+
+TEST_F(KvServerTest, LogsAClientThatCannotBeWatched) {
+  const auto lines = std::make_shared<spdlog::sinks::ringbuffer_sink_st>(4);
+  log_.sinks().push_back(lines);
+  server_->poller().close();
+  EXPECT_TRUE(connect()->is_closed());
+  EXPECT_THAT(lines->last_formatted(), testing::Contains(HasSubstr("cannot watch its socket: Bad file descriptor")));
 }
 
 }  // namespace

@@ -247,6 +247,25 @@ TEST(KvMachine, LetsOthersRunWhileABatchTakesLong) {
   EXPECT_EQ(machine.applied_index(), Index(20));
 }
 
+TEST(ClientTurns, GoRoundAllClientsThatWait) {
+  SlowExecutor executor;
+  ClientTurns turns(executor);
+  std::string served;
+  std::function<void(char)> serve = [&](char client) {
+    while (turns.has_time())
+      served += client;
+    turns.wait([&serve, client] { serve(client); });
+  };
+  for (const char client : {'a', 'b', 'c'})
+    serve(client);
+  for (int turn = 0; turn < 5; ++turn) {
+    ASSERT_EQ(executor.tasks.size(), 1u);
+    served += ' ';
+    std::exchange(executor.tasks, {}).front()();
+  }
+  EXPECT_EQ(served, "aa aa bb cc aa bb");
+}
+
 using MemoryBound = KvServerTest;
 
 TEST_F(MemoryBound, RefusesBeforeAnythingIsSubmitted) {
@@ -340,6 +359,52 @@ TEST_F(MemoryBound, IsToldAsRedisTellsIt) {
     EXPECT_THAT(info, HasSubstr(line));
   client->send("CONFIG SET maxmemory 0\r\nCONFIG SET maxmemory auto\r\nCONFIG SET maxmemory much\r\n");
   client->expect("+OK\r\n+OK\r\n-ERR CONFIG SET failed (possibly related to argument 'maxmemory') - ");
+}
+
+TEST_F(MemoryBound, CountsLongerNames) {
+  const auto client = connect();
+  const std::string name(2000, 'n');
+  const std::string refusal = std::string(out_of_memory) + "\r\n";
+  client->send("CONFIG SET maxmemory 3kb\r\nMSET a 1 b 2\r\n");
+  await_writes(1);
+  replica_.apply();
+  client->expect("+OK\r\n+OK\r\n");
+  client->send("MULTI\r\nRENAME a a" + name + "\r\nRENAME b b" + name + "\r\nEXEC\r\n");
+  serve_another();
+  ASSERT_TRUE(replica_.writes.empty());
+  client->expect("+OK\r\n+QUEUED\r\n+QUEUED\r\n-EXECABORT Transaction discarded because of: " + refusal.substr(1));
+
+  client->send("RENAME a a" + name + "\r\nRENAMENX b b" + name + "\r\n");
+  await_writes(1);
+  serve_another();
+  ASSERT_EQ(replica_.writes.size(), 1u) << "the name in flight counts too";
+  replica_.apply();
+  client->expect("+OK\r\n" + refusal);
+
+  client->send("CONFIG SET maxmemory 1kb\r\nRENAME b c\r\n");
+  await_writes(1);
+  replica_.apply();
+  client->expect("+OK\r\n+OK\r\n");
+}
+
+TEST(Memory, ARenameThatIsInTheLogIsNeverRefused) {
+  Machine machine;
+  machine.run("set a 1");
+  machine.max_memory = 1;
+  EXPECT_EQ(machine.run("renamenx a longer"), "1");
+  EXPECT_EQ(machine.apply_transaction({"rename longer longest"}), "[OK]");
+}
+
+TEST(RandomElements, ThatMayRepeatAreLimited) {
+  const std::string refusal =
+      "-ERR value is out of range, a negative count may ask for at most 100000 elements per command or transaction";
+  Machine machine;
+  expect_all(machine, {{"sadd s a", "1"}, {"hset h f v", "1"}, {"zadd z 1 a", "1"}});
+  for (const char* const line : {"srandmember s -100001", "hrandfield h -100001 withvalues", "zrandmember z -100001"})
+    ASSERT_EQ(machine.run(line).substr(0, 200), refusal);
+  expect_all(machine, {{"srandmember s 2000000000", "[\"a\"]"}, {"srandmember absent -2000000000", "[]"}});
+  EXPECT_EQ(machine.apply_transaction({"srandmember s -1", "srandmember s -100000", "del s"}),
+            "[[\"a\"] " + refusal + " 1]");
 }
 
 }  // namespace

@@ -92,6 +92,7 @@ class KvServerTest : public testing::Test {
     server_.reset();
     replica_.state.members = std::make_shared<const Configuration>(Configuration{.members = settings_.cluster});
     server_ = std::make_unique<KvServer>(executor_, settings_, replica_, machine_, log_);
+    server_->turns().set_length(std::chrono::hours(1));
     const auto listening = server_->listen();
     ASSERT_TRUE(listening) << listening.error().message;
   }

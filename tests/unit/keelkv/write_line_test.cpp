@@ -226,5 +226,37 @@ TEST_F(WriteLineTest, AWriteWaitsNoLongerThanItMayTake) {
   EXPECT_EQ(keys(), "a");
 }
 
+class CostlyWrites : public WriteLineTest {
+ protected:
+  // Each request takes at least 125,000 steps.
+  void expect_to_wait(const std::string& request) {
+    const auto costly = connect();
+    costly->send("SETRANGE a 8000000 x\r\n");
+    await_writes(1);
+    replica_.apply();
+    std::string requests;
+    for (int i = 0; i < 200; ++i)
+      requests += request;
+    costly->send(requests);
+    await_line(1);
+    const std::size_t admitted = replica_.writes.size();
+    ASSERT_LT(admitted, 70u);
+
+    const auto other = connect();
+    other->send("SET b 1\r\n");
+    await_writes(admitted + 1);
+    EXPECT_EQ(keys().back(), 'b');
+    replica_.refuse({ErrorCode::overloaded, ""});
+    await_writes(admitted + 1);
+    EXPECT_NE(keys().back(), 'b') << "an answer makes room for the next";
+  }
+};
+
+TEST_F(CostlyWrites, WaitWhileOthersPass) { expect_to_wait("COPY a c\r\n"); }
+TEST_F(CostlyWrites, WaitInTransactionsToo) { expect_to_wait("MULTI\r\nBITCOUNT a\r\nEXEC\r\n"); }
+TEST_F(CostlyWrites, WaitIfTheirKeysMayStillBeFilled) {
+  expect_to_wait("MULTI\r\nLREM l 0 a\r\nLREM l 0 b\r\nLREM l 0 c\r\nLREM l 0 d\r\nEXEC\r\n");
+}
+
 }  // namespace
 }  // namespace keelkv
