@@ -91,7 +91,7 @@ void LmdbDatabase::open_file(const std::filesystem::path& file) {
   check(mdb_env_create(&env_));
   if (!error_) check(mdb_env_set_maxdbs(env_, 2));
   if (!error_) check(mdb_env_set_mapsize(env_, options_.max_bytes));
-  if (!error_) check(mdb_env_open(env_, file.c_str(), MDB_NOSUBDIR | MDB_NOLOCK, 0644));  // the caller has a lock
+  if (!error_) check(mdb_env_open(env_, file.c_str(), MDB_NOSUBDIR | MDB_NOLOCK, 0600));  // the caller has a lock
   if (error_) return;
 
   // LMDB need not have written unused pages at the end. If others were cut off, it finds zeros there instead of ending the

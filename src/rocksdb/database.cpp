@@ -1,5 +1,7 @@
 #include "rocksdb/database.hpp"
 
+#include <sys/stat.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -47,12 +49,19 @@ std::unexpected<Error> not_ours(const std::filesystem::path& path) {
 
 }  // namespace
 
+// Damage in RocksDB's write-ahead log looks like an interrupted write; in its tables it is reported. If this fails, that log
+// still has everything.
+RocksdbDatabase::~RocksdbDatabase() {
+  if (open_ != nullptr && !error_) open_->db->Flush({}, open_->handles).PermitUncheckedError();
+}
+
 Result<bool> RocksdbDatabase::open() {
   for (const std::string& name : options_.column_families) {
     if (name == raft_family || name == rocksdb::kDefaultColumnFamilyName || name.empty())
       return keel::fail(ErrorCode::invalid, fmt::format("'{}' cannot be a column family of the application", name));
   }
   if (auto checked = check_existing(); !checked) return std::unexpected(std::move(checked).error());
+  ::mkdir(options_.directory.c_str(), 0700);  // RocksDB would let everybody read it; it reports errors
   if (auto connected = connect(); !connected) return std::unexpected(std::move(connected).error());
   tables_.emplace(open_, pending_);
   return is_empty(*open_->db, open_->raft, options_.directory);

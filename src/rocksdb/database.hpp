@@ -12,6 +12,7 @@ namespace keel {
 class RocksdbDatabase final : public StateDatabase {
  public:
   explicit RocksdbDatabase(const RocksdbOptions& options) : options_(options) {}
+  ~RocksdbDatabase() override;
 
   [[nodiscard]] const std::shared_ptr<OpenRocksdb>& open_database() const { return open_; }
 

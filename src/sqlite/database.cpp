@@ -1,5 +1,7 @@
 #include "sqlite/database.hpp"
 
+#include <sys/stat.h>
+
 #include <utility>
 
 #include "sqlite/dump.hpp"
@@ -12,6 +14,7 @@ SqliteDatabase::~SqliteDatabase() {
 }
 
 Result<bool> SqliteDatabase::open() {
+  ::mknod(options_.file.c_str(), S_IFREG | 0600, 0);  // SQLite would let everybody read it; it reports errors
   const int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE;
   if (auto opened = db_.open(options_.file, flags, vfs_with_log_time()); !opened)
     return std::unexpected(opened.error());

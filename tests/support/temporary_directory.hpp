@@ -23,6 +23,16 @@ class TemporaryDirectory {
   TemporaryDirectory& operator=(const TemporaryDirectory&) = delete;
 
   [[nodiscard]] const std::filesystem::path& path() const { return path_; }
+  // The names directly in it that other users may read.
+  [[nodiscard]] std::string readable_by_others() const {
+    using enum std::filesystem::perms;
+    std::string names;
+    for (const auto& each : std::filesystem::directory_iterator(path())) {
+      if ((each.status().permissions() & (group_read | others_read)) != none)
+        names += each.path().filename().string() + " ";
+    }
+    return names;
+  }
 
  private:
   std::filesystem::path path_;

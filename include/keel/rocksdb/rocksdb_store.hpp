@@ -73,7 +73,7 @@ struct RocksdbOptions {
 // family of their own, and share the database's write-ahead log.
 //
 // Errors. If RocksDB cannot write (`io`; `overloaded`: the disk is full) or finds damage (`corrupt`), the node stops, and
-// what was not committed is dropped. Damage in the newest file of RocksDB's write-ahead log looks like an interrupted write,
+// what was not committed is dropped. After a crash, damage in RocksDB's write-ahead log looks like an interrupted write,
 // and can cost acknowledged entries. Use WriteAheadLog where that matters more than one batch.
 //
 // Snapshots are streams of keys and values, and equal states give equal bytes. While one is saved, RocksDB keeps what is

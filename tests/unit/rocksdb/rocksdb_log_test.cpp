@@ -13,6 +13,7 @@ struct OnRocksdb {
     return store.log()(*executor, {conformance::cluster, conformance::group, conformance::node});
   }
   void crash(std::unique_ptr<LogStore> old) {
+    test::CrashFiles::get().crash_at(1);  // closing would sync everything
     old.reset();
     test::CrashFiles::get().restart(test::Unsynced::lost);
   }

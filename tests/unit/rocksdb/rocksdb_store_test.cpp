@@ -211,5 +211,18 @@ TEST_F(RocksdbStoreTest, AfterADamagedSnapshotAnotherOneHelps) {
   EXPECT_EQ(life_->store.applied(), Index(1));
 }
 
+TEST_F(RocksdbStoreTest, NeedsNoWriteAheadLogAfterACleanStop) {
+  EXPECT_EQ(life_->run("1 2 30"), "done");
+  life_.reset();
+  for (const auto& file : std::filesystem::directory_iterator(directory_.path() / "db")) {
+    if (file.path().extension() == ".log") std::filesystem::resize_file(file, file.file_size() / 2);
+  }
+  reopen();
+  EXPECT_EQ(life_->found->last, Index(1));
+  EXPECT_EQ(life_->state(), "70 130 100 , 1");
+}
+
+TEST_F(RocksdbStoreTest, NobodyElseMayReadItsFiles) { EXPECT_EQ(directory_.readable_by_others(), ""); }
+
 }  // namespace
 }  // namespace keel

@@ -256,5 +256,7 @@ TEST_F(SqliteStoreTest, AVirtualTableHasNoSnapshot) {
   EXPECT_EQ(life_->run("1 2 30"), "done");
 }
 
+TEST_F(SqliteStoreTest, NobodyElseMayReadItsFiles) { EXPECT_EQ(directory_.readable_by_others(), ""); }
+
 }  // namespace
 }  // namespace keel
