@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <type_traits>
 #include <utility>
 
 #include <boost/asio/associated_executor.hpp>
@@ -15,9 +16,12 @@
 namespace keel {
 
 // Wraps an Asio handler as a Completion. The handler is posted to its associated executor (a coroutine's, for example),
-// or to `loop` if it has none.
+// or to `loop` if it has none. An empty function is not called.
 template <class T, class Handler>
 Completion<T> completion_of(const boost::asio::io_context::executor_type& loop, Handler handler) {
+  if constexpr (std::is_constructible_v<Handler, std::nullptr_t> && std::is_constructible_v<bool, Handler>) {
+    if (!handler) return [](const Result<T>&) {};
+  }
   auto target = boost::asio::prefer(boost::asio::get_associated_executor(handler, loop),
                                     boost::asio::execution::outstanding_work.tracked);
   return [target, handler = std::move(handler)](Result<T> result) mutable {

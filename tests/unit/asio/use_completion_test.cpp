@@ -125,5 +125,12 @@ TEST(MakeFuture, ErrorsComeThrough) {
   EXPECT_EQ(future.get().error(), (Error{ErrorCode::io, "broken"}));
 }
 
+TEST_F(UseCompletion, AnEmptyFunctionIsNotCalled) {
+  const auto call = [&](Completion<std::string> done) { server_.answer("yes", std::move(done)); };
+  use_completion<std::string>(executor_, call, Completion<std::string>());
+  use_completion<std::string>(executor_, call, std::function<void(Result<std::string>)>());
+  EXPECT_NO_THROW(context_.poll());
+}
+
 }  // namespace
 }  // namespace keel
