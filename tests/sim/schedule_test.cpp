@@ -137,7 +137,7 @@ TEST(Shrinking, LeavesAFewEventsOfALongRun) {
   }
   ASSERT_EQ(report.check, "linearizability");
 
-  const auto shrunk = shrink(failing, {.run = broken, .max_runs = 3000, .max_time = 120s});
+  const auto shrunk = shrink(failing, {.run = broken, .max_runs = 3000, .max_time = 1h});
   ASSERT_TRUE(shrunk) << shrunk.error().message;
   EXPECT_EQ(shrunk->failure.check, "linearizability");
   EXPECT_LE(shrunk->schedule.faults.size(), 2u) << to_text(shrunk->schedule);

@@ -239,11 +239,8 @@ TEST_F(KvServerTest, AClientWhoseReadsTakeLongLetsOthersComeBetween) {
   client->expect("+OK\r\n");
   constexpr std::uint64_t count = 100;  // each fills a table of a million cells
   std::string requests;
-  std::string replies;
-  for (std::uint64_t i = 0; i < count; ++i) {
+  for (std::uint64_t i = 0; i < count; ++i)
     requests += "LCS a b LEN\r\n";
-    replies += ":0\r\n";
-  }
   client->send(requests);
   await_reads(1);
   const std::uint64_t before = server_->counters().requests;
@@ -251,7 +248,8 @@ TEST_F(KvServerTest, AClientWhoseReadsTakeLongLetsOthersComeBetween) {
   replica_.confirm();
   other->expect("+PONG\r\n");
   EXPECT_LT(server_->counters().requests, before + count);
-  client->expect(replies);
+  for (std::uint64_t i = 0; i < count; ++i)
+    client->expect(":0\r\n");
   EXPECT_TRUE(replica_.reads.empty());
 }
 
