@@ -137,6 +137,7 @@ void TcpHub::admitted(TcpInbound& connection) {
 
 void TcpHub::gone(TcpInbound& connection) {
   std::erase_if(inbound_, [&](const auto& each) { return each.get() == &connection; });
+  if (connection_from(connection.peer()) == nullptr && guests_.erase(connection.peer()) > 0) update_peers();
 }
 
 wire::Hello TcpHub::hello_to(NodeId peer, bool bulk) const {
@@ -144,6 +145,8 @@ wire::Hello TcpHub::hello_to(NodeId peer, bool bulk) const {
   hello.expects = peer;
   hello.bulk = bulk;
   hello.silence_timeout = options_.silence_timeout;
+  const bool fits = hello.cluster_name.size() + hello.member_data.size() + own_address_.size() <= wire::max_hello_texts;
+  if (hello.address.empty() && fits) hello.address = own_address_;
   return hello;
 }
 

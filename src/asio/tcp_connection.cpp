@@ -47,6 +47,12 @@ void TcpConnection::start_keepalives(Duration their_silence_timeout) {
   after(tick_, &TcpConnection::tick);
 }
 
+void TcpConnection::restart_keepalives() {
+  if (tick_ == Duration()) return;  // still in its handshake
+  start_keepalives(Duration());
+  keep_alive();
+}
+
 // Closes with a reset: a peer that is reachable notices at once, and the kernel does not keep unsent data for one that
 // is not.
 void TcpConnection::tick() {

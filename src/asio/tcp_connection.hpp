@@ -27,6 +27,8 @@ class TcpConnection : public std::enable_shared_from_this<TcpConnection> {
   TcpConnection(const TcpConnection&) = delete;
   TcpConnection& operator=(const TcpConnection&) = delete;
 
+  // The hub's silence timeout has changed, and most likely the peer's too.
+  void restart_keepalives();
   void close();
   [[nodiscard]] bool closed() const { return closed_; }
 

@@ -28,6 +28,7 @@ void TcpHub::stop() {
     connection->close();
   receivers_.clear();
   members_.clear();
+  guests_.clear();
   unreachable_.clear();
 }
 
@@ -43,7 +44,8 @@ void TcpHub::members(GroupId group, std::span<const Member> members) {
   auto& addresses = members_[group];
   addresses.clear();
   for (const Member& member : members) {
-    if (member.id != options_.self.node) addresses[member.id] = member.address;
+    (member.id == options_.self.node ? own_address_ : addresses[member.id]) = member.address;
+    guests_.erase(member.id);
   }
   update_peers();
 }
@@ -53,13 +55,37 @@ void TcpHub::set_addresses(std::map<NodeId, std::string> addresses) {
   if (!stopped_) update_peers();
 }
 
+void TcpHub::set_silence_timeout(Duration timeout) {
+  timeout = std::clamp<Duration>(timeout, std::chrono::milliseconds(1), std::chrono::hours(1));
+  if (std::exchange(options_.silence_timeout, timeout) == timeout) return;
+  for (const auto& [id, peer] : peers_)
+    peer->restart_keepalives();
+  for (const auto& connection : inbound_)
+    connection->restart_keepalives();
+}
+
 void TcpHub::heard_from(NodeId node, const std::string& address) {
   if (const auto peer = peers_.find(node); peer != peers_.end()) peer->second->heard_from(address);
 }
 
-// Keeps one TcpPeer for each member that any group names.
+const TcpInbound* TcpHub::connection_from(NodeId node) const {
+  const auto found = std::ranges::find(inbound_, node, &TcpInbound::peer);
+  return found == inbound_.end() ? nullptr : found->get();
+}
+
+// A node that was away while a member was added learns of that member only by answering it (thesis 4.1).
+void TcpHub::add_guest(NodeId node) {
+  constexpr std::size_t max_guests = 16;
+  const TcpInbound* connection = connection_from(node);
+  if (connection == nullptr || guests_.size() == max_guests) return;
+  if (connection->reached_at().empty() && !options_.addresses.contains(node)) return;
+  guests_[node] = connection->reached_at();
+  update_peers();
+}
+
+// Keeps one TcpPeer for each member that any group names, and for each guest.
 void TcpHub::update_peers() {
-  std::map<NodeId, std::string> wanted;
+  std::map<NodeId, std::string> wanted = guests_;
   for (const auto& [group, addresses] : members_)
     wanted.insert(addresses.begin(), addresses.end());
   for (const auto& [peer, address] : options_.addresses) {
@@ -69,12 +95,14 @@ void TcpHub::update_peers() {
   for (const auto& [id, address] : wanted) {
     auto& peer = peers_[id];
     if (peer == nullptr) peer = std::make_unique<TcpPeer>(*this, id);
+    if (const TcpInbound* connection = connection_from(id)) peer->heard_from(connection->reached_at());
     peer->set_address(address);
   }
 }
 
 void TcpHub::send(const PeerMessage& message) {
   if (stopped_) return;
+  if (!peers_.contains(message.to)) add_guest(message.to);
   if (const auto peer = peers_.find(message.to); peer != peers_.end()) return peer->second->send(message);
   ++others_.dropped_messages;
   report_unreachable(message.to);
@@ -125,7 +153,7 @@ TcpStats TcpHub::stats() const {
   for (const auto& [id, peer] : peers_)
     stats.peers.push_back(peer->stats());
   for (TcpPeerStats& peer : stats.peers) {
-    peer.heard = std::ranges::any_of(inbound_, [&](const auto& each) { return each->peer() == peer.peer; });
+    peer.heard = connection_from(peer.peer) != nullptr;
   }
   stats.peers.push_back(others_);
   return stats;

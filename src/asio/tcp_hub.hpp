@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <optional>
@@ -33,6 +34,7 @@ class TcpHub : public std::enable_shared_from_this<TcpHub> {
   void flush();
   void members(GroupId group, std::span<const Member> members);
   void set_addresses(std::map<NodeId, std::string> addresses);
+  void set_silence_timeout(Duration timeout);
   // A peer has connected, and says where it is reached.
   void heard_from(NodeId node, const std::string& address);
   void stop();
@@ -44,7 +46,9 @@ class TcpHub : public std::enable_shared_from_this<TcpHub> {
   void log(LogLevel level, const std::string& key, std::string line);
   [[nodiscard]] AddressBook& addresses() { return book_; }
   // Half the silence timeout, so that a second attempt ends within it too.
-  [[nodiscard]] Duration handshake_timeout() const { return options_.silence_timeout / 2; }
+  [[nodiscard]] Duration handshake_timeout() const {
+    return std::max(options_.silence_timeout, first_silence_timeout_) / 2;
+  }
   // The Hello for `peer`, on a bulk or an urgent connection.
   [[nodiscard]] wire::Hello hello_to(NodeId peer, bool bulk) const;
   // Whether to accept the node that sent this Hello. `expected`: the node that we dialled, or `nobody`.
@@ -72,16 +76,21 @@ class TcpHub : public std::enable_shared_from_this<TcpHub> {
   void accept_next();
   void accepted(boost::asio::ip::tcp::socket socket);
   bool make_room_for_connection();
+  [[nodiscard]] const TcpInbound* connection_from(NodeId node) const;
+  void add_guest(NodeId node);
   void update_peers();
   void report_unreachable();
 
   AsioExecutor& executor_;
   TcpOptions options_;
+  const Duration first_silence_timeout_ = options_.silence_timeout;
   Result<void> fit_;  // result of `validate(options_)`; after an error nothing is opened
   LimitedLog log_;
   AddressBook book_;
   std::map<GroupId, TransportReceiver*> receivers_;
   std::map<GroupId, std::map<NodeId, std::string>> members_;  // with their addresses
+  std::map<NodeId, std::string> guests_;  // connected nodes that no group names, but that are answered
+  std::string own_address_;               // as a group has named it
   std::map<NodeId, std::unique_ptr<TcpPeer>> peers_;
   std::set<NodeId> unreachable_;  // to be reported; if not empty, a task for that is queued
   std::optional<Acceptor> acceptor_;

@@ -54,6 +54,7 @@ void TcpInbound::on_welcome(const wire::Hello& hello, ByteView bytes) {
   }
   peer_ = hello.node;
   bulk_ = hello.bulk;
+  reached_at_ = hello.address;
   hub_.admitted(*this);
   start_keepalives(hello.silence_timeout);
   read();

@@ -21,6 +21,8 @@ class TcpInbound final : public TcpConnection {
   [[nodiscard]] bool excludes(const wire::Hello& hello);
   [[nodiscard]] bool replaced_by(const TcpInbound& newer) const;
   [[nodiscard]] const std::string& address() const { return address_; }
+  // Where the peer listens, by its Hello; may be empty.
+  [[nodiscard]] const std::string& reached_at() const { return reached_at_; }
 
  private:
   void lost(const std::string& why) override;
@@ -36,6 +38,7 @@ class TcpInbound final : public TcpConnection {
 
   std::string address_;  // numeric address of the peer
   std::string host_;     // without the port, which changes; identifies unknown peers
+  std::string reached_at_;
   NodeId peer_{};
   bool bulk_ = false;     // the connection's purpose, from the peer's Hello
   bool writing_ = false;  // a keepalive is being written

@@ -41,6 +41,10 @@ void TcpLink::redial() {
   dial();
 }
 
+void TcpLink::restart_keepalives() {
+  if (connection_ != nullptr) connection_->restart_keepalives();
+}
+
 void TcpLink::send(const PeerMessage& message) {
   const auto& options = hub_.options();
   if (connection_ == nullptr || queued_messages_ >= options.max_queued_messages ||

@@ -27,6 +27,7 @@ class TcpLink {
 
   // Called when the peer's address has changed.
   void redial();
+  void restart_keepalives();
   void send(const PeerMessage& message);
   void flush();
   [[nodiscard]] bool is_up() const { return up_; }

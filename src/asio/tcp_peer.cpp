@@ -42,6 +42,11 @@ void TcpPeer::flush() {
   bulk_.flush();
 }
 
+void TcpPeer::restart_keepalives() {
+  urgent_.restart_keepalives();
+  bulk_.restart_keepalives();
+}
+
 void TcpPeer::up() {
   if (!connected()) return;
   ++counters_.connects;

@@ -7,7 +7,7 @@
 
 namespace keel {
 
-// A peer that some group names. It has two connections, so that urgent messages never wait for large ones.
+// A peer that this node sends to. It has two connections, so that urgent messages never wait for large ones.
 class TcpPeer {
  public:
   TcpPeer(TcpHub& hub, NodeId id);
@@ -29,6 +29,7 @@ class TcpPeer {
   // Queues the message, or drops it and reports the peer as unreachable.
   void send(const PeerMessage& message);
   void flush();
+  void restart_keepalives();
 
   // Called by a link that has come up.
   void up();

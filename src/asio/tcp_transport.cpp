@@ -18,6 +18,7 @@ void TcpTransport::detach(GroupId group) { hub_->detach(group); }
 void TcpTransport::send(PeerMessage message) { hub_->send(message); }
 void TcpTransport::flush() { hub_->flush(); }
 void TcpTransport::set_addresses(std::map<NodeId, std::string> addresses) { hub_->set_addresses(std::move(addresses)); }
+void TcpTransport::set_silence_timeout(Duration timeout) { hub_->set_silence_timeout(timeout); }
 void TcpTransport::members(GroupId group, std::span<const Member> members) { hub_->members(group, members); }
 void TcpTransport::stop() { hub_->stop(); }
 TcpStats TcpTransport::stats() const { return hub_->stats(); }

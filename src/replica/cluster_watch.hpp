@@ -18,6 +18,7 @@ class ClusterWatch {
   // `min_free_bytes` is NodeOptions::min_free_bytes. Until the first leader is known, `grace` is added to `patience`,
   // to let the other nodes start.
   ClusterWatch(Duration patience, Duration grace, std::uint64_t min_free_bytes, Instant now);
+  void set_patience(Duration patience) { patience_ = patience; }
 
   using Say = std::function<void(LogSubject, std::string_view)>;
   // Call this several times within `patience`.

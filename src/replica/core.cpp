@@ -105,6 +105,8 @@ Result<void> Replica::Core::open(ReplicaOptions options, StateMachine& machine) 
     if (auto same = check_members(options.members); !same) return in_directory(options, same.error());
   }
   prefer_changed_addresses(options.members);
+  if (settings.tcp.silence_timeout == options.election_timeout)  // not if it was tuned
+    node_->add_observer(shared_timeout_.emplace(*transport_, options.election_timeout, *node_->status().members));
   if (auto opened = open_clients(options); !opened) return opened;
   if (auto opened = open_admin(options); !opened) return opened;
   if (auto begun = begin_joining(options, settings); !begun) return begun;
@@ -268,15 +270,16 @@ std::string Replica::Core::first_members() const {
 void Replica::Core::watch(const NodeOptions& options) {
   const Duration timeout = options.raft.election_timeout;
   watch_.emplace(election_timeouts_until_told * timeout, start_grace, options.min_free_bytes, executor_.now());
-  watch_interval_ = std::max(timeout, shortest_watch_interval);
   watch_again();
 }
 
 void Replica::Core::watch_again() {
+  const Duration timeout = node_->raft().options().election_timeout;
+  watch_->set_patience(election_timeouts_until_told * timeout);
   watch_->look(node_->status(), executor_.now(), [this](LogSubject subject, std::string_view line) {
     announcer_.log().write(subject, LogLevel::warn, line);
   });
-  look_again_ = executor_.at(executor_.now() + watch_interval_, [this] { watch_again(); });
+  look_again_ = executor_.at(executor_.now() + std::max(timeout, shortest_watch_interval), [this] { watch_again(); });
 }
 
 // A container may start before the name service knows it, so a name without an address is tried again.

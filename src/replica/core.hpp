@@ -23,6 +23,7 @@
 #include "replica/cluster_watch.hpp"
 #include "replica/joiner.hpp"
 #include "replica/retries.hpp"
+#include "replica/shared_timeout.hpp"
 
 namespace keel {
 
@@ -122,6 +123,7 @@ class Replica::Core : public std::enable_shared_from_this<Core> {
   std::unique_ptr<FileSnapshotStore> snapshots_;
   std::unique_ptr<TcpTransport> transport_;
   std::optional<EventRecord> events_;  // for the admin port, from the very start
+  std::optional<SharedTimeout> shared_timeout_;
   std::unique_ptr<Node> node_;
   std::unique_ptr<Admin> admin_;         // null without an admin port
   std::unique_ptr<ClientPort> clients_;  // null without a port for clients
@@ -129,7 +131,6 @@ class Replica::Core : public std::enable_shared_from_this<Core> {
   Retries retries_{executor_};
   TimerId listen_again_;
   std::optional<ClusterWatch> watch_;  // empty without a log
-  Duration watch_interval_{};
   TimerId look_again_;
   std::vector<Completion<void>> closing_;  // of pending calls of `close`
   std::promise<void> stopped_;

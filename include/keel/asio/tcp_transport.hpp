@@ -20,7 +20,8 @@ class TcpHub;
 
 // Who this node is, how it finds its peers, and the limits of its connections.
 struct TcpOptions {
-  wire::Hello self;  // how this node introduces itself; the transport fills in `expects`, `bulk` and `silence_timeout`
+  // How this node introduces itself. The transport fills in `expects`, `bulk`, `silence_timeout` and, if empty, `address`.
+  wire::Hello self;
 
   // Addresses that override those in the configuration: "host:port" or "[::1]:port".
   std::map<NodeId, std::string> addresses = {};
@@ -88,7 +89,8 @@ struct TcpStats {
 // Carries messages over TCP. Each node dials every peer that a configuration names; it sends on the connections it
 // dialled and receives on those it accepted. It dials each peer twice: log entries and forwarded commands use the bulk
 // connection, everything else the urgent one, so that heartbeats, votes and replies never wait for a large message.
-// Messages on one connection keep their order; messages on different connections may overtake each other.
+// Messages on one connection keep their order; messages on different connections may overtake each other. A node that
+// no configuration names is answered while it is connected, at the address that it gives (at most 16 such nodes).
 //
 // A connection begins with a handshake: the dialler sends a Hello; the acceptor answers with a Welcome and its own
 // Hello; the dialler sends a Welcome. Either side may refuse, and says why. Then length-prefixed messages follow,
@@ -123,6 +125,10 @@ class TcpTransport final : public Transport {
 
   // Replaces TcpOptions::addresses.
   void set_addresses(std::map<NodeId, std::string> addresses);
+  // Replaces TcpOptions::silence_timeout, within its limits: call it when the members share another election timeout. A
+  // connection to a peer that does not do the same may be redialled once. Handshakes never get less time than at first, so a
+  // node whose log ends with a timeout that is too short for its network can still connect and learn the next.
+  void set_silence_timeout(Duration timeout);
 
   // Closes every socket. After it returns, no receiver is called, nor `on_hello` or `log`.
   void stop();

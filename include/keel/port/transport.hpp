@@ -37,7 +37,8 @@ class Transport {
 
   // The group's current members, including this node, with their addresses. Called whenever they change. Peers that no
   // group names any more may be disconnected. While a node lacks entries, it may name old addresses: a transport should also
-  // try the one at which a peer that connects says it is reached.
+  // try the one at which a peer that connects says it is reached. It may also not name a new member, even its leader: a
+  // transport must be able to send to a node from which it receives.
   virtual void members(GroupId group, std::span<const Member> members) = 0;
 };
 

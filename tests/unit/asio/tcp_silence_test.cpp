@@ -126,5 +126,17 @@ TEST_F(TcpSilence, ADeadConnectionOfAPeerIsReplaced) {
   EXPECT_TRUE(deliver(*back, *acceptor, numbered(one, two, 1)));
 }
 
+TEST_F(TcpSilence, ANewTimeoutAppliesToOpenConnections) {
+  TcpOptions patient = options(one);
+  patient.silence_timeout = 1h;
+  RawPeerAcceptor port(context_, two);
+  const auto both = node(patient);
+  both->knows(two, port.address());
+  RawPeer accepted = admitted(*both, two);
+  ASSERT_TRUE(run_until([&] { return both->peer(two).connected; }));
+  both->transport.set_silence_timeout(20ms);
+  EXPECT_TRUE(run_until([&] { return accepted.ended() && port.callers[0].ended() && port.callers[1].ended(); }));
+}
+
 }  // namespace
 }  // namespace keel::test

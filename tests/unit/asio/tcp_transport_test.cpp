@@ -429,5 +429,20 @@ TEST(TcpThreads, NodesOnThreadsOfTheirOwn) {
   EXPECT_EQ(right.node.receiver.messages().size(), rounds);
 }
 
+// Node 1 was away while node 2 was added, and node 2 may be its leader now.
+TEST_F(Tcp, AnswersANodeThatNoConfigurationNames) {
+  const auto lagging = node(one);
+  auto added = node(two);
+  const std::vector<Member> members{{.id = one, .address = lagging->transport.listening_at()},
+                                    {.id = two, .address = added->transport.listening_at()}};
+  added->transport.members(first_group, members);
+  ASSERT_TRUE(deliver(*added, *lagging, with_entries(two, one, 1, 10)));
+  const PeerMessage answer = with_entries(one, two, 1, 10);
+  lagging->send(answer);
+  EXPECT_TRUE(run_until([&] { return added->receiver.has(answer); }));
+  added.reset();
+  EXPECT_TRUE(run_until([&] { return lagging->transport.stats().peers.front().peer == nobody; })) << "forgotten again";
+}
+
 }  // namespace
 }  // namespace keel::test

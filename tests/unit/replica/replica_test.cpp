@@ -436,5 +436,21 @@ TEST_F(LoneReplica, ANodeNoticesACallFromAnotherThread) {
   EXPECT_EQ(state.get_future().get(), NodeState::running);
 }
 
+TEST_F(ReplicaTest, ConnectionsFollowTheSharedElectionTimeout) {
+  start(1), start(2);
+  const ChangeOptions change{.cluster = {.settings = ClusterSettings{.election_timeout = 1234ms}}};
+  ASSERT_TRUE(replica(1).submit("1", patient).get());
+  ASSERT_TRUE(replica(1).change_members({}, change).get());
+  Duration announced{};
+  ReplicaOptions third = options(3);
+  third.tune = [&](ReplicaSettings& settings) {
+    test::use_small_files(settings);
+    settings.tcp.on_hello = [&](const wire::Hello& hello) { announced = hello.silence_timeout; };
+  };
+  Sum machine;
+  auto opened = Replica::open(third, machine);
+  EXPECT_EQ(opened.value().read([&] { return announced; }, patient_read).get().value(), 1234ms);
+}
+
 }  // namespace
 }  // namespace keel

@@ -1,0 +1,31 @@
+#pragma once
+
+#include "keel/asio/tcp_transport.hpp"
+#include "keel/node/node.hpp"
+
+namespace keel {
+
+// Keeps a transport's silence timeout at the election timeout that the members share, or at `own` if they share none.
+class SharedTimeout final : public Observer {
+ public:
+  SharedTimeout(TcpTransport& transport, Duration own, const Configuration& current)
+      : transport_(transport), own_(own) {
+    follow(current);
+  }
+
+  [[nodiscard]] EventMask wants() const override { return bit_of<ConfigurationInForce>(); }
+  void on_event(const Event& event) override {
+    if (const auto* changed = std::get_if<ConfigurationInForce>(std::get_if<RaftEvent>(&event.what)))
+      follow(*changed->configuration);
+  }
+
+ private:
+  void follow(const Configuration& configuration) {
+    transport_.set_silence_timeout(configuration.settings.election_timeout.value_or(own_));
+  }
+
+  TcpTransport& transport_;
+  Duration own_;
+};
+
+}  // namespace keel
