@@ -15,7 +15,7 @@ Context Node::Impl::context_of(const Entry& entry, const Envelope& envelope) {
 void Node::Impl::applied(const Entry& entry, const Envelope* envelope, Reply* reply) {
   const LogPosition position{entry.term, entry.index};
   snapshots.log_bytes += entry.payload.size() + Log::entry_overhead;
-  if (entry.index == founding_index) learn_founding(entry);
+  if (entry.index == founding_index) learn_founding(wire::envelope_of(entry.payload).origin_tag);
   if (envelope != nullptr) last_command_time = envelope->wall_time;
   if (envelope != nullptr && envelope->origin == options.raft.id) {
     forwards.applied(envelope->origin_tag, position, std::move(*reply), completions);

@@ -50,7 +50,7 @@ void Node::Impl::handle_change_request(NodeId from, const ChangeRequest& request
   }
   auto wanted = decode_requested_change(request.changes.bytes());
   if (!wanted) return reply(std::unexpected(wanted.error()));
-  ChangeOptions change{.cluster = wanted->cluster, .timeout = std::min(request.timeout, longest_timeout)};
+  ChangeOptions change{.cluster = wanted->cluster, .timeout = std::clamp(request.timeout, Duration(), longest_timeout)};
   if (request.expected != Index()) change.expected = request.expected;
   change_members(std::move(wanted->members), change, std::move(reply));
 }

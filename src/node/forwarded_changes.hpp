@@ -34,6 +34,7 @@ class ForwardedChanges {
 
   // `drawn`: see Forwards. `patience`: until the first repetition, and for replies from a leader whose term is over.
   ForwardedChanges(std::uint64_t drawn, Duration patience);
+  void set_patience(Duration patience) { patience_ = patience; }
 
   [[nodiscard]] bool is_full() const { return waiting_.size() >= max_waiting; }
   // Sets the request's tag. Returns the request, to be sent.
@@ -58,7 +59,7 @@ class ForwardedChanges {
     bool is_term_over = false;
   };
 
-  const Duration patience_;
+  Duration patience_;
   std::uint64_t next_tag_;
   std::vector<Waiting> waiting_;
 };

@@ -44,6 +44,7 @@ class Forwards {
   // `drawn` is a random number that is different at each start. The first repetition of a request follows after
   // `patience`, each further one after twice the time of the one before.
   Forwards(std::uint64_t drawn, Duration patience);
+  void set_patience(Duration patience) { patience_ = patience; }
 
   // Sets the request's tag. Returns the request, to be sent.
   ForwardRequest add(Waiting command, Instant now);
@@ -79,7 +80,7 @@ class Forwards {
     Duration after;  // the time since the request was sent last
   };
 
-  const Duration patience_;
+  Duration patience_;
   std::uint64_t next_tag_;
   Map waiting_;
   std::size_t bytes_ = 0;  // of the waiting commands

@@ -20,7 +20,8 @@ Fitness Node::Impl::fitness() {
   check_free_bytes();
   const bool has_space = raft.role() == RoleName::leader ? !disk_full : free_bytes() >= free_bytes_to_lead();
   if (!has_space) return Fitness::full;
-  return unreadable_from ? Fitness::damaged : Fitness::fit;
+  const bool lacks_snapshot = has_snapshots() && raft.log().base().index > Index(1) && !snapshots.has_readable();
+  return unreadable_from || lacks_snapshot ? Fitness::damaged : Fitness::fit;
 }
 
 // Why this node applies nothing for now, although it learns of commits; null if it does apply. Callers would wait for

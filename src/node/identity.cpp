@@ -3,7 +3,6 @@
 
 #include <fmt/format.h>
 
-#include "keel/wire/envelope.hpp"
 #include "node/impl.hpp"
 
 namespace keel {
@@ -20,9 +19,16 @@ void Node::Impl::introduce() {
   outbox.pause();
   write_notes([this] {
     outbox.resume();
-    introduction_due = executor.now();
-    introduction_pause = raft.options().heartbeat_interval;
+    begin_introductions();
   });
+}
+
+// At the start, and when the members change.
+void Node::Impl::begin_introductions() {
+  if (outbox.is_paused()) return;
+  std::erase_if(knows_us, [this](NodeId peer) { return !peers.notes().peers.contains(peer); });  // it was replaced
+  introduction_due = executor.now();
+  introduction_pause = raft.options().heartbeat_interval;
 }
 
 // A transport may lose an introduction, and followers send each other nothing else until an election, which is too late
@@ -56,6 +62,10 @@ bool Node::Impl::admits(const PeerMessage& message, const Route* route) {
   const NodeId from = message.from;
   const auto* introduction = std::get_if<Introduction>(&message.body);
   const bool asks = introduction != nullptr && introduction->wants_answer;
+  if (!raft.is_possible(message.sender.added)) {
+    reject(from, "message with an impossible index", RejectReason::malformed);
+    return false;
+  }
   if (peers.forget_replaced(message)) write_notes({});
   const Peers::Verdict verdict = peers.judge(message);
   switch (verdict) {
@@ -202,8 +212,7 @@ void Node::Impl::end_repair_if_done() {
   events.record(RepairEnded{raft.log().last().index});
 }
 
-void Node::Impl::learn_founding(const Entry& entry) {
-  const std::uint64_t founding = wire::envelope_of(entry.payload).origin_tag;
+void Node::Impl::learn_founding(std::uint64_t founding) {
   if (peers.notes().founding != 0 || founding == 0) return;
   peers.notes().founding = founding;
   write_notes({});

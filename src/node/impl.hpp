@@ -79,6 +79,7 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
 
   // identity.cpp: this node's identity, and which peers it accepts.
   void introduce();
+  void begin_introductions();
   void write_notes(std::move_only_function<void()> then);
   void introduce_again(Instant now);
   void answer(const PeerMessage& message, const Route* route);
@@ -91,7 +92,7 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   void joined_log(const JoinedLog& event);
   void begin_repair(const std::optional<Error>& damage);
   void end_repair_if_done();
-  void learn_founding(const Entry& entry);
+  void learn_founding(std::uint64_t founding);
 
   // submit.cpp: incoming commands.
   void submit(ByteView bytes, SubmitOptions submitted, Completion<Applied> done);
@@ -172,6 +173,7 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   void take_snapshot(Completion<Index> done);
   void answer_snapshot_callers();
   void read_snapshot(Index index, std::uint64_t offset, std::size_t max_bytes, Completion<Bytes> done);
+  void snapshot_unreadable(Index index, const Error& why);
   void read_for_caller(Index index, std::uint64_t offset, std::size_t max_bytes, Completion<Bytes> done);
   void install(const SnapshotInfo& info);
   void log_replaced();
@@ -224,6 +226,7 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   void remove_added_learners();
   void end_members_change(Result<Index> result);
   void members_changed(const Configuration& configuration);
+  void follow_settings();
   void connect_members();
   void look_after_members();
 
@@ -291,6 +294,7 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   NodeState state = NodeState::running;
   std::optional<Error> failure;
   bool machine_broken = false;
+  bool warned_of_options = false;
   bool disk_full = false;                  // as last reported by StorageFull
   std::uint64_t free_bytes_wanted = 0;     // needed by the last dropped append request; none is answered before
   bool repairing = false;                  // entries are missing or damaged; RepairEnded follows

@@ -12,6 +12,10 @@ namespace {
 
 constexpr int farewell = 4;  // election timeouts for which a former member stays connected
 
+constexpr std::string_view check_quorum_advice =
+    "pre_vote is on and check_quorum is off: a leader that can send but not receive keeps its role, and nothing is "
+    "committed until its links are repaired; turn check_quorum on";
+
 bool is_voter(MemberRole role) { return role == MemberRole::voter || role == MemberRole::witness; }
 
 }  // namespace
@@ -179,6 +183,18 @@ void Node::Impl::members_changed(const Configuration& configuration) {
   peers.set_added(self == nullptr ? Index() : self->added);
   if (peers.forget_replaced(configuration)) write_notes({});
   connect_members();
+  begin_introductions();
+  follow_settings();
+}
+
+// The cluster's shared settings replace this node's options.
+void Node::Impl::follow_settings() {
+  const RaftOptions& in_force = raft.options();
+  forwards.set_patience(in_force.election_timeout);
+  forwarded_changes.set_patience(in_force.election_timeout);
+  transfers.set_patience(2 * in_force.election_timeout);
+  if (in_force.pre_vote && !in_force.check_quorum && !std::exchange(warned_of_options, true))
+    events.record(OptionsWarning{std::string(check_quorum_advice)});
 }
 
 // Before a joining node has the log, it knows only the first members, and those may be gone.

@@ -26,10 +26,6 @@ Seed seed_of_start(const RaftOptions& options, const Notes& notes, const Executo
   return seed;
 }
 
-constexpr std::string_view check_quorum_advice =
-    "pre_vote is on and check_quorum is off: a leader that can send but not receive keeps its role, and nothing is "
-    "committed until its links are repaired; turn check_quorum on";
-
 Result<void> validate(const NodeOptions& options) {
   const auto at_least_one = [](const char* field, std::size_t value) -> Result<void> {
     if (value > 0) return {};
@@ -272,8 +268,7 @@ void Node::Impl::begin() {
   if (pilot.observer != nullptr) events.add(*pilot.observer);
   raft.want_events(events.wanted() | handled_events);
   events.record(NodeStarted{raft.term(), raft.log().last().index});
-  if (options.raft.pre_vote && !options.raft.check_quorum)
-    events.record(OptionsWarning{std::string(check_quorum_advice)});
+  follow_settings();
   clock.start(pilot.log, {raft.log().first(), raft.log().stable()}, last_command_time, alive());
   // Start writing a new log's first entry before any message can ask this node for a vote or an acknowledgement.
   if (raft.log().stable() == Index(0)) guard([this] { do_work(); });

@@ -36,6 +36,7 @@ class Outbox {
   // Keeps all messages here until `resume`.
   void pause() { paused_ = true; }
   void resume();
+  [[nodiscard]] bool is_paused() const { return paused_; }
   // Drops all messages that wait for a write.
   void drop_waiting() { held_.clear(); }
   // Drops all waiting messages. Nothing is sent any more.

@@ -93,14 +93,14 @@ Peers::Verdict Peers::judge_memory(const Run& met) const {
   return drawn == met.drawn ? Verdict::known : Verdict::outdates_us;
 }
 
+bool Peers::has_other_founding(const Sender& sender) const {
+  return sender.founding != 0 && notes_.founding != 0 && sender.founding != notes_.founding;
+}
+
 Peers::Verdict Peers::judge(const PeerMessage& message) const {
   const Sender& sender = message.sender;
   if (sender.cluster != cluster_) return Verdict::other_cluster;
-  const auto* introduction = std::get_if<Introduction>(&message.body);
-  if (introduction != nullptr && introduction->founding != 0 && notes_.founding != 0 &&
-      introduction->founding != notes_.founding) {
-    return Verdict::other_founding;
-  }
+  if (has_other_founding(sender)) return Verdict::other_founding;
   const auto known = notes_.peers.find(message.from);
   const std::uint32_t known_starts = known == notes_.peers.end() ? 0 : known->second.run.count;
   if (is_impossible(sender.run.count, known_starts) || is_impossible(sender.peer_run.count, run_.count)) {
@@ -173,8 +173,8 @@ bool Peers::is_confirmed(const PeerMessage& message) const {
 
 bool Peers::forget_replaced(const PeerMessage& message) {
   const auto known = notes_.peers.find(message.from);
-  if (message.sender.cluster != cluster_ || known == notes_.peers.end()) return false;
-  if (message.sender.added <= known->second.added) return false;
+  if (message.sender.cluster != cluster_ || has_other_founding(message.sender)) return false;
+  if (known == notes_.peers.end() || message.sender.added <= known->second.added) return false;
   notes_.peers.erase(known);
   return true;
 }

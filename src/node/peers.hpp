@@ -29,8 +29,8 @@ struct Notes {
   bool outdated = false;     // a peer knows a start that is missing here: this log store is an older copy
   LogPosition acknowledged;  // the disk has lost entries up to here: no vote until they are back
   bool joining = false;      // the same, but they are missing because this node has joined later
-  // See Introduction. Set when the entry that contains it is applied, so it can never be that of an entry which another
-  // leader replaces. 0: not known, every founding is accepted.
+  // See Sender. Set when the entry that contains it is applied, here or by the leader, so it can never be that of an entry
+  // which another leader replaces. 0: not known, every founding is accepted.
   std::uint64_t founding = 0;
   // The payload of the log's first entry, in case that the log is damaged. Empty: not known.
   std::string genesis;
@@ -109,6 +109,7 @@ class Peers {
  private:
   // What follows for this directory if a peer remembers `met` as this node's last start; `known` if it is consistent.
   [[nodiscard]] Verdict judge_memory(const Run& met) const;
+  [[nodiscard]] bool has_other_founding(const Sender& sender) const;
 
   ClusterId cluster_;
   Index added_;

@@ -127,9 +127,9 @@ void Node::Impl::handle_output(Output& out, const Route* route) {
 
 PeerMessage Node::Impl::to_peer(NodeId to, decltype(PeerMessage::body) body) {
   if (auto* message = std::get_if<Message>(&body)) add_own_report(*message);
-  if (auto* introduction = std::get_if<Introduction>(&body)) introduction->founding = peers.notes().founding;
   Sender sender = peers.sender_to(to);
   sender.newest_format = options.newest_format;
+  sender.founding = peers.notes().founding;
   return {options.raft.group, options.raft.id, to, std::move(body), sender};
 }
 
@@ -251,7 +251,11 @@ void Node::Impl::receive(PeerMessage message, ReplyPath path) {
   const bool ours = message.group == options.raft.group && message.to == options.raft.id;
   if (!ours) return reject(from, wire_name(message), RejectReason::not_for_us);
   bool admitted = false;
-  guard([&] { admitted = admits(message, through); });
+  guard([&] {
+    admitted = admits(message, through);
+    // A node that begins with a snapshot never applies the entry that has the founding.
+    if (admitted && peers.notes().founding == 0 && from == raft.leader()) learn_founding(message.sender.founding);
+  });
   if (!admitted || !runs()) return;
   if (auto* protocol = std::get_if<Message>(&message.body)) {
     if (protocol->from != from) return reject(from, name_of(protocol->body), RejectReason::malformed);

@@ -49,7 +49,7 @@ void Node::Impl::offer_snapshots() {
   for (const Progress& peer : leader->peers) {
     const bool is_alive = now < peer.last_heard + raft.options().election_timeout;
     if (peer.state != ReplicationState::snapshot || !is_alive) continue;
-    outbox.send(to_peer(peer.id, offer_of(snapshots.stored.back())), nullptr);
+    outbox.send(to_peer(peer.id, offer_of(snapshots.best_to_send())), nullptr);
   }
 }
 
@@ -64,9 +64,11 @@ void Node::Impl::ask_for_snapshot() {
 }
 
 void Node::Impl::offer_on_request(NodeId peer, Index first_useful) {
-  if (snapshots.newest() >= first_useful && !snapshots.stored.empty())
-    return outbox.send(to_peer(peer, offer_of(snapshots.stored.back())), nullptr);
-  snapshots.wanted = first_useful;
+  if (snapshots.newest() < first_useful || snapshots.stored.empty()) {
+    snapshots.wanted = first_useful;
+    return;
+  }
+  outbox.send(to_peer(peer, offer_of(snapshots.best_to_send(first_useful))), nullptr);
 }
 
 void Node::Impl::handle_snapshot_offer(NodeId from, const SnapshotOffer& offer) {
@@ -87,8 +89,10 @@ void Node::Impl::handle_snapshot_offer(NodeId from, const SnapshotOffer& offer) 
   if (snapshots.saving) *snapshots.saving = true;  // its place is needed; the next offer finds the store free
   if (snapshots.saving || snapshots.dropping.contains(index) || executor.now() < snapshots.next_try) return;
   auto base = base_of(offer);
-  if (!base) return reject(from, "SnapshotOffer", RejectReason::malformed);
-  receive_snapshot(from, offer, std::move(*base));
+  const Term term = offer.id.position.term;
+  const bool is_possible = base && base->genesis->cluster_id() == cluster && raft.is_possible(index) && term > Term();
+  if (!is_possible) return reject(from, "SnapshotOffer", RejectReason::malformed);
+  if (term <= raft.term()) receive_snapshot(from, offer, std::move(*base));  // otherwise a heartbeat must come first
 }
 
 void Node::Impl::receive_snapshot(NodeId from, const SnapshotOffer& offer, LogBase base) {

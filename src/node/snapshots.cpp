@@ -65,6 +65,7 @@ bool Node::Impl::needs_snapshot() {
   if (unreadable_from && applier.position() >= *unreadable_from) return true;
   if (snapshots.wanted > snapshots.newest() && applier.position() >= snapshots.wanted) return true;
   if (snapshots.stored.empty() && raft.log().base().index > Index()) return true;  // a peer may need one
+  if (snapshots.unreadable.contains(snapshots.newest())) return true;
   const bool is_first = snapshots.stored.empty();
   const WallTime last_taken = is_first ? last_command_time : snapshots.stored.back().base.time;
   const SnapshotSituation now{.log_bytes = snapshots.log_bytes,
@@ -142,6 +143,7 @@ void Node::Impl::drop_old_snapshots() {
 
 void Node::Impl::drop_snapshot(Index index) {
   snapshots.served.erase(index);
+  snapshots.unreadable.erase(index);
   std::erase_if(snapshots.stored, [&](const SnapshotInfo& each) { return each.base.position.index == index; });
   if (!snapshots.dropping.contains(index)) remove_from_store(index);
 }
@@ -193,19 +195,23 @@ void Node::Impl::read_snapshot(Index index, std::uint64_t offset, std::size_t ma
                         [this, weak = alive(), index, done = std::move(done)](Result<Bytes> bytes) mutable {
                           const auto self = weak.lock();
                           if (self == nullptr || !runs()) return;
-                          if (!bytes && bytes.error().code == ErrorCode::corrupt) {
-                            events.record(SnapshotFailed{bytes.error()});
-                            drop_snapshot(index);
-                          }
+                          if (!bytes) snapshot_unreadable(index, bytes.error());
                           done(std::move(bytes));
                           wake();
                         });
 }
 
+// Only a damaged snapshot is dropped at once. Other errors may pass, and this node may need the snapshot at its next start.
+void Node::Impl::snapshot_unreadable(Index index, const Error& why) {
+  if (!snapshots.has(index)) return;
+  const bool is_damaged = why.code == ErrorCode::corrupt;
+  if (is_damaged || snapshots.unreadable.insert(index).second) events.record(SnapshotFailed{why});
+  if (is_damaged) drop_snapshot(index);
+}
+
 void Node::Impl::read_for_caller(Index index, std::uint64_t offset, std::size_t max_bytes, Completion<Bytes> done) {
   wake();
-  const auto has_index = [index](const SnapshotInfo& each) { return each.base.position.index == index; };
-  if (!runs() || std::ranges::none_of(snapshots.stored, has_index)) {
+  if (!runs() || !snapshots.has(index)) {
     return completions.add<Bytes>(
         std::move(done), runs() ? fail(ErrorCode::not_found, fmt::format("there is no snapshot at {}", index.value()))
                                 : fail(ErrorCode::failed, "this node has failed"));

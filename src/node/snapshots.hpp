@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <vector>
 
 #include "keel/port/snapshot_store.hpp"
@@ -55,6 +56,7 @@ struct SnapshotCaller {
 struct Snapshots {
   std::vector<SnapshotInfo> stored;            // oldest first
   std::map<Index, Instant> served;             // when each of them was last read, by a peer or a caller
+  std::set<Index> unreadable;                  // those of them for which a read has failed
   std::map<Index, Instant> dropping;           // given up, but still in the store: when to try again to remove each
   std::map<NodeId, SnapshotRequest> requests;  // the last one of each peer, while the limit on bytes lets it wait
   NodeId last_served{};                        // the peer that was answered last
@@ -80,6 +82,17 @@ struct Snapshots {
     const auto found = std::ranges::find_if(
         stored, [&](const SnapshotInfo& each) { return id == SnapshotId{each.base.position, each.checksum}; });
     return found == stored.end() ? nullptr : &*found;
+  }
+  [[nodiscard]] bool has_readable() const { return stored.size() > unreadable.size(); }
+  // The newest readable one. Without one, the newest is worth another try. Requires one at `first_useful` or later.
+  [[nodiscard]] const SnapshotInfo& best_to_send(Index first_useful = {}) const {
+    for (auto each = stored.rbegin(); each != stored.rend() && each->base.position.index >= first_useful; ++each) {
+      if (!unreadable.contains(each->base.position.index)) return *each;
+    }
+    return stored.back();
+  }
+  [[nodiscard]] bool has(Index index) const {
+    return std::ranges::any_of(stored, [index](const SnapshotInfo& each) { return each.base.position.index == index; });
   }
   [[nodiscard]] std::optional<Instant> next_answer() const {
     return requests.empty() ? std::nullopt : std::optional(next_part);

@@ -14,6 +14,7 @@ class Transfers {
  public:
   // `patience`: how long to wait for a new leader after this node's leadership has ended.
   explicit Transfers(Duration patience) : patience_(patience) {}
+  void set_patience(Duration patience) { patience_ = patience; }
 
   // Raft has accepted this transfer.
   void add(NodeId target, Completion<void> done);

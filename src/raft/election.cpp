@@ -313,7 +313,11 @@ void Raft::step_down() {
 // Deviation: thesis 3.10 brings the target up to date before asking it to campaign. This leader leaves at once, so it
 // asks the best successor as it is; the voters decide whether it can win.
 void Raft::hand_over_and_step_down(StepDownReason reason) {
-  if (const Progress* best = std::get<Leader>(role_).find(best_successor())) {
+  auto& leader = std::get<Leader>(role_);
+  if (Progress* best = leader.find(best_successor())) {
+    // It may need this node's vote, and so the gathered entries. Newer ones may be truncated before they are ever written.
+    leader.gathered.reset();
+    if (!writes_.has_pending() && best->next >= log_.cache_first()) replicate_to(leader, *best);
     send_now(best->id, TimeoutNow{match_position(*best)});
   }
   leave_leadership(reason);
@@ -326,7 +330,8 @@ NodeId Raft::best_successor() const {
   const Progress* best = nullptr;
   for (const Progress& peer : leader->peers) {
     const bool fits = cluster().can_still_lead(peer.id) && now_ < peer.last_heard + options_.election_timeout;
-    if (fits && (best == nullptr || peer.match > best->match)) best = &peer;
+    if (fits && (best == nullptr || std::pair(peer.match, peer.is_fit) > std::pair(best->match, best->is_fit)))
+      best = &peer;
   }
   return best == nullptr ? nobody : best->id;
 }

@@ -201,21 +201,22 @@ bool Raft::is_credible(const Message& message) {
   return message.term <= agreed + max_term_jump;
 }
 
+bool Raft::is_possible(Index index) const { return index <= log_.last().index + max_index_jump; }
+
 // Whether a correct node could have sent this: log positions in messages are used without further checks.
 bool Raft::is_consistent(const Message& message) const {
-  const Index farthest = log_.last().index + max_index_jump;
   const auto exists = [&](LogPosition at) {
-    return at.term <= message.term && at.index <= farthest && (at.term == Term()) == (at.index == Index());
+    return at.term <= message.term && is_possible(at.index) && (at.term == Term()) == (at.index == Index());
   };
   if (const auto* vote = std::get_if<VoteRequest>(&message.body)) return exists(vote->last);
   if (const auto* ballot = std::get_if<VoteReply>(&message.body)) return exists(ballot->removed_at);
   if (const auto* append = std::get_if<AppendRequest>(&message.body)) return exists(append->previous);
   if (const auto* reply = std::get_if<AppendReply>(&message.body)) return exists(reply->hint);
   if (const auto* now = std::get_if<TimeoutNow>(&message.body)) return exists(now->last);
-  if (const auto* read = std::get_if<ReadIndexReply>(&message.body)) return read->index <= farthest;
+  if (const auto* read = std::get_if<ReadIndexReply>(&message.body)) return is_possible(read->index);
   const auto* heartbeat = std::get_if<Heartbeat>(&message.body);
   if (heartbeat == nullptr) return true;
-  if (heartbeat->match == LogPosition{}) return heartbeat->commit <= farthest;
+  if (heartbeat->match == LogPosition{}) return is_possible(heartbeat->commit);
   return exists(heartbeat->match) && heartbeat->commit <= heartbeat->match.index;
 }
 

@@ -60,7 +60,7 @@ void fields(auto& io, Of<Sender> auto& sender) {
   fields(io, sender.run);
   io(sender.peer);
   fields(io, sender.peer_run);
-  io(sender.added);
+  io(sender.added, sender.founding);
 }
 void fields(auto& io, Of<Head> auto& head) {
   io(head.version, head.type, head.sender.newest_format, head.group, head.from, head.to, head.term);
@@ -84,7 +84,6 @@ void fields(auto& io, Of<ForwardReply> auto& body) { io(body.tag, body.position,
 void fields(auto& io, Of<Introduction> auto& body) {
   io(body.wants_answer);
   fields(io, body.confirmed);
-  io(body.founding);
 }
 void fields(auto& io, Of<SnapshotId> auto& id) { io(id.position, id.checksum); }
 void fields(auto& io, Of<SnapshotOffer> auto& body) {

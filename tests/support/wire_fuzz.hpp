@@ -60,14 +60,14 @@ inline std::size_t fix_frame(std::span<std::byte> bytes) {
 // By type number: the size of a message's head; 0 for unused numbers.
 inline constexpr auto head_sizes = [] {
   std::array<std::size_t, 256> sizes{};
-  constexpr std::size_t common = 84;
+  constexpr std::size_t common = 92;
   constexpr std::array<std::size_t, 10> own{0, 18, 35, 28, 26, 40, 25, 16, 8, 17};
   for (std::size_t type = 1; type < own.size(); ++type) {
     sizes[type] = common + own[type];
   }
   sizes[32] = common + 37;
   sizes[33] = common + 33;
-  sizes[34] = common + 17;
+  sizes[34] = common + 9;
   sizes[35] = common + 48;
   sizes[36] = common + 36;
   sizes[37] = common + 37;

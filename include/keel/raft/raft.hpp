@@ -177,6 +177,9 @@ class Raft {
   // The best target for a transfer: of the peers that can lead, also after a change in progress, and were heard within an
   // election timeout, the one with the longest matching log. `nobody` if there is none or this node does not lead.
   [[nodiscard]] NodeId best_successor() const;
+  // Whether any member's log can have come this far. Check an index from another node before you store it or pass it to
+  // `install`; `receive` checks those in its messages.
+  [[nodiscard]] bool is_possible(Index index) const;
   [[nodiscard]] RoleName role() const { return static_cast<RoleName>(role_.index()); }
   [[nodiscard]] Index commit() const { return commit_; }
   [[nodiscard]] Index last_applied() const { return applied_; }

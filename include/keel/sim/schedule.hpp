@@ -38,9 +38,10 @@ enum class FaultKind : std::uint8_t {
   clock_stop,
   clock_jump,
   change_members,
-  renew_disk,  // of a node that has left the cluster
+  renew_disk,    // of a node that has left the cluster
+  stray_leader,  // heartbeats from another cluster with the same genesis, and with an impossible term
 };
-inline constexpr std::size_t fault_kinds = 25;
+inline constexpr std::size_t fault_kinds = 26;
 [[nodiscard]] std::string_view to_string(FaultKind kind);
 
 // One fault. Members that its kind does not use keep their defaults.

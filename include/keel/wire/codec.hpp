@@ -12,7 +12,7 @@
 
 namespace keel::wire {
 
-inline constexpr std::uint8_t message_version = 1;
+inline constexpr std::uint8_t message_version = 2;
 inline constexpr std::size_t max_message_bytes = 16u << 20;  // enforced by sender and receiver
 inline constexpr std::size_t length_prefix_bytes = 4;        // before each message: the number of bytes that follow
 

@@ -70,9 +70,6 @@ struct Introduction {
   // In an answer: the start of the sender that the receiver remembered when it asked (its Sender::peer_run). The sender
   // confirms that its log store has this start in its history. A copy made before that start cannot.
   Run confirmed = {};
-  // The random number in the cluster's first committed entry after the genesis; 0 if the sender does not know it yet.
-  // It tells apart clusters that began with the same genesis. Set by the node.
-  std::uint64_t founding = 0;
   bool operator==(const Introduction&) const = default;
 };
 
@@ -137,6 +134,9 @@ struct Sender {
   Run peer_run;                     // the receiver's last run known to the sender
   Index added = {};                 // the sender's Member::added, as its own log has it
   std::uint16_t newest_format = 0;  // that the sender can read
+  // The random number in the cluster's first committed entry after the genesis; 0 if the sender does not know it yet.
+  // It tells apart clusters that began with the same genesis.
+  std::uint64_t founding = 0;
   bool operator==(const Sender&) const = default;
 };
 

@@ -205,6 +205,7 @@ void SafetyChecks::check_explained(NodeId node, const NodeEvent& event) {
   // refused reports that itself.
   const auto* refused = std::get_if<PeerRefused>(&event);
   if (refused != nullptr && refused->error.code == ErrorCode::wrong_incarnation) return;
+  if (refused != nullptr && refused->peer.value() > views_.size()) return;  // not a node of this world
   if (const auto* machine = std::get_if<MachineFailed>(&event)) {
     if (expects(node, Trouble::machine_fails) || may_lose_snapshot(node, machine->error.code)) return;
   }
@@ -216,6 +217,8 @@ void SafetyChecks::check_explained(NodeId node, const NodeEvent& event) {
   if (std::holds_alternative<DataMissing>(event)) return;   // lost messages are enough for it
   if (const auto* protocol = std::get_if<RaftEvent>(&event)) {
     if (std::holds_alternative<StorageStalled>(*protocol) && expects(node, Trouble::storage_stalls)) return;
+    const auto* rejected = std::get_if<MessageRejected>(protocol);
+    if (rejected != nullptr && rejected->from.value() > views_.size()) return;
     if (std::holds_alternative<EntriesLost>(*protocol) && of_lost_data) return;
     if (std::holds_alternative<FetchFailed>(*protocol) &&
         (expects(node, Trouble::storage_fails) || expects(node, Trouble::storage_rots))) {

@@ -179,6 +179,7 @@ class StormDrawer {
         {FaultKind::clock_jump, Fault::clocks, 1, &StormDrawer::clock_jump},
         {FaultKind::change_members, Fault::members, 8, &StormDrawer::change_members},
         {FaultKind::renew_disk, Fault::members, 3, &StormDrawer::renew_disk},
+        {FaultKind::stray_leader, Fault::losses, 1, &StormDrawer::stray_leader},
     };
     return all;
   }
@@ -277,6 +278,10 @@ class StormDrawer {
   void fire_timer() {
     fault_.node = any();
     fault_.timer = random_.below(std::uint64_t{3});
+    add();
+  }
+  void stray_leader() {
+    victim();
     add();
   }
   void slow_disk() {

@@ -139,7 +139,7 @@ const std::vector<Reach>& reaches() {
        {"snapshots: found damaged"}},
       {Fault::losses,
        {"faults: directories lost", "faults: older copies put back", "faults: synced writes lost", "event: EntriesLost",
-        "faults: nodes readmitted"},
+        "faults: nodes readmitted", "faults: stray leaders"},
        {"faults: older copies refused at a start"}},
       {Fault::members,
        {"changes: completed", "changes: timed_out", "changes: conflict", "changes: discarded", "event: JoinedLog",

@@ -139,6 +139,7 @@ class Run {
     world_.run_until(over, 20s);
     world_.settle();
     world_.check_commands();
+    check_identities();
     run_own_check();
     compare_machines();
     if (options_.command) return;
@@ -146,6 +147,21 @@ class Run {
       world_.fail("linearizability", judged.error().message);
     }
     if (const std::string wrong = workload_.broken_promise(); !wrong.empty()) world_.fail("clients", wrong);
+  }
+
+  // A member can refuse another cluster, or a lost directory, only if it knows the right one.
+  void check_identities() {
+    const auto& cluster = world_.raft(world_.leader()).cluster();
+    std::vector<NodeId> members = world_.running();
+    std::erase_if(members, [&](NodeId id) { return !cluster.is_member(id); });
+    for (const NodeId id : members) {
+      const Notes notes = decode_notes(world_.checks().durable(id).notes).value_or(Notes());
+      if (notes.founding == 0) world_.fail("identity", fmt::format("node {} does not know the founding", id.value()));
+      for (const NodeId other : members) {
+        if (other == id || notes.peers.contains(other)) continue;
+        world_.fail("identity", fmt::format("node {} has not met node {}", id.value(), other.value()));
+      }
+    }
   }
 
   // Before the machines are compared: it can say what is wrong with a state, not only that two states differ.

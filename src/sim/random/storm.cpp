@@ -32,11 +32,12 @@ double probability(std::uint64_t of_1000) { return static_cast<double>(of_1000) 
 const std::array<Storm::Begin, fault_kinds>& Storm::beginnings() {
   static const std::array<Begin, fault_kinds> all = {
       // by FaultKind
-      &Storm::weather,    &Storm::bad_link,   &Storm::isolate,        &Storm::split,          &Storm::cut_pair,
-      &Storm::one_way,    &Storm::crash,      &Storm::crash_all,      &Storm::pause,          &Storm::transfer,
-      &Storm::step_down,  &Storm::fire_timer, &Storm::slow_disk,      &Storm::hang_disk,      &Storm::break_disk,
-      &Storm::fill_disk,  &Storm::rot,        &Storm::lose_directory, &Storm::old_copy,       &Storm::lose_writes,
-      &Storm::clock_rate, &Storm::clock_stop, &Storm::clock_jump,     &Storm::change_members, &Storm::renew_disk};
+      &Storm::weather,     &Storm::bad_link,   &Storm::isolate,        &Storm::split,          &Storm::cut_pair,
+      &Storm::one_way,     &Storm::crash,      &Storm::crash_all,      &Storm::pause,          &Storm::transfer,
+      &Storm::step_down,   &Storm::fire_timer, &Storm::slow_disk,      &Storm::hang_disk,      &Storm::break_disk,
+      &Storm::fill_disk,   &Storm::rot,        &Storm::lose_directory, &Storm::old_copy,       &Storm::lose_writes,
+      &Storm::clock_rate,  &Storm::clock_stop, &Storm::clock_jump,     &Storm::change_members, &Storm::renew_disk,
+      &Storm::stray_leader};
   return all;
 }
 
@@ -157,6 +158,26 @@ void Storm::one_way(const PlannedFault& fault, NodeId node) {
   if (!any_cut) return;
   count("one-way cuts");
   heal_later(fault);
+}
+
+// Raft follows a leader that it does not know, because its configuration may be old. But not these two.
+void Storm::stray_leader(const PlannedFault&, NodeId node) {
+  const auto notes = decode_notes(world_.checks().durable(node).notes);
+  if (!world_.is_up(node) || world_.is_paused(node) || !notes || notes->founding == 0) return;
+  const Raft& raft = world_.raft(node);
+  const auto send_heartbeat = [&](std::uint64_t founding, Term term) {
+    const NodeId from(world_.size() + 1);
+    const GroupId group = raft.options().group;
+    Sender sender;
+    sender.cluster = raft.genesis()->cluster_id();
+    sender.founding = founding;
+    world_.node(node).receive({group, from, node, Message{group, from, node, term, Heartbeat{}}, sender},
+                              [](const PeerMessage&) {});
+    if (raft.leader() == from) world_.fail("identity", fmt::format("node {} follows a stray leader", node.value()));
+  };
+  count("stray leaders", node);
+  send_heartbeat(~notes->founding, raft.term().next());
+  send_heartbeat(notes->founding, Term(~std::uint64_t{0}));
 }
 
 // Processes.

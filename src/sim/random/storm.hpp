@@ -59,6 +59,7 @@ class Storm {
   void pause(const PlannedFault& fault, NodeId node);
   void transfer(const PlannedFault& fault, NodeId node);
   void step_down(const PlannedFault& fault, NodeId node);
+  void stray_leader(const PlannedFault& fault, NodeId node);
   void fire_timer(const PlannedFault& fault, NodeId node);
   void slow_disk(const PlannedFault& fault, NodeId node);
   void hang_disk(const PlannedFault& fault, NodeId node);

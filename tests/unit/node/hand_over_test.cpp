@@ -172,5 +172,15 @@ TEST(HandOver, FollowerWithAFullDiskRefusesAtOnce) {  // scenario: D-04
   EXPECT_TRUE(again->ok()) << again->text();
 }
 
+TEST(HandOver, PrefersAFitSuccessorAmongEqualLogs) {
+  TestCluster cluster(3);
+  cluster.crash(2);
+  cluster.servers.at(2).options.min_free_bytes = ~std::uint64_t{0};
+  cluster.start(2);
+  cluster.elect(1);
+  cluster.executor.advance(1s);
+  EXPECT_EQ(cluster.node(1).raft().best_successor(), NodeId(3));
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -521,5 +521,33 @@ TEST(Notes, AreReadAsTheyWereWritten) {
   EXPECT_EQ(decode_notes(other).error().code, ErrorCode::wrong_version);
 }
 
+// Raft follows a leader that is not in its configuration, and such a node need not introduce itself.
+TEST(Identity, ANonMemberOfAnotherFoundingIsRefused) {
+  TestCluster cluster(3);
+  cluster.elect(1);
+  const Message heartbeat{{}, NodeId(9), NodeId(2), Term(7), Heartbeat{}};
+  PeerMessage message = cluster.network.as_sent({{}, heartbeat.from, heartbeat.to, heartbeat});
+  message.sender.founding = founding_of(cluster, 1) + 1;
+  cluster.node(2).receive(message, {});
+  EXPECT_EQ(cluster.node(2).raft().leader(), NodeId(1));
+  message.sender.founding = founding_of(cluster, 1);
+  cluster.node(2).receive(message, {});
+  EXPECT_EQ(cluster.node(2).raft().leader(), NodeId(9));
+}
+
+TEST(Identity, ARefusedMessageDoesNotReplaceAPeer) {
+  TestCluster cluster(3);
+  cluster.elect(1);
+  PeerMessage message = cluster.network.as_sent({{}, NodeId(3), NodeId(2), Introduction{}});
+  message.sender.incarnation = Incarnation(5);
+  message.sender.added = Index(~std::uint64_t{0});
+  cluster.node(2).receive(message, {});
+  EXPECT_EQ(cluster.node(2).status().peers_met, 2u) << "an impossible index";
+  message.sender.added = Index(5);
+  message.sender.founding = founding_of(cluster, 1) + 1;
+  cluster.node(2).receive(message, {});
+  EXPECT_EQ(cluster.node(2).status().peers_met, 2u) << "another cluster";
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -188,5 +188,46 @@ TEST(MembersChange, JoinerFindsMembersThatItsGenesisDoesNotName) {
   EXPECT_TRUE(back->ok()) << back->text();
 }
 
+// At an election it would be too late to learn which directory the other has.
+TEST(MembersChange, FollowersThatJoinedLaterMeetEachOther) {
+  TestCluster cluster(1);
+  cluster.elect(1);
+  for (const std::uint64_t id : {2, 3}) {
+    cluster.join(id);
+    cluster.network.lose = [id](const PeerMessage& m) { return is<AppendRequest>(m) && m.to == NodeId(id); };
+    const auto added = cluster.change(1, {member(id, voter)});
+    cluster.executor.advance(3s);
+    cluster.network.heal();
+    cluster.executor.advance(3s);
+    ASSERT_TRUE(added->ok()) << added->text();
+  }
+  for (const std::uint64_t id : {1, 2, 3})
+    EXPECT_EQ(cluster.node(id).status().peers_met, 2u) << id;
+}
+
+TEST(SharedSettings, PreVoteWithoutCheckQuorumIsReported) {
+  TestCluster cluster(1, [](NodeOptions& options) {
+    options.raft.pre_vote = options.raft.check_quorum = options.raft.stickiness = false;
+  });
+  cluster.elect(1);
+  EXPECT_EQ(cluster.observer(1).count("OptionsWarning"), 0u);
+  cluster.change(1, {}, {.cluster = {.settings = ClusterSettings{.pre_vote = true}}});
+  cluster.executor.advance(1s);
+  EXPECT_EQ(cluster.observer(1).count("OptionsWarning"), 1u);
+}
+
+TEST(SharedSettings, DecideWhenAForwardedCommandIsRepeated) {
+  TestCluster cluster(3, [](NodeOptions& options) { options.raft.election_timeout = 20s; });
+  cluster.elect(1);
+  cluster.change(1, {}, {.cluster = {.settings = ClusterSettings{.election_timeout = 1s}}});
+  cluster.executor.advance(1s);
+  cluster.network.lose = is_forward;
+  const auto command = cluster.submit(2, "x");
+  cluster.run();
+  cluster.network.heal();
+  cluster.executor.advance(2s);
+  EXPECT_TRUE(command->ok()) << command->text();
+}
+
 }  // namespace
 }  // namespace keel::test

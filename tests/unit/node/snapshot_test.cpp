@@ -3,6 +3,7 @@
 #include "keel/port/simple_machine.hpp"
 #include "keel/storage/memory_log_store.hpp"
 #include "keel/storage/memory_snapshot_store.hpp"
+#include "node/peers.hpp"
 
 namespace keel::test {
 namespace {
@@ -412,6 +413,63 @@ TEST_F(Snapshotting, ADamagedOneThatCannotBeRemovedAtFirstIsReplacedLater) {
   EXPECT_TRUE(servers_[1].snapshot_image->snapshots.empty());
   EXPECT_TRUE(take(1)->ok());
   EXPECT_EQ(node(1).status().snapshot, index);
+}
+
+TEST_F(Snapshotting, APeerThatBeginsWithOneLearnsTheFounding) {
+  for (const std::uint64_t id : {1, 2, 3}) {
+    crash(id);
+    servers_[id].log_image = std::make_shared<LogImage>();
+  }
+  start(1), start(2), lead(1);
+  submit(500);
+  start(3);
+  executor_.advance(3s);
+  ASSERT_EQ(observer(3).count("LogReplaced"), 1u);
+  const auto founding = [this](std::uint64_t id) {
+    return decode_notes(servers_[id].log_image->recovered().notes)->founding;
+  };
+  EXPECT_NE(founding(3), 0u);
+  EXPECT_EQ(founding(3), founding(1));
+}
+
+TEST_F(Snapshotting, ALeaderThatCanReadNoneHandsOver) {
+  crash(3);
+  submit(500);
+  servers_[1].snapshots->fail_with(Error{ErrorCode::io, "Input/output error"});
+  start(3);
+  executor_.advance(30s);
+  EXPECT_EQ(text(3), text(1));
+  EXPECT_GE(observer(1).count("SnapshotFailed"), 1u);
+  EXPECT_EQ(node(1).snapshots().size(), 2u) << "the error may pass";
+}
+
+TEST_F(Snapshotting, OneThatCannotBeReadIsFollowedByANewOne) {
+  submit(3);
+  ASSERT_TRUE(take(1)->ok());
+  const Index index = node(1).status().snapshot;
+  servers_[1].snapshots->fail_with(Error{ErrorCode::io, "Input/output error"});
+  node(1).read_snapshot(index, 0, 100, {});
+  executor_.advance(1s);
+  servers_[1].snapshots->fail_with(std::nullopt);
+  submit(1);
+  EXPECT_GT(node(1).status().snapshot, index);
+}
+
+TEST_F(Snapshotting, AnOfferAtAnImpossiblePositionIsIgnored) {
+  crash(3);
+  submit(500);
+  network_.hold = [](const PeerMessage& m) { return std::holds_alternative<SnapshotOffer>(m.body); };
+  start(3);
+  executor_.advance(1s);
+  PeerMessage message = network_.held.at(0);
+  LogPosition& position = std::get<SnapshotOffer>(message.body).id.position;
+  const LogPosition real = position;
+  constexpr auto most = ~std::uint64_t{0};
+  for (const LogPosition offered : {{real.term, Index(most)}, {Term(most), real.index}, {Term(), real.index}, real}) {
+    position = offered;
+    node(3).receive(message, {});
+    EXPECT_EQ(node(3).status().snapshot_bytes_wanted > 0, offered == real);
+  }
 }
 
 }  // namespace

@@ -86,5 +86,20 @@ TEST_F(Gathering, HasALongestDelay) {
   }
 }
 
+// If node 3 is down, node 2 needs this node's vote.
+TEST_F(Gathering, EndsForTheSuccessorOfALeaderThatStepsDown) {
+  EXPECT_EQ(propose(), Sizes{});
+  raft().step_down();
+  EXPECT_EQ(sent(), Sizes{1});
+  EXPECT_TRUE(std::holds_alternative<TimeoutNow>(node_.out.send.back().body));
+}
+
+// A node prepares entries for its peers when it finds them in a write.
+TEST_F(Gathering, SendsTheSuccessorNothingThatIsNeverWritten) {
+  ASSERT_TRUE(node_.propose("x"));
+  raft().lose_from(Index(3));
+  EXPECT_EQ(sent(), Sizes{});
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -15,7 +15,7 @@
 namespace keel::wire::test {
 namespace {
 
-constexpr std::size_t head_size = 84;           // up to the fields of the message type
+constexpr std::size_t head_size = 92;           // up to the fields of the message type
 constexpr std::size_t append_head_size = 112;   // head, previous, commit, count
 constexpr std::size_t forward_head_size = 120;  // head, tag, session, sequence, term, size
 

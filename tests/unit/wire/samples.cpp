@@ -43,7 +43,8 @@ namespace {
 constexpr NodeId from{11};
 constexpr NodeId to{12};
 constexpr Sender sender{
-    cluster, Incarnation(0x1122334455667788), {3, 0xaabbccdd}, Incarnation(0x99), {7, 0xeeff0011}, {}, 0x0201};
+    cluster,           Incarnation(0x1122334455667788), {3, 0xaabbccdd}, Incarnation(0x99), {7, 0xeeff0011}, {}, 0x0201,
+    0x1112131415161718};
 }  // namespace
 
 PeerMessage message_of(MessageBody body) {
@@ -88,7 +89,7 @@ std::vector<Named<PeerMessage>> sample_messages() {
       {"forward_request_large", message_of(ForwardRequest{3004, 0, 0, {}, payload_of(large)})},
       {"forward_reply_appended", message_of(ForwardReply{3003, {Term(13), Index(46)}, ErrorCode::no_leader, {}})},
       {"forward_reply_refused", message_of(ForwardReply{3004, {}, ErrorCode::not_leader, NodeId(2)})},
-      {"introduction", message_of(Introduction{true, {8, 0x12345678}, 0x1112131415161718})},
+      {"introduction", message_of(Introduction{true, {8, 0x12345678}})},
       {"snapshot_offer",
        message_of(SnapshotOffer{{{Term(6), Index(45)}, 0xabc}, 123456, sample_clock, 7, payload_of("genesismembers")})},
       {"snapshot_request", message_of(SnapshotRequest{{{Term(6), Index(45)}, 0xabc}, 65536, 1024})},
@@ -222,6 +223,7 @@ PeerMessage random_message(std::mt19937_64& source) {
   };
   message.sender = {ClusterId(random.number()), Incarnation(random.number()), run(), Incarnation(random.number()),
                     run()};
+  message.sender.founding = random.number();
   switch (const std::uint64_t type = random.below(19)) {
     case 9:
       message.body = ForwardRequest{random.number(), random.number(), random.number(), Term(random.number()),
@@ -231,7 +233,7 @@ PeerMessage random_message(std::mt19937_64& source) {
       message.body = ForwardReply{random.number(), random.position(), static_cast<ErrorCode>(random.below(23)),
                                   NodeId(random.number())};
       break;
-    case 11: message.body = Introduction{random.flag(), run(), random.number()}; break;
+    case 11: message.body = Introduction{random.flag(), run()}; break;
     case 12:
       message.body = SnapshotOffer{{random.position(), random.number()},
                                    random.number(),
