@@ -37,6 +37,12 @@ std::string describe(const tcp::endpoint& endpoint) {
 
 bool is_http(std::string_view word) { return equal_ignoring_case(word, "post") || equal_ignoring_case(word, "host:"); }
 
+// At least: each entry removes some expired keys.
+std::uint64_t freed_by_next_entry(const KvStore& store) {
+  constexpr std::uint64_t smallest_key = 64;  // bytes, with its expiry
+  return smallest_key * std::min<std::uint64_t>(store.count_dead(store.now()), KvStore::dead_removed_at_once);
+}
+
 RespLimits limits_of(const KvSettings& settings) {
   return {.max_bulk_bytes = settings.max_bulk, .max_request_bytes = settings.max_request};
 }
@@ -178,7 +184,7 @@ bool KvConnection::close_for_http() {
 // Replicas do not count longer names, so those are decided here, as if every byte in flight were part of a name.
 bool KvConnection::fits_memory(const AdmissionCost& cost) const {
   const KvStore& store = server_.machine().store();
-  if (cost.name_growth > 0) {
+  if (cost.name_growth > 0 && cost.name_growth > freed_by_next_entry(store)) {
     const std::uint64_t growth = cost.growth + cost.name_growth + server_.write_line().window().bytes();
     return keelkv::fits_memory(growth, store, server_.max_memory());
   }

@@ -387,6 +387,22 @@ TEST_F(MemoryBound, CountsLongerNames) {
   client->expect("+OK\r\n+OK\r\n");
 }
 
+TEST_F(MemoryBound, ExpiredKeysMakeRoomForALongerName) {
+  const auto client = connect();
+  constexpr std::size_t keys = 4 * KvStore::dead_removed_at_once;
+  for (std::size_t i = 0; i <= keys; ++i) {
+    if (i == keys) replica_.log_time += std::chrono::seconds(1);
+    client->send(i == keys ? "SET a 1\r\n" : "SET k" + std::to_string(i) + " v PX 10\r\n");
+    await_writes(1);
+    replica_.apply();
+    client->expect("+OK\r\n");
+  }
+  client->send("CONFIG SET maxmemory 1kb\r\nRENAME a longer\r\n");
+  await_writes(1);
+  replica_.apply();
+  client->expect("+OK\r\n+OK\r\n");
+}
+
 TEST(Memory, ARenameThatIsInTheLogIsNeverRefused) {
   Machine machine;
   machine.run("set a 1");
