@@ -140,6 +140,7 @@ void Node::Impl::refuse(Peers::Verdict verdict, const PeerMessage& message, cons
   const NodeId from = message.from;
   const auto* introduction = std::get_if<Introduction>(&message.body);
   if (introduction == nullptr || introduction->wants_answer) answer(message, route);
+  if (verdict == Peers::Verdict::lost_disk && !raft.cluster().is_member(from)) return;  // it may join again
 
   const Duration a_while = late_messages * raft.options().election_timeout;
   const auto last = met.find(from);
@@ -162,6 +163,7 @@ void Node::Impl::refused_by(const PeerMessage& message) {
   if (!raft.cluster().is_voter(message.from) || !refusing.insert(message.from).second) return;
   const Peers::Verdict verdict = peers.judge(message);
   const Error why = peers.explain(verdict, message);
+  if (verdict == Peers::Verdict::refuses_us && peers.notes().joining) return;  // expected until it is added
   events.record(RefusedByPeer{message.from, why});
   if (verdict == Peers::Verdict::outdates_us) {
     peers.notes().outdated = true;

@@ -288,7 +288,7 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   std::vector<FormerMember> former_members;
   std::map<NodeId, std::uint16_t> formats;   // the newest one that each member can read, as far as it was heard
   std::vector<Member> contacts;              // see NodeOptions::contacts
-  bool was_member = false;                   // in the last committed configuration
+  bool was_member = false;                   // at the start, then in the last committed configuration
   std::vector<PeerMessage> queued_forwards;  // forwarded commands, sent at the start of the next turn
 
   NodeState state = NodeState::running;

@@ -269,6 +269,7 @@ void Node::Impl::begin() {
   raft.want_events(events.wanted() | handled_events);
   events.record(NodeStarted{raft.term(), raft.log().last().index});
   follow_settings();
+  was_member = raft.is_member() && !peers.notes().joining;
   clock.start(pilot.log, {raft.log().first(), raft.log().stable()}, last_command_time, alive());
   // Start writing a new log's first entry before any message can ask this node for a vote or an acknowledgement.
   if (raft.log().stable() == Index(0)) guard([this] { do_work(); });

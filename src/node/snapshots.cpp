@@ -129,6 +129,8 @@ void Node::Impl::snapshot_failed(const Error& why) {
 // that stays, so a peer that has received any of them can continue from the log.
 void Node::Impl::drop_old_snapshots() {
   const bool is_short = is_log_half_full();
+  while (!is_short && snapshots.stored.size() > kept_snapshots && !snapshots.unreadable.empty())
+    drop_snapshot(*snapshots.unreadable.begin());  // rather than an older one that can be read
   const Instant recently = executor.now() - 4 * raft.options().election_timeout;
   std::vector<Index> useless;
   for (std::size_t i = 0; i + kept_snapshots < snapshots.stored.size(); ++i) {

@@ -20,13 +20,14 @@ ClusterWatch::ClusterWatch(Duration patience, Duration grace, std::uint64_t min_
 
 void ClusterWatch::look(const NodeStatus& status, Instant now, const Say& say) {
   if (status.state != NodeState::running) return;
-  look_at_leader(status.raft, now, say);
+  look_at_leader(status, now, say);
   look_at_peers(status.raft, now, say);
   check_free_bytes_of_peers(status.peer_fitness, say);
   check_free_bytes(status.log, say);
 }
 
-void ClusterWatch::look_at_leader(const RaftStatus& raft, Instant now, const Say& say) {
+void ClusterWatch::look_at_leader(const NodeStatus& status, Instant now, const Say& say) {
+  const RaftStatus& raft = status.raft;
   if (raft.leader != nobody) {
     leader_seen_ = now;
     if (std::exchange(is_leaderless_, false)) {
@@ -35,6 +36,11 @@ void ClusterWatch::look_at_leader(const RaftStatus& raft, Instant now, const Say
     }
   } else if (!is_leaderless_ && now - leader_seen_ >= patience_) {
     is_leaderless_ = true;
+    if (!status.is_member) {
+      return say(LogSubject::membership,
+                 fmt::format("no leader for {}: this node was removed from the cluster, or has not been added yet",
+                             shown(patience_)));
+    }
     say(LogSubject::election,
         fmt::format(
             "no leader for {}: this node cannot reach a majority of the cluster and serves neither commands nor "

@@ -30,7 +30,7 @@ class ClusterWatch {
     bool behind = false;
     bool full = false;
   };
-  void look_at_leader(const RaftStatus& raft, Instant now, const Say& say);
+  void look_at_leader(const NodeStatus& status, Instant now, const Say& say);
   void look_at_peers(const RaftStatus& raft, Instant now, const Say& say);
   void look_at_peer(const PeerStatus& status, const RaftStatus& raft, Instant now, const Say& say);
   void check_free_bytes_of_peers(const std::map<NodeId, Fitness>& fitness, const Say& say);

@@ -180,6 +180,11 @@ TEST_F(Files, NobodyWaitsForDataThatIsLostForever) {
   world_.release();
   for (const std::uint64_t id : {1, 2, 3})
     world_.restart(id);
+  world_.drop(Messages::of<VoteRequest>().from(2));
+  world_.drop(Messages::of<VoteRequest>().from(3));
+  world_.run_until(
+      Condition("node 1 leads", [](const World& world) { return world.raft(1).role() == RoleName::leader; }));
+  world_.release();
   const Condition other("a command is committed", [](const World& world) {
     return world.leader() != nobody && world.raft(world.leader()).commit() > Index(3);
   });

@@ -175,7 +175,8 @@ class Raft {
   [[nodiscard]] Term term() const { return hard_state_.term; }
   [[nodiscard]] NodeId leader() const;
   // The best target for a transfer: of the peers that can lead, also after a change in progress, and were heard within an
-  // election timeout, the one with the longest matching log. `nobody` if there is none or this node does not lead.
+  // election timeout, the one with the longest matching log, and a fit one among equals.
+  // `nobody` if there is none or this node does not lead.
   [[nodiscard]] NodeId best_successor() const;
   // Whether any member's log can have come this far. Check an index from another node before you store it or pass it to
   // `install`; `receive` checks those in its messages.

@@ -343,6 +343,8 @@ class FakeNetwork {
     return message;
   }
 
+  [[nodiscard]] bool has_sent(NodeId from, NodeId to) const { return senders_.contains({from, to}); }
+
   void leave(PeerMessage message) {
     senders_[{message.from, message.to}] = message.sender;
     if (log) sent.push_back(message);
@@ -418,7 +420,7 @@ class FakeTransport final : public Transport {
     ++flushes;
     for (PeerMessage& message : std::exchange(outgoing_, {})) {
       const bool connected = std::ranges::find(known, message.to, &Member::id) != known.end();
-      if (connected) network_.leave(std::move(message));
+      if (connected || network_.has_sent(message.to, id_)) network_.leave(std::move(message));
     }
     if (in_flush) in_flush();
   }

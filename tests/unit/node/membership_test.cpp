@@ -188,6 +188,32 @@ TEST(MembersChange, JoinerFindsMembersThatItsGenesisDoesNotName) {
   EXPECT_TRUE(back->ok()) << back->text();
 }
 
+TEST(MembersChange, ANodeThatWasRemovedWhileItWasDownSaysSo) {
+  TestCluster cluster(4);
+  cluster.elect(1);
+  cluster.crash(4);
+  cluster.change(1, {removal(4)});
+  cluster.executor.advance(20s);
+  cluster.start(4);
+  cluster.executor.advance(10s);
+  EXPECT_EQ(cluster.observer(4).count("LeftCluster"), 1u);
+}
+
+TEST(MembersChange, ARemovedIdJoinsAgainWithoutWarnings) {
+  TestCluster cluster(3);
+  cluster.elect(1);
+  cluster.crash(3);
+  cluster.change(1, {removal(3)});
+  cluster.executor.advance(20s);
+  cluster.join(3, [](NodeOptions& options) { options.raft.seed = 78; });
+  cluster.executor.advance(1s);
+  const auto added = cluster.change(1, {member(3, voter)});
+  cluster.executor.advance(3s);
+  EXPECT_TRUE(added->ok()) << added->text();
+  EXPECT_EQ(cluster.observer(1).count("PeerRefused"), 0u);
+  EXPECT_EQ(cluster.observer(3).count("RefusedByPeer"), 0u);
+}
+
 // At an election it would be too late to learn which directory the other has.
 TEST(MembersChange, FollowersThatJoinedLaterMeetEachOther) {
   TestCluster cluster(1);

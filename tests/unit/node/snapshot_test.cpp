@@ -443,7 +443,8 @@ TEST_F(Snapshotting, ALeaderThatCanReadNoneHandsOver) {
   EXPECT_EQ(node(1).snapshots().size(), 2u) << "the error may pass";
 }
 
-TEST_F(Snapshotting, OneThatCannotBeReadIsFollowedByANewOne) {
+TEST_F(Snapshotting, OneThatCannotBeReadIsReplacedByANewOne) {
+  const Index older = take(1)->result.value().value();
   submit(3);
   ASSERT_TRUE(take(1)->ok());
   const Index index = node(1).status().snapshot;
@@ -453,6 +454,7 @@ TEST_F(Snapshotting, OneThatCannotBeReadIsFollowedByANewOne) {
   servers_[1].snapshots->fail_with(std::nullopt);
   submit(1);
   EXPECT_GT(node(1).status().snapshot, index);
+  EXPECT_EQ(node(1).snapshots().front().base.position.index, older);
 }
 
 TEST_F(Snapshotting, AnOfferAtAnImpossiblePositionIsIgnored) {

@@ -113,5 +113,10 @@ TEST_F(ClusterWatchTest, NamesTheFollowerWhoseDiskIsFull) {
   EXPECT_THAT(pass(5s), ElementsAre("node 2 has space for its log again"));
 }
 
+TEST_F(ClusterWatchTest, DoesNotBlameTheNetworkOnARemovedNode) {
+  status_.is_member = false;
+  EXPECT_THAT(pass(1min), ElementsAre(HasSubstr("was removed from the cluster")));
+}
+
 }  // namespace
 }  // namespace keel

@@ -15,9 +15,9 @@
 namespace keel::wire::test {
 namespace {
 
-constexpr std::size_t head_size = 92;           // up to the fields of the message type
-constexpr std::size_t append_head_size = 112;   // head, previous, commit, count
-constexpr std::size_t forward_head_size = 120;  // head, tag, session, sequence, term, size
+constexpr std::size_t head_size = 92;                      // up to the fields of the message type
+constexpr std::size_t append_head_size = head_size + 28;   // head, previous, commit, count
+constexpr std::size_t forward_head_size = head_size + 37;  // head, tag, session, sequence, term, kind, size
 
 Bytes body_of(const PeerMessage& message) {
   Bytes bytes = encoded(message);
