@@ -70,10 +70,17 @@ class Recovery {
       const auto sequence = segment_sequence(name);
       if (!sequence || *sequence == 0) continue;
       auto found = look_at(name, *sequence, highest - *sequence < may_be_unsynced);
+      if (!found && found.error().code == ErrorCode::not_found && is_gone(name)) continue;
       if (!found) return std::unexpected(std::move(found.error()));
       found_.emplace(*sequence, std::move(*found));
     }
     return {};
+  }
+
+  // An earlier log on this disk may have begun to remove an unused file just before it was closed.
+  bool is_gone(const std::string& name) {
+    const auto names = disk_.list();
+    return names && std::ranges::count(*names, name) == 0;
   }
 
   Result<Found> look_at(const std::string& name, std::uint64_t sequence, bool sync) {
