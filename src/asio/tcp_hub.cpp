@@ -77,7 +77,12 @@ const TcpInbound* TcpHub::connection_from(NodeId node) const {
 void TcpHub::add_guest(NodeId node) {
   constexpr std::size_t max_guests = 16;
   const TcpInbound* connection = connection_from(node);
-  if (connection == nullptr || guests_.size() == max_guests) return;
+  if (connection == nullptr) return;
+  if (guests_.size() == max_guests) {
+    return log(LogLevel::warn, "guests",
+               fmt::format("not answering node {}: the limit of {} non-members is reached; stop removed nodes",
+                           node.value(), max_guests));
+  }
   if (connection->reached_at().empty() && !options_.addresses.contains(node)) return;
   guests_[node] = connection->reached_at();
   update_peers();

@@ -37,7 +37,7 @@ std::string describe(const tcp::endpoint& endpoint) {
 
 bool is_http(std::string_view word) { return equal_ignoring_case(word, "post") || equal_ignoring_case(word, "host:"); }
 
-// At least: each entry removes some expired keys.
+// A lower bound, in bytes: each entry removes some expired keys.
 std::uint64_t freed_by_next_entry(const KvStore& store) {
   constexpr std::uint64_t smallest_key = 64;  // bytes, with its expiry
   return smallest_key * std::min<std::uint64_t>(store.count_dead(store.now()), KvStore::dead_removed_at_once);
@@ -270,7 +270,7 @@ bool KvConnection::wait_for_turn() {
 
 void KvConnection::take_turn() {
   server_.touched(*this);  // which also keeps this object alive
-  process();
+  if (!server_.stopping()) process();
 }
 
 // False while it has to wait: for the read to be confirmed, or for the log's time to advance.
