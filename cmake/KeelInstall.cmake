@@ -11,7 +11,8 @@ install(TARGETS ${layers} keel_conformance EXPORT keelTargets
 install(EXPORT keelTargets NAMESPACE keel:: DESTINATION "${config_folder}" COMPONENT dev)
 
 configure_package_config_file(cmake/keelConfig.cmake.in keelConfig.cmake INSTALL_DESTINATION "${config_folder}")
-write_basic_package_version_file(keelConfigVersion.cmake COMPATIBILITY SameMinorVersion)
+# Programs written for an earlier release keep working, so a request for that release is satisfied too.
+write_basic_package_version_file(keelConfigVersion.cmake COMPATIBILITY AnyNewerVersion)
 install(FILES "${PROJECT_BINARY_DIR}/keelConfig.cmake" "${PROJECT_BINARY_DIR}/keelConfigVersion.cmake"
         DESTINATION "${config_folder}" COMPONENT dev)
 

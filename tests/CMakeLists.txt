@@ -277,6 +277,8 @@ if(examples AND NOT KEEL_SANITIZE)
     set_tests_properties(example_${name} PROPERTIES FIXTURES_REQUIRED install_tree FIXTURES_SETUP example_${name}
                                                     TIMEOUT 300 COST 8)
   endforeach()
+  add_test(NAME package_version COMMAND ${CMAKE_COMMAND} "-DBUILD=${PROJECT_BINARY_DIR}" -DVERSION=${PROJECT_VERSION}
+                                        -P "${CMAKE_CURRENT_SOURCE_DIR}/install/version.cmake")
   add_test(NAME other_project COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/install/check" "${PROJECT_SOURCE_DIR}"
                                       "${PROJECT_BINARY_DIR}/other-project" "${prefix}")
   set_tests_properties(other_project PROPERTIES FIXTURES_REQUIRED install_tree TIMEOUT 300)
