@@ -41,7 +41,7 @@ if(KEEL_SANITIZE)
 endif()
 
 # Tests run most code for much less time than it takes to optimize it. KEEL_COLD_OPTIONS are for that code.
-# docs/internal/ci-time.md says what each group of options saves.
+# docs/testing.md says what each group of options saves.
 set(KEEL_COLD_OPTIONS)
 if(KEEL_QUICK_BUILD AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # Inlines small functions and little else. This compiles as fast as -O0, which has many more functions to emit.
