@@ -140,7 +140,6 @@ class TransportConformance : public testing::Test {
 
 TYPED_TEST_SUITE_P(TransportConformance);
 
-// mission: 2
 TYPED_TEST_P(TransportConformance, EveryKindOfMessageArrivesUnchanged) {
   this->start_all({this->one, this->two});
   for (const PeerMessage& message : every_kind(this->one, this->two)) {

@@ -1,74 +1,129 @@
 // Code and links in the documentation match the source.
 #include <algorithm>
-#include <filesystem>
-#include <fstream>
-#include <iterator>
-#include <regex>
-#include <string>
-#include <vector>
+#include <cctype>
+#include <map>
 
-#include <gtest/gtest.h>
+#include "manual.hpp"
 
+namespace keel::test::manual {
 namespace {
 
-namespace fs = std::filesystem;
-
-const fs::path root = KEEL_SOURCE_DIR;
-
-std::string read(const fs::path& file) {
-  std::ifstream in(file);
-  return {std::istreambuf_iterator<char>(in), {}};
-}
-
-std::vector<fs::path> documents() {
-  std::vector<fs::path> found{root / "README.md"};
-  for (const auto& entry : fs::recursive_directory_iterator(root / "docs")) {
-    if (entry.path().extension() == ".md") found.push_back(entry.path());
-  }
+std::vector<Path> documents() {
+  std::vector<Path> found = files_below("docs", {".md"});
+  for (const char* name : {"README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"})
+    found.push_back(Path(KEEL_SOURCE_DIR) / name);
   return found;
 }
 
-std::vector<std::string> all_of(const std::string& text, const std::regex& pattern) {
-  std::vector<std::string> found;
-  for (std::sregex_iterator at(text.begin(), text.end(), pattern), end; at != end; ++at)
-    found.push_back((*at)[1]);
-  return found;
-}
-
-TEST(Docs, TheReadmesProgramIsTheExample) {
-  const std::string example = read(root / "examples/hello/main.cpp");
-  const std::string readme = read(root / "README.md");
-  std::size_t blocks = 0;
-  for (std::size_t at = 0; (at = readme.find("```cpp\n", at)) != std::string::npos; ++blocks) {
-    at += 7;
-    const std::string block = readme.substr(at, readme.find("```", at) - at);
-    EXPECT_NE(example.find(block), std::string::npos) << block;
+std::string without_code_blocks(const std::string& text) {
+  std::string rest;
+  bool is_code = false;
+  for (const std::string& line : split(text, '\n')) {
+    if (squeezed(line).starts_with("```")) is_code = !is_code;
+    if (!is_code) rest += line + "\n";
   }
-  EXPECT_EQ(blocks, 1u);
+  return rest;
 }
 
-TEST(Docs, LinksLeadSomewhere) {
-  std::size_t links = 0;
-  for (const fs::path& document : documents()) {
-    for (const std::string& link : all_of(read(document), std::regex(R"(\]\(([^)#: ]+)(?:#[^)]*)?\))"))) {
-      EXPECT_TRUE(fs::exists(document.parent_path() / link)) << document << " links to " << link;
-      ++links;
+// The targets of the links within the repository, as "file#anchor". One of the two may be empty.
+std::set<std::string> links_in(const Path& document) {
+  static const std::regex link(R"(\]\(([^): ]+)\))");
+  return matches(without_code_blocks(text_of(document)), link);
+}
+
+// The anchors that GitHub gives to the headings.
+std::set<std::string> anchors_in(const std::string& text) {
+  std::set<std::string> anchors;
+  for (const std::string& line : split(without_code_blocks(text), '\n')) {
+    if (!line.starts_with("#")) continue;
+    std::string anchor;
+    for (const char c : line.substr(line.find(' ') + 1)) {
+      if (c == ' ' || c == '-') anchor += '-';
+      if (c == '_' || std::isalnum(static_cast<unsigned char>(c)) != 0) anchor += static_cast<char>(std::tolower(c));
+    }
+    anchors.insert(anchor);
+  }
+  return anchors;
+}
+
+// The blocks of C++ and CMake. Each is cut where a line "// ..." stands for omitted code.
+std::vector<std::string> snippets_in(const std::string& text) {
+  std::vector<std::string> snippets;
+  bool is_snippet = false;
+  for (const std::string& line : split(text, '\n')) {
+    const bool is_fence = line.starts_with("```");
+    if (is_fence) is_snippet = line == "```cpp" || line == "```cmake";
+    if (!is_snippet) continue;
+    if (is_fence || squeezed(line) == "// ...") {
+      snippets.emplace_back();
+    } else {
+      snippets.back() += line + "\n";
     }
   }
-  EXPECT_GT(links, 10u);
+  return snippets;
+}
+
+TEST(Docs, AnchorsAreMadeFromHeadingsOutsideOfCode) {
+  EXPECT_EQ(anchors_in("# The log's `time`\n```\n# no heading\n```\n## Add, re-add a_b\n"),
+            (std::set<std::string>{"the-logs-time", "add-re-add-a_b"}));
+}
+
+TEST(Docs, TheReadmesProgramIsTheWholeExample) {
+  EXPECT_EQ(between(text_of("README.md"), "```cpp\n", "```"), text_of("examples/hello/main.cpp"));
+}
+
+TEST(Docs, EverySnippetIsPartOfAnExample) {
+  std::string examples;
+  for (const Path& file : files_below("examples", {".cpp", ".hpp", ".txt"}))
+    examples += squeezed(text_of(file)) + "\n";
+  std::size_t count = 0;
+  for (const Path& document : documents()) {
+    for (const std::string& snippet : snippets_in(text_of(document))) {
+      EXPECT_TRUE(examples.contains(squeezed(snippet))) << document << " has code that no example has:\n" << snippet;
+      ++count;
+    }
+  }
+  EXPECT_GT(count, 10u);
+}
+
+TEST(Docs, LinksLeadToFilesAndHeadings) {
+  std::map<Path, std::set<std::string>> anchors;
+  for (const Path& document : documents())
+    anchors[document.lexically_normal()] = anchors_in(text_of(document));
+  std::size_t checked_anchors = 0;
+  for (const Path& document : documents()) {
+    for (const std::string& link : links_in(document)) {
+      const std::vector<std::string> parts = split(link, '#');
+      const Path target = (parts[0].empty() ? document : document.parent_path() / parts[0]).lexically_normal();
+      EXPECT_TRUE(std::filesystem::exists(target)) << document << " links to " << link;
+      if (parts.size() < 2 || target.extension() != ".md") continue;
+      EXPECT_TRUE(anchors[target].contains(parts[1])) << document << " links to " << link;
+      ++checked_anchors;
+    }
+  }
+  EXPECT_GT(checked_anchors, 50u);
+}
+
+TEST(Docs, TheReadmeLinksToEveryPage) {
+  const std::set<std::string> links = links_in("README.md");
+  for (const Path& page : files_below("docs", {".md"})) {
+    const std::string name = page.lexically_relative(KEEL_SOURCE_DIR).string();
+    EXPECT_TRUE(links.contains(name) || name.starts_with("docs/scenarios/")) << name;
+  }
 }
 
 TEST(Docs, TestsThatAreNamedExist) {
-  std::vector<std::string> names;
-  for (const auto& entry : fs::recursive_directory_iterator(root / "tests"))
-    names.push_back(entry.path().filename().string());
-  for (const fs::path& document : documents()) {
-    for (const std::string& name : all_of(read(document), std::regex(R"((\w+_test\.cpp))"))) {
-      const bool exists =
-          std::ranges::find(names, name) != names.end() || fs::exists(root / "examples/simulator" / name);
-      EXPECT_TRUE(exists) << document << " names " << name;
-    }
+  std::set<std::string> names;
+  for (const char* folder : {"tests", "examples"}) {
+    for (const Path& file : files_below(folder, {".cpp"}))
+      names.insert(file.filename().string());
+  }
+  const std::regex test_file(R"(\b(\w+_test\.cpp))");
+  for (const Path& document : documents()) {
+    for (const std::string& name : matches(text_of(document), test_file))
+      EXPECT_TRUE(names.contains(name)) << document << " names " << name;
   }
 }
 
 }  // namespace
+}  // namespace keel::test::manual
