@@ -32,7 +32,7 @@ class KeelkvWriter final : public Writer {
 }  // namespace
 
 Result<void> KeelkvServers::start() {
-  auto ports = demo::free_ports(2 * count);
+  auto ports = ports_.take(2 * count);
   if (!ports) return std::unexpected(ports.error());
   std::vector<std::string> program;
   if (counted_) {

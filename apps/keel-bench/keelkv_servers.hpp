@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "keel-bench/allocation_file.hpp"
+#include "keel-bench/held_ports.hpp"
 #include "keel-bench/servers.hpp"
 #include "keel-demo/nodes.hpp"
 
@@ -53,6 +54,7 @@ class KeelkvServers final : public Replicas {
   std::vector<std::string> flags_;
   bool leases_;
   std::optional<AllocationFile> allocations_;
+  HeldPorts ports_;
   std::optional<demo::Nodes> nodes_;
   std::size_t leader_ = 0;
 };

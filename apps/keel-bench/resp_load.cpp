@@ -183,6 +183,9 @@ class Run {
     counting_ = true;
     const std::int64_t began = now_ns();
     if (auto done = serve_until(began + nanoseconds(load_.seconds), over); !done) return std::unexpected(done.error());
+    // A machine that stands still can use up a short measurement. That is a slow result, not an empty one.
+    const auto has_result = [&](std::uint64_t answered) { return answered >= load_.clients; };
+    if (auto done = serve_until(now_ns() + nanoseconds(10), has_result); !done) return std::unexpected(done.error());
     result_.seconds = static_cast<double>(now_ns() - began) * 1e-9;
     end();
     return std::move(result_);

@@ -27,6 +27,7 @@ constexpr std::size_t record_overhead = 27;  // bytes of a small key in a snapsh
 constexpr std::size_t changed_keys = 10'000;
 constexpr double no_limit = 3600;  // seconds
 constexpr auto longest_step = 10min;
+constexpr int write_attempts = 10;
 
 double seconds_since(Clock::time_point began) { return std::chrono::duration<double>(Clock::now() - began).count(); }
 
@@ -68,13 +69,14 @@ class LoadedServers {
   [[nodiscard]] std::size_t follower() const { return (servers_.leader() + 1) % Replicas::count; }
   [[nodiscard]] pid_t process(std::size_t node) const { return servers_.processes()[node]; }
 
-  // The node may be saving one by itself, which is too old.
+  // The node may be saving one by itself, which is too old, or loading the leader's.
   Result<void> save_snapshot(std::size_t node) {
     for (;;) {
       const auto saved = ask(node, {"SAVE"});
       if (!saved) return std::unexpected(saved.error());
       if (saved->kind != keelkv::RespAnswer::Kind::error) return {};
-      if (!saved->text.contains("already in progress")) return keel::fail(ErrorCode::failed, saved->text);
+      const bool is_busy = saved->text.contains("already in progress") || saved->text.starts_with("LOADING");
+      if (!is_busy) return keel::fail(ErrorCode::failed, saved->text);
       std::this_thread::sleep_for(10ms);
     }
   }
@@ -123,15 +125,20 @@ class LoadedServers {
   }
 
  private:
+  // A busy machine causes elections, and writes fail meanwhile. Then all are repeated, so that no key is missing.
   Result<void> write(std::size_t keys, std::uint64_t commands, bool in_order) {
     const Load load{
         .pipeline = 16, .value = value_, .keys = keys, .in_order = in_order, .warm_up = 0, .seconds = no_limit};
     const std::uint64_t under_way = load.clients * load.pipeline;  // all before these are answered
-    const auto result =
-        servers_.load(load, [] {}, [] {}, [&](std::uint64_t answered) { return answered >= commands + under_way; });
-    if (!result) return std::unexpected(result.error());
-    if (result->failures > 0) return keel::fail(ErrorCode::failed, "a write failed: " + result->first_failure);
-    return {};
+    for (int attempt = 1;; ++attempt) {
+      const auto result =
+          servers_.load(load, [] {}, [] {}, [&](std::uint64_t answered) { return answered >= commands + under_way; });
+      if (!result) return std::unexpected(result.error());
+      if (result->failures == 0) return {};
+      if (attempt == write_attempts) return keel::fail(ErrorCode::failed, "a write failed: " + result->first_failure);
+      fmt::print(stderr, "snapshot: writing again after {}\n", result->first_failure);
+      if (auto found = find_leader(); !found) return found;
+    }
   }
 
   Result<keelkv::RespAnswer> ask(std::size_t node, const std::vector<std::string>& command) {
