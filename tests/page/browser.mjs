@@ -6,10 +6,10 @@ const patience = 60_000;
 
 export class Browser {
   static async start(driverPath, browserPath) {
-    const driver = spawn(driverPath, ['--port=0'], {stdio: ['ignore', 'pipe', 'inherit']});
+    const {driver, port} = await startDriver(driverPath);
     const browser = new Browser(driver);
     try {
-      browser.base = `http://127.0.0.1:${await portOf(driver)}`;
+      browser.base = `http://127.0.0.1:${port}`;
       const args = ['--headless=new', '--no-sandbox', '--disable-gpu', '--disable-dev-shm-usage',
         '--window-size=1500,950', '--force-device-scale-factor=1'];
       const session = await browser.call('POST', '/session', {capabilities: {alwaysMatch: {
@@ -90,15 +90,23 @@ export class Browser {
   }
 }
 
-async function portOf(driver) {
-  for await (const line of createInterface({input: driver.stdout})) {
-    const found = line.match(/started successfully on port (\d+)/);
-    if (found !== null) {
-      driver.stdout.resume();
-      return found[1];
+// chromedriver takes a free port of ::1, and exits if another program has the same port of 127.0.0.1.
+async function startDriver(path) {
+  for (let attempt = 1; ; ++attempt) {
+    const driver = spawn(path, ['--port=0'], {stdio: ['ignore', 'pipe', 'inherit']});
+    let said = '';
+    for await (const line of createInterface({input: driver.stdout})) {
+      const found = line.match(/started successfully on port (\d+)/);
+      if (found !== null) {
+        driver.stdout.resume();
+        return {driver, port: found[1]};
+      }
+      said += `${line}\n`;
+    }
+    if (!said.includes('port not available') || attempt === 50) {
+      throw new Error(`chromedriver ended before it was ready:\n${said}`);
     }
   }
-  throw new Error('chromedriver ended before it was ready');
 }
 
 export const key = {down: '\uE015', up: '\uE013', shift: '\uE008', end: '\uE010', home: '\uE011', escape: '\uE00C'};

@@ -58,7 +58,6 @@ try {
       console.log(`FAILED: ${name}\n${error.stack}`);
     }
   }
-  writeFileSync(`${folder}/last.png`, await browser.screenshot());
 } finally {
   await browser.stop();
 }
