@@ -29,7 +29,8 @@ struct ClientOptions {
   // Commands belong to a session, which the client opens and keeps. So each of them is applied once, even if it is repeated
   // after its outcome was unknown. Requires a SessionMachine on every replica.
   bool exactly_once = false;
-  // Receives a line for each connection that is lost or refused. Called on the client's thread.
+  // Receives a line for each connection that is lost or refused, and for each server that stops answering. Called on the
+  // client's thread.
   std::function<void(std::string_view line)> log = {};
 };
 
@@ -45,6 +46,10 @@ struct ClientOptions {
 //
 // The client finds the leader, and looks for it again when the connection is lost, with growing and random pauses. Until its
 // timeout a call waits for a server and is repeated, as long as that is safe.
+//
+// A server that owes an answer and is silent for a second is left for one that answers, and calls that are safe to repeat
+// move there. Other commands wait for the silent server until the cluster has replaced it as leader, at most for five
+// seconds; then their outcome is unknown.
 //
 // At most 10,000 calls and 64 MiB of commands may be pending; further calls fail with `overloaded`.
 class Client {

@@ -42,7 +42,9 @@ class Client::Core final : public std::enable_shared_from_this<Core>, private cl
         options_(std::move(options)),
         hello_{.cluster = options_.cluster, .token = std::move(token)},
         lines_(options_.servers.size()),
-        dispatcher_({options_.servers, options_.exactly_once, std::random_device()()}, *this, executor_) {}
+        dispatcher_({options_.servers, options_.exactly_once, std::random_device()(),
+                     [this](std::string_view line) { log(line); }},
+                    *this, executor_) {}
 
   void start_thread() {
     thread_ = std::thread([self = shared_from_this(), busy = boost::asio::make_work_guard(loop_)] {
@@ -68,7 +70,10 @@ class Client::Core final : public std::enable_shared_from_this<Core>, private cl
   void close(std::size_t server) override;
   void close();
   void log(std::string_view line) const {
-    if (options_.log) options_.log(line);
+    try {
+      if (options_.log) options_.log(line);
+    } catch (...) {  // NOLINT(bugprone-empty-catch): there is nowhere to report that the log has failed
+    }
   }
 
   std::unique_ptr<boost::asio::io_context> own_loop_;
@@ -125,8 +130,7 @@ class Client::Core::Line final : public client::FrameConnection {
     if (is_greeting_ && why.code == ErrorCode::io)
       why.message += " without an answer; is this its port for clients (ReplicaOptions::clients)?";
     core_.lines_[server_].reset();
-    core_.dispatcher_.on_lost(server_, why);
-    core_.log(core_.options_.servers[server_] + ": " + why.message);
+    core_.dispatcher_.on_lost(server_, std::move(why));
   }
 
   Core& core_;

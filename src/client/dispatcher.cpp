@@ -40,10 +40,10 @@ bool is_unknown(const Error& error) { return outcome_of(error.code) == Outcome::
 
 Dispatcher::Dispatcher(const Options& options, Connections& connections, Executor& executor)
     : exactly_once_(options.exactly_once),
+      log_(options.log ? options.log : [](std::string_view) {}),
       executor_(executor),
       random_(options.seed),
-      router_(options.servers, random_.below(options.servers.size()), connections, executor,
-              [this](std::size_t server) { on_lost(server, {ErrorCode::io, "the server does not answer"}); }) {}
+      router_(options.servers, random_.below(options.servers.size()), connections, executor, *this) {}
 
 void Dispatcher::call(Request request, Duration timeout, Completion<Answer> done) {
   if (is_closed_) return done(fail(ErrorCode::stopping, "this client is closed"));
@@ -68,39 +68,39 @@ void Dispatcher::start(Request request, Duration timeout, Completion<Answer> don
 }
 
 void Dispatcher::wait(const Call& call) {
-  if (!lacks_session(call)) {
-    waiting_.insert(call.request.id);
-  } else {
-    sessionless_.insert(call.request.id);
-    open_session();
-  }
+  const bool needs_number = exactly_once_ && call.request.kind == RequestKind::command && call.number == 0;
+  (needs_number ? numberless_ : waiting_).insert(call.request.id);
 }
 
-bool Dispatcher::lacks_session(const Call& call) const {
-  return exactly_once_ && call.request.kind == RequestKind::command && call.number == 0 && session_ == 0;
-}
-
-// Sends what waits, in the order in which it was submitted.
+// Sends what waits, in the order in which it was submitted. Commands that cannot get a number yet let the others pass:
+// they may be waiting for one of those. Every event that can make room ends with this.
 void Dispatcher::proceed() {
-  while (!waiting_.empty() && pause_ == TimerId()) {
+  if (session_ == 0 && !numberless_.empty()) open_session();
+  while (pause_ == TimerId()) {
+    const bool may_number = session_ != 0 && !numberless_.empty();
+    if (waiting_.empty() && !may_number) return;
     const auto server = router_.choose();
     if (!server) return;
-    const auto found = calls_.find(*waiting_.begin());
-    const std::size_t size = found->second.request.body.size();
-    if (lacks_session(found->second)) {  // it has expired
-      waiting_.erase(waiting_.begin());
-      wait(found->second);
-    } else if (const std::uint64_t most = router_.max_request_bytes(*server); size > most) {
-      finish(found,
-             fail(ErrorCode::too_large, fmt::format("{} bytes are too much for {}, which accepts {} in a request", size,
-                                                    router_.address(*server), most)));
-    } else if (router_.has_room(*server, size) && give_number(found->second)) {
-      waiting_.erase(waiting_.begin());
-      send(found->second, *server);
-    } else {
-      return;  // until there are answers
-    }
+    const bool is_next = may_number && (waiting_.empty() || *numberless_.begin() < *waiting_.begin());
+    Progress progress = is_next ? send_first(numberless_, *server) : Progress::no_number;
+    if (progress == Progress::no_number && !waiting_.empty()) progress = send_first(waiting_, *server);
+    if (progress != Progress::made) return;  // until there are answers
   }
+}
+
+Dispatcher::Progress Dispatcher::send_first(std::set<std::uint64_t>& queue, std::size_t server) {
+  const auto found = calls_.find(*queue.begin());
+  const std::size_t size = found->second.request.body.size();
+  if (const std::uint64_t most = router_.max_request_bytes(server); size > most) {
+    finish(found, fail(ErrorCode::too_large, fmt::format("{} bytes are too much for {}, which accepts {} in a request",
+                                                         size, router_.address(server), most)));
+    return Progress::made;
+  }
+  if (!router_.has_room(server, size)) return Progress::no_room;
+  if (!give_number(found->second)) return Progress::no_number;
+  queue.erase(queue.begin());
+  send(found->second, server);
+  return Progress::made;
 }
 
 void Dispatcher::send(Call& call, std::size_t server) {
@@ -131,12 +131,11 @@ void Dispatcher::open_session() {
 
 void Dispatcher::on_session(const Result<Answer>& opened) {
   is_opening_ = false;
-  while (!opened && !sessionless_.empty())
-    finish(calls_.find(*sessionless_.begin()), std::unexpected(opened.error()));
+  while (!opened && !numberless_.empty())
+    finish(calls_.find(*numberless_.begin()), std::unexpected(opened.error()));
   if (!opened) return;
   std::from_chars(opened->body.data(), opened->body.data() + opened->body.size(), session_);
   numbers_ = {};
-  waiting_.merge(sessionless_);
 }
 
 void Dispatcher::on_welcome(std::size_t server, const Welcome& welcome) {
@@ -147,7 +146,7 @@ void Dispatcher::on_welcome(std::size_t server, const Welcome& welcome) {
 void Dispatcher::on_answer(std::size_t server, Answer answer) {
   router_.on_leader(server, answer.leader);
   const auto found = calls_.find(answer.id);
-  if (found == calls_.end() || found->second.server != server) return;  // it has expired
+  if (found == calls_.end() || found->second.server != server) return proceed();  // a ping, or too late
   found->second.server.reset();
   router_.end_request(server, found->second.request.body.size());
   if (answer.error) {
@@ -162,6 +161,7 @@ void Dispatcher::on_answer(std::size_t server, Answer answer) {
 void Dispatcher::on_lost(std::size_t server, Error why) {
   router_.on_lost(server, !is_temporary(why.code));
   why.message = router_.address(server) + ": " + why.message;
+  log_(why.message);
   for (auto next = calls_.begin(); next != calls_.end();) {
     const auto call = next++;
     if (call->second.server != server) continue;
@@ -171,6 +171,22 @@ void Dispatcher::on_lost(std::size_t server, Error why) {
   if (router_.all_refuse()) fail_all({ErrorCode::invalid, "no server accepts this client; " + why.message});
   if (!router_.chosen()) back_off(std::move(why));
   proceed();
+}
+
+void Dispatcher::on_silent(std::size_t server, Duration silence) {
+  log_(fmt::format("{}: no answer for {:.1f} s; looking for another server", router_.address(server),
+                   std::chrono::duration<double>(silence).count()));
+}
+
+// The silent server may still apply what it has received.
+void Dispatcher::on_bypassed(std::size_t server) {
+  for (auto& [id, call] : calls_) {
+    if (call.server != server || !may_repeat(call)) continue;
+    call.server.reset();
+    call.is_uncertain |= call.request.kind == RequestKind::command;
+    router_.end_request(server, call.request.body.size());
+    wait(call);
+  }
 }
 
 // The last attempt has ended with an error.
@@ -199,7 +215,11 @@ void Dispatcher::back_off(Error why) {
   const Duration limit = last_failure_.code == ErrorCode::no_leader ? longest_pause_in_election : longest_pause;
   const Duration longest = std::min(shortest_pause * (1 << std::min(failures_, 10)), limit);
   if (++failures_ % failures_to_leave == 0 && last_failure_.code != ErrorCode::overloaded) router_.leave();
-  pause_ = executor_.at(executor_.now() + longest / 2 + random_.below(longest / 2), [this] {
+  pause_for(longest / 2 + random_.below(longest / 2));
+}
+
+void Dispatcher::pause_for(Duration time) {
+  pause_ = executor_.at(executor_.now() + time, [this] {
     pause_ = TimerId();
     proceed();
   });
@@ -208,9 +228,16 @@ void Dispatcher::back_off(Error why) {
 void Dispatcher::expire(std::uint64_t id) {
   const auto found = calls_.find(id);
   Call& call = found->second;
+  // Others may have waited for this call. Those whose time is over too must end first, unsent.
+  if (pause_ == TimerId()) pause_for(Duration());
   if (const auto server = std::exchange(call.server, std::nullopt)) {
     router_.end_request(*server, call.request.body.size());
     return finish(found, fail(ErrorCode::timed_out, router_.address(*server) + " has not answered in time"));
+  }
+  const bool lacks_session = session_ == 0 && numberless_.contains(id);
+  if (const auto server = router_.chosen(); server && failures_ == 0 && !lacks_session) {
+    return finish(found, fail(ErrorCode::overloaded,
+                              "timed out unsent: " + router_.address(*server) + " was busy with earlier calls"));
   }
   const ErrorCode code = is_unknown(last_failure_) ? ErrorCode::no_leader : last_failure_.code;
   finish(found, fail(code, "timed out; last error: " + last_failure_.message));
@@ -238,7 +265,7 @@ void Dispatcher::finish(Calls::iterator found, Result<Answer> result) {
   Call call = std::move(found->second);
   calls_.erase(found);
   waiting_.erase(call.request.id);
-  sessionless_.erase(call.request.id);
+  numberless_.erase(call.request.id);
   executor_.cancel(call.timer);
   bytes_ -= call.request.body.size();
   if (call.number != 0 && call.request.session == session_) numbers_.end(call.number);

@@ -1,8 +1,10 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "client/router.hpp"
@@ -16,7 +18,7 @@ namespace keel::client {
 //
 // A call that surely changed nothing is sent again until its timeout. One whose outcome is unknown is sent again only if
 // that is safe: a read, or a command of a session.
-class Dispatcher {
+class Dispatcher : private Router::Owner {
  public:
   static constexpr std::size_t max_calls = 10'000;
   static constexpr std::size_t max_bytes = 64u << 20;  // of their commands and queries
@@ -25,6 +27,7 @@ class Dispatcher {
     std::vector<std::string> servers;  // their addresses, for messages
     bool exactly_once = false;         // each command belongs to this client's session
     std::uint64_t seed = 0;
+    std::function<void(std::string_view line)> log = {};  // must neither throw nor call this object
   };
   // `connections` reports to this object.
   Dispatcher(const Options& options, Connections& connections, Executor& executor);
@@ -51,33 +54,41 @@ class Dispatcher {
     std::uint64_t number = 0;                // within its session; 0: none yet
     bool is_uncertain = false;               // an earlier attempt may have been applied
   };
+  enum class Progress : std::uint8_t { made, no_room, no_number };
   using Calls = std::map<std::uint64_t, Call>;  // by id, which is the order in which they were made
 
   [[nodiscard]] static bool may_repeat(const Call& call) {
     return call.request.kind != RequestKind::command || call.request.session != 0;
   }
+  void on_silent(std::size_t server, Duration silence) override;
+  void on_bypassed(std::size_t server) override;
+  void on_given_up(std::size_t server, std::string why) override { on_lost(server, {ErrorCode::io, std::move(why)}); }
+  void on_tick() override { proceed(); }
+
   void start(Request request, Duration timeout, Completion<Answer> done);
   void proceed();
+  Progress send_first(std::set<std::uint64_t>& queue, std::size_t server);
   void wait(const Call& call);
-  [[nodiscard]] bool lacks_session(const Call& call) const;
   void send(Call& call, std::size_t server);
   bool give_number(Call& call);
   void open_session();
   void on_session(const Result<Answer>& opened);
   void refuse(Calls::iterator found, Error why);
   void back_off(Error why);
+  void pause_for(Duration time);
   void expire(std::uint64_t id);
   void fail_all(const Error& why);
   void finish(Calls::iterator found, Result<Answer> result);
 
   const bool exactly_once_;
+  const std::function<void(std::string_view)> log_;
   Executor& executor_;
   Random random_;
   Router router_;
 
   Calls calls_;
-  std::set<std::uint64_t> waiting_;      // ids of the calls that are to be sent
-  std::set<std::uint64_t> sessionless_;  // and of those that wait until a session is open
+  std::set<std::uint64_t> waiting_;     // ids of the calls that are to be sent
+  std::set<std::uint64_t> numberless_;  // and of the commands that first need a number in an open session
   std::uint64_t last_id_ = 0;
   std::size_t bytes_ = 0;
   bool is_closed_ = false;

@@ -1,14 +1,23 @@
 #include "client/router.hpp"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
+
+#include <fmt/format.h>
 
 namespace keel::client {
 namespace {
 
-constexpr Duration tick_time = std::chrono::seconds(1);
-constexpr int ticks_to_ping = 2;     // without hearing anything
-constexpr int ticks_of_silence = 5;  // then the server counts as lost
+// Silence is counted in ticks that this client has run, so that a pause of its process does not count.
+constexpr Duration tick_time = std::chrono::milliseconds(100);
+constexpr int ticks_to_ping_idle = 20;
+constexpr int ticks_to_ping = 3;       // while an answer is due
+constexpr int ticks_of_patience = 10;  // while an answer is due; then the server is silent
+constexpr int ticks_to_give_up = 50;
+constexpr int ticks_to_dial_another = 3;
+constexpr std::size_t bytes_per_tick = 25'000;  // a slow link, on which a ping waits for the requests before it
+constexpr Duration longest_dial_pause = std::chrono::seconds(10);
 // So that servers which disagree cannot keep this client moving.
 constexpr Duration follow_interval = std::chrono::milliseconds(100);
 // After a server could not serve: the others may call it their leader still. Meanwhile they forward.
@@ -16,22 +25,35 @@ constexpr Duration follow_pause = std::chrono::seconds(2);
 
 }  // namespace
 
+// A server that is far away, or has much to receive, gets more time.
+int Router::Server::patience_ticks() const {
+  return ticks_of_patience + (2 * greeting_ticks) + static_cast<int>(bytes / bytes_per_tick);
+}
+
 Router::Router(std::vector<std::string> servers, std::size_t first, Connections& connections, Executor& executor,
-               std::function<void(std::size_t)> on_silence)
-    : connections_(connections), executor_(executor), on_silence_(std::move(on_silence)), last_(first) {
+               Owner& owner)
+    : connections_(connections), executor_(executor), owner_(owner), last_(first) {
   for (std::string& address : servers)
     servers_.push_back({.address = std::move(address)});
 }
 
 std::optional<std::size_t> Router::choose() {
-  if (chosen_ || is_any(State::connecting)) return chosen_;
-  last_ = (last_ + 1) % servers_.size();
-  if (servers_[last_].state == State::connected) {
-    chosen_ = last_;
-  } else {
-    connect(last_);
-  }
+  if (!chosen_) try_next(!is_any(State::connecting));
   return chosen_;
+}
+
+// Takes the servers in turn.
+void Router::try_next(bool must_dial) {
+  if (expects_welcome()) return;
+  for (std::size_t step = 1; step <= servers_.size(); ++step) {
+    const std::size_t next = (last_ + step) % servers_.size();
+    const Server& it = servers_[next];
+    if (it.answers()) return switch_to(next);
+    if (it.state == State::closed && (must_dial || executor_.now() >= it.dial_at)) {
+      last_ = next;
+      return connect(next);
+    }
+  }
 }
 
 void Router::leave() {
@@ -48,6 +70,7 @@ bool Router::has_room(std::size_t server, std::size_t bytes) const {
 void Router::send(std::size_t server, const Request& request) {
   ++servers_[server].requests;
   servers_[server].bytes += request.body.size();
+  servers_[server].silence.was_asked = true;
   connections_.send(server, request);
 }
 
@@ -63,13 +86,15 @@ void Router::on_welcome(std::size_t server, const Welcome& welcome) {
   it.node = welcome.node;
   it.max_request_bytes = welcome.max_request_bytes;
   it.refuses = false;
-  if (!chosen_ || welcome.node == welcome.leader) switch_to(server);
+  it.greeting_ticks = static_cast<int>((executor_.now() - it.dialled) / tick_time);
+  if (!chosen_ || servers_[*chosen_].is_silent() || welcome.node == welcome.leader) switch_to(server);
   on_leader(server, welcome.leader);
   close_if_unused(server);
 }
 
 void Router::on_leader(std::size_t server, NodeId leader) {
   on_heard(server);
+  servers_[server].leader = leader;
   if (chosen_ == server) follow(leader);
 }
 
@@ -92,14 +117,27 @@ void Router::close() {
 bool Router::is_any(State state) const { return std::ranges::find(servers_, state, &Server::state) != servers_.end(); }
 bool Router::all_refuse() const { return std::ranges::all_of(servers_, &Server::refuses); }
 
+bool Router::expects_welcome() const {
+  return std::ranges::any_of(servers_, [](const Server& it) {
+    return it.state == State::connecting && it.silence.ticks < ticks_to_dial_another;
+  });
+}
+
 void Router::connect(std::size_t server) {
-  servers_[server].state = State::connecting;
-  servers_[server].quiet_ticks = 0;
+  Server& it = servers_[server];
+  it.state = State::connecting;
+  it.silence = {};
+  it.dialled = executor_.now();
+  it.dial_at = it.dialled + std::min(follow_interval * (2 << it.vain_dials), longest_dial_pause);
+  it.vain_dials = std::min(it.vain_dials + 1, 10);
   start_ticking();
   connections_.connect(server);
 }
 
 void Router::switch_to(std::size_t server) {
+  last_ = server;
+  servers_[server].vain_dials = 0;
+  servers_[server].dial_at = {};
   const auto before = std::exchange(chosen_, server);
   if (before && *before != server) close_if_unused(*before);
 }
@@ -111,14 +149,24 @@ void Router::close_if_unused(std::size_t server) {
   connections_.close(server);
 }
 
-// Looks for the leader while the chosen server goes on serving: where it answered last, else where nobody has answered
-// yet.
+// Looks for the leader while the chosen server goes on serving: where it answered last, then where nobody has answered
+// yet, then everywhere else, because nodes can move. Each server that was dialled in vain is left alone for a growing time.
 void Router::follow(NodeId leader) {
+  if (leader == nobody) return;
+  if (const NodeId before = std::exchange(leader_, leader); before != leader && before != nobody) {
+    for (Server& it : servers_) {
+      it.vain_dials = 0;
+      it.dial_at = {};
+    }
+  }
   const Instant now = executor_.now();
-  if (leader == nobody || servers_[*chosen_].node == leader || now < follow_at_ || is_any(State::connecting)) return;
-  auto next = std::ranges::find(servers_, leader, &Server::node);
-  if (next == servers_.end()) next = std::ranges::find(servers_, nobody, &Server::node);
-  if (next == servers_.end()) return;
+  if (servers_[*chosen_].node == leader || now < follow_at_ || expects_welcome()) return;
+  const auto rank = [&](const Server& it) {
+    const bool is_open = it.state == State::closed ? now >= it.dial_at : it.answers() && it.node == leader;
+    return std::tuple(!is_open, it.node != leader, it.node != nobody, it.dialled);
+  };
+  const auto next = std::ranges::min_element(servers_, {}, rank);
+  if (std::get<0>(rank(*next))) return;
   follow_at_ = now + follow_interval;
   const auto server = static_cast<std::size_t>(next - servers_.begin());
   next->state == State::connected ? switch_to(server) : connect(server);
@@ -128,20 +176,54 @@ void Router::start_ticking() {
   if (timer_ == TimerId()) timer_ = executor_.at(executor_.now() + tick_time, [this] { tick(); });
 }
 
-// Silence is counted in ticks that this client has run, so that a pause of its process does not count.
 void Router::tick() {
   timer_ = TimerId();
+  if (!is_any(State::connecting) && !is_any(State::connected)) return;
+  start_ticking();
   for (std::size_t i = 0; i < servers_.size(); ++i) {
-    Server& server = servers_[i];
-    if (server.state == State::closed) continue;
-    if (++server.quiet_ticks >= ticks_of_silence) {
-      connections_.close(i);
-      on_silence_(i);
-    } else if (server.quiet_ticks >= ticks_to_ping && server.state == State::connected) {
-      connections_.send(i, Request());
-    }
+    if (servers_[i].state != State::closed) watch(i);
   }
-  if (is_any(State::connecting) || is_any(State::connected)) start_ticking();
+  for (std::size_t i = 0; i < servers_.size(); ++i) {
+    if (servers_[i].is_silent()) get_around(i);
+  }
+  owner_.on_tick();
+}
+
+void Router::watch(std::size_t server) {
+  Server& it = servers_[server];
+  Silence& silence = it.silence;
+  if (++silence.ticks >= ticks_to_give_up) {
+    it.dial_at = std::max(it.dial_at, executor_.now() + follow_pause);
+    return give_up(server, "the server does not answer");
+  }
+  if (it.state != State::connected) return;
+  if (silence.was_asked || silence.was_pinged || it.requests > 0) ++silence.owed_ticks;
+  if (silence.owed_ticks >= ticks_to_ping || silence.ticks >= ticks_to_ping_idle) ping(server);
+  if (silence.owed_ticks > it.patience_ticks() && !std::exchange(silence.is_too_long, true)) {
+    owner_.on_silent(server, tick_time * silence.owed_ticks);
+  }
+}
+
+// A command that cannot be repeated is worth waiting for while its server may only be slow. That ends when the cluster
+// has replaced the server as its leader.
+void Router::get_around(std::size_t silent) {
+  if (!chosen_ || servers_[*chosen_].is_silent()) return try_next(false);
+  Server& it = servers_[silent];
+  const NodeId leader = servers_[*chosen_].leader;
+  if (it.leader == it.node && leader != nobody && leader != it.node) {
+    return give_up(silent, fmt::format("the server does not answer, and node {} leads now", leader.value()));
+  }
+  ping(*chosen_);  // to learn of a new leader
+  if (!std::exchange(it.silence.was_bypassed, true)) owner_.on_bypassed(silent);
+}
+
+void Router::ping(std::size_t server) {
+  if (!std::exchange(servers_[server].silence.was_pinged, true)) connections_.send(server, Request());
+}
+
+void Router::give_up(std::size_t server, std::string why) {
+  connections_.close(server);
+  owner_.on_given_up(server, std::move(why));
 }
 
 }  // namespace keel::client

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -24,11 +23,27 @@ class Connections {
 // Decides which server a client talks to. That is the leader if the client knows where it is, else any server that
 // answers: every replica forwards commands. A connection that is not used for new requests any more stays open until the
 // earlier ones are answered.
+//
+// No server can hold the client up. A connection attempt that hangs does not delay the next one for long. A server that
+// owes an answer and ignores a ping is silent: the client asks the others, and goes on with the first that answers.
 class Router {
  public:
-  // `on_silence` is called for a server that does not answer any more, after its connection was closed.
+  // What the passing of time brings. These are called only from the router's timer.
+  class Owner {
+   public:
+    virtual ~Owner() = default;
+    // The router looks for another server from now on.
+    virtual void on_silent(std::size_t server, Duration silence) = 0;
+    // Another server was chosen. The silent one still has requests, and may yet answer them.
+    virtual void on_bypassed(std::size_t server) = 0;
+    // The router has closed the connection. The owner must call Router::on_lost.
+    virtual void on_given_up(std::size_t server, std::string why) = 0;
+    // `choose` may have another result now.
+    virtual void on_tick() = 0;
+  };
+
   Router(std::vector<std::string> servers, std::size_t first, Connections& connections, Executor& executor,
-         std::function<void(std::size_t server)> on_silence);
+         Owner& owner);
   ~Router() { close(); }
   Router(const Router&) = delete;
   Router& operator=(const Router&) = delete;
@@ -45,7 +60,7 @@ class Router {
 
   void on_welcome(std::size_t server, const Welcome& welcome);
   // Something has arrived.
-  void on_heard(std::size_t server) { servers_[server].quiet_ticks = 0; }
+  void on_heard(std::size_t server) { servers_[server].silence = {}; }
   // The server says who leads, as far as it knows.
   void on_leader(std::size_t server, NodeId leader);
   void on_lost(std::size_t server, bool refused);
@@ -59,32 +74,57 @@ class Router {
 
  private:
   enum class State : std::uint8_t { closed, connecting, connected };
+  // Since something arrived last, or since the connection attempt began.
+  struct Silence {
+    int ticks = 0;
+    int owed_ticks = 0;  // those in which an answer was due
+    bool was_asked = false;
+    bool was_pinged = false;
+    bool is_too_long = false;
+    bool was_bypassed = false;
+  };
   struct Server {
     std::string address;
     State state = State::closed;
-    NodeId node = nobody;  // that answered there last
+    NodeId node = nobody;    // that answered there last
+    NodeId leader = nobody;  // that it named last
     std::uint64_t max_request_bytes = 0;
     std::size_t requests = 0;  // without an answer
     std::size_t bytes = 0;     // of their bodies
-    int quiet_ticks = 0;       // since something arrived
+    Silence silence = {};
+    int greeting_ticks = 0;  // how long it took to connect
     bool refuses = false;
+    Instant dialled = Instant::min();
+    int vain_dials = 0;    // since it was chosen or the leader changed
+    Instant dial_at = {};  // before this, it is dialled only if the client has no other hope
+
+    [[nodiscard]] bool is_silent() const { return state == State::connected && silence.is_too_long; }
+    [[nodiscard]] bool answers() const { return state == State::connected && !silence.is_too_long; }
+    [[nodiscard]] int patience_ticks() const;
   };
 
   void connect(std::size_t server);
   void switch_to(std::size_t server);
   void close_if_unused(std::size_t server);
+  void try_next(bool must_dial);
   void follow(NodeId leader);
   void start_ticking();
   void tick();
+  void watch(std::size_t server);
+  void get_around(std::size_t silent);
+  void ping(std::size_t server);
+  void give_up(std::size_t server, std::string why);
   [[nodiscard]] bool is_any(State state) const;
+  [[nodiscard]] bool expects_welcome() const;
 
   std::vector<Server> servers_;
   Connections& connections_;
   Executor& executor_;
-  const std::function<void(std::size_t)> on_silence_;
+  Owner& owner_;
   std::optional<std::size_t> chosen_;
-  std::size_t last_;   // server that was tried
-  Instant follow_at_;  // no hint is followed before this
+  std::size_t last_;        // server that was tried or chosen
+  NodeId leader_ = nobody;  // the last one that a chosen server has named
+  Instant follow_at_;       // no hint is followed before this
   TimerId timer_;
 };
 

@@ -1,6 +1,6 @@
-// Clients of a simulated cluster, whose connections break at any moment, while leaders crash and the network is cut. With
-// sessions each command counts exactly once. Without them no acknowledged command is lost, and none that is called not
-// applied is applied.
+// Clients of a simulated cluster, whose connections break at any moment, while leaders crash or freeze and the network is
+// cut. With sessions each command counts exactly once. Without them no acknowledged command is lost, and none that is called
+// not applied is applied.
 #include <algorithm>
 #include <map>
 #include <memory>
@@ -82,6 +82,7 @@ class SimClient : private client::Connections {
                      [this, command](Result<client::Answer> answer) { results.emplace(command, std::move(answer)); });
   }
   std::map<std::string, Result<client::Answer>> results;
+  double loss = 0.01;  // the chance that a message ends its connection
 
   // Its connections end with the node.
   void crash(NodeId node) {
@@ -100,13 +101,15 @@ class SimClient : private client::Connections {
     dispatcher_.on_lost(node.value() - 1, {ErrorCode::io, "lost"});
   }
 
-  // Runs `task` after the time that a message takes, if the connection still exists then.
+  // Runs `task` after the time that a message takes, if the connection still exists then. A paused node holds it up.
   void later(const std::shared_ptr<Line>& line, std::move_only_function<void()> task) {
-    const Duration delay = 100us + random_.below(random_.chance(0.02) ? Duration(100ms) : Duration(1ms));
+    Duration delay = 100us + random_.below(random_.chance(0.02) ? Duration(100ms) : Duration(1ms));
+    if (world_.is_paused(line->node)) delay += 50ms;
     executor_.at(executor_.now() + delay, [this, weak = std::weak_ptr(line), task = std::move(task)]() mutable {
       const auto open = weak.lock();
       if (!open) return;
-      world_.is_up(open->node) && !random_.chance(0.01) ? task() : lose(open->node);
+      if (world_.is_paused(open->node)) return later(open, std::move(task));
+      world_.is_up(open->node) && !random_.chance(loss) ? task() : lose(open->node);
     });
   }
   void connect(std::size_t server) override {
@@ -161,20 +164,29 @@ struct Tally {
   int not_applied = 0;
 };
 
-// Checks what a client was told about each of its commands.
-Tally run_client(std::uint64_t seed, bool exactly_once, Duration timeout) {
+WorldOptions counting_world(std::uint64_t seed) {
   WorldOptions options;
   options.seed = seed;
   options.node.snapshot_log_bytes = 3000;
   options.keep_events = false;
   options.tail = 0;
   options.machine = [](NodeId) { return std::make_unique<CountingMachine>(); };
-  World world(options);
+  return options;
+}
+
+// Checks what a client was told about each of its commands.
+Tally run_client(std::uint64_t seed, bool exactly_once, Duration timeout) {
+  World world(counting_world(seed));
   Random random(seed);
   SimClient client(world, seed, exactly_once);
   constexpr std::size_t commands = 300;
   for (std::size_t i = 0; i < commands; ++i) {
     client.submit(std::to_string(i), timeout);
+    if (const NodeId leader = world.leader(); i % 150 == 75 && leader != nobody) {
+      world.pause(leader);  // with this command on its way
+      world.run_for(random.below(Duration(3s)));
+      world.resume(leader);
+    }
     world.run_for(random.below(Duration(20ms)));
     if (i % 10 == 0) disturb(world, client, random);
   }
@@ -233,6 +245,50 @@ TEST(Clients, WithoutSessionsTheyAreToldTheTruth) {
 TEST(Clients, WithSessionsAndShortTimeoutsToo) {
   for (std::uint64_t seed = 1; seed <= seed_count(60); ++seed)
     run_client(seed, true, 300ms);
+}
+
+// A client submits one command after the other, and its leader freezes. Returns how much later than the cluster the client
+// recovers.
+Duration delay_after_freeze(std::uint64_t seed, bool exactly_once) {
+  World world(counting_world(seed));
+  SimClient client(world, seed, exactly_once);
+  client.loss = 0;
+  const NodeId frozen = world.elect();
+  Duration without_success{};  // while there is a leader that runs
+  const auto succeeds = [&] {
+    const std::string command = std::to_string(client.results.size());
+    client.submit(command, 1min);
+    while (!client.results.contains(command)) {
+      world.run_for(10ms);
+      if (world.leader() != frozen && world.leader() != nobody) without_success += 10ms;
+    }
+    return client.results.at(command).has_value();
+  };
+  for (int i = 0; i < 50; ++i)
+    EXPECT_TRUE(succeeds());
+  world.pause(frozen);
+  for (int failures = 1; !succeeds(); ++failures) {
+    if (exactly_once || failures > 3) world.fail("client", "commands fail");
+  }
+  world.resume(frozen);
+  world.settle();
+
+  const Counts& counts = static_cast<CountingMachine&>(world.machine(world.leader())).counts;
+  for (const auto& [command, result] : client.results) {
+    EXPECT_TRUE(result || outcome_of(result.error().code) == Outcome::unknown);
+    EXPECT_TRUE(counts.count(command) == 1 || (!result && counts.count(command) == 0)) << "command " << command;
+  }
+  for (const NodeId node : world.all())
+    client.crash(node);
+  return without_success;
+}
+
+TEST(Clients, GoOnSoonAfterAFrozenLeaderIsReplaced) {
+  for (std::uint64_t seed = 1; seed <= seed_count(30); ++seed) {
+    SCOPED_TRACE(seed);
+    EXPECT_LE(delay_after_freeze(seed, false) / 1ms, 700);
+    EXPECT_LE(delay_after_freeze(seed, true) / 1ms, 700);
+  }
 }
 
 }  // namespace
