@@ -6,6 +6,7 @@
 # tests/fuzz/<name>.cpp       -> fuzz_<name>      replays the committed corpus; with KEEL_FUZZ also finds new inputs
 # examples/<name>/            -> example_<name>   built from an install tree
 # tests/install/              -> other_project    Keel as a part of another project
+# tests/lint/ and tests/upgrade/ are run by ./dev lint and ./dev upgrade-check.
 option(KEEL_FUZZ "Link fuzz targets with libFuzzer, which needs Clang, instead of the corpus replayer" OFF)
 find_package(GTest REQUIRED)
 include(GoogleTest)

@@ -1,0 +1,192 @@
+#!/usr/bin/python3
+"""Upgrades a cluster from version 0.2.0 under writes, takes it back, upgrades it again, and raises its format level.
+
+Usage: check.py OLD NEW, two folders with keelkv and keelctl. KEEL_PORT: the first of 15 ports, instead of free ones.
+"""
+import hashlib
+import shutil
+import signal
+import sys
+import tempfile
+from pathlib import Path
+
+from cluster import Cluster, Failure, Version, expect, wait_for
+from writers import Writers
+
+
+def files_of(node):
+    return {str(file.relative_to(node.data)): hashlib.sha256(file.read_bytes()).digest()
+            for file in node.data.rglob("*") if file.is_file()}
+
+
+class UpgradeCheck:
+    def __init__(self, old, new, cluster):
+        self.old, self.new, self.cluster = old, new, cluster
+        self.writers = None
+
+    def run(self):
+        one, two, three = self.found()
+        self.switch(one, self.new)
+        self.refuse_level(leader=one)
+        self.send_snapshot(one, two)
+        self.send_snapshot(two, one)
+        four = self.join(self.cluster.new_node(), self.old, through=one, leader=one)
+        five = self.join(self.cluster.new_node(), self.new, through=two, leader=two)
+        self.replace(three, self.new, through=two, leader=one)
+        self.replace(three, self.old, through=one, leader=two)
+        self.change_role(five, through=two, leader=one)
+        self.change_role(four, through=one, leader=two)
+        self.remove(three, self.old, through=two, leader=one)
+        self.remove(four, self.new, through=one, leader=two)
+        self.switch(two, self.new)
+
+        # The old version must open snapshots of the new one, a directory that it made, and a log that it left open.
+        self.compact(self.cluster.members)
+        for node in (five, one, two):
+            self.switch(node, self.old, crash=node is one)
+        for node in (two, five, one):
+            self.switch(node, self.new, crash=node is five)
+
+        self.raise_level()
+        self.try_old_version(one)
+        self.compact(self.cluster.members)  # now the level is in the snapshots
+        self.try_old_version(two)
+        self.restart_all()
+
+    def passed(self, what, level=1):
+        """After each step the cluster takes writes, and every member has all that were acknowledged."""
+        self.cluster.settle()
+        self.writers.wait_for_more()
+        self.writers.verify()
+        for node in self.cluster.members:
+            found = node.status()["format_level"]
+            expect(found == level, f"{node} has format level {found}, expected {level}")
+        print(f"ok  {what}; {self.writers.count()} writes", flush=True)
+
+    def found(self):
+        nodes = self.cluster.members = [self.cluster.new_node() for _ in range(3)]
+        for node in nodes:
+            node.flags = ["--cluster", ",".join(f"{each.id}={each.address}" for each in nodes)]
+            node.start(self.old)
+        self.writers = Writers(self.cluster)
+        self.passed("the old version founds a cluster")
+        return list(nodes)
+
+    def switch(self, node, version, crash=False):
+        node.kill() if crash else node.stop()
+        node.start(version)
+        self.cluster.settle()
+        self.cluster.make_leader(node)
+        self.passed(f"node {node.id} is {'killed' if crash else 'stopped'}, runs the {version.name} version and leads")
+        for tool in (self.old, self.new):
+            self.cluster.command(tool, node, "status")
+
+    def refuse_level(self, leader):
+        self.cluster.make_leader(leader)
+        ended = self.new.try_keelctl("settings", "format_level=2", "--admin", leader.admin)
+        expect(ended.returncode != 0, "the format level was raised although members run the old version")
+        self.passed("the format level cannot be raised yet")
+
+    def compact(self, nodes):
+        """Takes snapshots until these nodes have dropped all entries that exist now."""
+        last = max(node.status()["last"] for node in nodes)
+
+        def has_dropped(node):
+            self.writers.wait_for_more()
+            node.call("SAVE")
+            return node.status()["first"] > last + 1
+        for node in nodes:
+            wait_for(f"{node} to drop entry {last + 1}", lambda: has_dropped(node))
+
+    def send_snapshot(self, sender, receiver):
+        self.cluster.make_leader(sender)
+        receiver.stop()
+        self.compact([node for node in self.cluster.members if node is not receiver])
+        self.cluster.make_leader(sender)
+        receiver.start(receiver.version)
+        self.passed(f"{sender} sends a snapshot to {receiver}")
+
+    def join(self, node, version, through, leader, how="joins"):
+        self.cluster.make_leader(leader)
+        node.flags = ["--cluster", f"{node.id}={node.address}", "--join", through.admin]
+        node.start(version)
+        if node not in self.cluster.members:
+            self.cluster.members.append(node)
+        self.passed(f"{node} {how} through {through} while {leader} leads")
+        return node
+
+    def replace(self, node, version, through, leader):
+        self.cluster.make_leader(leader)
+        node.kill()
+        shutil.rmtree(node.data)
+        self.join(node, version, through, leader, how="has lost its disk and returns")
+
+    def change_role(self, node, through, leader):
+        self.cluster.make_leader(leader)
+        self.cluster.command(through.version, through, "demote", node.id)
+        wait_for(f"{node} to be a learner",
+                 lambda: (node.id, "learner") in ((it["id"], it["role"]) for it in node.status()["members"]))
+        self.cluster.command(leader.version, through, "promote", node.id)
+        self.passed(f"{node} is demoted and promoted through {through} while {leader} leads")
+
+    def remove(self, node, tool, through, leader):
+        self.cluster.make_leader(leader)
+        self.cluster.command(tool, through, "remove", node.id)
+        self.cluster.members.remove(node)
+        node.kill()
+        self.passed(f"{node} is removed through {through} while {leader} leads")
+
+    def raise_level(self):
+        self.cluster.command(self.new, self.cluster.members[0], "settings", "format_level=2")
+        self.passed("the format level is raised to 2", level=2)
+
+    def expect_refusal(self, node):
+        """The old version ends by itself, says why, and changes no file."""
+        before = files_of(node)
+        node.start(self.old)
+        status = node.wait()
+        reason = node.log.read_text().splitlines()[-1]
+        expect(status == 1 and ("format" in reason or "version" in reason), f"{node} ended with {status}: {reason}")
+        after = files_of(node)
+        changed = sorted(name for name in before | after if before.get(name) != after.get(name))
+        expect(not changed, f"{node} refused its directory, but changed {changed}")
+        return reason
+
+    def try_old_version(self, node):
+        node.stop()
+        reason = self.expect_refusal(node)
+        node.start(self.new)
+        self.passed(f"the old version refuses the directory of node {node.id} ({reason})", level=2)
+
+    def restart_all(self):
+        """With all nodes down, none could fetch from another what the old version had destroyed."""
+        for node in self.cluster.members:
+            node.kill()
+        for node in self.cluster.members:
+            self.expect_refusal(node)
+        for node in self.cluster.members:
+            node.start(self.new)
+        self.passed("all nodes are killed, refused by the old version, and start with the new one", level=2)
+        self.writers.stop()
+        self.writers.verify()
+
+
+def main(old, new):
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the nodes are ended
+    folder = Path(tempfile.mkdtemp(prefix="keel-upgrade-"))
+    cluster = Cluster(folder)
+    check = UpgradeCheck(Version("old", Path(old).resolve()), Version("new", Path(new).resolve()), cluster)
+    try:
+        check.run()
+    except (Failure, OSError) as failure:
+        sys.exit(f"FAILED: {failure}\nThe nodes' logs and directories are in {folder}")
+    finally:
+        cluster.close()
+    shutil.rmtree(folder)
+    print(f"passed: all {check.writers.count()} acknowledged writes are on every member")
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 3:
+        sys.exit(__doc__)
+    main(*sys.argv[1:])
