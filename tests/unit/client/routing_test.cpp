@@ -186,7 +186,7 @@ TEST(Routing, EndsACommandAsUnknownWhenItsFrozenLeaderIsReplaced) {
   cluster.servers[0].health = Health::frozen;
   const auto command = cluster.call("once");
   cluster.run_for(1600ms);
-  EXPECT_FALSE(*command) << "the leader may only be slow";
+  ASSERT_FALSE(*command) << "the leader may only be slow";
   cluster.leader = NodeId(3);
   EXPECT_LE(cluster.finish(command), 250ms);
   EXPECT_EQ(outcome_of_call(command), Outcome::unknown);
