@@ -141,25 +141,29 @@ class UpgradeCheck:
         self.passed("the format level is raised to 2", level=2)
 
     def expect_refusal(self, node):
-        """The old version ends by itself, says why, and changes no file."""
-        before = files_of(node)
+        """The old version does not start, and says why."""
         node.start(self.old)
         status = node.wait()
         reason = node.log.read_text().splitlines()[-1]
-        expect(status == 1 and ("format" in reason or "version" in reason), f"{node} ended with {status}: {reason}")
-        after = files_of(node)
-        changed = sorted(name for name in before | after if before.get(name) != after.get(name))
-        expect(not changed, f"{node} refused its directory, but changed {changed}")
+        expect(status == 1 and ("format" in reason or "version" in reason),
+               f"{node} must refuse a directory of level 2 at its start, but ended with status {status}: {reason}")
         return reason
 
     def try_old_version(self, node):
         node.stop()
+        before = files_of(node)
         reason = self.expect_refusal(node)
+        after = files_of(node)
+        changed = sorted(name for name in before | after if before.get(name) != after.get(name))
+        expect(not changed, f"{node} refused its directory, but changed {changed}")
         node.start(self.new)
         self.passed(f"the old version refuses the directory of node {node.id} ({reason})", level=2)
 
     def restart_all(self):
-        """With all nodes down, none could fetch from another what the old version had destroyed."""
+        """With all nodes down, none could fetch from another what the old version had destroyed.
+
+        Files may change here: after a crash, any version first removes what was half written.
+        """
         for node in self.cluster.members:
             node.kill()
         for node in self.cluster.members:
