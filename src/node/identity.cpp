@@ -67,6 +67,10 @@ bool Node::Impl::admits(const PeerMessage& message, const Route* route) {
     return false;
   }
   if (peers.forget_replaced(message)) write_notes({});
+  // Until a leader knows this start, it may still count acknowledgements of the last one: see Raft::doubt.
+  const auto* protocol = std::get_if<Message>(&message.body);
+  const bool is_early = raft.doubt() && protocol != nullptr && std::holds_alternative<Heartbeat>(protocol->body) &&
+                        !peers.knows_us(message.sender);
   const Peers::Verdict verdict = peers.judge(message);
   switch (verdict) {
     case Peers::Verdict::unknown:
@@ -77,7 +81,7 @@ bool Node::Impl::admits(const PeerMessage& message, const Route* route) {
       }
       // Only members are remembered. Raft decides about non-members: a newer configuration may include them.
       if (asks) answer(message, route);
-      return true;
+      return !is_early;
     case Peers::Verdict::known: break;
     case Peers::Verdict::impossible:
       reject(from, "message with an impossible start count", RejectReason::malformed);
@@ -95,7 +99,7 @@ bool Node::Impl::admits(const PeerMessage& message, const Route* route) {
   if (meeting.contains(from)) return false;
   if (introduction_due && peers.knows_us(message.sender)) knows_us.insert(from);
   if (asks) answer(message, route);
-  return true;
+  return !is_early;
 }
 
 // Confirms the start of this node that the sender of `message` remembers. `judge` has found it in this node's notes.
@@ -203,7 +207,20 @@ void Node::Impl::begin_repair(const std::optional<Error>& damage) {
   events.record(RepairStarted{damage.value_or(lost), raft.lacks_entries()});
 }
 
+// Called once a turn, after Raft's writes were handed to the store.
 void Node::Impl::end_repair_if_done() {
+  while (auto warning = raft.take_warning())
+    events.record(OptionsWarning{std::move(*warning)});
+  Pledges& recorded = peers.notes().pledges;
+  if (const Pledges due = pledges_of(raft, recorded, !peers.notes().peers.empty()); due != recorded) {
+    const Duration promise = due.longest_promise.value_or(Duration());
+    const bool grows = promise > recorded.longest_promise.value_or(Duration());
+    recorded = due;
+    if (promise < raft.promise_limit()) raft.limit_promises(promise);
+    write_notes([this, promise, grows] {
+      if (grows) raft.limit_promises(promise);
+    });
+  }
   if (peers.notes().joining && !raft.lacks_entries()) {
     peers.notes().joining = false;
     write_notes({});

@@ -109,20 +109,17 @@ Result<T> call_part(std::string_view part, std::string_view when, Call call) {
   }
 }
 
-// The last entry that the state machine has applied, if that fits the log.
-Result<Index> machine_applied(StateMachine& machine, Index end) {
-  const auto asked =
-      call_part<Index>("the state machine", "when asked for its last applied entry", [&] { return machine.applied(); });
-  if (!asked) return asked;
-  const Index applied = *asked;
-  if (applied > end) {
+// Whether the last entry that the state machine has applied fits the log.
+Result<void> check_applied(Index applied, const Recovered& log) {
+  const Index end = std::max(log.last, log.acknowledged.index);
+  if (applied > end && !log.doubt) {
     return fail(ErrorCode::invalid,
                 fmt::format("the state machine has applied entry {} but the log ends at entry {}: they do not belong "
                             "together, or the log was lost; start with the log that this state was built from, or with "
                             "an empty state machine",
                             applied.value(), end.value()));
   }
-  return applied;
+  return {};
 }
 
 Result<FoundSnapshots> open_snapshots(SnapshotStore* store) {
@@ -156,7 +153,6 @@ Result<Raft> make_raft(const RaftOptions& options, const Genesis* genesis, bool 
   auto raft = Raft::make(options, found.recovered, now);
   if (!raft) return raft;
   if (found.new_base) raft->install(*found.new_base);
-  if (found.damage && is_alone(*raft)) return std::unexpected(lost_for_good(*found.damage));
   if (raft->genesis() == nullptr) {
     return std::unexpected(lost_for_good({ErrorCode::corrupt, "the log does not start with a cluster's first entry"}));
   }
@@ -216,13 +212,17 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   if (auto good = check_bootstrap(first.genesis != nullptr, *found); !good) return refuse(good.error());
   auto notes = read_notes(options, found->recovered);
   if (!notes) return refuse(notes.error());
-  LogPosition& acknowledged = found->recovered.acknowledged;
-  acknowledged = std::max(acknowledged, notes->acknowledged);
   auto snapshots = open_snapshots(pilot.snapshots);
   if (!snapshots) return refuse(snapshots.error());
   if (auto left = give_up_damaged(*found, snapshots->snapshots, *notes); !left) return refuse(left.error());
+  const auto applied = call_part<Index>("the state machine", "when asked for its last applied entry",
+                                        [&] { return pilot.machine.applied(); });
+  if (!applied) return refuse(applied.error());
+  if (auto good = recall_pledges(*found, *notes, options.raft.id, *applied); !good) return refuse(good.error());
+  LogPosition& acknowledged = found->recovered.acknowledged;
 
   NodeOptions own = options;
+  if (pilot.gate != nullptr) own.raft.peers_hold_appends = true;
   own.raft.seed = seed_of_start(options.raft, *notes, executor);
   auto raft = make_raft(own.raft, first.genesis, first.joins, *found, executor.now());
   if (!raft) return refuse(raft.error());
@@ -232,8 +232,10 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   if (raft->lacks_entries()) notes->acknowledged = acknowledged;
   const Payload first_entry = encode(*raft->genesis());
   notes->genesis.assign(reinterpret_cast<const char*>(first_entry.bytes().data()), first_entry.size());
-  const auto applied = machine_applied(pilot.machine, std::max(found->recovered.last, acknowledged.index));
-  if (!applied) return refuse(applied.error());
+  notes->pledges = pledges_of(*raft, notes->pledges, !notes->peers.empty());
+  raft->limit_promises(
+      notes->pledges.longest_promise.value_or(Duration()));  // nothing is sent before the notes are durable
+  if (auto good = check_applied(*applied, found->recovered); !good) return refuse(good.error());
   const std::vector<Index> useless = take_useless(snapshots->snapshots, raft->log());
   const std::optional<Error> lost_state = check_state(*applied, raft->log().base().index, *snapshots);
   if (lost_state && (is_alone(*raft) || pilot.snapshots == nullptr)) return refuse(lost_for_good(*lost_state));

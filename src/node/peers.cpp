@@ -15,7 +15,7 @@ constexpr std::size_t fixed_size = 1 + 8 + 4 + 1 + 16 + 1 + 8 + 2 + 4;
 constexpr std::size_t max_genesis = 128 + max_members * (24 + 2 * max_name_bytes) + max_name_bytes;
 constexpr std::size_t peer_size = 8 + 8 + 4 + 4 + 8;
 constexpr std::size_t draw_size = 4;
-static_assert(fixed_size + max_genesis + Peers::max_peers * peer_size + Notes::max_draws * draw_size <=
+static_assert(fixed_size + max_genesis + (Peers::max_peers + 1) * peer_size + Notes::max_draws * draw_size <=
               max_notes_bytes);
 
 // The most starts of a node that a peer may have missed: one per second for half a year.
@@ -30,11 +30,15 @@ constexpr const char* advice = "see 'A node that lost its directory' in docs/ope
 }  // namespace
 
 std::vector<std::byte> encode(const Notes& notes) {
-  std::vector<std::byte> bytes(fixed_size + notes.genesis.size() + notes.peers.size() * peer_size +
-                               notes.draws.size() * draw_size);
+  LogPosition acknowledged = notes.acknowledged;
+  const StoredPledges pledges = pack(notes.pledges, notes.starts, acknowledged);
+  const bool has_pledges = pledges.bits != 0;
+  const std::size_t peers = notes.peers.size() + (has_pledges ? 1 : 0);
+  std::vector<std::byte> bytes(fixed_size + notes.genesis.size() + peers * peer_size + notes.draws.size() * draw_size);
   wire::Writer writer(bytes.data());
-  writer(notes_version, notes.incarnation, notes.starts, notes.outdated, notes.acknowledged, notes.joining,
-         notes.founding, notes.genesis, static_cast<std::uint32_t>(notes.peers.size()));
+  writer(notes_version, notes.incarnation, notes.starts, notes.outdated, acknowledged, notes.joining, notes.founding,
+         notes.genesis, static_cast<std::uint32_t>(peers));
+  if (has_pledges) writer(nobody, pledges.doubted_term, pledges.starts, pledges.bits, pledges.acknowledged);
   for (const auto& [id, peer] : notes.peers)
     writer(id, peer.incarnation, peer.run.count, peer.run.drawn, peer.added);
   for (const std::uint32_t drawn : notes.draws)
@@ -64,7 +68,12 @@ Result<Notes> decode_notes(ByteView bytes) {
   notes.draws.resize(std::min(notes.starts, Notes::max_draws));
   for (std::uint32_t& drawn : notes.draws)
     reader(drawn);
-  const bool whole = reader.ok() && reader.left() == 0 && notes.peers.size() == peers && peers <= Peers::max_peers;
+  const bool whole = reader.ok() && reader.left() == 0 && notes.peers.size() == peers &&
+                     peers <= Peers::max_peers + notes.peers.count(nobody);
+  const auto first = notes.peers.extract(nobody);
+  const Notes::Peer stored = first ? first.mapped() : Notes::Peer{};
+  notes.pledges = unpack({stored.incarnation.value(), stored.run.count, stored.run.drawn, stored.added}, notes.starts,
+                         notes.acknowledged);
   if (whole && notes.incarnation != Incarnation()) return notes;
   return fail(ErrorCode::corrupt,
               "this node's notes, which its log store keeps, are damaged: treat this node's data as "

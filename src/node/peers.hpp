@@ -10,6 +10,7 @@
 #include "keel/base/time.hpp"
 #include "keel/raft/configuration.hpp"
 #include "keel/wire/peer_message.hpp"
+#include "node/pledges.hpp"
 
 namespace keel {
 
@@ -38,6 +39,7 @@ struct Notes {
   // Run::drawn of the last min(starts, max_draws) starts, newest last.
   std::vector<std::uint32_t> draws;
   static constexpr std::uint32_t max_draws = 8192;
+  Pledges pledges = {};
   bool operator==(const Notes&) const = default;
 };
 [[nodiscard]] std::vector<std::byte> encode(const Notes& notes);

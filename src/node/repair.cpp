@@ -7,17 +7,6 @@
 namespace keel {
 namespace {
 
-// The first entry changes nothing in a state machine, so a log after it needs no snapshot.
-Result<LogBase> base_after_genesis(const Notes& notes) {
-  auto genesis = decode_genesis(std::as_bytes(std::span(notes.genesis)));
-  if (!genesis) return std::unexpected(genesis.error());
-  LogBase base;
-  base.position = {Term(1), Index(1)};
-  base.genesis = std::make_shared<const Genesis>(std::move(*genesis));
-  base.configuration = std::shared_ptr<const Configuration>(base.genesis, &base.genesis->configuration);
-  return base;
-}
-
 // The newest snapshot that continues this log covers everything before it.
 void ignore_covered(Recovered& log, const std::vector<SnapshotInfo>& snapshots) {
   const Log whole(log);
@@ -30,7 +19,36 @@ void ignore_covered(Recovered& log, const std::vector<SnapshotInfo>& snapshots) 
   std::erase_if(log.untrusted, [](const IndexRange& range) { return range.empty(); });
 }
 
+// By the whole log as far as it can be read; its configuration entries are intact. What replaces a damaged log has old
+// members, and so has a log without its end: then it counts only if the node has never met another.
+bool was_alone(const FoundLog& found, const Notes& notes, NodeId self) {
+  const bool may_be_cut_back = found.new_base || found.recovered.doubt;
+  if (may_be_cut_back && !notes.peers.empty()) return notes.pledges.is_alone;
+  const auto members = found.new_base ? Configurations(*found.new_base) : Configurations::recover(found.recovered);
+  return members && members->has_any() && members->cluster().is_quorum([&](NodeId id) { return id == self; });
+}
+
+Doubt doubt_of(const Recovered& log, const Doubt& earlier) {
+  LogEnd end = log.doubt.end;
+  if (log.torn_tail) end = std::max(end, LogEnd::torn);
+  if (is_end_of_term(log.acknowledged)) end = LogEnd::lost;
+  // The notes may be a step behind the log: an entry of a later term ends a doubt.
+  const bool is_open = earlier && (log.terms.empty() || log.terms.back().term <= earlier.term);
+  if (end == LogEnd::certain) return is_open ? earlier : Doubt{};
+  return {is_open ? std::max(end, earlier.end) : end, log.hard_state.term};
+}
+
 }  // namespace
+
+Result<LogBase> base_after_genesis(const Notes& notes) {
+  auto genesis = decode_genesis(std::as_bytes(std::span(notes.genesis)));
+  if (!genesis) return std::unexpected(genesis.error());
+  LogBase base;
+  base.position = {Term(1), Index(1)};
+  base.genesis = std::make_shared<const Genesis>(std::move(*genesis));
+  base.configuration = std::shared_ptr<const Configuration>(base.genesis, &base.genesis->configuration);
+  return base;
+}
 
 Result<FoundLog> open_log(LogStore& store) {
   auto recovered = store.open();
@@ -59,8 +77,24 @@ Result<void> give_up_damaged(FoundLog& found, const std::vector<SnapshotInfo>& s
   return {};
 }
 
+Result<void> recall_pledges(FoundLog& found, const Notes& notes, NodeId self, Index applied) {
+  Recovered& log = found.recovered;
+  log.doubt = doubt_of(log, notes.pledges.doubt);
+  log.acknowledged = std::max(is_end_of_term(log.acknowledged) ? LogPosition{} : log.acknowledged, notes.acknowledged);
+  log.longest_promise = notes.pledges.longest_promise;
+  if (found.new_base && !log.longest_promise) log.longest_promise = found.new_base->configuration->settings.lease;
+  if (was_alone(found, notes, self)) {
+    if (found.damage) return std::unexpected(lost_for_good(*found.damage));
+    log.doubt = {};  // nobody could resolve it
+  }
+  if (log.last == Index() && !found.damage) log.doubt = {};  // its very first write was interrupted
+  if (log.doubt && applied > std::max(log.last, log.acknowledged.index)) log.doubt.end = LogEnd::lost;
+  return {};
+}
+
 bool is_alone(const Raft& raft) {
-  return raft.cluster().is_quorum([&](NodeId id) { return id == raft.options().id; });
+  return !raft.lacks_entries() && !raft.doubt() &&
+         raft.cluster().is_quorum([&](NodeId id) { return id == raft.options().id; });
 }
 
 Error lost_for_good(Error damage) {

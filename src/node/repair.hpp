@@ -17,6 +17,8 @@
 //   another damaged entry                                  the log before it
 //   anything else, so that the log cannot be opened        an empty log after the newest snapshot or the first entry
 //   the same, on a node that is a majority by itself       nothing: it does not start
+//
+// If it is not known how far the log reached, the node starts with a Doubt.
 namespace keel {
 
 // What is left of a node's log.
@@ -26,6 +28,9 @@ struct FoundLog {
   std::optional<LogBase> new_base;  // the log must be replaced by an empty one after this position
 };
 
+// The first entry changes nothing in a state machine, so a log after it needs no snapshot. Errors: `corrupt`.
+Result<LogBase> base_after_genesis(const Notes& notes);
+
 // Opens the log; if it is damaged, what is left of it. Errors: those of LogStore::open.
 Result<FoundLog> open_log(LogStore& store);
 
@@ -33,7 +38,12 @@ Result<FoundLog> open_log(LogStore& store);
 // nothing to start with.
 Result<void> give_up_damaged(FoundLog& found, const std::vector<SnapshotInfo>& snapshots, const Notes& notes);
 
-// Whether the node is a majority by itself, so that no other has everything that it acknowledged.
+// Adds what the notes know about the log and the node's promises. `applied`: the state machine's last entry. Fails with the
+// damage if the node was a majority by itself.
+Result<void> recall_pledges(FoundLog& found, const Notes& notes, NodeId self, Index applied);
+
+// Whether the node is a majority by itself, so that no other has everything that it acknowledged. The members in a log that
+// was cut back say nothing about that.
 [[nodiscard]] bool is_alone(const Raft& raft);
 
 // The error for a node that cannot be repaired by its peers.

@@ -10,7 +10,7 @@ namespace keel {
 bool Raft::is_reluctant() const { return !cluster().can_still_lead(options_.id) && cluster().is_voter(options_.id); }
 
 void Raft::reset_election_deadline() {
-  const int patience = leader() == nobody && is_reluctant() ? 4 : 1;
+  const int patience = leader() == nobody && (is_reluctant() || has_given_way()) ? 4 : 1;
   election_due_ = now_ + patience * options_.election_timeout + random_.below(options_.election_timeout);
 }
 
@@ -47,11 +47,12 @@ bool Raft::may_lead() const {
 }
 
 void Raft::campaign(bool for_transfer) {
+  stop_waiting_if_due();
   if (!for_transfer && has_promised_other_than(options_.id)) {
     election_due_ = promised_until_ + random_.below(options_.election_timeout);
     return;
   }
-  const bool waits = is_reluctant() && leader() != nobody && !for_transfer;
+  const bool waits = (is_reluctant() || has_given_way()) && leader() != nobody && !for_transfer;
   if (!may_campaign() || waits) {
     // This node cannot campaign yet, but it must not keep following a leader that has gone silent. It asks for pre-votes all
     // the same: from the answers it learns if it was removed. As a follower it does not count them.
@@ -119,6 +120,7 @@ void Raft::send_vote_requests(const Candidate& candidate, Term term) {
 // RequestVote, receiver side (Raft, Figure 2; PreVote: thesis 9.6). The candidate need not be in our configuration, nor
 // need we be a voter in it: our configuration may be older than the candidate's (thesis 4.2.2).
 void Raft::handle_vote_request(const Message& message, const VoteRequest& request) {
+  stop_waiting_if_due();
   if (message.term > hard_state_.term && !request.pre_vote) return refuse_vote(message, Refusal::leader_alive);
   // Deviation: in the thesis a server never loses durable state. A node that has lost entries which it may have
   // acknowledged votes as if it still had them. So it never helps to elect a leader without them, and a cluster of three
@@ -131,7 +133,7 @@ void Raft::handle_vote_request(const Message& message, const VoteRequest& reques
     if (message.term == hard_state_.term) return refuse_vote(message, Refusal::old_term);
     if (is_behind) return refuse_vote(message, behind);
     // A granted pre-vote is no promise: nothing is recorded, and our own election timer keeps running (H17).
-    post(writes_.hard_state_gate(), message.from, VoteReply{.pre_vote = true, .granted = true}).term = message.term;
+    post(writes_.hard_state_gate(), message.from, vote_for(message, request)).term = message.term;
     return;
   }
   if (!request.for_transfer && is_loyal_to_other_than(message.from)) return refuse_vote(message, Refusal::leader_alive);
@@ -153,14 +155,15 @@ void Raft::handle_vote_request(const Message& message, const VoteRequest& reques
     emit(VoteCast{message.from, hard_state_.term});
   }
   reset_election_deadline();
-  send_when_durable(message.from, VoteReply{.granted = true, .voted_for = message.from});
+  send_when_durable(message.from, vote_for(message, request));
 }
 
 void Raft::refuse_vote(const Message& request, Refusal why) {
   const auto* asked = std::get_if<VoteRequest>(&request.body);
   KEEL_ASSERT(asked != nullptr, "only vote requests are refused here");
-  // The candidate can only use our choice if it is in the same term.
-  const NodeId chosen = !asked->pre_vote && request.term == hard_state_.term ? hard_state_.vote : nobody;
+  // The candidate can only use our choice if it is in the same term. Its own name would make this a vote under reservation.
+  const bool is_of_use = !asked->pre_vote && request.term == hard_state_.term && hard_state_.vote != request.from;
+  const NodeId chosen = is_of_use ? hard_state_.vote : nobody;
   send_when_durable(
       request.from,
       VoteReply{
@@ -194,7 +197,7 @@ void Raft::handle_vote_reply(const Message& message, const VoteReply& reply) {
   }
   const bool is_behind = reply.refusal == Refusal::log_behind || reply.refusal == Refusal::not_ready;
   if (is_behind && !options_.pre_vote && behind_since_ == Term()) behind_since_ = hard_state_.term;
-  record_ballot({message.from, reply.granted, reply.granted ? options_.id : reply.voted_for});
+  record_ballot(read_ballot(message.from, reply));
 }
 
 void Raft::record_ballot(Ballot ballot) {
@@ -213,6 +216,7 @@ void Raft::decide_election() {
     if (ballot == candidate.ballots.end()) return std::nullopt;
     return ballot->granted;
   });
+  if (tally == Tally::won && !has_all_committed(candidate)) return;
   if (tally == Tally::won && candidate.pre_vote) {
     reset_election_deadline();  // the election gets a full timeout (Figure 2), however long the pre-vote took
     return start_election(false);
@@ -280,6 +284,7 @@ bool Raft::accept_leader(NodeId leader) {
 // entries of earlier terms (section 8; H2).
 void Raft::become_leader() {
   behind_since_ = Term();
+  led_term_ = hard_state_.term;
   Leader leader;
   leader.term_start = log_.last().index.next();
   leader.released = log_.last().index;

@@ -75,7 +75,7 @@ void add(Hash& hash, const Candidate& candidate) {
   auto ballots = candidate.ballots;
   std::ranges::sort(ballots, {}, &Ballot::voter);
   for (const Ballot& ballot : ballots)
-    hash.add(ballot.voter).add(ballot.granted).add(ballot.chosen);
+    hash.add(ballot.voter).add(ballot.granted).add(ballot.chosen).add(std::uint64_t(ballot.voters_log));
 }
 
 void add(Hash& hash, const Leader& leader) {
@@ -108,6 +108,7 @@ std::uint64_t Raft::fingerprint() const {
   hash.add(commit_).add(applied_).add(apply_until_).add(vote_floor_).add(was_removed() ? removed_at_ : LogPosition{});
   for (const auto& [voter, term] : implausible_terms_)
     hash.add(voter).add(term);
+  if (doubt_) hash.add(std::uint64_t(doubt_.end)).add(doubt_.term);
   hash.add(stalled_).add(std::uint64_t{role_.index()});
   hash.add(now_ < promised_until_ ? promised_to_.value() + 1 : 0);
   if (const auto* leader = std::get_if<Leader>(&role_)) {
@@ -127,7 +128,9 @@ bool Raft::operator==(const Raft& other) const {
     return std::tie(raft.now_, raft.random_, raft.hard_state_, raft.log_, raft.writes_, raft.configurations_,
                     raft.commit_, raft.applied_, raft.apply_until_, raft.vote_floor_, raft.removed_at_,
                     raft.election_due_, raft.promised_until_, raft.promised_to_, raft.stalled_, raft.read_context_,
-                    raft.implausible_terms_, raft.behind_since_, raft.role_);
+                    raft.implausible_terms_, raft.behind_since_, raft.role_, raft.doubt_, raft.present_,
+                    raft.waits_until_, raft.led_term_, raft.gave_way_until_, raft.write_time_, raft.fallback_,
+                    raft.promise_limit_);
   };
   return options_.id == other.options_.id && options_.group == other.options_.group && state(*this) == state(other);
 }

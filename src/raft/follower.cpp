@@ -90,20 +90,21 @@ void Raft::truncate_from(Index index) {
 }
 
 void Raft::configuration_changed() {
-  out_.members = configurations_.current();
-  emit(ConfigurationInForce{configurations_.current_index(), configurations_.current()});
-  apply_settings();
-  if (auto* leader = std::get_if<Leader>(&role_)) update_peers(*leader);
+  take_up_configuration();
+  auto* leader = std::get_if<Leader>(&role_);
+  if (leader == nullptr) return;
+  // The promises so far may be too short for the new lease, or come from nodes that are no quorum any more.
+  leader->lease = {.given_up = leader->lease.given_up};
+  update_peers(*leader);
 }
 
 // The running timers were set with the options before. With a shorter timeout, a leader must not take its peers for dead,
 // and with a longer heartbeat interval, a follower must not take its leader for dead.
 void Raft::apply_settings() {
   if (!configurations_.has_any()) return;
-  const RaftOptions before = std::exchange(options_, with_settings(own_options_, configurations_.current()->settings));
+  const RaftOptions before =
+      std::exchange(options_, fallback_.options(own_options_, configurations_.current()->settings));
   auto* leader = std::get_if<Leader>(&role_);
-  // What was promised before may be less than the new lease, or more than a voter would remember after a restart.
-  if (leader != nullptr && options_.lease != before.lease) leader->lease = {.given_up = leader->lease.given_up};
   if (options_.election_timeout == before.election_timeout &&
       options_.heartbeat_interval == before.heartbeat_interval) {
     return;
@@ -172,6 +173,7 @@ void Raft::handle_heartbeat(const Message& message, const Heartbeat& heartbeat) 
     // The leader announces at most what it knows we have, so this is within what its appends verified (H4).
     commit_to(heartbeat.commit);
   }
+  resolve_doubt(heartbeat);
   if (heartbeat.round == 0) return;
   const Duration promise = promise_to(message.from, heartbeat.promise);
   send_now(message.from, HeartbeatReply{.round = heartbeat.round, .promise = promise});

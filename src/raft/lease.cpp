@@ -7,9 +7,9 @@
 // The lease begins when the heartbeat was sent, not when the promise arrived, and is a tenth shorter than the promise. So it
 // ends first, whatever the network does, as long as no clock runs more than a tenth faster than another (H37).
 //
-// A voter must keep its promises after a restart, without writing them down. How long they can be is a setting of the cluster,
-// which is in the log: a voter promises nothing before that entry is durable here, and after a restart it votes for nobody
-// for that time (H39).
+// A promise is never taken back: not by a later, shorter one, not by other settings, and not by a restart. A voter does not
+// write each promise down, only how long they can be (Raft::limit_promises). After a restart it votes for nobody for that time
+// (H39), whatever its log says by then. The leader's lease ends with each new configuration.
 #include <algorithm>
 
 #include "keel/raft/raft.hpp"
@@ -18,18 +18,30 @@ namespace keel {
 
 // The follower's side. Only regular heartbeats ask for a promise, and only the leader's term counts: see accept_leader.
 Duration Raft::promise_to(NodeId leader, Duration wanted) {
-  const Duration granted = std::min(wanted, options_.lease);
+  const Duration granted = std::min({wanted, options_.lease, promise_limit_});
   if (granted <= Duration() || configurations_.current_index() > log_.stable()) return Duration();
   promised_to_ = leader;
-  promised_until_ = now_ + granted;
+  promised_until_ = std::max(promised_until_, now_ + granted);
   return granted;
 }
 
-// How long a promise of the last run can last at most. If the log has lost entries, the one that switched leases on may be
-// among them; a lease should not be longer than the election timeout.
-Duration Raft::longest_promise() const {
-  return std::max(options_.lease, lacks_entries() ? options_.election_timeout : Duration());
+// Without a record, a promise of the last run may follow from any setting in the log. If the log has lost entries, the one
+// that switched leases on may be among them, and all that is left is that a lease should not exceed the election timeout.
+void Raft::recall_promise(const Recovered& recovered) {
+  Duration longest = std::max(options_.lease, recovered.longest_promise.value_or(Duration()));
+  if (!recovered.longest_promise) {
+    if (lacks_entries()) longest = std::max(longest, options_.election_timeout);
+    const auto consider = [&](const Configuration& each) {
+      longest = std::max(longest, each.settings.lease.value_or(Duration()));
+    };
+    if (recovered.base.configuration != nullptr) consider(*recovered.base.configuration);
+    for (const Entry& entry : recovered.configurations)
+      consider(*configurations_.at(entry.index));
+  }
+  promised_until_ = now_ + longest;
 }
+
+Duration Raft::longest_promise() const { return std::max(options_.lease, promised_until_ - now_); }
 
 // A vote that the leader itself has asked for breaks no promise: see `give_up_lease`.
 bool Raft::has_promised_other_than(NodeId candidate) const {

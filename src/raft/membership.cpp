@@ -13,6 +13,7 @@ Result<LogPosition> Raft::change_members(std::span<const MemberChange> changes, 
   const auto joint = joint_configuration(*configurations_.current(), changes, log_.last().index.next(), cluster);
   if (!joint) return std::unexpected(joint.error());
   if (auto good = check_new_voters(std::get<Leader>(role_), *joint); !good) return std::unexpected(good.error());
+  if (auto good = check_timeouts(std::get<Leader>(role_), joint->settings); !good) return std::unexpected(good.error());
   has_input_ = true;
   append_configuration(*joint);
   return log_.last();

@@ -36,6 +36,10 @@ Result<void> validate(const RaftOptions& options) {
   if (options.max_append_delay < Duration::zero() || options.max_append_delay > std::chrono::milliseconds(100)) {
     return bad("max_append_delay", microseconds_text(options.max_append_delay), "from 0 to 100 ms");
   }
+  if (const auto wait = options.absent_member_wait;
+      wait && (*wait < Duration::zero() || *wait > std::chrono::hours(24))) {
+    return bad("absent_member_wait", microseconds_text(*wait), "from 0 (no waiting) to 24 hours");
+  }
   if (options.stickiness && !options.check_quorum) {
     return bad("stickiness", "on", "off if check_quorum is off: a leader that hears no follower would never step down");
   }

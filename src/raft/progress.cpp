@@ -48,12 +48,16 @@ void Progress::measure_lag(Index last, Instant now) {
 }
 
 void Progress::on_sent(const Entries& entries) {
+  std::size_t bytes = 0;
+  for (const Entry& entry : entries)
+    bytes += Log::cost(entry);
+  if (!entries.empty() && inflight.empty()) {
+    if (entries.front().index == match.next()) ++standstill.attempts;
+    standstill.bytes = std::max(standstill.bytes, bytes);
+  }
   if (state == ReplicationState::probe) {
     probing = true;
   } else if (!entries.empty()) {
-    std::size_t bytes = 0;
-    for (const Entry& entry : entries)
-      bytes += Log::cost(entry);
     next = entries.back().index.next();
     inflight.push_back({entries.back().index, bytes});
     inflight_bytes += bytes;

@@ -120,7 +120,8 @@ Result<Raft> Raft::make(RaftOptions options, const Recovered& recovered, Instant
   raft.vote_floor_ = recovered.acknowledged;
   raft.read_context_ = raft.random_.next() >> 1;  // ignores replies to read requests of an earlier start
   raft.apply_settings();
-  raft.promised_until_ = now + raft.longest_promise();
+  raft.begin_doubt(recovered);
+  raft.recall_promise(recovered);
   raft.reset_election_deadline();
   raft.has_input_ = true;
   if (raft.configurations_.has_any()) raft.out_.members = raft.configurations_.current();
@@ -167,6 +168,10 @@ Result<Raft> Raft::join(RaftOptions options, const Genesis& genesis, Instant now
 void Raft::receive(Message&& message) {
   has_input_ = true;
   if (!is_acceptable(message)) return;
+  fallback_.on_answer();
+  if (std::holds_alternative<VoteRequest>(message.body) || std::holds_alternative<VoteReply>(message.body)) {
+    note_voter_present(message.from);
+  }
   // True in any term. Without PreVote a removed node is ahead of the others' term.
   if (const auto* ballot = std::get_if<VoteReply>(&message.body)) learn_removal(ballot->removed_at);
   if (message.term < hard_state_.term) return answer_old_term(message);
@@ -296,15 +301,31 @@ void Raft::reject(const Message& message, RejectReason reason) {
   emit(MessageRejected{message.from, name_of(message.body), reason});
 }
 
+void Raft::warn(std::string what) {
+  constexpr std::size_t max_warnings = 8;
+  if (warnings_.size() == max_warnings) warnings_.erase(warnings_.begin());
+  warnings_.push_back(std::move(what));
+}
+
+std::optional<std::string> Raft::take_warning() {
+  if (warnings_.empty()) return std::nullopt;
+  std::string oldest = std::move(warnings_.front());
+  warnings_.erase(warnings_.begin());
+  return oldest;
+}
+
 void Raft::advance(Instant now) {
   now_ = std::max(now_, now);
+  if (fallback_.ends(now_)) take_up_configuration();
   const auto due = next_deadline();
   if (!due || now_ < *due) return;
   has_input_ = true;
+  fall_back_if_due();
   check_disk_stall();
   if (auto* leader = std::get_if<Leader>(&role_)) {
     if (lost_quorum(*leader, now_)) return leave_leadership(StepDownReason::lost_quorum);
     if (leader->transfer && now_ >= leader->transfer->deadline) end_transfer(*leader, TransferEnd::timed_out);
+    if (now_ >= leader->heartbeat_due && must_give_way(*leader)) return give_way();
     if (now_ >= leader->heartbeat_due) handle_heartbeat_timer(*leader);
     if (leader->gathered && now_ >= leader->gathered->until) leader->gathered.reset();
   } else if (now_ >= election_due_) {
@@ -352,6 +373,8 @@ void Raft::check_disk_stall() {
 
 void Raft::written(WriteId id) {
   has_input_ = true;
+  fallback_.on_answer();
+  measure_write();
   const WriteId before = writes_.hard_state_gate();
   log_.set_stable(writes_.written(id, now_));
   check_disk_stall();
@@ -379,6 +402,7 @@ void Raft::applied(Index index) {
 
 // Batching happens here: appends, reads and commit notices are sent once per turn.
 void Raft::finish_turn() {
+  if (doubt_ && log_.last().term > doubt_.term) end_doubt();  // that term's leader had all committed entries
   // Deviation: Figure 2 applies everything that is committed. Here it must also be durable on this node, so that a
   // state machine with durable state is never ahead of its log.
   const Index ready = std::min(commit_, log_.stable());
@@ -454,7 +478,10 @@ RaftStatus Raft::status() const {
                     .stable = log_.stable(),
                     .last = log_.last().index,
                     .first = log_.first(),
-                    .peers = {}};
+                    .peers = {},
+                    .log_end = doubt_.end,
+                    .falls_back = fallback_.is_on(),
+                    .gave_way = has_given_way()};
   if (const auto* candidate = std::get_if<Candidate>(&role_)) status.pre_vote = candidate->pre_vote;
   if (const auto* leader = std::get_if<Leader>(&role_)) {
     status.ready = leader->ready;

@@ -161,6 +161,7 @@ Progress* Raft::find_replying_peer(const Message& message) {
     reject(message, RejectReason::non_member);
     return nullptr;
   }
+  measure_round_trip(*peer, message);
   peer->last_heard = now_;
   return peer;
 }
@@ -215,6 +216,7 @@ void Raft::handle_heartbeat_timer(Leader& leader) {
       std::erase_if(leader.peers, [&](const Progress& peer) { return peer.leaves && now_ >= *peer.leaves; });
   leader.is_cut_off = lost_quorum(leader, now_ + options_.election_timeout / 2);
   send_heartbeats(leader);
+  time_round_trips(leader);
   for (Progress& peer : leader.peers) {
     peer.measure_lag(log_.last().index, now_);
     if (peer.needs_reminder()) send_append(peer, {});

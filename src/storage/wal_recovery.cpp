@@ -9,6 +9,7 @@
 #include "keel/wire/frame.hpp"
 #include "storage/fields.hpp"
 #include "storage/log_base.hpp"
+#include "storage/wal_end.hpp"
 #include "storage/wal_errors.hpp"
 #include "storage/wal_notes.hpp"
 #include "storage/wal_scan.hpp"
@@ -28,6 +29,7 @@ struct Found {
   std::optional<SegmentFooter> footer;
   std::optional<std::uint64_t> chain_before;  // from its footer or first record; set if it has records
   std::optional<Scan> scan;
+  bool is_cut_off = false;  // then its header is not used
 
   [[nodiscard]] const std::string& name() const { return file->name(); }
 };
@@ -39,8 +41,8 @@ class Recovery {
   Result<RecoveredLog> run() {
     using Step = Result<void> (Recovery::*)();
     for (const Step step : {&Recovery::read_votes, &Recovery::find_segments, &Recovery::find_tail, &Recovery::walk_back,
-                            &Recovery::replay, &Recovery::load_configurations, &Recovery::rewrite_end,
-                            &Recovery::read_notes, &Recovery::settle_vote}) {
+                            &Recovery::replay, &Recovery::load_configurations, &Recovery::doubt_end,
+                            &Recovery::rewrite_end, &Recovery::read_notes, &Recovery::settle_vote}) {
       if (auto done = (this->*step)(); !done) return std::unexpected(std::move(done.error()));
     }
     report();
@@ -101,6 +103,7 @@ class Recovery {
     if (!header && header.error().code != ErrorCode::corrupt) return wrong(name, header.error());
     if (header && header->sequence == sequence) {
       if (auto good = check_owner(name, header->identity, identity_); !good) return std::unexpected(good.error());
+      found.is_cut_off = header->size > found.file_size;
       if (header->size == found.file_size && header->size >= min_segment &&
           header->size <= std::numeric_limits<std::uint32_t>::max()) {
         found.header = *header;
@@ -167,13 +170,13 @@ class Recovery {
       if (found_.begin()->second.header) {
         tail_ = 1;
       } else if (found_.size() > 1) {
-        return corrupt(found_.begin()->second.name(), 0, "both copies of the header are damaged");
+        return without_header(found_.begin()->second);
       }
     }
     if (tail_ != 0 && found_.at(tail_).footer) {
       const auto behind = found_.find(tail_ + 1);
       if (behind == found_.end()) return missing(tail_ + 1);
-      if (!behind->second.header) return corrupt(behind->second.name(), 0, "both copies of the header are damaged");
+      if (!behind->second.header) return without_header(behind->second);
       ++tail_;
     }
     for (auto behind = found_.upper_bound(tail_); behind != found_.end(); behind = found_.erase(behind)) {
@@ -184,7 +187,7 @@ class Recovery {
       } else if (auto blank = is_blank(next); !blank) {
         return std::unexpected(std::move(blank.error()));
       } else if (!*blank && tail_ == 0) {
-        return corrupt(next.name(), 0, "both copies of the header are damaged");
+        return without_header(next);
       } else {
         log_.orphan_files.push_back(next.name());
       }
@@ -198,6 +201,11 @@ class Recovery {
     auto bytes = reader.at(segment_prefix, record_fixed);
     if (!bytes) return std::unexpected(std::move(bytes.error()));
     return is_zero(*bytes);
+  }
+
+  static std::unexpected<Error> without_header(const Found& found) {
+    if (found.is_cut_off) return corrupt(found.name(), found.file_size, "this file is shorter than its header says");
+    return corrupt(found.name(), 0, "both copies of the header are damaged");
   }
 
   static std::unexpected<Error> missing(std::uint64_t sequence) {
@@ -220,7 +228,7 @@ class Recovery {
       const auto here = found_.find(at);
       if (here == found_.end()) return missing(at);
       Found& found = here->second;
-      if (!found.header) return corrupt(found.name(), 0, "both copies of the header are damaged");
+      if (!found.header) return without_header(found);
       if (!found.footer) {
         if (auto read = read_through(found, chain); !read) return read;
       } else if (chain && found.footer->chain_after != *chain) {
@@ -398,6 +406,22 @@ class Recovery {
     return {};
   }
 
+  Result<void> doubt_end() {
+    if (tail_ == 0) return {};
+    const Found& tail = found_.at(tail_);
+    const ScannedRecord* const last = tail.scan->records.empty() ? nullptr : &tail.scan->records.back();
+    const SeenEnd seen{
+        .offset = end(),
+        .is_confirmed = log_.vote.segment == tail_ && log_.vote.offset == end(),
+        .is_damaged = last != nullptr && !last->damaged.empty() && last->damaged.back() + 1 == last->head.frames.size(),
+        .has_more = log_.report.torn_tail.has_value()};
+    FileReader reader(disk_, *tail.file, tail.file_size);
+    const auto judged = judge_log_end(reader, *tail.header, seen);
+    if (!judged) return std::unexpected(judged.error());
+    log_.report.doubt.end = *judged;
+    return {};
+  }
+
   // The last write may be readable and still never reach the device: after a failed sync the page cache treats the page
   // as clean, and another sync does nothing (H50; Rebello et al., "Can applications recover from fsync failures?",
   // 2020). Everything before the last write was durable by then. So write the last record again, or, if the segment has
@@ -478,6 +502,7 @@ class Recovery {
     Recovered& report = log_.report;
     const LogState& state = log_.state;
     report.hard_state = state.hard_state();
+    if (report.doubt) report.doubt.term = state.hard_state().term;
     report.base = state.base();
     report.terms = state.terms();
     report.last = state.last();

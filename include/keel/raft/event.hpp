@@ -31,7 +31,7 @@ enum class RejectReason : std::uint8_t {
 // Why a leader gave up its leadership.
 enum class StepDownReason : std::uint8_t {
   higher_term,
-  lost_quorum,   // CheckQuorum (thesis 6.2)
+  lost_quorum,   // CheckQuorum (thesis 6.2); or a quorum answers, but gets no entries
   disk_stalled,  // its own write has been outstanding for write_stall_timeout
   entries_lost,  // its log has damaged entries that are not applied yet
   removed,       // it was removed or is a witness, and led only until another node could
@@ -98,7 +98,8 @@ struct EntriesAppended {
 struct EntriesTruncated {
   IndexRange range;
 };
-// This configuration, from the entry at `index`, applies from now on.
+// This configuration, from the entry at `index`, applies from now on. While the node falls back to its own timeouts (see
+// Fallback), the settings show those, and the event is repeated when that begins or ends.
 struct ConfigurationInForce {
   Index index;
   std::shared_ptr<const Configuration> configuration;

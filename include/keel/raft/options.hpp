@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 
 #include "keel/base/error.hpp"
 #include "keel/base/ids.hpp"
@@ -61,6 +62,15 @@ struct RaftOptions {
   std::size_t max_pending_reads = 65536;
 
   EventMask events = all_events;
+
+  // A log that ends in an interrupted write (LogEnd::torn) may instead be damaged, and lack acknowledged entries. If an
+  // election depends on such a node while other voters are absent, it waits this long for them, from the moment a majority
+  // is there. Longer is safer; shorter brings service back sooner after a power cut that some members do not survive.
+  // Unset: 15 election timeouts. 0: no waiting; at most one day.
+  std::optional<Duration> absent_member_wait = {};
+  // Followers may hold back appends for any time, as they do while they fetch data that is kept outside the log. Then their
+  // silence alone does not make a leader give way. A Node with an AppendGate sets it.
+  bool peers_hold_appends = false;
 };
 
 // Fails with `invalid` and names the field, its value and the allowed range.

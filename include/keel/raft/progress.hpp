@@ -20,6 +20,23 @@ struct Inflight {
   bool operator==(const Inflight&) const = default;
 };
 
+// Entries that a peer needs and does not acknowledge: see src/raft/give_way.cpp.
+struct Standstill {
+  Index match;            // the peer's, all the time
+  Instant since{};        // 0: not watched yet
+  unsigned attempts = 0;  // how often the entries after `match` were sent
+  std::size_t bytes = 0;  // of the largest attempt
+  bool operator==(const Standstill&) const = default;
+};
+
+// Times one regular heartbeat after the other.
+struct RoundTrip {
+  std::uint64_t round = 0;  // that is being timed; 0: none
+  Instant sent{};
+  Duration usual{};  // 0: not measured yet
+  bool operator==(const RoundTrip&) const = default;
+};
+
 // What a leader knows about one peer, and how it replicates to it:
 //   * probe: one append at a time, until the peer accepts one. Every new leader starts here.
 //   * pipeline: appends are sent without waiting for replies, up to a window of messages and bytes.
@@ -52,6 +69,8 @@ struct Progress {
   Instant sync_began{};
   bool is_fit = true;                  // by its last report, it could serve as the leader at once
   std::optional<Instant> leaves = {};  // no longer a member; forgotten at this time
+  Standstill standstill = {};
+  RoundTrip round_trip = {};
   bool operator==(const Progress&) const = default;
 
   // Whether another append may be sent now.

@@ -12,6 +12,7 @@
 #include "keel/base/error.hpp"
 #include "keel/raft/cluster.hpp"
 #include "keel/raft/configurations.hpp"
+#include "keel/raft/fallback.hpp"
 #include "keel/raft/log.hpp"
 #include "keel/raft/options.hpp"
 #include "keel/raft/output.hpp"
@@ -49,7 +50,10 @@ struct RaftStatus {
   Index first;
   bool ready = false;  // leader: has applied its term-start entry
   NodeId transferring_to{};
-  std::vector<PeerStatus> peers;  // only a leader has these
+  std::vector<PeerStatus> peers;     // only a leader has these
+  LogEnd log_end = LogEnd::certain;  // see Doubt
+  bool falls_back = false;           // it uses its own timeouts, because the cluster's are too short: see Fallback
+  bool gave_way = false;             // its entries did not reach the others when it last led, a short while ago
 };
 
 // The Raft protocol for one group on one node, as a state machine without I/O, clock or threads; its only randomness is
@@ -128,8 +132,9 @@ class Raft {
   // them: they are done when a configuration after the returned position, and not joint, is committed. A new voter must be
   // a learner that has caught up. `expected` is the index of the configuration that the caller has seen last.
   // Errors, after which nothing was appended: `not_leader`; `no_leader` (a transfer is in progress, or the leader is new:
-  // try again); `conflict` (another change is in progress, or `expected` is not in force); `invalid`; `no_quorum` (a new
-  // voter has not caught up, or no majority of the voters before or after the change is alive).
+  // try again); `conflict` (another change is in progress, or `expected` is not in force); `invalid` (also for timeouts
+  // that the measured round trips and writes rule out); `no_quorum` (a new voter has not caught up, or no majority of the
+  // voters before or after the change is alive).
   // `changes` may be empty if `cluster` changes something; both take effect together.
   Result<LogPosition> change_members(std::span<const MemberChange> changes,
                                      std::optional<Index> expected = std::nullopt, const ClusterChange& cluster = {});
@@ -137,6 +142,10 @@ class Raft {
   void step_down();
   // Messages to this peer may have been lost: a leader probes it again.
   void unreachable(NodeId id);
+  // From now on this node makes no longer promise for a lease. The caller has recorded the time durably, and passes it to
+  // the next start as Recovered::longest_promise, so that the promise outlasts whatever happens to the log. Record at
+  // least `longest_promise`. Without this call there is no limit.
+  void limit_promises(Duration longest) { promise_limit_ = longest; }
   // Acts as if this timer had expired, whether it is armed or not. For tests.
   void expire(Timer timer);
 
@@ -145,6 +154,8 @@ class Raft {
   // Whether there was any input since the last `take_output`. `applied` only counts if it has consequences.
   [[nodiscard]] bool has_output() const { return has_input_; }
   [[nodiscard]] std::optional<Instant> next_deadline() const;
+  // The oldest of the last few sentences for an operator that have not been taken yet.
+  [[nodiscard]] std::optional<std::string> take_warning();
 
   // The first entries of `range` if they are in memory, committed or not: as many as are contiguous and cost at most
   // `max_bytes` (see Log::cost), at least one. Empty if `range.first` is after the log's end or only in the store.
@@ -160,12 +171,18 @@ class Raft {
   [[nodiscard]] std::optional<Index> lease_index(Instant now) const;
   // Whether this node votes for nobody else for a while, because another one may have a lease.
   [[nodiscard]] bool has_promised_other_than(NodeId candidate) const;
+  // How long from now a promise may last that this node has made, or would make with the settings in force.
+  [[nodiscard]] Duration longest_promise() const;
+  [[nodiscard]] Duration promise_limit() const { return promise_limit_; }
 
   [[nodiscard]] RaftStatus status() const;
   [[nodiscard]] Instant now() const { return now_; }          // the time of the last `advance`
   [[nodiscard]] bool is_stalled() const { return stalled_; }  // its oldest write exceeds write_stall_timeout
   // Whether the log lacks entries that this node may have acknowledged, so that it must not lead.
-  [[nodiscard]] bool lacks_entries() const { return log_.last() < vote_floor_; }
+  [[nodiscard]] bool lacks_entries() const { return log_.last() < vote_floor_ || doubt_.end == LogEnd::lost; }
+  // While this is set, pass no Heartbeat to `receive` that was sent when its sender could still accept an AppendReply from
+  // before this node's start.
+  [[nodiscard]] const Doubt& doubt() const { return doubt_; }
   // Whether this node is a member, as far as it knows. If it was removed while it was away, the first member that it
   // reaches tells it (H26).
   [[nodiscard]] bool is_member() const { return cluster().is_member(options_.id) && !was_removed(); }
@@ -223,6 +240,7 @@ class Raft {
     constexpr EventMask always = bit_of<ProtocolViolation>();
     if (((options_.events | always) & bit_of<E>()) != 0) out_.events.emplace_back(std::move(event));
   }
+  void warn(std::string what);
   void check_disk_stall();
   void finish_turn();  // does the work that is batched per turn, just before the output is taken
 
@@ -253,6 +271,29 @@ class Raft {
   [[nodiscard]] bool is_reluctant() const;
   [[nodiscard]] bool lost_quorum(const Leader& leader, Instant at) const;
   [[nodiscard]] std::optional<Instant> quorum_deadline(const Leader& leader) const;
+
+  // doubt.cpp
+  void begin_doubt(const Recovered& recovered);
+  void end_doubt();
+  void resolve_doubt(const Heartbeat& heartbeat);
+  void note_voter_present(NodeId id);
+  void stop_waiting_if_due();
+  [[nodiscard]] VoteReply vote_for(const Message& message, const VoteRequest& request) const;
+  [[nodiscard]] Ballot read_ballot(NodeId voter, const VoteReply& reply) const;
+  [[nodiscard]] bool has_all_committed(const Candidate& candidate) const;
+
+  // give_way.cpp
+  [[nodiscard]] bool must_give_way(Leader& leader);
+  void give_way();
+  [[nodiscard]] bool has_given_way() const { return now_ < gave_way_until_; }
+
+  // timeouts.cpp
+  void time_round_trips(Leader& leader) const;
+  void measure_round_trip(Progress& peer, const Message& reply) const;
+  void measure_write();
+  [[nodiscard]] Result<void> check_timeouts(const Leader& leader, const ClusterSettings& settings) const;
+  void fall_back_if_due();
+  void take_up_configuration();
 
   // replication.cpp: the leader's side.
   void handle_append_reply(const Message& message, const AppendReply& reply);
@@ -296,7 +337,7 @@ class Raft {
   void fail_reads();
 
   // lease.cpp
-  [[nodiscard]] Duration longest_promise() const;
+  void recall_promise(const Recovered& recovered);
   Duration promise_to(NodeId leader, Duration wanted);
   void ask_for_lease(Leader& leader);
   void extend_lease(Leader& leader);
@@ -332,12 +373,21 @@ class Raft {
   // `lose_from`, and when a heartbeat shows a loss. Until the log reaches this position the node does not
   // campaign, and it never votes for a candidate whose log ends before it.
   LogPosition vote_floor_;
+  Doubt doubt_;                         // about entries after `vote_floor_`
+  std::vector<NodeId> present_;         // with a torn log: the voters that were heard in an election
+  std::optional<Instant> waits_until_;  // for the others, once those are a quorum
+  Term led_term_;                       // the last term that this node has led since its start
+  Instant gave_way_until_{};            // until then it leaves elections to the others
+  Duration write_time_{};               // what a write usually takes
+  Fallback fallback_;
+  std::vector<std::string> warnings_;
   LogPosition removed_at_;  // see VoteReply
   Instant election_due_{};  // follower, candidate: when the next campaign starts
   Term behind_since_;       // the first term since the last leader in which a voter found this log too short; 0: none
   // This node votes for nobody but `promised_to_` before this time.
   Instant promised_until_{};
   NodeId promised_to_{};
+  Duration promise_limit_ = Duration::max();
   bool stalled_ = false;            // the oldest write exceeds write_stall_timeout; no campaign while it is set
   std::uint64_t read_context_ = 0;  // of the last ReadIndexRequest sent
   // Implausibly high terms, by the voter that sent one. They are only believed once a quorum agrees (see is_credible).

@@ -36,6 +36,8 @@ struct Ballot {
   NodeId voter;
   bool granted = false;
   NodeId chosen{};  // the candidate the voter chose in this term; `nobody` if unknown. Detects split votes
+  LogEnd voters_log = LogEnd::certain;  // otherwise the vote does not show that the candidate has all committed entries
+  bool doubts_last_term = false;        // the voter's doubt reaches no later term than the candidate's last entry has
   bool operator==(const Ballot&) const = default;
 };
 

@@ -71,6 +71,26 @@ struct TornTail {
 // Stands for the end of a log that a joining node has not heard of yet: later than every position.
 inline constexpr LogPosition unknown_end{Term(std::uint64_t{1} << 63), Index(std::uint64_t{1} << 63)};
 
+// Whether a log has everything that its node may have acknowledged, up to Recovered::acknowledged.
+enum class LogEnd : std::uint8_t {
+  certain,
+  torn,  // probably: it ends as after an interrupted write, which some damage cannot be told from
+  lost,  // damage has destroyed the end, and nothing shows how far the log reached
+};
+
+// A node may have acknowledged entries of `term`, or of earlier terms, that it knows nothing about. Its votes then do not
+// show that a candidate has all committed entries: see src/raft/doubt.cpp.
+struct Doubt {
+  LogEnd end = LogEnd::certain;
+  Term term;
+  explicit operator bool() const { return end != LogEnd::certain; }
+  bool operator==(const Doubt&) const = default;
+};
+
+// LogEnd::lost as a position for Recovered::acknowledged: after every entry of `term`, and before all of later terms.
+[[nodiscard]] inline LogPosition end_of_term(Term term) { return {term.next(), Index()}; }
+[[nodiscard]] inline bool is_end_of_term(LogPosition at) { return at.term != Term() && at.index == Index(); }
+
 // What a store found when it opened: all that Raft needs to know about a log without reading its entries.
 struct Recovered {
   HardState hard_state;
@@ -84,6 +104,11 @@ struct Recovered {
   LogPosition acknowledged;
   std::vector<std::byte> notes = {};  // the last notes written; empty if there are none
   std::optional<TornTail> torn_tail = {};
+  // Set by a store that is not sure of the log's end, with the term of `hard_state`. The evidence is gone after the next
+  // write, so the caller of Raft::make keeps Raft::doubt durably, and passes it here again. A Node does so in its notes.
+  Doubt doubt = {};
+  // Not set by stores: what the caller has recorded for Raft::limit_promises. Unset: the log's settings must tell.
+  std::optional<Duration> longest_promise = {};
 };
 
 }  // namespace keel

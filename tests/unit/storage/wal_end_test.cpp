@@ -67,6 +67,51 @@ TEST(WalEnd, DamageToTheLastRecordIsNoTornWrite) {
   EXPECT_GT(untrusted, 1000);
 }
 
+// What the store says about the end of this log, whether or not it can be opened.
+LogEnd judged_end(SimMedia& media) {
+  WalLife life(media);
+  if (!life.open()) {
+    EXPECT_TRUE(life.open_damaged());
+  }
+  return life.found.recovered.doubt.end;
+}
+
+// The first record ends between two sectors for one of these sizes. Then nothing is left of the second.
+TEST(WalEnd, IsInDoubtFromWhicheverSectorItIsWiped) {
+  for (std::size_t size = 200; size < 200 + sector_bytes; size += 8) {
+    const SimMedia media =
+        killed_after({append(Index(1), Index(1), Term(1), size), append(Index(2), Index(2), Term(1), 1200)});
+    for (std::size_t from = segment_prefix; from < segment_prefix + size + 1200; from += sector_bytes) {
+      SimMedia wiped = media.copy(from);
+      std::vector<std::byte> bytes = wiped.contents(segment_name(1));
+      std::ranges::fill(std::span(bytes).subspan(from), std::byte{});
+      wiped.put(segment_name(1), bytes);
+      ASSERT_NE(judged_end(wiped), LogEnd::certain) << "size " << size << ", from byte " << from;
+    }
+  }
+}
+
+TEST(WalEnd, IsLostWithItsFile) {
+  std::vector<WriteBatch> batches = with_long_end();
+  batches.front().hard_state = HardState{Term(1), nobody};
+  SimMedia removed = killed_after(batches);
+  removed.erase(segment_name(1));
+  EXPECT_EQ(judged_end(removed), LogEnd::lost);
+  for (const std::size_t size : std::array<std::size_t, 4>{0, 700, 1500, 3000}) {
+    SimMedia shortened = killed_after(batches);
+    shortened.put(segment_name(1), ByteView(shortened.contents(segment_name(1))).first(size));
+    EXPECT_EQ(judged_end(shortened), LogEnd::lost) << size;
+  }
+}
+
+TEST(WalEnd, StaysCertainAfterAKillAndAfterEarlierDamage) {
+  SimMedia whole = killed_after(with_long_end());
+  EXPECT_EQ(judged_end(whole), LogEnd::certain);
+  SimMedia damaged = killed_after(with_long_end());
+  damaged.flip(segment_name(1), segment_prefix + 30, 0);
+  EXPECT_EQ(judged_end(damaged), LogEnd::certain);
+}
+
 // scenario: D-02. Whichever sectors of the last record a power cut leaves: the record is cut, and never reported as
 // damaged.
 TEST(WalEnd, ATornWriteIsCutWhicheverSectorsAreLacking) {

@@ -1,0 +1,38 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "keel/raft/raft.hpp"
+
+namespace keel {
+
+// What a node owes its cluster, and must not infer from its log: damage can cut the log back. Part of the Notes.
+struct Pledges {
+  Doubt doubt;
+  std::optional<Duration>
+      longest_promise;    // see Raft::limit_promises. Unset: it has never had leases, or has no record
+  bool is_alone = false;  // it is a majority by itself, although it has met other nodes
+  bool operator==(const Pledges&) const = default;
+};
+
+// Pledges as they are stored. The notes have no field for them, and version 0.2 reads no others. So they take the place of
+// a peer with the id 0, which that version keeps and never uses.
+struct StoredPledges {
+  std::uint64_t doubted_term = 0;
+  std::uint32_t starts =
+      0;                   // Notes::starts: if that differs, version 0.2 has run since, and the pledges are out of date
+  std::uint32_t bits = 0;  // 0 to 15: the longest promise in ms; 16: it is set; 17: alone; 18, 19: the LogEnd
+  // With LogEnd::lost, Notes::acknowledged is stored as the end of the doubted term, which version 0.2 understands. This is
+  // its index if it lies in that term.
+  Index acknowledged;
+};
+
+// `acknowledged` goes in as the notes have it and comes out as it is stored; in `unpack` the other way round.
+[[nodiscard]] StoredPledges pack(const Pledges& pledges, std::uint32_t starts, LogPosition& acknowledged);
+[[nodiscard]] Pledges unpack(const StoredPledges& stored, std::uint32_t starts, LogPosition& acknowledged);
+
+// The pledges that must be on record for this Raft now, given those that are. `has_met_others`: the notes name a peer.
+[[nodiscard]] Pledges pledges_of(const Raft& raft, const Pledges& recorded, bool has_met_others);
+
+}  // namespace keel
