@@ -8,6 +8,8 @@
 #include "keel/raft/configurations.hpp"
 #include "keel/raft/log.hpp"
 #include "keel/wire/frame.hpp"
+#include "node/repair.hpp"
+#include "storage/log_base.hpp"
 
 namespace keel {
 namespace {
@@ -75,6 +77,10 @@ Result<void> SurvivorData::open(const Survivor::Progress& progress) {
   info_.committed = std::max({Index(1), start().index, recovered_.base.position.index,
                               all_.empty() ? Index() : all_.back().base.position.index});
   const LogPosition end = is_log_readable_ ? std::max(Log(recovered_).last(), info_.last) : info_.last;
+  const Doubt noted = decode_notes(recovered_.notes).value_or(Notes()).pledges.doubt;
+  for (const Doubt& doubt : {recovered_.doubt, noted}) {
+    if (doubt.end == LogEnd::lost) recovered_.acknowledged = std::max(recovered_.acknowledged, end_of_term(doubt.term));
+  }
   if (std::string missing = explain_missing(recovered_, end); !missing.empty())
     info_.problems.push_back(std::move(missing));
   total_ = done_;  // a copy reads the same again
@@ -124,12 +130,15 @@ Result<void> SurvivorData::read_entries() {
   const Log log(recovered_);
   if (is_log_readable_ && recovered_.last <= Index(1) && all_.empty())
     return fail(ErrorCode::not_found, "this node has not received any data of its cluster yet");
-  if (!info_.snapshot && (!is_log_readable_ || log.base().index > Index(1))) {
+  info_.last = start();
+  if (!is_log_readable_) {
+    if (auto salvaged = salvage_entries(); !salvaged) return salvaged;
+  }
+  if (!info_.snapshot && (is_log_readable_ ? log.base().index > Index(1) : info_.last == start())) {
     return fail(ErrorCode::corrupt,
                 fmt::format("nothing can be recovered here, because there is no intact snapshot{}{}",
                             info_.problems.empty() ? "" : ": ", fmt::join(info_.problems, "; ")));
   }
-  info_.last = start();
   if (!is_log_readable_ || !log.has(start())) {
     if (is_log_readable_ && log.base().index > start().index) {
       info_.problems.push_back(fmt::format("{} cannot be used, because {} can be read nowhere",
@@ -151,9 +160,37 @@ Result<void> SurvivorData::read_entries() {
   return {};
 }
 
+// Takes from a log that cannot be opened the intact entries that continue the snapshot.
+Result<void> SurvivorData::salvage_entries() {
+  auto salvage = LogSalvage::open(disk_, info_.owner);
+  if (!salvage) return std::unexpected(std::move(salvage.error()));
+  salvage_.emplace(std::move(*salvage));
+  LogBase base = info_.snapshot ? info_.snapshot->base : LogBase();
+  if (!info_.snapshot) {
+    const auto first = base_after_genesis(decode_notes(recovered_.notes).value_or(Notes()));
+    if (first) base = *first;
+    if (const auto entry = read({Index(1), Index(1)}); entry && !first) (void)take_configuration(base, entry->front());
+    if (base.configuration == nullptr) return {};
+  }
+  const Index end = salvage_->last_after(start()).index;
+  while (info_.last.index < end) {
+    const auto entries = read({info_.last.index.next(), end});
+    if (!entries && entries.error().code != ErrorCode::corrupt) return std::unexpected(entries.error());
+    if (!entries) break;
+    for (const Entry& entry : *entries) {
+      if (auto taken = is_configuration(entry.kind) ? take_configuration(base, entry) : Result<void>(); !taken)
+        return taken;
+      info_.last = {entry.term, entry.index};
+    }
+  }
+  salvaged_members_ = base.configuration;
+  return {};
+}
+
 Result<std::vector<Entry>> SurvivorData::read(IndexRange range) {
-  auto entries =
-      wait_for<std::vector<Entry>>(run_, [&](auto done) { log_->read(range, piece_bytes, std::move(done)); });
+  auto entries = salvage_ ? salvage_->read(range, piece_bytes) : wait_for<std::vector<Entry>>(run_, [&](auto done) {
+    log_->read(range, piece_bytes, std::move(done));
+  });
   if (entries) {
     for (const Entry& entry : *entries)
       count(wire::frame_size(entry));
@@ -162,6 +199,7 @@ Result<std::vector<Entry>> SurvivorData::read(IndexRange range) {
 }
 
 Result<std::shared_ptr<const Configuration>> SurvivorData::newest_members() const {
+  if (salvage_) return salvaged_members_;
   if (info_.snapshot && info_.last == start()) return info_.snapshot->base.configuration;
   Recovered readable = recovered_;
   std::erase_if(readable.configurations, [&](const Entry& entry) { return entry.index > info_.last.index; });

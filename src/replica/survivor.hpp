@@ -2,12 +2,14 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "keel/replica/recover.hpp"
 #include "keel/storage/file_snapshot_store.hpp"
 #include "keel/storage/read_only_disk.hpp"
 #include "replica/new_directory.hpp"
+#include "storage/wal_salvage.hpp"
 
 namespace keel {
 
@@ -29,6 +31,7 @@ class SurvivorData {
   Result<void> open_log();
   Result<void> open_snapshots();
   Result<void> read_entries();
+  Result<void> salvage_entries();
   Result<void> read_through(const SnapshotInfo& snapshot);
   Result<std::vector<Entry>> read(IndexRange range);
   [[nodiscard]] LogPosition start() const;
@@ -40,9 +43,11 @@ class SurvivorData {
   const RunUntil run_;
   std::unique_ptr<WriteAheadLog> log_;
   std::unique_ptr<FileSnapshotStore> snapshots_;
-  Recovered recovered_;            // what the log has
-  bool is_log_readable_ = false;   // entries can be read from it
-  std::vector<SnapshotInfo> all_;  // complete ones, oldest first
+  Recovered recovered_;                                    // what the log has
+  bool is_log_readable_ = false;                           // entries can be read from it
+  std::optional<LogSalvage> salvage_;                      // otherwise they come from here
+  std::shared_ptr<const Configuration> salvaged_members_;  // the newest among those entries
+  std::vector<SnapshotInfo> all_;                          // complete ones, oldest first
   SurvivorInfo info_;
   Survivor::Progress progress_;
   std::uint64_t done_ = 0;

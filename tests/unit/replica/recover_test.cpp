@@ -278,6 +278,47 @@ TEST(Survivor, UsesWhatIsReadable) {
                           "the end of this node's log is lost: it may have acknowledged later entries"));
 }
 
+// The disk of a node without a snapshot that has written its entries one by one, into several files.
+SimMedia node_with_many_records() {
+  SimMedia media(7);
+  Run run(media);
+  EXPECT_TRUE(open_data_directory(run.disk, old_owner));
+  WriteAheadLog log(run.disk, run.executor, {.segment_bytes = 4096, .salt_seed = 1}, log_of(old_owner));
+  EXPECT_TRUE(log.open());
+  for (Index index(1); index <= last.index; ++index) {
+    WriteBatch batch;
+    batch.hard_state = HardState{Term(5), NodeId(7)};
+    batch.entries.push_back(old_entry(index));
+    EXPECT_TRUE(wait_for<void>(run.until, [&](auto done) { log.write(std::move(batch), std::move(done)); }));
+  }
+  log.close();
+  return media;
+}
+
+TEST(Survivor, KeepsTheIntactEntriesOfALogThatCannotBeOpened) {
+  const Entry lost = old_entry(Index(39));
+  for (const bool is_cut_off : {false, true}) {
+    SimMedia media = node_with_many_records();
+    for (const std::string& name : media.files()) {
+      std::vector<std::byte> bytes = media.contents(name);
+      const auto found = std::ranges::search(bytes, lost.payload.frame());
+      if (found.empty()) continue;
+      if (is_cut_off) bytes.erase(found.begin() + 10, bytes.end());
+      if (!is_cut_off) *(found.begin() - 3) ^= std::byte{1};  // in the head of its record
+      media.put(name, bytes);
+    }
+    const Look look = look_at(media);
+    ASSERT_TRUE(look.opened) << look.opened.error().message;
+    EXPECT_EQ(look.info.last, (LogPosition{Term(3), Index(38)}));
+    EXPECT_EQ(look.info.members->members.front().address, "moved:21");
+    EXPECT_THAT(look.info.problems, testing::Contains(HasSubstr("it may have acknowledged later entries")));
+
+    SimMedia made(8);
+    ASSERT_TRUE(recover(media, made));
+    EXPECT_EQ(look_at(made).info.last, look.info.last);
+  }
+}
+
 TEST(Survivor, RefusesWhatHasNoCompleteState) {
   const std::vector<std::byte> state = conformance::snapshot_state(state_bytes);
   SimMedia media = old_node(true, true);
