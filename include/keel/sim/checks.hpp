@@ -115,6 +115,8 @@ class SafetyChecks {
   void readmit(NodeId node);
   // The node's store has lost its last entries, some of which the node had acknowledged.
   void disk_reverted(NodeId node);
+  // Damage has destroyed the end of the log of a node that is down. The node cannot know how far it reached.
+  void log_cut(NodeId node);
   [[nodiscard]] LostEntries lost_entries(NodeId node) const { return view(node).missing; }
 
   void sent(const PeerMessage& message);
@@ -187,6 +189,7 @@ class SafetyChecks {
     std::vector<Term> damaged;  // the log before damaged entries were given up
     std::set<Index> snapshots;  // that are durable
     bool admits = false;        // the node has reported EntriesLost; `missing` follows once that is durable
+    bool is_unsure = false;     // the node cannot know `acknowledged`, so its votes are not held to it
   };
   struct Variant {  // one of the different entries that nodes have written at the same index
     Term term;

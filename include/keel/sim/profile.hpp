@@ -19,7 +19,7 @@ enum class Fault : std::uint32_t {
   bad_disks = 64,   // disk operations that fail; full disks
   clocks = 128,     // fast, slow, stopped, jumping
   // Only on so few nodes that a quorum remains:
-  rot = 256,     // flipped bits in synced data
+  rot = 256,     // flipped bits in synced data; shortened and missing log files
   losses = 512,  // directories lost or replaced by an older copy; synced writes lost
   // Not together with `losses`, whose limits assume that the members stay the same.
   members = 1024,  // nodes join, leave, change their roles, and lose their disks

@@ -38,10 +38,13 @@ enum class FaultKind : std::uint8_t {
   clock_stop,
   clock_jump,
   change_members,
-  renew_disk,    // of a node that has left the cluster
-  stray_leader,  // heartbeats from another cluster with the same genesis, and with an impossible term
+  renew_disk,       // of a node that has left the cluster
+  stray_leader,     // heartbeats from another cluster with the same genesis, and with an impossible term
+  cut_log,          // the newest log file of a node is shortened, removed, or wiped from some sector on
+  lose_entries,     // a node's messages with entries vanish, as large packets do on a link with a wrong MTU
+  change_settings,  // other timeouts, some of them far too short, and other leases
 };
-inline constexpr std::size_t fault_kinds = 26;
+inline constexpr std::size_t fault_kinds = 29;
 [[nodiscard]] std::string_view to_string(FaultKind kind);
 
 // One fault. Members that its kind does not use keep their defaults.
@@ -72,14 +75,15 @@ struct PlannedFault {
   DiskOp op{};                   // break_disk
   std::uint64_t nth = 0;         // break_disk: which of these operations fails
   // break_disk: the node restarts first, so that the operation fails while it starts. lose_writes: the node and the
-  // leader lose power as soon as the leader has told the node what it lacks.
+  // leader lose power as soon as the leader has told the node what it lacks. cut_log: `other` loses power, then all do, and
+  // these two are back first.
   bool power_cut = false;
   std::uint64_t room = 0;  // fill_disk: free bytes that remain
   std::uint64_t rate = 0;  // clock_rate: in parts per million of true time
   // slow_disk, clock_jump. crash: if the node receives a snapshot within this time after its return, it loses power again
   // during the transfer or soon after it.
   Duration by{};
-  std::uint64_t place = 0;  // rot: a random number that selects the bit
+  std::uint64_t place = 0;  // a random number. rot: selects the bit; cut_log: the damage; change_settings: the settings
 };
 
 // One request of a client. Skipped if the client still waits for its previous one.

@@ -165,6 +165,15 @@ void SafetyChecks::disk_reverted(NodeId node) {
   reverted.acknowledged = reverted.durable.end();
 }
 
+void SafetyChecks::log_cut(NodeId node) {
+  expect(node, Trouble::storage_rots);
+  View& cut = view(node);
+  cut.known = false;
+  cut.kept.clear();
+  cut.is_unsure = true;
+  give_up(cut);
+}
+
 bool SafetyChecks::has_held(NodeId node, Index index, Term term) const {
   const auto& forgotten = view(node).forgotten;
   const std::vector<Term>& damaged = view(node).damaged;
@@ -280,9 +289,10 @@ bool SafetyChecks::stepped(NodeId node, const Raft& raft) {
   const bool votes = watched.before && vote != watched.before->hard_state && vote.vote != nobody;
   // What this node has itself need not be durable yet. Once there is a leader, the node may have received other entries.
   const auto last_of_chosen = [&] { return vote.vote == node ? raft.log().last() : durable(vote.vote).end(); };
+  watched.is_unsure = raft.doubt().end == LogEnd::lost || (watched.is_unsure && watched.missing != LostEntries::none);
   // The candidate may have lost its directory after it had sent its request.
-  if (votes && watched.missing == LostEntries::known && raft.leader() == nobody && !view(vote.vote).forgotten &&
-      last_of_chosen() < watched.acknowledged) {
+  if (votes && !watched.is_unsure && watched.missing == LostEntries::known && raft.leader() == nobody &&
+      !view(vote.vote).forgotten && last_of_chosen() < watched.acknowledged) {
     violate("promises", node_text(node) + " votes for " + node_text(vote.vote) + " in " + in(vote.term) +
                             ", which lacks entries up to " + at(watched.acknowledged.index) +
                             " that the disk of the voter has lost");

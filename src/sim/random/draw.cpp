@@ -180,6 +180,10 @@ class StormDrawer {
         {FaultKind::change_members, Fault::members, 8, &StormDrawer::change_members},
         {FaultKind::renew_disk, Fault::members, 3, &StormDrawer::renew_disk},
         {FaultKind::stray_leader, Fault::losses, 1, &StormDrawer::stray_leader},
+        {FaultKind::cut_log, Fault::rot, 2, &StormDrawer::cut_log},
+        {FaultKind::lose_entries, Fault::weather, 1, &StormDrawer::lose_entries},
+        {FaultKind::change_settings, Fault::leadership, 1, &StormDrawer::change_settings},
+        {FaultKind::change_settings, Fault::leases, 4, &StormDrawer::change_settings},
     };
     return all;
   }
@@ -319,6 +323,26 @@ class StormDrawer {
     fault_.node = NodeId((rotten_ + random_.below(most)) % nodes_ + 1);
     fault_.place = random_.next() >> 16;
     lasts(0ms, 1s);
+    add();
+  }
+  void cut_log() {
+    victim();
+    fault_.other = any();
+    fault_.power_cut = random_.chance(0.5);
+    fault_.place = random_.next() >> 16;
+    lasts(500ms, 4s);
+    add();
+  }
+  void lose_entries() {
+    victim();
+    lasts(1s, 8s);
+    add();
+  }
+  void change_settings() {
+    fault_.node = any();
+    fault_.leader = true;
+    fault_.place = random_.next() >> 16;
+    lasts(500ms, 4s);
     add();
   }
   void lose_directory() {

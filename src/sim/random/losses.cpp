@@ -183,7 +183,7 @@ void Losses::open_wall() {
 // with `forget`; then the node starts with an empty directory.
 
 void Losses::wait_for_the_others(NodeId node) {
-  const bool is_alone = letting_in_ == nobody && lost_.size() == 1 && storm_.rotten_.empty();
+  const bool is_alone = letting_in_ == nobody && lost_.size() == 1 && storm_.rotten_.empty() && storm_.cut_.empty();
   if (!is_alone || !others_are_even(node)) {
     return storm_.later(between_looks_at_logs, [this, node] { wait_for_the_others(node); });
   }

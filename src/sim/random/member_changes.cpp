@@ -43,7 +43,8 @@ void MemberChanges::change(const PlannedFault& fault, NodeId node) {
   // Settings and priorities change with the members, by what was drawn for the fault.
   const auto draw = static_cast<std::uint64_t>(fault.lasts / 1ms);
   const ClusterSettings settings{.election_timeout = world_.election_timeout() * (2 + draw % 3) / 4,
-                                 .pre_vote = draw % 4 != 0};
+                                 .pre_vote = draw % 4 != 0,
+                                 .lease = current.settings.lease};
   for (MemberChange& change : changes)
     change.priority = static_cast<std::uint8_t>(draw % (2 + change.id.value()));
   storm_.note("is asked to change the members", node);

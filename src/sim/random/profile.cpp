@@ -34,9 +34,11 @@ const std::vector<Profile>& profiles() {
        network | Fault::crashes | Fault::pauses | Fault::slow_disks | Fault::bad_disks | Fault::clocks | Fault::rot |
            Fault::members},
       {"lease",
-       "reads under leases, with clocks that drift as much as leases allow, and all faults of networks, processes and "
+       "reads under changing leases, with clocks that drift as much as leases allow, and all faults of networks, "
+       "processes and "
        "disks",
-       3, 5, network | Fault::crashes | Fault::pauses | Fault::slow_disks | Fault::bad_disks | Fault::leases},
+       3, 5,
+       network | Fault::crashes | Fault::pauses | Fault::slow_disks | Fault::bad_disks | Fault::rot | Fault::leases},
       {"clients",
        "clients with sessions repeat their commands, and read at all levels; leases, clocks that drift, changes of "
        "members, and all faults of networks, processes and disks",
@@ -104,7 +106,7 @@ const std::vector<Reach>& reaches() {
       {Fault::partitions | Fault::pauses, {}, {"error: command wrong_term"}},
       {Fault::weather,
        {"faults: messages lost", "faults: messages repeated", "faults: messages reordered", "faults: messages delayed",
-        "faults: messages that waited for bandwidth", "faults: bad links"},
+        "faults: messages that waited for bandwidth", "faults: bad links", "faults: black holes for entries"},
        {"faults: messages lost from full queues"}},
       {Fault::partitions,
        {"faults: messages cut off", "faults: full partitions", "faults: partial partitions", "faults: one-way cuts"},
@@ -120,7 +122,7 @@ const std::vector<Reach>& reaches() {
       {Fault::pauses, {"faults: pauses"}, {"event: StorageStalled"}},
       {Fault::leadership,
        {"event: TransferStarted", "event: TransferEnded", "message: TimeoutNow", "transfer: done",
-        "transfer: timed_out", "stepped down: asked", "faults: timers fired"},
+        "transfer: timed_out", "stepped down: asked", "faults: timers fired", "settings: changed", "settings: refused"},
        {"transfer: lost_leadership", "transfer: replaced"}},
       {Fault::slow_disks,
        {"faults: disk operations slowed", "faults: disk operations hung", "event: StorageStalled",
@@ -135,7 +137,8 @@ const std::vector<Reach>& reaches() {
        {"faults: disk remove errors", "faults: disk rename errors", "event: FetchFailed"}},
       {Fault::rot,
        {"faults: bits flipped", "faults: bits flipped at a log's end", "faults: bits of snapshots flipped",
-        "faults: newest snapshots damaged", "repairs: begun", "repairs: ended"},
+        "faults: newest snapshots damaged", "repairs: begun", "repairs: ended", "faults: log files removed",
+        "faults: log files shortened", "faults: ends of logs wiped"},
        {"snapshots: found damaged"}},
       {Fault::losses,
        {"faults: directories lost", "faults: older copies put back", "faults: synced writes lost", "event: EntriesLost",

@@ -57,6 +57,7 @@ class Run {
     world.seed = schedule.seed;
     world.bootstrapped = false;
     world.keep_events = false;
+    world.node.raft.absent_member_wait = usual_wait_for_absent(world.node.raft.election_timeout);
     world.machine = options.machine;
     if (schedule.sessions && !options.machine)
       world.machine = [](NodeId) { return std::make_unique<SessionRegisters>(); };

@@ -18,11 +18,12 @@ constexpr std::size_t most_nodes = 9;
 constexpr Duration longest = 1h;
 
 constexpr std::array<std::string_view, fault_kinds> kind_names = {
-    "weather",    "bad_link",    "isolate",    "split",      "cut_pair",   "one_way",
-    "crash",      "crash_all",   "pause",      "transfer",   "step_down",  "fire_timer",
-    "slow_disk",  "hang_disk",   "break_disk", "fill_disk",  "rot",        "lose_directory",
-    "old_copy",   "lose_writes", "clock_rate", "clock_stop", "clock_jump", "change_members",
-    "renew_disk", "stray_leader"};
+    "weather",      "bad_link",   "isolate",        "split",          "cut_pair",
+    "one_way",      "crash",      "crash_all",      "pause",          "transfer",
+    "step_down",    "fire_timer", "slow_disk",      "hang_disk",      "break_disk",
+    "fill_disk",    "rot",        "lose_directory", "old_copy",       "lose_writes",
+    "clock_rate",   "clock_stop", "clock_jump",     "change_members", "renew_disk",
+    "stray_leader", "cut_log",    "lose_entries",   "change_settings"};
 constexpr std::array<std::string_view, 4> call_names = {"get", "set", "append", "compare_and_set"};
 constexpr std::array<std::string_view, 4> level_names = {"linearizable", "lease", "bounded", "local"};  // as ReadLevel
 

@@ -32,12 +32,12 @@ double probability(std::uint64_t of_1000) { return static_cast<double>(of_1000) 
 const std::array<Storm::Begin, fault_kinds>& Storm::beginnings() {
   static const std::array<Begin, fault_kinds> all = {
       // by FaultKind
-      &Storm::weather,     &Storm::bad_link,   &Storm::isolate,        &Storm::split,          &Storm::cut_pair,
-      &Storm::one_way,     &Storm::crash,      &Storm::crash_all,      &Storm::pause,          &Storm::transfer,
-      &Storm::step_down,   &Storm::fire_timer, &Storm::slow_disk,      &Storm::hang_disk,      &Storm::break_disk,
-      &Storm::fill_disk,   &Storm::rot,        &Storm::lose_directory, &Storm::old_copy,       &Storm::lose_writes,
-      &Storm::clock_rate,  &Storm::clock_stop, &Storm::clock_jump,     &Storm::change_members, &Storm::renew_disk,
-      &Storm::stray_leader};
+      &Storm::weather,      &Storm::bad_link,   &Storm::isolate,        &Storm::split,          &Storm::cut_pair,
+      &Storm::one_way,      &Storm::crash,      &Storm::crash_all,      &Storm::pause,          &Storm::transfer,
+      &Storm::step_down,    &Storm::fire_timer, &Storm::slow_disk,      &Storm::hang_disk,      &Storm::break_disk,
+      &Storm::fill_disk,    &Storm::rot,        &Storm::lose_directory, &Storm::old_copy,       &Storm::lose_writes,
+      &Storm::clock_rate,   &Storm::clock_stop, &Storm::clock_jump,     &Storm::change_members, &Storm::renew_disk,
+      &Storm::stray_leader, &Storm::cut_log,    &Storm::lose_entries,   &Storm::change_settings};
   return all;
 }
 
@@ -158,6 +158,34 @@ void Storm::one_way(const PlannedFault& fault, NodeId node) {
   if (!any_cut) return;
   count("one-way cuts");
   heal_later(fault);
+}
+
+void Storm::lose_entries(const PlannedFault& fault, NodeId node) {
+  const RuleId rule = world_.network().drop(Messages::of<AppendRequest>().with_entries().from(node));
+  black_holes_.insert(rule);
+  count("black holes for entries", node);
+  later(fault.lasts, [this, rule] {
+    world_.network().remove(rule);
+    black_holes_.erase(rule);
+  });
+}
+
+// Timeouts of a few milliseconds must be refused. Leases come and go, and may be longer than the election timeout.
+void Storm::change_settings(const PlannedFault& fault, NodeId node) {
+  if (!world_.is_up(node)) return;
+  Random random(fault.place);
+  const Duration usual = world_.election_timeout();
+  ClusterSettings settings;
+  if (random.chance(0.5)) settings.election_timeout = random.chance(0.2) ? 2ms : random.between(usual / 2, usual);
+  if (random.chance(0.1)) settings.write_stall_timeout = 4ms;
+  if (schedule_.world.lease > Duration() && random.chance(0.7)) settings.lease = random.between(usual / 10, 3 * usual);
+  note("is asked to change the settings", node);
+  world_.node(node).change_members({}, {.cluster = {.settings = settings}, .timeout = fault.lasts},
+                                   [results = settings_results_](const Result<Index>& result) {
+                                     if (result) results->add("settings: changed");
+                                     if (!result && result.error().code == ErrorCode::invalid)
+                                       results->add("settings: refused");
+                                   });
 }
 
 // Raft follows a leader that it does not know, because its configuration may be old. But not these two.
@@ -351,7 +379,7 @@ bool Storm::can_spare(NodeId node) const {
   if (schedule_.world.founders != 0 && !members_.can_spare(node)) return false;
   const std::set<NodeId>& lost = losses_.nodes();
   return schedule_.world.log == LogKind::write_ahead && !rotten_.contains(node) && !lost.contains(node) &&
-         rotten_.size() + lost.size() < (world_.size() - 1) / 2;
+         !cut_.contains(node) && rotten_.size() + lost.size() + cut_.size() < (world_.size() - 1) / 2;
 }
 
 // Flips a bit while the node is down. The node must get from the others whatever it loses by that. They cannot help if
@@ -484,6 +512,8 @@ void Storm::expect_rot() {
 void Storm::calm() {
   raging_ = false;
   losses_.end();
+  for (const RuleId rule : std::exchange(black_holes_, {}))
+    world_.network().remove(rule);
   world_.network().set_links(fair_);
   world_.network().heal();
   for (const NodeId node : world_.all()) {

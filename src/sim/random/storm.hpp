@@ -2,6 +2,7 @@
 
 #include <array>
 #include <functional>
+#include <memory>
 #include <set>
 #include <vector>
 
@@ -11,6 +12,9 @@
 #include "sim/random/member_changes.hpp"
 
 namespace keel::sim {
+
+// RaftOptions::absent_member_wait in random runs: short enough for recovery_bound.
+[[nodiscard]] inline Duration usual_wait_for_absent(Duration election_timeout) { return 4 * election_timeout; }
 
 // Injects the faults of a schedule into a World, several at the same time, until `calm`.
 class Storm {
@@ -28,6 +32,7 @@ class Storm {
   [[nodiscard]] Counters counters() const {
     Counters all = counters_;
     all.add(members_.results());
+    all.add(*settings_results_);
     return all;
   }
 
@@ -66,6 +71,13 @@ class Storm {
   void break_disk(const PlannedFault& fault, NodeId node);
   void fill_disk(const PlannedFault& fault, NodeId node);
   void rot(const PlannedFault& fault, NodeId node);
+  // cut_logs.cpp
+  void cut_log(const PlannedFault& fault, NodeId node);
+  void cut_log_now(const PlannedFault& fault, NodeId node);
+  void watch_cut_log(NodeId node);
+
+  void lose_entries(const PlannedFault& fault, NodeId node);
+  void change_settings(const PlannedFault& fault, NodeId node);
   void lose_directory(const PlannedFault& fault, NodeId node) { losses_.lose_directory(fault, node); }
   void old_copy(const PlannedFault& fault, NodeId node) { losses_.old_copy(fault, node); }
   void lose_writes(const PlannedFault& fault, NodeId node) { losses_.lose_writes(fault, node); }
@@ -99,9 +111,12 @@ class Storm {
   Link fair_;
   std::set<NodeId> damaged_;  // with flipped bits, which may be found at any later time
   std::set<NodeId> rotten_;   // those of them that cannot repair this without the others
+  std::set<NodeId> cut_;      // whose logs have lost their ends, until they are repaired
+  std::set<RuleId> black_holes_;
   Losses losses_;
   MemberChanges members_;
   Counters counters_;
+  std::shared_ptr<Counters> settings_results_ = std::make_shared<Counters>();  // a node may answer after this is gone
 };
 
 }  // namespace keel::sim

@@ -1,0 +1,60 @@
+#include "sim/random/log_damage.hpp"
+
+#include <algorithm>
+#include <array>
+#include <map>
+
+#include "storage/wal_format.hpp"
+
+namespace keel::sim {
+namespace {
+
+// 0 if the segment has none.
+std::uint64_t last_record_in(ByteView segment) {
+  const auto header = decode_segment_header(segment);
+  std::uint64_t last = 0;
+  for (std::uint64_t at = segment_prefix; header && at + record_fixed <= segment.size();) {
+    const auto extent = record_extent(segment.subspan(at, record_fixed), header->salt);
+    if (!extent) break;
+    last = at;
+    at += extent->size();
+  }
+  return last;
+}
+
+bool is_recorded_as_end(const SimMedia& disk, std::uint64_t segment, std::uint64_t offset) {
+  const std::vector<std::byte> votes = disk.contents(vote_file_name);
+  return std::ranges::any_of(std::array<std::size_t, 2>{0, vote_slot_distance}, [&](std::size_t at) {
+    const auto slot = decode_vote_slot(ByteView(votes).subspan(at, sector_bytes));
+    return slot && slot->segment == segment && slot->offset == offset;
+  });
+}
+
+}  // namespace
+
+bool destroy_log_end(SimMedia& disk, EndDamage how, std::uint64_t bytes) {
+  std::map<std::uint64_t, std::string, std::greater<>> newest_first;
+  for (const std::string& name : disk.files()) {
+    if (const auto sequence = segment_sequence(name)) newest_first.emplace(*sequence, name);
+  }
+  for (const auto& [sequence, name] : newest_first) {
+    std::vector<std::byte> contents = disk.contents(name);
+    const std::uint64_t last = last_record_in(contents);
+    if (last == 0) continue;
+    if (how == EndDamage::removed) {
+      disk.erase(name);
+      return true;
+    }
+    const std::uint64_t from = last - std::min(bytes, last - segment_prefix);
+    const std::uint64_t sector = from / sector_bytes * sector_bytes;
+    if (how == EndDamage::wiped && is_recorded_as_end(disk, sequence, sector)) return false;
+    const std::size_t size = contents.size();
+    contents.resize(how == EndDamage::wiped ? sector : from);
+    if (how == EndDamage::wiped) contents.resize(size);
+    disk.put(name, contents);
+    return true;
+  }
+  return false;
+}
+
+}  // namespace keel::sim

@@ -1,0 +1,21 @@
+#pragma once
+
+#include <cstdint>
+
+#include "keel/sim/sim_disk.hpp"
+
+namespace keel::sim {
+
+// What happens to the newest file of a write-ahead log that has records.
+enum class EndDamage : std::uint8_t {
+  removed,
+  shortened,
+  wiped,  // zeros from the beginning of a sector on
+};
+inline constexpr std::uint64_t end_damages = 3;
+
+// Destroys the last record, and with it about `bytes` before it. False if nothing was changed: there is no record, or the
+// damage would leave no trace at all, like a disk that has ignored its syncs.
+bool destroy_log_end(SimMedia& disk, EndDamage how, std::uint64_t bytes);
+
+}  // namespace keel::sim
