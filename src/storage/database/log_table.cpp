@@ -220,7 +220,7 @@ void LogTable::save_base(const LogBase& base) {
 }
 
 void LogTable::remove_compacted() {
-  if (stored_first_ > base_.position.index) return;
+  if (!has_compacted()) return;
   const Index last = std::min(base_.position.index, stored_first_ + (removed_at_once - 1));
   bytes_ -= db_.remove({stored_first_, last});
   stored_first_ = last.next();

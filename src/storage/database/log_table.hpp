@@ -25,6 +25,9 @@ class LogTable {
 
   void write(const WriteBatch& batch);
   [[nodiscard]] Result<std::vector<Entry>> read(IndexRange range, std::size_t max_bytes);
+  // Removes some of the entries that compaction has left. `write` does that too.
+  void remove_compacted();
+  [[nodiscard]] bool has_compacted() const { return stored_first_ <= base_.position.index; }
   void set_applied(Index index);
   // One value, with a checksum.
   void save(std::string_view name, std::vector<std::byte> value);
@@ -40,7 +43,6 @@ class LogTable {
   Result<void> load_state();
   Result<void> take_entry(Index index, ByteView frame, Recovered& found);
   void save_base(const LogBase& base);
-  void remove_compacted();
 
   LogDatabase& db_;
   HardState hard_state_;

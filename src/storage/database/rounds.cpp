@@ -12,6 +12,12 @@ namespace {
 // A restored snapshot is read in such pieces, with a transaction for each.
 constexpr std::size_t restore_bytes = 256u << 10;
 
+// How long the thread waits for work before it looks after the space by itself.
+constexpr std::chrono::milliseconds removal_pause(20);
+constexpr std::chrono::milliseconds space_pause(500);
+// With more free space than this, an idle store does not report changes.
+constexpr std::uint64_t ample_space = 1u << 30;
+
 // Before the names of a DurableMachine's values, which are stored beside Raft's state.
 constexpr std::string_view machine_prefix = "machine/";
 
@@ -62,7 +68,8 @@ Result<Recovered> LogRounds::open(const LogIdentity& owner) {
   if (!recovered) return recovered;
   stats_.first = log_.first();
   stats_.last = log_.last();
-  finish({db_->status(), {}, log_.bytes(), db_->space(), false});
+  reported_space_ = db_->space();
+  finish({db_->status(), {}, log_.bytes(), reported_space_, false});
   thread_ = std::thread([this] { run_rounds(); });
   return recovered;
 }
@@ -124,15 +131,37 @@ void LogRounds::add(Face face, Job job) {
 void LogRounds::run_rounds() {
   std::unique_lock lock(mutex_);
   while (true) {
-    changed_.wait(lock, [this] { return is_closing_ || !machine_jobs_.empty() || !log_jobs_.empty(); });
+    const auto pause = log_.has_compacted() && db_->status() ? removal_pause : space_pause;
+    changed_.wait_for(lock, pause, [this] { return is_closing_ || !machine_jobs_.empty() || !log_jobs_.empty(); });
     if (is_closing_) return;
     auto machine = std::exchange(machine_jobs_, {});
     auto log = std::exchange(log_jobs_, {});
     lock.unlock();
+    if (machine.empty() && log.empty()) run_idle_round();
     if (!machine.empty()) run_round(Face::machine, std::move(machine));
     if (!log.empty()) run_round(Face::log, std::move(log));
     lock.lock();
   }
+}
+
+// A node that finds the log full stops writing. So no write would remove compacted entries, or notice that there is space
+// again.
+void LogRounds::run_idle_round() {
+  if (!db_->status()) return;
+  if (log_.has_compacted()) {
+    std::vector<Job> jobs;
+    jobs.emplace_back([this]() -> Completion<void> {
+      log_.remove_compacted();
+      return [](const Result<void>&) {};  // the next write reports a failure
+    });
+    return run_round(Face::log, std::move(jobs));
+  }
+  const Space space = db_->space();
+  if (space.bytes == reported_space_.bytes || std::min(space.bytes, reported_space_.bytes) >= ample_space) return;
+  reported_space_ = space;
+  executor_.post([this, alive = weak_from_this(), round = Round{{}, {}, log_.bytes(), space, false}] {
+    if (!alive.expired()) finish(round);
+  });
 }
 
 void LogRounds::run_round(Face face, std::vector<Job> jobs) {
@@ -144,6 +173,7 @@ void LogRounds::run_round(Face face, std::vector<Job> jobs) {
     endings.push_back(job());
   const bool synced = db_->commit();
   const Round round{db_->status(), std::chrono::steady_clock::now() - begun, log_.bytes(), db_->space(), synced};
+  reported_space_ = round.space;
   // A completion may destroy this object.
   executor_.post([this, alive = weak_from_this(), round, endings = std::move(endings)]() mutable {
     if (!alive.expired()) finish(round);

@@ -63,6 +63,7 @@ class LogRounds : public std::enable_shared_from_this<LogRounds> {
   void add(Face face, Job job);
   void run_rounds();
   void run_round(Face face, std::vector<Job> jobs);
+  void run_idle_round();
   void finish(const Round& round);
 
   Executor& executor_;
@@ -71,6 +72,7 @@ class LogRounds : public std::enable_shared_from_this<LogRounds> {
   // Used by the thread.
   std::shared_ptr<LogDatabase> db_;
   LogTable log_;
+  Space reported_space_;
 
   // Used on the executor.
   LogStats stats_{};
