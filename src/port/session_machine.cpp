@@ -97,6 +97,13 @@ class Rest final : public SnapshotSource {
 
 }  // namespace
 
+bool begins_with_sessions(ByteView snapshot) {
+  if (snapshot.size() < head_size) return false;
+  const auto head = read_head(snapshot.first(head_size));
+  const ByteView rest = snapshot.subspan(head_size);
+  return head && head->size <= rest.size() && wire::checksum_of(rest.first(head->size)) == head->checksum;
+}
+
 SessionMachine::SessionMachine(StateMachine& inner, SessionLimits limits)
     : inner_(inner),
       durable_(dynamic_cast<DurableMachine*>(&inner)),

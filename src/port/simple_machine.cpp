@@ -1,6 +1,7 @@
 #include "keel/port/simple_machine.hpp"
 
 #include "keel/port/snapshot_source.hpp"
+#include "port/snapshot_beginning.hpp"
 
 namespace keel {
 
@@ -19,6 +20,11 @@ void SimpleMachine::restore(std::unique_ptr<SnapshotSource> source, Index, Compl
         return {};
       },
       [this, state, done = std::move(done)](Result<void> read) mutable {
+        // A lenient `load` would take the table for its state, and later snapshots would replace the good ones.
+        if (read && begins_with_sessions(std::as_bytes(std::span(*state)))) {
+          read = fail(ErrorCode::wrong_version,
+                      "the snapshot was saved with a SessionMachine, and this state machine runs without one");
+        }
         if (read && !load(*state)) {
           read = fail(ErrorCode::corrupt,
                       "the state machine cannot load this snapshot: another version may have written it");

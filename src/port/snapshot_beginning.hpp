@@ -13,4 +13,7 @@ namespace keel {
 void read_beginning(std::shared_ptr<SnapshotSource> source, std::uint64_t size,
                     Completion<std::vector<std::byte>> done);
 
+// Whether a SessionMachine has saved this snapshot: it begins with a table of sessions that matches its checksum.
+[[nodiscard]] bool begins_with_sessions(ByteView snapshot);
+
 }  // namespace keel

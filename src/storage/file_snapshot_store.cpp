@@ -1,5 +1,7 @@
 #include "keel/storage/file_snapshot_store.hpp"
 
+#include <algorithm>
+
 #include "keel/base/assert.hpp"
 #include "storage/snapshot_errors.hpp"
 #include "storage/snapshot_reader.hpp"
@@ -38,7 +40,6 @@ class FileSnapshotStore::Store : public std::enable_shared_from_this<Store> {
       source.reset();
       return done(snapshot_exists(index));
     }
-    remove_files(disk_, std::exchange(damaged_files_, {}), [] {});
     StoredSnapshot snapshot{.number = ++last_number_};
     snapshot.head.identity = identity_;
     snapshot.head.info.base = std::move(base);
@@ -47,12 +48,16 @@ class FileSnapshotStore::Store : public std::enable_shared_from_this<Store> {
       const auto store = self.lock();
       if (store == nullptr) return;
       store->writer_.reset();
+      if (result || result.error().code == ErrorCode::overloaded)
+        remove_files(store->disk_, std::exchange(store->damaged_files_, {}), [] {});
       if (!result) return done(std::unexpected(std::move(result.error())));
       SnapshotInfo info = result->head.info;
       store->snapshots_.emplace(info.base.position.index, std::make_shared<StoredSnapshot>(std::move(*result)));
       done(std::move(info));
     };
-    writer_ = std::make_shared<SnapshotWriter>(disk_, executor_, options_, std::move(snapshot), std::move(source),
+    FileSnapshotOptions options = options_;
+    options.reserve_bytes = std::min(options.reserve_bytes, reserve_limit_);
+    writer_ = std::make_shared<SnapshotWriter>(disk_, executor_, options, std::move(snapshot), std::move(source),
                                                std::move(saved));
     writer_->start();
   }
@@ -87,13 +92,16 @@ class FileSnapshotStore::Store : public std::enable_shared_from_this<Store> {
     disk_.remove(snapshot_name(snapshot->number), std::move(removed));
   }
 
+  void limit_reserve(std::uint64_t bytes) { reserve_limit_ = bytes; }
+
  private:
   Disk& disk_;
   Executor& executor_;
   const LogIdentity identity_;
   const FileSnapshotOptions options_;
   std::map<Index, std::shared_ptr<StoredSnapshot>> snapshots_;
-  std::vector<std::string> damaged_files_;  // removed when the next save begins
+  std::vector<std::string> damaged_files_;  // removed when a save has replaced them, or needs their space
+  std::uint64_t reserve_limit_ = ~std::uint64_t{0};
   std::uint64_t last_number_ = 0;
   std::shared_ptr<SnapshotWriter> writer_;  // while a snapshot is saved
   std::shared_ptr<SnapshotReader> reader_;
@@ -121,5 +129,6 @@ void FileSnapshotStore::read(Index index, std::uint64_t offset, std::size_t max_
 }
 void FileSnapshotStore::drop(Index index, Completion<void> done) { store().drop(index, std::move(done)); }
 void FileSnapshotStore::close() { store_.reset(); }
+void FileSnapshotStore::limit_reserve(std::uint64_t bytes) { store().limit_reserve(bytes); }
 
 }  // namespace keel

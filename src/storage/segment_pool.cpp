@@ -12,6 +12,8 @@ namespace {
 
 constexpr Duration retry_after = std::chrono::seconds(1);
 constexpr std::uint64_t low_space = 1u << 30;  // below this, the pool checks free space periodically
+// Spare files are kept only while the disk has room for so many segments. Otherwise a snapshot may need their space.
+constexpr std::uint64_t spare_needs_free = 4;
 // A write into reserved space also commits the file system's journal. From this size on, that costs less than writing
 // zeros first.
 constexpr std::uint64_t large_record = 256u << 10;
@@ -114,7 +116,8 @@ bool SegmentPool::clean_up() {
   const bool wanted = wanted_ && !ready_ && wanted_->size == options_.segment_bytes;
   const auto useless = std::ranges::find_if(
       spares_, [this](const Segment& spare) { return spare.header.size != options_.segment_bytes; });
-  if (useless == spares_.end() && spares_.size() <= options_.spare_segments + (wanted ? 1u : 0u)) return false;
+  const std::size_t kept = free_ / spare_needs_free >= options_.segment_bytes ? options_.spare_segments : 0;
+  if (useless == spares_.end() && spares_.size() <= kept + (wanted ? 1u : 0u)) return false;
   const auto victim = useless == spares_.end() ? spares_.begin() : useless;
   const Segment gone = std::move(*victim);
   spares_.erase(victim);

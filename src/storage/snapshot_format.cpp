@@ -93,7 +93,8 @@ Result<SnapshotHead> decode_snapshot_head(ByteView bytes) {
   const bool valid = take_snapshot_base(in, head.info.base) && head.part_bytes > 0 && head.part_bytes <= max_part_bytes;
   const std::uint64_t parts = valid ? head.info.bytes / head.part_bytes + (head.info.bytes % head.part_bytes > 0) : 0;
   if (!valid || parts > max_snapshot_parts || in.left() != 8 * parts) {
-    return fail(ErrorCode::corrupt, "invalid contents");
+    return fail(ErrorCode::wrong_version,
+                "the checksum is good, but this build cannot read the contents: start the release that wrote them");
   }
   for (std::uint64_t part = 0; part < parts; ++part) {
     head.parts.push_back(in.take<std::uint64_t>());

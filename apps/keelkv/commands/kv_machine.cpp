@@ -56,6 +56,16 @@ void KvMachine::end_batch(Result<void> result) {
   ended.done(std::move(ended.replies));
 }
 
+bool KvMachine::frees_space(ByteView command) const {
+  DecodedEntry entry;
+  if (!entry.decode(command) || entry.size() == 0) return false;
+  for (std::size_t i = 0; i < entry.size(); ++i) {
+    const CommandSpec* const spec = CommandTable::get().find_in(entry.command(i));
+    if (spec == nullptr || (spec->cost != Cost::frees && spec->cost != Cost::searches_and_frees)) return false;
+  }
+  return true;
+}
+
 // What FLUSHALL left.
 void KvMachine::free_remains() {
   auto remains = store_.take_remains();

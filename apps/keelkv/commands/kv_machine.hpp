@@ -52,6 +52,9 @@ class KvMachine final : public StateMachine {
   // a snapshot that this build can read.
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
 
+  // True for the commands that are also allowed above the memory limit because they remove data.
+  [[nodiscard]] bool frees_space(ByteView command) const override;
+
   [[nodiscard]] Index applied_index() const { return applied_; }
   // False while a snapshot is restored, and after that has failed: then the store contains only part of a state.
   [[nodiscard]] bool is_whole() const { return is_whole_; }

@@ -41,6 +41,9 @@ class GateHost {
 //   follower  gets the data, then stores the entry and acknowledges it; the others do not wait for it
 //   restart   data that a crash has taken is fetched again before the entry is applied
 //
+// A leader without a gate cannot check commands. Once it has heard from a voter with a gate that can lead, it refuses them
+// with `no_leader`, and hands over.
+//
 // Data must be durable before `has` returns true for it. All calls are made on the node's executor, and only `started` may
 // block. An exception fails the node. Only commands and entries of the application's own kinds have data.
 class AppendGate {

@@ -57,6 +57,7 @@ class SessionMachine final : public StateMachine {
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
   void truncated(IndexRange range) override { inner_.truncated(range); }
+  [[nodiscard]] bool frees_space(ByteView command) const override { return inner_.frees_space(command); }
 
  private:
   void go_on();

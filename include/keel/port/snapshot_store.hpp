@@ -56,6 +56,10 @@ class SnapshotStore {
 
   // No completion runs after this returns. A save that is still running is abandoned.
   virtual void close() = 0;
+
+  // For a store that keeps disk space in reserve for the log: later saves need to leave no more than `bytes` free. The node
+  // calls this before each save, and lowers it after one has not fitted, because only a snapshot lets the log shrink.
+  virtual void limit_reserve(std::uint64_t bytes) { (void)bytes; }
 };
 
 }  // namespace keel

@@ -43,6 +43,7 @@ class SpeculativeMachine final : public SimpleMachine {
   Reply execute(const Command& command) override;
   [[nodiscard]] std::optional<std::string> save() const override;
   bool load(std::string_view state) override;
+  [[nodiscard]] bool frees_space(ByteView command) const override { return inner_.frees_space(command); }
 
  private:
   // In the log, but not applied yet.

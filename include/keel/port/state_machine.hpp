@@ -79,6 +79,9 @@ class StateMachine {
   // `done` is called. After an error (of the source, or because the bytes are not valid), the state is undefined, and
   // `restore` may be called again with another source. A machine that keeps its state on disk must not return a higher
   // `applied` after a crash than what it really contains.
+  //
+  // An error or exception of the machine never counts as damage. The node keeps the snapshot and tries the one before; if none
+  // loads, it reports MachineFailed and removes nothing, so that another release can start from the same directory.
   virtual void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
     (void)source, (void)index;
     done(fail(ErrorCode::unsupported, "this state machine cannot restore snapshots"));
@@ -97,6 +100,10 @@ class StateMachine {
   // These entries were removed from the end of this node's log before they were committed here. They may return:
   // another node may still have them and become leader. Undo their effects, starting with the last entry.
   virtual void truncated(IndexRange range) { (void)range; }
+
+  // Whether this command can only make the state smaller. A leader that refuses other commands for lack of space still accepts
+  // such a one, from its reserve: so a state that has outgrown the disk can be deleted. `command` may be any bytes.
+  [[nodiscard]] virtual bool frees_space(ByteView command) const { return (void)command, false; }
 };
 
 }  // namespace keel

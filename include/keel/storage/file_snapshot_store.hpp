@@ -13,7 +13,8 @@ namespace keel {
 // Sizes that a FileSnapshotStore uses.
 struct FileSnapshotOptions {
   std::uint32_t part_bytes = 4u << 20;  // size of a part, 1 byte to 1 GiB; a snapshot has at most 262,144 parts
-  // A save fails with `overloaded` instead of leaving less free space than this: the log needs it.
+  // A save fails with `overloaded` instead of leaving less free space than this: the log needs it. The node then
+  // frees what it can, and tries again with a smaller reserve (SnapshotStore::limit_reserve).
   std::uint64_t reserve_bytes = 64u << 20;
 };
 
@@ -28,7 +29,8 @@ struct FileSnapshotOptions {
 // each part once.
 //
 // Damage. `open` checks each head, and the presence and size of each part. It ignores and reports a damaged snapshot,
-// whose files stay until the next save needs the space. A damaged part is found when it is read: `corrupt`.
+// whose files stay until another one is saved, or does not fit. A damaged part is found when it is read: `corrupt`. A head
+// with a good checksum is never damaged: if this build cannot read it, `open` fails with `wrong_version`.
 class FileSnapshotStore final : public SnapshotStore {
  public:
   FileSnapshotStore(Disk& disk, Executor& executor, LogIdentity identity, FileSnapshotOptions options = {});
@@ -40,6 +42,7 @@ class FileSnapshotStore final : public SnapshotStore {
   void read(Index index, std::uint64_t offset, std::size_t max_bytes, Completion<std::vector<std::byte>> done) override;
   void drop(Index index, Completion<void> done) override;
   void close() override;
+  void limit_reserve(std::uint64_t bytes) override;
 
  private:
   class Store;

@@ -26,7 +26,7 @@ struct WriteAheadLogOptions {
   std::uint64_t max_log_bytes = ~std::uint64_t{0};
   // How many of the files freed by compaction are kept for reuse. A reused file need not be filled with zeros first, so more
   // of them make a busy log faster. But in such a file, damage to the last record before a crash looks like a torn write
-  // (docs/guarantees.md).
+  // (docs/guarantees.md). None is kept while the disk has room for fewer than four segments.
   std::uint32_t spare_segments = 1;
   // Source of the salts that mark the records of a segment. It must be secret, or a client could write a payload that
   // looks like a record.

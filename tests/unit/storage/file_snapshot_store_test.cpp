@@ -240,5 +240,37 @@ TEST(FileSnapshotStore, ReportsAFailedReadAndTriesAgain) {
   EXPECT_THAT(damaged.error().message, HasSubstr("snapshot-00000001.part-000002"));
 }
 
+TEST(FileSnapshotStore, UsesItsReserveOnlyWhileTheLimitIsLowered) {
+  SimMedia media(1);
+  SnapshotLife life(media, {.part_bytes = 1'000, .reserve_bytes = 10'000});
+  ASSERT_TRUE(life.open());
+  media.set_capacity(12'500);
+  life.store.limit_reserve(1'000);
+  EXPECT_TRUE(life.save(Index(1), 5'000));
+  life.store.limit_reserve(~std::uint64_t{0});
+  EXPECT_FALSE(life.save(Index(2), 1'000));
+}
+
+TEST(FileSnapshotStore, KeepsADamagedOneUntilAnotherIsSaved) {
+  SimMedia media(1);
+  {
+    SnapshotLife life(media);
+    ASSERT_TRUE(life.open());
+    ASSERT_TRUE(life.save(Index(1), 500));
+  }
+  media.flip("snapshot-00000001", 30, 2);
+  const auto files = media.files();
+  SnapshotLife life(media);
+  ASSERT_TRUE(life.open());
+  class Broken final : public SnapshotSource {
+    void read(std::size_t, Completion<std::vector<std::byte>> done) override { done(fail(ErrorCode::io, "broken")); }
+  };
+  EXPECT_FALSE(life.wait<SnapshotInfo>([&](auto done) {
+    life.store.save(conformance::snapshot_base(Index(2)), std::make_unique<Broken>(), std::move(done));
+  }));
+  life.executor.run_until_idle();
+  EXPECT_EQ(media.files(), files);
+}
+
 }  // namespace
 }  // namespace keel

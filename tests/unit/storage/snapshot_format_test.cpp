@@ -70,5 +70,16 @@ TEST(SnapshotFormat, RecognisesItsFilesOnly) {
   }
 }
 
+// A later release may add to the configuration in a head. The store removes damaged snapshots in the end.
+TEST(SnapshotFormat, UnknownContentsWithAGoodChecksumAreNoDamage) {
+  std::vector<std::byte> bytes = encode(sample_head());
+  bytes.insert(bytes.end() - 8, 3, std::byte{1});
+  wire::store(bytes.data() + bytes.size() - 8,
+              wire::checksum_of(ByteView(bytes).first(bytes.size() - 8), wire::load<std::uint64_t>(bytes.data())));
+  const auto refused = decode_snapshot_head(bytes);
+  ASSERT_FALSE(refused);
+  EXPECT_EQ(refused.error().code, ErrorCode::wrong_version);
+}
+
 }  // namespace
 }  // namespace keel
