@@ -80,6 +80,7 @@ bool Node::Impl::is_ready(const Entry& entry) {
 // Cuts an append request before its first entry without data, and holds back the rest. Returns whether Raft gets the
 // message now.
 bool Node::Impl::pass_gate(Message& message) {
+  if (std::holds_alternative<VoteRequest>(message.body)) gate_census.announce_soon();
   auto* const request = std::get_if<AppendRequest>(&message.body);
   if (pilot.gate == nullptr || request == nullptr || message.term < raft.term()) return true;
   gate.drop_before(message.term);
@@ -128,6 +129,7 @@ void Node::Impl::release_held() {
 void Node::Impl::tend_gate() {
   if (pilot.gate == nullptr) return;
   const Instant now = executor.now();
+  announce_gate();
   check_log_for_data();
   // The data may have come in another way, or a snapshot with the entry.
   if (!gate.held.empty() && may_enter(gate.held.begin()->second.entries().front())) release_held();
@@ -146,6 +148,29 @@ void Node::Impl::tend_gate() {
   if (gate.checking || gate.next_to_check <= last_index_at_start || gate.log_start == raft.log().first()) return;
   gate.log_start = raft.log().first();
   pilot.gate->log_starts_at(gate.log_start);
+}
+
+// Often enough for a member that has just started to know of the gate before it can be elected.
+void Node::Impl::announce_gate() {
+  if (!gate_census.take_announcement(executor.now(), raft.options().election_timeout / 2)) return;
+  for (const Member& member : raft.configurations().current()->members) {
+    if (member.id != options.raft.id) outbox.send(to_peer(member.id, GateCensus::announcement()), nullptr);
+  }
+}
+
+// On a node without a gate: a voter that has one. Otherwise `nobody`.
+NodeId Node::Impl::gated_voter() const {
+  return pilot.gate == nullptr ? gate_census.gated_voter(raft.cluster()) : nobody;
+}
+
+// Why this leader must not append an entry of this kind: see GateCensus.
+std::optional<Error> Node::Impl::check_gate_for(EntryKind kind) const {
+  const NodeId gated = gated_voter();
+  if (gated == nobody || !can_have_data(kind)) return std::nullopt;
+  return Error{ErrorCode::no_leader,
+               fmt::format("node {} leads, but has no gate to check the data of commands; try again when a node with a "
+                           "gate leads, such as node {}, or give this node a gate",
+                           options.raft.id.value(), gated.value())};
 }
 
 void Node::Impl::end_late_calls(Instant now) {

@@ -18,10 +18,12 @@ Fitness Node::Impl::fitness() {
       lacks_data(applier.position()))
     return Fitness::loading;
   check_free_bytes();
-  const bool has_space = raft.role() == RoleName::leader ? !disk_full : free_bytes() >= free_bytes_to_lead();
+  const bool has_space =
+      raft.role() == RoleName::leader ? !disk_full : free_bytes_for_commands() >= free_bytes_to_lead();
   if (!has_space) return Fitness::full;
   const bool lacks_snapshot = has_snapshots() && raft.log().base().index > Index(1) && !snapshots.has_readable();
-  return unreadable_from || lacks_snapshot ? Fitness::damaged : Fitness::fit;
+  const bool lacks_gate = gated_voter() != nobody && raft.cluster().can_lead(options.raft.id);
+  return unreadable_from || lacks_snapshot || lacks_gate ? Fitness::damaged : Fitness::fit;
 }
 
 // Why this node applies nothing for now, although it learns of commits; null if it does apply. Callers would wait for
@@ -41,8 +43,8 @@ std::uint64_t Node::Impl::free_bytes_to_lead() const {
 // Reports a full disk before the first command is refused, and reports when there is space again.
 void Node::Impl::check_free_bytes() {
   if (disk_full) {
-    if (free_bytes() >= free_bytes_to_lead()) set_disk_full(false);
-  } else if (raft.role() == RoleName::leader && free_bytes() < options.min_free_bytes) {
+    if (free_bytes_for_commands() >= free_bytes_to_lead()) set_disk_full(false);
+  } else if (raft.role() == RoleName::leader && free_bytes_for_commands() < options.min_free_bytes) {
     set_disk_full(true);
   }
 }

@@ -16,6 +16,7 @@
 #include "node/forwarded_changes.hpp"
 #include "node/forwards.hpp"
 #include "node/gate.hpp"
+#include "node/gate_census.hpp"
 #include "node/log_clock.hpp"
 #include "node/membership.hpp"
 #include "node/outbox.hpp"
@@ -71,7 +72,7 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   void call_at_stop(Call call);
   void receive(PeerMessage message, ReplyPath path);
   void receive_raft_message(Message message, const Route* route);
-  [[nodiscard]] bool has_space_for(const Message& message);
+  [[nodiscard]] bool has_space_for(Message& message);
   [[nodiscard]] std::uint64_t free_bytes();
   [[nodiscard]] PeerMessage to_peer(NodeId to, decltype(PeerMessage::body) body);
 
@@ -97,7 +98,7 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   // submit.cpp: incoming commands.
   void submit(ByteView bytes, SubmitOptions submitted, Completion<Applied> done);
   [[nodiscard]] std::optional<Error> check_command(ByteView bytes, const SubmitOptions& submitted) const;
-  [[nodiscard]] std::optional<Error> check_space_for(std::size_t bytes);
+  [[nodiscard]] std::optional<Error> check_space_for(EntryKind kind, ByteView command);
   Result<LogPosition> propose(EntryKind kind, Payload payload, Envelope envelope, std::optional<Term> expected);
   [[nodiscard]] std::optional<Error> check_forwarded_bytes(std::size_t bytes) const;
   [[nodiscard]] Error not_leader_error() const;
@@ -127,6 +128,9 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   void want_held_data();
   void release_held();
   void tend_gate();
+  void announce_gate();
+  [[nodiscard]] NodeId gated_voter() const;
+  [[nodiscard]] std::optional<Error> check_gate_for(EntryKind kind) const;
   void end_late_calls(Instant now);
   void fetch_data(LogPosition position);
   void data_fetched(LogPosition position, Result<void> fetched);
@@ -159,7 +163,9 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
 
   // snapshots.cpp: taking, keeping and restoring snapshots.
   void tend_snapshots();
+  [[nodiscard]] std::optional<Instant> snapshot_deadline() const;
   void replace_unreadable();
+  void compact_to(const LogBase& base);
   [[nodiscard]] bool needs_snapshot();
   [[nodiscard]] bool is_log_half_full() const;
   [[nodiscard]] bool has_snapshots() const { return pilot.snapshots != nullptr && !snapshots.unsupported; }
@@ -167,7 +173,9 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   void snapshot_saved(const SnapshotInfo& saved);
   void snapshot_failed(const Error& why);
   void drop_old_snapshots();
+  [[nodiscard]] bool is_in_use(Index index) const;
   void drop_snapshot(Index index);
+  void remove_obsolete(Index up_to);
   void remove_from_store(Index index);
   void retry_removal();
   void take_snapshot(Completion<Index> done);
@@ -178,11 +186,26 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   void install(const SnapshotInfo& info);
   void log_replaced();
   void restore_if_due();
+  [[nodiscard]] std::unique_ptr<SnapshotSource> source_for(const std::shared_ptr<SnapshotRestore>& attempt);
+  void end_restore(const std::shared_ptr<SnapshotRestore>& attempt, const Result<void>& result);
   void restored(const SnapshotInfo& info);
-  void restore_failed(const SnapshotInfo& info, const Error& why);
+  void restore_failed(const SnapshotRestore& attempt, const Error& why);
   void lose_state(const Error& why);
   template <class T, class Call>
   Result<T> call_machine(Call call);
+
+  // snapshot_space.cpp: freeing space for the log and for snapshots.
+  void tend_space();
+  [[nodiscard]] bool may_make_room() const;
+  void make_room();
+  void end_making_room(bool has_freed);
+  [[nodiscard]] Instant space_settles_at() const;
+  void prepare_space_for_save();
+  void set_space_aside();
+  [[nodiscard]] bool frees_space(EntryKind kind, ByteView command);
+  [[nodiscard]] bool refuse_entries(AppendRequest& append);
+  [[nodiscard]] Instant snapshot_did_not_fit(const Error& why, bool is_own);
+  [[nodiscard]] std::uint64_t free_bytes_for_commands() { return snapshots.space.allowed(free_bytes()); }
 
   // scrub.cpp: looking for damage.
   void start_scrubbing();
@@ -199,14 +222,16 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   void offer_on_request(NodeId peer, Index first_useful);
   void handle_snapshot_offer(NodeId from, const SnapshotOffer& offer);
   void receive_snapshot(NodeId from, const SnapshotOffer& offer, LogBase base);
+  void snapshot_received(const SnapshotTransfer& transfer, const SnapshotInfo& saved);
+  void receipt_failed(const SnapshotTransfer& transfer, const Error& why);
   void snapshot_arrived(const SnapshotInfo& info);
-  void request_part(SnapshotTransfer& transfer);
-  void handle_snapshot_part(const SnapshotPart& part);
+  void handle_snapshot_part(NodeId from, const SnapshotPart& part);
   void continue_snapshot_transfer();
   void end_snapshot_transfer(Error why);
   void handle_snapshot_request(NodeId from, const SnapshotRequest& request);
   void answer_snapshot_requests();
-  void send_snapshot_part(NodeId to, const SnapshotRequest& request);
+  void read_snapshot_part(NodeId to, const SnapshotRequest& request, Bytes so_far, int reads_left);
+  void send_snapshot_part(NodeId to, const SnapshotRequest& request, ByteView bytes);
 
   // lead.cpp: Raft's events, leadership transfers, reads.
   void handle_raft_event(const RaftEvent& event);
@@ -279,6 +304,7 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   SentChangeReplies sent_change_replies;
   Reads reads;
   Gate gate;
+  GateCensus gate_census;
   Applier applier;
   Transfers transfers;
   Snapshots snapshots;

@@ -206,7 +206,7 @@ void Node::Impl::arm_timer() {
   if (!runs()) return;
   std::optional<Instant> next = raft.next_deadline();
   for (const auto due : {commands.next_deadline(), forwards.next_deadline(), forwarded_changes.next_deadline(),
-                         reads.next_deadline(), transfers.next_deadline(), introduction_due, snapshots.next_answer(),
+                         reads.next_deadline(), transfers.next_deadline(), introduction_due, snapshot_deadline(),
                          gate.due, members_change ? std::optional(members_change->deadline) : std::nullopt}) {
     if (due) next = next ? std::min(*next, *due) : *due;
   }
@@ -257,6 +257,7 @@ void Node::Impl::receive(PeerMessage message, ReplyPath path) {
     if (admitted && peers.notes().founding == 0 && from == raft.leader()) learn_founding(message.sender.founding);
   });
   if (!admitted || !runs()) return;
+  gate_census.observe(message);
   if (auto* protocol = std::get_if<Message>(&message.body)) {
     if (protocol->from != from) return reject(from, name_of(protocol->body), RejectReason::malformed);
     feed([&] { receive_raft_message(std::move(*protocol), through); });
@@ -269,7 +270,7 @@ void Node::Impl::receive(PeerMessage message, ReplyPath path) {
   } else if (const auto* wanted = std::get_if<SnapshotRequest>(&message.body)) {
     feed([&] { handle_snapshot_request(from, *wanted); });
   } else if (const auto* part = std::get_if<SnapshotPart>(&message.body)) {
-    feed([&] { handle_snapshot_part(*part); });
+    feed([&] { handle_snapshot_part(from, *part); });
   } else if (const auto* change = std::get_if<ChangeRequest>(&message.body)) {
     feed([&] { handle_change_request(from, *change); });
   } else if (const auto* outcome = std::get_if<ChangeReply>(&message.body)) {
@@ -303,8 +304,8 @@ void Node::Impl::receive_raft_message(Message message, const Route* route) {
 // failed write. It also leaves later append requests without entries unanswered; otherwise its leader would resend the
 // commands again and again. Raft's own entries are small and always accepted, or no leader could become ready. A leader
 // stops at twice this reserve, so with equal disks no follower gets here.
-bool Node::Impl::has_space_for(const Message& message) {
-  const auto* append = std::get_if<AppendRequest>(&message.body);
+bool Node::Impl::has_space_for(Message& message) {
+  auto* append = std::get_if<AppendRequest>(&message.body);
   if (append == nullptr) return true;
   std::uint64_t bytes = 0;
   for (const Entry& entry : append->entries)
@@ -312,11 +313,12 @@ bool Node::Impl::has_space_for(const Message& message) {
   if (bytes == 0 && !append->entries.empty()) return true;
   const std::uint64_t wanted = bytes == 0 ? free_bytes_wanted : options.min_free_bytes / 2 + bytes;
   if (wanted == 0) return true;
-  const bool fits = free_bytes() >= wanted;
+  const bool fits = free_bytes_for_commands() >= wanted;
   if (fits) free_bytes_left = *free_bytes_left - bytes;
+  if (fits) snapshots.space.log_grew(bytes);
   if (!fits) set_disk_full(true);
   free_bytes_wanted = fits ? 0 : wanted;
-  return fits;
+  return fits || refuse_entries(*append);
 }
 
 // The store is asked once per turn; what the turn accepts is subtracted.

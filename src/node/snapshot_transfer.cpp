@@ -1,17 +1,31 @@
 // Sending a snapshot to a peer that needs entries which this log no longer has, and receiving one.
 //
 //   leader    SnapshotOffer      with each heartbeat, as long as the peer needs one
-//   receiver  SnapshotRequest    for the next piece, when it has stored the one before; repeated if no answer comes
+//   receiver  SnapshotRequest    for several pieces at a time (SnapshotWindow); repeated if no answer comes
 //   leader    SnapshotPart
 //
 // A node that has lost its state, but not its log, asks for an offer first: with a request for no bytes.
 //
-// The receiver decides the pace and remembers how far it got, so the sender keeps no state, any number of peers can read
-// the same snapshot, and a transfer continues after a broken connection.
+// The receiver decides the pace and remembers how far it got, so the sender keeps only open requests, any number of peers can
+// read the same snapshot, and a transfer continues after a broken connection.
 #include "node/impl.hpp"
 
 namespace keel {
 namespace {
+
+constexpr std::uint64_t max_window_bytes = 32u << 20;
+// A store may return fewer bytes than asked for. Each short answer costs the receiver a round trip.
+constexpr int max_reads_per_part = 32;
+
+// Gives the store what it waits for, if that is there.
+void feed_store(SnapshotTransfer& transfer) {
+  if (!transfer.waiting) return;
+  if (transfer.given_up) return std::exchange(transfer.waiting, nullptr)(std::unexpected(*transfer.given_up));
+  Bytes bytes = transfer.window.take_bytes(transfer.wanted_bytes);
+  if (bytes.empty() && transfer.offset < transfer.offer.bytes) return;
+  transfer.offset += bytes.size();
+  std::exchange(transfer.waiting, nullptr)(std::move(bytes));
+}
 
 SnapshotOffer offer_of(const SnapshotInfo& info) {
   const Payload genesis = encode(*info.base.genesis);
@@ -76,18 +90,23 @@ void Node::Impl::handle_snapshot_offer(NodeId from, const SnapshotOffer& offer) 
   const bool is_new = index > raft.commit() || (snapshots.lost_state && index >= raft.log().base().index);
   const bool is_needed = from == raft.leader() && is_new;
   if (pilot.snapshots == nullptr || !is_needed || snapshots.installing || machine_broken) return;
-  if (const SnapshotInfo* known = snapshots.find(offer.id)) return snapshot_arrived(*known);
+  // Its own one at this position has the same state, even if the bytes differ.
+  if (const SnapshotInfo* known = snapshots.find(offer.id.position)) return snapshot_arrived(*known);
   if (SnapshotTransfer* const current = snapshots.arriving.get()) {
-    const bool is_stuck =
-        current->waiting && executor.now() > current->waits_since + 4 * raft.options().election_timeout;
-    if (current->offer.id == offer.id)
-      current->from = from;
-    else if (is_stuck)
+    // A former leader may finish its transfer. If it has died, the election alone has taken longer than this.
+    const Duration timeout = raft.options().election_timeout;
+    const Duration patience = from == current->from ? 4 * timeout : timeout / 2;
+    if (current->offer.id == offer.id) {
+      if (std::exchange(current->from, from) != from) current->window.change_sender();
+    } else if (current->window.silence(executor.now()) > patience) {
       end_snapshot_transfer({ErrorCode::timed_out, "the sender of a snapshot no longer answers"});
+    }
     return;
   }
   if (snapshots.saving) *snapshots.saving = true;  // its place is needed; the next offer finds the store free
-  if (snapshots.saving || snapshots.dropping.contains(index) || executor.now() < snapshots.next_try) return;
+  if (snapshots.obsolete.erase(index) > 0) remove_from_store(index);  // a store has one snapshot per index
+  if (snapshots.saving || snapshots.dropping.contains(index) || executor.now() < snapshots.next_receipt) return;
+  if (snapshots.space.delays_saving(executor.now())) return;
   auto base = base_of(offer);
   const Term term = offer.id.position.term;
   const bool is_possible = base && base->genesis->cluster_id() == cluster && raft.is_possible(index) && term > Term();
@@ -96,35 +115,52 @@ void Node::Impl::handle_snapshot_offer(NodeId from, const SnapshotOffer& offer) 
 }
 
 void Node::Impl::receive_snapshot(NodeId from, const SnapshotOffer& offer, LogBase base) {
-  const auto transfer = std::make_shared<SnapshotTransfer>(SnapshotTransfer{.offer = offer, .from = from});
+  const SnapshotWindow::Limits limits{
+      .buffered_bytes = std::min<std::uint64_t>(max_window_bytes, raft.options().max_inflight_bytes),
+      .timeout = raft.options().election_timeout};
+  const auto transfer =
+      std::make_shared<SnapshotTransfer>(SnapshotTransfer{.offer = offer, .from = from, .window{offer.bytes, limits}});
   snapshots.arriving = transfer;
   auto read = [this, weak = alive(), transfer](std::size_t max_bytes, Completion<Bytes> done) {
     const auto self = weak.lock();
     if (self == nullptr || !runs()) return;
-    if (transfer->offset == transfer->offer.bytes) return done(Bytes());
     transfer->wanted_bytes = max_bytes;
     transfer->waiting = std::move(done);
-    transfer->waits_since = executor.now();
-    request_part(*transfer);
+    wake();
+    feed_store(*std::shared_ptr(transfer));  // the store may destroy this source
   };
-  pilot.snapshots->save(std::move(base), std::make_unique<FunctionSource>(std::move(read)),
-                        [this, weak = alive(), transfer, id = offer.id](Result<SnapshotInfo> saved) {
-                          const auto self = weak.lock();
-                          if (self == nullptr || !runs()) return;
-                          snapshots.arriving = nullptr;
-                          if (!saved && transfer->overtaken) return wake();
-                          if (!saved && saved.error().code == ErrorCode::exists) {
-                            // Its own one at this index has other bytes. The leader will offer this one again.
-                            return drop_snapshot(id.position.index), wake();
-                          }
-                          if (!saved) return snapshot_failed(saved.error());
-                          feed([&] {
-                            snapshots.stored.push_back(*saved);
-                            if (saved->checksum == id.checksum) return snapshot_arrived(*saved);
-                            drop_snapshot(id.position.index);
-                            snapshot_failed({ErrorCode::corrupt, "a snapshot was changed on its way from the leader"});
-                          });
-                        });
+  prepare_space_for_save();
+  pilot.snapshots->save(
+      std::move(base), std::make_unique<FunctionSource>(std::move(read)),
+      [this, weak = alive(), transfer](Result<SnapshotInfo> saved) {
+        const auto self = weak.lock();
+        if (self == nullptr || !runs()) return;
+        snapshots.arriving = nullptr;
+        feed([&] { saved ? snapshot_received(*transfer, *saved) : receipt_failed(*transfer, saved.error()); });
+      });
+}
+
+void Node::Impl::snapshot_received(const SnapshotTransfer& transfer, const SnapshotInfo& saved) {
+  if (saved.checksum != transfer.offer.id.checksum) {
+    remove_from_store(saved.base.position.index);  // it is a copy of nothing
+    return receipt_failed(transfer, {ErrorCode::corrupt, "a snapshot was changed on its way from the leader"});
+  }
+  snapshots.add(saved);
+  snapshots.space.saved(space_settles_at());
+  snapshot_arrived(saved);
+}
+
+// Waits only as long as the cause may last: after a sender has died, the next offer is taken at once.
+void Node::Impl::receipt_failed(const SnapshotTransfer& transfer, const Error& why) {
+  if (transfer.overtaken) return;
+  if (why.code == ErrorCode::overloaded) {
+    remove_obsolete(transfer.offer.id.position.index);
+    snapshots.next_receipt = snapshot_did_not_fit(why, false);
+    return;
+  }
+  const int timeouts = why.code == ErrorCode::timed_out ? 0 : why.code == ErrorCode::not_found ? 1 : 10;
+  snapshots.next_receipt = executor.now() + timeouts * raft.options().election_timeout;
+  events.record(SnapshotFailed{why});
 }
 
 // The snapshot is durable here. It replaces a log that ends before it, or the state that this node has lost. Otherwise
@@ -148,88 +184,83 @@ void Node::Impl::snapshot_arrived(const SnapshotInfo& info) {
   applier.skip_to(info.base.position.index);
 }
 
-void Node::Impl::request_part(SnapshotTransfer& transfer) {
-  transfer.asked = executor.now();
-  const std::size_t most = std::min<std::size_t>(transfer.part_bytes, transfer.wanted_bytes);
-  outbox.send(to_peer(transfer.from, SnapshotRequest{.id = transfer.offer.id,
-                                                     .offset = transfer.offset,
-                                                     .max_bytes = static_cast<std::uint32_t>(most)}),
-              nullptr);
-  wake();
-}
-
-void Node::Impl::handle_snapshot_part(const SnapshotPart& part) {
-  SnapshotTransfer* const transfer = snapshots.arriving.get();
-  if (transfer == nullptr || !transfer->waiting || part.id != transfer->offer.id || part.offset != transfer->offset)
-    return;  // a late or repeated answer
+void Node::Impl::handle_snapshot_part(NodeId from, const SnapshotPart& part) {
+  const std::shared_ptr<SnapshotTransfer> transfer = snapshots.arriving;
+  if (transfer == nullptr || transfer->given_up || part.id != transfer->offer.id) return;  // a late answer
+  if (part.offset < transfer->offset || (part.gone && from != transfer->from)) return;
   if (part.gone)
     return end_snapshot_transfer({ErrorCode::not_found, "the sender no longer has the snapshot that it was sending"});
-  if (part.bytes.empty() ||
-      part.bytes.size() > std::min<std::uint64_t>(transfer->wanted_bytes, transfer->offer.bytes - transfer->offset)) {
+  const std::uint64_t size = transfer->offer.bytes;
+  if (part.bytes.empty() || part.offset > size || part.bytes.size() > size - part.offset) {
     return end_snapshot_transfer({ErrorCode::corrupt, "a part of the leader's snapshot has an impossible size"});
   }
-  if (executor.now() < transfer->asked + raft.options().election_timeout / 8)
-    transfer->part_bytes = std::min(2 * transfer->part_bytes, SnapshotTransfer::most_part);
-  transfer->offset += part.bytes.size();
-  const ByteView bytes = part.bytes.bytes();
-  std::exchange(transfer->waiting, nullptr)(Bytes(bytes.begin(), bytes.end()));
+  transfer->window.receive(part.offset, part.bytes.bytes(), executor.now());
+  feed_store(*transfer);
 }
 
-// Asks again if no answer came: for less, because the network may be slow.
+// Runs once per turn.
 void Node::Impl::continue_snapshot_transfer() {
-  SnapshotTransfer* const transfer = snapshots.arriving.get();
-  if (transfer == nullptr || !transfer->waiting) return;
+  const std::shared_ptr<SnapshotTransfer> transfer = snapshots.arriving;
+  if (transfer == nullptr || transfer->given_up) return;
   if (raft.commit() >= transfer->offer.id.position.index && !snapshots.lost_state) {
     transfer->overtaken = true;
     return end_snapshot_transfer({ErrorCode::stopping, "the log has come further than this snapshot"});
   }
-  if (executor.now() < transfer->asked + raft.options().election_timeout) return;
-  transfer->part_bytes = std::max(transfer->part_bytes / 2, SnapshotTransfer::least_part);
-  request_part(*transfer);
+  for (const auto& [offset, bytes] : transfer->window.take_requests(executor.now())) {
+    outbox.send(
+        to_peer(transfer->from, SnapshotRequest{.id = transfer->offer.id, .offset = offset, .max_bytes = bytes}),
+        nullptr);
+  }
 }
 
 // The store then gives up what it has, and reports the error.
 void Node::Impl::end_snapshot_transfer(Error why) {
-  std::exchange(snapshots.arriving->waiting, nullptr)(std::unexpected(std::move(why)));
+  const std::shared_ptr<SnapshotTransfer> transfer = snapshots.arriving;
+  if (!transfer->given_up) transfer->given_up = std::move(why);
+  feed_store(*transfer);
 }
 
-// A peer that asks again, because its answer waits for too long, asks for less.
 void Node::Impl::handle_snapshot_request(NodeId from, const SnapshotRequest& request) {
-  snapshots.requests[from] = request;
-  answer_snapshot_requests();
+  if (pilot.snapshots == nullptr) return send_snapshot_part(from, request, {});
+  if (request.max_bytes == 0) return offer_on_request(from, request.id.position.index);
+  snapshots.requests.add(from, request);
 }
 
+// Runs once per turn.
 void Node::Impl::answer_snapshot_requests() {
-  while (!snapshots.requests.empty() && executor.now() >= snapshots.next_part) {
-    // The next peer after the one that was answered last, so that each gets its share.
-    auto next = snapshots.requests.upper_bound(snapshots.last_served);
-    if (next == snapshots.requests.end()) next = snapshots.requests.begin();
-    const auto [peer, request] = *next;
-    snapshots.requests.erase(next);
-    snapshots.last_served = peer;
-    send_snapshot_part(peer, request);
+  while (const auto due = snapshots.requests.take(executor.now(), options.snapshot_bytes_per_second)) {
+    const SnapshotInfo* const info = snapshots.find(due->request.id.position);
+    if (info == nullptr || info->checksum != due->request.id.checksum) {
+      send_snapshot_part(due->peer, due->request, {});
+    } else {
+      snapshots.served[info->base.position.index] = executor.now();
+      read_snapshot_part(due->peer, due->request, {}, max_reads_per_part);
+    }
   }
 }
 
-void Node::Impl::send_snapshot_part(NodeId to, const SnapshotRequest& request) {
-  const auto answer = [this, to, request](const Result<Bytes>& bytes) {
-    outbox.send(to_peer(to, SnapshotPart{.id = request.id,
-                                         .offset = request.offset,
-                                         .gone = !bytes,
-                                         .bytes = bytes ? Payload::copy_of(*bytes) : Payload()}),
-                nullptr);
-  };
-  if (pilot.snapshots != nullptr && request.max_bytes == 0) return offer_on_request(to, request.id.position.index);
-  const SnapshotInfo* const info = pilot.snapshots == nullptr ? nullptr : snapshots.find(request.id);
-  if (info == nullptr) return answer(fail(ErrorCode::not_found, ""));
-  const Index index = info->base.position.index;
-  std::uint64_t bytes = std::min(request.max_bytes, SnapshotTransfer::most_part);
-  if (const std::uint64_t limit = options.snapshot_bytes_per_second; limit > 0) {
-    bytes = std::min(bytes, std::max<std::uint64_t>(limit / 8, SnapshotTransfer::least_part));  // in small steps
-    snapshots.next_part = executor.now() + Duration(std::chrono::seconds(1)) * bytes / limit;
-  }
-  snapshots.served[index] = executor.now();
-  read_snapshot(index, request.offset, bytes, answer);
+void Node::Impl::read_snapshot_part(NodeId to, const SnapshotRequest& request, Bytes so_far, int reads_left) {
+  const std::size_t have = so_far.size();
+  read_snapshot(request.id.position.index, request.offset + have, request.max_bytes - have,
+                [this, to, request, so_far = std::move(so_far), reads_left](const Result<Bytes>& more) mutable {
+                  if (more) so_far.insert(so_far.end(), more->begin(), more->end());
+                  const SnapshotInfo* const info = snapshots.find(request.id.position);
+                  const bool has_more =
+                      more && !more->empty() && info != nullptr && request.offset + so_far.size() < info->bytes;
+                  if (has_more && so_far.size() < request.max_bytes && reads_left > 1)
+                    return read_snapshot_part(to, request, std::move(so_far), reads_left - 1);
+                  send_snapshot_part(to, request, so_far);
+                });
+}
+
+// Without bytes, the part says that the snapshot is gone.
+void Node::Impl::send_snapshot_part(NodeId to, const SnapshotRequest& request, ByteView bytes) {
+  snapshots.requests.answered(to);
+  outbox.send(to_peer(to, SnapshotPart{.id = request.id,
+                                       .offset = request.offset,
+                                       .gone = bytes.empty(),
+                                       .bytes = bytes.empty() ? Payload() : Payload::copy_of(bytes)}),
+              nullptr);
 }
 
 }  // namespace keel

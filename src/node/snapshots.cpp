@@ -15,11 +15,13 @@ constexpr std::size_t kept_snapshots = 2;
 bool is_half_full(const LogStats& log) { return std::max(log.left, log.free_bytes) < log.bytes; }
 
 // A snapshot is worth its cost when the log has grown by as much as the state is large: then snapshots at most double
-// what is written. Long before the log is full, one is taken in any case.
-bool is_worth_a_snapshot(const SnapshotSituation& now, const NodeOptions& options) {
+// what is written. Long before the log is full, one is taken in any case. A second one is taken before the log can use
+// up the space for it: from then on, the older one holds the place of the next.
+bool is_worth_a_snapshot(const SnapshotSituation& now, std::size_t stored, const NodeOptions& options) {
   if (now.log_bytes >= std::max(options.snapshot_log_bytes, now.snapshot_bytes)) return true;
   if (options.snapshot_interval > Duration() && now.age >= options.snapshot_interval) return true;
   if (now.log_bytes < options.snapshot_log_bytes / 64) return false;
+  if (stored == 1 && std::max(now.log.left, now.log.free_bytes) / 2 < now.snapshot_bytes) return true;
   return is_half_full(now.log) && now.log_bytes >= now.log.bytes / 8;
 }
 
@@ -30,6 +32,8 @@ void Node::Impl::tend_snapshots() {
   if (pilot.snapshots == nullptr) return;
   retry_removal();
   replace_unreadable();
+  tend_space();
+  if (snapshots.has_state() && !machine_broken) remove_obsolete(applier.applied());
   answer_snapshot_callers();
   if (needs_snapshot()) save_snapshot();
   offer_snapshots();
@@ -38,19 +42,34 @@ void Node::Impl::tend_snapshots() {
   continue_snapshot_transfer();
 }
 
+std::optional<Instant> Node::Impl::snapshot_deadline() const {
+  const SnapshotTransfer* const transfer = snapshots.arriving.get();
+  std::optional<Instant> next = snapshots.requests.next_deadline();
+  for (const auto due : {transfer != nullptr && !transfer->given_up ? transfer->window.next_deadline() : std::nullopt,
+                         may_make_room() ? snapshots.space.next_deadline(executor.now()) : std::nullopt}) {
+    if (due) next = std::min(*due, next.value_or(*due));
+  }
+  return next;
+}
+
 // An entry that cannot be read is not needed any more once a snapshot contains it: a peer then gets the snapshot. Older
 // snapshots cannot be continued without the entry.
 void Node::Impl::replace_unreadable() {
   if (!unreadable_from) return;
   const auto useful = std::ranges::find_if(snapshots.stored, [this](const SnapshotInfo& each) {
-    return each.base.position.index >= *unreadable_from && each.base.position.index <= reported_applied;
+    const Index index = each.base.position.index;
+    return index >= *unreadable_from && index <= reported_applied && !snapshots.unreadable.contains(index);
   });
   if (useful == snapshots.stored.end()) return;
-  const LogBase base = useful->base;
+  compact_to(LogBase(useful->base));
+  unreadable_from.reset();
+}
+
+// Gives up everything before the stored snapshot with this base.
+void Node::Impl::compact_to(const LogBase& base) {
   while (snapshots.stored.front().base.position.index < base.position.index)
     drop_snapshot(snapshots.stored.front().base.position.index);
   raft.compact(base);
-  unreadable_from.reset();
 }
 
 bool Node::Impl::needs_snapshot() {
@@ -59,9 +78,10 @@ bool Node::Impl::needs_snapshot() {
   if (applier.is_applying() || applier.position() != applier.applied() || applier.position() <= snapshots.newest())
     return false;
   if (applier.position() < reported_applied) return false;  // it was restored from an older snapshot
-  if (snapshots.dropping.contains(applier.position())) return false;
+  if (snapshots.dropping.contains(applier.position()) || snapshots.space.delays_saving(executor.now())) return false;
   if (!snapshots.callers.empty()) return true;
   if (executor.now() < snapshots.next_try) return false;
+  if (snapshots.space.wants_snapshot()) return true;
   if (unreadable_from && applier.position() >= *unreadable_from) return true;
   if (snapshots.wanted > snapshots.newest() && applier.position() >= snapshots.wanted) return true;
   if (snapshots.stored.empty() && raft.log().base().index > Index()) return true;  // a peer may need one
@@ -72,7 +92,7 @@ bool Node::Impl::needs_snapshot() {
                               .snapshot_bytes = is_first ? 0 : snapshots.stored.back().bytes,
                               .age = std::max<Duration>(last_command_time - last_taken, Duration()),
                               .log = pilot.log.stats()};
-  if (!options.snapshot_policy) return is_worth_a_snapshot(now, options);
+  if (!options.snapshot_policy) return is_worth_a_snapshot(now, snapshots.stored.size(), options);
   try {
     return options.snapshot_policy(now);
   } catch (const std::exception& e) {
@@ -99,55 +119,86 @@ void Node::Impl::save_snapshot() {
     machine->read(max_bytes, std::move(done));
   };
   snapshots.saving = abandoned;
-  snapshots.log_bytes = 0;
+  prepare_space_for_save();
+  set_space_aside();
   pilot.snapshots->save(std::move(base), std::make_unique<FunctionSource>(std::move(read)),
-                        [this, weak = alive(), abandoned](Result<SnapshotInfo> saved) {
+                        [this, weak = alive(), abandoned, covered = snapshots.log_bytes](Result<SnapshotInfo> saved) {
                           const auto self = weak.lock();
                           if (self == nullptr || !runs()) return;
                           snapshots.saving = nullptr;
-                          if (saved) return feed([&] { snapshot_saved(*saved); });
-                          if (!*abandoned) snapshot_failed(saved.error());
                           wake();
+                          if (saved) {
+                            snapshots.log_bytes -= std::min(snapshots.log_bytes, covered);
+                            guard([&] { snapshot_saved(*saved); });
+                          } else if (saved.error().code == ErrorCode::overloaded) {
+                            snapshots.next_try = snapshot_did_not_fit(saved.error(), true);
+                          } else if (*abandoned) {
+                            snapshots.space.failed_otherwise();
+                          } else {
+                            snapshot_failed(saved.error());
+                          }
                         });
 }
 
 void Node::Impl::snapshot_saved(const SnapshotInfo& saved) {
-  snapshots.stored.push_back(saved);
+  snapshots.add(saved);
+  snapshots.space.saved(space_settles_at());
   events.record(SnapshotSaved{saved.base.position.index, saved.bytes});
   drop_old_snapshots();
 }
 
 void Node::Impl::snapshot_failed(const Error& why) {
   snapshots.next_try = executor.now() + 10 * raft.options().election_timeout;
+  snapshots.space.failed_otherwise();
   if (why.code != ErrorCode::unsupported) events.record(SnapshotFailed{why});
-  for (SnapshotCaller& caller : std::exchange(snapshots.callers, {}))
-    completions.add<Index>(std::move(caller.done), std::unexpected(why));
+  snapshots.end_callers(why, completions);
   wake();
 }
 
-// Keeps the newest two, and those that peers are reading unless space is short. The log keeps everything after the oldest
+// Keeps the newest two, and those that are in use unless space is short. The log keeps everything after the oldest
 // that stays, so a peer that has received any of them can continue from the log.
 void Node::Impl::drop_old_snapshots() {
   const bool is_short = is_log_half_full();
   while (!is_short && snapshots.stored.size() > kept_snapshots && !snapshots.unreadable.empty())
     drop_snapshot(*snapshots.unreadable.begin());  // rather than an older one that can be read
-  const Instant recently = executor.now() - 4 * raft.options().election_timeout;
   std::vector<Index> useless;
   for (std::size_t i = 0; i + kept_snapshots < snapshots.stored.size(); ++i) {
     const Index index = snapshots.stored[i].base.position.index;
-    const auto served = snapshots.served.find(index);
-    if (served == snapshots.served.end() || served->second <= recently || is_short) useless.push_back(index);
+    if (is_short || !is_in_use(index)) useless.push_back(index);
   }
   for (const Index index : useless)
     drop_snapshot(index);
   if (snapshots.stored.size() >= kept_snapshots) raft.compact(snapshots.stored.front().base);
 }
 
+// Whether somebody reads this snapshot, or a peer that may have received it still catches up from the log after it.
+bool Node::Impl::is_in_use(Index index) const {
+  const auto served = snapshots.served.find(index);
+  if (served == snapshots.served.end()) return false;
+  const Instant now = executor.now();
+  const Duration timeout = raft.options().election_timeout;
+  if (now < served->second + 4 * timeout) return true;
+  const auto* leader = std::get_if<Leader>(&raft.role_state());
+  const Index oldest_kept = snapshots.stored[snapshots.stored.size() - kept_snapshots].base.position.index;
+  return leader != nullptr && std::ranges::any_of(leader->peers, [&](const Progress& peer) {
+           return now < peer.last_heard + timeout && peer.match >= index && peer.match < oldest_kept;
+         });
+}
+
+// The node no longer uses this snapshot. It stays in the store until `remove_obsolete`.
 void Node::Impl::drop_snapshot(Index index) {
   snapshots.served.erase(index);
   snapshots.unreadable.erase(index);
+  snapshots.unloadable.erase(index);
   std::erase_if(snapshots.stored, [&](const SnapshotInfo& each) { return each.base.position.index == index; });
-  if (!snapshots.dropping.contains(index)) remove_from_store(index);
+  if (!snapshots.dropping.contains(index)) snapshots.obsolete.insert(index);
+}
+
+// Even a snapshot that is damaged or does not fit the log may be the last copy of its state. So it is removed only when the
+// state up to `up_to` is known to exist elsewhere: in the state machine, or on a leader that offers it.
+void Node::Impl::remove_obsolete(Index up_to) {
+  while (!snapshots.obsolete.empty() && *snapshots.obsolete.begin() <= up_to)
+    remove_from_store(snapshots.obsolete.extract(snapshots.obsolete.begin()).value());
 }
 
 // A snapshot that stayed in the store would waste its space, and no other could be saved at its index.
@@ -245,39 +296,54 @@ void Node::Impl::log_replaced() {
 void Node::Impl::restore_if_due() {
   if (!snapshots.installing || snapshots.reset || snapshots.restoring || applier.is_applying() || machine_broken)
     return;
-  snapshots.restoring = true;
-  const SnapshotInfo info = *snapshots.installing;
-  const Index index = info.base.position.index;
-  // The machine may go on reading after this node has stopped.
-  auto read = [this, weak = alive(), index, offset = std::make_shared<std::uint64_t>()](std::size_t max_bytes,
-                                                                                        Completion<Bytes> done) {
-    const auto self = weak.lock();
-    if (self == nullptr || !runs()) return;
-    pilot.snapshots->read(index, *offset, max_bytes,
-                          [offset = std::weak_ptr(offset), done = std::move(done)](Result<Bytes> bytes) mutable {
-                            const auto at = offset.lock();
-                            if (at == nullptr) return;
-                            if (bytes) *at += bytes->size();
-                            done(std::move(bytes));
-                          });
-  };
+  const auto attempt = std::make_shared<SnapshotRestore>(SnapshotRestore{*snapshots.installing});
+  snapshots.restoring = attempt;
   const auto begun = call_machine<void>([&]() -> Result<void> {
-    pilot.machine.restore(std::make_unique<FunctionSource>(std::move(read)), index,
-                          [this, weak = alive(), info](const Result<void>& restored) {
-                            const auto self = weak.lock();
-                            if (self == nullptr || !runs() || !snapshots.restoring) return;
-                            guard([&] { restored ? this->restored(info) : restore_failed(info, restored.error()); });
-                            wake();
+    pilot.machine.restore(source_for(attempt), attempt->info.base.position.index,
+                          [this, weak = alive(), attempt](const Result<void>& restored) {
+                            if (const auto self = weak.lock()) end_restore(attempt, restored);
                           });
     return {};
   });
-  if (!begun) restore_failed(info, begun.error());
+  if (!begun) end_restore(attempt, begun);
+}
+
+// The machine may go on reading after this node has stopped. It does its work, and may throw, in the completions of its
+// reads.
+std::unique_ptr<SnapshotSource> Node::Impl::source_for(const std::shared_ptr<SnapshotRestore>& attempt) {
+  const auto offset = std::make_shared<std::uint64_t>();  // lives as long as the source
+  auto pass_on = [this, weak = alive(), attempt, offset = std::weak_ptr(offset)](Result<Bytes> bytes,
+                                                                                 Completion<Bytes>& done) {
+    const auto self = weak.lock();
+    const auto at = offset.lock();
+    if (self == nullptr || at == nullptr) return;
+    if (bytes) *at += bytes->size();
+    if (!bytes && bytes.error().code == ErrorCode::corrupt) attempt->is_damaged = true;
+    const auto taken = call_machine<void>([&]() -> Result<void> {
+      done(std::move(bytes));
+      return {};
+    });
+    if (!taken) end_restore(attempt, taken);
+  };
+  return std::make_unique<FunctionSource>(
+      [this, weak = alive(), attempt, offset, pass_on](std::size_t max_bytes, Completion<Bytes> done) {
+        const auto self = weak.lock();
+        if (self == nullptr || !runs()) return;
+        pilot.snapshots->read(
+            attempt->info.base.position.index, *offset, max_bytes,
+            [pass_on, done = std::move(done)](Result<Bytes> bytes) mutable { pass_on(std::move(bytes), done); });
+      });
+}
+
+void Node::Impl::end_restore(const std::shared_ptr<SnapshotRestore>& attempt, const Result<void>& result) {
+  if (!runs() || snapshots.restoring != attempt) return;
+  snapshots.restoring = nullptr;
+  snapshots.installing.reset();
+  feed([&] { result ? restored(attempt->info) : restore_failed(*attempt, result.error()); });
 }
 
 void Node::Impl::restored(const SnapshotInfo& info) {
   const Index index = info.base.position.index;
-  snapshots.restoring = false;
-  snapshots.installing.reset();
   snapshots.lost_state = false;
   snapshots.log_bytes = 0;
   applier.restored(index);
@@ -285,19 +351,29 @@ void Node::Impl::restored(const SnapshotInfo& info) {
   events.record(SnapshotRestored{index, info.bytes});
 }
 
-// The state machine's state is undefined now, so only another snapshot can help.
-void Node::Impl::restore_failed(const SnapshotInfo& info, const Error& why) {
-  const Index index = info.base.position.index;
-  snapshots.restoring = false;
-  snapshots.installing.reset();
+// The state machine's state is undefined now, so only another snapshot can help. One that is not damaged is always kept:
+// another release of the program, or a repaired disk, may be able to load it.
+void Node::Impl::restore_failed(const SnapshotRestore& attempt, const Error& why) {
+  const Index index = attempt.info.base.position.index;
   events.record(SnapshotFailed{why});
-  if (why.code == ErrorCode::corrupt) drop_snapshot(index);
+  if (attempt.is_damaged) {
+    drop_snapshot(index);
+  } else if (snapshots.has(index)) {
+    snapshots.unreadable.insert(index);
+    snapshots.unloadable.insert(index);
+  }
   for (auto each = snapshots.stored.rbegin(); each != snapshots.stored.rend(); ++each) {
     if (each->base.position.index < index && each->base.position.index >= raft.log().base().index)
       return install(*each);
   }
-  if (why.code == ErrorCode::corrupt && !is_alone(raft)) return lose_state(why);
-  machine_failed(index, {why.code, "cannot restore the state machine from its snapshot: " + why.message});
+  if (snapshots.unloadable.empty() && !is_alone(raft)) return lose_state(why);
+  const std::string advice = snapshots.unloadable.empty()
+                                 ? std::string()
+                                 : fmt::format(
+                                       "; the snapshot at entry {} is not known to be damaged, and was kept: start a "
+                                       "release that can load it, or check the disk",
+                                       snapshots.unloadable.rbegin()->value());
+  machine_failed(index, {why.code, "cannot restore the state machine from its snapshot: " + why.message + advice});
 }
 
 // The log is intact, so this node goes on voting and storing entries. Nothing is applied until a snapshot has come from the

@@ -12,6 +12,9 @@
 #include "keel/raft/output.hpp"
 #include "keel/wire/peer_message.hpp"
 #include "node/completion_queue.hpp"
+#include "node/snapshot_requests.hpp"
+#include "node/snapshot_space.hpp"
+#include "node/snapshot_window.hpp"
 
 namespace keel {
 
@@ -28,22 +31,23 @@ class FunctionSource final : public SnapshotSource {
   Read read_;
 };
 
-// A snapshot that another member sends. The store saves it like any other source, and each of its reads becomes a request
-// to that member. So it arrives no faster than it can be stored, and needs memory for one piece.
+// A snapshot that another member sends. The store saves it like any other source, whose reads are served from the window.
+// So it arrives no faster than it can be stored, and needs memory for one window.
 struct SnapshotTransfer {
   SnapshotOffer offer;
   NodeId from;
-  std::uint64_t offset = 0;               // of the next piece
-  std::size_t wanted_bytes = 0;           // the most that the store takes
-  std::uint32_t part_bytes = first_part;  // the most to ask for: adapts to the speed of the network
-  bool overtaken = false;                 // the log has come further meanwhile
-  Completion<Bytes> waiting = nullptr;    // empty while the store works on the piece before
-  Instant asked{};                        // when the last request was sent
-  Instant waits_since{};                  // when the store asked for the next piece
+  SnapshotWindow window;
+  std::uint64_t offset = 0;             // of the next byte for the store
+  std::size_t wanted_bytes = 0;         // the most that the store takes
+  Completion<Bytes> waiting = nullptr;  // empty while the store works on the piece before
+  std::optional<Error> given_up = {};   // the store's next read gets this error
+  bool overtaken = false;               // the log has come further meanwhile
+};
 
-  static constexpr std::uint32_t first_part = 64u << 10;
-  static constexpr std::uint32_t least_part = 4u << 10;
-  static constexpr std::uint32_t most_part = 1u << 20;
+// One attempt to restore the state machine.
+struct SnapshotRestore {
+  SnapshotInfo info;
+  bool is_damaged = false;  // the store has said so; an error of the state machine proves nothing about the bytes
 };
 
 // A caller of take_snapshot, who waits for a snapshot that includes this entry.
@@ -54,34 +58,41 @@ struct SnapshotCaller {
 
 // What a node knows about its snapshots.
 struct Snapshots {
-  std::vector<SnapshotInfo> stored;            // oldest first
-  std::map<Index, Instant> served;             // when each of them was last read, by a peer or a caller
-  std::set<Index> unreadable;                  // those of them for which a read has failed
-  std::map<Index, Instant> dropping;           // given up, but still in the store: when to try again to remove each
-  std::map<NodeId, SnapshotRequest> requests;  // the last one of each peer, while the limit on bytes lets it wait
-  NodeId last_served{};                        // the peer that was answered last
-  Instant next_part{};                         // when that limit allows to send again
-  std::uint64_t log_bytes = 0;                 // applied since the newest was taken
-  bool unsupported = false;                    // the state machine has none
-  std::shared_ptr<bool> saving;                // the state machine's snapshot is being saved; set it to abandon that
+  std::vector<SnapshotInfo> stored;   // oldest first
+  std::map<Index, Instant> served;    // when each of them was last read, by a peer or a caller
+  std::set<Index> unreadable;         // those of them for which a read or a restore has failed
+  std::set<Index> unloadable;         // those of them for which a restore has failed
+  std::set<Index> obsolete;           // given up, and kept in the store until the state machine has their state
+  std::map<Index, Instant> dropping;  // being removed from the store: when to try again to remove each
+  SnapshotRequests requests;
+  SnapshotSpace space;
+  std::uint64_t log_bytes = 0;   // applied since the newest was taken
+  bool unsupported = false;      // the state machine has none
+  std::shared_ptr<bool> saving;  // the state machine's snapshot is being saved; set it to abandon that
   std::vector<SnapshotCaller> callers;
   std::map<std::uint64_t, Completion<Bytes>> readers;  // of read_snapshot, by number
   std::uint64_t last_reader = 0;
-  Instant next_try{};  // after a failure
+  Instant next_try{};      // to save one, after a failure
+  Instant next_receipt{};  // to receive one, after a failure
+  Instant next_space_report{};
   Instant next_offer{};
   std::shared_ptr<SnapshotTransfer> arriving;
-  std::optional<SnapshotInfo> installing;  // the state machine will be restored from it
-  std::optional<WriteId> reset;            // the write that replaces the log, which comes first
-  bool restoring = false;                  // the state machine is reading it
-  bool lost_state = false;                 // none is intact, so the leader's is needed to restore the state machine
-  Index wanted;                            // a peer has lost its state, and its log starts after this entry
+  std::optional<SnapshotInfo> installing;      // the state machine will be restored from it
+  std::optional<WriteId> reset;                // the write that replaces the log, which comes first
+  std::shared_ptr<SnapshotRestore> restoring;  // the state machine is reading it
+  bool lost_state = false;                     // none is intact, so the leader's is needed to restore the state machine
+  Index wanted;                                // a peer has lost its state, and its log starts after this entry
 
   // Whether the state machine has a state that commands can be applied to.
   [[nodiscard]] bool has_state() const { return !installing && !lost_state; }
-  [[nodiscard]] const SnapshotInfo* find(const SnapshotId& id) const {
-    const auto found = std::ranges::find_if(
-        stored, [&](const SnapshotInfo& each) { return id == SnapshotId{each.base.position, each.checksum}; });
+  [[nodiscard]] const SnapshotInfo* find(LogPosition position) const {
+    const auto found =
+        std::ranges::find_if(stored, [&](const SnapshotInfo& each) { return each.base.position == position; });
     return found == stored.end() ? nullptr : &*found;
+  }
+  void add(const SnapshotInfo& info) {
+    const auto index_of = [](const SnapshotInfo& each) { return each.base.position.index; };
+    stored.insert(std::ranges::upper_bound(stored, index_of(info), {}, index_of), info);
   }
   [[nodiscard]] bool has_readable() const { return stored.size() > unreadable.size(); }
   // The newest readable one. Without one, the newest is worth another try. Requires one at `first_useful` or later.
@@ -94,12 +105,12 @@ struct Snapshots {
   [[nodiscard]] bool has(Index index) const {
     return std::ranges::any_of(stored, [index](const SnapshotInfo& each) { return each.base.position.index == index; });
   }
-  [[nodiscard]] std::optional<Instant> next_answer() const {
-    return requests.empty() ? std::nullopt : std::optional(next_part);
-  }
-  void end_all(const Error& why, CompletionQueue& completions) {
+  void end_callers(const Error& why, CompletionQueue& completions) {
     for (SnapshotCaller& caller : std::exchange(callers, {}))
       completions.add<Index>(std::move(caller.done), std::unexpected(why));
+  }
+  void end_all(const Error& why, CompletionQueue& completions) {
+    end_callers(why, completions);
     for (auto& [number, done] : std::exchange(readers, {}))
       completions.add<Bytes>(std::move(done), std::unexpected(why));
   }

@@ -37,7 +37,7 @@ void Node::Impl::submit(ByteView bytes, SubmitOptions submitted, Completion<Appl
   Result<LogPosition> position =
       std::unexpected(error(ErrorCode::stopping, "this node failed before the command was appended"));
   feed([&] {
-    if (auto no_space = check_space_for(bytes.size())) {
+    if (auto no_space = check_space_for(submitted.kind, bytes)) {
       position = std::unexpected(std::move(*no_space));
     } else {
       position = propose(submitted.kind, wire::copy_command(bytes),
@@ -94,12 +94,24 @@ std::optional<Error> Node::Impl::check_command(ByteView bytes, const SubmitOptio
   return std::nullopt;
 }
 
-std::optional<Error> Node::Impl::check_space_for(std::size_t bytes) {
-  if (free_bytes() >= options.min_free_bytes && free_bytes() - options.min_free_bytes >= bytes) return std::nullopt;
+// Commands that shrink the state may use a quarter of the reserve; followers accept entries until half of it is left.
+std::optional<Error> Node::Impl::check_space_for(EntryKind kind, ByteView command) {
+  const auto fits = [&](std::uint64_t free, std::uint64_t reserve) {
+    return free >= reserve && free - reserve >= command.size();
+  };
+  if (fits(free_bytes_for_commands(), options.min_free_bytes)) return std::nullopt;
   set_disk_full(true);
+  snapshots.space.log_refused(executor.now());
+  if (fits(free_bytes(), options.min_free_bytes - options.min_free_bytes / 4) && frees_space(kind, command))
+    return std::nullopt;
+  if (fits(free_bytes(), options.min_free_bytes)) {
+    return error(ErrorCode::overloaded,
+                 "the remaining disk space is kept for a snapshot, which does not fit yet; free disk space or delete "
+                 "data");
+  }
   return error(ErrorCode::overloaded, fmt::format("the log store has {} free bytes, and {} are kept in reserve "
                                                   "(min_free_bytes); free disk space or raise the store's limit",
-                                                  *free_bytes_left, options.min_free_bytes));
+                                                  free_bytes(), options.min_free_bytes));
 }
 
 std::optional<Error> Node::Impl::check_forwarded_bytes(std::size_t bytes) const {
@@ -135,6 +147,7 @@ Result<LogPosition> Node::Impl::propose(EntryKind kind, Payload payload, Envelop
     return std::unexpected(
         error(ErrorCode::no_leader, "this node is starting and has not yet read the end of its log"));
   }
+  if (auto refused = check_gate_for(kind)) return std::unexpected(std::move(*refused));
   const std::uint64_t bytes = payload.size() + wire::frame_header_max + wire::frame_checksum_size;
   envelope.wall_time = clock.stamp(raft.cluster());
   wire::set_envelope(payload, envelope);
@@ -144,6 +157,7 @@ Result<LogPosition> Node::Impl::propose(EntryKind kind, Payload payload, Envelop
     return position;
   }
   free_bytes_left = free_bytes() - std::min(free_bytes(), bytes);
+  snapshots.space.log_grew(bytes);
   return position;
 }
 
@@ -193,7 +207,8 @@ void Node::Impl::answer_forward(NodeId from, const ForwardRequest& request, cons
       return std::unexpected(std::move(*refused));
     }
     if (raft.role() != RoleName::leader) return std::unexpected(not_leader_error());
-    if (auto refused = check_space_for(request.command.size())) return std::unexpected(std::move(*refused));
+    if (auto refused = check_space_for(request.kind, request.command.bytes()))
+      return std::unexpected(std::move(*refused));
     const std::optional<Term> term =
         request.expected_term == Term() ? std::nullopt : std::optional(request.expected_term);
     // Copied, because a duplicate of the message that is delivered elsewhere may share its bytes.

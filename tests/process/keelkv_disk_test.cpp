@@ -253,5 +253,31 @@ TEST(KeelkvDisk, ASmallLogIsEnough) {
   EXPECT_EQ(again->call({"GET", "k0"}).value_or(RedisReply{}).text, write_of(0)[2]);
 }
 
+// The volume is smaller than the reserve that snapshots usually leave for the log.
+TEST(KeelkvDisk, DataThatHasOutgrownTheDiskCanBeDeleted) {
+  KeelkvCluster cluster(1, {"--segment-size", "1mb", "--max-log-bytes", "64mb"});
+  const SmallVolume volume(cluster.data(0));
+  if (!volume.is_ready()) GTEST_SKIP() << "this needs root: it mounts a small file system";
+  ASSERT_TRUE(cluster.start(0));
+  ASSERT_TRUE(cluster.await_leader());
+  const auto client = cluster.client(0);
+  const auto deadline = in(patience);
+  const auto insist = [&](const std::vector<std::string>& command) {
+    while (client->call(command).value_or(RedisReply{}).text != "OK") {
+      if (std::chrono::steady_clock::now() >= deadline) return false;
+    }
+    return true;
+  };
+  const std::string value(250'000, 'v');
+  const auto says_no_fit = [&] { return cluster.process(0).err().text().contains("not enough disk space"); };
+  for (int key = 0; !says_no_fit() && std::chrono::steady_clock::now() < deadline;) {
+    if (client->call({"SET", std::to_string(key), value}).value_or(RedisReply{}).text == "OK") ++key;
+  }
+  ASSERT_TRUE(says_no_fit());
+  ASSERT_TRUE(insist({"FLUSHALL"}));
+  for (int i = 0; i < 200; ++i)
+    ASSERT_TRUE(insist({"SET", "key", value})) << "more than the volume holds: write " << i;
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -278,6 +278,7 @@ class FakeMachine final : public StateMachine {
     }
   }
   void truncated(IndexRange range) override { gone.push_back(range); }
+  [[nodiscard]] bool frees_space(ByteView command) const override { return text_of(command).starts_with("delete"); }
 
   void answer() {
     auto [replies, done] = std::move(waiting_.front());

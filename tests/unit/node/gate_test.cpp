@@ -334,5 +334,73 @@ TEST_F(NodeGate, GateThatThrowsFailsItsNode) {
 
 TEST_F(NodeGate, HearsWhereTheLogStarts) { EXPECT_EQ(gate(1).log_starts, std::vector<Index>{Index(1)}); }
 
+// Node 3 is a witness without a gate. It leads because it alone has the last entry, and stays while node 2 cannot get it.
+TEST_F(NodeGate, WitnessWithoutGateAcceptsNoCommands) {
+  const auto demoted = cluster.change(1, {{.id = NodeId(3), .role = MemberRole::witness}});
+  wait(1s);
+  ASSERT_TRUE(demoted->ok()) << demoted->text();
+  cluster.crash(3);
+  cluster.servers.at(3).gate = nullptr;
+  cluster.start(3);
+  wait(1s);
+  cluster.network.lose = [](const PeerMessage& message) {
+    return message.to == NodeId(2) && is<AppendRequest>(message);
+  };
+  cluster.submit(1, "last");
+  cluster.run();
+  cluster.crash(1);
+  campaign(3);
+  wait(200ms);
+  const auto own = cluster.submit(3, "file lost");
+  const auto forwarded = cluster.submit(2, "file lost");
+  cluster.run();
+  EXPECT_EQ(own->code(), ErrorCode::no_leader) << own->text();
+  EXPECT_EQ(forwarded->code(), ErrorCode::no_leader) << forwarded->text();
+
+  cluster.network.heal();
+  wait(5s);
+  const auto later = cluster.submit(2, "later");
+  cluster.run();
+  EXPECT_TRUE(later->ok()) << later->text();
+}
+
+TEST_F(NodeGate, VoterWithoutGateAcceptsNoCommandsAndHandsOver) {
+  cluster.crash(3);
+  cluster.servers.at(3).gate = nullptr;
+  cluster.start(3);
+  wait(1s);
+  cluster.network.lose = [](const PeerMessage& message) {
+    return message.from == NodeId(3) && is<TimeoutNow>(message);
+  };
+  cluster.transfer(1, 3);
+  cluster.run();
+  ASSERT_EQ(cluster.node(3).raft().role(), RoleName::leader);
+  wait(1500ms);  // its first attempt to hand over has ended
+  const auto refused = cluster.submit(3, "file lost");
+  cluster.run();
+  EXPECT_THAT(refused->text(), testing::HasSubstr("has no gate"));
+
+  cluster.network.heal();
+  wait(5s);
+  EXPECT_NE(cluster.node(3).raft().role(), RoleName::leader);
+  const auto later = cluster.submit(3, "later");
+  cluster.run();
+  EXPECT_TRUE(later->ok()) << later->text();
+}
+
+TEST_F(NodeGate, CommandsAreAcceptedWhenTheLastGateIsGone) {
+  for (const std::uint64_t id : {3, 2, 1}) {
+    cluster.crash(id);
+    cluster.servers.at(id).gate = nullptr;
+    cluster.start(id);
+    wait(4s);
+  }
+  for (const std::uint64_t id : {1, 2, 3}) {
+    const auto command = cluster.submit(id, "plain");
+    cluster.run();
+    EXPECT_TRUE(command->ok()) << command->text();
+  }
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -1,5 +1,6 @@
 // Nodes that take snapshots, drop what these cover from their logs, restart from them, and send them to each other.
 #include "cluster.hpp"
+#include "keel/port/session_machine.hpp"
 #include "keel/port/simple_machine.hpp"
 #include "keel/storage/memory_log_store.hpp"
 #include "keel/storage/memory_snapshot_store.hpp"
@@ -13,6 +14,7 @@ class TextMachine final : public SimpleMachine {
  public:
   std::string text;
   int loads = 0;
+  std::function<bool()> can_load;  // empty: yes
   Reply execute(const Command& command) override {
     text += command.text();
     return std::to_string(text.size());
@@ -21,7 +23,7 @@ class TextMachine final : public SimpleMachine {
   bool load(std::string_view state) override {
     text = state;
     ++loads;
-    return !state.starts_with("bad");
+    return !can_load || can_load();
   }
 };
 
@@ -33,6 +35,7 @@ class Snapshotting : public testing::Test {
     std::unique_ptr<MemoryLogStore> log;
     std::unique_ptr<MemorySnapshotStore> snapshots;
     std::unique_ptr<TextMachine> machine;
+    std::unique_ptr<SessionMachine> sessions;
     std::unique_ptr<FakeTransport> transport;
     std::unique_ptr<Recorder> observer;
     std::unique_ptr<Node> node;
@@ -49,12 +52,15 @@ class Snapshotting : public testing::Test {
     executor_.advance(1ms);  // each start sees another time
     server.log = std::make_unique<MemoryLogStore>(executor_, server.log_image);
     server.snapshots = std::make_unique<MemorySnapshotStore>(executor_, server.snapshot_image);
+    server.snapshots->fail_with(store_failure);
     server.machine = std::make_unique<TextMachine>();
+    server.machine->can_load = can_load;
+    server.sessions = has_sessions ? std::make_unique<SessionMachine>(*server.machine) : nullptr;
     if (server.transport == nullptr) server.transport = std::make_unique<FakeTransport>(network_, NodeId(id));
     server.observer = std::make_unique<Recorder>();
     const Pilot pilot{.transport = *server.transport,
                       .log = *server.log,
-                      .machine = *server.machine,
+                      .machine = has_sessions ? static_cast<StateMachine&>(*server.sessions) : *server.machine,
                       .snapshots = server.snapshots.get(),
                       .observer = server.observer.get()};
     NodeOptions options{.raft = {.id = NodeId(id), .seed = 5}};
@@ -101,7 +107,50 @@ class Snapshotting : public testing::Test {
   const std::string& text(std::uint64_t id) { return servers_.at(id).machine->text; }
   Recorder& observer(std::uint64_t id) { return *servers_.at(id).observer; }
 
-  std::function<void(NodeOptions&)> change_options;  // for later starts
+  std::vector<Index> on_disk(std::uint64_t id) {
+    std::vector<Index> indexes;
+    for (const auto& [index, snapshot] : servers_.at(id).snapshot_image->snapshots)
+      indexes.push_back(index);
+    return indexes;
+  }
+  void restart_all() {
+    for (const std::uint64_t id : {1, 2, 3})
+      crash(id);
+    for (const std::uint64_t id : {1, 2, 3})
+      start(id);
+  }
+  // Starts all nodes with a release that cannot load their snapshots, and then goes back to the one before.
+  void expect_rollback_to_work(const std::function<void()>& start_release, std::string_view cause) {
+    submit(500);
+    executor_.advance(1s);
+    const std::string before = text(1);
+    const std::array stored{on_disk(1), on_disk(2), on_disk(3)};
+    ASSERT_EQ(stored[0].size(), 2u);
+    const bool had_sessions = has_sessions;
+    start_release();
+    executor_.advance(30s);
+    for (const std::uint64_t id : {1, 2, 3}) {
+      EXPECT_EQ(on_disk(id), stored[id - 1]);
+      EXPECT_EQ(observer(id).count("MachineFailed"), 1u);
+      EXPECT_THAT(node(id).status().failure.value_or(Error{}).message,
+                  testing::AllOf(testing::HasSubstr(std::string(cause)), testing::HasSubstr("was kept")));
+    }
+    can_load = nullptr;
+    has_sessions = had_sessions;
+    store_failure.reset();
+    restart_all();
+    lead(1);
+    executor_.advance(1s);
+    for (const std::uint64_t id : {1, 2, 3})
+      EXPECT_EQ(text(id), before);
+    submit(1);
+  }
+
+  // For later starts.
+  std::function<void(NodeOptions&)> change_options;
+  std::function<bool()> can_load;
+  bool has_sessions = false;
+  std::optional<Error> store_failure;
 
   TestExecutor executor_;
   Genesis genesis_ = make_genesis("test", TestCluster::members(3));
@@ -455,6 +504,112 @@ TEST_F(Snapshotting, OneThatCannotBeReadIsReplacedByANewOne) {
   submit(1);
   EXPECT_GT(node(1).status().snapshot, index);
   EXPECT_EQ(node(1).snapshots().front().base.position.index, older);
+}
+
+TEST_F(Snapshotting, SurviveAReleaseThatCannotLoadThem) {
+  expect_rollback_to_work(
+      [this] {
+        can_load = [] { return false; };
+        restart_all();
+      },
+      "cannot load this snapshot");
+}
+
+TEST_F(Snapshotting, SurviveAReleaseWhoseLoadThrows) {
+  expect_rollback_to_work(
+      [this] {
+        can_load = []() -> bool { throw std::runtime_error("unknown field"); };
+        restart_all();
+      },
+      "unknown field");
+}
+
+TEST_F(Snapshotting, SurviveAReleaseThatAddsSessions) {
+  expect_rollback_to_work(
+      [this] {
+        has_sessions = true;
+        restart_all();
+      },
+      "without a SessionMachine");
+}
+
+// The machine's own `load` takes any bytes.
+TEST_F(Snapshotting, SurviveAReleaseThatRemovesSessions) {
+  has_sessions = true;
+  restart_all();
+  lead(1);
+  expect_rollback_to_work(
+      [this] {
+        has_sessions = false;
+        restart_all();
+      },
+      "saved with a SessionMachine");
+}
+
+TEST_F(Snapshotting, SurviveADiskThatCannotReadThem) {
+  expect_rollback_to_work(
+      [this] {
+        store_failure = Error{ErrorCode::io, "Input/output error"};
+        restart_all();
+      },
+      "Input/output error");
+}
+
+TEST_F(Snapshotting, AReceivedOneThatCannotBeLoadedIsKeptWithTheOlderOnes) {
+  submit(500);
+  crash(3);
+  std::vector<Index> expected = on_disk(3);
+  submit(1500);
+  expected.push_back(node(1).status().snapshot);
+  can_load = [this] { return servers_[3].machine->loads == 1; };  // its own one, at the start
+  start(3);
+  executor_.advance(30s);
+  EXPECT_EQ(observer(3).count("MachineFailed"), 1u);
+  EXPECT_EQ(on_disk(3), expected);
+  can_load = nullptr;
+  crash(3), start(3);
+  executor_.advance(3s);
+  EXPECT_EQ(text(3), text(1));
+  EXPECT_EQ(on_disk(3), std::vector{expected.back()});
+}
+
+TEST_F(Snapshotting, TheOneBeforeServesIfOnlyTheNewestCannotBeLoaded) {
+  submit(500);
+  crash(2);
+  const std::vector<Index> stored = on_disk(2);
+  can_load = [this] { return servers_[2].machine->loads == 2; };
+  start(2);
+  executor_.advance(1s);
+  EXPECT_EQ(text(2), text(1));
+  EXPECT_THAT(on_disk(2), testing::Contains(stored.front()));
+  EXPECT_GE(on_disk(2).back(), stored.back());
+}
+
+TEST_F(Snapshotting, DamagedOnesStayUntilTheStateIsBack) {
+  submit(500);
+  crash(3);
+  const std::vector<Index> stored = on_disk(3);
+  network_.isolate(NodeId(3));
+  start(3);
+  for (auto& [index, snapshot] : servers_[3].snapshot_image->snapshots)
+    snapshot.damaged = true;  // found only when it is read
+  executor_.advance(10s);
+  EXPECT_EQ(observer(3).count("RepairStarted"), 1u);
+  EXPECT_EQ(on_disk(3), stored);
+  network_.heal();
+  executor_.advance(10s);
+  EXPECT_EQ(text(3), text(1));
+  for (const auto& [index, snapshot] : servers_[3].snapshot_image->snapshots)
+    EXPECT_FALSE(snapshot.damaged);
+}
+
+TEST_F(Snapshotting, AreTriedAgainWithoutANewCommand) {
+  servers_[1].snapshots->fail_with(Error{ErrorCode::io, "Input/output error"});
+  submit(300);
+  ASSERT_EQ(node(1).status().snapshot, Index());
+  servers_[1].snapshots->fail_with(std::nullopt);
+  executor_.advance(11s);
+  EXPECT_EQ(node(1).status().snapshot, node(1).status().raft.applied);
 }
 
 TEST_F(Snapshotting, AnOfferAtAnImpossiblePositionIsIgnored) {

@@ -339,5 +339,44 @@ TEST(Submit, LogTimeNeverGoesBack) {
   EXPECT_GE(cluster.machine(3).seen[1].envelope.wall_time, cluster.machine(3).seen[0].envelope.wall_time);
 }
 
+TEST(FullLog, AcceptsCommandsThatFreeSpaceFromAPartOfItsReserve) {
+  TestCluster cluster(3);
+  cluster.elect(1);
+  const std::uint64_t reserve = cluster.servers.at(1).options.min_free_bytes;
+  for (const std::uint64_t id : {1, 2, 3})
+    cluster.log(id).free_bytes = reserve - 1;
+  cluster.executor.advance(1s);
+  for (const std::uint64_t id : {1, 2}) {
+    const auto adds = cluster.submit(id, "add");
+    const auto deletes = cluster.submit(id, "delete");
+    cluster.run();
+    EXPECT_EQ(adds->code(), ErrorCode::overloaded);
+    EXPECT_TRUE(deletes->ok()) << deletes->text();
+  }
+  cluster.log(1).free_bytes = reserve / 2;
+  cluster.executor.advance(1s);
+  const auto deletes = cluster.submit(1, "delete");
+  cluster.run();
+  EXPECT_EQ(deletes->code(), ErrorCode::overloaded);
+}
+
+// Without the commit index it could not apply its log, take a snapshot, and free space.
+TEST(FullLog, AFollowerLearnsWhatIsCommittedFromANewLeader) {
+  TestCluster cluster(3);
+  cluster.elect(1);
+  cluster.submit(1, "first");
+  cluster.run();
+  cluster.crash(3);
+  cluster.submit(1, "second");
+  cluster.run();
+  cluster.transfer(1, 2);
+  cluster.executor.advance(1s);
+  ASSERT_TRUE(cluster.node(2).status().raft.ready);
+  cluster.log(3).free_bytes = 0;
+  cluster.start(3);
+  cluster.executor.advance(3s);
+  EXPECT_EQ(cluster.machine(3).commands(), std::vector<std::string>{"first"});
+}
+
 }  // namespace
 }  // namespace keel::test
