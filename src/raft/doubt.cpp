@@ -121,7 +121,7 @@ bool Raft::has_all_committed(const Candidate& candidate) const {
     if (ballot == nullptr) return true;
     const LogEnd end = id == options_.id ? doubt_.end : ballot->voters_log;
     const bool was_led_here = ballot->doubts_last_term && led_term_ == log_.last().term;
-    return end != LogEnd::certain && !was_led_here && !(end == LogEnd::torn && all_agree);
+    return end != LogEnd::certain && !was_led_here && (end == LogEnd::lost || !all_agree);
   };
   const auto is_covered = [&](std::span<const NodeId> half) {
     return static_cast<std::size_t>(std::ranges::count_if(half, may_know_more)) <= half.size() / 2;
