@@ -1,6 +1,7 @@
 #include "keel/raft/configuration.hpp"
 
 #include <algorithm>
+#include <cctype>
 #include <span>
 #include <string_view>
 #include <vector>
@@ -15,6 +16,15 @@ namespace keel {
 namespace {
 
 constexpr std::uint8_t codec_version = 4;
+constexpr std::uint8_t codec_version_with_directories = 5;  // the same, followed by the fields of format level 2
+
+bool needs_level_two(const Configuration& configuration) {
+  return configuration.changed_at != Index() || std::ranges::any_of(configuration.members, [](const Member& member) {
+           return member.directory != Incarnation() || member.wanted_role != MemberRole::none || member.replaced;
+         });
+}
+
+bool has_vote(MemberRole role) { return role == MemberRole::voter || role == MemberRole::witness; }
 
 // At most 255 bytes.
 void put_text(ByteWriter& out, std::string_view text) {
@@ -63,17 +73,37 @@ Configuration read_configuration(ByteReader& in) {
   return configuration;
 }
 
+void write_directories(ByteWriter& out, const Configuration& configuration) {
+  out.put(configuration.changed_at);
+  for (const Member& member : configuration.members) {
+    out.put(member.directory);
+    out.put(static_cast<std::uint8_t>(member.wanted_role));
+    out.put(static_cast<std::uint8_t>(member.replaced));
+  }
+}
+
+void read_directories(ByteReader& in, Configuration& configuration) {
+  configuration.changed_at = in.id<Index>();
+  for (Member& member : configuration.members) {
+    member.directory = in.id<Incarnation>();
+    member.wanted_role = static_cast<MemberRole>(in.take<std::uint8_t>());
+    member.replaced = in.flag();
+  }
+  in.require(needs_level_two(configuration));  // each configuration has one encoding
+}
+
 Result<void> check_read(const ByteReader& in, std::string_view what) {
   if (in.ok() && in.left() == 0) return {};
   return fail(ErrorCode::corrupt,
               std::string(what) + " entry: truncated, followed by extra bytes, or with an invalid flag");
 }
 
-Result<void> check_version(ByteReader& in, std::string_view what) {
+Result<std::uint8_t> read_version(ByteReader& in, std::string_view what, std::uint8_t newest) {
   const auto version = in.take<std::uint8_t>();
-  if (version == codec_version) return {};
+  if (version >= codec_version && version <= newest) return version;
+  const std::string range = newest == codec_version ? "" : " to " + std::to_string(newest);
   return fail(ErrorCode::wrong_version, std::string(what) + " entry: version " + std::to_string(version) +
-                                            ", this build reads " + std::to_string(codec_version));
+                                            ", this build reads " + std::to_string(codec_version) + range);
 }
 
 std::unexpected<Error> bad(const std::string& message) { return fail(ErrorCode::invalid, "configuration: " + message); }
@@ -85,6 +115,65 @@ Result<void> validate(const Member& member) {
     return bad(who + " has an unknown role");
   if (member.address.size() > max_name_bytes) return bad(who + " has an address longer than 255 bytes");
   if (member.data.size() > max_name_bytes) return bad(who + " has more than 255 bytes of data");
+  if (member.wanted_role != MemberRole::none && (!has_vote(member.wanted_role) || member.role != MemberRole::learner))
+    return bad(who + " waits for a role, but only a learner can, and only for one with a vote");
+  if (member.replaced && (member.role != MemberRole::learner || member.old_role == MemberRole::none))
+    return bad(who + " replaces another directory, but is no learner in a joint configuration");
+  return {};
+}
+
+// The member becomes this directory, as a learner. `index`: of the joint configuration.
+void join(Member& member, const MemberChange& change, Index index) {
+  if (member.directory == *change.directory) return;
+  const MemberRole before = member.wanted_role == MemberRole::none ? member.role : member.wanted_role;
+  const MemberRole wanted = change.role.value_or(before);
+  member.role = MemberRole::learner;
+  member.wanted_role = has_vote(wanted) ? wanted : MemberRole::none;
+  member.directory = *change.directory;
+  member.replaced = member.old_role != MemberRole::none;
+  member.added = index;
+}
+
+Result<void> apply(Configuration& next, const MemberChange& change, Index index) {
+  const std::string who = "member " + std::to_string(change.id.value());
+  if (change.directory && next.format_level < format_with_directories) {
+    return fail(ErrorCode::wrong_version, who +
+                                              " cannot join with its directory before the format level is raised to " +
+                                              std::to_string(format_with_directories));
+  }
+  if (change.directory && (change.directory == Incarnation() || change.role == MemberRole::none))
+    return bad(who + " needs a directory other than 0 and a role to join");
+  auto member = std::ranges::lower_bound(next.members, change.id, {}, &Member::id);
+  if (member == next.members.end() || member->id != change.id) {
+    if (!change.directory && change.role.value_or(MemberRole::none) == MemberRole::none)
+      return bad(who + " does not exist");
+    member = next.members.insert(member, {.id = change.id, .added = index});
+  }
+  if (change.directory) {
+    join(*member, change, index);
+  } else if (change.role) {
+    member->role = *change.role;
+    member->wanted_role = MemberRole::none;
+  }
+  if (change.address) member->address = *change.address;
+  if (change.data) member->data = *change.data;
+  if (change.priority) member->priority = *change.priority;
+  return {};
+}
+
+// One machine that counts as two members makes the cluster look safer than it is. A pair that shares an address already may
+// still lose a vote or leave.
+Result<void> check_address(const Configuration& next, const MemberChange& change) {
+  const Member& member = *next.find(change.id);
+  const bool gains_vote = has_vote(member.role) && !has_vote(member.old_role);
+  if (member.role == MemberRole::none || member.address.empty() || !(change.address || gains_vote)) return {};
+  const auto lower = [](char c) { return std::tolower(static_cast<unsigned char>(c)); };
+  for (const Member& other : next.members) {
+    if (other.id == member.id || other.role == MemberRole::none) continue;
+    if (!std::ranges::equal(other.address, member.address, {}, lower, lower)) continue;
+    return bad("member " + std::to_string(other.id.value()) + " has the address " + member.address +
+               " already: remove that member first, or let the new node take its id");
+  }
   return {};
 }
 
@@ -134,8 +223,11 @@ Result<void> validate(const Configuration& configuration) {
   const auto& members = configuration.members;
   if (members.size() > max_members) return bad("more than 64 members");
   if (configuration.format_level == 0) return bad("format_level is 0; it must be 1 or more");
+  if (configuration.format_level < format_with_directories && needs_level_two(configuration))
+    return bad("directories and joins are recorded only from format level 2 on");
   for (const Member& member : members) {
     if (auto good = validate(member); !good) return good;
+    if (member.replaced && !configuration.joint) return bad("only a joint configuration replaces a directory");
     if (member.role == MemberRole::none && (!configuration.joint || member.old_role == MemberRole::none))
       return bad("member " + std::to_string(member.id.value()) + " has no role");
   }
@@ -163,19 +255,14 @@ Result<Configuration> joint_configuration(const Configuration& current, std::spa
   for (Member& member : next.members)
     member.old_role = member.role;
   for (const MemberChange& change : changes) {
-    const std::string who = "member " + std::to_string(change.id.value());
-    if (std::ranges::count(changes, change.id, &MemberChange::id) > 1) return bad(who + " is changed twice");
-    auto member = std::ranges::lower_bound(next.members, change.id, {}, &Member::id);
-    if (member == next.members.end() || member->id != change.id) {
-      if (change.role.value_or(MemberRole::none) == MemberRole::none) return bad(who + " does not exist");
-      member = next.members.insert(member, {.id = change.id, .added = index});
-    }
-    member->role = change.role.value_or(member->role);
-    if (change.address) member->address = *change.address;
-    if (change.data) member->data = *change.data;
-    if (change.priority) member->priority = *change.priority;
+    if (std::ranges::count(changes, change.id, &MemberChange::id) > 1)
+      return bad("member " + std::to_string(change.id.value()) + " is changed twice");
+    if (auto good = apply(next, change, index); !good) return std::unexpected(good.error());
   }
   if (auto good = validate(next); !good) return std::unexpected(good.error());
+  for (const MemberChange& change : changes) {
+    if (auto good = check_address(next, change); !good) return std::unexpected(good.error());
+  }
   if (new_half(next) == current) return bad("the change changes nothing");
   return next;
 }
@@ -184,9 +271,21 @@ Configuration new_half(const Configuration& joint) {
   Configuration next = joint;
   next.joint = false;
   std::erase_if(next.members, [](const Member& member) { return member.role == MemberRole::none; });
-  for (Member& member : next.members)
+  for (Member& member : next.members) {
     member.old_role = MemberRole::none;
+    member.replaced = false;
+  }
   return next;
+}
+
+Configuration with_records(Configuration configuration, const Records& records) {
+  configuration.format_level = std::max(configuration.format_level, records.format_level);
+  if (configuration.format_level < format_with_directories) return configuration;
+  for (const auto& [id, directory] : records.directories) {
+    const auto member = std::ranges::find(configuration.members, id, &Member::id);
+    if (member != configuration.members.end()) member->directory = directory;
+  }
+  return configuration;
 }
 
 Result<void> validate(const Genesis& genesis) {
@@ -194,6 +293,7 @@ Result<void> validate(const Genesis& genesis) {
     return bad("the cluster name must have 1 to 255 bytes");
   }
   if (genesis.configuration.joint) return bad("the first configuration cannot be joint");
+  if (needs_level_two(genesis.configuration)) return bad("the first configuration cannot name directories");
   if (auto good = validate(genesis.configuration); !good) return good;
   const auto voters =
       static_cast<std::uint32_t>(std::ranges::count(genesis.configuration.members, MemberRole::voter, &Member::role));
@@ -208,8 +308,10 @@ Payload encode(const Configuration& configuration) {
   KEEL_ASSERT(validate(configuration), "only a valid configuration is encoded");
   std::vector<std::byte> bytes;
   ByteWriter out(bytes);
-  out.put(codec_version);
+  const bool has_directories = needs_level_two(configuration);
+  out.put(has_directories ? codec_version_with_directories : codec_version);
   write(out, configuration);
+  if (has_directories) write_directories(out, configuration);
   return Payload::copy_of(bytes);
 }
 
@@ -226,8 +328,10 @@ Payload encode(const Genesis& genesis) {
 
 Result<Configuration> decode_configuration(ByteView bytes) {
   ByteReader in(bytes);
-  if (auto good = check_version(in, "configuration"); !good) return std::unexpected(good.error());
+  const auto version = read_version(in, "configuration", codec_version_with_directories);
+  if (!version) return std::unexpected(version.error());
   Configuration configuration = read_configuration(in);
+  if (*version == codec_version_with_directories) read_directories(in, configuration);
   if (auto good = check_read(in, "configuration"); !good) return std::unexpected(good.error());
   if (auto good = validate(configuration); !good) return fail(ErrorCode::corrupt, good.error().message);
   return configuration;
@@ -235,7 +339,7 @@ Result<Configuration> decode_configuration(ByteView bytes) {
 
 Result<Genesis> decode_genesis(ByteView bytes) {
   ByteReader in(bytes);
-  if (auto good = check_version(in, "genesis"); !good) return std::unexpected(good.error());
+  if (auto good = read_version(in, "genesis", codec_version); !good) return std::unexpected(good.error());
   Genesis genesis;
   genesis.cluster_name = take_text(in);
   genesis.min_election_voters = in.take<std::uint32_t>();

@@ -18,7 +18,9 @@ Broken check_members(const Raft& raft) {
   const Cluster before(*previous);
   const Cluster& now = raft.cluster();
   const auto kept = now.joint() && !before.joint() ? now.outgoing() : now.incoming();
-  if (!std::ranges::equal(kept, before.incoming())) return node(raft) + " has changed its voters all at once";
+  const auto keeps_seat = [](NodeId after, NodeId earlier) { return after == earlier || after == nobody; };
+  if (!std::ranges::equal(kept, before.incoming(), keeps_seat))
+    return node(raft) + " has changed its voters all at once";
   return {};
 }
 

@@ -8,15 +8,40 @@
 namespace keel {
 
 Result<LogPosition> Raft::change_members(std::span<const MemberChange> changes, std::optional<Index> expected,
-                                         const ClusterChange& cluster) {
+                                         const ClusterChange& cluster, const Records& records) {
   if (auto good = check_may_change(expected); !good) return std::unexpected(good.error());
-  const auto joint = joint_configuration(*configurations_.current(), changes, log_.last().index.next(), cluster);
+  auto& leader = std::get<Leader>(role_);
+  const Index index = log_.last().index.next();
+  auto joint = joint_configuration(with_records(*configurations_.current(), records), changes, index, cluster);
   if (!joint) return std::unexpected(joint.error());
-  if (auto good = check_new_voters(std::get<Leader>(role_), *joint); !good) return std::unexpected(good.error());
-  if (auto good = check_timeouts(std::get<Leader>(role_), joint->settings); !good) return std::unexpected(good.error());
+  if (auto good = check_replaced(leader, *joint); !good) return std::unexpected(good.error());
+  if (auto good = check_new_voters(leader, *joint); !good) return std::unexpected(good.error());
+  if (auto good = check_timeouts(leader, joint->settings); !good) return std::unexpected(good.error());
   has_input_ = true;
-  append_configuration(*joint);
+  leader.changes_unasked = false;
+  append_configuration(std::move(*joint), index);
   return log_.last();
+}
+
+Result<LogPosition> Raft::record(const Records& records) {
+  if (auto good = check_may_change(std::nullopt); !good) return std::unexpected(good.error());
+  Configuration next = with_records(*configurations_.current(), records);
+  if (next == *configurations_.current()) return fail(ErrorCode::invalid, "everything is recorded already");
+  has_input_ = true;
+  std::get<Leader>(role_).changes_unasked = true;
+  append_configuration(std::move(next), configurations_.changed_at());
+  return log_.last();
+}
+
+void Raft::delay_campaign(Instant until) {
+  election_due_ = std::max(election_due_, until + random_.below(options_.election_timeout / 2));
+}
+
+void Raft::wait_to_be_added() {
+  has_input_ = true;
+  if (role() == RoleName::leader) leave_leadership(StepDownReason::removed);
+  if (role() == RoleName::candidate) become_follower(hard_state_.term, nobody);
+  vote_floor_ = unknown_end;
 }
 
 Result<void> Raft::check_may_change(std::optional<Index> expected) const {
@@ -25,16 +50,34 @@ Result<void> Raft::check_may_change(std::optional<Index> expected) const {
   if (leader->transfer) return fail(ErrorCode::no_leader, "a leadership transfer is in progress; try again");
   // Without this rule two leaders could each commit a change that the other does not know of (H21).
   if (commit_ < leader->term_start) return fail(ErrorCode::no_leader, "the leader has just been elected; try again");
-  const Index current = configurations_.current_index();
+  const Index current = configurations_.changed_at();
   if (expected && *expected != current) {
     return fail(ErrorCode::conflict, "the configuration was last changed at entry " + std::to_string(current.value()) +
                                          ", not at " + std::to_string(expected->value()) +
                                          ": look at it again before you change it");
   }
-  if (configurations_.current()->joint || current > commit_) {
-    return fail(ErrorCode::conflict, "another change of the configuration is in progress; try again");
+  if (!configurations_.current()->joint && configurations_.current_index() <= commit_) return {};
+  if (leader->changes_unasked) return fail(ErrorCode::no_leader, "the leader is updating the members; try again");
+  return fail(ErrorCode::conflict, "another change of the configuration is in progress; try again");
+}
+
+// A running member is never thrown out: two machines that were given one id would take turns in doing that.
+Result<void> Raft::check_replaced(const Leader& leader, const Configuration& joint) const {
+  for (const Member& member : joint.members) {
+    if (!member.replaced) continue;
+    const auto peer = std::ranges::find(leader.peers, member.id, &Progress::id);
+    if (peer != leader.peers.end() && now_ >= peer->last_heard + 2 * options_.election_timeout) continue;
+    return fail(ErrorCode::exists, "id " + std::to_string(member.id.value()) + " is taken by a member that runs at " +
+                                       configurations_.current()->find(member.id)->address +
+                                       ": give the new node another id, or stop that one");
   }
   return {};
+}
+
+// While nothing is appended, a dead peer has the whole log too.
+bool Raft::has_caught_up(const Progress& peer) const {
+  const auto is_recent = [&](Instant moment) { return now_ < moment + options_.election_timeout; };
+  return !peer.leaves && is_recent(peer.last_heard) && peer.synced_at && is_recent(*peer.synced_at);
 }
 
 // Refuses a change after which nothing could be committed, or no leader elected. The leader would be stuck with it.
@@ -51,10 +94,10 @@ Result<void> Raft::check_new_voters(const Leader& leader, const Configuration& j
   for (const NodeId id : after.incoming()) {
     if (cluster().is_voter(id)) continue;
     const auto peer = peer_of(id);
-    if (peer == leader.peers.end() || peer->leaves || !peer->synced_at || !is_recent(*peer->synced_at)) {
+    if (peer == leader.peers.end() || !has_caught_up(*peer)) {
       return fail(ErrorCode::no_quorum, "node " + std::to_string(id.value()) +
-                                            " does not have the whole log yet: a new voter must be a learner until it "
-                                            "has caught up");
+                                            " does not answer, or does not have the whole log yet: a new voter must be "
+                                            "a learner until it has caught up");
     }
   }
   const auto is_alive = [&](NodeId id) {
@@ -65,7 +108,14 @@ Result<void> Raft::check_new_voters(const Leader& leader, const Configuration& j
               "too few voters answer: the change needs a majority of the voters before and after it");
 }
 
-void Raft::append_configuration(const Configuration& next) {
+void Raft::append_configuration(Configuration next, Index changed_at) {
+  if (next.format_level >= format_with_directories) next.changed_at = changed_at;
+  // Nothing that is known about a replaced directory holds for the new one.
+  auto& leader = std::get<Leader>(role_);
+  leader.losses += std::erase_if(leader.peers, [&](const Progress& peer) {
+    const Member* member = next.find(peer.id);
+    return member != nullptr && member->replaced;
+  });
   Payload payload = encode(next);
   const auto taken =
       configurations_.append({log_.last().index.next(), hard_state_.term, EntryKind::configuration, payload});
@@ -111,11 +161,24 @@ void Raft::continue_change(Leader& leader) {
   const NodeId successor = stays || std::exchange(leader.tried_to_hand_over, true) ? nobody : best_successor();
   if (successor != nobody && transfer_leadership(successor)) return;
   if (cluster().joint()) {
-    append_configuration(new_half(*configurations_.current()));
-  } else if (!stays) {
+    append_configuration(new_half(*configurations_.current()), log_.last().index.next());
+  } else if (stays) {
+    promote_joined(leader);
+  } else {
     send_heartbeats(leader);  // tells the others that the change is committed (H25)
     hand_over_and_step_down(StepDownReason::removed);
   }
+}
+
+// A join is in the log, so it needs neither the leader that began it nor the node that asked for it.
+void Raft::promote_joined(Leader& leader) {
+  std::vector<MemberChange> changes;
+  for (const Member& member : configurations_.current()->members) {
+    if (member.wanted_role == MemberRole::none) continue;
+    const Progress* peer = leader.find(member.id);
+    if (peer != nullptr && has_caught_up(*peer)) changes.push_back({.id = member.id, .role = member.wanted_role});
+  }
+  if (!changes.empty() && change_members(changes)) leader.changes_unasked = true;
 }
 
 }  // namespace keel

@@ -85,7 +85,7 @@ class Cluster {
   }
 
   std::vector<NodeId> incoming_;     // voters and witnesses of the current configuration (joint: of the new half)
-  std::vector<NodeId> outgoing_;     // joint only: voters and witnesses of the old half
+  std::vector<NodeId> outgoing_;     // joint only: those of the old half; `nobody` for one that is replaced
   std::vector<NodeId> members_;      // all members, including learners
   std::vector<NodeId> leaders_;      // members that can lead
   std::vector<NodeId> old_leaders_;  // joint only: members that can lead until the old half is left

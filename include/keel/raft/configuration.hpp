@@ -40,6 +40,17 @@ struct Member {
   // up to date. Elections ignore it, so it never delays one. A member that should not lead at all is a witness.
   std::uint8_t priority = default_priority;
 
+  // The rest is set by Raft, from format level 2 on.
+
+  // The data directory that is this member (NodeStatus::directory). Votes and acknowledgements count only from that one.
+  // 0: not recorded yet; the leader records the first one that answers at `address`.
+  Incarnation directory = {};
+  // Of a learner that is joining: the role that it gets, from whichever leader, when it has caught up. A change that names
+  // a role for the member cancels this.
+  MemberRole wanted_role = MemberRole::none;
+  // While joint: the old half had another directory under this id, which counts as absent there.
+  bool replaced = false;
+
   bool operator==(const Member&) const = default;
 };
 
@@ -50,6 +61,11 @@ struct MemberChange {
   std::optional<std::string> address = {};
   std::optional<std::string> data = {};
   std::optional<std::uint8_t> priority = {};
+  // Makes the change a join of this data directory (NodeStatus::directory of a node that was started with Node::join). Needs
+  // format level 2. The node becomes a learner, and any leader gives it `role` once it has caught up: by default that of a
+  // voter. If another directory has this id, the new one takes its place and by default its role, priority and data.
+  // Repeating a join changes nothing.
+  std::optional<Incarnation> directory = {};
 
   bool operator==(const MemberChange&) const = default;
 };
@@ -63,7 +79,9 @@ struct ClusterChange {
 };
 
 // The newest format that this version of Keel can read.
-inline constexpr std::uint16_t newest_format = 1;
+inline constexpr std::uint16_t newest_format = 2;
+// From this format level on, configurations record each member's directory and the joins that are in progress.
+inline constexpr std::uint16_t format_with_directories = 2;
 
 // The members of the cluster. Replicated as a log entry and in force as soon as it is appended (thesis 4.1). While
 // `joint`, decisions need a majority of both halves (thesis 4.3).
@@ -74,10 +92,24 @@ struct Configuration {
   // that can read it; until then they can go back to the version before.
   std::uint32_t format_level = 1;
   ClusterSettings settings = {};
+  // The entry that last changed anything but the Records. Set by Raft from format level 2 on; otherwise 0.
+  Index changed_at = {};
 
   [[nodiscard]] const Member* find(NodeId id) const;
   bool operator==(const Configuration&) const = default;
 };
+
+// What a leader writes into the configuration without being asked. It changes no majority, so it needs no joint configuration.
+struct Records {
+  // The data directory with which the leader has met a member.
+  struct Directory {
+    NodeId member;
+    Incarnation directory;
+  };
+  std::uint32_t format_level = 0;           // that the cluster was founded with; ignored unless it is higher
+  std::vector<Directory> directories = {};  // ignored below `format_with_directories`
+};
+[[nodiscard]] Configuration with_records(Configuration configuration, const Records& records);
 
 // The first entry of every log, written once at bootstrap and identical on all first voters. Its constants never
 // change.
@@ -101,7 +133,8 @@ inline constexpr std::size_t max_name_bytes = 255;  // for a cluster name, an ad
 [[nodiscard]] Result<void> validate(const Genesis& genesis);
 
 // The joint configuration that leads from `current`, which is not joint, with these changes. `index`: of
-// the entry that will contain it. Fails with `invalid` if nothing changes or the result would not be valid.
+// the entry that will contain it. Fails with `invalid` if nothing changes, the result would not be valid, or a member would
+// get the address of another; with `wrong_version` for a join below format level 2.
 [[nodiscard]] Result<Configuration> joint_configuration(const Configuration& current,
                                                         std::span<const MemberChange> changes, Index index,
                                                         const ClusterChange& cluster = {});

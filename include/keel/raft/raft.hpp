@@ -130,14 +130,23 @@ class Raft {
   Result<void> transfer_leadership(NodeId target);
   // Changes the members; leader only. All changes take effect together (thesis 4.3), and the leader of the moment completes
   // them: they are done when a configuration after the returned position, and not joint, is committed. A new voter must be
-  // a learner that has caught up. `expected` is the index of the configuration that the caller has seen last.
+  // a learner that has caught up. `expected` is Configurations::changed_at as the caller has seen it last.
   // Errors, after which nothing was appended: `not_leader`; `no_leader` (a transfer is in progress, or the leader is new:
   // try again); `conflict` (another change is in progress, or `expected` is not in force); `invalid` (also for timeouts
   // that the measured round trips and writes rule out); `no_quorum` (a new voter has not caught up, or no majority of the
   // voters before or after the change is alive).
-  // `changes` may be empty if `cluster` changes something; both take effect together.
+  // For a join also `exists` (the directory that has the id answers) and `wrong_version` (format level 1).
+  // `changes` may be empty if `cluster` changes something; both take effect together, and so do `records`.
   Result<LogPosition> change_members(std::span<const MemberChange> changes,
-                                     std::optional<Index> expected = std::nullopt, const ClusterChange& cluster = {});
+                                     std::optional<Index> expected = std::nullopt, const ClusterChange& cluster = {},
+                                     const Records& records = {});
+  // Appends a configuration with these records and no other change; leader only. Errors: as for `change_members`.
+  Result<LogPosition> record(const Records& records);
+  // This node starts no campaign before `until`, unless it hears a leader or votes first.
+  void delay_campaign(Instant until);
+  // From now on this node is like one that was started with `join`: it neither leads nor votes before a leader has sent it the
+  // log.
+  void wait_to_be_added();
   // Makes this node give up leadership at once; does nothing if it does not lead.
   void step_down();
   // Messages to this peer may have been lost: a leader probes it again.
@@ -346,7 +355,10 @@ class Raft {
   // membership.cpp
   [[nodiscard]] Result<void> check_may_change(std::optional<Index> expected) const;
   [[nodiscard]] Result<void> check_new_voters(const Leader& leader, const Configuration& joint) const;
-  void append_configuration(const Configuration& next);
+  [[nodiscard]] Result<void> check_replaced(const Leader& leader, const Configuration& joint) const;
+  [[nodiscard]] bool has_caught_up(const Progress& peer) const;
+  void append_configuration(Configuration next, Index changed_at);
+  void promote_joined(Leader& leader);
   void update_peers(Leader& leader);
   void add_peer(Leader& leader, NodeId id) const;
   void continue_change(Leader& leader);

@@ -99,6 +99,7 @@ struct Leader {
   std::optional<Transfer> transfer;
   Instant next_preference{};        // when to look again for a member with a higher priority
   bool tried_to_hand_over = false;  // this leader must go, and has asked a successor to take over
+  bool changes_unasked = false;     // it has begun the last change of the configuration by itself
   bool is_cut_off = false;          // no quorum was heard for half an election timeout: no more commands are accepted
   // Entries up to `released` are committed and durable here and may leave memory. `uncommitted_bytes` is the size of
   // this leader's later entries; `propose` refuses above RaftOptions::max_uncommitted_bytes.
