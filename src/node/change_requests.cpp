@@ -22,7 +22,8 @@ void Node::Impl::forward_change(ChangeRequest request, Completion<Index> done) {
   const NodeId leader = raft.leader();
   request.term = raft.term();
   request.timeout = std::clamp(request.timeout, Duration::zero(), longest_timeout);
-  request = forwarded_changes.add(leader, std::move(request), std::move(done), executor.now());
+  request =
+      forwarded_changes.add(leader, peers.sender_to(leader).peer, std::move(request), std::move(done), executor.now());
   queued_forwards.push_back(to_peer(leader, std::move(request)));
   wake();
 }
@@ -69,8 +70,8 @@ void Node::Impl::answer_change(NodeId to, std::uint64_t tag, Result<Index> resul
   wake();
 }
 
-void Node::Impl::handle_change_reply(NodeId from, const ChangeReply& reply) {
-  forwarded_changes.answered(from, reply, completions);
+void Node::Impl::handle_change_reply(NodeId from, Incarnation directory, const ChangeReply& reply) {
+  forwarded_changes.answered(from, directory, reply, completions);
 }
 
 }  // namespace keel

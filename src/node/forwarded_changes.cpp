@@ -12,7 +12,9 @@ namespace keel {
 namespace {
 
 constexpr auto no_role = std::uint8_t{255};
-constexpr std::size_t max_change_bytes = 8 + 1 + 2 * (1 + 4 + max_name_bytes + 1) + 2;
+constexpr auto join_follows =
+    std::uint8_t{254};  // instead of the role, from format level 2 on: a directory, then the role
+constexpr std::size_t max_change_bytes = 8 + 1 + 8 + 1 + 2 * (1 + 4 + max_name_bytes + 1) + 2;
 
 // A role, an address and data are each preceded by a flag that says whether they change.
 void write(wire::Writer& out, const std::optional<std::string>& text) {
@@ -39,11 +41,14 @@ Payload encode(const RequestedChange& change) {
   const std::size_t head_size = bytes.size();
   bytes.resize(head_size + change.members.size() * max_change_bytes);
   wire::Writer out(bytes.data() + head_size);
-  for (const auto& [id, role, address, data, priority] : change.members) {  // all fields, so that none is forgotten
+  for (const auto& [id, role, address, data, priority, directory] :
+       change.members) {  // all fields, so that none is forgotten
     const auto cut = [](const std::optional<std::string>& text) {
       return text ? std::optional(text->substr(0, max_name_bytes + 1)) : std::nullopt;
     };
-    out(id, role ? static_cast<std::uint8_t>(*role) : no_role);
+    out(id);
+    if (directory) out(join_follows, *directory);
+    out(role ? static_cast<std::uint8_t>(*role) : no_role);
     write(out, cut(address));
     write(out, cut(data));
     out(priority.has_value(), priority.value_or(0));
@@ -61,6 +66,7 @@ Result<RequestedChange> decode_requested_change(ByteView bytes) {
     MemberChange member;
     std::uint8_t role = 0;
     in(member.id, role);
+    if (role == join_follows) in(member.directory.emplace(), role);
     if (role != no_role) member.role = static_cast<MemberRole>(role);
     if (role != no_role && role > static_cast<std::uint8_t>(MemberRole::witness)) break;
     member.address = read_text(in);
@@ -78,11 +84,13 @@ Result<RequestedChange> decode_requested_change(ByteView bytes) {
 ForwardedChanges::ForwardedChanges(std::uint64_t drawn, Duration patience)
     : patience_(patience), next_tag_((drawn << forward_count_bits) + 1) {}
 
-ChangeRequest ForwardedChanges::add(NodeId leader, ChangeRequest request, Completion<Index> done, Instant now) {
+ChangeRequest ForwardedChanges::add(NodeId leader, Incarnation directory, ChangeRequest request, Completion<Index> done,
+                                    Instant now) {
   request.tag = next_tag_++;
   const Instant deadline = now + request.timeout + 4 * patience_;  // the leader gives up first, and says why
   return waiting_
       .emplace_back(Waiting{.leader = leader,
+                            .directory = directory,
                             .request = std::move(request),
                             .done = std::move(done),
                             .deadline = deadline,
@@ -91,9 +99,11 @@ ChangeRequest ForwardedChanges::add(NodeId leader, ChangeRequest request, Comple
       .request;
 }
 
-void ForwardedChanges::answered(NodeId from, const ChangeReply& reply, CompletionQueue& completions) {
-  const auto at = std::ranges::find_if(
-      waiting_, [&](const Waiting& one) { return one.request.tag == reply.tag && one.leader == from; });
+void ForwardedChanges::answered(NodeId from, Incarnation directory, const ChangeReply& reply,
+                                CompletionQueue& completions) {
+  const auto at = std::ranges::find_if(waiting_, [&](const Waiting& one) {
+    return one.request.tag == reply.tag && one.leader == from && one.directory == directory;
+  });
   if (at == waiting_.end()) return;
   Result<Index> result = reply.members;
   if (reply.members == Index()) {

@@ -38,9 +38,9 @@ class ForwardedChanges {
 
   [[nodiscard]] bool is_full() const { return waiting_.size() >= max_waiting; }
   // Sets the request's tag. Returns the request, to be sent.
-  ChangeRequest add(NodeId leader, ChangeRequest request, Completion<Index> done, Instant now);
-  // The leader's reply. It is ignored unless it comes from the node that was asked.
-  void answered(NodeId from, const ChangeReply& reply, CompletionQueue& completions);
+  ChangeRequest add(NodeId leader, Incarnation directory, ChangeRequest request, Completion<Index> done, Instant now);
+  // The leader's reply. It is ignored unless it comes from the node and directory that were asked.
+  void answered(NodeId from, Incarnation directory, const ChangeReply& reply, CompletionQueue& completions);
   // Called once a turn: a transfer ends when the new leader is heard.
   void leader_is(NodeId leader, Term term, Instant now, CompletionQueue& completions);
   // Ends what has waited for too long, and returns the requests that are to be sent again now.
@@ -51,6 +51,7 @@ class ForwardedChanges {
  private:
   struct Waiting {
     NodeId leader;
+    Incarnation directory;
     ChangeRequest request;
     Completion<Index> done;
     Instant deadline;

@@ -53,6 +53,11 @@ Context Forwards::context_of(std::uint64_t tag, Term term) const {
   return at == waiting_.end() || at->second.term != term ? nullptr : at->second.context;
 }
 
+bool Forwards::may_answer(const ForwardReply& reply, Incarnation directory) const {
+  const auto at = waiting_.find(reply.tag);
+  return reply.position.index != Index() || at == waiting_.end() || at->second.directory == directory;
+}
+
 void Forwards::appended(NodeId from, std::uint64_t tag, LogPosition position, CompletionQueue& completions) {
   const auto at = waiting_.find(tag);
   if (at == waiting_.end() || at->second.leader != from || at->second.term != position.term) return;

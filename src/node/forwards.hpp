@@ -35,6 +35,7 @@ class Forwards {
     ForwardRequest request;  // its command is dropped when the leader has confirmed it
     std::size_t bytes = 0;   // size of the command
     bool confirmed = false;
+    Incarnation directory = {};  // the leader's when the command was first sent
   };
   struct Resend {
     NodeId leader;
@@ -55,6 +56,9 @@ class Forwards {
   // The context of the command with this tag, if `term` is the term that the command is pinned to; otherwise null.
   [[nodiscard]] Context context_of(std::uint64_t tag, Term term) const;
 
+  // Whether to believe a reply from this directory. One that has replaced the leader's gets the repeated request too, and
+  // refuses it, but cannot know what became of the first.
+  [[nodiscard]] bool may_answer(const ForwardReply& reply, Incarnation directory) const;
   // The leader's reply. It is ignored unless it comes from the node that the command was sent to.
   void appended(NodeId from, std::uint64_t tag, LogPosition position, CompletionQueue& completions);
   void refused(NodeId from, std::uint64_t tag, Error why, CompletionQueue& completions);

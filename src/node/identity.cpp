@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include "node/founding.hpp"
 #include "node/impl.hpp"
 
 namespace keel {
@@ -11,6 +12,14 @@ namespace {
 // After a peer has started again, messages that it sent before may still arrive.
 constexpr int late_messages = 10;  // election timeouts
 
+// Whether the message could count as the sender's vote or acknowledgement.
+bool is_raft_reply(const PeerMessage& message) {
+  const auto* protocol = std::get_if<Message>(&message.body);
+  return protocol != nullptr &&
+         (std::holds_alternative<VoteReply>(protocol->body) || std::holds_alternative<AppendReply>(protocol->body) ||
+          std::holds_alternative<HeartbeatReply>(protocol->body));
+}
+
 }  // namespace
 
 // Sends nothing until this start is on disk. Otherwise a crash could leave a peer that remembers a start which is
@@ -18,6 +27,7 @@ constexpr int late_messages = 10;  // election timeouts
 void Node::Impl::introduce() {
   outbox.pause();
   write_notes([this] {
+    if (is_failing) return;
     outbox.resume();
     begin_introductions();
   });
@@ -59,6 +69,7 @@ void Node::Impl::write_notes(std::move_only_function<void()> then) {
 
 // Whether to process a message that is addressed to this node.
 bool Node::Impl::admits(const PeerMessage& message, const Route* route) {
+  if (is_failing) return false;
   const NodeId from = message.from;
   const auto* introduction = std::get_if<Introduction>(&message.body);
   const bool asks = introduction != nullptr && introduction->wants_answer;
@@ -66,15 +77,23 @@ bool Node::Impl::admits(const PeerMessage& message, const Route* route) {
     reject(from, "message with an impossible index", RejectReason::malformed);
     return false;
   }
+  follow_directories();
   if (peers.forget_replaced(message)) write_notes({});
   // Until a leader knows this start, it may still count acknowledgements of the last one: see Raft::doubt.
   const auto* protocol = std::get_if<Message>(&message.body);
   const bool is_early = raft.doubt() && protocol != nullptr && std::holds_alternative<Heartbeat>(protocol->body) &&
                         !peers.knows_us(message.sender);
   const Peers::Verdict verdict = peers.judge(message);
+  if (verdict == Peers::Verdict::lost_disk && knows_later_members(message)) {
+    // Like a non-member: it may lead and ask for votes, but its own votes and acknowledgements count for nothing here.
+    peers.accept_successor(message);
+    if (asks) answer(message, route);
+    return !is_raft_reply(message) && !is_early;
+  }
   switch (verdict) {
     case Peers::Verdict::unknown:
     case Peers::Verdict::new_run:
+      peers.forget_successor(from);
       if (raft.cluster().is_member(from)) {
         meet(message, route);
         return false;
@@ -82,15 +101,15 @@ bool Node::Impl::admits(const PeerMessage& message, const Route* route) {
       // Only members are remembered. Raft decides about non-members: a newer configuration may include them.
       if (asks) answer(message, route);
       return !is_early;
-    case Peers::Verdict::known: break;
+    case Peers::Verdict::known: peers.forget_successor(from); break;
     case Peers::Verdict::impossible:
       reject(from, "message with an impossible start count", RejectReason::malformed);
       return false;
     case Peers::Verdict::refuses_us:
     case Peers::Verdict::outdates_us:
-    case Peers::Verdict::cannot_tell: refused_by(message); return false;
+    case Peers::Verdict::cannot_tell: refused_by(verdict, message); return false;
+    case Peers::Verdict::other_founding: yield_to_earlier_cluster(message); [[fallthrough]];
     case Peers::Verdict::other_cluster:
-    case Peers::Verdict::other_founding:
     case Peers::Verdict::lost_disk:
     case Peers::Verdict::old_copy: refuse(verdict, message, route); return false;
   }
@@ -100,6 +119,27 @@ bool Node::Impl::admits(const PeerMessage& message, const Route* route) {
   if (introduction_due && peers.knows_us(message.sender)) knows_us.insert(from);
   if (asks) answer(message, route);
   return !is_early;
+}
+
+// A leader has the newest configuration, so nobody can know a later one.
+void Node::Impl::follow_directories() {
+  peers.follow(raft.configurations().current(), options.raft.id);
+  if (raft.role() == RoleName::leader) peers.forget_successors();
+}
+
+// Whether this node's log may be the one that is out of date, when it names another directory than the sender's. The log can
+// only catch up if it listens to the present members (thesis 4.1).
+bool Node::Impl::knows_later_members(const PeerMessage& message) const {
+  if (peers.named(message.from) == Incarnation()) return false;
+  if (message.sender.added > raft.configurations().current()->find(message.from)->added) return true;
+  // This log may also end with a configuration that was never committed.
+  const bool is_our_cluster = message.sender.founding != 0 && message.sender.founding == peers.notes().founding;
+  if (!is_our_cluster) return false;
+  const auto* protocol = std::get_if<Message>(&message.body);
+  if (protocol != nullptr && commit_of_leader(message)) return protocol->term >= raft.term();
+  const auto* request = protocol == nullptr ? nullptr : std::get_if<VoteRequest>(&protocol->body);
+  if (request != nullptr) return request->last > raft.log().last();
+  return message.from == raft.leader() && peers.is_successor(message);
 }
 
 // Confirms the start of this node that the sender of `message` remembers. `judge` has found it in this node's notes.
@@ -160,27 +200,6 @@ void Node::Impl::refuse(Peers::Verdict verdict, const PeerMessage& message, cons
   wake();
 }
 
-// A peer that remembers a start which is missing from this node's notes proves that this log store is an older copy.
-// The node must never take part again, and records that in its notes. Other refusals prove less, since one peer's
-// memory may be wrong: the node fails only when the voters that have not refused it are no longer a quorum.
-void Node::Impl::refused_by(const PeerMessage& message) {
-  if (!raft.cluster().is_voter(message.from) || !refusing.insert(message.from).second) return;
-  const Peers::Verdict verdict = peers.judge(message);
-  const Error why = peers.explain(verdict, message);
-  if (verdict == Peers::Verdict::refuses_us && peers.notes().joining) return;  // expected until it is added
-  events.record(RefusedByPeer{message.from, why});
-  if (verdict == Peers::Verdict::outdates_us) {
-    peers.notes().outdated = true;
-    outbox.pause();
-    write_notes([this, why] { fail_node(why, ErrorCode::failed); });
-  } else if (peers.notes().joining || peers.added() > Index()) {
-    return wake();  // they still expect the directory that this id had before, until they hear that it was replaced
-  } else if (!raft.cluster().is_quorum([&](NodeId id) { return !refusing.contains(id); })) {
-    fail_node(why, ErrorCode::failed);
-  }
-  wake();
-}
-
 // The leader relies on entries that this node's disk has lost. The notes keep this across restarts; they are written before
 // anything is removed from the log.
 void Node::Impl::entries_lost(const EntriesLost& event) {
@@ -229,6 +248,14 @@ void Node::Impl::end_repair_if_done() {
   if (!repairing || raft.lacks_entries() || unreadable_from || snapshots.lost_state) return;
   repairing = false;
   events.record(RepairEnded{raft.log().last().index});
+}
+
+// The level that all members read, as far as they were heard. One that starts later must be as new.
+std::uint64_t Node::Impl::draw_founding() const {
+  std::uint16_t level = std::min(options.newest_format, newest_format);
+  for (const auto& [id, newest] : formats)
+    level = std::min(level, newest);
+  return make_founding(options.raft.seed.drawn, static_cast<std::uint8_t>(level));
 }
 
 void Node::Impl::learn_founding(std::uint64_t founding) {

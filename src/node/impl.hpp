@@ -1,5 +1,6 @@
 #pragma once
 
+#include <list>
 #include <map>
 #include <memory>
 #include <optional>
@@ -17,6 +18,7 @@
 #include "node/forwards.hpp"
 #include "node/gate.hpp"
 #include "node/gate_census.hpp"
+#include "node/health.hpp"
 #include "node/log_clock.hpp"
 #include "node/membership.hpp"
 #include "node/outbox.hpp"
@@ -24,6 +26,7 @@
 #include "node/reads.hpp"
 #include "node/scrub.hpp"
 #include "node/snapshots.hpp"
+#include "node/standing.hpp"
 #include "node/transfers.hpp"
 
 namespace keel {
@@ -88,12 +91,24 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   void meet(const PeerMessage& message, const Route* route);
   void ask_who(NodeId peer, Run run);
   void refuse(Peers::Verdict verdict, const PeerMessage& message, const Route* route);
-  void refused_by(const PeerMessage& message);
+  void follow_directories();
+  [[nodiscard]] bool knows_later_members(const PeerMessage& message) const;
   void entries_lost(const EntriesLost& event);
   void joined_log(const JoinedLog& event);
   void begin_repair(const std::optional<Error>& damage);
   void end_repair_if_done();
+  [[nodiscard]] std::uint64_t draw_founding() const;
   void learn_founding(std::uint64_t founding);
+
+  // standing.cpp: whether this directory may found a cluster, or take part in one.
+  void choose_start();
+  void wait_to_be_added();
+  void refused_by(Peers::Verdict verdict, const PeerMessage& message);
+  void yield_to_earlier_cluster(const PeerMessage& message);
+  void fail_when_noted(const Error& why);
+
+  // health.cpp
+  [[nodiscard]] std::optional<Error> why_not_ready() const;
 
   // submit.cpp: incoming commands.
   void submit(ByteView bytes, SubmitOptions submitted, Completion<Applied> done);
@@ -114,7 +129,7 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   void forward_change(ChangeRequest request, Completion<Index> done);
   void handle_change_request(NodeId from, const ChangeRequest& request);
   void answer_change(NodeId to, std::uint64_t tag, Result<Index> result);
-  void handle_change_reply(NodeId from, const ChangeReply& reply);
+  void handle_change_reply(NodeId from, Incarnation directory, const ChangeReply& reply);
 
   // gate.cpp: data that is kept outside the log.
   Result<void> open_gate();
@@ -241,15 +256,21 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   void request_reads();
   void handle_read_ready(const ReadReady& ready);
 
-  // membership.cpp: changes of the members, and who this node stays connected to.
+  // change_members.cpp: changes of the members that a caller waits for.
   void change_members(std::vector<MemberChange> changes, ChangeOptions change, Completion<Index> done);
   [[nodiscard]] Result<void> check_format(std::uint32_t level) const;
   [[nodiscard]] std::vector<MemberChange> new_learners(const MembershipChange& change) const;
-  void continue_members_change();
-  void propose_members_change();
-  void give_up_members_change();
-  void remove_added_learners();
-  void end_members_change(Result<Index> result);
+  void continue_members_changes();
+  [[nodiscard]] ChangeEnd continue_members_change(MembershipChange& change);
+  [[nodiscard]] ChangeEnd follow_step(MembershipChange& change);
+  [[nodiscard]] ChangeEnd propose_members_change(MembershipChange& change);
+  [[nodiscard]] Error give_up_members_change(const MembershipChange& change) const;
+  void remove_added_learners(const MembershipChange& change);
+  void end_members_changes(const Error& why);
+
+  // membership.cpp: the configuration in force, what a leader records in it, and who this node stays connected to.
+  [[nodiscard]] Records records();
+  void write_records();
   void members_changed(const Configuration& configuration);
   void follow_settings();
   void connect_members();
@@ -289,7 +310,9 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   std::set<NodeId> meeting;                 // peers whose current run is not recorded on disk yet
   std::map<NodeId, Question> asked;         // the last question to a peer with an unknown run, to limit their rate
   std::map<NodeId, Instant> refused;        // peers that this node refuses, and when an event last reported it
-  std::set<NodeId> refusing;                // voters that refuse this node
+  std::set<NodeId> refusing;                // peers that refuse this node
+  bool began_joining = false;               // this start has found the node waiting to be added
+  bool is_failing = false;                  // it takes no part any more, and fails when the notes are written
 
   CompletionQueue completions;
   Events events;
@@ -309,8 +332,9 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   Transfers transfers;
   Snapshots snapshots;
   Scrub scrub;
-  std::optional<MembershipChange> members_change;
-  std::vector<Member> known_members;  // of the configuration in force
+  CatchUp catch_up;
+  std::list<MembershipChange> members_changes;  // oldest first
+  std::vector<Member> known_members;            // of the configuration in force
   std::vector<FormerMember> former_members;
   std::map<NodeId, std::uint16_t> formats;   // the newest one that each member can read, as far as it was heard
   std::vector<Member> contacts;              // see NodeOptions::contacts

@@ -1,10 +1,11 @@
-// Membership changes that a caller waits for, and who this node stays connected to.
+// The configuration in force: what a leader records in it, and who this node stays connected to.
 #include "node/membership.hpp"
 
 #include <algorithm>
 
 #include <fmt/core.h>
 
+#include "node/founding.hpp"
 #include "node/impl.hpp"
 
 namespace keel {
@@ -16,150 +17,32 @@ constexpr std::string_view check_quorum_advice =
     "pre_vote is on and check_quorum is off: a leader that can send but not receive keeps its role, and nothing is "
     "committed until its links are repaired; turn check_quorum on";
 
-bool is_voter(MemberRole role) { return role == MemberRole::voter || role == MemberRole::witness; }
-
 }  // namespace
 
-void Node::Impl::change_members(std::vector<MemberChange> changes, ChangeOptions change, Completion<Index> done) {
-  const auto refuse = [&](Error why) {
-    completions.add<Index>(std::move(done), std::unexpected(std::move(why)));
-    wake();
-  };
-  if (!runs()) return refuse({ErrorCode::failed, "this node has failed: " + (failure ? failure->message : "")});
-  if (changes.empty() && change.cluster == ClusterChange{}) {
-    return refuse({ErrorCode::invalid, "there is nothing to change"});
+// What the configuration should say and does not: the level that the cluster was founded with, and the directories that this
+// node has met.
+Records Node::Impl::records() {
+  follow_directories();
+  const Configuration& current = *raft.configurations().current();
+  Records due;
+  const std::uint32_t founded = level_of_founding(peers.notes().founding);
+  if (founded > current.format_level && founded <= options.newest_format &&
+      std::ranges::none_of(formats, [&](const auto& heard) { return heard.second < founded; })) {
+    due.format_level = founded;
   }
-  if (can_forward_change()) {
-    return forward_change({.expected = change.expected.value_or(Index()),
-                           .timeout = change.timeout,
-                           .changes = encode({std::move(changes), change.cluster})},
-                          std::move(done));
-  }
-  if (raft.role() != RoleName::leader) return refuse(not_leader_error());
-  if (members_change) {
-    return refuse({ErrorCode::conflict, "another change of the members is in progress; try again when it has ended"});
-  }
-  if (auto good = check_format(change.cluster.format_level.value_or(1)); !good) return refuse(good.error());
-  MembershipChange next{.changes = std::move(changes),
-                        .cluster = change.cluster,
-                        .expected = change.expected,
-                        .deadline = executor.now() + change.timeout,
-                        .done = std::move(done)};
-  for (const MemberChange& one : next.changes) {
-    if (one.role && is_voter(*one.role) && !raft.cluster().is_voter(one.id)) next.promoted.push_back(one.id);
-  }
-  members_change.emplace(std::move(next));
-  guard([this] { continue_members_change(); });
-  wake();
+  if (std::max(current.format_level, due.format_level) >= format_with_directories)
+    due.directories = peers.unrecorded(options.raft.id);
+  return due;
 }
 
-// Whether every member can read this format.
-Result<void> Node::Impl::check_format(std::uint32_t level) const {
-  const auto too_old = [&](NodeId id, std::uint32_t newest) {
-    return fail(
-        ErrorCode::wrong_version,
-        fmt::format("node {} reads formats up to {}, not {}: start a newer version there", id.value(), newest, level));
-  };
-  if (level > options.newest_format) return too_old(options.raft.id, options.newest_format);
-  for (const NodeId id : raft.cluster().members()) {
-    const auto heard = formats.find(id);
-    if (id == options.raft.id || level == 1) continue;
-    if (heard == formats.end()) {
-      return fail(ErrorCode::wrong_version, fmt::format("node {} has not said yet which formats it reads", id.value()));
-    }
-    if (heard->second < level) return too_old(id, heard->second);
-  }
-  return {};
-}
-
-// The whole change as it will be, but new voters are learners. Empty if they are all members already.
-std::vector<MemberChange> Node::Impl::new_learners(const MembershipChange& change) const {
-  std::vector<MemberChange> learners;
-  for (MemberChange one : change.changes) {
-    const bool is_new = std::ranges::count(change.promoted, one.id) > 0 && !raft.cluster().is_member(one.id);
-    one.role = MemberRole::learner;
-    if (is_new) learners.push_back(std::move(one));
-  }
-  return learners;
-}
-
-// Called once a turn.
-void Node::Impl::continue_members_change() {
-  if (!members_change) return;
-  MembershipChange& change = *members_change;
-  const Index current = raft.configurations().current_index();
-  if (change.step) {
-    // An entry that was truncated here may still be committed by another leader, until one of a later term is committed.
-    const bool is_here = change.step->index < raft.log().first() || raft.log().has(*change.step);
-    const bool is_undone = !is_here && raft.log().term_at(raft.commit()) > change.step->term;
-    if (is_undone) {
-      return end_members_change(fail(ErrorCode::discarded,
-                                     "the leader changed before the change was committed: nothing "
-                                     "has changed; try again"));
-    }
-    const bool is_over = is_here && !raft.cluster().joint() && current > change.step->index && raft.commit() >= current;
-    if (is_over && change.is_last_step) return end_members_change(current);
-    if (executor.now() >= change.deadline && !is_over) {
-      return end_members_change(
-          fail(ErrorCode::timed_out, "the change is not committed yet, and may still be: look at the members again"));
-    }
-    if (!is_over) return;
-    change.expected = current;
-    change.step.reset();
-  }
-  if (raft.role() != RoleName::leader) {
-    return end_members_change(
-        fail(ErrorCode::leadership_lost, "the leader changed before the change began; send it to the new leader"));
-  }
-  if (executor.now() >= change.deadline) return give_up_members_change();
-  propose_members_change();
-}
-
-// Proposes the next step. Raft refuses a new voter that has not caught up; then this is repeated with each turn.
-void Node::Impl::propose_members_change() {
-  MembershipChange& change = *members_change;
-  const std::vector<MemberChange> learners = new_learners(change);
-  const auto proposed = learners.empty() ? raft.change_members(change.changes, change.expected, change.cluster)
-                                         : raft.change_members(learners, change.expected);
-  if (proposed) {
-    change.step = *proposed;
-    change.is_last_step = learners.empty();
-    for (const MemberChange& learner : learners)
-      change.added.push_back(learner.id);
-    return;
-  }
-  const ErrorCode why = proposed.error().code;
-  const bool catches_up = why == ErrorCode::no_quorum && !change.promoted.empty();
-  if (catches_up || why == ErrorCode::no_leader) return;  // for now
-  remove_added_learners();
-  end_members_change(std::unexpected(proposed.error()));
-}
-
-void Node::Impl::give_up_members_change() {
-  std::string lag;
-  for (const PeerStatus& peer : raft.status().peers) {
-    if (std::ranges::count(members_change->promoted, peer.id) == 0) continue;
-    lag += fmt::format("; node {} has the log up to entry {} of {}", peer.id.value(), peer.match.value(),
-                       raft.log().last().index.value());
-  }
-  remove_added_learners();
-  end_members_change(fail(ErrorCode::timed_out,
-                          "too few of the new voters answer, or they did not catch up in time: "
-                          "nothing has changed" +
-                              lag));
-}
-
-// A change that fails leaves nothing behind. If even this fails, the learners stay; they have no vote.
-void Node::Impl::remove_added_learners() {
-  std::vector<MemberChange> gone;
-  for (const NodeId id : members_change->added)
-    gone.push_back({.id = id, .role = MemberRole::none});
-  if (!gone.empty()) (void)raft.change_members(gone);
-}
-
-void Node::Impl::end_members_change(Result<Index> result) {
-  completions.add<Index>(std::move(members_change->done), std::move(result));
-  members_change.reset();
+// Called once a turn. If Raft is busy with another change, a later turn tries again.
+void Node::Impl::write_records() {
+  if (raft.role() != RoleName::leader) return;
+  const Configurations& known = raft.configurations();
+  const bool may_begin = options.start || known.current()->format_level >= format_with_directories;
+  if (!may_begin || known.current()->joint || raft.commit() < known.current_index()) return;
+  const Records due = records();
+  if (due.format_level != 0 || !due.directories.empty()) (void)raft.record(due);
 }
 
 Result<void> check_own_format(const Configuration& configuration, const NodeOptions& options) {
@@ -179,8 +62,7 @@ void Node::Impl::members_changed(const Configuration& configuration) {
   known_members = configuration.members;
   std::erase_if(former_members,
                 [&](const FormerMember& former) { return configuration.find(former.member.id) != nullptr; });
-  const Member* self = configuration.find(options.raft.id);
-  peers.set_added(self == nullptr ? Index() : self->added);
+  follow_directories();
   if (peers.forget_replaced(configuration)) write_notes({});
   connect_members();
   begin_introductions();
@@ -206,7 +88,7 @@ void Node::Impl::connect_members() {
   // The contacts' addresses are newer than those of the first members. The log may bring older ones while it is replayed, and
   // newer ones at its end.
   const bool is_new = peers.notes().joining || !raft.cluster().is_member(options.raft.id);
-  const bool has_only_founders = raft.configurations().current_index() == Index(1);
+  const bool has_only_founders = raft.configurations().changed_at() == Index(1);
   if (is_new && has_only_founders) std::ranges::for_each(contacts, add);
   std::ranges::for_each(known_members, add);
   for (const FormerMember& former : former_members)
@@ -224,6 +106,9 @@ void Node::Impl::look_after_members() {
   if (std::erase_if(former_members, [&](const FormerMember& former) { return now >= former.until; }) > 0) {
     connect_members();
   }
+  write_records();
+  // On its way to the present, a log passes through removals of this id that were followed by additions.
+  if (peers.notes().joining || (raft.lacks_entries() && !raft.was_removed())) return;
   const bool is_member = raft.is_member();
   const Index current = raft.configurations().current_index();
   const bool is_committed = raft.was_removed() || raft.commit() >= current;

@@ -16,12 +16,16 @@ struct MembershipChange {
   std::optional<Index> expected;  // the configuration that must be in force when the next step is proposed
   Instant deadline;
   Completion<Index> done;
+  Instant began;  // a learner is promoted only if it has answered since
 
   std::vector<NodeId> promoted = {};     // learners that will be voters
   std::vector<NodeId> added = {};        // those of them that this change has added, and removes again if it fails
   std::optional<LogPosition> step = {};  // the configuration appended last
   bool is_last_step = false;             // that is the whole change
+  bool waits_for_learners = false;       // meanwhile other changes are made, and it waits for those too
 };
+// The result of such a change; empty while it goes on.
+using ChangeEnd = std::optional<Result<Index>>;
 
 // Members that have left are still connected for a while, so that they learn of it.
 struct FormerMember {

@@ -169,7 +169,7 @@ Node::Impl::Impl(const NodeOptions& node_options, Pilot pilot_parts, Executor& l
       raft(std::move(core)),
       cluster(raft.genesis()->cluster_id()),
       term_at_start(raft.term()),
-      peers(cluster, std::move(notes), options.raft.seed.drawn),
+      peers(cluster, std::move(notes), options.raft.seed.drawn, options.forget),
       started_at(loop.now()),
       events(loop),
       outbox(pilot.transport),
@@ -212,6 +212,10 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   if (auto good = check_bootstrap(first.genesis != nullptr, *found); !good) return refuse(good.error());
   auto notes = read_notes(options, found->recovered);
   if (!notes) return refuse(notes.error());
+  if (options.start == Start::new_cluster && notes->acknowledged == unknown_end) {  // the operator overrules the wait
+    notes->joining = false;
+    notes->acknowledged = {};
+  }
   auto snapshots = open_snapshots(pilot.snapshots);
   if (!snapshots) return refuse(snapshots.error());
   if (auto left = give_up_damaged(*found, snapshots->snapshots, *notes); !left) return refuse(left.error());
@@ -271,6 +275,8 @@ void Node::Impl::begin() {
   raft.want_events(events.wanted() | handled_events);
   events.record(NodeStarted{raft.term(), raft.log().last().index});
   follow_settings();
+  choose_start();
+  began_joining = peers.notes().joining;
   was_member = raft.is_member() && !peers.notes().joining;
   clock.start(pilot.log, {raft.log().first(), raft.log().stable()}, last_command_time, alive());
   // Start writing a new log's first entry before any message can ask this node for a vote or an acknowledgement.
@@ -300,7 +306,7 @@ void Node::Impl::fail_node(const Error& why, ErrorCode waiting) {
   reads.end_all({ErrorCode::failed, "this node has failed: " + why.message}, completions);
   transfers.end_all({ErrorCode::failed, "this node has failed: " + why.message}, completions);
   forwarded_changes.end_all({ErrorCode::failed, "this node has failed: " + why.message}, completions);
-  if (members_change) end_members_change(fail(ErrorCode::failed, "this node has failed: " + why.message));
+  end_members_changes({ErrorCode::failed, "this node has failed: " + why.message});
   snapshots.end_all({ErrorCode::failed, "this node has failed: " + why.message}, completions);
 }
 
@@ -328,9 +334,7 @@ void Node::Impl::stop() {
   transfers.end_all({ErrorCode::stopping, "this node is stopping"}, completions);
   forwarded_changes.end_all({ErrorCode::stopping, "this node is stopping; the change may still be completed"},
                             completions);
-  if (members_change) {
-    end_members_change(fail(ErrorCode::stopping, "this node is stopping; the change may still be completed"));
-  }
+  end_members_changes({ErrorCode::stopping, "this node is stopping; the change may still be completed"});
   snapshots.end_all({ErrorCode::stopping, "this node is stopping"}, completions);
   events.record(NodeStopped{});
   events.deliver_all();
@@ -353,7 +357,7 @@ NodeStatus Node::Impl::status() const {
     status.leader_data = leader->data;
   }
   status.members = raft.configurations().current();
-  status.members_index = raft.configurations().current_index();
+  status.members_index = raft.configurations().changed_at();
   status.is_member = raft.is_member();
   status.log = state == NodeState::running || state == NodeState::failed ? pilot.log.stats() : stats_at_stop;
   status.peers_met = peers.notes().peers.size() - meeting.size();
@@ -374,6 +378,11 @@ NodeStatus Node::Impl::status() const {
   for (const std::uint64_t count : status.rejected)
     status.rejected_messages += count;
   status.caught_exceptions = completions.caught() + events.caught() + outbox.caught() + caught_at_stop;
+  status.not_ready = why_not_ready();
+  if (runs() && status.raft.ready)
+    status.redundancy = redundancy_of(raft, peer_fitness, !why_not_applying() && !disk_full);
+  status.directory = peers.notes().incarnation;
+  status.is_joining = peers.notes().joining;
   return status;
 }
 
@@ -446,6 +455,12 @@ void Node::set_contacts(std::vector<Member> contacts) {
   check_thread(impl_->executor);
   impl_->contacts = std::move(contacts);
   impl_->guard([this] { impl_->connect_members(); });
+}
+
+void Node::give_up_joining(const Error& why) {
+  check_thread(impl_->executor);
+  impl_->fail_node(why, ErrorCode::failed);
+  impl_->wake();
 }
 
 void Node::take_snapshot(Completion<Index> done) {

@@ -80,16 +80,57 @@ Result<Notes> decode_notes(ByteView bytes) {
               "lost (docs/operating.md)");
 }
 
-Peers::Peers(ClusterId cluster, Notes notes, std::uint64_t drawn) : cluster_(cluster), notes_(std::move(notes)) {
+Peers::Peers(ClusterId cluster, Notes notes, std::uint64_t drawn, std::vector<NodeId> forgotten)
+    : cluster_(cluster), forgotten_(std::move(forgotten)), notes_(std::move(notes)) {
   if (notes_.incarnation == Incarnation()) notes_.incarnation = Incarnation(drawn == 0 ? 1 : drawn);
   run_ = {++notes_.starts, static_cast<std::uint32_t>(drawn >> 32)};
   if (notes_.draws.size() == Notes::max_draws) notes_.draws.erase(notes_.draws.begin());
   notes_.draws.push_back(run_.drawn);
 }
 
+void Peers::follow(const std::shared_ptr<const Configuration>& configuration, NodeId self) {
+  if (configuration == configuration_) return;
+  configuration_ = configuration;
+  const Member* member = configuration->find(self);
+  is_recorded_ = member != nullptr && member->directory == notes_.incarnation;
+  added_ = is_recorded_ || (member != nullptr && member->directory == Incarnation()) ? member->added : Index();
+  std::erase_if(successors_, [this](const auto& successor) {
+    const Incarnation directory = named(successor.first);
+    return directory == Incarnation() || directory == successor.second;
+  });
+}
+
+Incarnation Peers::named(NodeId peer) const {
+  const Member* member = configuration_ == nullptr ? nullptr : configuration_->find(peer);
+  return member == nullptr || std::ranges::count(forgotten_, peer) > 0 ? Incarnation() : member->directory;
+}
+
+std::vector<Records::Directory> Peers::unrecorded(NodeId self) const {
+  std::vector<Records::Directory> directories;
+  for (const Member& member : configuration_->members) {
+    if (member.directory != Incarnation() && forgotten_.empty()) continue;
+    const auto met = notes_.peers.find(member.id);
+    if (member.id == self) {
+      if (member.directory == Incarnation()) directories.push_back({self, notes_.incarnation});
+    } else if (named(member.id) == Incarnation() && met != notes_.peers.end() && met->second.added >= member.added &&
+               met->second.incarnation != member.directory) {
+      directories.push_back({member.id, met->second.incarnation});
+    }
+  }
+  return directories;
+}
+
+bool Peers::is_successor(const PeerMessage& message) const {
+  const auto successor = successors_.find(message.from);
+  return successor != successors_.end() && successor->second == message.sender.incarnation;
+}
+
 Sender Peers::sender_to(NodeId peer) const {
+  const auto successor = successors_.find(peer);
+  const Incarnation wanted = successor == successors_.end() ? named(peer) : successor->second;
   const auto known = notes_.peers.find(peer);
-  if (known == notes_.peers.end()) return {cluster_, notes_.incarnation, run_, {}, {}, added_};
+  if (known == notes_.peers.end() || (wanted != Incarnation() && wanted != known->second.incarnation))
+    return {cluster_, notes_.incarnation, run_, wanted, {}, added_};
   return {cluster_, notes_.incarnation, run_, known->second.incarnation, known->second.run, added_};
 }
 
@@ -117,9 +158,11 @@ Peers::Verdict Peers::judge(const PeerMessage& message) const {
   }
   if (sender.peer != Incarnation() && sender.peer != notes_.incarnation) return Verdict::refuses_us;
   if (const Verdict us = judge_memory(sender.peer_run); us != Verdict::known) return us;
+  const Incarnation directory = named(message.from);
+  if (directory != Incarnation() && directory != sender.incarnation) return Verdict::lost_disk;
   if (known == notes_.peers.end()) return Verdict::unknown;
   const Notes::Peer& peer = known->second;
-  if (peer.incarnation != sender.incarnation) return Verdict::lost_disk;
+  if (peer.incarnation != sender.incarnation) return directory == Incarnation() ? Verdict::lost_disk : Verdict::unknown;
   if (peer.run == sender.run) return Verdict::known;
   return sender.run.count > peer.run.count ? Verdict::new_run : Verdict::old_copy;
 }
@@ -141,8 +184,8 @@ Error Peers::explain(Verdict verdict, const PeerMessage& message) const {
     case Verdict::lost_disk:
       return {
           ErrorCode::wrong_incarnation,
-          fmt::format("node {} has another data directory than before, so its votes and acknowledged entries are lost; "
-                      "restore its original directory, or {}",
+          fmt::format("node {} has another data directory than before, and so not the member's votes and acknowledged "
+                      "entries: stop it if it was replaced; otherwise start it on the member's directory, or {}",
                       from, advice)};
     case Verdict::old_copy:
       return {
@@ -153,7 +196,8 @@ Error Peers::explain(Verdict verdict, const PeerMessage& message) const {
     case Verdict::refuses_us:
       return {ErrorCode::wrong_incarnation,
               fmt::format("node {} remembers another data directory of this node; this one lacks the votes and "
-                          "acknowledged entries of that one; restore the original directory, or {}",
+                          "acknowledged entries of that one: if this node was replaced, leave it stopped; otherwise "
+                          "start it on the member's directory, or {}",
                           from, advice)};
     case Verdict::outdates_us:
       return {
@@ -184,6 +228,7 @@ bool Peers::forget_replaced(const PeerMessage& message) {
   const auto known = notes_.peers.find(message.from);
   if (message.sender.cluster != cluster_ || has_other_founding(message.sender)) return false;
   if (known == notes_.peers.end() || message.sender.added <= known->second.added) return false;
+  if (named(message.from) != Incarnation()) return false;
   notes_.peers.erase(known);
   return true;
 }

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -59,10 +60,16 @@ struct Notes {
 //
 // A peer accepts a new start only when the node has confirmed the start that the peer remembers
 // (Introduction::confirmed).
+//
+// Where the configuration names a member's directory, that decides, whichever directory this node has met.
 class Peers {
  public:
   // `drawn`: a new random number for each start.
-  Peers(ClusterId cluster, Notes notes, std::uint64_t drawn);
+  // `forgotten`: see NodeOptions::forget.
+  Peers(ClusterId cluster, Notes notes, std::uint64_t drawn, std::vector<NodeId> forgotten = {});
+
+  // Call this with the configuration in force before anything else, whenever it may have changed.
+  void follow(const std::shared_ptr<const Configuration>& configuration, NodeId self);
 
   // The sender fields of each message to `peer`.
   [[nodiscard]] Sender sender_to(NodeId peer) const;
@@ -73,7 +80,7 @@ class Peers {
     unknown,         // this node remembers nothing about the peer
     other_cluster,   // its log has another first entry
     other_founding,  // the same first entry, but another cluster
-    lost_disk,       // another directory than the one that this node remembers
+    lost_disk,       // another directory than the one that the log names, or this node remembers
     old_copy,        // an earlier run than the one that this node remembers
     refuses_us,      // remembers another directory of this node
     outdates_us,     // remembers a start that is missing from this directory's history: this is an older copy
@@ -84,9 +91,21 @@ class Peers {
   // The reason for a refusal, for the log. Only for verdicts by which one side refuses the other.
   [[nodiscard]] Error explain(Verdict verdict, const PeerMessage& message) const;
 
-  // This node's Member::added in the configuration in force.
-  void set_added(Index added) { added_ = added; }
+  // This node's Member::added in the configuration in force; 0 if that names another directory.
   [[nodiscard]] Index added() const { return added_; }
+  // Whether the configuration names this very directory.
+  [[nodiscard]] bool is_recorded() const { return is_recorded_; }
+  // The directory that the configuration names for a peer; 0 if none, or if the operator allows another one.
+  [[nodiscard]] Incarnation named(NodeId peer) const;
+  // The directories that this node has met, itself included, and that the configuration should name but does not.
+  [[nodiscard]] std::vector<Records::Directory> unrecorded(NodeId self) const;
+
+  // The sender is not the directory that the configuration names, but knows a later configuration. Messages to its id are for
+  // this sender now, until the named directory is heard, or `forget_successors`.
+  void accept_successor(const PeerMessage& message) { successors_[message.from] = message.sender.incarnation; }
+  [[nodiscard]] bool is_successor(const PeerMessage& message) const;
+  void forget_successor(NodeId peer) { successors_.erase(peer); }
+  void forget_successors() { successors_.clear(); }
 
   // Whether the sender remembers this node's current start.
   [[nodiscard]] bool knows_us(const Sender& sender) const {
@@ -114,7 +133,11 @@ class Peers {
   [[nodiscard]] bool has_other_founding(const Sender& sender) const;
 
   ClusterId cluster_;
+  std::vector<NodeId> forgotten_;
+  std::shared_ptr<const Configuration> configuration_;  // null until `follow`
+  std::map<NodeId, Incarnation> successors_;            // only of members
   Index added_;
+  bool is_recorded_ = false;
   Notes notes_;
   Run run_;
 };

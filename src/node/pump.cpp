@@ -63,13 +63,14 @@ void Node::Impl::do_work() {
     if (runs() && applier.position() > reported_applied) raft.applied(reported_applied = applier.position());
   } while (runs() && raft.has_output());
   if (runs()) end_repair_if_done();
-  if (runs()) continue_members_change();
+  if (runs()) continue_members_changes();
   if (runs()) look_after_members();
   if (runs()) tend_snapshots();
   if (runs()) tend_gate();
   if (runs()) scrub_if_due();
   if (runs()) hand_over_if_unfit();
   if (runs()) compare_clocks();
+  catch_up.update(raft);
   if (snapshots.has_state()) reads.applied(applier.applied(), completions);
   const Instant now = executor.now();
   commit_times.committed(raft.commit(), now);
@@ -127,6 +128,7 @@ void Node::Impl::handle_output(Output& out, const Route* route) {
 
 PeerMessage Node::Impl::to_peer(NodeId to, decltype(PeerMessage::body) body) {
   if (auto* message = std::get_if<Message>(&body)) add_own_report(*message);
+  follow_directories();
   Sender sender = peers.sender_to(to);
   sender.newest_format = options.newest_format;
   sender.founding = peers.notes().founding;
@@ -161,7 +163,7 @@ void Node::Impl::frame_entries(std::vector<Entry>& entries) {
   for (Entry& entry : entries) {
     if (is_for_raft(entry.kind) && entry.kind != EntryKind::genesis && leads && clock.known() &&
         entry.term == raft.term()) {
-      const std::uint64_t founding = entry.index == founding_index ? options.raft.seed.drawn : 0;
+      const std::uint64_t founding = entry.index == founding_index ? draw_founding() : 0;
       wire::set_envelope(entry.payload, {.wall_time = clock.stamp(raft.cluster()), .origin_tag = founding});
     }
     wire::frame(entry, cluster, options.raft.group);
@@ -205,11 +207,13 @@ void Node::Impl::start_fetch(const Fetch& wanted) {
 void Node::Impl::arm_timer() {
   if (!runs()) return;
   std::optional<Instant> next = raft.next_deadline();
-  for (const auto due : {commands.next_deadline(), forwards.next_deadline(), forwarded_changes.next_deadline(),
-                         reads.next_deadline(), transfers.next_deadline(), introduction_due, snapshot_deadline(),
-                         gate.due, members_change ? std::optional(members_change->deadline) : std::nullopt}) {
+  for (const auto due :
+       {commands.next_deadline(), forwards.next_deadline(), forwarded_changes.next_deadline(), reads.next_deadline(),
+        transfers.next_deadline(), introduction_due, snapshot_deadline(), gate.due}) {
     if (due) next = next ? std::min(*next, *due) : *due;
   }
+  for (const MembershipChange& change : members_changes)
+    next = std::min(next.value_or(change.deadline), change.deadline);
   if (options.scrub_interval > Duration::zero() && !scrub.reading) next = next ? std::min(*next, scrub.due) : scrub.due;
   if (!next || (timer != TimerId() && timer_at <= *next)) return;
   executor.cancel(timer);
@@ -260,11 +264,13 @@ void Node::Impl::receive(PeerMessage message, ReplyPath path) {
   gate_census.observe(message);
   if (auto* protocol = std::get_if<Message>(&message.body)) {
     if (protocol->from != from) return reject(from, name_of(protocol->body), RejectReason::malformed);
+    if (const auto commit = commit_of_leader(message); commit && protocol->term >= raft.term())
+      catch_up.leader_committed(*commit, std::holds_alternative<AppendRequest>(protocol->body), raft.now());
     feed([&] { receive_raft_message(std::move(*protocol), through); });
   } else if (auto* request = std::get_if<ForwardRequest>(&message.body)) {
     feed([&] { handle_forward_request(from, std::move(*request), through); });
   } else if (const auto* reply = std::get_if<ForwardReply>(&message.body)) {
-    feed([&] { handle_forward_reply(from, *reply); });
+    if (forwards.may_answer(*reply, message.sender.incarnation)) feed([&] { handle_forward_reply(from, *reply); });
   } else if (const auto* offer = std::get_if<SnapshotOffer>(&message.body)) {
     feed([&] { handle_snapshot_offer(from, *offer); });
   } else if (const auto* wanted = std::get_if<SnapshotRequest>(&message.body)) {
@@ -274,7 +280,7 @@ void Node::Impl::receive(PeerMessage message, ReplyPath path) {
   } else if (const auto* change = std::get_if<ChangeRequest>(&message.body)) {
     feed([&] { handle_change_request(from, *change); });
   } else if (const auto* outcome = std::get_if<ChangeReply>(&message.body)) {
-    feed([&] { handle_change_reply(from, *outcome); });
+    feed([&] { handle_change_reply(from, message.sender.incarnation, *outcome); });
   } else if (const auto* data = std::get_if<DataRequest>(&message.body)) {
     feed([&] { handle_data_request(from, *data); });
   } else if (const auto* arrived = std::get_if<DataPart>(&message.body)) {

@@ -173,11 +173,10 @@ void Node::Impl::snapshot_arrived(const SnapshotInfo& info) {
                       "this node took over a snapshot from the leader; the command may have been applied"};
   commands.end_all(last_issued, unknown, unknown, completions);  // the snapshot may contain them
   forwards.end_all(unknown, completions);
-  if (members_change) {
-    end_members_change(fail(ErrorCode::timed_out,
-                            "this node took over a snapshot from the leader; the change may have "
-                            "been completed: look at the members again"));
-  }
+  end_members_changes(
+      {ErrorCode::timed_out,
+       "this node took over a snapshot from the leader; the change may have been completed: look at the "
+       "members again"});
   install(info);
   if (!replaces_log) return;
   clock.observe(info.base.time);

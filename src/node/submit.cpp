@@ -179,7 +179,8 @@ void Node::Impl::forward(ByteView bytes, SubmitOptions submitted, Completion<App
                           .context = std::move(submitted.context),
                           .deadline = submitted.deadline.value_or(patience),
                           .request = std::move(request),
-                          .bytes = bytes.size()},
+                          .bytes = bytes.size(),
+                          .directory = peers.sender_to(leader).peer},
                          executor.now());
   queued_forwards.push_back(to_peer(leader, std::move(request)));
   wake();

@@ -80,6 +80,13 @@ inline constexpr std::size_t reject_reasons = static_cast<std::size_t>(RejectRea
 enum class NodeState : std::uint8_t { running, failed, stopping, stopped };
 [[nodiscard]] std::string_view to_string(NodeState state);
 
+// How much more a cluster can lose, as its leader sees it. A voter counts if it answers, has caught up and can store entries.
+struct Redundancy {
+  std::size_t failures_tolerated =
+      0;                         // so many of these voters, whichever they are, may fail, and the rest is a majority
+  std::vector<NodeId> can_stop;  // the members that the cluster can do without now, one at a time
+};
+
 // A snapshot of a node's state and counters.
 struct NodeStatus {
   NodeState state = NodeState::running;
@@ -88,7 +95,7 @@ struct NodeStatus {
   std::string leader_address;  // empty if unknown
   std::string leader_data;
   std::shared_ptr<const Configuration> members;  // in force on this node
-  Index members_index;                           // of the entry that contains them
+  Index members_index;                           // of the entry that last changed them
   bool is_member = true;                         // false: it was removed, or has not been added yet
   LogStats log;
   std::size_t peers_met = 0;  // members whose data directory is recorded here, so that a lost one is noticed
@@ -106,6 +113,12 @@ struct NodeStatus {
   std::uint64_t rejected_messages = 0;
   std::array<std::uint64_t, reject_reasons> rejected{};  // `rejected_messages` by RejectReason
   std::uint64_t caught_exceptions = 0;  // thrown by observers, completions or the transport, and ignored
+  // Why a command that is submitted here now would be refused, or wait for long; empty if the node can serve. Limits that
+  // only a burst of commands reaches do not count.
+  std::optional<Error> not_ready = {};
+  std::optional<Redundancy> redundancy = {};  // only a leader knows it
+  Incarnation directory = {};                 // identifies this node's data: see Member::directory
+  bool is_joining = false;                    // it waits for a leader to send it the log, and neither votes nor leads
 };
 
 // How many entries of a leader's log this peer does not have yet, as far as the leader knows.
@@ -119,6 +132,15 @@ struct SnapshotSituation {
   std::uint64_t snapshot_bytes = 0;  // size of the newest snapshot; 0: there is none
   Duration age{};                    // between the last command in the newest snapshot and the last applied one
   LogStats log;
+};
+
+// Whether a first member that has no data yet may found its cluster. Without effect once it has data.
+enum class Start : std::uint8_t {
+  // It listens first, for two and a half election timeouts and at least a second. If a member of an earlier cluster remembers
+  // another directory under this id, it founds nothing, and behaves as with `existing` from then on.
+  automatic,
+  new_cluster,  // it founds the cluster at once, unless the leader of an earlier one is heard
+  existing,     // never: it neither votes nor leads before the leader of a cluster has sent it the log
 };
 
 // The protocol's options, and the limits of the node around it.
@@ -161,6 +183,11 @@ struct NodeOptions {
   // than ten seconds ahead of most voters' clocks, it is set back to theirs. Enable this only for the repair, because
   // state machines may rely on a time that never goes back.
   bool let_time_go_back = false;
+  // Makes it safe to call `bootstrap` whenever the log is empty. If this is set, a new cluster records its members'
+  // directories at once (format level 2); otherwise with its first change of the configuration.
+  std::optional<Start> start = {};
+  // With `start`: somebody asks the cluster to let this node join, so until then it is normal that the members refuse it.
+  bool asks_to_join = false;
 };
 
 // Takes the replies to one received message, for transports that reply in place (RPC) instead of through
@@ -239,12 +266,16 @@ class Node final : private TransportReceiver {
 
   // Changes the members of the cluster. Works on any member, which asks the leader. All changes take effect together. New
   // voters are first added as learners, and promoted when they have caught up. `done` gets the index of the new configuration once it is
-  // committed. A leader may remove itself: it hands over its leadership first.
+  // committed. A leader may remove itself: it hands over its leadership first. While a change waits for a new voter, others can
+  // be made. A join (MemberChange::directory) waits for its turn, and is done when the node is a learner.
   // Errors after which nothing has changed:
   // - `not_leader`, `no_leader`, `leadership_lost`: no leader is known, or it has changed. Try again. After the last one, new
   //   voters may remain as learners.
-  // - `conflict`: another change is in progress, or ChangeOptions::expected is not in force any more.
-  // - `invalid`: an unknown member, nothing to change, no voter left, fewer voters than Genesis::min_election_voters.
+  // - `conflict`: another change is in progress or has removed the new voter, or ChangeOptions::expected is out of date.
+  // - `invalid`: an unknown member, nothing to change, no voter left, fewer voters than Genesis::min_election_voters, an
+  //   address that another member has.
+  // - `exists`: a join under the id of a member that has answered within two election timeouts.
+  // - `wrong_version`: a join at format level 1, or a format level that some member cannot read.
   // - `no_quorum`: no majority of the voters before or after the change is alive.
   // - `discarded`: the leader changed.
   // - `timed_out`, if the message says so: a new voter did not catch up.
@@ -253,6 +284,8 @@ class Node final : private TransportReceiver {
 
   // Replaces NodeOptions::contacts.
   void set_contacts(std::vector<Member> contacts);
+  // Makes a node fail with this error (NodeFailed) if the cluster has refused for good to let it join.
+  void give_up_joining(const Error& why);
 
   // Takes a snapshot now, in addition to those that the node takes by itself. `done` gets the index of the last entry in
   // it once it is durable. It includes everything that this node had applied before the call. Errors: `unsupported` (no

@@ -125,7 +125,7 @@ struct DataPart {
 };
 
 // Identifies the sender of a message, and the receiver as the sender knows it. Part of every message, so that the
-// receiving node can check it whatever transport delivered it: see "Identity" in docs/embedding.md.
+// receiving node can check it whatever transport delivered it: see "Identity" in docs/concepts.md.
 struct Sender {
   ClusterId cluster;
   Incarnation incarnation;
