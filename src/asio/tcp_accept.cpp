@@ -114,30 +114,10 @@ void TcpHub::count_refusal(bool unreadable) {
   if (unreadable) ++totals_.undecodable;
 }
 
-// A cloned machine sends the same Hello as the original. The one that is connected first stays.
-Result<void> TcpHub::check_single(const wire::Hello& theirs, const std::string& from) const {
-  for (const auto& each : inbound_) {
-    if (!each->excludes(theirs)) continue;
-    return fail(
-        ErrorCode::exists,
-        fmt::format("node {} is already connected from {}, and another machine with its id connects from {}: if one "
-                    "is a copy of the other, stop the copy",
-                    theirs.node.value(), each->address(), from));
-  }
-  return {};
-}
-
-void TcpHub::admitted(TcpInbound& connection) {
-  std::erase_if(inbound_, [&](const auto& each) {
-    const bool old = each->replaced_by(connection);
-    if (old) each->close();
-    return old;
-  });
-}
-
 void TcpHub::gone(TcpInbound& connection) {
   std::erase_if(inbound_, [&](const auto& each) { return each.get() == &connection; });
   if (connection_from(connection.peer()) == nullptr && guests_.erase(connection.peer()) > 0) update_peers();
+  choose_machine(connection.peer());
 }
 
 wire::Hello TcpHub::hello_to(NodeId peer, bool bulk) const {

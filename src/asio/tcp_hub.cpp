@@ -41,10 +41,14 @@ void TcpHub::detach(GroupId group) {
 void TcpHub::members(GroupId group, std::span<const Member> members) {
   if (stopped_) return;
   if (!fit_) return log(LogLevel::warn, "options", "not connecting to any peer: " + fit_.error().message);
-  auto& addresses = members_[group];
-  addresses.clear();
+  auto& others = members_[group];
+  others.clear();
   for (const Member& member : members) {
-    (member.id == options_.self.node ? own_address_ : addresses[member.id]) = member.address;
+    if (member.id == options_.self.node) {
+      own_address_ = member.address;
+    } else {
+      others[member.id] = member;
+    }
     guests_.erase(member.id);
   }
   update_peers();
@@ -91,8 +95,10 @@ void TcpHub::add_guest(NodeId node) {
 // Keeps one TcpPeer for each member that any group names, and for each guest.
 void TcpHub::update_peers() {
   std::map<NodeId, std::string> wanted = guests_;
-  for (const auto& [group, addresses] : members_)
-    wanted.insert(addresses.begin(), addresses.end());
+  for (const auto& [group, others] : members_) {
+    for (const auto& [id, member] : others)
+      wanted.emplace(id, member.address);
+  }
   for (const auto& [peer, address] : options_.addresses) {
     if (const auto found = wanted.find(peer); found != wanted.end()) found->second = address;
   }
@@ -101,7 +107,12 @@ void TcpHub::update_peers() {
     auto& peer = peers_[id];
     if (peer == nullptr) peer = std::make_unique<TcpPeer>(*this, id);
     if (const TcpInbound* connection = connection_from(id)) peer->heard_from(connection->reached_at());
+    const Member* member = find_member(id);
+    const auto fallback = options_.fallback_addresses.find(id);
+    peer->set_fallbacks({member == nullptr ? "" : member->address,
+                         fallback == options_.fallback_addresses.end() ? "" : fallback->second});
     peer->set_address(address);
+    choose_machine(id);
   }
 }
 

@@ -63,10 +63,12 @@ class TcpHub : public std::enable_shared_from_this<TcpHub> {
   // Counts a refused handshake. `unreadable`: the other side did not speak Keel's protocol at all.
   void count_refusal(bool unreadable);
   // Refuses a second machine with the id of a connected peer. Error: `exists`.
-  [[nodiscard]] Result<void> check_single(const wire::Hello& theirs, const std::string& from) const;
+  [[nodiscard]] Result<void> check_single(const wire::Hello& theirs, const std::string& from);
   // Called when the handshake is done. Closes an older connection of the same peer for the same purpose.
   void admitted(TcpInbound& connection);
   void gone(TcpInbound& connection);
+  // A connection's messages have named their sender, for the first time or differently.
+  void identified(const TcpInbound& connection);
   // The receiver may stop the transport: check `closed` before going on.
   void deliver(PeerMessage message);
 
@@ -77,6 +79,9 @@ class TcpHub : public std::enable_shared_from_this<TcpHub> {
   void accepted(boost::asio::ip::tcp::socket socket);
   bool make_room_for_connection();
   [[nodiscard]] const TcpInbound* connection_from(NodeId node) const;
+  [[nodiscard]] const Member* find_member(NodeId node) const;
+  [[nodiscard]] bool is_single(const TcpInbound& connection, const std::string& rival_address) const;
+  void choose_machine(NodeId node);
   void add_guest(NodeId node);
   void update_peers();
   void report_unreachable();
@@ -88,9 +93,9 @@ class TcpHub : public std::enable_shared_from_this<TcpHub> {
   LimitedLog log_;
   AddressBook book_;
   std::map<GroupId, TransportReceiver*> receivers_;
-  std::map<GroupId, std::map<NodeId, std::string>> members_;  // with their addresses
-  std::map<NodeId, std::string> guests_;  // connected nodes that no group names, but that are answered
-  std::string own_address_;               // as a group has named it
+  std::map<GroupId, std::map<NodeId, Member>> members_;  // without this node
+  std::map<NodeId, std::string> guests_;                 // connected nodes that no group names, but that are answered
+  std::string own_address_;                              // as a group has named it
   std::map<NodeId, std::unique_ptr<TcpPeer>> peers_;
   std::set<NodeId> unreachable_;  // to be reported; if not empty, a task for that is queued
   std::optional<Acceptor> acceptor_;

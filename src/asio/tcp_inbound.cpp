@@ -95,6 +95,11 @@ void TcpInbound::on_bytes(std::size_t count) {
                                                            message.from.value(), message.to.value())});
     }
     ++hub_.counters(peer_).received_messages;
+    if (message.sender.incarnation != directory_ || message.sender.added != added_) {
+      directory_ = message.sender.incarnation;
+      added_ = message.sender.added;
+      hub_.identified(*this);
+    }
     hub_.deliver(std::move(message));
     if (closed()) return;
   }

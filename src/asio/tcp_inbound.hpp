@@ -23,6 +23,12 @@ class TcpInbound final : public TcpConnection {
   [[nodiscard]] const std::string& address() const { return address_; }
   // Where the peer listens, by its Hello; may be empty.
   [[nodiscard]] const std::string& reached_at() const { return reached_at_; }
+  // Sender::incarnation and Sender::added of its last message; 0 before the first.
+  [[nodiscard]] Incarnation directory() const { return directory_; }
+  [[nodiscard]] Index added() const { return added_; }
+  [[nodiscard]] bool is_from_machine_of(const TcpInbound& other) const {
+    return peer_ == other.peer_ && host_ == other.host_ && reached_at_ == other.reached_at_;
+  }
 
  private:
   void lost(const std::string& why) override;
@@ -40,6 +46,8 @@ class TcpInbound final : public TcpConnection {
   std::string host_;     // without the port, which changes; identifies unknown peers
   std::string reached_at_;
   NodeId peer_{};
+  Incarnation directory_{};
+  Index added_{};
   bool bulk_ = false;     // the connection's purpose, from the peer's Hello
   bool writing_ = false;  // a keepalive is being written
   MessageReader reader_;

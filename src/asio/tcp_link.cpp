@@ -15,8 +15,11 @@ namespace {
 
 constexpr Duration first_backoff = std::chrono::milliseconds(10);
 
-// The backoff doubles after each attempt, up to this limit.
-Duration longest_backoff(const TcpOptions& options) { return options.silence_timeout / 4; }
+// The backoff doubles after each attempt, up to this limit. A member that comes back with an empty directory must be reached
+// before it founds a cluster (Start::automatic), whatever timeout this cluster has.
+Duration longest_backoff(const TcpOptions& options) {
+  return std::min<Duration>(options.silence_timeout / 4, std::chrono::milliseconds(500));
+}
 
 // Seeds the backoff's jitter, which must differ between nodes that lost each other at the same moment.
 std::uint64_t seed_of(NodeId self, NodeId peer, bool bulk) {
@@ -38,6 +41,7 @@ void TcpLink::redial() {
   drop_connection();
   if (queued_messages_ > 0) drop_queue();
   backoff_ = first_backoff;
+  failures_ = 0;
   dial();
 }
 
@@ -116,7 +120,8 @@ void TcpLink::dial() {
   hub_.executor().cancel(std::exchange(dial_timer_, TimerId{}));
   if (peer_.address().empty()) return;
   const std::vector<std::string> addresses = peer_.addresses();
-  auto found = hub_.addresses().find(addresses[failures_ % addresses.size()]);
+  dialled_ = addresses[failures_ % addresses.size()];
+  auto found = hub_.addresses().find(dialled_);
   if (!found) return dial_later();  // its name is being looked up
   if (!*found) {
     lost(found->error().message);

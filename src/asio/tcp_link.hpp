@@ -27,6 +27,9 @@ class TcpLink {
 
   // Called when the peer's address has changed.
   void redial();
+  void leave_other_than(const std::string& address) {
+    if (dialled_ != address) redial();
+  }
   void restart_keepalives();
   void send(const PeerMessage& message);
   void flush();
@@ -53,6 +56,7 @@ class TcpLink {
   TcpPeer& peer_;
   bool bulk_;
   std::shared_ptr<TcpOutbound> connection_;  // null while waiting to dial, or without an address
+  std::string dialled_;                      // the address of the last attempt
   bool up_ = false;
   Instant up_since_{};
   bool writing_ = false;

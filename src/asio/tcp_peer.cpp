@@ -1,5 +1,7 @@
 #include "asio/tcp_peer.hpp"
 
+#include <algorithm>
+#include <utility>
 #include <variant>
 
 #include <fmt/format.h>
@@ -33,6 +35,23 @@ void TcpPeer::set_address(const std::string& address) {
   counters_.address = address;
   urgent_.redial();
   bulk_.redial();
+}
+
+void TcpPeer::pin(const std::string& address) {
+  if (std::exchange(pinned_, address) == address || address.empty()) return;
+  urgent_.leave_other_than(address);
+  bulk_.leave_other_than(address);
+}
+
+std::vector<std::string> TcpPeer::addresses() const {
+  if (!pinned_.empty()) return {pinned_};
+  std::vector<std::string> all{address()};
+  const auto add = [&](const std::string& other) {
+    if (!other.empty() && std::ranges::find(all, other) == all.end()) all.push_back(other);
+  };
+  add(own_address_);
+  std::ranges::for_each(fallbacks_, add);
+  return all;
 }
 
 void TcpPeer::send(const PeerMessage& message) { (is_bulk(message) ? bulk_ : urgent_).send(message); }

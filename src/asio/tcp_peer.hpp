@@ -22,10 +22,11 @@ class TcpPeer {
   void set_address(const std::string& address);
   // The peer says that it is reached there. This node's list may be older, so the links try both in turn.
   void heard_from(const std::string& address) { own_address_ = address; }
-  [[nodiscard]] std::vector<std::string> addresses() const {
-    if (own_address_.empty() || own_address_ == address()) return {address()};
-    return {address(), own_address_};
-  }
+  // More addresses to try after those two. Empty ones are ignored.
+  void set_fallbacks(std::vector<std::string> addresses) { fallbacks_ = std::move(addresses); }
+  // Reconnects to this address, and tries no other, until it is called with an empty one.
+  void pin(const std::string& address);
+  [[nodiscard]] std::vector<std::string> addresses() const;
   // Queues the message, or drops it and reports the peer as unreachable.
   void send(const PeerMessage& message);
   void flush();
@@ -42,6 +43,8 @@ class TcpPeer {
   TcpHub& hub_;
   TcpPeerStats counters_;
   std::string own_address_;
+  std::vector<std::string> fallbacks_;
+  std::string pinned_;
   TcpLink urgent_;
   TcpLink bulk_;
 };

@@ -54,6 +54,9 @@ struct TcpOptions {
   std::size_t max_queued_bytes = 64u << 20;
 
   std::size_t max_connections = 256;  // accepted connections at a time: two per peer, plus those of unidentified nodes
+
+  // Addresses that are tried as well if a peer does not answer at the one in the configuration, or in `addresses`.
+  std::map<NodeId, std::string> fallback_addresses = {};
 };
 
 // Errors: `invalid`, naming the option, its value and what is allowed.
@@ -96,8 +99,9 @@ struct TcpStats {
 // Hello; the dialler sends a Welcome. Either side may refuse, and says why. Then length-prefixed messages follow,
 // encoded by wire::encode. Everything sent since the last flush leaves in one write. Both sides send
 // keepalives. A connection that breaks or falls silent is redialled, with backoff and jitter, at most a quarter of the
-// silence timeout later. Malformed data closes its connection and has no other effect. A second machine that claims the
-// id of a connected peer (a clone) is refused.
+// silence timeout later, and at most 500 ms. Malformed data closes its connection and has no other effect. A second machine
+// that claims the id of a connected peer (a clone) is refused. But where the configuration names the member's directory, a
+// machine that was replaced cannot keep its successor out: both may connect, and messages go to the member.
 //
 // Create, use and destroy it on the executor's thread. Do not destroy it from inside a receiver's call; `stop` is
 // allowed there.
