@@ -32,7 +32,8 @@ int show(const AdminFlags& flags) {
   if (!flags.json) say(fmt::format(row, "node", "role", "priority", "address", "state"));
   for (const keel::MemberReport& each : report->members) {
     const bool is_connected = each.id == report->id || each.connected.value_or(false);
-    const std::string_view state = each.id == report->leader ? "leads" : is_connected ? "connected" : "not connected";
+    std::string state = each.id == report->leader ? "leads" : is_connected ? "connected" : "not connected";
+    if (each.wanted_role) state += fmt::format(", joins as a {}", *each.wanted_role);
     say(flags.json ? to_json(each) : fmt::format(row, each.id, each.role, each.priority, each.address, state));
   }
   return 0;
@@ -74,7 +75,7 @@ void add_members_commands(CLI::App& app, Chosen& chosen) {
   add_admin_flags(*members, *asked);
   members->footer("New members add themselves: keelkv --join.");
   members->callback([asked, &chosen] { chosen = [asked] { return show(*asked); }; });
-  add_command(app, chosen, "remove", "Remove a node, dead or alive",
+  add_command(app, chosen, "remove", "Remove a node, dead or alive, or cancel its join",
               [](const MembersFlags& of) { return fmt::format("{} none", of.id); });
   add_command(app, chosen, "promote", "Make a learner or witness a voter",
               [](const MembersFlags& of) { return fmt::format("{} voter", of.id); });

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <thread>
 
-#include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "keel/base/json.hpp"
 #include "keelctl/admin_nodes.hpp"
@@ -19,6 +19,7 @@ constexpr auto watch_interval = std::chrono::seconds(1);
 struct StatusFlags {
   AdminFlags admin;
   bool watch = false;
+  std::uint64_t can_stop = 0;
 };
 
 using Nodes = std::vector<keel::Result<keel::NodeReport>>;
@@ -67,16 +68,58 @@ void print_table(const Nodes& nodes) {
   }
 }
 
-void print_json(const Nodes& nodes) {
-  for (const auto& node : nodes)
-    say(node ? to_json(*node) : keel::JsonObject().add("error", node.error().message).text());
+void print_redundancy(const NodeReport& leader) {
+  if (!leader.failures_tolerated) {
+    if (leader.leader == 0) return say("\nno leader known: stop no node");
+    return say(fmt::format("\nfailures tolerated: unknown; the leader, node {}, has not said", leader.leader));
+  }
+  std::vector<std::uint64_t> spare;
+  for (const MemberReport& member : leader.members) {
+    if (member.can_stop.value_or(false)) spare.push_back(member.id);
+  }
+  say(fmt::format("\nfailures tolerated: {}", *leader.failures_tolerated));
+  say(spare.empty() ? "can be stopped now: no node"
+                    : fmt::format("can be stopped now, one at a time: {}", fmt::join(spare, ", ")));
 }
 
-int show(const AdminNodes& admin, bool json) {
+// Each node's line also has what only the leader knows about it.
+void print_json(const Nodes& nodes) {
+  const NodeReport& leader = best_informed(nodes);
+  for (auto node : nodes) {
+    if (node) {
+      const auto known = std::ranges::find(leader.members, node->id, &MemberReport::id);
+      if (known != leader.members.end()) node->can_stop = known->can_stop;
+      node->failures_tolerated = leader.failures_tolerated;
+    }
+    say(node ? to_json(*node) : keel::JsonObject().add("error", node.error().message).text());
+  }
+}
+
+// Without the leader's word the answer is no.
+int say_if_can_stop(const NodeReport& leader, std::uint64_t id, bool json) {
+  const auto member = std::ranges::find(leader.members, id, &MemberReport::id);
+  if (member == leader.members.end())
+    return print_error({keel::ErrorCode::not_found, fmt::format("node {} is not a member", id)});
+  const bool can_stop = member->can_stop.value_or(false);
+  const std::string_view why = can_stop           ? "a majority remains without it"
+                               : member->can_stop ? "too few of the other voters are up to date"
+                                                  : "no leader has answered; name all admin ports in --admin";
+  say(json ? keel::JsonObject().add("id", id).add("can_stop", can_stop).add("why", why).text()
+           : fmt::format("node {} {} be stopped now: {}", id, can_stop ? "can" : "must not", why));
+  return can_stop ? 0 : found_problem;
+}
+
+int show(const AdminNodes& admin, const StatusFlags& flags) {
   const Nodes nodes = admin.reports();
   if (std::ranges::none_of(nodes, [](const auto& node) { return node.has_value(); }))
     return print_error(nodes.front().error());
-  json ? print_json(nodes) : print_table(nodes);
+  if (flags.can_stop != 0) return say_if_can_stop(best_informed(nodes), flags.can_stop, flags.admin.json);
+  if (flags.admin.json) {
+    print_json(nodes);
+  } else {
+    print_table(nodes);
+    print_redundancy(best_informed(nodes));
+  }
   const bool is_well = std::ranges::all_of(nodes, [](const auto& node) { return node && node->ready; });
   return is_well ? 0 : found_problem;
 }
@@ -84,11 +127,11 @@ int show(const AdminNodes& admin, bool json) {
 int status(const StatusFlags& flags) {
   const auto nodes = AdminNodes::of(flags.admin);
   if (!nodes) return print_error(nodes.error());
-  if (!flags.watch) return show(*nodes, flags.admin.json);
+  if (!flags.watch) return show(*nodes, flags);
   const bool has_screen = ::isatty(STDOUT_FILENO) == 1 && !flags.admin.json;
   while (std::ferror(stdout) == 0) {
     if (has_screen) fmt::print("\x1b[H\x1b[J");
-    show(*nodes, flags.admin.json);
+    show(*nodes, flags);
     std::fflush(stdout);
     std::this_thread::sleep_for(watch_interval);
   }
@@ -102,7 +145,12 @@ void add_status_command(CLI::App& app, Chosen& chosen) {
   CLI::App* const command = app.add_subcommand("status", "Show the nodes of a running cluster");
   add_admin_flags(*command, flags->admin);
   command->add_flag("--watch", flags->watch, "Show it again every second");
-  command->footer("Exit status: 0 if all nodes answered and are ready, 1 if not, 2 if none answered.");
+  command->add_option("--can-stop", flags->can_stop, "Only say whether the cluster can do without this node now")
+      ->check(CLI::PositiveNumber)
+      ->option_text("ID");
+  command->footer(
+      "Exit status: 0 if all nodes answered and are ready, 1 if not, 2 if none answered.\n"
+      "With --can-stop: 0 if the node can be stopped, 1 if not.");
   command->callback([flags, &chosen] { chosen = [flags] { return status(*flags); }; });
 }
 

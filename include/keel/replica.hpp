@@ -49,11 +49,11 @@ struct ReplicaSettings {
 struct ReplicaOptions {
   // The cluster's name. Replicas of clusters with different names refuse each other.
   std::string cluster;
-  // This replica's id, one of `members`. An id belongs to one server and its directory; never reuse it for another.
+  // This replica's id, one of `members`. A member is one data directory; another one takes its id only by `join_through`.
   std::uint64_t id = 0;
   // All members, each with the address "host:port" at which the others reach it. On the first start the list must be
-  // the same on every member. After that the log knows the members (`change_members`), and an address here only matters if
-  // it is not the one that a first member had then.
+  // the same on every member. After that the log knows the members (`change_members`), and an address here is tried
+  // if the member does not answer at the log's. It is tried first if it is not the one that a first member had then.
   std::map<std::uint64_t, std::string> members;
   // Where log and snapshots are kept; created if it does not exist. It belongs to this replica alone and is locked while it runs.
   std::filesystem::path directory;
@@ -64,8 +64,9 @@ struct ReplicaOptions {
   // Joins an existing cluster instead of founding one: the admin ports ("host:port") of some of its replicas, which are asked
   // one after the other, with the token in `admin.token_file`. `members` then need only contain this replica, and `cluster`
   // may be empty. If the cluster has a member with this id that is dead or has lost its directory, this replica takes its
-  // place. `open` waits a few seconds at most for an answer. The replica then gets the data and becomes a voter by itself;
-  // `log` says how far it is. Has no effect once the directory has a log.
+  // place, role and priority. `open` waits a few seconds at most for an answer. The replica then gets the data, and a new member
+  // becomes a voter; `log` says how far it is. If the id turns out to be taken, the replica fails with `exists`. Has no effect
+  // once the replica has joined.
   std::vector<std::string> join_through = {};
   // Where to listen for the other members, if not at this member's own address (behind NAT, in a container):
   // "0.0.0.0:7101".
@@ -97,6 +98,9 @@ struct ReplicaOptions {
   Observer* observer = nullptr;
   // Changes any other option before the components are created.
   std::function<void(ReplicaSettings&)> tune = {};
+  // Whether an empty directory may found a cluster. The safe way: `new_cluster` for the very first start, `existing` ever after,
+  // so that a lost disk can never begin a second cluster. `join_through` implies `existing`.
+  Start start = Start::automatic;
 };
 
 // The state that a read sees: the one after the command at `applied`. `time` is that command's time in the log (the
@@ -130,7 +134,8 @@ class Replica {
   // Starts a replica on its own thread. Errors, with messages written for the person who starts the server: `invalid`
   // options, `locked` (another process uses the directory), `wrong_cluster`, `wrong_node`, `wrong_incarnation` (an old
   // copy of the data), `corrupt`, `storage_failed` (the disk), `io` (the address to listen at), `overloaded` (the disk
-  // is full), `not_found` (no replica in `join_through` helped), `exists` (one with this id runs), and those of Node::start.
+  // is full), `not_found` (no replica in `join_through` helped; or the only member has no data, and may not found a
+  // cluster), `exists` (one with this id runs, or another member has this address), and those of Node::start.
   static Result<Replica> open(ReplicaOptions options, StateMachine& machine);
   // Starts a replica on your own event loop, which must be run by one thread and outlive the replica. Call it on that
   // thread, or before the loop runs. If you stop the loop, join its thread before you destroy the replica.

@@ -72,6 +72,8 @@ Result<void> Replica::Core::open(ReplicaOptions options, StateMachine& machine) 
                                                 "address at which the others reach it",
                                                 options.id));
   }
+  if (options.start == Start::new_cluster && !options.join_through.empty())
+    return fail(ErrorCode::invalid, "a replica cannot both found a new cluster and join one: leave out one of the two");
   std::vector<Observer*> observers;
   if (!options.admin.listen.empty()) observers.push_back(&events_.emplace(NodeId(options.id), executor_));
   if (options.observer != nullptr) observers.push_back(options.observer);
@@ -110,6 +112,12 @@ Result<void> Replica::Core::open(ReplicaOptions options, StateMachine& machine) 
   if (auto opened = open_clients(options); !opened) return opened;
   if (auto opened = open_admin(options); !opened) return opened;
   if (auto begun = begin_joining(options, settings); !begun) return begun;
+  if (!joiner_ && node_->status().is_joining) {
+    announcer_.log().write(
+        LogSubject::membership, LogLevel::warn,
+        "this node founds no cluster, and waits for a leader to send it the data; if it has lost its "
+        "directory, let it join (docs/operating.md); to found a cluster, start it as `new`");
+  }
   if (options.log) watch(settings.node);
   return listen(options.listen.empty() ? options.members.at(options.id) : options.listen);
 }
@@ -135,9 +143,18 @@ Result<void> Replica::Core::open_clients(const ReplicaOptions& options) {
 }
 
 Result<std::optional<Genesis>> Replica::Core::find_genesis(ReplicaOptions& options) {
-  if (options.join_through.empty()) return genesis_of(options);
+  const bool has_nobody_to_ask = options.join_through.empty() && options.members.size() == 1;
+  const bool needs_data = options.start == Start::existing && has_nobody_to_ask;
+  if (options.join_through.empty() && !needs_data) return genesis_of(options);
   const auto owner = read_data_directory(*disk_);
   if (!owner && owner.error().code != ErrorCode::not_found) return in_directory(options, owner.error());
+  if (needs_data && owner) return genesis_of(options);
+  if (needs_data) {
+    return in_directory(options,
+                        {ErrorCode::not_found,
+                         "no data here, and a start as `existing` founds no cluster: mount the disk; or, if the "
+                         "data is lost, join the cluster through another node; or start as `new` to found one"});
+  }
   std::optional<Genesis> genesis;
   if (!owner) {
     auto told = ask_for_genesis(options);
@@ -151,6 +168,8 @@ Result<std::optional<Genesis>> Replica::Core::find_genesis(ReplicaOptions& optio
 Result<Genesis> Replica::Core::ask_for_genesis(const ReplicaOptions& options) {
   auto invitation = ask_for_invitation(options);
   if (!invitation) return std::unexpected(invitation.error());
+  if (auto free = check_address_is_free(*invitation, NodeId(options.id), options.members.at(options.id)); !free)
+    return std::unexpected(free.error());
   const std::string& name = invitation->genesis.cluster_name;
   if (options.cluster.empty() || options.cluster == name) return std::move(invitation->genesis);
   return fail(ErrorCode::wrong_cluster,
@@ -173,13 +192,15 @@ Result<void> Replica::Core::begin_joining(const ReplicaOptions& options, const R
 ReplicaSettings Replica::Core::settings_for(const ReplicaOptions& options) {
   NodeOptions node{.raft = {.id = NodeId(options.id), .seed = random_number()}};
   node.contacts = members_of(options.members);
+  node.asks_to_join = !options.join_through.empty();
+  node.start = node.asks_to_join ? Start::existing : options.start;
   node.raft.election_timeout = options.election_timeout;
   node.raft.heartbeat_interval = options.heartbeat_interval;
   TcpOptions tcp;
   tcp.self.cluster_name = options.cluster;
   tcp.self.node = NodeId(options.id);
   for (const auto& [id, address] : options.members) {
-    tcp.addresses[NodeId(id)] = address;
+    tcp.addresses[NodeId(id)] = tcp.fallback_addresses[NodeId(id)] = address;
     if (id == options.id) tcp.self.address = address;
   }
   tcp.silence_timeout = options.election_timeout;
@@ -194,9 +215,9 @@ ReplicaSettings Replica::Core::settings_for(const ReplicaOptions& options) {
 }
 
 // An address that was changed here since the cluster was founded takes precedence over the one in the log. But one that was
-// left as it was must not hide that the member has moved by `change_members`.
+// left as it was must not hide that the member has moved by `change_members`. For members that came later nothing says which
+// of the two is newer, so the one given here is only a fallback.
 void Replica::Core::prefer_changed_addresses(const std::map<std::uint64_t, std::string>& given) {
-  if (node_->raft().configurations().current_index() == Index(1)) return;
   std::map<NodeId, std::string> changed;
   for (const auto& [id, address] : given) {
     const Member* first = node_->raft().genesis()->configuration.find(NodeId(id));
@@ -250,7 +271,7 @@ Result<void> Replica::Core::check_members(const std::map<std::uint64_t, std::str
   const Configurations& configurations = node_->raft().configurations();
   const std::vector<Member>& known = configurations.current()->members;
   const NodeId self = node_->raft().options().id;
-  if (configurations.current_index() > Index(1) || configurations.current()->find(self) == nullptr) return {};
+  if (configurations.changed_at() > Index(1) || configurations.current()->find(self) == nullptr) return {};
   if (std::ranges::equal(known, given, {}, &Member::id, [](const auto& member) { return NodeId(member.first); }))
     return {};
   return fail(

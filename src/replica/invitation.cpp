@@ -18,6 +18,7 @@ constexpr Duration longest_answer = std::chrono::seconds(5);
 // Some refusals pass: a node that has just died still counts as running until its connections have timed out, and one that
 // has just founded its cluster is about to elect itself.
 constexpr auto patience = std::chrono::seconds(5);
+constexpr auto patience_with_founder = std::chrono::seconds(10);
 constexpr auto retry_pause = std::chrono::milliseconds(200);
 
 }  // namespace
@@ -59,6 +60,23 @@ Result<std::vector<AdminAddress>> ports_to_join(const ReplicaOptions& options) {
   return ports;
 }
 
+Result<void> check_address_is_free(const Invitation& invitation, NodeId id, const std::string& address) {
+  for (const Member& member : invitation.members.members) {
+    if (member.id == id || member.role == MemberRole::none || member.address != address) continue;
+    return fail(
+        ErrorCode::exists,
+        fmt::format("cannot join: member {0} has the address {1} already; start this node with id {0} to take its "
+                    "place, or remove that member first",
+                    member.id.value(), address));
+  }
+  return {};
+}
+
+bool is_refused_with(const AdminReply& reply, ErrorCode code) {
+  const auto body = CommandBody::parse(reply.body, {"error", "code", "leader"});
+  return body && body->text("code").value_or(std::nullopt) == to_string(code);
+}
+
 std::string refusal_in(const AdminReply& reply) {
   if (reply.status == 401) {
     return "it requires another token: name the file with its token in AdminOptions::token_file (keelkv: "
@@ -73,7 +91,7 @@ Result<Invitation> ask_for_invitation(const ReplicaOptions& options) {
   const auto ports = ports_to_join(options);
   if (!ports) return std::unexpected(ports.error());
   const std::string target = fmt::format("/join?id={}", options.id);
-  const auto end = std::chrono::steady_clock::now() + patience;
+  const auto began = std::chrono::steady_clock::now();
   while (true) {
     std::string why;
     bool is_taken = false;
@@ -90,7 +108,7 @@ Result<Invitation> ask_for_invitation(const ReplicaOptions& options) {
                          : reply->status == 200 ? invitation.error().message
                                                 : refusal_in(*reply));
     }
-    if (may_pass && std::chrono::steady_clock::now() < end) {
+    if (may_pass && std::chrono::steady_clock::now() < began + (is_taken ? patience : patience_with_founder)) {
       std::this_thread::sleep_for(retry_pause);
       continue;
     }

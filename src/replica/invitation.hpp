@@ -27,6 +27,11 @@ struct Invitation {
 // person who starts the replica: `invalid`, `not_found` (none of them helped), `exists` (a running node has this id).
 [[nodiscard]] Result<Invitation> ask_for_invitation(const ReplicaOptions& options);
 
+// Error: `exists` if a member with another id has this address.
+[[nodiscard]] Result<void> check_address_is_free(const Invitation& invitation, NodeId id, const std::string& address);
+
+// Whether an admin port refused a request with this code.
+[[nodiscard]] bool is_refused_with(const AdminReply& reply, ErrorCode code);
 // Why an admin port refused a request, in words for a person.
 [[nodiscard]] std::string refusal_in(const AdminReply& reply);
 

@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include "keel/base/json.hpp"
+#include "replica/admin/directory_text.hpp"
+#include "replica/admin/role_names.hpp"
 #include "replica/invitation.hpp"
 
 namespace keel {
@@ -12,6 +14,9 @@ constexpr Duration step_pause = std::chrono::milliseconds(500);
 constexpr Duration progress_interval = std::chrono::seconds(10);
 constexpr Duration longest_query = std::chrono::seconds(5);
 constexpr Duration longest_change = std::chrono::minutes(3);  // the cluster waits for a leader, then for this node
+
+// A member that has just died counts as running for two election timeouts, and for two more with each new leader.
+constexpr int patience_with_taken_id = 6;  // election timeouts
 
 constexpr Duration quick_change = std::chrono::seconds(5);
 constexpr std::string_view waiting =
@@ -28,12 +33,20 @@ Joiner::Joiner(std::vector<AdminAddress> ports, std::string address, Parts parts
       id_(parts_.node.raft().options().id) {}
 
 void Joiner::start() {
-  const bool was_interrupted = has_log(parts_.node) && parts_.node.raft().lacks_entries();
-  if (!has_log(parts_.node) || was_interrupted) return continue_soon();
-  // Whoever has changed this since must not find it undone by a restart.
-  const Member* self = parts_.node.raft().configurations().current()->find(id_);
+  const NodeStatus status = parts_.node.status();
+  const Member* self = status.members->find(id_);
+  const bool is_learner = self != nullptr && self->role == MemberRole::learner;
+  if (status.is_joining) {
+    // With a log, the cluster has accepted this node before. Whoever has cancelled the join since must not find that undone.
+    is_added_ = has_log(parts_.node);
+    was_interrupted_ = is_added_;
+    return continue_soon();
+  }
+  is_added_ = true;
+  if (is_learner && self->wanted_role != MemberRole::none) return continue_soon();
+  if (parts_.node.raft().lacks_entries()) return;  // damage has cut its log back, so the members there may be old ones
   if (self == nullptr) tell("this node was removed from the cluster; to join again, start it with an empty directory");
-  if (self != nullptr && self->role == MemberRole::learner)
+  if (is_learner)
     tell(fmt::format("this node is a learner and has no vote: 'keelctl promote {}' gives it one", id_.value()));
 }
 
@@ -51,36 +64,68 @@ void Joiner::continue_soon() {
 
 void Joiner::take_step() {
   if (!runs()) return;
-  if (!has_log(parts_.node) && !is_added_) return be_invited();
-  if (!has_log(parts_.node) || parts_.node.raft().lacks_entries()) return follow_log();
-  const Member* self = parts_.node.raft().configurations().current()->find(id_);
+  const NodeStatus status = parts_.node.status();
+  const Member* self = status.members->find(id_);
+  // The answer to the request may have been lost.
+  is_added_ = is_added_ ||
+              (self != nullptr && self->directory == status.directory && status.raft.commit >= status.members_index);
+  if (!is_added_) return request_invitation();
+  if (status.is_joining) return follow_log();
   if (self == nullptr) return tell("this node was removed before it had joined; start it with an empty directory");
-  if (self->role == MemberRole::learner) return be_promoted();
-  tell(fmt::format("node {} has joined the cluster and has a vote", id_.value()));
+  if (std::exchange(was_interrupted_, false) && status.members->format_level < format_with_directories)
+    promotion_ = MemberChange{.id = id_, .role = MemberRole::voter};  // nothing says which role was meant
+  if (promotion_) return promote();
+  if (self->wanted_role != MemberRole::none || status.members->joint) return continue_soon();
+  tell(self->role == MemberRole::learner
+           ? fmt::format("node {} has joined the cluster as a learner, without a vote", id_.value())
+           : fmt::format("node {} has joined the cluster and has a vote", id_.value()));
 }
 
-void Joiner::be_invited() {
+void Joiner::request_invitation() {
   ask("/join", {}, [this](const AdminReply& reply) {
     const auto invitation = Invitation::parse(reply.body);
     if (!invitation) return tell(invitation.error().message), continue_soon();
     parts_.node.set_contacts(invitation->members.members);
+    election_timeout_ = std::max(invitation->members.settings.election_timeout.value_or(Duration()),
+                                 parts_.node.raft().options().election_timeout);
     if (invitation->leader == nobody) return tell(std::string(waiting)), continue_soon();
-    be_added(invitation->members.find(id_) != nullptr);
+    if (invitation->members.format_level >= format_with_directories) return request_join();
+    const Member* earlier = invitation->members.find(id_);
+    if (!promotion_) promotion_ = MemberChange{.id = id_, .role = MemberRole::voter};
+    if (earlier == nullptr) return add_as_learner();
+    if (!has_earlier_role_ && earlier->role != MemberRole::none)
+      promotion_ = MemberChange{.id = id_, .role = earlier->role, .data = earlier->data, .priority = earlier->priority};
+    has_earlier_role_ = true;
+    remove_earlier_member();
   });
 }
 
+void Joiner::request_join() {
+  const std::string role = promotion_ ? fmt::format(" {}", name_of(*promotion_->role)) : "";
+  ask("/members",
+      fmt::format("{}{} {} directory={}", id_.value(), role, address_, directory_text(parts_.node.status().directory)),
+      [this](const AdminReply&) {
+        promotion_.reset();
+        accepted();
+      });
+}
+
 // The others refuse an empty directory under a known id until its earlier life has left.
-void Joiner::be_added(bool is_known) {
-  if (is_known) {
-    tell(fmt::format("node {} has lost its earlier data: removing it from the cluster before it joins again",
-                     id_.value()));
-    return ask("/members", fmt::format("{} none", id_.value()), [this](const AdminReply&) { be_added(false); });
-  }
-  ask("/members", fmt::format("{} learner {}", id_.value(), address_), [this](const AdminReply&) {
-    is_added_ = true;
-    tell(fmt::format("node {} was added to the cluster and gets its data now", id_.value()));
-    continue_soon();
-  });
+void Joiner::remove_earlier_member() {
+  tell(fmt::format("node {} has lost its earlier data: removing it from the cluster before it joins again",
+                   id_.value()));
+  ask("/members", fmt::format("{} none", id_.value()), [this](const AdminReply&) { add_as_learner(); });
+}
+
+void Joiner::add_as_learner() {
+  has_earlier_role_ = true;  // from now on a member with this id may be this node itself
+  ask("/members", fmt::format("{} learner {}", id_.value(), address_), [this](const AdminReply&) { accepted(); });
+}
+
+void Joiner::accepted() {
+  is_added_ = true;
+  tell(fmt::format("node {} was added to the cluster and gets its data now", id_.value()));
+  continue_soon();
 }
 
 void Joiner::follow_log() {
@@ -95,8 +140,23 @@ void Joiner::follow_log() {
   continue_soon();
 }
 
-void Joiner::be_promoted() {
-  ask("/members", fmt::format("{} voter", id_.value()), [this](const AdminReply&) { continue_soon(); });
+// As a member this node asks the leader itself: the admin ports that it knows may be gone.
+void Joiner::promote() {
+  parts_.node.change_members({*promotion_}, {}, [this, weak = std::weak_ptr(alive_)](const Result<Index>& done) {
+    if (weak.expired() || !runs()) return;
+    if (done || done.error().code == ErrorCode::invalid) promotion_.reset();  // invalid: it has all that already
+    continue_soon();
+  });
+}
+
+// Whether asking again cannot help.
+bool Joiner::is_final(const AdminReply& refusal) {
+  const bool is_join = !promotion_ && !is_added_;
+  if (is_join && is_refused_with(refusal, ErrorCode::invalid)) return true;
+  if (!is_refused_with(refusal, ErrorCode::exists)) return taken_since_.reset(), false;
+  const Instant now = parts_.executor.now();
+  taken_since_ = taken_since_.value_or(now);
+  return now >= *taken_since_ + patience_with_taken_id * election_timeout_;
 }
 
 // After an error this begins again with the next port.
@@ -109,6 +169,10 @@ void Joiner::ask(const std::string& target, std::optional<std::string> changes, 
                    next = std::move(next)](Result<AdminReply> reply) mutable {
     parts_.executor.cancel(std::exchange(timer_, TimerId()));
     if (reply && reply->status == 200) return next(*reply);
+    if (reply && is_final(*reply)) {
+      const ErrorCode code = taken_since_ ? ErrorCode::exists : ErrorCode::invalid;
+      return parts_.node.give_up_joining({code, "cannot join the cluster: " + refusal_in(*reply)});
+    }
     tell(
         fmt::format("cannot join yet: {}: {}; trying again", name, reply ? refusal_in(*reply) : reply.error().message));
     port_ = (port_ + 1) % ports_.size();

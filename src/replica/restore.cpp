@@ -22,10 +22,14 @@ Result<void> restore_replica(const ReplicaOptions& options, const SnapshotFile& 
                              std::function<void(std::uint64_t)> progress) {
   const auto genesis = genesis_of(options);
   if (!genesis) return std::unexpected(genesis.error());
+  // The members are new, and the first leader records their directories.
+  Configuration members = genesis->configuration;
+  members.format_level = from.info().base.configuration->format_level;
+  if (members.format_level >= format_with_directories) members.changed_at = from.info().base.position.index;
   const LogBase base{.position = from.info().base.position,
                      .time = from.info().base.time,
                      .genesis = std::make_shared<const Genesis>(*genesis),
-                     .configuration = std::make_shared<const Configuration>(genesis->configuration)};
+                     .configuration = std::make_shared<const Configuration>(std::move(members))};
   return make_directory(options, *genesis, from.from().cluster, [&](NewDirectory& made) {
     auto written = made.write_log(
         first_write_of_restored(base, founding_of(*genesis, from.info()), drawn_number()),

@@ -1,6 +1,7 @@
 #include "keelkv/config/settings.hpp"
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 
 #include <fmt/format.h>
@@ -142,6 +143,22 @@ Apply members_in(std::vector<Member> KvSettings::* field) {
     settings.*field = std::move(*members);
     return {};
   };
+}
+
+constexpr std::array<std::pair<std::string_view, Start>, 3> start_names{
+    {{"auto", Start::automatic}, {"new", Start::new_cluster}, {"existing", Start::existing}}};
+
+Result<void> set_start(KvSettings& settings, std::string_view text) {
+  const auto named =
+      std::ranges::find_if(start_names, [&](const auto& each) { return equal_ignoring_case(each.first, text); });
+  if (named == start_names.end()) return fail(ErrorCode::invalid, "expected new, existing or auto");
+  settings.start = named->second;
+  return {};
+}
+
+std::string show_start(const KvSettings& settings) {
+  return std::string(
+      std::ranges::find(start_names, settings.start, [](const auto& each) { return each.second; })->first);
 }
 
 Result<void> set_forget(KvSettings& settings, std::string_view list) {
@@ -303,6 +320,11 @@ std::vector<Setting> make_table() {
       {"cluster", "LIST",
        "The initial voters and their peer addresses: 1=HOST:PORT,2=HOST:PORT,...; the same on every node", required,
        members_in(&S::cluster), [](const S& s) { return list_of(s.cluster); }},
+      {"start", "new|existing|auto",
+       "Whether an empty data directory founds a cluster: 'new' for the very first start, 'existing' ever after; "
+       "'auto' "
+       "founds one unless a member of an earlier one is heard",
+       usual, set_start, show_start},
       {"first-cluster", "LIST",
        "The value of --cluster at the cluster's first start; needed for a new data directory if addresses have changed "
        "since",

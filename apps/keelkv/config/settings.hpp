@@ -11,6 +11,7 @@
 
 #include "keel/base/error.hpp"
 #include "keel/base/time.hpp"
+#include "keel/node/node.hpp"
 #include "keel/port/event_log.hpp"
 #include "keel/raft/configuration.hpp"
 #include "keelkv/namespace.hpp"
@@ -50,6 +51,7 @@ struct KvSettings {
   std::string data;
   std::string name = "keelkv";
   std::vector<NodeId> forget;
+  Start start = Start::automatic;
   bool let_time_go_back = false;
 
   Duration election_timeout = std::chrono::seconds(1);

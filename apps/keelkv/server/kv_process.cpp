@@ -192,6 +192,7 @@ ReplicaOptions KvProcess::replica_options() {
                          .listen = to_string(peers_at_),
                          .election_timeout = settings_.election_timeout,
                          .heartbeat_interval = settings_.heartbeat};
+  options.start = settings_.start;
   options.admin = admin_options();
   options.observer = &failures_;
   options.log_levels = settings_.log_level;
@@ -325,6 +326,9 @@ void KvProcess::stop() {
 void KvProcess::failed(const Error& error) {
   const std::string what = in_data(error).error().message;
   if (error.code == ErrorCode::wrong_incarnation) return end(exit_status::cannot_start, what);
+  const bool cannot_join = error.code == ErrorCode::exists || error.code == ErrorCode::invalid;
+  if (cannot_join && replica_ && replica_->node().status().is_joining)
+    return end(exit_status::cannot_start, error.message);
   if (!is_disk_error(error.code)) return end(exit_status::broken, what);
   const bool is_full = error.code == ErrorCode::storage_failed && replica_ && replica_->node().status().log.disk_limits;
   if (is_full) return end(exit_status::cannot_start, what + std::string(free_disk));

@@ -16,7 +16,8 @@ namespace keel {
 // them. Reading ignores unknown fields, which a newer version may have added, and leaves absent ones at their defaults.
 // Errors are `invalid` and name the field.
 
-// One member, as seen by the node that reports it. Only the leader knows the last four.
+// One member, as seen by the node that reports it. Only the leader knows `replication`, `match`, `lag`, `silent_ms` and
+// `can_stop`.
 struct MemberReport {
   std::uint64_t id = 0;
   std::string role;
@@ -27,6 +28,9 @@ struct MemberReport {
   std::optional<std::uint64_t> match;
   std::optional<std::uint64_t> lag;
   std::optional<std::uint64_t> silent_ms;
+  std::optional<bool> can_stop = {};
+  std::optional<std::string> directory = {};
+  std::optional<std::string> wanted_role = {};
 
   bool operator==(const MemberReport&) const = default;
 };
@@ -70,6 +74,9 @@ struct NodeReport {
   std::map<std::string, std::string> shared_settings;
   std::uint64_t members_index = 0;
   std::vector<MemberReport> members;
+  std::optional<std::uint64_t> failures_tolerated = {};  // only the leader knows these two
+  std::optional<bool> can_stop = {};
+  std::optional<std::string> directory = {};
 
   bool operator==(const NodeReport&) const = default;
 };

@@ -21,7 +21,6 @@ namespace {
 
 constexpr PortNames admin_port{.users = "admin requests",
                                .token_option = "AdminOptions::token_file (keelkv: --admin-token-file)"};
-constexpr std::uint64_t applied_in_time = 1u << 16;  // entries; applying them takes a fraction of a second
 
 // Anyone may ask for this, so it names nothing.
 constexpr std::string_view has_failed = "this node has failed; its log and its status say why";
@@ -50,6 +49,7 @@ unsigned status_of(ErrorCode code) {
     case ErrorCode::not_leader:
     case ErrorCode::no_leader:
     case ErrorCode::conflict:
+    case ErrorCode::exists:
     case ErrorCode::no_quorum:
     case ErrorCode::discarded:
     case ErrorCode::leadership_lost: return 409;
@@ -131,7 +131,8 @@ AdminAnswer Admin::events(const AdminRequest& request) {
 // What a new node needs to join. With its id, also whether another one that runs has it.
 AdminAnswer Admin::join(const AdminRequest& request) {
   const Raft& raft = parts_.node.raft();
-  if (raft.log().last().index <= Index(1)) return refuse(503, "this node is new itself; ask another one, or try again");
+  if (raft.commit() <= Index(1) && raft.log().last().index <= Index(2))
+    return refuse(503, "this node is new itself; ask another one, or try again");
   const Configuration& members = *raft.configurations().current();
   const NodeId id(request.number("id"));
   const Member* const known = members.find(id);
@@ -179,7 +180,7 @@ void Admin::members(const AdminRequest& request, Answer answer) {
     auto changed = change_settings(known.current()->settings, **settings);
     if (!changed) return answer(answer_to(changed.error()));
     options.cluster = *changed;
-    options.expected = options.expected.value_or(known.current_index());
+    options.expected = options.expected.value_or(known.changed_at());
   }
   parts_.change_members(std::move(*changes), options, [answer = std::move(answer)](const Result<Index>& done) mutable {
     answer(done ? AdminAnswer{.body = JsonObject().add("members_index", done->value()).text() + "\n"}
@@ -188,16 +189,12 @@ void Admin::members(const AdminRequest& request, Answer answer) {
 }
 
 // Whether to send clients here.
-std::string Admin::why_not_ready(const NodeStatus& status) {
-  const RaftStatus& raft = status.raft;
+std::string Admin::why_not_ready(const NodeStatus& status) const {
   if (status.failure) return std::string(has_failed);
   if (is_closing_ || status.state != NodeState::running) return "this node is stopping";
-  if (status.restoring) return "restoring the state from a snapshot";
-  if (raft.leader == nobody) return "no leader known";
-  if (raft.role == RoleName::leader && !raft.ready) return "this node is taking over as leader";
-  // Only after a start. Later, all nodes may lag alike under load, and clients must not lose them all.
-  has_caught_up_ = has_caught_up_ || (raft.commit > Index(0) && raft.commit <= raft.applied + applied_in_time);
-  return has_caught_up_ ? "" : "applying the log";
+  if (!status.not_ready) return "";
+  // What follows a semicolon is advice for a client, and may name the leader's address.
+  return status.not_ready->message.substr(0, status.not_ready->message.find(';'));
 }
 
 NodeView Admin::view() {

@@ -57,7 +57,7 @@ class Admin {
   void transfer(const AdminRequest& request, Answer answer);
   void members(const AdminRequest& request, Answer answer);
 
-  [[nodiscard]] std::string why_not_ready(const NodeStatus& status);
+  [[nodiscard]] std::string why_not_ready(const NodeStatus& status) const;
   [[nodiscard]] NodeView view();
 
   const AdminOptions options_;
@@ -65,7 +65,6 @@ class Admin {
   const AdminPolicy policy_;
   const Instant started_;
   bool is_closing_ = false;
-  bool has_caught_up_ = false;
   std::optional<HttpServer> server_;  // none once stopped
   std::string address_;
 };

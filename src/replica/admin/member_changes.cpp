@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "asio/tcp_address.hpp"
+#include "replica/admin/directory_text.hpp"
 #include "replica/admin/role_names.hpp"
 #include "replica/admin/words.hpp"
 
@@ -19,6 +20,11 @@ std::optional<std::uint8_t> priority_in(std::string_view word) {
   const auto [end, error] = std::from_chars(word.data() + begin.size(), word.data() + word.size(), priority);
   if (error != std::errc() || end != word.data() + word.size()) return std::nullopt;
   return priority;
+}
+
+std::optional<Incarnation> directory_in(std::string_view word) {
+  constexpr std::string_view begin = "directory=";
+  return word.starts_with(begin) ? parse_directory(word.substr(begin.size())) : std::nullopt;
 }
 
 Result<MemberChange> parse_one(std::string_view text) {
@@ -39,13 +45,15 @@ Result<MemberChange> parse_one(std::string_view text) {
       change.role = role;
     } else if (const auto priority = priority_in(word); priority && !change.priority) {
       change.priority = priority;
+    } else if (const auto directory = directory_in(word); directory && !change.directory) {
+      change.directory = directory;
     } else if (!change.address && split_address(word)) {
       change.address = std::string(word);
     } else {
       return wrong();
     }
   }
-  if (!change.role && !change.address && !change.priority) return wrong();
+  if (!change.role && !change.address && !change.priority && !change.directory) return wrong();
   return change;
 }
 

@@ -1,4 +1,6 @@
 // What GET /metrics tells about a replica. docs/admin.md has a table of it.
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "replica/admin/admin.hpp"
@@ -56,6 +58,17 @@ void add_peers(const NodeView& view, MetricsText& out) {
   });
 }
 
+void add_redundancy(const NodeStatus& status, MetricsText& out) {
+  if (!status.redundancy) return;
+  out.gauge("keel_failures_tolerated", "How many more voters may fail; only the leader knows.",
+            number(status.redundancy->failures_tolerated));
+  for (const Member& member : status.members->members) {
+    out.gauge("keel_member_can_stop", "1 if the cluster can do without this member now; only the leader knows.",
+              std::ranges::count(status.redundancy->can_stop, member.id) > 0 ? 1 : 0,
+              {{"member", fmt::format("{}", member.id.value())}});
+  }
+}
+
 void add_storage(const NodeStatus& status, MetricsText& out) {
   out.gauge("keel_log_bytes", "Size of the log on disk.", number(status.log.bytes));
   out.gauge("keel_log_free_bytes", "How much the log can still grow.", number(status.log.left));
@@ -87,6 +100,7 @@ void add_metrics(const NodeView& view, const EventRecord& events, MetricsText& o
   out.counter("keel_elections_total", "Elections that this node has started.", events.elections());
   out.counter("keel_leader_changes_total", "Leaders that this node has seen take over.", events.leader_changes());
   add_peers(view, out);
+  add_redundancy(view.status, out);
   add_storage(view.status, out);
   out.gauge("keel_waiting_commands", "Commands that have no result yet.", number(view.status.commands_waiting));
   out.gauge("keel_waiting_reads", "Reads that wait to be confirmed.", number(view.status.reads_waiting));

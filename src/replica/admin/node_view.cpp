@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "replica/admin/directory_text.hpp"
 #include "replica/admin/role_names.hpp"
 #include "replica/admin/settings_text.hpp"
 
@@ -18,6 +19,11 @@ TimesReport report_of(const LatencyHistogram& times) {
   return {static_cast<std::uint64_t>(sum), {times.counts().begin(), times.counts().end()}};
 }
 
+std::optional<bool> can_stop(NodeId member, const NodeStatus& status) {
+  if (!status.redundancy) return std::nullopt;
+  return std::ranges::count(status.redundancy->can_stop, member) > 0;
+}
+
 MemberReport report_of(const Member& member, const NodeView& view) {
   MemberReport report{.id = member.id.value(),
                       .role = std::string(member.role == MemberRole::none ? "leaving" : name_of(member.role)),
@@ -27,7 +33,10 @@ MemberReport report_of(const Member& member, const NodeView& view) {
                       .replication = {},
                       .match = {},
                       .lag = {},
-                      .silent_ms = {}};
+                      .silent_ms = {},
+                      .can_stop = can_stop(member.id, view.status)};
+  if (member.directory != Incarnation()) report.directory = directory_text(member.directory);
+  if (member.wanted_role != MemberRole::none) report.wanted_role = name_of(member.wanted_role);
   const auto& connections = view.connections.peers;
   const auto connection = std::ranges::find(connections, member.id, &TcpPeerStats::peer);
   if (connection != connections.end()) report.connected = connection->connected;
@@ -73,6 +82,9 @@ NodeReport report_of(const NodeView& view) {
   report.format_level = status.members->format_level;
   report.settings = texts_of(view.options);
   report.shared_settings = texts_of(status.members->settings);
+  if (status.redundancy) report.failures_tolerated = status.redundancy->failures_tolerated;
+  report.can_stop = can_stop(raft.id, status);
+  report.directory = directory_text(status.directory);
   report.members_index = status.members_index.value();
   for (const Member& member : status.members->members)
     report.members.push_back(report_of(member, view));

@@ -5,6 +5,7 @@
 #include <fmt/ranges.h>
 
 #include "keel/replica/report.hpp"
+#include "replica/admin/directory_text.hpp"
 #include "replica/admin/json_fields.hpp"
 #include "replica/admin/role_names.hpp"
 #include "replica/admin/settings_text.hpp"
@@ -29,6 +30,9 @@ void for_each_field(Report& report, Field&& field) {
   field("match", report.match);
   field("lag", report.lag);
   field("silent_ms", report.silent_ms);
+  field("can_stop", report.can_stop);
+  field("directory", report.directory);
+  field("wanted_role", report.wanted_role);
 }
 
 template <SameAs<NodeReport> Report, class Field>
@@ -61,6 +65,9 @@ void for_each_field(Report& report, Field&& field) {
   field("shared_settings", report.shared_settings);
   field("members_index", report.members_index);
   field("members", report.members);
+  field("failures_tolerated", report.failures_tolerated);
+  field("can_stop", report.can_stop);
+  field("directory", report.directory);
 }
 
 namespace {
@@ -75,12 +82,16 @@ struct PlainMember {
   std::optional<std::string> data_hex;  // if it is not text
   std::uint8_t priority = default_priority;
   std::uint64_t added = 0;
+  std::optional<std::string> directory;  // hexadecimal
+  std::optional<std::string> wanted_role;
+  std::optional<bool> replaced;
 };
 struct PlainConfiguration {
   std::vector<PlainMember> members;
   bool joint = false;
   std::uint32_t format_level = 1;
   Texts settings;
+  std::optional<std::uint64_t> changed_at = {};
 };
 
 template <SameAs<PlainMember> Plain, class Field>
@@ -93,6 +104,9 @@ void for_each_field(Plain& member, Field&& field) {
   field("data_hex", member.data_hex);
   field("priority", member.priority);
   field("added", member.added);
+  field("directory", member.directory);
+  field("wanted_role", member.wanted_role);
+  field("replaced", member.replaced);
 }
 
 template <SameAs<PlainConfiguration> Plain, class Field>
@@ -101,6 +115,7 @@ void for_each_field(Plain& configuration, Field&& field) {
   field("joint", configuration.joint);
   field("format_level", configuration.format_level);
   field("settings", configuration.settings);
+  field("changed_at", configuration.changed_at);
 }
 
 PlainMember plain_of(const Member& member, bool joint) {
@@ -111,6 +126,9 @@ PlainMember plain_of(const Member& member, bool joint) {
   plain.address = member.address;
   plain.priority = member.priority;
   plain.added = member.added.value();
+  if (member.directory != Incarnation()) plain.directory = directory_text(member.directory);
+  if (member.wanted_role != MemberRole::none) plain.wanted_role = name_of(member.wanted_role);
+  if (member.replaced) plain.replaced = true;
   if (!member.data.empty()) (is_json_text(member.data) ? plain.data : plain.data_hex).emplace(member.data);
   if (plain.data_hex) plain.data_hex = hex_of(std::as_bytes(std::span(member.data)));
   return plain;
@@ -120,7 +138,10 @@ Result<Member> member_of(const PlainMember& plain) {
   const auto role = role_named(plain.role);
   const auto old_role = role_named(plain.old_role.value_or("none"));
   const auto data = bytes_of_hex(plain.data_hex.value_or(""));
-  if (!role || !old_role)
+  const auto wanted_role = role_named(plain.wanted_role.value_or("none"));
+  const auto directory = parse_directory(plain.directory.value_or("0"));
+  if (!directory) return fail(ErrorCode::invalid, fmt::format("member {}: 'directory' is not hexadecimal", plain.id));
+  if (!role || !old_role || !wanted_role)
     return fail(ErrorCode::invalid,
                 fmt::format("member {}: a role is one of {}", plain.id, fmt::join(role_names, ", ")));
   if (!data) return fail(ErrorCode::invalid, fmt::format("member {}: 'data_hex' is not hexadecimal", plain.id));
@@ -131,7 +152,10 @@ Result<Member> member_of(const PlainMember& plain) {
                 .address = plain.address,
                 .data = plain.data.value_or(std::string(bytes)),
                 .added = Index(plain.added),
-                .priority = plain.priority};
+                .priority = plain.priority,
+                .directory = *directory,
+                .wanted_role = *wanted_role,
+                .replaced = plain.replaced.value_or(false)};
 }
 
 }  // namespace
@@ -145,6 +169,7 @@ std::string to_json(const Configuration& configuration) {
                            .joint = configuration.joint,
                            .format_level = configuration.format_level,
                            .settings = texts_of(configuration.settings)};
+  if (configuration.changed_at != Index()) plain.changed_at = configuration.changed_at.value();
   for (const Member& member : configuration.members)
     plain.members.push_back(plain_of(member, configuration.joint));
   return object_of(plain).text();
@@ -154,6 +179,7 @@ Result<Configuration> parse_configuration(std::string_view json) {
   const auto plain = parse_fields<PlainConfiguration>(json);
   if (!plain) return std::unexpected(plain.error());
   Configuration configuration{.members = {}, .joint = plain->joint, .format_level = plain->format_level};
+  configuration.changed_at = Index(plain->changed_at.value_or(0));
   for (const PlainMember& each : plain->members) {
     auto member = member_of(each);
     if (!member) return std::unexpected(member.error());
