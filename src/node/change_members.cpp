@@ -178,8 +178,7 @@ ChangeEnd Node::Impl::propose_members_change(MembershipChange& change) {
     return fail(ErrorCode::conflict, fmt::format("node {} was removed before it had caught up: nothing has changed",
                                                  learners.front().id.value()));
   }
-  const bool is_wanted =
-      change.expected.value_or(raft.configurations().changed_at()) == raft.configurations().changed_at();
+  const bool is_wanted = !change.expected || change.expected >= raft.configurations().changed_at();
   if (learners.empty() && is_wanted && !have_answered(raft, change)) {
     change.waits_for_learners = true;
     return std::nullopt;

@@ -51,7 +51,10 @@ Result<void> Raft::check_may_change(std::optional<Index> expected) const {
   // Without this rule two leaders could each commit a change that the other does not know of (H21).
   if (commit_ < leader->term_start) return fail(ErrorCode::no_leader, "the leader has just been elected; try again");
   const Index current = configurations_.changed_at();
-  if (expected && *expected != current) {
+  // Later entries have the same members: those that only add records, or the base that a member's log begins with.
+  const bool is_recorded = configurations_.current()->changed_at != Index();
+  const Index last_same = std::max(configurations_.current_index(), is_recorded ? Index() : commit_);
+  if (expected && (*expected < current || *expected > last_same)) {
     return fail(ErrorCode::conflict, "the configuration was last changed at entry " + std::to_string(current.value()) +
                                          ", not at " + std::to_string(expected->value()) +
                                          ": look at it again before you change it");

@@ -113,6 +113,7 @@ Result<std::unique_ptr<Node>> Host::start_node() {
   auto gate = world_.options_.make_gate ? world_.options_.make_gate(id_) : nullptr;
   gate_ = gate == nullptr ? nullptr : std::make_unique<BareGate>(std::move(gate));
   const auto pilot = [&] { return Pilot{transport, *log_, machine, snapshots_.get(), this, gate_.get()}; };
+  if (joins_) options_.asks_to_join = true;
   make_stores();
   auto node = Node::start(options_, pilot(), executor_);
   const bool first = !node && node.error().code == ErrorCode::not_found && !bootstrapped_;

@@ -189,6 +189,14 @@ void World::renew_disk(NodeArg node) {
   checks_.disk_renewed(node.id);
 }
 
+SimMedia World::swap_disk(NodeArg node, SimMedia media) {
+  if (is_up(node)) fail("script", fmt::format("node {} is up: stop it before swapping its disk", node.id.value()));
+  SimMedia before = disk(node).copy(random_.next());
+  host(node).replace_disk(std::move(media));
+  checks_.disk_swapped(node.id);
+  return before;
+}
+
 void World::revert_disk(NodeArg node, SimMedia earlier) {
   if (is_up(node)) fail("script", fmt::format("node {} is up: stop it before reverting its disk", node.id.value()));
   host(node).replace_disk(std::move(earlier));

@@ -33,7 +33,7 @@ class Cluster {
   // Whether the nodes for which `in` is true form a quorum.
   template <class Predicate>
   [[nodiscard]] bool is_quorum(Predicate in) const {
-    return majority(incoming_, in) && (outgoing_.empty() || majority(outgoing_, in));
+    return majority(incoming_, in) && (outgoing_.empty() || majority(outgoing_, unless_replaced(in)));
   }
 
   // The state of an election. `vote(id)` is true, false, or nullopt if the vote is not known yet.
@@ -48,7 +48,7 @@ class Cluster {
   template <class Value>
   [[nodiscard]] auto quorum_value(Value value) const -> decltype(value(NodeId{})) {
     auto reached = majority_value(incoming_, value);
-    if (!outgoing_.empty()) reached = std::min(reached, majority_value(outgoing_, value));
+    if (!outgoing_.empty()) reached = std::min(reached, majority_value(outgoing_, unless_replaced(value)));
     return reached;
   }
 
@@ -61,6 +61,11 @@ class Cluster {
   }
 
  private:
+  // The seat of a directory that is being replaced has voted for nobody and reached nothing.
+  template <class Function>
+  static auto unless_replaced(Function& of) {
+    return [&of](NodeId id) { return id == nobody ? decltype(of(id)){} : of(id); };
+  }
   template <class Predicate>
   static bool majority(const std::vector<NodeId>& half, Predicate in) {
     return static_cast<std::size_t>(std::ranges::count_if(half, in)) > half.size() / 2;

@@ -112,6 +112,8 @@ class SafetyChecks {
   void disk_replaced(NodeId node);
   // The same for a node that has left the cluster, so that nobody counts on it any more.
   void disk_renewed(NodeId node);
+  // The node runs on another disk for a while, or on its own again.
+  void disk_swapped(NodeId node);
   void readmit(NodeId node);
   // The node's store has lost its last entries, some of which the node had acknowledged.
   void disk_reverted(NodeId node);

@@ -115,6 +115,7 @@ struct Schedule {
   Duration storm{};                          // then all faults are healed
   std::vector<PlannedFault> faults;          // ordered by time
   std::vector<PlannedOperation> operations;  // ordered by time
+  bool automatic_start = false;              // the nodes use Start::automatic, as a Replica does
 };
 
 // The schedule of a seed: the same for the same seed and profile.

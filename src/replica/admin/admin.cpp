@@ -180,7 +180,8 @@ void Admin::members(const AdminRequest& request, Answer answer) {
     auto changed = change_settings(known.current()->settings, **settings);
     if (!changed) return answer(answer_to(changed.error()));
     options.cluster = *changed;
-    options.expected = options.expected.value_or(known.changed_at());
+    if (changed->format_level && changed->settings == known.current()->settings) options.cluster.settings.reset();
+    if (options.cluster.settings) options.expected = options.expected.value_or(known.changed_at());
   }
   parts_.change_members(std::move(*changes), options, [answer = std::move(answer)](const Result<Index>& done) mutable {
     answer(done ? AdminAnswer{.body = JsonObject().add("members_index", done->value()).text() + "\n"}

@@ -154,6 +154,12 @@ void SafetyChecks::disk_renewed(NodeId node) {
   view(node).forgotten.reset();
 }
 
+// What the disk has acknowledged still counts while it is away.
+void SafetyChecks::disk_swapped(NodeId node) {
+  view(node).damaged = view(node).durable.terms;
+  disk_renewed(node);
+}
+
 void SafetyChecks::readmit(NodeId node) { view(node).forgotten.reset(); }
 
 void SafetyChecks::disk_reverted(NodeId node) {

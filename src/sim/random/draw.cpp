@@ -499,6 +499,7 @@ Schedule draw_schedule(std::uint64_t seed, const Profile& profile) {
   schedule.world = draw_world(profile, random.fork(1));
   schedule.storm = storm_time;
   schedule.sessions = profile.all_reads;
+  schedule.automatic_start = random.fork(4).chance(0.5);
   schedule.faults = StormDrawer(schedule, profile, random.fork(2)).draw();
   Random clients = random.fork(3);
   const ClientHabits habits(profile, clients);

@@ -217,7 +217,8 @@ void Losses::readmit() {
   } else if (storm_.has_failed(node)) {  // refused by late messages from peers that still remembered it
     world_.crash(node);
     storm_.revive(node);
-  } else if (all_have_met(node, 1) && notes_of(node)->peers.size() + 1 == world_.size() && nobody_forgets()) {
+  } else if (all_have_met(node, 1) && notes_of(node)->peers.size() + 1 == world_.size() && nobody_forgets() &&
+             is_named_everywhere(node)) {
     for (const NodeId each : world_.all())
       world_.options(each).forget.clear();
     letting_in_ = nobody;
@@ -243,6 +244,17 @@ NodeId Losses::who_remembers(NodeId node) const {
 bool Losses::nobody_forgets() const {
   return std::ranges::all_of(world_.running(),
                              [&](NodeId each) { return world_.node(each).status().peers_met + 1 == world_.size(); });
+}
+
+// Where the log names directories, the new one must be committed before the others stop forgetting.
+bool Losses::is_named_everywhere(NodeId node) const {
+  return std::ranges::all_of(world_.all(), [&](NodeId each) {
+    if (!world_.is_up(each)) return false;
+    const Configurations& known = world_.raft(each).configurations();
+    const Incarnation named = known.current()->find(node)->directory;
+    return named == Incarnation() ||
+           (named == notes_of(node)->incarnation && world_.raft(each).commit() >= known.current_index());
+  });
 }
 
 // If the peer is down, the fault that stopped it will restart it.

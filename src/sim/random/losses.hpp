@@ -68,6 +68,7 @@ class Losses {
   void readmit();
   [[nodiscard]] NodeId who_remembers(NodeId node) const;
   [[nodiscard]] bool nobody_forgets() const;
+  [[nodiscard]] bool is_named_everywhere(NodeId node) const;
   void restart_to_forget(NodeId peer, NodeId node);
 
   World& world_;

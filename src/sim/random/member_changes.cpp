@@ -38,7 +38,9 @@ void MemberChanges::change(const PlannedFault& fault, NodeId node) {
   for (const NodeId id : world_.all()) {
     const Member* member = current.find(id);
     const MemberRole role = role_in(fault, id);
-    if (role != (member == nullptr ? MemberRole::none : member->role)) changes.push_back({.id = id, .role = role});
+    const bool is_joining = member != nullptr && member->wanted_role != MemberRole::none;
+    if (is_joining || role != (member == nullptr ? MemberRole::none : member->role))
+      changes.push_back({.id = id, .role = role});
   }
   // Settings and priorities change with the members, by what was drawn for the fault.
   const auto draw = static_cast<std::uint64_t>(fault.lasts / 1ms);
@@ -68,11 +70,19 @@ bool MemberChanges::has_left(NodeId node) const {
 }
 
 void MemberChanges::renew(const PlannedFault& fault, NodeId node) {
-  if (lost_.contains(node) || !world_.is_up(node)) return;
+  if (lost_.contains(node) || joining_.contains(node) || has_other_disk(node) || !world_.is_up(node)) return;
   const bool is_member = !has_left(node);
-  if (is_member && !can_spare(node)) return;
+  if (is_member && !can_spare(node)) return start_without_disk(node, 2 * fault.lasts);
+  const bool by_join = is_member && is_recorded(node) && fault.lasts / 1us % 3 != 0;
   world_.crash(node);
   storm_.count(is_member ? "disks of members lost" : "disks of former members replaced", node);
+  keep_old_machine(node, fault.lasts);
+  if (by_join) {
+    joining_.insert(node);
+    world_.renew_disk(node);
+    storm_.revive(node);
+    return join(node);
+  }
   lost_.insert(node);
   replace(node, fault.lasts);
 }
@@ -95,13 +105,14 @@ void MemberChanges::ask_to_remove(NodeId node) {
   const Configurations& known = raft.configurations();
   if (known.current()->find(node) == nullptr) return;
   std::vector<MemberChange> changes{{.id = node, .role = MemberRole::none}};
+  const auto has_disk = [this](NodeId id) { return !lost_.contains(id) && !joining_.contains(id); };
   const auto can_lead = [&](const Member& member) {
-    return member.id != node && member.role == MemberRole::voter && !lost_.contains(member.id);
+    return member.id != node && member.role == MemberRole::voter && has_disk(member.id);
   };
   const bool can_spare_it = raft.cluster().incoming().size() > raft.genesis()->min_election_voters &&
                             std::ranges::any_of(known.current()->members, can_lead);
   for (const NodeId other : world_.all()) {
-    if (!can_spare_it && !lost_.contains(other)) changes.push_back({.id = other, .role = MemberRole::voter});
+    if (!can_spare_it && has_disk(other)) changes.push_back({.id = other, .role = MemberRole::voter});
   }
   world_.node(leader).change_members(std::move(changes),
                                      {.expected = known.current_index(), .timeout = 10 * world_.election_timeout()},
@@ -135,6 +146,7 @@ void MemberChanges::end(SimTime bound) {
     ask_to_remove(node);
     world_.run_for(between_requests);
   }
+  finish_joins(bound);
   // Whoever was removed while it was down or cut off is told, unless all members that it knows were removed too. A node with
   // an empty disk only waits to be added, or has failed.
   const Condition all_know("each removed node knows that it was removed", [this](const World& world) {

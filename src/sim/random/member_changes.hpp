@@ -1,10 +1,13 @@
 #pragma once
 
+#include <map>
 #include <memory>
+#include <optional>
 #include <set>
 
 #include "keel/sim/counters.hpp"
 #include "keel/sim/schedule.hpp"
+#include "keel/sim/sim_disk.hpp"
 
 namespace keel::sim {
 
@@ -26,8 +29,13 @@ class MemberChanges {
   // Asks `node` for the roles that the fault gives to each node.
   void change(const PlannedFault& fault, NodeId node);
   // The node gets an empty disk, and may return under the same id. If it is a member, it loses its disk, and is removed
-  // first.
+  // first or replaced by a join; later its old machine comes back for a while. A founder may instead start without its disk,
+  // and get it back.
   void renew(const PlannedFault& fault, NodeId node);
+  // Whether the node runs on a disk that is not the member's.
+  [[nodiscard]] bool has_other_disk(NodeId node) const { return own_disks_.contains(node); }
+  // At the end of the storm: gives each node its own disk back.
+  void calm();
   // After the storm: removed nodes learn of it, then all nodes become voters again. Throws Failed if that takes longer than until `bound`.
   void end(SimTime bound);
   [[nodiscard]] const Counters& results() const { return *results_; }
@@ -40,9 +48,29 @@ class MemberChanges {
   void replace(NodeId node, Duration pause);
   void restart_failed();
 
+  // machines.cpp
+  [[nodiscard]] bool is_recorded(NodeId node) const;
+  [[nodiscard]] bool may_swap_disk(NodeId node) const;
+  void keep_old_machine(NodeId node, Duration pause);
+  void join(NodeId node);
+  void ask_to_join(NodeId node);
+  void finish_joins(SimTime bound);
+  void start_old_machine(NodeId node, Duration pause);
+  void start_without_disk(NodeId node, Duration pause);
+  void run_on_other_disk(NodeId node, SimMedia disk, Duration pause);
+  void return_own_disk(NodeId node);
+
+  struct OwnDisk {
+    SimMedia media;
+    std::optional<Start> start;
+  };
+
   World& world_;
   Storm& storm_;
-  std::set<NodeId> lost_;  // members without a disk
+  std::set<NodeId> lost_;     // members without a disk
+  std::set<NodeId> joining_;  // with an empty disk that is to replace the member's
+  std::map<NodeId, SimMedia> old_machines_;
+  std::map<NodeId, OwnDisk> own_disks_;  // of the nodes that run on another one
   bool has_ended_ = false;
   std::shared_ptr<Counters> results_ = std::make_shared<Counters>();  // nodes may answer later than this object lives
 };

@@ -147,7 +147,8 @@ const std::vector<Reach>& reaches() {
       {Fault::members,
        {"changes: completed", "changes: timed_out", "changes: conflict", "changes: discarded", "event: JoinedLog",
         "faults: disks of former members replaced", "faults: disks of members lost"},
-       {"changes: leadership_lost", "stepped down: removed"}},
+       {"changes: leadership_lost", "stepped down: removed", "faults: members replaced by a join",
+        "faults: replaced machines that returned", "faults: founders started without their disk"}},
       {Fault::clocks, {"faults: clock rates", "faults: stopped clocks", "faults: clock jumps"}, {}},
       {Fault::leases, {"faults: clock rates", "reads: under a lease"}, {}},
   };

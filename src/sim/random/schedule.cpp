@@ -69,6 +69,7 @@ void each_setting(S& schedule, F f) {
   f("snapshot_part_bytes", world.snapshot_part_bytes);
   f("snapshot_piece_bytes", world.snapshot_piece_bytes);
   f("lease", world.lease);
+  f("automatic_start", schedule.automatic_start);
 }
 
 // The parameters of a fault by their names, but time, kind and node. A value that is 0 is not written.

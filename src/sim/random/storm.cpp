@@ -376,7 +376,7 @@ void Storm::fill_disk(const PlannedFault& fault, NodeId node) {
 }
 
 bool Storm::can_spare(NodeId node) const {
-  if (schedule_.world.founders != 0 && !members_.can_spare(node)) return false;
+  if (schedule_.world.founders != 0 && (!members_.can_spare(node) || members_.has_other_disk(node))) return false;
   const std::set<NodeId>& lost = losses_.nodes();
   return schedule_.world.log == LogKind::write_ahead && !rotten_.contains(node) && !lost.contains(node) &&
          !cut_.contains(node) && rotten_.size() + lost.size() + cut_.size() < (world_.size() - 1) / 2;
@@ -385,7 +385,7 @@ bool Storm::can_spare(NodeId node) const {
 // Flips a bit while the node is down. The node must get from the others whatever it loses by that. They cannot help if
 // they lose something as well, so only a minority is ever damaged.
 void Storm::rot(const PlannedFault& fault, NodeId node) {
-  if (!world_.is_up(node) || has_failed(node)) return;
+  if (!world_.is_up(node) || has_failed(node) || members_.has_other_disk(node)) return;
   // Damage to the log and to the vote at the same time is a lost directory.
   if (world_.checks().lost_entries(node) != LostEntries::none) return;
   if (damage_newest_snapshot(node, fault.place)) return later(fault.lasts, [this, node] { revive(node); });
@@ -514,6 +514,7 @@ void Storm::calm() {
   losses_.end();
   for (const RuleId rule : std::exchange(black_holes_, {}))
     world_.network().remove(rule);
+  members_.calm();
   world_.network().set_links(fair_);
   world_.network().heal();
   for (const NodeId node : world_.all()) {

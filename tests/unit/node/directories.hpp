@@ -25,7 +25,10 @@ inline void start_empty(TestCluster& cluster, std::uint64_t id) {
     cluster.crash(id);
     seed = cluster.servers.at(id).options.raft.seed.drawn + 1;  // the directory's identity is drawn from it
   }
-  cluster.join(id, [seed](NodeOptions& options) { options.raft.seed = seed; });
+  cluster.join(id, [seed](NodeOptions& options) {
+    options.raft.seed = seed;
+    options.asks_to_join = true;
+  });
 }
 
 // Starts an empty directory under this id, and lets it join through `leader`.

@@ -230,7 +230,7 @@ TEST_F(ReplacedMachine, StopsWhenItHearsTheLeaderAndLocksNobodyOut) {
   EXPECT_EQ(cluster.node(3).status().failure->code, ErrorCode::wrong_incarnation);
   swap_directory(cluster, 3, successor);
   cluster.crash(4);
-  EXPECT_TRUE(commits(cluster, 3, "x"));
+  EXPECT_TRUE(commits(cluster, 1, "x")) << "with nodes 2 and 3";
 }
 
 TEST_F(ReplacedMachine, SuccessorLeadsAMemberThatMissedTheReplacement) {
