@@ -38,6 +38,7 @@ void MemberChanges::change(const PlannedFault& fault, NodeId node) {
   for (const NodeId id : world_.all()) {
     const Member* member = current.find(id);
     const MemberRole role = role_in(fault, id);
+    if (member == nullptr && has_other_disk(id)) continue;  // that disk would become the member
     const bool is_joining = member != nullptr && member->wanted_role != MemberRole::none;
     if (is_joining || role != (member == nullptr ? MemberRole::none : member->role))
       changes.push_back({.id = id, .role = role});
@@ -112,7 +113,8 @@ void MemberChanges::ask_to_remove(NodeId node) {
   const bool can_spare_it = raft.cluster().incoming().size() > raft.genesis()->min_election_voters &&
                             std::ranges::any_of(known.current()->members, can_lead);
   for (const NodeId other : world_.all()) {
-    if (!can_spare_it && has_disk(other)) changes.push_back({.id = other, .role = MemberRole::voter});
+    const bool may_add = known.current()->find(other) != nullptr || !has_other_disk(other);
+    if (!can_spare_it && has_disk(other) && may_add) changes.push_back({.id = other, .role = MemberRole::voter});
   }
   world_.node(leader).change_members(std::move(changes),
                                      {.expected = known.current_index(), .timeout = 10 * world_.election_timeout()},
