@@ -271,6 +271,7 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   // membership.cpp: the configuration in force, what a leader records in it, and who this node stays connected to.
   [[nodiscard]] Records records();
   void write_records();
+  void note_format_level(std::uint32_t level);
   void members_changed(const Configuration& configuration);
   void follow_settings();
   void connect_members();

@@ -45,6 +45,11 @@ void Node::Impl::write_records() {
   if (due.format_level != 0 || !due.directories.empty()) (void)raft.record(due);
 }
 
+// Called before the first entry of that level is written.
+void Node::Impl::note_format_level(std::uint32_t level) {
+  if (level >= format_with_directories && !std::exchange(peers.notes().has_level_two, true)) write_notes({});
+}
+
 Result<void> check_own_format(const Configuration& configuration, const NodeOptions& options) {
   if (configuration.format_level <= options.newest_format) return {};
   return fail(ErrorCode::wrong_version,

@@ -11,6 +11,7 @@ namespace keel {
 namespace {
 
 constexpr std::uint8_t notes_version = 4;
+constexpr std::uint8_t notes_version_of_level_two = 5;  // with the same fields
 constexpr std::size_t fixed_size = 1 + 8 + 4 + 1 + 16 + 1 + 8 + 2 + 4;
 constexpr std::size_t max_genesis = 128 + max_members * (24 + 2 * max_name_bytes) + max_name_bytes;
 constexpr std::size_t peer_size = 8 + 8 + 4 + 4 + 8;
@@ -36,8 +37,8 @@ std::vector<std::byte> encode(const Notes& notes) {
   const std::size_t peers = notes.peers.size() + (has_pledges ? 1 : 0);
   std::vector<std::byte> bytes(fixed_size + notes.genesis.size() + peers * peer_size + notes.draws.size() * draw_size);
   wire::Writer writer(bytes.data());
-  writer(notes_version, notes.incarnation, notes.starts, notes.outdated, acknowledged, notes.joining, notes.founding,
-         notes.genesis, static_cast<std::uint32_t>(peers));
+  writer(notes.has_level_two ? notes_version_of_level_two : notes_version, notes.incarnation, notes.starts,
+         notes.outdated, acknowledged, notes.joining, notes.founding, notes.genesis, static_cast<std::uint32_t>(peers));
   if (has_pledges) writer(nobody, pledges.doubted_term, pledges.starts, pledges.bits, pledges.acknowledged);
   for (const auto& [id, peer] : notes.peers)
     writer(id, peer.incarnation, peer.run.count, peer.run.drawn, peer.added);
@@ -52,9 +53,11 @@ Result<Notes> decode_notes(ByteView bytes) {
   std::uint32_t peers = 0;
   wire::Reader reader(bytes);
   reader(version);
-  if (reader.ok() && version != notes_version) {
+  notes.has_level_two = version == notes_version_of_level_two;
+  if (reader.ok() && version != notes_version && !notes.has_level_two) {
     return fail(ErrorCode::wrong_version,
-                fmt::format("this node's notes have version {}, this build reads version {}", version, notes_version));
+                fmt::format("this node's notes have version {}, this build reads versions {} and {}", version,
+                            notes_version, notes_version_of_level_two));
   }
   reader(notes.incarnation, notes.starts, notes.outdated, notes.acknowledged, notes.joining, notes.founding,
          notes.genesis, peers);

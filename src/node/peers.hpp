@@ -41,6 +41,9 @@ struct Notes {
   std::vector<std::uint32_t> draws;
   static constexpr std::uint32_t max_draws = 8192;
   Pledges pledges = {};
+  // The log may have entries of format level 2. The notes then have a version that 0.2 refuses before it touches the log,
+  // where it would take those entries for damage.
+  bool has_level_two = false;
   bool operator==(const Notes&) const = default;
 };
 [[nodiscard]] std::vector<std::byte> encode(const Notes& notes);

@@ -104,6 +104,8 @@ void Node::Impl::handle_output(Output& out, const Route* route) {
     }
     if (!runs()) return;
   }
+  if (out.members != nullptr) note_format_level(out.members->format_level);
+  if (!runs()) return;
   if (out.write) prepare_entries(out.write->batch.entries);
   if (out.write) announce(out.write->batch.entries);
   for (Message& message : out.send) {

@@ -14,6 +14,7 @@ WriteBatch first_write_of_restored(const LogBase& base, std::uint64_t founding, 
   Notes notes;
   notes.incarnation = Incarnation(drawn == 0 ? 1 : drawn);
   notes.founding = founding;
+  notes.has_level_two = base.configuration->format_level >= format_with_directories;
   WriteBatch batch;
   batch.hard_state = HardState{base.position.term, nobody};
   batch.reset_to = base;

@@ -396,8 +396,11 @@ class Recovery {
       std::ranges::copy(*bytes, block->data());
       auto entry = wire::decode_frame(*block, 0, block->size());
       LogBase decoded;
-      if (!entry || entry->index != each.index || entry->term != log_.state.term_at(each.index) ||
-          !is_configuration(entry->kind) || !take_configuration(decoded, *entry)) {
+      const bool is_intact = entry && entry->index == each.index && entry->term == log_.state.term_at(each.index) &&
+                             is_configuration(entry->kind);
+      const Result<void> taken = is_intact ? take_configuration(decoded, *entry) : Result<void>();
+      if (!taken && taken.error().code == ErrorCode::wrong_version) return wrong(segment.file->name(), taken.error());
+      if (!is_intact || !taken) {
         return corrupt(segment.file->name(), each.offset,
                        fmt::format("configuration entry {} is damaged", each.index.value()));
       }

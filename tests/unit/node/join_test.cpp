@@ -42,6 +42,21 @@ TEST(Directories, ClusterFoundedWithAnOlderVersionStaysAtItsLevel) {
   EXPECT_EQ(member_at(cluster, 2, 3).directory, directory_of(cluster, 3));
 }
 
+// Version 0.2 reads the notes first, and leaves the directory alone if it cannot.
+TEST(Directories, NotesGetANewVersionBeforeTheFirstEntryOfLevelTwo) {
+  TestCluster cluster(3, start_automatically);
+  cluster.elect(1);
+  cluster.run();
+  for (const std::uint64_t id : {1, 2}) {
+    std::byte version{};
+    for (const WriteBatch& batch : cluster.log(id).batches) {
+      if (std::ranges::count(batch.entries, EntryKind::configuration, &Entry::kind) > 0) break;
+      if (batch.notes) version = batch.notes->front();
+    }
+    EXPECT_EQ(version, std::byte{5}) << id;
+  }
+}
+
 TEST(Directories, ForgottenOneIsReplacedInTheLog) {
   TestCluster cluster(3, start_automatically);
   cluster.elect(1);
