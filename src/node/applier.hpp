@@ -21,8 +21,9 @@ class ApplySink {
   virtual void applied(const Entry& entry, const Envelope* envelope, Reply* reply) = 0;
   virtual void skipped(const Entry& entry) = 0;  // of an unknown kind
   virtual void machine_failed(Index first, Error error) = 0;
-  virtual void log_unreadable(Index first, Error error) = 0;  // the sink then calls `stop` or `give_up_from`
-  virtual void wake() = 0;                                    // there is work to do: run the pump soon
+  virtual void log_unreadable(Index first,
+                              Error error) = 0;  // the sink then calls `stop`, `give_up_from` or `wait_for_data`
+  virtual void wake() = 0;                       // there is work to do: run the pump soon
 };
 
 // Feeds committed entries to the state machine: in order, in bounded batches, one batch at a time, from memory or from
@@ -55,6 +56,8 @@ class Applier {
     target_ = std::min(target_, first.previous());
     lacks_data_ = false;
   }
+  // The next entry cannot be read until `data_arrived`.
+  void wait_for_data() { lacks_data_ = true; }
   // The next entry was not ready, and may be now.
   void data_arrived() { lacks_data_ = false; }
 

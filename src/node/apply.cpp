@@ -48,9 +48,8 @@ void Node::Impl::log_unreadable(Index first, Error error) {
   // Without its first entry a log belongs to no cluster. The next start finds that by itself.
   if (error.code == ErrorCode::corrupt && !is_alone(raft) && first > Index(1)) {
     return feed([&] {
-      outbox.drop_waiting();
-      raft.lose_from(first);
-      applier.give_up_from(first);
+      if (!repair_entry(first, error)) return give_up_entries(first, error);
+      applier.wait_for_data();
       begin_repair(error);
     });
   }

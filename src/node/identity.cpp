@@ -223,7 +223,7 @@ void Node::Impl::begin_repair(const std::optional<Error>& damage) {
       ErrorCode::corrupt,
       fmt::format("the log ends at entry {}, but later ones may have been acknowledged: the disk has lost them",
                   raft.log().last().index.value())};
-  events.record(RepairStarted{damage.value_or(lost), raft.lacks_entries()});
+  events.record(RepairStarted{damage.value_or(lost), raft.lacks_entries() || entry_repair.has_uncommitted(raft)});
 }
 
 // Called once a turn, after Raft's writes were handed to the store.
@@ -245,7 +245,7 @@ void Node::Impl::end_repair_if_done() {
     write_notes({});
     connect_members();
   }
-  if (!repairing || raft.lacks_entries() || unreadable_from || snapshots.lost_state) return;
+  if (!repairing || raft.lacks_entries() || !entry_repair.empty() || unreadable_from || snapshots.lost_state) return;
   repairing = false;
   events.record(RepairEnded{raft.log().last().index});
 }

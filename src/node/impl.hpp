@@ -13,6 +13,7 @@
 #include "node/commands.hpp"
 #include "node/commit_times.hpp"
 #include "node/completion_queue.hpp"
+#include "node/entry_repair.hpp"
 #include "node/events.hpp"
 #include "node/forwarded_changes.hpp"
 #include "node/forwards.hpp"
@@ -106,6 +107,14 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   void refused_by(Peers::Verdict verdict, const PeerMessage& message);
   void yield_to_earlier_cluster(const PeerMessage& message);
   void fail_when_noted(const Error& why);
+
+  // entry_repair.cpp: single damaged entries. The handlers return whether the message was for them.
+  bool repair_entry(Index index, const Error& why);
+  void tend_entry_repair();
+  void ask_for_entry(Index index);
+  bool handle_entry_request(NodeId from, const DataRequest& request);
+  bool handle_entry_part(NodeId from, const DataPart& part);
+  void give_up_entries(Index first, const Error& why);
 
   // health.cpp
   [[nodiscard]] std::optional<Error> why_not_ready() const;
@@ -333,6 +342,8 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   Transfers transfers;
   Snapshots snapshots;
   Scrub scrub;
+  EntryRepair entry_repair;
+  std::size_t entries_served = 0;  // reads in progress for the repair of peers
   CatchUp catch_up;
   std::list<MembershipChange> members_changes;  // oldest first
   std::vector<Member> known_members;            // of the configuration in force

@@ -225,6 +225,8 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   if (auto good = recall_pledges(*found, *notes, options.raft.id, *applied); !good) return refuse(good.error());
   LogPosition& acknowledged = found->recovered.acknowledged;
 
+  const std::vector<Index> damaged = pilot.log.can_replace() ? take_replaceable(*found) : std::vector<Index>();
+
   NodeOptions own = options;
   if (pilot.gate != nullptr) own.raft.peers_hold_appends = true;
   own.raft.seed = seed_of_start(options.raft, *notes, executor);
@@ -254,6 +256,9 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
         if (auto opened = node->impl_->open_gate(); !opened) return opened;
         node->impl_->begin();
         if (found->recovered.torn_tail) node->impl_->events.record(LogTailCut{*found->recovered.torn_tail});
+        for (const Index index : damaged)
+          node->impl_->entry_repair.add(index, *found->damage);
+        node->impl_->raft.suspend_campaigns(!damaged.empty());
         node->impl_->begin_repair(found->damage);
         if (lost_state) node->impl_->lose_state(*lost_state);
         for (std::string& what : snapshots->damaged)

@@ -62,6 +62,7 @@ void Node::Impl::do_work() {
     if (runs()) applier.run(raft, alive());
     if (runs() && applier.position() > reported_applied) raft.applied(reported_applied = applier.position());
   } while (runs() && raft.has_output());
+  if (runs()) tend_entry_repair();
   if (runs()) end_repair_if_done();
   if (runs()) continue_members_changes();
   if (runs()) look_after_members();
@@ -211,7 +212,7 @@ void Node::Impl::arm_timer() {
   std::optional<Instant> next = raft.next_deadline();
   for (const auto due :
        {commands.next_deadline(), forwards.next_deadline(), forwarded_changes.next_deadline(), reads.next_deadline(),
-        transfers.next_deadline(), introduction_due, snapshot_deadline(), gate.due}) {
+        transfers.next_deadline(), introduction_due, snapshot_deadline(), gate.due, entry_repair.next_deadline()}) {
     if (due) next = next ? std::min(*next, *due) : *due;
   }
   for (const MembershipChange& change : members_changes)
@@ -284,14 +285,19 @@ void Node::Impl::receive(PeerMessage message, ReplyPath path) {
   } else if (const auto* outcome = std::get_if<ChangeReply>(&message.body)) {
     feed([&] { handle_change_reply(from, message.sender.incarnation, *outcome); });
   } else if (const auto* data = std::get_if<DataRequest>(&message.body)) {
-    feed([&] { handle_data_request(from, *data); });
+    feed([&] {
+      if (!handle_entry_request(from, *data)) handle_data_request(from, *data);
+    });
   } else if (const auto* arrived = std::get_if<DataPart>(&message.body)) {
-    feed([&] { handle_data_part(from, *arrived); });
+    feed([&] {
+      if (!handle_entry_part(from, *arrived)) handle_data_part(from, *arrived);
+    });
   }
 }
 
 // With a reply path, the output that follows from this message must be kept apart from all other output.
 void Node::Impl::receive_raft_message(Message message, const Route* route) {
+  if (std::holds_alternative<AppendRequest>(message.body) && entry_repair.has_uncommitted(raft)) return;
   if (!pass_gate(message) || !has_space_for(message)) return;
   record_peer_report(message);
   // A promise begins now, even if this process was suspended during the turn.

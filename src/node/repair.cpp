@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "node/entry_repair.hpp"
+
 namespace keel {
 namespace {
 
@@ -90,6 +92,18 @@ Result<void> recall_pledges(FoundLog& found, const Notes& notes, NodeId self, In
   if (log.last == Index() && !found.damage) log.doubt = {};  // its very first write was interrupted
   if (log.doubt && applied > std::max(log.last, log.acknowledged.index)) log.doubt.end = LogEnd::lost;
   return {};
+}
+
+std::vector<Index> take_replaceable(FoundLog& found) {
+  std::vector<Index> damaged;
+  for (const IndexRange& range : found.recovered.untrusted) {
+    for (Index index = range.first; index <= range.last; ++index) {
+      if (damaged.size() == EntryRepair::max_entries) return {};
+      damaged.push_back(index);
+    }
+  }
+  found.recovered.untrusted.clear();
+  return damaged;
 }
 
 bool is_alone(const Raft& raft) {

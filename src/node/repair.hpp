@@ -8,13 +8,14 @@
 #include "keel/raft/raft.hpp"
 #include "node/peers.hpp"
 
-// Starting with a damaged log. What is damaged, and everything after it, is given up until the leader has sent it
-// again. Meanwhile the node does not lead, and votes for nobody who lacks the same.
+// Starting with a damaged log. What cannot be replaced entry by entry is given up, with everything after it, until the leader has
+// sent it again. Meanwhile the node does not lead, and votes for nobody who lacks the same.
 //
 //   found at the start                                     what the node starts with
 //   -----------------------------------------------------  ----------------------------------------------------------
 //   a damaged entry that a snapshot contains               the whole log
-//   another damaged entry                                  the log before it
+//   another damaged entry                                  the whole log (EntryRepair); the log before it, if the store
+//                                                          cannot replace entries
 //   anything else, so that the log cannot be opened        an empty log after the newest snapshot or the first entry
 //   the same, on a node that is a majority by itself       nothing: it does not start
 //
@@ -41,6 +42,9 @@ Result<void> give_up_damaged(FoundLog& found, const std::vector<SnapshotInfo>& s
 // Adds what the notes know about the log and the node's promises. `applied`: the state machine's last entry. Fails with the
 // damage if the node was a majority by itself.
 Result<void> recall_pledges(FoundLog& found, const Notes& notes, NodeId self, Index applied);
+
+// The damaged entries that copies from peers are to replace, which the log then keeps. Empty if there are too many.
+[[nodiscard]] std::vector<Index> take_replaceable(FoundLog& found);
 
 // Whether the node is a majority by itself, so that no other has everything that it acknowledged. The members in a log that
 // was cut back say nothing about that.

@@ -75,7 +75,7 @@ void Node::Impl::scrub_snapshot() {
 // An applied entry is only needed by peers that lag.
 void Node::Impl::entry_unreadable(Index index, const Error& why) {
   unreadable_from = std::max(index, unreadable_from.value_or(index));
-  if (has_snapshots()) begin_repair(why);
+  if (repair_entry(index, why) || has_snapshots()) begin_repair(why);
 }
 
 }  // namespace keel

@@ -34,7 +34,7 @@ bool Raft::is_loyal_to_other_than(NodeId id) const {
 // elections.
 bool Raft::may_campaign() const {
   const Genesis* genesis = configurations_.genesis().get();
-  return !lacks_entries() && !stalled_ && !was_removed() && may_lead() && genesis != nullptr &&
+  return !lacks_entries() && !stalled_ && !is_suspended_ && !was_removed() && may_lead() && genesis != nullptr &&
          cluster().incoming().size() >= genesis->min_election_voters;
 }
 

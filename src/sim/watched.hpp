@@ -29,6 +29,8 @@ class WatchedLog final : public LogStore {
   void read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done) override;
   [[nodiscard]] LogStats stats() const override { return inner_->stats(); }
   void close() override { inner_->close(); }
+  [[nodiscard]] bool can_replace() const override { return inner_->can_replace(); }
+  void replace(Entry entry, Completion<void> done) override { inner_->replace(std::move(entry), std::move(done)); }
 
  private:
   std::unique_ptr<LogStore> inner_;

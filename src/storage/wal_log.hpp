@@ -24,6 +24,7 @@ class WriteAheadLog::Log : public std::enable_shared_from_this<Log> {
   Result<Recovered> open_damaged();
   void write(WriteBatch batch, Completion<void> done);
   void read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done);
+  void replace(Entry entry, Completion<void> done);
   [[nodiscard]] LogStats stats() const;
   void close();
   void abandon();
@@ -36,6 +37,18 @@ class WriteAheadLog::Log : public std::enable_shared_from_this<Log> {
     Entry entry;
     std::uint64_t group;
   };
+
+  // An intact copy of a damaged entry, and where that one is stored.
+  struct Replacement {
+    Entry entry;
+    Point place;
+    std::uint64_t rewrites;  // when it was found there
+    Completion<void> done;
+  };
+
+  // Replacing a damaged entry, between two records.
+  void locate(const Entry& entry, Completion<Point> done);
+  void write_replacement();
 
   // Accepting batches.
   [[nodiscard]] Result<void> check_options() const;
@@ -99,11 +112,12 @@ class WriteAheadLog::Log : public std::enable_shared_from_this<Log> {
   std::deque<WriteGroup> queue_;
   std::uint64_t next_group_ = 1;
   std::optional<WriteGroup> in_flight_;
-  bool busy_ = false;   // something is being written
-  Instant last_begin_;  // when the last record was written
-  Instant last_end_;    // when the last write ended
-  TimerId idle_timer_;  // set while the vote file does not yet record the log's end
-  RecordHead head_;     // of the next record, set by `plan`
+  std::optional<Replacement> replacement_;  // waits for its turn
+  bool busy_ = false;                       // something is being written
+  Instant last_begin_;                      // when the last record was written
+  Instant last_end_;                        // when the last write ended
+  TimerId idle_timer_;                      // set while the vote file does not yet record the log's end
+  RecordHead head_;                         // of the next record, set by `plan`
   std::vector<std::byte> head_bytes_;
 
   std::unique_ptr<File> vote_file_;

@@ -30,6 +30,12 @@ class WriteAheadLog::Log::Reading : public std::enable_shared_from_this<Reading>
     go_to(range_.first);
     fetch(0);
   }
+  // Instead of reading the first entry, which may be damaged, stops at its frame: `done` then gets no entry.
+  void locate(const Entry& entry, std::shared_ptr<Point> place) {
+    sought_ = entry;
+    place_ = std::move(place);
+    start();
+  }
 
  private:
   void go_to(Index index) {
@@ -137,6 +143,7 @@ class WriteAheadLog::Log::Reading : public std::enable_shared_from_this<Reading>
   bool take_entry() {
     if (!have(std::min<std::size_t>(at_.frames_end - at_.offset, wire::frame_header_max))) return false;
     const auto header = wire::decode_header(rest());
+    if (place_ != nullptr && at_.index == sought_.index) return stop_at(header);
     if (!header) return damaged(header.error().message);
     const LogIdentity& owner = log_->identity_;
     if (header->index != at_.index || header->cluster != owner.cluster || header->group != owner.group ||
@@ -161,6 +168,17 @@ class WriteAheadLog::Log::Reading : public std::enable_shared_from_this<Reading>
     at_.offset += static_cast<std::uint32_t>(header->frame_size());
     ++at_.index;
     return true;
+  }
+
+  // A header that is intact must be that of the entry: otherwise the bytes around it are not what they should be either.
+  bool stop_at(const Result<wire::FrameHeader>& header) {
+    const std::size_t size = sought_.payload.frame().size();
+    const bool is_other =
+        header && (header->index != sought_.index || header->term != sought_.term || header->frame_size() != size);
+    if (is_other || size > at_.frames_end - at_.offset) return damaged("found the frame of another entry");
+    *place_ = at_;
+    end({});
+    return false;
   }
 
   // Whether the entry here can have this term. If a write was lost, an older entry with the same index may be in its
@@ -211,6 +229,9 @@ class WriteAheadLog::Log::Reading : public std::enable_shared_from_this<Reading>
   Completion<std::vector<Entry>> done_;
   const std::uint64_t rewrites_;
 
+  Entry sought_;
+  std::shared_ptr<Point> place_;  // null unless an entry is sought
+
   Point at_;     // the next entry; `offset` is that of its frame, or of the record before it
   Index until_;  // the next point's index
   std::uint64_t salt_ = 0;
@@ -221,6 +242,16 @@ class WriteAheadLog::Log::Reading : public std::enable_shared_from_this<Reading>
   std::vector<Entry> found_;
   std::size_t bytes_ = 0;
 };
+
+void WriteAheadLog::Log::locate(const Entry& entry, Completion<Point> done) {
+  const auto place = std::make_shared<Point>();
+  auto found = [place, done = std::move(done)](const Result<std::vector<Entry>>& read) mutable {
+    done(read ? Result<Point>(*place) : std::unexpected(read.error()));
+  };
+  std::make_shared<Reading>(shared_from_this(), IndexRange{entry.index, entry.index}, std::vector<Entry>(), 1,
+                            std::move(found))
+      ->locate(entry, place);
+}
 
 void WriteAheadLog::Log::read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done) {
   KEEL_ASSERT(pool_ != nullptr && !closed_, "only an open log is read from");

@@ -185,7 +185,9 @@ void WriteAheadLog::Log::note(const WriteBatch& batch, std::uint64_t group) {
 
 // Starts the next write, if none is running.
 void WriteAheadLog::Log::pump() {
-  if (busy_ || failure_ || queue_.empty()) return;
+  if (busy_ || failure_) return;
+  if (replacement_) return write_replacement();
+  if (queue_.empty()) return;
   const WriteGroup& group = queue_.front();
   if (!group.has_record()) {
     take_next();
@@ -504,6 +506,7 @@ void WriteAheadLog::write(WriteBatch batch, Completion<void> done) { log_->write
 void WriteAheadLog::read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done) {
   log_->read(range, max_bytes, std::move(done));
 }
+void WriteAheadLog::replace(Entry entry, Completion<void> done) { log_->replace(std::move(entry), std::move(done)); }
 LogStats WriteAheadLog::stats() const { return log_->stats(); }
 void WriteAheadLog::close() { log_->close(); }
 

@@ -82,6 +82,16 @@ class LogStore {
 
   // No completion runs after this returns. Writes that were not reported yet may or may not be durable.
   virtual void close() = 0;
+
+  // Whether the store has `replace`. Without it, a node gives up the entries after a damaged one too, and needs a leader to
+  // get them back.
+  [[nodiscard]] virtual bool can_replace() const { return false; }
+  // Writes an intact copy over a durable entry that is damaged: the same index, term and frame. Changes nothing else, even in
+  // a crash. One call at a time; `done` runs when the copy is durable. Errors are not final: `corrupt` (the damage is not in
+  // this entry alone), `compacted`, `not_found`, `io`, `unsupported`.
+  virtual void replace(Entry /*entry*/, Completion<void> done) {
+    done(fail(ErrorCode::unsupported, "this log store cannot replace a single entry"));
+  }
 };
 
 }  // namespace keel

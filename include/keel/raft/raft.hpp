@@ -144,6 +144,8 @@ class Raft {
   Result<LogPosition> record(const Records& records);
   // This node starts no campaign before `until`, unless it hears a leader or votes first.
   void delay_campaign(Instant until);
+  // While this is set the node does not campaign, but votes as usual: it cannot read an entry that it would have to replicate.
+  void suspend_campaigns(bool suspended) { is_suspended_ = suspended; }
   // From now on this node is like one that was started with `join`: it neither leads nor votes before a leader has sent it the
   // log.
   void wait_to_be_added();
@@ -404,7 +406,8 @@ class Raft {
   std::uint64_t read_context_ = 0;  // of the last ReadIndexRequest sent
   // Implausibly high terms, by the voter that sent one. They are only believed once a quorum agrees (see is_credible).
   std::map<NodeId, Term> implausible_terms_;
-  bool has_input_ = false;  // set by every input, cleared by take_output
+  bool is_suspended_ = false;  // see suspend_campaigns
+  bool has_input_ = false;     // set by every input, cleared by take_output
   Role role_;
   Output out_;
 };
