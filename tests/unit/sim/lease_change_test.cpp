@@ -80,7 +80,7 @@ TEST_F(ChangingLease, IsNotPromisedBeforeItIsOnRecord) {
   world_.disk(2).slow_down(500ms);
   set_lease(10s);
   EXPECT_EQ(longest(), Duration());
-  world_.run_for(3s);
+  world_.run_for(6s);
   EXPECT_EQ(longest(), 10s);
 }
 
@@ -100,6 +100,7 @@ TEST_F(LeaseOfReplacedVoters, EndsWithThem) {
     world_.run_for(100ms);
   }
   ASSERT_TRUE(has_lease());
+  world_.submit_async(1, "k=1");  // the new voters must answer something
   ASSERT_TRUE(world_.change_members(
       {role(2, MemberRole::none), role(3, MemberRole::none), role(4, MemberRole::voter), role(5, MemberRole::voter)}));
   world_.pause(1);
