@@ -83,7 +83,11 @@ bool Node::Impl::admits(const PeerMessage& message, const Route* route) {
   const auto* protocol = std::get_if<Message>(&message.body);
   const bool is_early = raft.doubt() && protocol != nullptr && std::holds_alternative<Heartbeat>(protocol->body) &&
                         !peers.knows_us(message.sender);
-  const Peers::Verdict verdict = peers.judge(message);
+  Peers::Verdict verdict = peers.judge(message);
+  if (verdict == Peers::Verdict::lost_disk && peers.named(from) == Incarnation() && is_from_elected(message)) {
+    peers.notes().peers.erase(from);  // this node had met the wrong directory
+    verdict = peers.judge(message);
+  }
   if (verdict == Peers::Verdict::lost_disk && knows_later_members(message)) {
     // Like a non-member: it may lead and ask for votes, but its own votes and acknowledgements count for nothing here.
     peers.accept_successor(message);
@@ -133,13 +137,20 @@ bool Node::Impl::knows_later_members(const PeerMessage& message) const {
   if (peers.named(message.from) == Incarnation()) return false;
   if (message.sender.added > raft.configurations().current()->find(message.from)->added) return true;
   // This log may also end with a configuration that was never committed.
-  const bool is_our_cluster = message.sender.founding != 0 && message.sender.founding == peers.notes().founding;
-  if (!is_our_cluster) return false;
+  if (is_from_elected(message)) return true;
+  if (message.sender.founding == 0 || message.sender.founding != peers.notes().founding) return false;
   const auto* protocol = std::get_if<Message>(&message.body);
-  if (protocol != nullptr && commit_of_leader(message)) return protocol->term >= raft.term();
   const auto* request = protocol == nullptr ? nullptr : std::get_if<VoteRequest>(&protocol->body);
   if (request != nullptr) return request->last > raft.log().last();
   return message.from == raft.leader() && peers.is_successor(message);
+}
+
+// Whether a majority of this cluster has elected the sender, and no later term is known. A node without data has no founding to
+// compare, and nothing to lose.
+bool Node::Impl::is_from_elected(const PeerMessage& message) const {
+  const std::uint64_t founding = message.sender.founding;
+  const bool is_ours = founding != 0 && (founding == peers.notes().founding || raft.log().last().index == Index(1));
+  return is_ours && commit_of_leader(message) && std::get<Message>(message.body).term >= raft.term();
 }
 
 // Confirms the start of this node that the sender of `message` remembers. `judge` has found it in this node's notes.

@@ -94,6 +94,7 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   void refuse(Peers::Verdict verdict, const PeerMessage& message, const Route* route);
   void follow_directories();
   [[nodiscard]] bool knows_later_members(const PeerMessage& message) const;
+  [[nodiscard]] bool is_from_elected(const PeerMessage& message) const;
   void entries_lost(const EntriesLost& event);
   void joined_log(const JoinedLog& event);
   void begin_repair(const std::optional<Error>& damage);

@@ -30,7 +30,7 @@ bool MemberChanges::may_swap_disk(NodeId node) const {
 }
 
 void MemberChanges::keep_old_machine(NodeId node, Duration pause) {
-  if (!may_swap_disk(node) || world_.disk(node).files().empty()) return;
+  if (!may_swap_disk(node) || world_.checks().durable(node).last() <= Index(1)) return;
   if (old_machines_.insert_or_assign(node, world_.disk(node).copy(storm_.schedule_.seed)).second)
     storm_.later(pause, [this, node, pause] { start_old_machine(node, pause); });
 }

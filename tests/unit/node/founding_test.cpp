@@ -18,6 +18,7 @@ class FounderWithoutItsDisk : public testing::Test {
     cluster.crash(1);
     cluster.executor.advance(1s);
     cluster.elect(2);
+    grown = cluster.log(1).copy();
     cluster.log(1).bootstrap(cluster.genesis);
   }
   void start_as(Start start) {
@@ -29,6 +30,7 @@ class FounderWithoutItsDisk : public testing::Test {
 
   TestCluster cluster{1, start_automatically};
   FakeLog::Contents alone;  // from before the cluster grew
+  FakeLog::Contents grown;
 };
 
 TEST_F(FounderWithoutItsDisk, FoundsNothingWhenItHearsTheCluster) {
@@ -107,6 +109,24 @@ TEST_F(FounderWithoutItsDisk, IsNotStoppedByOneMachineOfAClusterThatIsGone) {
   cluster.start(2);
   cluster.executor.advance(30s);
   EXPECT_TRUE(commits(cluster, 1, "x"));
+}
+
+// The new node knows only the founder, and first meets it without its disk.
+TEST_F(FounderWithoutItsDisk, DoesNotKeepAJoinerFromFollowingTheRealOne) {
+  cluster.network.lose = [](const PeerMessage& m) { return m.from.value() % 3 != 1 || m.to.value() % 3 != 1; };
+  cluster.servers.at(1).options.asks_to_join = true;
+  start_as(Start::existing);
+  start_empty(cluster, 4);
+  cluster.executor.advance(200ms);
+  ASSERT_EQ(cluster.node(4).status().peers_met, 1u);
+  cluster.network.heal();
+  swap_directory(cluster, 1, grown);
+  cluster.executor.advance(1s);
+  cluster.transfer(2, 1);
+  cluster.executor.advance(1s);
+  cluster.change(1, {join_of(cluster, 4)});
+  cluster.executor.advance(3s);
+  EXPECT_EQ(member_at(cluster, 1, 4).role, MemberRole::voter);
 }
 
 TEST_F(FounderWithoutItsDisk, StopsOnACopyFromWhenItWasAlone) {
