@@ -67,7 +67,7 @@ Redundancy redundancy_of(const Raft& leader, const std::map<NodeId, Fitness>& fi
 }
 
 // Begins with the test that every command passes. The rest is what would refuse it later, or leave it waiting.
-std::optional<Error> Node::Impl::why_not_ready() const {
+std::optional<Error> Node::Impl::why_not_ready() {
   const auto wait = [](const char* why) { return Error{ErrorCode::no_leader, why}; };
   if (auto refused = check_command({}, {}); refused && refused->code != ErrorCode::overloaded) return refused;
   if (!snapshots.has_state()) return wait("restoring the state from a snapshot");
@@ -76,7 +76,9 @@ std::optional<Error> Node::Impl::why_not_ready() const {
   if (const auto* leader = std::get_if<Leader>(&raft.role_state())) {
     if (!leader->ready || !clock.known()) return wait("this node is taking over as leader");
     if (leader->is_cut_off) return wait("this leader does not hear a majority");
-    if (disk_full) return Error{ErrorCode::overloaded, "this node's log store is full"};
+    if (gated_voter() != nobody) return wait("this leader has no gate for the data of commands");
+    if (disk_full && free_bytes_for_commands() < options.min_free_bytes)
+      return Error{ErrorCode::overloaded, "this node's log store is full"};
     return std::nullopt;
   }
   if (peers.notes().joining) return wait("this node is joining the cluster");

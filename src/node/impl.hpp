@@ -50,7 +50,7 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   // Stops all work permanently. Commands that may be in a log end with the code `waiting`.
   void fail_node(const Error& why, ErrorCode waiting);
   void stop();
-  [[nodiscard]] NodeStatus status() const;
+  [[nodiscard]] NodeStatus status();
   [[nodiscard]] bool runs() const { return state == NodeState::running; }
   [[nodiscard]] std::weak_ptr<const void> alive() const { return weak_from_this(); }
 
@@ -118,7 +118,7 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   void give_up_entries(Index first, const Error& why);
 
   // health.cpp
-  [[nodiscard]] std::optional<Error> why_not_ready() const;
+  [[nodiscard]] std::optional<Error> why_not_ready();
 
   // submit.cpp: incoming commands.
   void submit(ByteView bytes, SubmitOptions submitted, Completion<Applied> done);

@@ -352,7 +352,7 @@ std::string_view to_string(NodeState state) {
   return names[static_cast<std::size_t>(state)];
 }
 
-NodeStatus Node::Impl::status() const {
+NodeStatus Node::Impl::status() {
   NodeStatus status;
   status.state = state;
   status.failure = failure;
@@ -384,8 +384,7 @@ NodeStatus Node::Impl::status() const {
     status.rejected_messages += count;
   status.caught_exceptions = completions.caught() + events.caught() + outbox.caught() + caught_at_stop;
   status.not_ready = why_not_ready();
-  if (runs() && status.raft.ready)
-    status.redundancy = redundancy_of(raft, peer_fitness, !why_not_applying() && !disk_full);
+  if (runs() && status.raft.ready) status.redundancy = redundancy_of(raft, peer_fitness, !status.not_ready);
   status.directory = peers.notes().incarnation;
   status.is_joining = peers.notes().joining;
   return status;
