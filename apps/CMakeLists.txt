@@ -61,10 +61,10 @@ install(CODE "
   configure_file(\"${CMAKE_CURRENT_SOURCE_DIR}/keelkv/keelkv.service.in\"
                  \"${CMAKE_CURRENT_BINARY_DIR}/keelkv.service\" @ONLY)" COMPONENT apps)
 install(FILES "${CMAKE_CURRENT_BINARY_DIR}/keelkv.service" DESTINATION lib/systemd/system COMPONENT apps)
-install(FILES keelkv/keelkv.toml "${PROJECT_SOURCE_DIR}/docs/keelkv.md" "${PROJECT_SOURCE_DIR}/docs/keelctl.md"
-        "${PROJECT_SOURCE_DIR}/docs/admin.md"
-        "${PROJECT_SOURCE_DIR}/docs/operating.md"
-        DESTINATION "${CMAKE_INSTALL_DOCDIR}" COMPONENT apps)
+install(FILES keelkv/keelkv.toml DESTINATION "${CMAKE_INSTALL_DOCDIR}" COMPONENT apps)
+# The whole manual, because its pages link to each other.
+install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs/" DESTINATION "${CMAKE_INSTALL_DOCDIR}" COMPONENT apps
+        FILES_MATCHING PATTERN "*.md")
 
 # Manual pages and completion for shells, which the programs print themselves.
 if(NOT CMAKE_CROSSCOMPILING)
