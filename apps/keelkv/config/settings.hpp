@@ -57,6 +57,7 @@ struct KvSettings {
   Duration election_timeout = std::chrono::seconds(1);
   Duration heartbeat = std::chrono::milliseconds(100);
   Duration disk_stall_timeout = std::chrono::seconds(4);
+  Duration absent_member_wait = std::chrono::seconds(15);
   Duration command_timeout = std::chrono::seconds(5);
   Duration spin{};
   std::uint64_t segment_size = 16u << 20;

@@ -255,6 +255,7 @@ std::uint64_t KvProcess::min_free_bytes() const {
 
 void KvProcess::tune(NodeOptions& options) const {
   options.raft.write_stall_timeout = settings_.disk_stall_timeout;
+  options.raft.absent_member_wait = settings_.absent_member_wait;
   options.raft.log_cache_bytes = settings_.log_cache;
   options.raft.max_append_bytes = settings_.max_append_bytes;
   options.raft.max_append_delay = settings_.max_append_delay;
