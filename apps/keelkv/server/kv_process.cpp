@@ -92,10 +92,10 @@ Result<HostPort> KvProcess::await_name(const HostPort& address) {
     }
     if (!error) return HostPort{found.begin()->endpoint().address().to_string(), address.port};
     if (!std::exchange(is_waiting, true)) {
+      await_signal();  // first: whoever reads the line may stop the node at once
       logs_.of(LogSubject::transport)
           .warn("cannot listen on {} yet: '{}' has no address: {}; retrying every second", to_string(address),
                 address.host, error.message());
-      await_signal();
     }
     context_.run_for(std::chrono::seconds(1));
   }
