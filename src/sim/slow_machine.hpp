@@ -65,6 +65,7 @@ class SlowMachine final : public StateMachine {
   [[nodiscard]] bool wants_appended() const override { return inner_.wants_appended(); }
   void appended(std::span<Command> commands, IndexRange range) override { inner_.appended(commands, range); }
   void truncated(IndexRange range) override { inner_.truncated(range); }
+  [[nodiscard]] bool frees_space(ByteView command) const override { return inner_.frees_space(command); }
 
   // The node has stopped gracefully: finishes the current batch and replies.
   void stop();

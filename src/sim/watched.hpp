@@ -52,6 +52,7 @@ class WatchedSnapshots final : public SnapshotStore {
   void save(LogBase base, std::unique_ptr<SnapshotSource> source, Completion<SnapshotInfo> done) override;
   void read(Index index, std::uint64_t offset, std::size_t max_bytes, Completion<std::vector<std::byte>> done) override;
   void drop(Index index, Completion<void> done) override;
+  void limit_reserve(std::uint64_t bytes) override { inner_->limit_reserve(bytes); }
   void close() override { inner_->close(); }
 
  private:
@@ -114,6 +115,9 @@ class WatchedMachine final : public StateMachine {
   [[nodiscard]] bool wants_appended() const override { return inner_->wants_appended(); }
   void appended(std::span<Command> commands, IndexRange range) override;
   void truncated(IndexRange range) override { inner_->truncated(range); }
+  [[nodiscard]] bool frees_space(ByteView command) const override {
+    return inner_->frees_space(command.subspan(mark_of(command) == 0 ? 0 : command_mark_size));
+  }
 
  private:
   static std::vector<Command> without_marks(std::span<const Command> commands);
