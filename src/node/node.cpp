@@ -259,7 +259,7 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
         for (const Index index : damaged)
           node->impl_->entry_repair.add(index, *found->damage);
         node->impl_->raft.suspend_campaigns(!damaged.empty());
-        node->impl_->begin_repair(found->damage);
+        node->impl_->begin_repair(found->damage ? found->damage : found->corrected);
         if (lost_state) node->impl_->lose_state(*lost_state);
         for (std::string& what : snapshots->damaged)
           node->impl_->events.record(SnapshotFailed{{ErrorCode::corrupt, std::move(what)}});

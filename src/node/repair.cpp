@@ -56,6 +56,9 @@ Result<FoundLog> open_log(LogStore& store) {
   auto recovered = store.open();
   if (recovered) return FoundLog{std::move(*recovered), {}, {}};
   if (recovered.error().code != ErrorCode::corrupt) return std::unexpected(std::move(recovered.error()));
+  auto corrected = store.open_corrected();
+  if (corrected) return FoundLog{std::move(*corrected), {}, {}, std::move(recovered.error())};
+  if (corrected.error().code == ErrorCode::io) return std::unexpected(std::move(corrected.error()));
   auto rest = store.open_damaged();
   if (!rest) return std::unexpected(lost_for_good(std::move(recovered.error())));
   return FoundLog{std::move(*rest), std::move(recovered.error()), {}};

@@ -13,6 +13,7 @@
 //
 //   found at the start                                     what the node starts with
 //   -----------------------------------------------------  ----------------------------------------------------------
+//   damage that the store can correct                      the whole log
 //   a damaged entry that a snapshot contains               the whole log
 //   another damaged entry                                  the whole log (EntryRepair); the log before it, if the store
 //                                                          cannot replace entries
@@ -25,8 +26,9 @@ namespace keel {
 // What is left of a node's log.
 struct FoundLog {
   Recovered recovered;
-  std::optional<Error> damage;      // why entries are missing that the node may have acknowledged
-  std::optional<LogBase> new_base;  // the log must be replaced by an empty one after this position
+  std::optional<Error> damage;          // why entries are missing that the node may have acknowledged
+  std::optional<LogBase> new_base;      // the log must be replaced by an empty one after this position
+  std::optional<Error> corrected = {};  // damage that the store has undone by itself
 };
 
 // The first entry changes nothing in a state machine, so a log after it needs no snapshot. Errors: `corrupt`.

@@ -127,7 +127,7 @@ std::string text_of(const LogTailCut& cut) {
 std::string text_of(const RepairStarted& repair) {
   return fmt::format("{}; {}", repair.error.message,
                      repair.lacks_entries ? "this node does not lead until it has got what is missing from the others"
-                                          : "replacing it by a snapshot or a peer's copy");
+                                          : "repairing it");
 }
 std::string text_of(const RepairEnded& repair) {
   return fmt::format("repaired: the log is complete again up to entry {}", repair.last.value());

@@ -34,6 +34,12 @@ Result<Recovered> WatchedLog::open() {
   return recovered;
 }
 
+Result<Recovered> WatchedLog::open_corrected() {
+  Result<Recovered> recovered = inner_->open_corrected();
+  if (recovered) watcher_.opened(*recovered);
+  return recovered;
+}
+
 Result<Recovered> WatchedLog::open_damaged() {
   Result<Recovered> rest = inner_->open_damaged();
   if (rest) watcher_.opened_damaged(*rest);

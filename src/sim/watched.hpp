@@ -24,6 +24,7 @@ class WatchedLog final : public LogStore {
   ~WatchedLog() override;
 
   Result<Recovered> open() override;
+  Result<Recovered> open_corrected() override;
   Result<Recovered> open_damaged() override;
   void write(WriteBatch batch, Completion<void> done) override;
   void read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done) override;

@@ -21,6 +21,7 @@ class WriteAheadLog::Log : public std::enable_shared_from_this<Log> {
       : disk_(disk), executor_(executor), options_(options), identity_(identity) {}
 
   Result<Recovered> open();
+  Result<Recovered> open_corrected();
   Result<Recovered> open_damaged();
   void write(WriteBatch batch, Completion<void> done);
   void read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done);

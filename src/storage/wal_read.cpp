@@ -4,6 +4,7 @@
 
 #include "keel/base/assert.hpp"
 #include "keel/wire/frame.hpp"
+#include "storage/wal_correct.hpp"
 #include "storage/wal_log.hpp"
 
 namespace keel {
@@ -123,7 +124,7 @@ class WriteAheadLog::Log::Reading : public std::enable_shared_from_this<Reading>
       return false;
     }
     if (!have(record_fixed)) return false;
-    const auto extent = record_extent(rest(), salt_);
+    const auto extent = corrected_extent(rest(), salt_);
     if (!extent || (extent->entries > 0 && extent->first != at_.index)) {
       corrupt("damaged record head");
       return false;

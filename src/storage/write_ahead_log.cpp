@@ -8,6 +8,7 @@
 #include "keel/base/assert.hpp"
 #include "storage/fields.hpp"
 #include "storage/log_base.hpp"
+#include "storage/wal_correct.hpp"
 #include "storage/wal_damaged.hpp"
 #include "storage/wal_log.hpp"
 
@@ -74,6 +75,14 @@ Result<void> WriteAheadLog::Log::check_options() const {
 Result<Recovered> WriteAheadLog::Log::open() {
   if (auto good = check_options(); !good) return std::unexpected(std::move(good.error()));
   if (auto locked = disk_.lock(); !locked) return std::unexpected(std::move(locked.error()));
+  return start_with(recover_log(disk_, identity_));
+}
+
+Result<Recovered> WriteAheadLog::Log::open_corrected() {
+  const auto corrected = correct_flipped_bits(disk_);
+  if (!corrected) return std::unexpected(corrected.error());
+  if (*corrected == 0)
+    return keel::fail(ErrorCode::corrupt, "the damage is not a single bit of a head or a configuration");
   return start_with(recover_log(disk_, identity_));
 }
 
@@ -501,6 +510,7 @@ WriteAheadLog::WriteAheadLog(Disk& disk, Executor& executor, WriteAheadLogOption
     : log_(std::make_shared<Log>(disk, executor, options, identity)) {}
 WriteAheadLog::~WriteAheadLog() { log_->abandon(); }
 Result<Recovered> WriteAheadLog::open() { return log_->open(); }
+Result<Recovered> WriteAheadLog::open_corrected() { return log_->open_corrected(); }
 Result<Recovered> WriteAheadLog::open_damaged() { return log_->open_damaged(); }
 void WriteAheadLog::write(WriteBatch batch, Completion<void> done) { log_->write(std::move(batch), std::move(done)); }
 void WriteAheadLog::read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done) {

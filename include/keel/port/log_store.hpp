@@ -83,6 +83,9 @@ class LogStore {
   // No completion runs after this returns. Writes that were not reported yet may or may not be durable.
   virtual void close() = 0;
 
+  // After `open` has failed with `corrupt`, and before `open_damaged`: undoes damage that the store's own checksums can
+  // locate, and opens the whole log like `open`. May block. Errors: `unsupported`; `corrupt` if that was not enough.
+  virtual Result<Recovered> open_corrected() { return fail(ErrorCode::unsupported, "this log store corrects nothing"); }
   // Whether the store has `replace`. Without it, a node gives up the entries after a damaged one too, and needs a leader to
   // get them back.
   [[nodiscard]] virtual bool can_replace() const { return false; }

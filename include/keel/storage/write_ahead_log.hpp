@@ -103,6 +103,7 @@ class WriteAheadLog final : public LogStore {
   void read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done) override;
   [[nodiscard]] LogStats stats() const override;
   void close() override;
+  Result<Recovered> open_corrected() override;
   [[nodiscard]] bool can_replace() const override { return true; }
   void replace(Entry entry, Completion<void> done) override;
 

@@ -87,6 +87,24 @@ TEST_P(DamagedEntries, AreReplacedOnDiskWithoutTheThirdNode) {
   EXPECT_EQ(world.count_of<RepairStarted>(), 0u);
 }
 
+// Heads of records and configuration entries too, which no peer can replace.
+TEST_P(DamagedEntries, AreRepairedWhereverOneBitOfEachLogFlips) {
+  for (std::uint64_t seed = 1; seed <= 60; ++seed) {
+    SCOPED_TRACE(seed);
+    World world(options(seed));
+    write_and_stop(world);
+    Random random(seed);
+    // Each node has its own third of the first 3,000 bytes, where the logs have the same entries.
+    for (const NodeId id : world.all()) {
+      const std::uint64_t at = segment_prefix + (id.value() + seed) % 3 * 1000 + random.below(std::uint64_t{600});
+      world.disk(id).flip(segment_name(1), at, static_cast<unsigned>(seed % 8));
+      world.checks().expect(id, Trouble::storage_rots);
+      world.restart(id);
+    }
+    expect_everything(world);
+  }
+}
+
 // Its holder has the longest log, but as a leader it could commit nothing.
 TEST_P(DamagedEntries, ThatNobodyElseHasKeepTheirNodeFromLeading) {
   World world(options(1));
