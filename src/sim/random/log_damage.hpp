@@ -2,6 +2,7 @@
 
 #include <cstdint>
 
+#include "keel/raft/entry.hpp"
 #include "keel/sim/sim_disk.hpp"
 
 namespace keel::sim {
@@ -17,5 +18,8 @@ inline constexpr std::uint64_t end_damages = 3;
 // Destroys the last record, and with it about `bytes` before it. False if nothing was changed: there is no record, or the
 // damage would leave no trace at all, like a disk that has ignored its syncs.
 bool destroy_log_end(SimMedia& disk, EndDamage how, std::uint64_t bytes);
+
+// Flips a bit in the frame of this entry. False if the log's files do not have it.
+bool damage_entry(SimMedia& disk, LogPosition entry, std::uint64_t place);
 
 }  // namespace keel::sim

@@ -143,7 +143,7 @@ const std::vector<Reach>& reaches() {
       {Fault::losses,
        {"faults: directories lost", "faults: older copies put back", "faults: synced writes lost", "event: EntriesLost",
         "faults: nodes readmitted", "faults: stray leaders"},
-       {"faults: older copies refused at a start"}},
+       {"faults: older copies refused at a start", "faults: entries damaged on every node"}},
       {Fault::members,
        {"changes: completed", "changes: timed_out", "changes: conflict", "changes: discarded", "event: JoinedLog",
         "faults: disks of former members replaced", "faults: disks of members lost"},

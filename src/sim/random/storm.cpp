@@ -376,6 +376,7 @@ void Storm::fill_disk(const PlannedFault& fault, NodeId node) {
 }
 
 bool Storm::can_spare(NodeId node) const {
+  if (is_rotten_everywhere_) return false;
   if (schedule_.world.founders != 0 && (!members_.can_spare(node) || members_.has_other_disk(node))) return false;
   const std::set<NodeId>& lost = losses_.nodes();
   return schedule_.world.log == LogKind::write_ahead && !rotten_.contains(node) && !lost.contains(node) &&
@@ -386,6 +387,7 @@ bool Storm::can_spare(NodeId node) const {
 // they lose something as well, so only a minority is ever damaged.
 void Storm::rot(const PlannedFault& fault, NodeId node) {
   if (!world_.is_up(node) || has_failed(node) || members_.has_other_disk(node)) return;
+  if (is_rotten_everywhere_ || (fault.place % 6 == 0 && rot_everywhere(fault))) return;
   // Damage to the log and to the vote at the same time is a lost directory.
   if (world_.checks().lost_entries(node) != LostEntries::none) return;
   if (damage_newest_snapshot(node, fault.place)) return later(fault.lasts, [this, node] { revive(node); });

@@ -98,6 +98,7 @@ class Storm {
   void repair_disk(NodeId node);
   void repair_clock(NodeId node);
   void revive(NodeId node);
+  bool rot_everywhere(const PlannedFault& fault);
   bool flip_a_bit(NodeId node, std::uint64_t place);
   bool damage_newest_snapshot(NodeId node, std::uint64_t place);
   bool flip_in_snapshot(NodeId node, Random& random);
@@ -108,6 +109,7 @@ class Storm {
   const Schedule& schedule_;
   std::size_t begun_ = 0;
   bool raging_ = false;
+  bool is_rotten_everywhere_ = false;
   Link fair_;
   std::set<NodeId> damaged_;  // with flipped bits, which may be found at any later time
   std::set<NodeId> rotten_;   // those of them that cannot repair this without the others
