@@ -70,7 +70,9 @@ class WriteAheadLog::Log::Reading : public std::enable_shared_from_this<Reading>
     while (true) {
       if (at_.index > range_.last) return end({});
       if (at_.index == until_ && !follow()) return;
-      if (at_.offset == at_.frames_end) {
+      if (obstacle_) {
+        if (!pass_obstacle()) return;
+      } else if (at_.offset == at_.frames_end) {
         if (!next_record()) return;
       } else if (!take_entry()) {
         return;
@@ -134,17 +136,18 @@ class WriteAheadLog::Log::Reading : public std::enable_shared_from_this<Reading>
       corrupt("damaged record head");
       return false;
     }
-    at_.offset = static_cast<std::uint32_t>(frames);
-    at_.frames_end = at_.offset + extent->frames_size;
-    if (at_.offset <= chunk_at_ + chunk_->size()) return true;
-    fetch(0);
-    return false;
+    at_.frames_end = static_cast<std::uint32_t>(frames + extent->frames_size);
+    return move_to(frames);
   }
 
   bool take_entry() {
     if (!have(std::min<std::size_t>(at_.frames_end - at_.offset, wire::frame_header_max))) return false;
     const auto header = wire::decode_header(rest());
     if (place_ != nullptr && at_.index == sought_.index) return stop_at(header);
+    if (!header && at_.index < range_.first) {
+      obstacle_ = at_;
+      return move_to(segment_prefix);
+    }
     if (!header) return damaged(header.error().message);
     const LogIdentity& owner = log_->identity_;
     if (header->index != at_.index || header->cluster != owner.cluster || header->group != owner.group ||
@@ -169,6 +172,31 @@ class WriteAheadLog::Log::Reading : public std::enable_shared_from_this<Reading>
     at_.offset += static_cast<std::uint32_t>(header->frame_size());
     ++at_.index;
     return true;
+  }
+
+  // A damaged frame header before the first entry hides where the next frame begins. The head of its record knows, and is found
+  // from the segment's start, one record a call. A search for the next header could be misled by the bytes of a command.
+  bool pass_obstacle() {
+    if (!have(record_fixed)) return false;
+    const auto extent = corrected_extent(rest(), salt_);
+    if (!extent) return damaged("damaged record head");
+    if (at_.offset + extent->size() <= obstacle_->offset) return move_to(at_.offset + extent->size());
+    if (!have(extent->head_size)) return false;
+    const auto head = decode_record_head(rest().first(extent->head_size), salt_);
+    if (!head || at_.index < head->first || at_.index - head->first >= head->frames.size())
+      return damaged("damaged record head");
+    const std::uint64_t next = std::uint64_t{obstacle_->offset} + head->frames[at_.index - head->first].size;
+    obstacle_.reset();
+    ++at_.index;
+    return move_to(next);
+  }
+
+  // False if the read waits for the chunk with that offset.
+  bool move_to(std::uint64_t offset) {
+    at_.offset = static_cast<std::uint32_t>(offset);
+    if (offset >= chunk_at_ && offset <= chunk_at_ + chunk_->size()) return true;
+    fetch(0);
+    return false;
   }
 
   // A header that is intact must be that of the entry: otherwise the bytes around it are not what they should be either.
@@ -233,8 +261,9 @@ class WriteAheadLog::Log::Reading : public std::enable_shared_from_this<Reading>
   Entry sought_;
   std::shared_ptr<Point> place_;  // null unless an entry is sought
 
-  Point at_;     // the next entry; `offset` is that of its frame, or of the record before it
-  Index until_;  // the next point's index
+  Point at_;                       // the next entry; `offset` is that of its frame, or of the record before it
+  Index until_;                    // the next point's index
+  std::optional<Point> obstacle_;  // while `at_.offset` goes from head to head: the damaged frame to step over
   std::uint64_t salt_ = 0;
   std::shared_ptr<File> file_;
   BlockPtr chunk_;

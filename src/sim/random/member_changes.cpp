@@ -80,6 +80,7 @@ void MemberChanges::renew(const PlannedFault& fault, NodeId node) {
   keep_old_machine(node, fault.lasts);
   if (by_join) {
     joining_.insert(node);
+    world_.checks().disk_swapped(node);  // its last acknowledgements may still be on their way
     world_.renew_disk(node);
     storm_.revive(node);
     return join(node);

@@ -218,6 +218,7 @@ class GrownCluster : public testing::Test {
     const auto command = std::ranges::search(bytes, std::as_bytes(std::span("k=0.", 4))).begin();
     world_.disk(1).flip(segment_name(1),
                         in_command ? static_cast<std::uint64_t>(command - bytes.begin()) : segment_prefix + 30, 0);
+    if (!in_command) world_.disk(1).flip(segment_name(1), segment_prefix + 30, 1);  // one bit would be corrected
     world_.checks().expect(NodeId(1), Trouble::storage_rots);
   }
   void expect_repair() {

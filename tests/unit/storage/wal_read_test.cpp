@@ -1,6 +1,7 @@
-// Reads during which their entries are truncated, compacted or overwritten.
+// Reads during which their entries are truncated, compacted or overwritten, and reads next to damage.
 #include <gtest/gtest.h>
 
+#include "sim/random/log_damage.hpp"
 #include "wal_life.hpp"
 
 namespace keel {
@@ -110,6 +111,24 @@ TEST(WalRead, MeetsARecycledSegment) {
   life.executor.run_until([&] { return result.has_value(); });
   ASSERT_FALSE(*result);
   EXPECT_EQ(result->error().code, ErrorCode::compacted) << result->error().message;
+}
+
+// No peer can repair an entry that was compacted, so it must not keep its neighbours from being read.
+TEST(WalRead, StepsOverADamagedHeaderBeforeItsFirstEntry) {
+  for (std::uint64_t hurt = 1; hurt < 30; ++hurt) {
+    SimMedia media(1);
+    WalLife life(media);
+    ASSERT_TRUE(life.open());
+    for (std::uint64_t i = 1; i <= 30; i += 5)
+      ASSERT_TRUE(life.write(append(Index(i), Index(i + 4), Term(1), 300)));
+    ASSERT_TRUE(sim::damage_entry(media, {Term(1), Index(hurt)}, 20));
+    EXPECT_EQ(life.read(Index(hurt), Index(hurt)).error().code, ErrorCode::corrupt);
+    for (Index next(hurt + 1); next <= Index(30); ++next) {
+      const auto found = life.read(next, next);
+      ASSERT_TRUE(found) << found.error().message;
+      EXPECT_EQ(found->front(), conformance::entry(next, Term(1), 300));
+    }
+  }
 }
 
 }  // namespace
