@@ -41,7 +41,8 @@ std::optional<Index> commit_of_leader(const PeerMessage& message) {
 
 // A member of an earlier cluster that has no leader is silent for up to two election timeouts, and must connect first.
 void Node::Impl::choose_start() {
-  if (!has_no_data(raft) || peers.notes().joining) return;
+  const bool has_lost_data = raft.lacks_entries() || raft.doubt();  // it is a member, which is being repaired
+  if (!has_no_data(raft) || has_lost_data || peers.notes().joining) return;
   if (options.start == Start::existing) return wait_to_be_added();
   if (options.start != Start::automatic) return;
   raft.delay_campaign(executor.now() + std::max(raft.options().election_timeout * 5 / 2, shortest_listening));

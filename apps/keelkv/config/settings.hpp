@@ -11,8 +11,8 @@
 
 #include "keel/base/error.hpp"
 #include "keel/base/time.hpp"
-#include "keel/node/node.hpp"
 #include "keel/port/event_log.hpp"
+#include "keel/port/start.hpp"
 #include "keel/raft/configuration.hpp"
 #include "keelkv/namespace.hpp"
 

@@ -12,6 +12,7 @@
 #include "keel/base/latency.hpp"
 #include "keel/port/executor.hpp"
 #include "keel/port/pilot.hpp"
+#include "keel/port/start.hpp"
 #include "keel/raft/raft.hpp"
 
 namespace keel {
@@ -132,15 +133,6 @@ struct SnapshotSituation {
   std::uint64_t snapshot_bytes = 0;  // size of the newest snapshot; 0: there is none
   Duration age{};                    // between the last command in the newest snapshot and the last applied one
   LogStats log;
-};
-
-// Whether a first member that has no data yet may found its cluster. Without effect once it has data.
-enum class Start : std::uint8_t {
-  // It listens first, for two and a half election timeouts and at least a second. If a member of an earlier cluster remembers
-  // another directory under this id, it founds nothing, and behaves as with `existing` from then on.
-  automatic,
-  new_cluster,  // it founds the cluster at once, unless the leader of an earlier one is heard
-  existing,     // never: it neither votes nor leads before the leader of a cluster has sent it the log
 };
 
 // The protocol's options, and the limits of the node around it.

@@ -103,6 +103,19 @@ TEST(DoubtedLog, DoesNotKeepTheLastLeaderFromLeadingAgain) {
   world.run_until(node(1).is_ready(), 5s);
 }
 
+TEST(DoubtedLog, IsNotTakenForAnEmptyDirectory) {
+  World world;
+  world.elect(1);
+  world.crash(3);
+  write_keys(world, 20);
+  crash_with_damage(world, 2, EndDamage::removed);
+  world.run_until(node(1).is_follower());
+  world.options(2).start = Start::existing;
+  world.restart(2);
+  world.run_until(node(1).is_ready(), 5s);
+  EXPECT_THAT(world.read(2, "k"), testing::StartsWith("19."));
+}
+
 TEST(DoubtedLog, OutlastsARestart) {
   World world;
   world.elect(1);
