@@ -26,6 +26,7 @@ int show(const AdminNodes& nodes, std::size_t member, bool json) {
     const bool is_shared = report->shared_settings.contains(name);
     say(fmt::format("{:<22} {:<8} {}", name, value, is_shared ? "shared" : "each node's own"));
   }
+  say(fmt::format("{:<22} {:<8} shared", "format_level", report->format_level));
   return 0;
 }
 

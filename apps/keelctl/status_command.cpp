@@ -101,9 +101,9 @@ int say_if_can_stop(const NodeReport& leader, std::uint64_t id, bool json) {
   if (member == leader.members.end())
     return print_error({keel::ErrorCode::not_found, fmt::format("node {} is not a member", id)});
   const bool can_stop = member->can_stop.value_or(false);
-  const std::string_view why = can_stop           ? "a majority remains without it"
-                               : member->can_stop ? "too few of the other voters are up to date"
-                                                  : "no leader has answered; name all admin ports in --admin";
+  std::string_view why = "no leader has answered; name all admin ports in --admin";
+  if (leader.leader == leader.id) why = "the leader's version does not say; check that every other voter is up to date";
+  if (member->can_stop) why = can_stop ? "a majority remains without it" : "too few of the other voters are up to date";
   say(json ? keel::JsonObject().add("id", id).add("can_stop", can_stop).add("why", why).text()
            : fmt::format("node {} {} be stopped now: {}", id, can_stop ? "can" : "must not", why));
   return can_stop ? 0 : found_problem;

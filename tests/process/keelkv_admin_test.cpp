@@ -96,7 +96,8 @@ TEST_F(AdminCluster, KeelctlShowsTheClusterAndMovesItsLeadership) {
   const Ended status = keelctl({"status"});
   EXPECT_EQ(status.status, 0) << status.err << status.out;
   EXPECT_THAT(status.out, ContainsRegex("^ node  role +term +commit +lag +disk +free  version   state\n"
-                                        "    1  (leader|follower) .* ready\n    2  .* ready\n    3  .* ready\n$"));
+                                        "    1  (leader|follower) .* ready\n    2  .* ready\n    3  .* ready\n"
+                                        "\nfailures tolerated: [01]\ncan be stopped now"));
   const Ended members = keelctl({"members"});
   EXPECT_EQ(members.status, 0) << members.err;
   EXPECT_THAT(members.out, ContainsRegex("^ node  role     priority  address +state\n"
@@ -122,8 +123,9 @@ TEST_F(AdminCluster, KeelctlChangesSettingsAndPriorities) {
   EXPECT_THAT(wrong.err, HasSubstr("'soon' is not a value for election_timeout: expected 500ms or 2s, or default"));
   const Ended changed = keelctl({"settings", "election_timeout=300ms", "pre_vote=yes"});
   EXPECT_EQ(changed.out, "done: election_timeout=300ms, pre_vote=yes\n") << changed.err;
-  EXPECT_THAT(keelctl({"settings"}).out, AllOf(ContainsRegex("election_timeout +300ms +shared\n"),
-                                               ContainsRegex("eager_commit +yes +each node's own\n")));
+  EXPECT_THAT(keelctl({"settings"}).out,
+              AllOf(ContainsRegex("election_timeout +300ms +shared\n"),
+                    ContainsRegex("eager_commit +yes +each node's own\n"), ContainsRegex("format_level +2 +shared\n")));
 
   const std::size_t preferred = (leader_ + 1) % 3;
   const Ended priority = keelctl({"priority", std::to_string(preferred + 1), "200"});
