@@ -122,8 +122,9 @@ const tests = {
     const at = await browser.value(`(() => {
       const rect = page.picture.canvas.getBoundingClientRect();
       const x = page.picture.laneOf(2);
-      for (let y = 60; y < rect.height; ++y) {
-        if (page.model.events[page.picture.hit(x, y)]?.kind === 'state') return {x: rect.x + x, y: rect.y + y};
+      const isState = (x, y) => page.model.events[page.picture.hit(x, y)]?.kind === 'state';
+      for (let y = 60; y < rect.height; ++y) {  // a click is rounded to a pixel
+        if ([-1, 1].every((dx) => isState(x + dx, y - 1) && isState(x + dx, y + 1))) return {x: rect.x + x, y: rect.y + y};
       }
     })()`);
     await browser.click(at);

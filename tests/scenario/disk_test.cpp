@@ -253,7 +253,7 @@ TEST_P(Disks, FlippedBitIsNamedOnOnlyNode) {
 
 // Two of three nodes have an acknowledged command. They lose power, and a bit flips at the end of one node's log. The
 // node must not treat this as a torn write: together with the third node, which was down all the time, it could elect a
-// leader without the command. So the two wait until the leader is back.
+// leader without the command. So the two wait until the old leader is back with its copy.
 // scenario: D-03
 // hazard: H51
 TEST_P(Disks, DamageAtLogEndLosesNothingAcknowledged) {
@@ -267,14 +267,14 @@ TEST_P(Disks, DamageAtLogEndLosesNothingAcknowledged) {
   world.crash(1);
   world.crash(2);
   flip(world, 2, "x=4");
+  world.run_for(milliseconds(10));  // told that the entry is committed, node 2 would lead until it finds no copy
   world.restart(2);
   world.restart(3);
   EXPECT_EQ(leader_changes_in(world, 30 * world.election_timeout()), 0u);
   EXPECT_EQ(world.events_of<RepairEnded>(2).size(), 0u);
   world.restart(1);
-  world.run_until(node(1).is_ready());
-  EXPECT_EQ(world.read(1, "x"), "4");
-  world.settle();
+  EXPECT_EQ(leader_changes_in(world, 10 * world.election_timeout()), 1u);
+  EXPECT_EQ(world.read(3, "x"), "4");
   EXPECT_EQ(world.events_of<RepairEnded>(2).size(), 1u);
   all_is_well(world);
 }

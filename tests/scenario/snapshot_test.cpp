@@ -264,7 +264,7 @@ TEST_P(SnapshotDisks, SnapshotReplacesEntryThatNobodyCanRead) {
   all_is_well(world);
 }
 
-// Nobody needs an old entry that is damaged. The node finds it by itself, and takes a snapshot so that nobody ever will.
+// Nobody needs an old entry that is damaged. The node finds it by itself, and writes a peer's copy over it.
 // scenario: D-03
 TEST_P(SnapshotDisks, DamageIsFoundBeforeItMatters) {
   WorldOptions options = nodes(3);
@@ -279,8 +279,8 @@ TEST_P(SnapshotDisks, DamageIsFoundBeforeItMatters) {
   world.run_for(seconds(5));
   EXPECT_EQ(world.events_of<RepairStarted>(2).size(), 1u);
   EXPECT_EQ(world.events_of<RepairEnded>(2).size(), 1u);
-  EXPECT_GT(first_of(world, 2), command.index());
-  EXPECT_EQ(world.count_of<RepairStarted>(), 1u);
+  EXPECT_LE(first_of(world, 2), command.index());
+  EXPECT_EQ(world.count_of<RepairStarted>(), 1u) << "later rounds find no damage";
   all_is_well(world);
 }
 
