@@ -103,14 +103,19 @@ int say_if_can_stop(const NodeReport& leader, std::uint64_t id, bool json) {
   const bool can_stop = member->can_stop.value_or(false);
   std::string_view why = "no leader has answered; name all admin ports in --admin";
   if (leader.leader == leader.id) why = "the leader's version does not say; check that every other voter is up to date";
-  if (member->can_stop) why = can_stop ? "a majority remains without it" : "too few of the other voters are up to date";
+  if (member->can_stop)
+    why = can_stop ? "a majority remains without it"
+                   : "too few of the other voters are up to date and have space to spare";
   say(json ? keel::JsonObject().add("id", id).add("can_stop", can_stop).add("why", why).text()
            : fmt::format("node {} {} be stopped now: {}", id, can_stop ? "can" : "must not", why));
   return can_stop ? 0 : found_problem;
 }
 
 int show(const AdminNodes& admin, const StatusFlags& flags) {
-  const Nodes nodes = admin.reports();
+  Nodes nodes = admin.reports();
+  // A silent node was awaited for seconds, so what the leader has said about it is out of date.
+  const bool has_gaps = !std::ranges::all_of(nodes, [](const auto& node) { return node.has_value(); });
+  if (const auto leader = leader_among(nodes); leader && has_gaps) nodes[*leader] = admin.report(*leader);
   if (std::ranges::none_of(nodes, [](const auto& node) { return node.has_value(); }))
     return print_error(nodes.front().error());
   if (flags.can_stop != 0) return say_if_can_stop(best_informed(nodes), flags.can_stop, flags.admin.json);

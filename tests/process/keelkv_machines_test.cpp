@@ -59,6 +59,16 @@ class KeelkvMachines : public testing::Test {
   std::vector<ReservedPort> admin_ports_ = std::vector<ReservedPort>(4);
 };
 
+TEST_F(KeelkvMachines, NoNodeCanStopWhileAnotherIsFrozen) {
+  ASSERT_NO_FATAL_FAILURE(grow_to_three());
+  ASSERT_TRUE(keelctl_says({"status"}, 0, "failures tolerated: 1"));
+  cluster().process(2).kill(SIGSTOP);
+  const Ended asked =
+      run({KEEL_APP_KEELCTL, "status", "--can-stop", "2", "--admin", admin(0) + "," + admin(1) + "," + admin(2)});
+  EXPECT_EQ(asked.status, 1) << asked.out << asked.err;
+  cluster().kill(2);
+}
+
 TEST_F(KeelkvMachines, FounderWithoutItsDiskStartsNoSecondCluster) {
   ASSERT_NO_FATAL_FAILURE(grow_to_three());
   ASSERT_TRUE(keelctl_says({"status"}, 0, "failures tolerated: 1"));
