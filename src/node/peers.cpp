@@ -188,7 +188,8 @@ Error Peers::explain(Verdict verdict, const PeerMessage& message) const {
       return {
           ErrorCode::wrong_incarnation,
           fmt::format("node {} has another data directory than before, and so not the member's votes and acknowledged "
-                      "entries: stop it if it was replaced; otherwise start it on the member's directory, or {}",
+                      "entries. Unless it is joining now: stop it if it was replaced; otherwise start it on the "
+                      "member's directory, or {}",
                       from, advice)};
     case Verdict::old_copy:
       return {

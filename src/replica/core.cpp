@@ -9,6 +9,7 @@
 
 #include "asio/callbacks.hpp"
 #include "replica/invitation.hpp"
+#include "storage/wal_recovery.hpp"
 
 namespace keel {
 namespace {
@@ -248,16 +249,21 @@ Result<void> Replica::Core::start_node(const ReplicaSettings& settings, std::opt
   };
   auto node = start(false);
   if (!node && node.error().code == ErrorCode::not_found) {
+    if (options.make_log && has_log_files(*disk_).value_or(false)) {
+      return fail(ErrorCode::invalid,
+                  "this directory has a write-ahead log, and the store from `make_log` is empty: start without "
+                  "`make_log`. To change the store, let this node join with an empty directory");
+    }
     if (!genesis) {  // the first start was interrupted before it wrote a log
       auto told = ask_for_genesis(options);
       if (!told) return std::unexpected(told.error());
       genesis = std::move(*told);
     }
     if (identity.cluster != genesis->cluster_id()) {
-      return fail(
-          ErrorCode::wrong_cluster,
-          "this directory was created for a cluster with other initial members or addresses, and its first start "
-          "did not finish: start the replica with those, or with an empty directory");
+      return fail(ErrorCode::wrong_cluster,
+                  "this directory was created for a cluster with other initial members or addresses, and has no log. "
+                  "If it had another log store, start with that `make_log`. If its first start "
+                  "did not finish, start the replica with those members, or with an empty directory");
     }
     node = start(true);
   }

@@ -10,6 +10,7 @@
 #include "keel/wire/frame.hpp"
 #include "node/repair.hpp"
 #include "storage/log_base.hpp"
+#include "storage/wal_recovery.hpp"
 
 namespace keel {
 namespace {
@@ -89,6 +90,11 @@ Result<void> SurvivorData::open(const Survivor::Progress& progress) {
 
 // A log that cannot be opened may still say up to where it went.
 Result<void> SurvivorData::open_log() {
+  if (const auto found = has_log_files(disk_); found && !*found) {
+    info_.problems.emplace_back(
+        "there is no write-ahead log here, so all writes after the snapshot are left out: the node has another log "
+        "store, or has lost its log");
+  }
   log_ = std::make_unique<WriteAheadLog>(disk_, executor_, WriteAheadLogOptions{.salt_seed = 1}, info_.owner);
   auto opened = log_->open();
   is_log_readable_ = opened.has_value();
@@ -128,8 +134,10 @@ LogPosition SurvivorData::start() const { return info_.snapshot ? info_.snapshot
 // Finds out how far the log continues the snapshot.
 Result<void> SurvivorData::read_entries() {
   const Log log(recovered_);
-  if (is_log_readable_ && recovered_.last <= Index(1) && all_.empty())
-    return fail(ErrorCode::not_found, "this node has not received any data of its cluster yet");
+  if (is_log_readable_ && recovered_.last <= Index(1) && all_.empty()) {
+    return fail(ErrorCode::not_found,
+                "this node has not received any data of its cluster yet, or its log store is not the write-ahead log");
+  }
   info_.last = start();
   if (!is_log_readable_) {
     if (auto salvaged = salvage_entries(); !salvaged) return salvaged;

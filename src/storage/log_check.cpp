@@ -122,6 +122,9 @@ class LogChecker {
 Result<LogCheck> check_log(Disk& disk, const LogIdentity& identity,
                            const std::function<void(std::uint64_t, std::uint64_t)>& progress) {
   if (auto locked = disk.lock(); !locked) return std::unexpected(std::move(locked.error()));
+  if (const auto found = has_log_files(disk); found && !*found)
+    return fail(ErrorCode::not_found,
+                "there is no write-ahead log here: the node has another log store, or has lost its log");
   auto log = recover_log(disk, identity);
   if (!log) return std::unexpected(std::move(log.error()));
   return LogChecker(disk, std::move(*log)).run(progress);

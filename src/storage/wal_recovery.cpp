@@ -537,4 +537,10 @@ class Recovery {
 
 Result<RecoveredLog> recover_log(Disk& disk, const LogIdentity& identity) { return Recovery(disk, identity).run(); }
 
+Result<bool> has_log_files(Disk& disk) {
+  const auto names = disk.list();
+  if (!names) return std::unexpected(names.error());
+  return std::ranges::any_of(*names, [](const auto& name) { return name == vote_file_name || segment_sequence(name); });
+}
+
 }  // namespace keel

@@ -38,4 +38,7 @@ struct RecoveredLog {
 // Errors: as WriteAheadLog::open.
 Result<RecoveredLog> recover_log(Disk& disk, const LogIdentity& identity);
 
+// False if the directory is new, has lost its whole log, or belongs to a node with another log store. Errors: `io`.
+Result<bool> has_log_files(Disk& disk);
+
 }  // namespace keel

@@ -245,8 +245,10 @@ void KvProcess::tune(TcpOptions& options) {
 // Only a node that has been part of the cluster knows this, not another new one.
 std::string KvProcess::how_to_join() const {
   if (!replica_ || replica_->node().raft().commit() <= Index(1)) return {};
-  return fmt::format("to join the cluster of node {}, start with an empty data directory and --first-cluster {}",
-                     settings_.id.value(), list_of(replica_->node().raft().genesis()->configuration.members));
+  return fmt::format(
+      "to join the cluster of node {}, start with an empty data directory and --first-cluster {}, or with --join and "
+      "an admin port of that cluster",
+      settings_.id.value(), list_of(replica_->node().raft().genesis()->configuration.members));
 }
 
 std::uint64_t KvProcess::min_free_bytes() const {

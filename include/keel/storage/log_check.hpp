@@ -30,7 +30,7 @@ struct LogCheck {
 
 // Opens a log and reads all of it, also what WriteAheadLog::open does not need to read. Blocks. `progress` gets the
 // number of bytes read so far, and how many there are. Use a ReadOnlyDisk if nothing may be written. Errors: as
-// WriteAheadLog::open; `corrupt` if a node could not open this log either.
+// WriteAheadLog::open; `corrupt` if a node could not open this log either; `not_found` if there is none.
 Result<LogCheck> check_log(Disk& disk, const LogIdentity& identity,
                            const std::function<void(std::uint64_t done, std::uint64_t total)>& progress = {});
 

@@ -246,6 +246,17 @@ TEST(Survivor, SaysWhatItHas) {
   EXPECT_THAT(info.problems, IsEmpty());
 }
 
+TEST(Survivor, SaysThatItFindsNoLog) {
+  SimMedia media = old_node(true, true);
+  for (const std::string& name : media.files()) {
+    if (name == "vote" || name.starts_with("notes") || name.starts_with("log-")) media.erase(name);
+  }
+  const auto [opened, info] = look_at(media);
+  ASSERT_TRUE(opened) << opened.error().message;
+  EXPECT_EQ(info.last, saved);
+  EXPECT_THAT(info.problems, testing::Contains(HasSubstr("there is no write-ahead log here")));
+}
+
 TEST(Survivor, UsesWhatIsReadable) {
   SimMedia torn_log = old_node(true);
   damage(torn_log, "log-", old_entry(Index(30)).payload.bytes());

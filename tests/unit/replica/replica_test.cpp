@@ -15,6 +15,7 @@
 
 #include "keel/base/assert.hpp"
 #include "keel/replica/recover.hpp"
+#include "keel/storage/memory_log_store.hpp"
 #include "reserved_port.hpp"
 #include "small_files.hpp"
 #include "temporary_directory.hpp"
@@ -189,6 +190,20 @@ TEST_F(LoneReplica, WhatWasAcknowledgedIsThereAfterARestart) {
   const auto applied = replica(1).submit("2", patient).get();
   ASSERT_TRUE(applied);
   EXPECT_EQ(applied->reply, "42");
+}
+
+TEST_F(LoneReplica, DoesNotBeginAnewBecauseItsLogStoreWasChanged) {
+  start(1);
+  ASSERT_TRUE(replica(1).submit("40", patient).get());
+  members_[0].replica.reset();
+  ReplicaOptions other = options(1);
+  other.make_log = [](Executor& executor, const LogIdentity&) { return std::make_unique<MemoryLogStore>(executor); };
+  Sum unused;
+  const auto refused = Replica::open(other, unused);
+  ASSERT_FALSE(refused);
+  EXPECT_EQ(refused.error().code, ErrorCode::invalid);
+  start(1);
+  EXPECT_EQ(sum(1), 40);
 }
 
 TEST_F(LoneReplica, CallbacksAndTokensAnswerToo) {

@@ -135,6 +135,11 @@ TEST(LogCheck, NamesEveryEntryThatAFlippedBitCosts) {
   EXPECT_GT(harmless, 10) << "a flipped bit in unused space is no damage";
 }
 
+TEST(LogCheck, DoesNotCallAMissingLogIntact) {
+  SimMedia media(3);
+  EXPECT_EQ(check(media).error().code, ErrorCode::not_found);
+}
+
 TEST(LogCheck, SaysWhereTheDamageIs) {
   std::vector<WriteBatch> batches;
   for (std::uint64_t i = 1; i <= 40; ++i)
