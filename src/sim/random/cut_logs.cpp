@@ -34,6 +34,9 @@ void Storm::cut_log(const PlannedFault& fault, NodeId node) {
 void Storm::cut_log_now(const PlannedFault& fault, NodeId node) {
   if (!world_.is_up(node) || has_failed(node) || world_.checks().durable(node).last() < Index(8)) return;
   if (world_.checks().lost_entries(node) != LostEntries::none || (!rotten_.contains(node) && !can_spare(node))) return;
+  for (const NodeId other : world_.all()) {  // a voter that was readmitted without its disk is no copy yet
+    if (world_.raft(node).cluster().is_voter(other) && world_.checks().durable(other).last() <= Index(1)) return;
+  }
   world_.crash(node);
   Random random(fault.place);
   const auto how = static_cast<EndDamage>(random.below(end_damages));

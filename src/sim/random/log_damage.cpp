@@ -4,7 +4,9 @@
 #include <array>
 #include <map>
 
+#include "keel/wire/frame.hpp"
 #include "storage/wal_format.hpp"
+#include "wire/bytes.hpp"
 
 namespace keel::sim {
 namespace {
@@ -53,6 +55,24 @@ bool destroy_log_end(SimMedia& disk, EndDamage how, std::uint64_t bytes) {
     if (how == EndDamage::wiped) contents.resize(size);
     disk.put(name, contents);
     return true;
+  }
+  return false;
+}
+
+bool damage_entry(SimMedia& disk, LogPosition entry, std::uint64_t place, LastRecord last) {
+  constexpr std::size_t index_in_frame = 24;
+  for (const std::string& name : disk.files()) {
+    if (!segment_sequence(name)) continue;
+    const std::vector<std::byte> bytes = disk.contents(name);
+    for (std::size_t at = 0; at + wire::frame_header_max <= bytes.size(); ++at) {
+      const ByteView rest = ByteView(bytes).subspan(at);
+      if (wire::load<std::uint64_t>(rest.data() + index_in_frame) != entry.index.value()) continue;
+      const auto header = wire::decode_header(rest);
+      if (!header || header->term != entry.term || header->frame_size() > rest.size()) continue;
+      if (last == LastRecord::spared && at > last_record_in(bytes)) return false;
+      disk.flip(name, at + place % header->frame_size(), static_cast<unsigned>(place / 1000 % 8));
+      return true;
+    }
   }
   return false;
 }

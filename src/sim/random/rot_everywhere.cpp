@@ -2,30 +2,10 @@
 // last copy, so it comes only while all disks are intact, and is the last of its kind in a run.
 #include <algorithm>
 
-#include "keel/wire/frame.hpp"
 #include "sim/random/log_damage.hpp"
 #include "sim/random/storm.hpp"
-#include "storage/wal_format.hpp"
-#include "wire/bytes.hpp"
 
 namespace keel::sim {
-
-bool damage_entry(SimMedia& disk, LogPosition entry, std::uint64_t place) {
-  constexpr std::size_t index_in_frame = 24;
-  for (const std::string& name : disk.files()) {
-    if (!segment_sequence(name)) continue;
-    const std::vector<std::byte> bytes = disk.contents(name);
-    for (std::size_t at = 0; at + wire::frame_header_max <= bytes.size(); ++at) {
-      const ByteView rest = ByteView(bytes).subspan(at);
-      if (wire::load<std::uint64_t>(rest.data() + index_in_frame) != entry.index.value()) continue;
-      const auto header = wire::decode_header(rest);
-      if (!header || header->term != entry.term || header->frame_size() > rest.size()) continue;
-      disk.flip(name, at + place % header->frame_size(), static_cast<unsigned>(place / 1000 % 8));
-      return true;
-    }
-  }
-  return false;
-}
 
 bool Storm::rot_everywhere(const PlannedFault& fault) {
   const bool has_lasting_members = schedule_.world.founders == 0 && losses_.nodes().empty();
@@ -39,11 +19,12 @@ bool Storm::rot_everywhere(const PlannedFault& fault) {
   }
   if (shared.empty() || shared.last - shared.first < world_.size()) return false;
   Random random(fault.place);
-  const std::uint64_t each = (shared.last - shared.first) / world_.size();  // the last entry may look torn
+  const std::uint64_t each = (shared.last - shared.first) / world_.size();
   for (const NodeId node : world_.all()) {
     world_.crash(node);
     const Index index = shared.first + (node.value() - 1) * each + random.below(each);
-    damage_entry(world_.disk(node), {world_.checks().committed_term(index).value(), index}, random.next());
+    damage_entry(world_.disk(node), {world_.checks().committed_term(index).value(), index}, random.next(),
+                 LastRecord::spared);
     damaged_.insert(node);
     later(fault.lasts * node.value() / 2, [this, node] { revive(node); });
   }
