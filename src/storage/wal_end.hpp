@@ -20,7 +20,7 @@ struct SeenEnd {
 //   synced bytes are damaged, and zeros or rubbish go on beyond them           lost
 //   synced bytes are damaged in a recycled file, where rubbish cannot be seen  torn
 //   parts of a record follow, or the last one ends in zeros                    torn
-//   an unconfirmed end between two sectors: the next ones may have been wiped  torn
+//   an unconfirmed end with only zeros in its sector, which may be wiped       torn
 //   anything else                                                              certain
 //
 // In the last case the sector with the end would have to be back in an earlier state, as on a disk that ignores a sync.

@@ -28,7 +28,7 @@ bool is_recorded_as_end(const SimMedia& disk, std::uint64_t segment, std::uint64
   const std::vector<std::byte> votes = disk.contents(vote_file_name);
   return std::ranges::any_of(std::array<std::size_t, 2>{0, vote_slot_distance}, [&](std::size_t at) {
     const auto slot = decode_vote_slot(ByteView(votes).subspan(at, sector_bytes));
-    return slot && slot->segment == segment && slot->offset == offset;
+    return slot && slot->segment == segment && slot->offset >= offset && slot->offset <= offset + 8;  // or zeros
   });
 }
 

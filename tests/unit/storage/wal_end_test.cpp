@@ -1,4 +1,6 @@
 // The end of a log: torn writes are cut, damage is reported, and the records that tell the two apart.
+#include "storage/wal_end.hpp"
+
 #include <gtest/gtest.h>
 
 #include "storage/wal_format.hpp"
@@ -88,6 +90,24 @@ TEST(WalEnd, IsInDoubtFromWhicheverSectorItIsWiped) {
       wiped.put(segment_name(1), bytes);
       ASSERT_NE(judged_end(wiped), LogEnd::certain) << "size " << size << ", from byte " << from;
     }
+  }
+}
+
+// The last bytes of a record are padding and part of a checksum. If they are zero, wiping them leaves the record intact.
+TEST(WalEnd, IsInDoubtIfOnlyZerosReachIntoTheLastSector) {
+  constexpr std::size_t boundary = segment_prefix + sector_bytes;
+  for (const std::size_t written : {boundary, boundary + 1}) {
+    std::vector<std::byte> bytes(written, std::byte{1});
+    bytes.resize(4096);
+    SimMedia media = killed_after({append(Index(1), Index(1), Term(1), 60)});
+    media.put(segment_name(1), bytes);
+    WalLife life(media);
+    const auto file = life.disk.open(segment_name(1)).value();
+    FileReader reader(life.disk, *file, bytes.size());
+    SegmentHeader header;
+    header.size = bytes.size();
+    EXPECT_EQ(judge_log_end(reader, header, {.offset = boundary + 8}).value(),
+              written == boundary ? LogEnd::torn : LogEnd::certain);
   }
 }
 
