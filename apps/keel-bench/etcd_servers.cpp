@@ -4,6 +4,7 @@
 #include "keel-bench/etcd/client.hpp"
 #include "keel-bench/servers.hpp"
 #include "keel-demo/child.hpp"
+#include "keel-demo/held_ports.hpp"
 
 namespace bench {
 
@@ -22,7 +23,7 @@ class EtcdServers final : public Replicas {
   [[nodiscard]] std::string name() const override { return "etcd"; }
 
   Result<void> start() override {
-    auto ports = demo::free_ports(2 * count);
+    auto ports = held_.take(2 * count);
     if (!ports) return std::unexpected(ports.error());
     ports_ = *ports;
     for (std::size_t node = 0; node < count; ++node) {
@@ -87,6 +88,7 @@ class EtcdServers final : public Replicas {
  private:
   std::string program_;
   std::filesystem::path folder_;
+  demo::HeldPorts held_;
   std::vector<int> ports_;  // client ports, then peer ports
   std::deque<demo::Child> children_{count};
   std::size_t leader_ = 0;

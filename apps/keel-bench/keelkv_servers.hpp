@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "keel-bench/allocation_file.hpp"
-#include "keel-bench/held_ports.hpp"
 #include "keel-bench/servers.hpp"
+#include "keel-demo/held_ports.hpp"
 #include "keel-demo/nodes.hpp"
 
 namespace bench {
@@ -54,7 +54,7 @@ class KeelkvServers final : public Replicas {
   std::vector<std::string> flags_;
   bool leases_;
   std::optional<AllocationFile> allocations_;
-  HeldPorts ports_;
+  demo::HeldPorts ports_;
   std::optional<demo::Nodes> nodes_;
   std::size_t leader_ = 0;
 };

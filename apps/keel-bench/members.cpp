@@ -2,10 +2,8 @@
 #include "keel-bench/members.hpp"
 
 #include <fcntl.h>
-#include <netinet/in.h>
 #include <poll.h>
 #include <sys/prctl.h>
-#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -110,23 +108,10 @@ class ThreeMembers::Process {
 
 namespace {
 
-std::string free_ports() {
-  std::string ports;
-  std::vector<int> held;
-  for (int i = 0; i < 3; ++i) {
-    sockaddr_in address{};
-    address.sin_family = AF_INET;
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    socklen_t size = sizeof(address);
-    auto* raw = reinterpret_cast<sockaddr*>(&address);
-    held.push_back(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
-    if (bind(held.back(), raw, size) != 0 || getsockname(held.back(), raw, &size) != 0)
-      throw std::runtime_error("no free port on 127.0.0.1");
-    ports += (i == 0 ? "" : ",") + std::to_string(ntohs(address.sin_port));
-  }
-  for (const int fd : held)
-    close(fd);
-  return ports;
+std::string take_ports(demo::HeldPorts& held) {
+  const auto ports = held.take(3);
+  if (!ports) throw std::runtime_error(ports.error().message);
+  return fmt::format("{},{},{}", (*ports)[0], (*ports)[1], (*ports)[2]);
 }
 
 bench::Folder folder_under(const std::string& parent) {
@@ -139,7 +124,7 @@ bench::Folder folder_under(const std::string& parent) {
 
 ThreeMembers::ThreeMembers(const std::string& folder, unsigned spin_us, std::string store, std::string program)
     : folder_(folder_under(folder)),
-      ports_(free_ports()),
+      ports_(take_ports(held_)),
       spin_us_(spin_us),
       store_(std::move(store)),
       program_(std::move(program)),

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "keel-bench/servers.hpp"
+#include "keel-demo/held_ports.hpp"
 
 // Results of one run of the node benchmark.
 struct Figures {
@@ -56,6 +57,7 @@ class ThreeMembers {
   double cpu_of_all();
 
   bench::Folder folder_;
+  demo::HeldPorts held_;
   std::string ports_;
   unsigned spin_us_;
   std::string store_;

@@ -5,6 +5,7 @@
 #include "keel-bench/interrupt.hpp"
 #include "keel-bench/servers.hpp"
 #include "keel-demo/child.hpp"
+#include "keel-demo/held_ports.hpp"
 
 namespace bench {
 
@@ -26,7 +27,7 @@ class RedisServers final : public Servers {
   [[nodiscard]] std::string name() const override { return name_of(sync_); }
 
   Result<void> start() override {
-    auto ports = demo::free_ports(1);
+    auto ports = held_.take(1);
     if (!ports) return std::unexpected(ports.error());
     port_ = ports->front();
     // Disables snapshots and log rewrites, which would disturb the measurement.
@@ -60,6 +61,7 @@ class RedisServers final : public Servers {
   std::string program_;
   RedisSync sync_;
   std::filesystem::path folder_;
+  demo::HeldPorts held_;
   demo::Child child_;
   int port_ = 0;
 };

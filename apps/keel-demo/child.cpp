@@ -1,10 +1,8 @@
 #include "keel-demo/child.hpp"
 
 #include <fcntl.h>
-#include <netinet/in.h>
 #include <poll.h>
 #include <sys/prctl.h>
-#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -115,26 +113,6 @@ void Child::kill() { reap(SIGKILL, std::chrono::seconds(10)); }
 void Child::end() {
   reap(SIGTERM, std::chrono::seconds(5));
   kill();
-}
-
-keel::Result<std::vector<int>> free_ports(std::size_t count) {
-  std::vector<int> sockets;
-  std::vector<int> ports;
-  for (std::size_t i = 0; i < count; ++i) {
-    const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    sockaddr_in address{};
-    address.sin_family = AF_INET;
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    socklen_t size = sizeof(address);
-    auto* raw = reinterpret_cast<sockaddr*>(&address);
-    sockets.push_back(fd);
-    if (fd < 0 || bind(fd, raw, size) != 0 || getsockname(fd, raw, &size) != 0) break;
-    ports.push_back(ntohs(address.sin_port));
-  }
-  for (const int fd : sockets)
-    close(fd);
-  if (ports.size() < count) return keel::fail(ErrorCode::io, "no free port on 127.0.0.1");
-  return ports;
 }
 
 }  // namespace demo

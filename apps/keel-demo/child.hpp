@@ -39,7 +39,4 @@ class Child {
 
 inline constexpr const char* localhost = "127.0.0.1";
 
-// Ports of 127.0.0.1 that were free a moment ago. Errors: `io`.
-keel::Result<std::vector<int>> free_ports(std::size_t count);
-
 }  // namespace demo

@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "keel-demo/held_ports.hpp"
 #include "keel-demo/interrupt.hpp"
 #include "keel-demo/load.hpp"
 #include "keel-demo/nodes.hpp"
@@ -61,7 +62,7 @@ class Demo {
     fs::create_directories(note_of(getpid()).parent_path(), failed);
     note_ = note_of(getpid());
     std::ofstream(note_) << folder_.string() << "\n";
-    auto ports = free_ports(2 * Nodes::count);
+    auto ports = ports_.take(2 * Nodes::count);
     if (!ports) return std::unexpected(ports.error());
     nodes_.emplace(std::vector{(self.parent_path() / "keelkv").string()}, folder_.string(), *ports, election_timeout);
     for (std::size_t node = 0; node < Nodes::count; ++node) {
@@ -280,6 +281,7 @@ class Demo {
   Interrupt interrupt_;
   fs::path folder_;
   fs::path note_;
+  HeldPorts ports_;
   std::optional<Nodes> nodes_;
   std::optional<Load> load_;
   std::size_t killed_ = 0;

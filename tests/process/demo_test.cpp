@@ -63,7 +63,7 @@ class DemoTest : public testing::Test {
   // Waits until the demo has a leader, and returns its nodes.
   static std::vector<Watched> nodes_of(ChildProcess& demo) {
     const auto leads = [](std::string_view said) { return said.find("leader: node") != said.npos; };
-    EXPECT_TRUE(demo.out().wait_for(leads, in_a_minute())) << demo.out().text();
+    EXPECT_TRUE(demo.out().wait_for(leads, in_a_minute())) << demo.out().text() << demo.err().text();
     std::vector<Watched> nodes;
     const std::string said = demo.out().text();
     const std::regex line("node [123]: process ([0-9]+)");

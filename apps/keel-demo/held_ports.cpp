@@ -1,4 +1,4 @@
-#include "keel-bench/held_ports.hpp"
+#include "keel-demo/held_ports.hpp"
 
 #include <netinet/in.h>
 #include <sys/socket.h>
@@ -8,7 +8,7 @@
 #include <cstring>
 #include <string>
 
-namespace bench {
+namespace demo {
 
 HeldPorts::~HeldPorts() {
   for (const int fd : sockets_)
@@ -35,4 +35,4 @@ keel::Result<std::vector<int>> HeldPorts::take(std::size_t count) {
   return ports;
 }
 
-}  // namespace bench
+}  // namespace demo

@@ -5,7 +5,7 @@
 
 #include "keel/base/error.hpp"
 
-namespace bench {
+namespace demo {
 
 // Ports of 127.0.0.1 that the system gives to no other program, also while their server is down. They stay bound here
 // without listening, so a server that sets SO_REUSEADDR can use them.
@@ -22,4 +22,4 @@ class HeldPorts {
   std::vector<int> sockets_;
 };
 
-}  // namespace bench
+}  // namespace demo
