@@ -275,4 +275,17 @@ void Node::Impl::learn_founding(std::uint64_t founding) {
   write_notes({});
 }
 
+// A durable state machine or a snapshot may have come past the entry with the founding before the notes had it. That entry is
+// then never applied again.
+void Node::Impl::recall_founding() {
+  const bool is_passed = std::max(applier.applied(), snapshots.newest()) >= founding_index;
+  const bool is_in_log = raft.log().first() <= founding_index && founding_index <= raft.log().stable();
+  if (peers.notes().founding != 0 || !is_passed || !is_in_log) return;
+  pilot.log.read({founding_index, founding_index}, 1, [this, weak = alive()](Result<std::vector<Entry>> found) {
+    const auto self = weak.lock();
+    if (self == nullptr || !found || found->empty()) return;  // a leader tells it too
+    feed([&] { learn_founding(wire::envelope_of(found->front().payload).origin_tag); });
+  });
+}
+
 }  // namespace keel

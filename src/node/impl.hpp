@@ -101,6 +101,7 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   void end_repair_if_done();
   [[nodiscard]] std::uint64_t draw_founding() const;
   void learn_founding(std::uint64_t founding);
+  void recall_founding();
 
   // standing.cpp: whether this directory may found a cluster, or take part in one.
   void choose_start();

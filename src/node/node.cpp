@@ -286,6 +286,7 @@ void Node::Impl::begin() {
   clock.start(pilot.log, {raft.log().first(), raft.log().stable()}, last_command_time, alive());
   // Start writing a new log's first entry before any message can ask this node for a vote or an acknowledgement.
   if (raft.log().stable() == Index(0)) guard([this] { do_work(); });
+  recall_founding();
   start_scrubbing();
   introduce();
   wake();

@@ -1,5 +1,6 @@
 // A founder with an empty directory, and what it does when there is a cluster already.
 #include "directories.hpp"
+#include "node/peers.hpp"
 
 namespace keel::test {
 namespace {
@@ -170,6 +171,23 @@ TEST(Founding, LateFounderGetsTheLogAsExisting) {
   EXPECT_EQ(member_at(cluster, 2, 3).directory, directory_of(cluster, 3));
   cluster.crash(2);
   EXPECT_TRUE(commits(cluster, 3, "x"));
+}
+
+TEST(Founding, IsReadFromTheLogIfTheMachineWasFasterThanTheNotes) {
+  TestCluster cluster(1);
+  cluster.elect(1);
+  ASSERT_TRUE(commits(cluster, 1, "x"));
+  cluster.crash(1);
+  FakeLog::Contents contents = cluster.log(1).copy();
+  Notes notes = decode_notes(contents.notes).value();
+  const std::uint64_t founding = std::exchange(notes.founding, 0);
+  ASSERT_NE(founding, 0u);
+  contents.notes = encode(notes);
+  cluster.log(1).restore(contents);
+  cluster.machine(1).applied_at_start = contents.entries.back().index;
+  cluster.start(1);
+  cluster.executor.advance(1s);
+  EXPECT_EQ(decode_notes(cluster.log(1).copy().notes).value().founding, founding);
 }
 
 }  // namespace
