@@ -1,13 +1,16 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "keel/port/completion.hpp"
+#include "keel/raft/configuration.hpp"
 #include "keel/raft/entry.hpp"
 #include "keel/wire/envelope.hpp"
 
@@ -30,6 +33,11 @@ struct Command {
   ByteView bytes;  // valid until the batch is done
   Envelope envelope;
   Context context;
+  // The cluster's machine version at this entry, the same on every node: all members had at least this one
+  // (StateMachine::machine_version). Give a command a new meaning only from the version on that introduced it.
+  std::uint32_t version = 1;
+  // Likewise the cluster's format level, on which Keel's own machines base their rules. Only the node sets it.
+  std::uint32_t format_level = newest_format;
 
   // The bytes as text.
   [[nodiscard]] std::string_view text() const { return {reinterpret_cast<const char*>(bytes.data()), bytes.size()}; }
@@ -49,6 +57,16 @@ class SnapshotSource {
   // The next bytes, at most `max_bytes`; none only at the end. `done` may be called immediately. A source that is
   // destroyed calls no more.
   virtual void read(std::size_t max_bytes, Completion<std::vector<std::byte>> done) = 0;
+};
+
+// A hash of a machine's whole state. Equal states must give equal values, whatever their history and order in memory.
+struct StateDigest {
+  // Names the way in which `value` is computed, from 1 to 2^31 - 1; change it when that changes. Digests are compared only if
+  // their methods are equal, so a release with another one raises no false alarm.
+  std::uint32_t method = 1;
+  std::uint64_t value = 0;
+
+  bool operator==(const StateDigest&) const = default;
 };
 
 // The application's state machine. In each run it receives every committed command once, in log order, on every node;
@@ -104,6 +122,38 @@ class StateMachine {
   // Whether this command can only make the state smaller. A leader that refuses other commands for lack of space still accepts
   // such a one, from its reserve: so a state that has outgrown the disk can be deleted. `command` may be any bytes.
   [[nodiscard]] virtual bool frees_space(ByteView command) const { return (void)command, false; }
+
+  // For upgrades: see docs/state-machines.md. A machine that wraps another passes on all of the following.
+  //
+  // The newest version of the machine that this program has, 1 or more; constant. When all members have a higher one than the
+  // cluster, the cluster's version rises through the log, for good. A node with a lower one then fails with `wrong_version`.
+  [[nodiscard]] virtual std::uint32_t machine_version() const { return 1; }
+  // The lowest version that understands this command, which may be any bytes. While the cluster's is lower, the command is
+  // refused with `wrong_version`, and is not appended. Must not depend on the state.
+  [[nodiscard]] virtual std::uint32_t version_needed_for(ByteView command) const { return (void)command, 1; }
+
+  // For noticing that replicas differ: see docs/state-machines.md. A machine with neither function is compared by the hash of
+  // its snapshot, which raises an alarm but stops no member.
+  //
+  // The digest of the state after the last applied batch, if that takes a few milliseconds at most. Called between two batches.
+  // Each snapshot is also stored with it, and a restore must give the same one.
+  [[nodiscard]] virtual std::optional<StateDigest> quick_digest() const { return std::nullopt; }
+  // The same for a state that takes longer. Called between two batches, one call at a time. Further commands are applied and
+  // snapshots are taken meanwhile, and must not show in the result. After a call of `restore`, `done` is still called, with any
+  // result. A machine without a digest reports `unsupported` before it returns.
+  virtual void compute_digest(Completion<StateDigest> done) {
+    const std::optional<StateDigest> digest = quick_digest();
+    if (digest) return done(*digest);
+    done(fail(ErrorCode::unsupported, "this state machine has no digest"));
+  }
+
+  // For Keel's own machines.
+  //
+  // The cluster's format level at the last applied entry. Called before each `snapshot`, which must then write only what every
+  // release that reads this level can load.
+  virtual void use_format_level(std::uint32_t level) { (void)level; }
+  // What a leader puts into an entry that opens a session, from format level 2 on.
+  [[nodiscard]] virtual std::string session_terms() const { return {}; }
 };
 
 }  // namespace keel
