@@ -4,7 +4,7 @@
 
 namespace keel {
 
-SqliteStore::SqliteStore(SqliteOptions options) : options_(std::move(options)) {}
+SqliteStore::SqliteStore(SqliteOptions options) : DatabaseStore(options.versions), options_(std::move(options)) {}
 SqliteStore::~SqliteStore() = default;
 
 std::unique_ptr<StateDatabase> SqliteStore::make_database() const { return std::make_unique<SqliteDatabase>(options_); }

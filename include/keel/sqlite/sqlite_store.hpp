@@ -34,6 +34,7 @@ struct SqliteOptions {
   // SQL that creates the first tables. It must be the same on every replica, and stay as it is: change tables by command.
   std::string schema = {};
   SqliteCommand execute;
+  StoreVersions versions = {};
 };
 
 // A state machine whose state is the tables of a SQLite database, and the log store in the same database. DatabaseStore says

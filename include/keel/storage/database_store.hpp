@@ -1,7 +1,9 @@
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <memory>
+#include <utility>
 
 #include "keel/port/durable_machine.hpp"
 #include "keel/port/executor.hpp"
@@ -13,6 +15,13 @@ namespace keel {
 class LogRounds;
 class StateDatabase;
 class StateRounds;
+
+// The versions of a store's commands, for upgrades. StateMachine describes both, under the same names.
+struct StoreVersions {
+  std::uint32_t machine_version = 1;
+  // Called on the node's executor. Without it, every command needs version 1.
+  std::function<std::uint32_t(ByteView command)> version_needed_for = {};
+};
 
 // A state machine whose state is in a database, and the log store in the same database: the common part of SqliteStore and
 // RocksdbStore. Log, applied index and state always fit together, whenever the process or the power ends: a restart applies
@@ -40,8 +49,16 @@ class DatabaseStore : public DurableMachine {
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
   void restore_with(std::unique_ptr<SnapshotSource> source, Index index, Values values, Completion<void> done) override;
   Result<Values> values() override;
+  [[nodiscard]] std::uint32_t machine_version() const override { return versions_.machine_version; }
+  [[nodiscard]] std::uint32_t version_needed_for(ByteView command) const override;
+  // Reads the whole state, in small steps between the rounds.
+  void compute_digest(Completion<StateDigest> done) override;
+  void use_format_level(std::uint32_t level) override { format_level_ = level; }
 
  protected:
+  DatabaseStore() = default;
+  explicit DatabaseStore(StoreVersions versions) : versions_(std::move(versions)) {}
+
   // The open database; null while the log is not open.
   [[nodiscard]] std::shared_ptr<StateDatabase> database() const;
 
@@ -49,6 +66,8 @@ class DatabaseStore : public DurableMachine {
   [[nodiscard]] virtual std::unique_ptr<StateDatabase> make_database() const = 0;
 
   std::weak_ptr<StateRounds> open_;  // belongs to the log store
+  StoreVersions versions_;
+  std::uint32_t format_level_ = 1;
 };
 
 // The log store in a database: what DatabaseStore::log makes, and the base of LmdbLogStore.

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -54,6 +55,15 @@ class LogDatabase {
   virtual std::vector<std::byte> load(std::string_view name) = 0;
 };
 
+// Computes the digest of the application's state in steps. It shows the state at its construction, whatever is committed
+// meanwhile. Made, used and destroyed between other work on the database, which outlives it.
+class Digester {
+ public:
+  virtual ~Digester() = default;
+  // Works for about a millisecond. Returns the digest after the last step. An error does not stop the database.
+  [[nodiscard]] virtual Result<std::optional<StateDigest>> step() = 0;
+};
+
 // One that also keeps the state of an application.
 class StateDatabase : public LogDatabase {
  public:
@@ -65,11 +75,21 @@ class StateDatabase : public LogDatabase {
   // A snapshot of the state as it is now, and a way to replace it.
   [[nodiscard]] virtual std::unique_ptr<Dump> dump() = 0;
   [[nodiscard]] virtual std::unique_ptr<Load> load_snapshot() = 0;
+  // Called only if `has_digest`. The result may exist beside a Dump, and is destroyed before a Load begins.
+  [[nodiscard]] virtual std::unique_ptr<Digester> digester() { return nullptr; }
+  [[nodiscard]] virtual bool has_digest() const { return false; }  // on any thread
+  // Called before each `dump`.
+  void use_format_level(std::uint32_t level) { format_level_ = level; }
 
  protected:
+  // A dump may contain only what every release that reads this level can load.
+  [[nodiscard]] std::uint32_t format_level() const { return format_level_; }
   // Calls the application's function. What it throws is the error of the command. But without memory this node stops:
   // other replicas may have it.
   [[nodiscard]] Result<Reply> call(const std::function<Result<Reply>()>& execute);
+
+ private:
+  std::uint32_t format_level_ = 1;
 };
 
 // Half of the free space of the disk with this file: what a database writes, it copies later.

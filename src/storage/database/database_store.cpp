@@ -47,13 +47,24 @@ Index DatabaseStore::applied() {
 }
 
 void DatabaseStore::apply_with(std::span<Command> commands, Index up_to, Finish finish, Completion<Replies> done) {
+  if (!commands.empty()) format_level_ = commands.back().format_level;  // for wrappers that do not pass on the level
   if (const auto rounds = open_.lock()) rounds->apply(commands, up_to, std::move(finish), std::move(done));
 }
 
 Result<std::unique_ptr<SnapshotSource>> DatabaseStore::snapshot() {
   const auto rounds = open_.lock();
   if (rounds == nullptr) return fail(ErrorCode::stopping, "the database is closed");
-  return rounds->snapshot();
+  return rounds->snapshot(format_level_);
+}
+
+void DatabaseStore::compute_digest(Completion<StateDigest> done) {
+  const auto rounds = open_.lock();
+  if (rounds == nullptr) return done(fail(ErrorCode::stopping, "the database is closed"));
+  rounds->compute_digest(std::move(done));
+}
+
+std::uint32_t DatabaseStore::version_needed_for(ByteView command) const {
+  return versions_.version_needed_for ? versions_.version_needed_for(command) : 1;
 }
 
 void DatabaseStore::restore_with(std::unique_ptr<SnapshotSource> source, Index index, Values values,

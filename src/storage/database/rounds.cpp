@@ -236,16 +236,41 @@ void StateRounds::apply(std::span<Command> commands, Index up_to, DurableMachine
       std::move(done));
 }
 
-std::unique_ptr<SnapshotSource> StateRounds::snapshot() {
+std::unique_ptr<SnapshotSource> StateRounds::snapshot(std::uint32_t format_level) {
   auto dump = std::make_shared<std::unique_ptr<Dump>>();
   run<void>(
       Face::machine,
-      [this, dump]() -> Result<void> {
+      [this, dump, format_level]() -> Result<void> {
+        state_->use_format_level(format_level);
         *dump = state_->dump();
         return {};
       },
       [](const Result<void>&) {});
   return std::make_unique<DumpSource>(weak_from_this(), std::move(dump));
+}
+
+void StateRounds::compute_digest(Completion<StateDigest> done) {
+  if (!state_->has_digest()) return done(fail(ErrorCode::unsupported, "this store has no digest"));
+  digest_more(true, std::move(done));
+}
+
+// One step for each round, so that commands and entries wait for no more than that.
+void StateRounds::digest_more(bool is_first, Completion<StateDigest> done) {
+  using Step = Result<std::optional<StateDigest>>;
+  run<std::optional<StateDigest>>(
+      Face::machine,
+      [this, is_first]() -> Step {
+        if (is_first) digester_ = state_->digester();
+        if (digester_ == nullptr) return fail(ErrorCode::conflict, "a snapshot replaced the state during its digest");
+        Step step = digester_->step();
+        if (!step || step->has_value()) digester_.reset();
+        return step;
+      },
+      [this, done = std::move(done)](Step step) mutable {
+        if (!step) return done(std::unexpected(std::move(step).error()));
+        const std::optional<StateDigest> digest = *step;
+        digest ? done(*digest) : digest_more(false, std::move(done));
+      });
 }
 
 // Until the end the applied index is 0, so a crash on the way makes the node restore the snapshot again.
@@ -256,6 +281,7 @@ void StateRounds::restore(std::unique_ptr<SnapshotSource> source, Index index, D
   run<void>(
       Face::machine,
       [this, restore = restore_] {
+        digester_.reset();
         log().set_applied(Index(0));
         return restore->load->begin();
       },

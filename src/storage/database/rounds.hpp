@@ -98,17 +98,20 @@ class StateRounds final : public LogRounds {
   // The values of a DurableMachine. Like `applied_at_open`, call it before the thread has work.
   [[nodiscard]] Result<DurableMachine::Values> values_at_open();
   void apply(std::span<Command> commands, Index up_to, DurableMachine::Finish finish, Completion<Replies> done);
-  [[nodiscard]] std::unique_ptr<SnapshotSource> snapshot();
+  [[nodiscard]] std::unique_ptr<SnapshotSource> snapshot(std::uint32_t format_level);
+  void compute_digest(Completion<StateDigest> done);
   void restore(std::unique_ptr<SnapshotSource> source, Index index, DurableMachine::Values values,
                Completion<void> done);
 
  private:
   struct Restore;
   void restore_more(const std::shared_ptr<Restore>& current);
+  void digest_more(bool is_first, Completion<StateDigest> done);
   void store(const DurableMachine::Values& values);
 
   std::shared_ptr<StateDatabase> state_;
-  std::shared_ptr<Restore> restore_;  // the current one; used on the executor
+  std::shared_ptr<Restore> restore_;    // the current one; used on the executor
+  std::unique_ptr<Digester> digester_;  // used by the thread
 };
 
 }  // namespace keel

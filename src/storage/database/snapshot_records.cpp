@@ -5,6 +5,10 @@
 namespace keel {
 
 Result<std::vector<std::byte>> Dump::next(std::size_t max_bytes) {
+  if (written_.size() - returned_ < max_bytes) {  // only then, so that a large record is not moved for each piece
+    written_.erase(written_.begin(), written_.begin() + static_cast<std::ptrdiff_t>(returned_));
+    returned_ = 0;
+  }
   while (written_.size() - returned_ < max_bytes && write_more()) {
   }
   if (auto found = status(); !found) return std::unexpected(std::move(found).error());
@@ -12,10 +16,6 @@ Result<std::vector<std::byte>> Dump::next(std::size_t max_bytes) {
   const std::size_t size = std::min(max_bytes, written_.size() - returned_);
   std::vector<std::byte> piece(begin, begin + static_cast<std::ptrdiff_t>(size));
   returned_ += size;
-  if (returned_ == written_.size()) {
-    written_.clear();
-    returned_ = 0;
-  }
   return piece;
 }
 
