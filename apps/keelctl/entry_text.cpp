@@ -26,6 +26,7 @@ std::string kind_of(const Entry& entry) {
     case EntryKind::configuration: return "configuration";
     case EntryKind::command: return "command";
     case EntryKind::session: return "session";
+    case EntryKind::check: return "check";
     case EntryKind::application: break;
   }
   return fmt::format("kind-{}", static_cast<unsigned>(entry.kind));

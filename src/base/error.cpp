@@ -55,6 +55,7 @@ Outcome outcome_of(ErrorCode code) {
     case ErrorCode::wrong_term:
     case ErrorCode::stopping:
     case ErrorCode::no_data:
+    case ErrorCode::wrong_version:
     case ErrorCode::invalid: return Outcome::not_appended;
     case ErrorCode::discarded:
     case ErrorCode::session_expired: return Outcome::discarded;

@@ -56,7 +56,9 @@ void Applier::hold() {
 }
 
 // An older snapshot than the machine's own state also sets the position back.
-void Applier::restored(Index index) {
+void Applier::restored(const LogBase& base) {
+  const Index index = base.position.index;
+  follow(*base.configuration);
   KEEL_ASSERT(held_ && !applying_, "a state machine is restored between two batches");
   held_ = false;
   lacks_data_ = false;
@@ -64,11 +66,17 @@ void Applier::restored(Index index) {
   position_ = std::min(target_, index);
 }
 
+void Applier::follow(const Configuration& configuration) {
+  version_ = configuration.machine_version;
+  format_level_ = configuration.format_level;
+}
+
 void Applier::skip_applied() { position_ = std::max(position_, std::min(target_, machine_start_)); }
 
 void Applier::run(const Raft& raft, const std::weak_ptr<const void>& alive) {
   running_ = true;
   skip_applied();
+  if (version_ == 0 && has_more()) follow(*raft.configurations().at(std::max(position_, Index(1))));
   while (has_more() && left_this_turn_.entries > 0 && left_this_turn_.bytes > 0) {
     if (!entries_read_.empty()) {
       apply_batch(std::exchange(entries_read_, {}), alive);
@@ -101,24 +109,38 @@ void Applier::read_entries(const Raft& raft, const std::weak_ptr<const void>& al
   });
 }
 
+// A check is the first entry of its batch, so that the machine is idle and has exactly the state before it.
+void Applier::cut_batch(std::vector<Entry>& entries) {
+  const auto end = std::ranges::find_if(entries, [&](const Entry& entry) {
+    return (entry.kind == EntryKind::check && entry.index != position_.next()) || !sink_.is_ready(entry);
+  });
+  entries.erase(end, entries.end());
+}
+
 void Applier::apply_batch(std::vector<Entry> entries, const std::weak_ptr<const void>& alive) {
   KEEL_ASSERT(!entries.empty() && entries.front().index == position_.next(), "entries are applied in order");
-  const auto ready = std::ranges::find_if_not(entries, [this](const Entry& entry) { return sink_.is_ready(entry); });
-  entries.erase(ready, entries.end());
+  cut_batch(entries);
   lacks_data_ = entries.empty();
   if (lacks_data_) return;
   batch_ = std::move(entries);
   commands_.clear();
   for (const Entry& entry : batch_) {
     left_this_turn_.bytes -= std::min(left_this_turn_.bytes, entry.payload.size());
-    if (is_for_machine(entry.kind)) {
+    if (is_for_machine(entry.kind) && !sink_.skips(entry.index)) {
       const Envelope envelope = wire::envelope_of(entry.payload);
-      commands_.push_back(
-          {entry.index, entry.term, entry.kind, entry.payload.bytes(), envelope, sink_.context_of(entry, envelope)});
+      commands_.push_back({entry.index, entry.term, entry.kind, entry.payload.bytes(), envelope,
+                           sink_.context_of(entry, envelope), version_, format_level_});
+    } else if (entry.kind == EntryKind::configuration) {
+      const auto configuration = decode_configuration(entry.payload.bytes());
+      KEEL_ASSERT(configuration, "Raft has decoded every configuration in its log");
+      follow(*configuration);
+    } else if (entry.kind == EntryKind::check) {
+      sink_.check_state(entry.index, format_level_);
     } else if (!is_for_raft(entry.kind)) {
       sink_.skipped(entry);
     }
   }
+  if (stopped_) return;  // the machine may stop the node from inside any call
   left_this_turn_.entries -= std::min(left_this_turn_.entries, batch_.size());
   busy_ = true;
   const std::uint64_t call = ++last_call_;

@@ -19,7 +19,11 @@ class ApplySink {
   [[nodiscard]] virtual bool is_ready(const Entry& entry) = 0;
   // Called once per entry, in order. `envelope` and `reply` are null for entries that the state machine does not see.
   virtual void applied(const Entry& entry, const Envelope* envelope, Reply* reply) = 0;
-  virtual void skipped(const Entry& entry) = 0;  // of an unknown kind
+  // Whether the cluster skips this command, which `is_ready` has let pass.
+  [[nodiscard]] virtual bool skips(Index index) const = 0;
+  virtual void skipped(const Entry& entry) = 0;  // that command, or an entry of an unknown kind
+  // The machine is idle, and has the state at this check entry.
+  virtual void check_state(Index index, std::uint32_t format_level) = 0;
   virtual void machine_failed(Index first, Error error) = 0;
   virtual void log_unreadable(Index first,
                               Error error) = 0;  // the sink then calls `stop`, `give_up_from` or `wait_for_data`
@@ -66,8 +70,8 @@ class Applier {
   void hold();
   // The log was replaced by a snapshot up to `index`: the next range to apply starts after it.
   void skip_to(Index index) { target_ = index; }
-  // The machine now has the state at `index`.
-  void restored(Index index);
+  // The machine now has the state at this base.
+  void restored(const LogBase& base);
   // Whether the machine is working on a batch.
   [[nodiscard]] bool is_applying() const { return applying_; }
 
@@ -76,6 +80,8 @@ class Applier {
   void read_entries(const Raft& raft, const std::weak_ptr<const void>& alive);
   void apply_batch(std::vector<Entry> entries, const std::weak_ptr<const void>& alive);
   void finish_batch(Result<Replies> replies);
+  void cut_batch(std::vector<Entry>& entries);
+  void follow(const Configuration& configuration);
   void fail_machine(Error error);
   [[nodiscard]] Index batch_end() const { return batch_.back().index; }
 
@@ -86,7 +92,10 @@ class Applier {
   ApplySink& sink_;
   Index position_;
   Index target_;
-  Index machine_start_;    // its last entry when this node started
+  Index machine_start_;  // its last entry when this node started
+  // Of the configuration at the last entry that was given to the machine; 0 until the first batch.
+  std::uint32_t version_ = 0;
+  std::uint32_t format_level_ = 0;
   bool busy_ = false;      // a batch or a read is outstanding
   bool applying_ = false;  // a batch is outstanding
   bool held_ = false;

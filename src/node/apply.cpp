@@ -8,6 +8,7 @@
 namespace keel {
 
 Context Node::Impl::context_of(const Entry& entry, const Envelope& envelope) {
+  if (options.before_command) options.before_command(entry.index);
   if (envelope.origin == options.raft.id) return forwards.context_of(envelope.origin_tag, entry.term);
   return commands.context_at({entry.term, entry.index});
 }
@@ -25,22 +26,39 @@ void Node::Impl::applied(const Entry& entry, const Envelope* envelope, Reply* re
   forwards.term_applied(position, completions);
 }
 
-void Node::Impl::skipped(const Entry& entry) { events.record(EntrySkipped{entry.index, entry.kind}); }
+// A skipped command is dropped from the log as soon as possible: a member that got it before the decision to skip it would
+// crash. A check follows, in case that some member has applied it.
+void Node::Impl::skipped(const Entry& entry) {
+  events.record(EntrySkipped{entry.index, entry.kind, is_for_machine(entry.kind)});
+  if (is_for_machine(entry.kind)) skipped_in_log = last_skipped = entry.index;
+}
+
+void Node::Impl::machine_failed(Index first, Error error) {
+  if (!runs() || machine_broken) return;
+  failure = error;
+  events.record(MachineFailed{first, std::move(error)});
+  stop_applying(why_machine_stopped());
+}
 
 // Nothing is applied here any more, so no caller can be answered. The node still votes and keeps its log, which the
 // others may need, but it must not lead.
-void Node::Impl::machine_failed(Index first, Error error) {
-  if (!runs() || machine_broken) return;
+void Node::Impl::stop_applying(const Error& why) {
   machine_broken = true;
   applier.stop();
-  failure = error;
-  events.record(MachineFailed{first, error});
-  const Error waiting{ErrorCode::failed, "this node's state machine has failed (" + error.message +
-                                             "); the command may still apply on the other nodes"};
+  digester.abandon();
+  const Error waiting{ErrorCode::failed, why.message + "; the command may still apply on the other nodes"};
   commands.end_all(last_issued, waiting, waiting, completions);
   forwards.end_all(waiting, completions);
-  reads.end_all({ErrorCode::failed, "this node's state machine has failed: " + error.message}, completions);
+  reads.end_all(why, completions);
+  if (differs()) snapshots.end_callers(why, completions);
   wake();
+}
+
+Error Node::Impl::why_machine_stopped() const {
+  if (!differs()) return {ErrorCode::failed, "this node's state machine has failed: " + failure->message};
+  return {ErrorCode::failed,
+          fmt::format("this node's state differs from the majority's at entry {}: rebuild it (docs/state-machines.md)",
+                      peers.notes().differs_at.value())};
 }
 
 // If the entry is damaged, the other nodes have it: it is committed.
@@ -72,14 +90,16 @@ void Node::Impl::tell_machine(std::string_view function, Index first, Call call)
 
 // Contexts stay with the callers until the commands are applied.
 void Node::Impl::announce(const std::vector<Entry>& entries) {
-  if (machine_broken || entries.empty()) return;
+  if (machine_broken || entries.empty() || raft.configurations().current()->machine_version > machine_version) return;
   tell_machine("appended", entries.front().index, [&] {
     if (!pilot.machine.wants_appended()) return;
     std::vector<Command> commands;
     for (const Entry& entry : entries) {
-      if (!is_for_machine(entry.kind)) continue;
-      commands.push_back(
-          {entry.index, entry.term, entry.kind, entry.payload.bytes(), wire::envelope_of(entry.payload), nullptr});
+      if (!is_for_machine(entry.kind) || skips(entry.index)) continue;
+      const Configuration& rules = *raft.configurations().at(std::max(entry.index, reported_applied));
+      if (options.before_command) options.before_command(entry.index);
+      commands.push_back({entry.index, entry.term, entry.kind, entry.payload.bytes(), wire::envelope_of(entry.payload),
+                          nullptr, rules.machine_version, rules.format_level});
     }
     pilot.machine.appended(commands, {entries.front().index, entries.back().index});
   });

@@ -46,7 +46,8 @@ class CompletionQueue {
     LogPosition position;
     void operator()() { appended(position); }
   };
-  using Item = std::variant<Answer<Applied>, Answer<Index>, Answer<void>, Answer<std::vector<std::byte>>, Notice>;
+  using Item = std::variant<Answer<Applied>, Answer<Index>, Answer<void>, Answer<StateCheck>,
+                            Answer<std::vector<std::byte>>, Notice>;
 
   std::vector<Item> queued_;
   std::vector<Item> running_;

@@ -72,6 +72,8 @@ void Node::Impl::want_data(const Entry& entry, NodeId from) {
 
 // For the applier: an entry whose data a crash has taken waits for it, with all that follow.
 bool Node::Impl::is_ready(const Entry& entry) {
+  if (!may_apply(entry)) return false;
+  if (skips(entry.index)) return true;
   if (has_data(entry)) return true;
   want_data(entry, raft.leader());
   return false;

@@ -29,7 +29,10 @@ Fitness Node::Impl::fitness() {
 // Why this node applies nothing for now, although it learns of commits; null if it does apply. Callers would wait for
 // its state machine in vain, while another node can serve them.
 const char* Node::Impl::why_not_applying() const {
+  if (differs()) return "this node's state differs from the majority's, and must be rebuilt";
   if (machine_broken) return "this node's state machine has failed";
+  if (held_at != Index())
+    return "this node waits until a majority wants to skip the same entry, which needs format level 2";
   if (raft.is_stalled()) return "this node's disk is not responding";
   if (free_bytes_wanted != 0 && raft.role() != RoleName::leader) return "this node's log store is full";
   return nullptr;

@@ -74,7 +74,7 @@ std::optional<Error> Node::Impl::why_not_ready() {
   if (raft.leader() == nobody) return wait("no leader known");
   if (outbox.is_paused()) return wait("this node waits for its disk");
   if (const auto* leader = std::get_if<Leader>(&raft.role_state())) {
-    if (!leader->ready || !clock.known()) return wait("this node is taking over as leader");
+    if (!leader->ready || !clock.known() || is_being_founded()) return wait("this node is taking over as leader");
     if (leader->is_cut_off) return wait("this leader does not hear a majority");
     if (gated_voter() != nobody) return wait("this leader has no gate for the data of commands");
     if (disk_full && free_bytes_for_commands() < options.min_free_bytes)

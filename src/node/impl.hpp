@@ -10,6 +10,8 @@
 
 #include "keel/node/node.hpp"
 #include "node/applier.hpp"
+#include "node/check_results.hpp"
+#include "node/checks.hpp"
 #include "node/commands.hpp"
 #include "node/commit_times.hpp"
 #include "node/completion_queue.hpp"
@@ -43,7 +45,7 @@ inline constexpr EventMask handled_events = bit_of<RoleChanged>() | bit_of<Leade
 // Node and find out that it is gone.
 struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, GateHost {
   Impl(const NodeOptions& node_options, Pilot pilot_parts, Executor& loop, Raft core, Notes notes,
-       Index machine_applied);
+       Index machine_applied, std::uint32_t version);
 
   // node.cpp: start, failure, stop, status.
   void begin();
@@ -181,16 +183,49 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   void applied(const Entry& entry, const Envelope* envelope, Reply* reply) override;
   void skipped(const Entry& entry) override;
   void machine_failed(Index first, Error error) override;
+  void stop_applying(const Error& why);
+  [[nodiscard]] Error why_machine_stopped() const;
   void log_unreadable(Index first, Error error) override;
   void announce(const std::vector<Entry>& entries);
   void handle_truncation(IndexRange range);
   template <class Call>
   void tell_machine(std::string_view function, Index first, Call call);
 
+  // checks.cpp: comparing the members' states.
+  void tend_checks();
+  void exchange_reports();
+  [[nodiscard]] MachineFacts own_facts() const;
+  [[nodiscard]] CheckResults::Members checked_members() const;
+  void handle_machine_report(NodeId from, const Sender& sender, const MachineReport& report);
+  [[nodiscard]] bool needs_check();
+  void check_state(Index index, std::uint32_t format_level) override;
+  void digest_finished(const DigestAt& digest);
+  void stop_as_different(Index index);
+  [[nodiscard]] bool differs() const { return peers.notes().differs_at != Index(); }
+  void verify(Duration timeout, Completion<StateCheck> done);
+  void answer_verifiers();
+  void note_snapshot_digest(const DigestAt& digest);
+  void note_received_digest(NodeId sender, Index index);
+  [[nodiscard]] Result<void> check_restored(Index index);
+
+  // versions.cpp: the version of the state machine, and commands to skip.
+  [[nodiscard]] bool has_level_two() const {
+    return raft.configurations().current()->format_level >= format_with_directories;
+  }
+  [[nodiscard]] const Configuration& committed_configuration() const;
+  [[nodiscard]] bool is_being_founded();
+  [[nodiscard]] std::uint32_t version_of_all() const;
+  [[nodiscard]] std::optional<Error> check_version(EntryKind kind, ByteView command);
+  [[nodiscard]] bool must_hold(Index index) const;
+  [[nodiscard]] bool may_apply(const Entry& entry);
+  [[nodiscard]] bool skips(Index index) const override;
+  [[nodiscard]] Index entry_to_skip() const;
+  void resume_if_skipped();
+
   // snapshots.cpp: taking, keeping and restoring snapshots.
   void tend_snapshots();
   [[nodiscard]] std::optional<Instant> snapshot_deadline() const;
-  void replace_unreadable();
+  void drop_from_log(std::optional<Index>& entry);
   void compact_to(const LogBase& base);
   [[nodiscard]] bool needs_snapshot();
   [[nodiscard]] bool is_log_half_full() const;
@@ -355,9 +390,22 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   bool was_member = false;                   // at the start, then in the last committed configuration
   std::vector<PeerMessage> queued_forwards;  // forwarded commands, sent at the start of the next turn
 
+  const std::uint32_t machine_version;
+  MachineReports reports;
+  std::shared_ptr<const Configuration> reported_to;  // whose members `reports` informs
+  Digester digester;
+  CheckSchedule check_schedule;
+  CheckResults check_results;
+  Verifiers verifiers;
+  DigestAt own_digest;                  // at the latest check that this node has digested
+  Index state_restored_at;              // the state came up to here without digests: from disk, a snapshot or a replay
+  Index held_at;                        // applying waits before this command until the cluster skips it
+  Index last_skipped;                   // the latest command that this node has skipped
+  std::optional<Index> skipped_in_log;  // the same, until a snapshot has replaced it
+
   NodeState state = NodeState::running;
   std::optional<Error> failure;
-  bool machine_broken = false;
+  bool machine_broken = false;  // it has failed, or differs: nothing is applied
   bool warned_of_options = false;
   bool disk_full = false;                  // as last reported by StorageFull
   std::uint64_t free_bytes_wanted = 0;     // needed by the last dropped append request; none is answered before

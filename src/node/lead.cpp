@@ -61,7 +61,7 @@ void Node::Impl::read(const ReadOptions& wanted, Completion<Index> done) {
   if (!runs()) {
     refused = Error{ErrorCode::failed, "this node has failed: " + (failure ? failure->message : std::string())};
   } else if (machine_broken) {
-    refused = Error{ErrorCode::failed, "this node's state machine has failed: " + failure->message};
+    refused = why_machine_stopped();
   } else if (const char* why = why_not_applying(); why != nullptr && wanted.level != ReadLevel::local) {
     refused = Error{ErrorCode::failed, why};
   } else if (reads.size() >= options.max_waiting_reads) {

@@ -19,8 +19,8 @@ constexpr std::string_view check_quorum_advice =
 
 }  // namespace
 
-// What the configuration should say and does not: the level that the cluster was founded with, and the directories that this
-// node has met.
+// What the configuration should say and does not: the level that the cluster was founded with, the directories that this
+// node has met, and what the members' reports call for.
 Records Node::Impl::records() {
   follow_directories();
   const Configuration& current = *raft.configurations().current();
@@ -32,6 +32,11 @@ Records Node::Impl::records() {
   }
   if (std::max(current.format_level, due.format_level) >= format_with_directories)
     due.directories = peers.unrecorded(options.raft.id);
+  if (current.format_level >= format_with_directories) {
+    if (machine_version > current.machine_version && version_of_all() > current.machine_version)
+      due.machine_version = version_of_all();
+    due.skipped = entry_to_skip();
+  }
   return due;
 }
 
@@ -42,7 +47,8 @@ void Node::Impl::write_records() {
   const bool may_begin = options.start || known.current()->format_level >= format_with_directories;
   if (!may_begin || known.current()->joint || raft.commit() < known.current_index()) return;
   const Records due = records();
-  if (due.format_level != 0 || !due.directories.empty()) (void)raft.record(due);
+  if (due.format_level != 0 || !due.directories.empty() || due.machine_version != 0 || due.skipped != Index())
+    (void)raft.record(due);
 }
 
 // Called before the first entry of that level is written.
@@ -105,6 +111,9 @@ void Node::Impl::connect_members() {
 // Called once a turn.
 void Node::Impl::look_after_members() {
   if (auto good = check_own_format(*raft.configurations().current(), options); !good) {
+    return fail_node(good.error(), ErrorCode::failed);
+  }
+  if (auto good = check_own_version(*raft.configurations().current(), machine_version); !good) {
     return fail_node(good.error(), ErrorCode::failed);
   }
   const Instant now = executor.now();

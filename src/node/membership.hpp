@@ -36,4 +36,7 @@ struct FormerMember {
 // Whether this node can read what the cluster writes. Error: `wrong_version`.
 [[nodiscard]] Result<void> check_own_format(const Configuration& configuration, const NodeOptions& options);
 
+// Fails with `wrong_version` if a state machine of this version is too old for the cluster.
+[[nodiscard]] Result<void> check_own_version(const Configuration& configuration, std::uint32_t version);
+
 }  // namespace keel

@@ -109,6 +109,13 @@ Result<T> call_part(std::string_view part, std::string_view when, Call call) {
   }
 }
 
+Result<std::uint32_t> version_of(const StateMachine& machine) {
+  auto version = call_part<std::uint32_t>("the state machine", "when asked for its version",
+                                          [&] { return machine.machine_version(); });
+  if (version == 0u) return fail(ErrorCode::invalid, "the state machine's machine_version is 0; it must be 1 or more");
+  return version;
+}
+
 // Whether the last entry that the state machine has applied fits the log.
 Result<void> check_applied(Index applied, const Recovered& log) {
   const Index end = std::max(log.last, log.acknowledged.index);
@@ -138,7 +145,7 @@ std::vector<Index> take_useless(std::vector<SnapshotInfo>& snapshots, const Log&
 }
 
 // Why the state machine's state cannot be restored; nothing if it can.
-std::optional<Error> check_state(Index applied, Index base, const FoundSnapshots& found) {
+std::optional<Error> check_restorable(Index applied, Index base, const FoundSnapshots& found) {
   if (applied >= base || base <= Index(1) || !found.snapshots.empty()) return std::nullopt;
   return Error{ErrorCode::compacted,
                fmt::format("the state machine has applied entry {} but the log starts after entry {}, and there is no "
@@ -162,7 +169,7 @@ Result<Raft> make_raft(const RaftOptions& options, const Genesis* genesis, bool 
 }  // namespace
 
 Node::Impl::Impl(const NodeOptions& node_options, Pilot pilot_parts, Executor& loop, Raft core, Notes notes,
-                 Index machine_applied)
+                 Index machine_applied, std::uint32_t version)
     : options(node_options),
       pilot(pilot_parts),
       executor(loop),
@@ -176,10 +183,16 @@ Node::Impl::Impl(const NodeOptions& node_options, Pilot pilot_parts, Executor& l
       clock(loop, options.raft.id, options.let_time_go_back),
       forwards(options.raft.seed.drawn, options.raft.election_timeout),
       forwarded_changes(options.raft.seed.drawn, options.raft.election_timeout),
-      applier(pilot.log, pilot.machine, {options.max_apply_bytes, options.max_apply_entries}, raft.log().base().index,
-              machine_applied, *this),
+      applier(pilot.log, pilot.machine,
+              {options.max_apply_bytes, options.before_command ? 1 : options.max_apply_entries},
+              raft.log().base().index, machine_applied, *this),
       transfers(2 * options.raft.election_timeout),
       contacts(options.contacts),
+      machine_version(version),
+      reports(options.raft.seed.drawn),
+      digester(pilot.machine, loop, [this](const DigestAt& digest) { digest_finished(digest); }),
+      check_schedule(options.check_interval, loop.now()),
+      state_restored_at(machine_applied),
       last_index_at_start(raft.log().last().index),
       last_issued(raft.log().last()),
       reported_applied(raft.log().base().index) {}
@@ -233,6 +246,9 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   auto raft = make_raft(own.raft, first.genesis, first.joins, *found, executor.now());
   if (!raft) return refuse(raft.error());
   if (auto good = check_own_format(*raft->configurations().current(), options); !good) return refuse(good.error());
+  const auto version = version_of(pilot.machine);
+  if (!version) return refuse(version.error());
+  if (auto good = check_own_version(*raft->configurations().current(), *version); !good) return refuse(good.error());
   if (first.joins) notes->joining = true;
   if (first.joins) acknowledged = unknown_end;
   if (raft->lacks_entries()) notes->acknowledged = acknowledged;
@@ -243,10 +259,10 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
       notes->pledges.longest_promise.value_or(Duration()));  // nothing is sent before the notes are durable
   if (auto good = check_applied(*applied, found->recovered); !good) return refuse(good.error());
   const std::vector<Index> useless = take_useless(snapshots->snapshots, raft->log());
-  const std::optional<Error> lost_state = check_state(*applied, raft->log().base().index, *snapshots);
+  const std::optional<Error> lost_state = check_restorable(*applied, raft->log().base().index, *snapshots);
   if (lost_state && (is_alone(*raft) || pilot.snapshots == nullptr)) return refuse(lost_for_good(*lost_state));
 
-  auto impl = std::make_shared<Impl>(own, pilot, executor, std::move(*raft), std::move(*notes), *applied);
+  auto impl = std::make_shared<Impl>(own, pilot, executor, std::move(*raft), std::move(*notes), *applied, *version);
   impl->snapshots.stored = std::move(snapshots->snapshots);
   impl->last_command_time = found->new_base ? found->new_base->time : found->recovered.base.time;
   if (impl->snapshots.newest() > *applied) impl->install(impl->snapshots.stored.back());
@@ -279,6 +295,10 @@ void Node::Impl::begin() {
   if (pilot.observer != nullptr) events.add(*pilot.observer);
   raft.want_events(events.wanted() | handled_events);
   events.record(NodeStarted{raft.term(), raft.log().last().index});
+  if (differs()) {
+    events.record(StatesDiffer{peers.notes().differs_at, options.raft.id, true});
+    stop_applying(why_machine_stopped());
+  }
   follow_settings();
   choose_start();
   began_joining = peers.notes().joining;
@@ -301,6 +321,7 @@ void Node::Impl::fail_node(const Error& why, ErrorCode waiting) {
   events.record(NodeFailed{why});
   outbox.close();
   applier.stop();
+  digester.stop();
   queued_forwards.clear();
   executor.cancel(timer);
   timer = TimerId();
@@ -313,6 +334,7 @@ void Node::Impl::fail_node(const Error& why, ErrorCode waiting) {
   transfers.end_all({ErrorCode::failed, "this node has failed: " + why.message}, completions);
   forwarded_changes.end_all({ErrorCode::failed, "this node has failed: " + why.message}, completions);
   end_members_changes({ErrorCode::failed, "this node has failed: " + why.message});
+  verifiers.end_all({ErrorCode::failed, "this node has failed: " + why.message}, completions);
   snapshots.end_all({ErrorCode::failed, "this node has failed: " + why.message}, completions);
 }
 
@@ -322,6 +344,7 @@ void Node::Impl::stop() {
   call_at_stop([this] { outbox.flush(); });
   outbox.close();
   applier.stop();
+  digester.stop();
   queued_forwards.clear();
   executor.cancel(timer);
   timer = TimerId();
@@ -341,6 +364,7 @@ void Node::Impl::stop() {
   forwarded_changes.end_all({ErrorCode::stopping, "this node is stopping; the change may still be completed"},
                             completions);
   end_members_changes({ErrorCode::stopping, "this node is stopping; the change may still be completed"});
+  verifiers.end_all({ErrorCode::stopping, "this node is stopping"}, completions);
   snapshots.end_all({ErrorCode::stopping, "this node is stopping"}, completions);
   events.record(NodeStopped{});
   events.deliver_all();
@@ -388,6 +412,9 @@ NodeStatus Node::Impl::status() {
   if (runs() && status.raft.ready) status.redundancy = redundancy_of(raft, peer_fitness, !status.not_ready);
   status.directory = peers.notes().incarnation;
   status.is_joining = peers.notes().joining;
+  status.check = check_results.latest(checked_members());
+  status.differs_at = peers.notes().differs_at;
+  status.machine_version = machine_version;
   return status;
 }
 
@@ -454,6 +481,13 @@ void Node::change_members(std::vector<MemberChange> changes, ChangeOptions optio
   if (!done) done = ignore;
   if (is_over(impl_->state)) return answer_stopped(impl_->executor, std::move(done));
   impl_->change_members(std::move(changes), options, std::move(done));
+}
+
+void Node::verify(Duration timeout, Completion<StateCheck> done) {
+  check_thread(impl_->executor);
+  if (!done) done = ignore;
+  if (is_over(impl_->state)) return answer_stopped(impl_->executor, std::move(done));
+  impl_->verify(timeout, std::move(done));
 }
 
 void Node::set_contacts(std::vector<Member> contacts) {

@@ -11,12 +11,14 @@ namespace keel {
 namespace {
 
 constexpr std::uint8_t notes_version = 4;
-constexpr std::uint8_t notes_version_of_level_two = 5;  // with the same fields
+constexpr std::uint8_t notes_version_of_level_two = 5;  // with more fields at the end
 constexpr std::size_t fixed_size = 1 + 8 + 4 + 1 + 16 + 1 + 8 + 2 + 4;
 constexpr std::size_t max_genesis = 128 + max_members * (24 + 2 * max_name_bytes) + max_name_bytes;
 constexpr std::size_t peer_size = 8 + 8 + 4 + 4 + 8;
 constexpr std::size_t draw_size = 4;
-static_assert(fixed_size + max_genesis + (Peers::max_peers + 1) * peer_size + Notes::max_draws * draw_size <=
+constexpr std::size_t level_two_size(std::size_t digests) { return 8 + 1 + digests * (8 + 4 + 8); }
+static_assert(fixed_size + max_genesis + (Peers::max_peers + 1) * peer_size + Notes::max_draws * draw_size +
+                  level_two_size(Notes::max_snapshot_digests) <=
               max_notes_bytes);
 
 // The most starts of a node that a peer may have missed: one per second for half a year.
@@ -35,7 +37,8 @@ std::vector<std::byte> encode(const Notes& notes) {
   const StoredPledges pledges = pack(notes.pledges, notes.starts, acknowledged);
   const bool has_pledges = pledges.bits != 0;
   const std::size_t peers = notes.peers.size() + (has_pledges ? 1 : 0);
-  std::vector<std::byte> bytes(fixed_size + notes.genesis.size() + peers * peer_size + notes.draws.size() * draw_size);
+  std::vector<std::byte> bytes(fixed_size + notes.genesis.size() + peers * peer_size + notes.draws.size() * draw_size +
+                               (notes.has_level_two ? level_two_size(notes.snapshot_digests.size()) : 0));
   wire::Writer writer(bytes.data());
   writer(notes.has_level_two ? notes_version_of_level_two : notes_version, notes.incarnation, notes.starts,
          notes.outdated, acknowledged, notes.joining, notes.founding, notes.genesis, static_cast<std::uint32_t>(peers));
@@ -44,6 +47,10 @@ std::vector<std::byte> encode(const Notes& notes) {
     writer(id, peer.incarnation, peer.run.count, peer.run.drawn, peer.added);
   for (const std::uint32_t drawn : notes.draws)
     writer(drawn);
+  if (!notes.has_level_two) return bytes;
+  writer(notes.differs_at, static_cast<std::uint8_t>(notes.snapshot_digests.size()));
+  for (const MachineReport::Digest& digest : notes.snapshot_digests)
+    writer(digest.index, digest.method, digest.value);
   return bytes;
 }
 
@@ -71,8 +78,13 @@ Result<Notes> decode_notes(ByteView bytes) {
   notes.draws.resize(std::min(notes.starts, Notes::max_draws));
   for (std::uint32_t& drawn : notes.draws)
     reader(drawn);
-  const bool whole = reader.ok() && reader.left() == 0 && notes.peers.size() == peers &&
-                     peers <= Peers::max_peers + notes.peers.count(nobody);
+  std::uint8_t digests = 0;
+  if (notes.has_level_two) reader(notes.differs_at, digests);
+  notes.snapshot_digests.resize(digests);
+  for (MachineReport::Digest& digest : notes.snapshot_digests)
+    reader(digest.index, digest.method, digest.value);
+  const bool whole = reader.ok() && digests <= Notes::max_snapshot_digests && reader.left() == 0 &&
+                     notes.peers.size() == peers && peers <= Peers::max_peers + notes.peers.count(nobody);
   const auto first = notes.peers.extract(nobody);
   const Notes::Peer stored = first ? first.mapped() : Notes::Peer{};
   notes.pledges = unpack({stored.incarnation.value(), stored.run.count, stored.run.drawn, stored.added}, notes.starts,

@@ -44,6 +44,10 @@ struct Notes {
   // The log may have entries of format level 2. The notes then have a version that 0.2 refuses before it touches the log,
   // where it would take those entries for damage.
   bool has_level_two = false;
+  // The rest is stored only with `has_level_two`.
+  Index differs_at = {};  // the check that has found this node's state to differ from the majority's
+  std::vector<MachineReport::Digest> snapshot_digests = {};  // that the state had when they were saved; oldest first
+  static constexpr std::size_t max_snapshot_digests = 8;
   bool operator==(const Notes&) const = default;
 };
 [[nodiscard]] std::vector<std::byte> encode(const Notes& notes);

@@ -65,6 +65,8 @@ void Node::Impl::do_work() {
   if (runs()) tend_entry_repair();
   if (runs()) end_repair_if_done();
   if (runs()) continue_members_changes();
+  if (runs()) resume_if_skipped();
+  if (runs()) tend_checks();
   if (runs()) look_after_members();
   if (runs()) tend_snapshots();
   if (runs()) tend_gate();
@@ -212,7 +214,8 @@ void Node::Impl::arm_timer() {
   std::optional<Instant> next = raft.next_deadline();
   for (const auto due :
        {commands.next_deadline(), forwards.next_deadline(), forwarded_changes.next_deadline(), reads.next_deadline(),
-        transfers.next_deadline(), introduction_due, snapshot_deadline(), gate.due, entry_repair.next_deadline()}) {
+        transfers.next_deadline(), introduction_due, snapshot_deadline(), gate.due, entry_repair.next_deadline(),
+        has_level_two() ? reports.next_deadline() : std::nullopt, verifiers.next_deadline()}) {
     if (due) next = next ? std::min(*next, *due) : *due;
   }
   for (const MembershipChange& change : members_changes)
@@ -243,7 +246,8 @@ std::string_view wire_name(const PeerMessage& message) {
                                                                                                     "ChangeRequest",
                                                                                                     "ChangeReply",
                                                                                                     "DataRequest",
-                                                                                                    "DataPart"};
+                                                                                                    "DataPart",
+                                                                                                    "MachineReport"};
   return names[message.body.index()];
 }
 
@@ -292,6 +296,8 @@ void Node::Impl::receive(PeerMessage message, ReplyPath path) {
     feed([&] {
       if (!handle_entry_part(from, *arrived)) handle_data_part(from, *arrived);
     });
+  } else if (const auto* report = std::get_if<MachineReport>(&message.body)) {
+    feed([&] { handle_machine_report(from, message.sender, *report); });
   }
 }
 

@@ -58,7 +58,7 @@ Result<LogBase> base_of(const SnapshotOffer& offer) {
 void Node::Impl::offer_snapshots() {
   const auto* leader = std::get_if<Leader>(&raft.role_state());
   const Instant now = executor.now();
-  if (leader == nullptr || snapshots.stored.empty() || now < snapshots.next_offer) return;
+  if (leader == nullptr || snapshots.stored.empty() || now < snapshots.next_offer || differs()) return;
   snapshots.next_offer = now + raft.options().heartbeat_interval;
   for (const Progress& peer : leader->peers) {
     const bool is_alive = now < peer.last_heard + raft.options().election_timeout;
@@ -147,6 +147,7 @@ void Node::Impl::snapshot_received(const SnapshotTransfer& transfer, const Snaps
   }
   snapshots.add(saved);
   snapshots.space.saved(space_settles_at());
+  note_received_digest(transfer.from, saved.base.position.index);
   snapshot_arrived(saved);
 }
 
@@ -220,7 +221,7 @@ void Node::Impl::end_snapshot_transfer(Error why) {
 }
 
 void Node::Impl::handle_snapshot_request(NodeId from, const SnapshotRequest& request) {
-  if (pilot.snapshots == nullptr) return send_snapshot_part(from, request, {});
+  if (pilot.snapshots == nullptr || differs()) return send_snapshot_part(from, request, {});
   if (request.max_bytes == 0) return offer_on_request(from, request.id.position.index);
   snapshots.requests.add(from, request);
 }
@@ -229,7 +230,7 @@ void Node::Impl::handle_snapshot_request(NodeId from, const SnapshotRequest& req
 void Node::Impl::answer_snapshot_requests() {
   while (const auto due = snapshots.requests.take(executor.now(), options.snapshot_bytes_per_second)) {
     const SnapshotInfo* const info = snapshots.find(due->request.id.position);
-    if (info == nullptr || info->checksum != due->request.id.checksum) {
+    if (info == nullptr || info->checksum != due->request.id.checksum || differs()) {
       send_snapshot_part(due->peer, due->request, {});
     } else {
       snapshots.served[info->base.position.index] = executor.now();

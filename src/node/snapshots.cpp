@@ -31,7 +31,8 @@ bool is_worth_a_snapshot(const SnapshotSituation& now, std::size_t stored, const
 void Node::Impl::tend_snapshots() {
   if (pilot.snapshots == nullptr) return;
   retry_removal();
-  replace_unreadable();
+  drop_from_log(unreadable_from);
+  drop_from_log(skipped_in_log);
   tend_space();
   if (snapshots.has_state() && !machine_broken) remove_obsolete(applier.applied());
   answer_snapshot_callers();
@@ -52,17 +53,17 @@ std::optional<Instant> Node::Impl::snapshot_deadline() const {
   return next;
 }
 
-// An entry that cannot be read is not needed any more once a snapshot contains it: a peer then gets the snapshot. Older
-// snapshots cannot be continued without the entry.
-void Node::Impl::replace_unreadable() {
-  if (!unreadable_from) return;
-  const auto useful = std::ranges::find_if(snapshots.stored, [this](const SnapshotInfo& each) {
+// An entry that cannot be read, or is skipped, is not needed any more once a snapshot contains it: a peer then gets the
+// snapshot. Older snapshots cannot be continued without the entry.
+void Node::Impl::drop_from_log(std::optional<Index>& entry) {
+  if (!entry) return;
+  const auto useful = std::ranges::find_if(snapshots.stored, [&](const SnapshotInfo& each) {
     const Index index = each.base.position.index;
-    return index >= *unreadable_from && index <= reported_applied && !snapshots.unreadable.contains(index);
+    return index >= *entry && index <= reported_applied && !snapshots.unreadable.contains(index);
   });
   if (useful == snapshots.stored.end()) return;
   compact_to(LogBase(useful->base));
-  unreadable_from.reset();
+  entry.reset();
 }
 
 // Gives up everything before the stored snapshot with this base.
@@ -75,6 +76,7 @@ void Node::Impl::compact_to(const LogBase& base) {
 bool Node::Impl::needs_snapshot() {
   if (snapshots.saving || snapshots.arriving || !snapshots.has_state() || snapshots.unsupported || machine_broken)
     return false;
+  if (digester.holds_snapshot()) return false;
   if (applier.is_applying() || applier.position() != applier.applied() || applier.position() <= snapshots.newest())
     return false;
   if (applier.position() < reported_applied) return false;  // it was restored from an older snapshot
@@ -83,6 +85,7 @@ bool Node::Impl::needs_snapshot() {
   if (executor.now() < snapshots.next_try) return false;
   if (snapshots.space.wants_snapshot()) return true;
   if (unreadable_from && applier.position() >= *unreadable_from) return true;
+  if (skipped_in_log && applier.position() >= *skipped_in_log) return true;
   if (snapshots.wanted > snapshots.newest() && applier.position() >= snapshots.wanted) return true;
   if (snapshots.stored.empty() && raft.log().base().index > Index()) return true;  // a peer may need one
   if (snapshots.unreadable.contains(snapshots.newest())) return true;
@@ -108,7 +111,10 @@ bool Node::Impl::is_log_half_full() const { return is_half_full(pilot.log.stats(
 void Node::Impl::save_snapshot() {
   LogBase base = raft.base_at(applier.position());
   base.time = last_command_time;
-  auto source = call_machine<std::unique_ptr<SnapshotSource>>([this] { return pilot.machine.snapshot(); });
+  auto source = call_machine<std::unique_ptr<SnapshotSource>>([&] {
+    pilot.machine.use_format_level(base.configuration->format_level);
+    return pilot.machine.snapshot();
+  });
   if (!source) {
     snapshots.unsupported = source.error().code == ErrorCode::unsupported;
     return snapshot_failed(source.error());
@@ -119,6 +125,7 @@ void Node::Impl::save_snapshot() {
     machine->read(max_bytes, std::move(done));
   };
   snapshots.saving = abandoned;
+  if (peers.notes().has_level_two) note_snapshot_digest(quick_digest_of(pilot.machine, base.position.index));
   prepare_space_for_save();
   set_space_aside();
   pilot.snapshots->save(std::move(base), std::make_unique<FunctionSource>(std::move(read)),
@@ -223,8 +230,10 @@ void Node::Impl::retry_removal() {
 
 void Node::Impl::take_snapshot(Completion<Index> done) {
   std::optional<Error> refused;
-  if (!runs() || machine_broken) {
+  if (!runs()) {
     refused = Error{ErrorCode::failed, "this node has failed: " + (failure ? failure->message : std::string())};
+  } else if (machine_broken) {
+    refused = why_machine_stopped();
   } else if (pilot.snapshots == nullptr || snapshots.unsupported) {
     refused = Error{ErrorCode::unsupported, "this node has no snapshot store, or its state machine has no snapshots"};
   }
@@ -264,6 +273,7 @@ void Node::Impl::snapshot_unreadable(Index index, const Error& why) {
 
 void Node::Impl::read_for_caller(Index index, std::uint64_t offset, std::size_t max_bytes, Completion<Bytes> done) {
   wake();
+  if (differs()) return completions.add<Bytes>(std::move(done), std::unexpected(why_machine_stopped()));
   if (!runs() || !snapshots.has(index)) {
     return completions.add<Bytes>(
         std::move(done), runs() ? fail(ErrorCode::not_found, fmt::format("there is no snapshot at {}", index.value()))
@@ -298,6 +308,7 @@ void Node::Impl::restore_if_due() {
     return;
   const auto attempt = std::make_shared<SnapshotRestore>(SnapshotRestore{*snapshots.installing});
   snapshots.restoring = attempt;
+  digester.abandon();
   const auto begun = call_machine<void>([&]() -> Result<void> {
     pilot.machine.restore(source_for(attempt), attempt->info.base.position.index,
                           [this, weak = alive(), attempt](const Result<void>& restored) {
@@ -339,14 +350,18 @@ void Node::Impl::end_restore(const std::shared_ptr<SnapshotRestore>& attempt, co
   if (!runs() || snapshots.restoring != attempt) return;
   snapshots.restoring = nullptr;
   snapshots.installing.reset();
-  feed([&] { result ? restored(attempt->info) : restore_failed(*attempt, result.error()); });
+  feed([&] {
+    const Result<void> checked = result ? check_restored(attempt->info.base.position.index) : result;
+    checked ? restored(attempt->info) : restore_failed(*attempt, checked.error());
+  });
 }
 
 void Node::Impl::restored(const SnapshotInfo& info) {
   const Index index = info.base.position.index;
   snapshots.lost_state = false;
   snapshots.log_bytes = 0;
-  applier.restored(index);
+  applier.restored(info.base);
+  state_restored_at = index;
   last_command_time = std::max(last_command_time, info.base.time);
   events.record(SnapshotRestored{index, info.bytes});
 }

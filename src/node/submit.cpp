@@ -22,6 +22,7 @@ void Node::Impl::submit(ByteView bytes, SubmitOptions submitted, Completion<Appl
   if (!refused && submitted.deadline && *submitted.deadline <= executor.now()) {
     refused = error(ErrorCode::invalid, "the deadline had already expired; the command was not appended");
   }
+  if (!refused && raft.leader() != nobody) refused = check_version(submitted.kind, bytes);
   if (!refused && raft.role() != RoleName::leader) {
     const bool passes = submitted.forward && raft.leader() != nobody;
     refused = passes ? check_forwarded_bytes(bytes.size()) : not_leader_error();
@@ -147,7 +148,13 @@ Result<LogPosition> Node::Impl::propose(EntryKind kind, Payload payload, Envelop
     return std::unexpected(
         error(ErrorCode::no_leader, "this node is starting and has not yet read the end of its log"));
   }
+  if (is_being_founded())
+    return std::unexpected(error(ErrorCode::no_leader, "the cluster is being founded; try again"));
   if (auto refused = check_gate_for(kind)) return std::unexpected(std::move(*refused));
+  if (kind == EntryKind::session && envelope.session == 0 && has_level_two()) {
+    const auto terms = call_machine<std::string>([this] { return pilot.machine.session_terms(); });
+    if (terms && !terms->empty()) payload = wire::copy_command(std::as_bytes(std::span(*terms)));
+  }
   const std::uint64_t bytes = payload.size() + wire::frame_header_max + wire::frame_checksum_size;
   envelope.wall_time = clock.stamp(raft.cluster());
   wire::set_envelope(payload, envelope);
@@ -208,6 +215,8 @@ void Node::Impl::answer_forward(NodeId from, const ForwardRequest& request, cons
       return std::unexpected(std::move(*refused));
     }
     if (raft.role() != RoleName::leader) return std::unexpected(not_leader_error());
+    if (auto refused = check_version(request.kind, request.command.bytes()))
+      return std::unexpected(std::move(*refused));
     if (auto refused = check_space_for(request.kind, request.command.bytes()))
       return std::unexpected(std::move(*refused));
     const std::optional<Term> term =

@@ -57,6 +57,7 @@ constexpr Place place_of(const SnapshotSaved*) { return {snapshot, LogLevel::inf
 constexpr Place place_of(const SnapshotRestored*) { return {snapshot, LogLevel::info}; }
 constexpr Place place_of(const SnapshotFailed*) { return {snapshot, LogLevel::warn}; }
 constexpr Place place_of(const DataMissing*) { return {log, LogLevel::warn}; }
+constexpr Place place_of(const StatesDiffer*) { return {log, LogLevel::error}; }
 constexpr Place place_of(const NodeFailed*) { return {log, LogLevel::error}; }
 constexpr Place place_of(const MachineFailed*) { return {log, LogLevel::error}; }
 constexpr Place place_of(const NodeStopped*) { return {log, LogLevel::info}; }
@@ -94,6 +95,8 @@ std::string text_of(const StorageFull& storage) {
                      storage.full ? "refusing" : "accepting again", storage.free_bytes);
 }
 std::string text_of(const EntrySkipped& skipped) {
+  if (skipped.on_request)
+    return fmt::format("entry {} was not applied: the cluster skips it, as an operator asked", skipped.index.value());
   return fmt::format("entry {} has unknown kind {} and was not applied: upgrade this node", skipped.index.value(),
                      static_cast<unsigned>(skipped.kind));
 }
@@ -157,6 +160,15 @@ std::string text_of(const SnapshotFailed& failed) {
 }
 std::string text_of(const DataMissing& missing) {
   return fmt::format("entry {} waits for its data: {}", missing.index.value(), missing.error.message);
+}
+std::string text_of(const StatesDiffer& found) {
+  const std::string advice = "see 'Notice that replicas differ' in docs/state-machines.md";
+  if (found.member == nobody)
+    return fmt::format("the members' states differ at entry {}, and none has a majority: {}", found.index.value(),
+                       advice);
+  return fmt::format("the {} of node {} differs from the majority's at entry {}{}: {}",
+                     found.stops ? "state" : "snapshot", found.member.value(), found.index.value(),
+                     found.stops ? "; that node serves no more and must be rebuilt" : "", advice);
 }
 std::string text_of(const NodeFailed& failed) { return "this node has stopped: " + failed.error.message; }
 std::string text_of(const MachineFailed& failed) {

@@ -54,6 +54,10 @@ std::string text(const DataMissing& event) {
   return fmt::format("DataMissing for entry {} {}: {}", event.index.value(), to_string(event.error.code),
                      event.error.message);
 }
+std::string text(const StatesDiffer& event) {
+  return fmt::format("StatesDiffer at {} member {} stops {}", event.index.value(), event.member.value(),
+                     event.stops ? "yes" : "no");
+}
 std::string text(const LeftCluster& event) { return fmt::format("LeftCluster {}", event.index.value()); }
 std::string text(const NodeStopped&) { return "NodeStopped"; }
 
@@ -81,6 +85,7 @@ bool error(const SnapshotSaved&) { return false; }
 bool error(const SnapshotRestored&) { return false; }
 bool error(const SnapshotFailed&) { return true; }
 bool error(const DataMissing&) { return true; }
+bool error(const StatesDiffer&) { return true; }
 bool error(const LeftCluster&) { return false; }
 bool error(const NodeStopped&) { return false; }
 

@@ -207,6 +207,21 @@ Result<std::unique_ptr<SnapshotSource>> SessionMachine::snapshot() {
   return std::make_unique<TableAndState>(with_head(table_->save()), std::move(*state));
 }
 
+std::optional<StateDigest> SessionMachine::quick_digest() const {
+  std::optional<StateDigest> digest = inner_.quick_digest();
+  if (digest) digest->value += table_->digest();
+  return digest;
+}
+
+void SessionMachine::compute_digest(Completion<StateDigest> done) {
+  inner_.compute_digest([table = table_->digest(), done = std::move(done)](Result<StateDigest> digest) mutable {
+    if (digest) digest->value += table;
+    done(std::move(digest));
+  });
+}
+
+std::string SessionMachine::session_terms() const { return table_->terms(); }
+
 void SessionMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
   const std::shared_ptr<SnapshotSource> all = std::move(source);
   read_table(all, [this, all, index, done = std::move(done)](Result<Bytes> table) mutable {

@@ -8,7 +8,9 @@
 #include <fmt/format.h>
 
 #include "keel/base/assert.hpp"
+#include "keel/raft/random.hpp"
 #include "raft/bytes.hpp"
+#include "wire/checksum.hpp"
 
 namespace keel {
 namespace {
@@ -38,10 +40,25 @@ Key key_of(std::string_view name) {
   return good ? key : Key{0, 1};
 }
 
-// Unique forever: also in a cluster that was restored from a backup and has the same indexes again.
+// Sessions that are opened at the same time differ by their index. The time keeps apart those of clusters with the same
+// indexes. Level 1 has only 20 bits of the index, because 0.2 must come to the same id.
 std::uint64_t new_id(const Command& command) {
   const auto time = static_cast<std::uint64_t>(command.time().time_since_epoch().count());
-  return time << 20 | (command.index.value() & 0xfffff);
+  if (command.format_level < format_with_directories) return time << 20 | (command.index.value() & 0xfffff);
+  return Random(time).next() + command.index.value();
+}
+
+constexpr std::uint64_t terms_magic = 0x314d494c'4c45454bULL;  // "KEELLIM1"
+
+void put(ByteWriter& out, const SessionLimits& limits) {
+  out.put(limits.sessions);
+  out.put(limits.reply_bytes);
+  out.put(static_cast<std::uint64_t>(limits.idle.count()));
+}
+
+SessionLimits take_limits(ByteReader& in) {
+  return {in.take<std::uint64_t>(), in.take<std::uint64_t>(),
+          Duration(static_cast<std::int64_t>(in.take<std::uint64_t>()))};
 }
 
 }  // namespace
@@ -77,6 +94,7 @@ std::optional<Reply> SessionTable::answer(const Command& command) {
   begin_block(block_of(command.index));
   const std::uint64_t id = command.envelope.session;
   if (id == 0 && command.kind != EntryKind::session) return std::nullopt;
+  if (id == 0 && command.format_level >= format_with_directories) adopt(command.bytes);
   drop_idle(command.time());
   if (id == 0) return open(command);
   const auto found = by_id_.find(id);
@@ -93,9 +111,29 @@ std::optional<Reply> SessionTable::answer(const Command& command) {
   return answer_in(*session, command.envelope.sequence);
 }
 
+std::string SessionTable::terms() const {
+  std::vector<std::byte> bytes;
+  ByteWriter out(bytes);
+  out.put(terms_magic);
+  put(out, own_limits_);
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+
+void SessionTable::adopt(ByteView terms) {
+  ByteReader in(terms);
+  in.require(in.take<std::uint64_t>() == terms_magic);
+  const SessionLimits limits = take_limits(in);
+  if (!in.ok()) return;
+  limits_ = limits;
+  note(0, 0);
+}
+
 Reply SessionTable::open(const Command& command) {
-  if (sessions_.size() >= limits_.sessions && !sessions_.empty()) drop(sessions_.begin());
-  const std::uint64_t id = new_id(command);
+  while (sessions_.size() >= limits_.sessions && !sessions_.empty())
+    drop(sessions_.begin());
+  std::uint64_t id = new_id(command);
+  while (id == 0 || by_id_.contains(id))
+    ++id;
   by_id_[id] = sessions_.insert(sessions_.end(), {.id = id, .used = command.time(), .turn = ++turns_});
   note(id, 0);
   return reply_of(Verdict::applied, std::to_string(id));
@@ -167,6 +205,19 @@ std::vector<std::byte> SessionTable::save() const {
   std::vector<std::byte> bytes;
   ByteWriter out(bytes);
   put_limits(out);
+  put_sessions(out);
+  return bytes;
+}
+
+// Without the limits: until the first session is opened, each replica has its own.
+std::uint64_t SessionTable::digest() const {
+  std::vector<std::byte> bytes;
+  ByteWriter out(bytes);
+  put_sessions(out);
+  return wire::checksum_of(bytes);
+}
+
+void SessionTable::put_sessions(ByteWriter& out) const {
   out.put(std::uint64_t{sessions_.size()});
   for (const Session& session : sessions_) {
     out.put(session.id);
@@ -179,13 +230,12 @@ std::vector<std::byte> SessionTable::save() const {
       out.bytes(std::as_bytes(std::span(reply)));
     }
   }
-  return bytes;
 }
 
 Result<void> SessionTable::load(ByteView bytes) {
   clear();
   ByteReader in(bytes);
-  if (auto loaded = load_limits(in); !loaded) return loaded;
+  load_limits(in);
   for (auto left = in.take<std::uint64_t>(); left > 0 && in.ok(); --left)
     in.require(load_session(in));
   if (in.ok() && in.left() == 0) return {};
@@ -193,19 +243,13 @@ Result<void> SessionTable::load(ByteView bytes) {
 }
 
 void SessionTable::put_limits(ByteWriter& out) const {
-  out.put(limits_.sessions);
-  out.put(limits_.reply_bytes);
-  out.put(static_cast<std::uint64_t>(limits_.idle.count()));
+  put(out, limits_);
   out.put(block_);
 }
 
-Result<void> SessionTable::load_limits(ByteReader& in) {
-  const bool same_limits = in.take<std::uint64_t>() == limits_.sessions &&
-                           in.take<std::uint64_t>() == limits_.reply_bytes &&
-                           in.take<std::uint64_t>() == static_cast<std::uint64_t>(limits_.idle.count());
+void SessionTable::load_limits(ByteReader& in) {
+  limits_ = take_limits(in);
   block_ = in.take<std::uint64_t>();
-  if (!in.ok() || same_limits) return {};
-  return fail(ErrorCode::invalid, "the state was saved with other SessionLimits: use those, on every replica");
 }
 
 void SessionTable::clear() {
@@ -289,7 +333,8 @@ Result<void> SessionTable::load(const DurableMachine::Values& values) {
         "beginning, or never");
   }
   ByteReader in(std::as_bytes(std::span(sorted.begin()->second)));
-  if (auto loaded = load_limits(in); !loaded) return loaded;
+  load_limits(in);
+  if (!in.ok()) return fail(ErrorCode::corrupt, "the stored table of sessions is damaged");
   sorted.erase(sorted.begin());
   for (const auto& [key, value] : sorted) {
     if (!load_value(key, value)) return fail(ErrorCode::corrupt, "the stored table of sessions is damaged");

@@ -21,7 +21,7 @@ class SessionTable {
  public:
   // `is_durable`: notes what changes, for `take_changes`.
   explicit SessionTable(const SessionLimits& limits, bool is_durable = false)
-      : limits_(limits), is_durable_(is_durable) {
+      : own_limits_(limits), limits_(limits), is_durable_(is_durable) {
     note(0, 0);
   }
 
@@ -31,6 +31,11 @@ class SessionTable {
   std::optional<Reply> answer(const Command& command);
   // Keeps the state machine's reply, and returns it as the caller gets it.
   Reply keep(const Command& command, Reply reply);
+
+  // This replica's own limits, as an entry that opens a session carries them.
+  [[nodiscard]] std::string terms() const;
+  // Of the sessions and their replies.
+  [[nodiscard]] std::uint64_t digest() const;
 
   [[nodiscard]] std::vector<std::byte> save() const;
   Result<void> load(ByteView bytes);
@@ -67,10 +72,13 @@ class SessionTable {
   }
   [[nodiscard]] std::string value_of(const Key& key) const;
   void put_limits(class ByteWriter& out) const;
-  Result<void> load_limits(class ByteReader& in);
+  void load_limits(class ByteReader& in);
+  void put_sessions(class ByteWriter& out) const;
+  void adopt(ByteView terms);
   bool load_value(const Key& key, std::string_view value);
 
-  const SessionLimits limits_;
+  const SessionLimits own_limits_;  // this replica's option
+  SessionLimits limits_;            // in force
   const bool is_durable_;
   std::list<Session> sessions_;  // the last one was used last
   std::unordered_map<std::uint64_t, Place> by_id_;

@@ -69,15 +69,36 @@ Reply SpeculativeMachine::execute(const Command& command) {
   return std::move(*reply);
 }
 
-std::optional<std::string> SpeculativeMachine::save() const {
+void SpeculativeMachine::undo_early() const {
   for (const Early& early : std::views::reverse(early_)) {
     if (early.reply) inner_.undo();
   }
-  std::optional<std::string> state = inner_.save();
+}
+
+void SpeculativeMachine::redo_early() const {
   for (const Early& early : early_) {
     if (early.reply) (void)inner_.execute(early.whole());
   }
+}
+
+std::optional<std::string> SpeculativeMachine::save() const {
+  undo_early();
+  std::optional<std::string> state = inner_.save();
+  redo_early();
   return state;
+}
+
+std::optional<StateDigest> SpeculativeMachine::quick_digest() const {
+  undo_early();
+  const std::optional<StateDigest> digest = inner_.quick_digest();
+  redo_early();
+  return digest;
+}
+
+void SpeculativeMachine::compute_digest(Completion<StateDigest> done) {
+  undo_early();
+  inner_.compute_digest(std::move(done));
+  redo_early();
 }
 
 bool SpeculativeMachine::load(std::string_view state) {

@@ -19,6 +19,7 @@ constexpr std::uint8_t codec_version = 4;
 constexpr std::uint8_t codec_version_with_directories = 5;  // the same, followed by the fields of format level 2
 
 bool needs_level_two(const Configuration& configuration) {
+  if (configuration.machine_version != 1 || !configuration.skipped.empty()) return true;
   return configuration.changed_at != Index() || std::ranges::any_of(configuration.members, [](const Member& member) {
            return member.directory != Incarnation() || member.wanted_role != MemberRole::none || member.replaced;
          });
@@ -73,22 +74,29 @@ Configuration read_configuration(ByteReader& in) {
   return configuration;
 }
 
-void write_directories(ByteWriter& out, const Configuration& configuration) {
+void write_level_two(ByteWriter& out, const Configuration& configuration) {
   out.put(configuration.changed_at);
   for (const Member& member : configuration.members) {
     out.put(member.directory);
     out.put(static_cast<std::uint8_t>(member.wanted_role));
     out.put(static_cast<std::uint8_t>(member.replaced));
   }
+  out.put(configuration.machine_version);
+  out.put(static_cast<std::uint8_t>(configuration.skipped.size()));
+  for (const Index index : configuration.skipped)
+    out.put(index);
 }
 
-void read_directories(ByteReader& in, Configuration& configuration) {
+void read_level_two(ByteReader& in, Configuration& configuration) {
   configuration.changed_at = in.id<Index>();
   for (Member& member : configuration.members) {
     member.directory = in.id<Incarnation>();
     member.wanted_role = static_cast<MemberRole>(in.take<std::uint8_t>());
     member.replaced = in.flag();
   }
+  configuration.machine_version = in.take<std::uint32_t>();
+  for (auto left = in.take<std::uint8_t>(); left > 0 && in.ok(); --left)
+    configuration.skipped.push_back(in.id<Index>());
   in.require(needs_level_two(configuration));  // each configuration has one encoding
 }
 
@@ -224,7 +232,12 @@ Result<void> validate(const Configuration& configuration) {
   if (members.size() > max_members) return bad("more than 64 members");
   if (configuration.format_level == 0) return bad("format_level is 0; it must be 1 or more");
   if (configuration.format_level < format_with_directories && needs_level_two(configuration))
-    return bad("directories and joins are recorded only from format level 2 on");
+    return bad("directories, joins, machine versions and skipped entries are recorded only from format level 2 on");
+  if (configuration.machine_version == 0) return bad("machine_version is 0; it must be 1 or more");
+  const auto& skipped = configuration.skipped;
+  if (skipped.size() > max_skipped_entries ||
+      std::ranges::adjacent_find(skipped, std::greater_equal()) != skipped.end())
+    return bad("skipped entries must be ascending, and at most 32");
   for (const Member& member : members) {
     if (auto good = validate(member); !good) return good;
     if (member.replaced && !configuration.joint) return bad("only a joint configuration replaces a directory");
@@ -285,6 +298,12 @@ Configuration with_records(Configuration configuration, const Records& records) 
     const auto member = std::ranges::find(configuration.members, id, &Member::id);
     if (member != configuration.members.end()) member->directory = directory;
   }
+  configuration.machine_version = std::max(configuration.machine_version, records.machine_version);
+  std::vector<Index>& skipped = configuration.skipped;
+  if (records.skipped != Index() && !std::ranges::binary_search(skipped, records.skipped)) {
+    if (skipped.size() == max_skipped_entries) skipped.erase(skipped.begin());
+    skipped.insert(std::ranges::upper_bound(skipped, records.skipped), records.skipped);
+  }
   return configuration;
 }
 
@@ -311,7 +330,7 @@ Payload encode(const Configuration& configuration) {
   const bool has_directories = needs_level_two(configuration);
   out.put(has_directories ? codec_version_with_directories : codec_version);
   write(out, configuration);
-  if (has_directories) write_directories(out, configuration);
+  if (has_directories) write_level_two(out, configuration);
   return Payload::copy_of(bytes);
 }
 
@@ -331,7 +350,7 @@ Result<Configuration> decode_configuration(ByteView bytes) {
   const auto version = read_version(in, "configuration", codec_version_with_directories);
   if (!version) return std::unexpected(version.error());
   Configuration configuration = read_configuration(in);
-  if (*version == codec_version_with_directories) read_directories(in, configuration);
+  if (*version == codec_version_with_directories) read_level_two(in, configuration);
   if (auto good = check_read(in, "configuration"); !good) return std::unexpected(good.error());
   if (auto good = validate(configuration); !good) return fail(ErrorCode::corrupt, good.error().message);
   return configuration;

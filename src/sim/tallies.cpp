@@ -81,6 +81,7 @@ Counters World::counters() const {
   counters.add("message: ChangeReply", tallies_.peer_messages[8]);
   counters.add("message: DataRequest", tallies_.peer_messages[9]);
   counters.add("message: DataPart", tallies_.peer_messages[10]);
+  counters.add("message: MachineReport", tallies_.peer_messages[11]);
   add_by<RejectReason>(counters, "rejected: ", tallies_.rejected, 6);
   add_by<StepDownReason>(counters, "stepped down: ", tallies_.stepped_down,
                          static_cast<std::size_t>(StepDownReason::asked) + 1);

@@ -42,6 +42,7 @@ enum class Type : std::uint8_t {
   change_reply = 39,
   data_request = 40,
   data_part = 41,
+  machine_report = 42,
 };
 
 struct Head {
@@ -106,6 +107,14 @@ void fields(auto& io, Of<ChangeReply> auto& body) {
 }
 void fields(auto& io, Of<DataRequest> auto& body) { io(body.tag, body.offset, body.max_bytes); }  // name: the tail
 void fields(auto& io, Of<DataPart> auto& body) { io(body.tag, body.size, body.gone); }            // bytes: the tail
+void fields(auto& io, Of<MachineReport::Digest> auto& digest) { io(digest.index, digest.method, digest.value); }
+void fields(auto& io, Of<MachineReport> auto& body) {
+  auto& facts = body.facts;
+  io(body.number, body.confirmed, body.wants_answer, facts.version, facts.is_applying);
+  fields(io, facts.check);
+  fields(io, facts.snapshot);
+  io(facts.restored_at, facts.wants_check_after, facts.differs_at, facts.held_at);
+}
 
 Type type_of(const VoteRequest&) { return Type::vote_request; }
 Type type_of(const VoteReply&) { return Type::vote_reply; }
@@ -126,6 +135,7 @@ Type type_of(const ChangeRequest&) { return Type::change_request; }
 Type type_of(const ChangeReply&) { return Type::change_reply; }
 Type type_of(const DataRequest&) { return Type::data_request; }
 Type type_of(const DataPart&) { return Type::data_part; }
+Type type_of(const MachineReport&) { return Type::machine_report; }
 
 // The bytes that a message has as its tail.
 auto& bytes_of(Of<ForwardRequest> auto& body) { return body.command; }
@@ -299,6 +309,7 @@ Result<PeerMessage> Decoder::message() {
     case Type::change_reply: return with<ChangeReply>();
     case Type::data_request: return with<DataRequest>();
     case Type::data_part: return with<DataPart>();
+    case Type::machine_report: return with<MachineReport>();
   }
   return corrupt("unknown type");
 }

@@ -35,7 +35,7 @@ enum class ErrorCode : std::uint8_t {
   wrong_cluster,      // data or peer of another cluster
   wrong_node,         // data or peer of another node or group
   wrong_incarnation,  // same node id, but another disk
-  wrong_version,      // a format this build cannot read
+  wrong_version,      // a format or machine version that some program lacks; for a command: not appended
   locked,             // another process holds the data directory
   exists,             // it exists already, or was done already
   not_found,

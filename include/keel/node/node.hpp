@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "keel/base/latency.hpp"
+#include "keel/node/state_check.hpp"
 #include "keel/port/executor.hpp"
 #include "keel/port/pilot.hpp"
 #include "keel/port/start.hpp"
@@ -120,6 +121,9 @@ struct NodeStatus {
   std::optional<Redundancy> redundancy = {};  // only a leader knows it
   Incarnation directory = {};                 // identifies this node's data: see Member::directory
   bool is_joining = false;                    // it waits for a leader to send it the log, and neither votes nor leads
+  std::optional<StateCheck> check = {};       // the latest comparison of the members' states since this node started
+  Index differs_at = {};  // the check that has found this node's state to differ: it serves no more. 0: none has
+  std::uint32_t machine_version = 1;  // of this node's program; the cluster's is in `members`
 };
 
 // How many entries of a leader's log this peer does not have yet, as far as the leader knows.
@@ -180,6 +184,15 @@ struct NodeOptions {
   std::optional<Start> start = {};
   // With `start`: somebody asks the cluster to let this node join, so until then it is normal that the members refuse it.
   bool asks_to_join = false;
+  // While this node leads, the members compare their states this often, if the log has grown. Less often if that would use more
+  // than a hundredth of the time. 0: only on request (`verify`).
+  Duration check_interval = std::chrono::minutes(5);
+  // The index of a command that crashes every replica; 0: none. The node stops applying before it. When a majority of the voters
+  // waits there, the leader records that in the log, and every member goes on after the command. See "Skip a command that
+  // crashes" in docs/state-machines.md.
+  Index skip_entry = {};
+  // To find that index: if set, commands are applied one at a time, and this is called before each.
+  std::function<void(Index)> before_command = {};
 };
 
 // Takes the replies to one received message, for transports that reply in place (RPC) instead of through
@@ -203,7 +216,7 @@ class Node final : private TransportReceiver {
  public:
   // Opens the log and starts the node. Errors: those of LogStore::open; `invalid` for invalid options, or if the state
   // machine is ahead of the log; those of SnapshotStore::open; `not_found` if the log is empty (see
-  // `bootstrap`); `failed` if a part throws. What is damaged is no error if other nodes can replace it (RepairStarted).
+  // `bootstrap`); `wrong_version` if the program is too old for the cluster; `failed` if a part throws. What is damaged is no error if other nodes can replace it (RepairStarted).
   // Otherwise: `corrupt`; `compacted` if the log starts after the state machine's next entry and there is no snapshot to
   // restore it from.
   //
@@ -273,6 +286,11 @@ class Node final : private TransportReceiver {
   // - `timed_out`, if the message says so: a new voter did not catch up.
   // Otherwise the change may still be completed: `timed_out` (also if the leader did not answer), `stopping`, `failed`.
   void change_members(std::vector<MemberChange> changes, ChangeOptions options, Completion<Index> done);
+
+  // Lets all members compare their states now. Works on any member. `done` gets the result when each has reported or does not
+  // answer, or after `timeout` with what is known then. Errors: `timed_out` (no member has finished), `wrong_version` (format
+  // level 1), `overloaded`, `stopping`, `failed`.
+  void verify(Duration timeout, Completion<StateCheck> done);
 
   // Replaces NodeOptions::contacts.
   void set_contacts(std::vector<Member> contacts);

@@ -45,10 +45,11 @@ struct StorageFull {
   bool full;
   std::uint64_t free_bytes;  // bytes that the log store can still take
 };
-// An entry of a kind that this build does not know. It stays in the log, but the state machine does not see it.
+// An entry of a kind that this build does not know, or a command that the cluster skips (NodeOptions::skip_entry). It stays in the log, but the state machine does not see it.
 struct EntrySkipped {
   Index index;
   EntryKind kind;
+  bool on_request = false;  // the cluster skips it
 };
 // This node ignores messages from that peer, because the peer belongs to another cluster or has lost votes and entries
 // that it had acknowledged. Reported once each time the peer starts.
@@ -97,12 +98,19 @@ struct LeftCluster {
   Index index;  // of the configuration without it, or of a later entry if it was away when it was removed
 };
 struct NodeStopped {};
+// A check has found that members have different states. Reported by every node, at each check until that is repaired.
+struct StatesDiffer {
+  Index index;    // of the check
+  NodeId member;  // differs from a majority of the voters; `nobody`: no state has a majority
+  bool
+      stops;  // that member stops serving. False if only hashes of snapshots were compared, which may differ for equal states
+};
 
 // Everything that a node reports.
 using NodeEvent =
     std::variant<RaftEvent, NodeStarted, LogTailCut, RepairStarted, RepairEnded, NodeFailed, MachineFailed, StorageFull,
                  EntrySkipped, PeerRefused, RefusedByPeer, ClockDiffers, OptionsWarning, SnapshotSaved,
-                 SnapshotRestored, SnapshotFailed, LeftCluster, NodeStopped, DataMissing>;
+                 SnapshotRestored, SnapshotFailed, LeftCluster, NodeStopped, DataMissing, StatesDiffer>;
 
 // One event of a node, with its place in the order of events.
 struct Event {

@@ -13,8 +13,9 @@ namespace keel {
 
 class SessionTable;
 
-// Bounds of a SessionMachine's table. They decide which sessions exist, and so which commands are applied: every replica
-// must have the same ones for the cluster's whole life. A snapshot that was saved with others is refused.
+// Bounds of a SessionMachine's table. They decide which sessions exist, and so which commands are applied, so they are part of
+// the replicated state: from format level 2 on, each new session brings the leader's limits into force on every replica. At
+// level 1 every replica must have the same ones.
 struct SessionLimits {
   std::uint64_t sessions = 10'000;  // above this, a new session replaces the one that was not used for the longest time
   // Of replies that clients still wait for. Above this, the sessions that were not used for the longest time are dropped.
@@ -58,6 +59,14 @@ class SessionMachine final : public StateMachine {
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
   void truncated(IndexRange range) override { inner_.truncated(range); }
   [[nodiscard]] bool frees_space(ByteView command) const override { return inner_.frees_space(command); }
+  [[nodiscard]] std::uint32_t machine_version() const override { return inner_.machine_version(); }
+  [[nodiscard]] std::uint32_t version_needed_for(ByteView command) const override {
+    return inner_.version_needed_for(command);
+  }
+  [[nodiscard]] std::optional<StateDigest> quick_digest() const override;
+  void compute_digest(Completion<StateDigest> done) override;
+  void use_format_level(std::uint32_t level) override { inner_.use_format_level(level); }
+  [[nodiscard]] std::string session_terms() const override;
 
  private:
   void go_on();

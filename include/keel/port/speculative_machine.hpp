@@ -29,7 +29,7 @@ class UndoableMachine : public SimpleMachine {
 // back, in `Replica::read` too. Effects outside of the state, such as a message that was sent, cannot be taken back.
 //
 // Commands that were in the log when the node started are executed when they are committed, and so are all commands inside a
-// SessionMachine. `execute` gets no context. To take a snapshot, the commands that are not committed are taken back and
+// SessionMachine. `execute` gets no context. To take a snapshot or a digest, the commands that are not committed are taken back and
 // executed again.
 class SpeculativeMachine final : public SimpleMachine {
  public:
@@ -44,6 +44,13 @@ class SpeculativeMachine final : public SimpleMachine {
   [[nodiscard]] std::optional<std::string> save() const override;
   bool load(std::string_view state) override;
   [[nodiscard]] bool frees_space(ByteView command) const override { return inner_.frees_space(command); }
+  [[nodiscard]] std::uint32_t machine_version() const override { return inner_.machine_version(); }
+  [[nodiscard]] std::uint32_t version_needed_for(ByteView command) const override {
+    return inner_.version_needed_for(command);
+  }
+  [[nodiscard]] std::optional<StateDigest> quick_digest() const override;
+  void compute_digest(Completion<StateDigest> done) override;
+  void use_format_level(std::uint32_t level) override { inner_.use_format_level(level); }
 
  private:
   // In the log, but not applied yet.
@@ -56,6 +63,8 @@ class SpeculativeMachine final : public SimpleMachine {
     std::optional<Reply> reply = {};  // once it is executed
   };
   void execute_early();
+  void undo_early() const;
+  void redo_early() const;
 
   UndoableMachine& inner_;
   std::deque<Early> early_;  // the first of them are executed, or all, or none

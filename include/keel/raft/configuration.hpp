@@ -94,6 +94,10 @@ struct Configuration {
   ClusterSettings settings = {};
   // The entry that last changed anything but the Records. Set by Raft from format level 2 on; otherwise 0.
   Index changed_at = {};
+  // The version of the state machine that all members have had (StateMachine::machine_version). Rises from format level 2 on.
+  std::uint32_t machine_version = 1;
+  // Commands that no member applies (NodeOptions::skip_entry), ascending: the latest `max_skipped_entries`.
+  std::vector<Index> skipped = {};
 
   [[nodiscard]] const Member* find(NodeId id) const;
   bool operator==(const Configuration&) const = default;
@@ -107,7 +111,9 @@ struct Records {
     Incarnation directory;
   };
   std::uint32_t format_level = 0;           // that the cluster was founded with; ignored unless it is higher
-  std::vector<Directory> directories = {};  // ignored below `format_with_directories`
+  std::vector<Directory> directories = {};  // like the rest, ignored below `format_with_directories`
+  std::uint32_t machine_version = 0;        // that all members have; ignored unless it is higher
+  Index skipped = {};                       // a command that no member may apply; 0: none
 };
 [[nodiscard]] Configuration with_records(Configuration configuration, const Records& records);
 
@@ -126,6 +132,7 @@ struct Genesis {
 [[nodiscard]] Genesis make_genesis(std::string cluster_name, std::vector<Member> members);
 
 inline constexpr std::size_t max_members = 64;
+inline constexpr std::size_t max_skipped_entries = 32;
 inline constexpr std::size_t max_name_bytes = 255;  // for a cluster name, an address or a member's data
 
 // Fails with `invalid` and says what is wrong (no voter, duplicate id, id 0, too many members, text too long, ...).

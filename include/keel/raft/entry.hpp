@@ -16,6 +16,7 @@ enum class EntryKind : std::uint8_t {
   configuration = 3,  // the members; in force as soon as it is appended (`Configuration`)
   command = 4,        // for the state machine
   session = 5,        // opens or closes a client session
+  check = 6,          // members compare their states at this entry; from format level 2 on
   application = 128,  // this value and above belong to the application
 };
 
@@ -23,7 +24,7 @@ enum class EntryKind : std::uint8_t {
 [[nodiscard]] constexpr bool is_for_raft(EntryKind kind) {
   return kind == EntryKind::genesis || kind == EntryKind::term_start || kind == EntryKind::configuration;
 }
-// Kinds that callers may submit and state machines receive. A kind that is neither this nor Raft's is from a later
+// Kinds that callers may submit and state machines receive. Any other kind but Raft's and `check` is from a later
 // version.
 [[nodiscard]] constexpr bool is_for_machine(EntryKind kind) {
   return kind == EntryKind::command || kind == EntryKind::session || kind >= EntryKind::application;

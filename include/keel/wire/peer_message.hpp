@@ -124,6 +124,39 @@ struct DataPart {
   bool operator==(const DataPart&) const = default;
 };
 
+// What a member tells the others about its state machine, from format level 2 on: see "Checks and versions" in
+// docs/architecture.md. Sent when it changes, and repeated to a member until that has confirmed it.
+struct MachineReport {
+  // A StateDigest, and the entry after which the sender's state had it. Index 0: there is none.
+  struct Digest {
+    Index index = {};
+    std::uint32_t method = 0;  // see `hash_of_snapshot` and `no_digest`
+    std::uint64_t value = 0;
+    bool operator==(const Digest&) const = default;
+  };
+  static constexpr std::uint32_t no_digest = 0;                   // the sender has passed the entry, but cannot tell
+  static constexpr std::uint32_t hash_of_snapshot = 0xffff'ffff;  // equal states may give different values
+
+  // The contents. An index is 0 where there is nothing to tell.
+  struct Facts {
+    std::uint32_t version = 1;     // StateMachine::machine_version
+    bool is_applying = true;       // false: the sender will reach no further check for now
+    Digest check = {};             // at the latest check that the sender has digested
+    Digest snapshot = {};          // of its newest snapshot
+    Index restored_at = {};        // it has passed this entry without looking for checks
+    Index wants_check_after = {};  // asks the leader for a check after this entry
+    Index differs_at = {};         // the check that has taken the sender out of service
+    Index held_at = {};            // it waits before this entry, which it is to skip
+    bool operator==(const Facts&) const = default;
+  };
+
+  std::uint64_t number = 0;     // rises with each change of the facts, within one start of the sender
+  std::uint64_t confirmed = 0;  // the last number that the sender has of the receiver
+  bool wants_answer = false;    // the receiver has not confirmed `number`
+  Facts facts = {};
+  bool operator==(const MachineReport&) const = default;
+};
+
 // Identifies the sender of a message, and the receiver as the sender knows it. Part of every message, so that the
 // receiving node can check it whatever transport delivered it: see "Identity" in docs/concepts.md.
 struct Sender {
@@ -146,7 +179,7 @@ struct PeerMessage {
   NodeId from;
   NodeId to;
   std::variant<Message, ForwardRequest, ForwardReply, Introduction, SnapshotOffer, SnapshotRequest, SnapshotPart,
-               ChangeRequest, ChangeReply, DataRequest, DataPart>
+               ChangeRequest, ChangeReply, DataRequest, DataPart, MachineReport>
       body;
   Sender sender = {};  // filled in by the node
   bool operator==(const PeerMessage&) const = default;

@@ -19,7 +19,7 @@ std::string_view name_of(const PeerMessage& message) {
   if (const Message* inner = protocol_of(message)) return keel::name_of(inner->body);
   constexpr std::array<std::string_view, std::variant_size_v<decltype(PeerMessage::body)>> names = {
       "Message",      "ForwardRequest", "ForwardReply", "Introduction", "SnapshotOffer", "SnapshotRequest",
-      "SnapshotPart", "ChangeRequest",  "ChangeReply",  "DataRequest",  "DataPart"};
+      "SnapshotPart", "ChangeRequest",  "ChangeReply",  "DataRequest",  "DataPart",      "MachineReport"};
   return names[message.body.index()];
 }
 
@@ -45,6 +45,10 @@ std::string short_form(const PeerMessage& message) {
            (part->gone
                 ? " gone"
                 : " from byte " + std::to_string(part->offset) + ", " + std::to_string(part->bytes.size()) + " bytes");
+  }
+  if (const auto* report = std::get_if<MachineReport>(&message.body)) {
+    return "Machine" + between + " version " + std::to_string(report->facts.version) + ", check " +
+           std::to_string(report->facts.check.index.value());
   }
   const std::string way = between + " tag ";
   if (const auto* request = std::get_if<ForwardRequest>(&message.body)) {

@@ -60,6 +60,7 @@ PeerMessage message_of(ChangeRequest body) { return {group, from, to, std::move(
 PeerMessage message_of(ChangeReply body) { return {group, from, to, std::move(body), sender}; }
 PeerMessage message_of(DataRequest body) { return {group, from, to, std::move(body), sender}; }
 PeerMessage message_of(DataPart body) { return {group, from, to, std::move(body), sender}; }
+PeerMessage message_of(MachineReport body) { return {group, from, to, body, sender}; }
 
 std::vector<Named<PeerMessage>> sample_messages() {
   const WallTime sample_clock(std::chrono::milliseconds(1'700'000'000'789));
@@ -103,6 +104,12 @@ std::vector<Named<PeerMessage>> sample_messages() {
       {"data_request", message_of(DataRequest{5005, 65536, 1024, payload_of("picture.png")})},
       {"data_part", message_of(DataPart{5005, 123456, false, payload_of("bytes")})},
       {"data_part_gone", message_of(DataPart{5006, 0, true, payload_of("")})},
+      {"machine_report",
+       message_of(MachineReport{
+           6006,
+           7007,
+           true,
+           {3, true, {Index(45), 1, 0xabc}, {Index(40), 2, 0xdef}, Index(30), Index(44), Index(20), Index(46)}})},
   };
 }
 

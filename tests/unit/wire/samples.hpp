@@ -50,6 +50,7 @@ using Bytes = std::vector<std::byte>;
 [[nodiscard]] PeerMessage message_of(ChangeReply body);
 [[nodiscard]] PeerMessage message_of(DataRequest body);
 [[nodiscard]] PeerMessage message_of(DataPart body);
+[[nodiscard]] PeerMessage message_of(MachineReport body);
 
 // At least one of each type, with all fields set to different values.
 [[nodiscard]] std::vector<Named<PeerMessage>> sample_messages();

@@ -18,6 +18,7 @@ const explain = {
   ChangeReply: 'The log position of the new members, or an error.',
   DataRequest: 'Asks for data that is kept outside the log.',
   DataPart: 'A part of the data, or the answer that it is not here.',
+  MachineReport: 'The version of the sender\'s state machine, and its digest at the latest check.',
   Introduction: 'A node identifies itself after a start, or to a peer that it has not met before.',
   crash: 'Power loss or a killed process: writes that were not durable may be lost.',
   start: 'The process starts.',

@@ -1,0 +1,58 @@
+#pragma once
+
+#include <map>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "keel/raft/configuration.hpp"
+#include "keel/wire/peer_message.hpp"
+
+namespace keel {
+
+using MachineFacts = MachineReport::Facts;
+
+// Keeps every member informed of the facts about every other member's state machine, with or without a leader. Facts are sent
+// when they change, and repeated to a member until that has confirmed them. While nothing changes, nothing is sent.
+class MachineReports {
+ public:
+  // `drawn` differs for each start, so that a confirmation of an earlier start's facts does not count.
+  explicit MachineReports(std::uint64_t drawn) : number_(drawn / 2 + 1) {}
+
+  // Sets this node's own facts.
+  void publish(const MachineFacts& facts);
+  // Says whom to inform. With `keep_others`, the facts of other nodes stay: a joining node does not know the members yet.
+  void set_members(const Configuration& configuration, NodeId self, bool keep_others);
+  // Returns whether the report has news.
+  bool receive(NodeId from, const Sender& sender, const MachineReport& report);
+  // The reports to send now. The first repetition comes after `pause`; later ones are rarer.
+  [[nodiscard]] std::vector<std::pair<NodeId, MachineReport>> take_due(Instant now, Duration pause);
+  [[nodiscard]] std::optional<Instant> next_deadline() const { return next_; }
+
+  [[nodiscard]] const MachineFacts& own() const { return own_; }
+  // What the directory that is this member has reported last; null if nothing.
+  [[nodiscard]] const MachineFacts* of(const Member& member) const;
+  // Whether the member has left several repetitions unanswered.
+  [[nodiscard]] bool is_silent(NodeId member) const;
+
+ private:
+  struct Peer {
+    Incarnation directory;     // that has sent `facts`; 0: none has
+    std::uint32_t start = 0;   // Run::count of that report
+    std::uint64_t number = 0;  // of that report
+    MachineFacts facts;
+    bool is_member = false;
+    bool has_ours = false;
+    bool wants_answer = false;
+    unsigned repetitions = 0;  // since its last report
+    Instant due{};             // of the next one
+  };
+
+  NodeId self_;
+  MachineFacts own_;
+  std::uint64_t number_;
+  std::map<NodeId, Peer> peers_;
+  std::optional<Instant> next_;
+};
+
+}  // namespace keel
