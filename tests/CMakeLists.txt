@@ -120,6 +120,9 @@ foreach(folder IN LISTS unit_folders)
     if(name MATCHES "^(storage|replica)$")
       list(APPEND links keel_sim)  # for its simulated disk
     endif()
+    if(name STREQUAL "lmdb")
+      list(APPEND links keel_node keel_transport)  # for a cluster on small logs
+    endif()
     keel_test(unit_${name} FROM ${sources} LINKS ${links})
   endif()
 endforeach()

@@ -1,22 +1,25 @@
 #pragma once
 
-#include <lmdb.h>
-
+#include <map>
+#include <memory>
 #include <optional>
 
 #include "keel/lmdb/lmdb_log_store.hpp"
-#include "storage/database/database.hpp"
+#include "lmdb/file.hpp"
 
 namespace keel {
 
-// A log in an LMDB file, which has two databases by name:
+// A log in an LMDB file of limited size.
 //
-//   keel_log      frames by index
-//   keel_state    values by name
+// LMDB can be full with most of its pages free: a large entry needs adjacent ones, freed pages can be reused only two commits
+// later, and even a removal needs some. So a transaction that does not fit is repeated in a copy of the file, without gaps and
+// without the entries that it removes. The copy replaces the file at the commit. A copy also gives free pages back to the disk.
 class LmdbDatabase final : public LogDatabase {
  public:
   explicit LmdbDatabase(LmdbOptions options) : options_(std::move(options)) {}
-  ~LmdbDatabase() override;
+  ~LmdbDatabase() override { drop_copy(); }
+  LmdbDatabase(const LmdbDatabase&) = delete;
+  LmdbDatabase& operator=(const LmdbDatabase&) = delete;
 
   [[nodiscard]] const std::filesystem::path& path() const override { return options_.file; }
   Result<bool> open() override;
@@ -34,21 +37,33 @@ class LmdbDatabase final : public LogDatabase {
   std::vector<std::byte> load(std::string_view name) override;
 
  private:
-  Result<void> create_file();
-  void open_file(const std::filesystem::path& file);
-  void close_file();
-  // Calls act(cursor, key, value) for each entry in this range until it returns false.
-  template <class Act>
-  void visit(IndexRange range, Act act);
-  bool check(int code);
+  // What the current transaction has done.
+  struct Changes {
+    std::vector<IndexRange> removed;
+    std::map<Index, std::vector<std::byte>> appended;  // and not removed again
+    std::map<std::string, std::vector<std::byte>> saved;
+  };
+
+  [[nodiscard]] LmdbFile& current() { return copy_ != nullptr ? *copy_ : *file_; }
+  [[nodiscard]] std::filesystem::path copy_path() const { return real_path_.string() + "-new"; }
+  [[nodiscard]] std::uint64_t free_page_bytes() const;
+  void check_change();
+  void check(int code);
+  void commit_current();
+  void continue_in_copy();
+  void replace_by_copy();
+  void drop_copy();
+  void release_pages();
 
   const LmdbOptions options_;
-  MDB_env* env_ = nullptr;
-  MDB_txn* transaction_ = nullptr;
-  MDB_dbi log_ = 0;
-  MDB_dbi state_ = 0;
-  bool has_changes_ = false;
-  std::uint64_t used_bytes_ = 0;  // after the last commit
+  std::filesystem::path real_path_;  // without symbolic links, which a copy must not replace
+  std::unique_ptr<LmdbFile> file_;
+  std::unique_ptr<LmdbFile> copy_;
+  Changes changes_;
+  bool may_copy_ = false;         // false once a further copy would be no smaller
+  LmdbFile::Usage usage_;         // after the last commit
+  std::uint64_t page_bytes_ = 0;  // likewise
+  std::uint64_t least_used_bytes_ = 0;
   std::optional<Error> error_;
 };
 

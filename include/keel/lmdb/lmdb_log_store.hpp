@@ -13,9 +13,9 @@ struct LmdbOptions {
   // Created at the first start in an existing directory. Beside it is a file with -lock in its name, which is locked while
   // the log is open.
   std::filesystem::path file;
-  // At least 16 MiB. It may be raised later. A third of it is certain to hold entries: LMDB stores whole pages, and reuses
-  // only what nothing has read or written lately. Compaction begins in time if snapshots are possible. Where they are not,
-  // or an entry is very large, a write can fail with `overloaded`: then raise this and start again.
+  // At least 16 MiB; it may be raised or lowered between starts. Of what is left after 1 MiB, 47 % is certain to hold entries,
+  // because LMDB stores whole pages. A node keeps NodeOptions::min_free_bytes of that in reserve, and refuses commands that do
+  // not fit until a snapshot has made room: so at 16 MiB, with the default reserve, the largest command has 3 MiB.
   std::uint64_t max_bytes = std::uint64_t{4} << 30;
 };
 
@@ -24,6 +24,11 @@ struct LmdbOptions {
 //   options.make_log = [](keel::Executor& executor, const keel::LogIdentity& owner) {
 //     return std::make_unique<keel::LmdbLogStore>(keel::LmdbOptions{.file = "data/log.mdb"}, executor, owner);
 //   };
+//
+// Space. When free pages are too scattered for a write, or the file should shrink, the store copies the log to a file with -new
+// in its name, which then replaces it. For that moment, the disk needs space for both.
+//
+// Other programs. Their readers do not hold back the log, and so may see pages that change. They must not write while it is open.
 //
 // Errors. `locked` if the log is in use, `invalid` if the file has data of others. Entries, votes and notes have checksums,
 // which `open` verifies by reading the whole log. LMDB's own pages have none: damage there is mostly found (`corrupt`), but
