@@ -1,152 +1,41 @@
 #include "rocksdb/database.hpp"
 
-#include <sys/stat.h>
+#include <rocksdb/convenience.h>
 
-#include <algorithm>
 #include <utility>
 
-#include <fmt/format.h>
-
+#include "rocksdb/keys.hpp"
 #include "rocksdb/snapshot.hpp"
 
 namespace keel {
 namespace {
 
-const std::string raft_family = "keel";
-
-std::string entry_key(Index index) {
-  std::string key = "e";
-  for (int shift = 56; shift >= 0; shift -= 8)
-    key += static_cast<char>(index.value() >> shift);
-  return key;
-}
-Index index_of(std::string_view key) {
-  std::uint64_t index = 0;
-  for (const char byte : key.substr(1))
-    index = index << 8 | static_cast<unsigned char>(byte);
-  return Index(index);
-}
+// A restore flushes the memtables at this size, whatever write_buffer_size allows.
+constexpr std::uint64_t restore_memtable_bytes = 16u << 20;
+constexpr std::uint64_t memtable_bytes_per_key = 48;
+// More entries than this are removed as a range. Many ranges would slow reads; many single keys need memory.
+constexpr std::uint64_t max_single_removals = 20'000;
 
 std::string_view text(ByteView bytes) { return {reinterpret_cast<const char*>(bytes.data()), bytes.size()}; }
 ByteView bytes(const rocksdb::Slice& slice) { return std::as_bytes(std::span(slice.data(), slice.size())); }
-
-// What RocksDB creates before CURRENT, which names the database's first manifest.
-bool may_precede_database(const std::string& name) {
-  return name == "LOCK" || name == "IDENTITY" || name.starts_with("LOG") || name == "MANIFEST-000001" ||
-         name.ends_with(".dbtmp");
-}
-
-Result<bool> is_empty(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family, const std::filesystem::path& path) {
-  const std::unique_ptr<rocksdb::Iterator> at(db.NewIterator({}, family));
-  at->SeekToFirst();
-  if (!at->status().ok()) return std::unexpected(error_of(at->status(), path));
-  return !at->Valid();
-}
-
-std::unexpected<Error> not_ours(const std::filesystem::path& path) {
-  return fail(ErrorCode::invalid, path.string() + " is a database without a log of Keel: use another directory");
-}
 
 }  // namespace
 
 // Damage in RocksDB's write-ahead log looks like an interrupted write; in its tables it is reported. If this fails, that log
 // still has everything.
 RocksdbDatabase::~RocksdbDatabase() {
-  if (open_ != nullptr && !error_) open_->db->Flush({}, open_->handles).PermitUncheckedError();
+  if (open_ != nullptr && !error_) open_->flush().PermitUncheckedError();
 }
 
 Result<bool> RocksdbDatabase::open() {
-  for (const std::string& name : options_.column_families) {
-    if (name == raft_family || name == rocksdb::kDefaultColumnFamilyName || name.empty())
-      return keel::fail(ErrorCode::invalid, fmt::format("'{}' cannot be a column family of the application", name));
-  }
-  if (auto checked = check_existing(); !checked) return std::unexpected(std::move(checked).error());
-  ::mkdir(options_.directory.c_str(), 0700);  // RocksDB would let everybody read it; it reports errors
-  if (auto connected = connect(); !connected) return std::unexpected(std::move(connected).error());
-  tables_.emplace(open_, pending_);
-  return is_empty(*open_->db, open_->raft, options_.directory);
-}
-
-// Refuses the data of others, and a database that lost the file from which it is found: RocksDB would begin a new one there.
-Result<void> RocksdbDatabase::check_existing() const {
-  const std::string path = options_.directory.string();
-  std::error_code none;
-  if (!std::filesystem::exists(options_.directory / "CURRENT", none)) {
-    for (const auto& each : std::filesystem::directory_iterator(options_.directory, none)) {
-      if (may_precede_database(each.path().filename().string())) continue;
-      return keel::fail(ErrorCode::invalid,
-                        fmt::format("{} has files, but not the file CURRENT of a RocksDB database: use another "
-                                    "directory or, if there was one, treat this node's data as lost "
-                                    "(docs/operating.md)",
-                                    path));
-    }
-    return {};
-  }
-  std::vector<std::string> found;
-  const auto listed = rocksdb::DB::ListColumnFamilies(options(), path, &found);
-  if (!listed.ok()) return std::unexpected(error_of(listed, options_.directory));
-  const bool is_ours = std::ranges::find(found, raft_family) != found.end();
-  for (const std::string& name : found) {
-    if (name == raft_family || name == rocksdb::kDefaultColumnFamilyName) continue;
-    if (!is_ours) return not_ours(options_.directory);
-    if (std::ranges::find(options_.column_families, name) != options_.column_families.end()) continue;
-    return keel::fail(
-        ErrorCode::invalid,
-        fmt::format("{} has the column family '{}': add it to RocksdbOptions::column_families", path, name));
-  }
-  if (is_ours) return {};
-
-  rocksdb::DB* db = nullptr;
-  const auto opened = rocksdb::DB::OpenForReadOnly(options(), path, &db);
-  const std::unique_ptr<rocksdb::DB> owned(db);
-  if (!opened.ok()) return std::unexpected(error_of(opened, options_.directory));
-  const auto empty = is_empty(*db, db->DefaultColumnFamily(), options_.directory);
-  if (!empty) return std::unexpected(empty.error());
-  return *empty ? Result<void>() : not_ours(options_.directory);  // or interrupted while it was created
-}
-
-rocksdb::Options RocksdbDatabase::options() const {
-  rocksdb::Options options;
-  options.info_log_level = rocksdb::WARN_LEVEL;
-  options.keep_log_file_num = 5;
-  options.stats_dump_period_sec = 0;
-  options.stats_persist_period_sec = 0;
-  if (options_.configure) options_.configure(options);
-  options.create_if_missing = true;
-  options.create_missing_column_families = true;
-  // A crash leaves a prefix of what was written. What is found is copied to other files, and synced there.
-  options.wal_recovery_mode = rocksdb::WALRecoveryMode::kPointInTimeRecovery;
-  options.avoid_flush_during_recovery = false;
-  options.manual_wal_flush = false;
-  options.recycle_log_file_num = 0;
-  options.max_bgerror_resume_count = 0;  // a failed sync is final (H50)
-  return options;
-}
-
-Result<void> RocksdbDatabase::connect() {
-  const rocksdb::Options all = options();
-  // Raft's comes first: a crash while they are created leaves no others without it.
-  std::vector<rocksdb::ColumnFamilyDescriptor> wanted{{rocksdb::kDefaultColumnFamilyName, all}, {raft_family, all}};
-  for (const std::string& name : options_.column_families)
-    wanted.emplace_back(name, all);
-  auto open = std::make_shared<OpenRocksdb>();
-  open->path = options_.directory;
-  rocksdb::DB* db = nullptr;
-  const auto opened = rocksdb::DB::Open(all, options_.directory.string(), wanted, &open->handles, &db);
-  if (!opened.ok()) {
-    Error error = error_of(opened, options_.directory);
-    if (error.message.contains("/LOCK")) {
-      error = {ErrorCode::locked, fmt::format("{}: the database is still open, in this or another program: close it",
-                                              options_.directory.string())};
-    }
-    return std::unexpected(std::move(error));
-  }
-  open->db.reset(db);
-  open->raft = open->handles[1];
-  for (std::size_t i = 0; i < options_.column_families.size(); ++i)
-    open->families.emplace(options_.column_families[i], open->handles[i + 2]);
-  open_ = std::move(open);
-  return {};
+  auto opened = open_rocksdb(options_);
+  if (!opened) return std::unexpected(std::move(opened).error());
+  open_ = std::move(*opened);
+  tables_.emplace(*open_, pending_);
+  space_.emplace(*open_);
+  const auto has_log = open_->has_keys({open_->raft, {}});
+  if (!has_log) return std::unexpected(has_log.error());
+  return !*has_log;
 }
 
 Result<void> RocksdbDatabase::status() const {
@@ -162,13 +51,22 @@ void RocksdbDatabase::check(const rocksdb::Status& status) {
 }
 
 // What the other face wrote before is synced too: it is earlier in the same write-ahead log.
-bool RocksdbDatabase::commit() {
-  if (error_ || pending_.GetWriteBatch()->Count() == 0) return false;
+bool RocksdbDatabase::commit() { return write_pending(face_ == Face::log); }
+
+bool RocksdbDatabase::write_pending(bool sync) {
+  rocksdb::WriteBatch& batch = *pending_.GetWriteBatch();
+  if (error_ || batch.Count() == 0) return false;
   rocksdb::WriteOptions options;
-  options.sync = face_ == Face::log;
-  check(open_->db->Write(options, pending_.GetWriteBatch()));
+  options.sync = sync;
+  check(open_->db->Write(options, &batch));
+  if (open_->is_restoring) restored_bytes_ += batch.GetDataSize() + batch.Count() * memtable_bytes_per_key;
+  if (restored_bytes_ >= restore_memtable_bytes && !error_) {
+    restored_bytes_ = 0;
+    check(open_->flush());
+  }
+  if (!error_) check(space_->written(batch.GetDataSize()));
   pending_.Clear();
-  return options.sync;
+  return sync;
 }
 
 void RocksdbDatabase::append(Index index, ByteView frame) {
@@ -181,6 +79,12 @@ std::uint64_t RocksdbDatabase::remove(IndexRange range) {
     removed += frame.size();
     return true;
   });
+  space_->count_removed_entries(removed);
+  if (range.last >= range.first + max_single_removals && !error_) {
+    // Reads do not see this before the commit. The log asks only for entries that it has.
+    check(pending_.GetWriteBatch()->DeleteRange(open_->raft, entry_key(range.first), entry_key(range.last.next())));
+    return removed;
+  }
   for (Index at = range.first; at <= range.last && !error_; ++at)
     check(pending_.Delete(open_->raft, entry_key(at)));
   return removed;
@@ -188,73 +92,97 @@ std::uint64_t RocksdbDatabase::remove(IndexRange range) {
 
 void RocksdbDatabase::scan(IndexRange range, const Take& take) {
   if (error_) return;
-  const std::string end = entry_key(range.last);
+  rocksdb::ReadOptions options;
+  options.fill_cache = false;
   const std::unique_ptr<rocksdb::Iterator> at(
-      pending_.NewIteratorWithBase(open_->raft, open_->db->NewIterator({}, open_->raft)));
-  for (at->Seek(entry_key(range.first)); at->Valid() && at->key().ToStringView() <= end; at->Next()) {
-    if (!take(index_of(at->key().ToStringView()), bytes(at->value()))) break;
+      pending_.NewIteratorWithBase(open_->raft, open_->db->NewIterator(options, open_->raft)));
+  for (at->Seek(entry_key(range.first)); at->Valid() && at->key().starts_with("e"); at->Next()) {
+    const Index index = index_of_key(at->key().ToStringView());
+    if (index > range.last || !take(index, bytes(at->value()))) break;
   }
   check(at->status());
 }
 
 void RocksdbDatabase::save(std::string_view name, ByteView value) {
-  if (!error_) check(pending_.Put(open_->raft, "s" + std::string(name), text(value)));
+  if (!error_) check(pending_.Put(open_->raft, value_key(name), text(value)));
 }
 
 std::vector<std::byte> RocksdbDatabase::load(std::string_view name) {
   if (error_) return {};
   std::string value;
-  const auto found = pending_.GetFromBatchAndDB(open_->db.get(), {}, open_->raft, "s" + std::string(name), &value);
+  const auto found = pending_.GetFromBatchAndDB(open_->db.get(), {}, open_->raft, value_key(name), &value);
   if (!found.IsNotFound()) check(found);
   const ByteView view = bytes(value);
   return {view.begin(), view.end()};
 }
 
 void RocksdbDatabase::erase(std::string_view name) {
-  if (!error_) check(pending_.Delete(open_->raft, "s" + std::string(name)));
+  if (!error_) check(pending_.Delete(open_->raft, value_key(name)));
 }
 
 std::vector<std::string> RocksdbDatabase::names(std::string_view prefix) {
   std::vector<std::string> names;
   if (error_) return names;
-  const std::string first = "s" + std::string(prefix);
+  const std::string first = value_key(prefix);
   const std::unique_ptr<rocksdb::Iterator> at(
       pending_.NewIteratorWithBase(open_->raft, open_->db->NewIterator({}, open_->raft)));
-  for (at->Seek(first); at->Valid() && at->key().starts_with(first); at->Next())
-    names.emplace_back(at->key().ToStringView().substr(1));
+  // In another order than that of the bytes, keys with one prefix need not be neighbours.
+  for (open_->is_bytewise ? at->Seek(first) : at->SeekToFirst(); at->Valid(); at->Next()) {
+    if (at->key().starts_with(first)) {
+      names.emplace_back(at->key().ToStringView().substr(1));
+    } else if (open_->is_bytewise) {
+      break;
+    }
+  }
   check(at->status());
   return names;
 }
 
 Reply RocksdbDatabase::run(const Command& command) {
+  if (error_) return {};
   const std::size_t before = pending_.GetDataSize();
   pending_.SetSavePoint();
+  tables_->begin(command.format_level);
   Result<Reply> reply = call([&] { return options_.execute(*tables_, command); });
-  if (auto used = tables_->take_status(); !used) {
-    if (used.error().code != ErrorCode::invalid) fail(used.error());  // other replicas may not have this error
-    reply = std::unexpected(std::move(used).error());
+  if (auto failure = tables_->end()) {
+    if (failure->is_local) fail(failure->error);
+    reply = std::unexpected(std::move(failure->error));
   }
+  if (error_) return {};
   // To undo costs as much as all commands of this round.
   const bool undo = !reply && pending_.GetDataSize() != before;
   check(undo ? pending_.RollbackToSavePoint() : pending_.PopSavePoint());
   return reply ? std::move(*reply) : std::move(reply.error().message);
 }
 
-void RocksdbDatabase::clear_families() {
-  commit();
-  rocksdb::WriteBatch batch;
-  for (const auto& [name, family] : open_->families) {
-    const std::unique_ptr<rocksdb::Iterator> at(open_->db->NewIterator({}, family));
-    at->SeekToLast();
-    check(at->status());
-    if (!at->Valid()) continue;
-    check(batch.DeleteRange(family, "", at->key()));
-    check(batch.Delete(family, at->key()));
+// Deleting files frees their space for the new state at once. That ignores snapshots, and is not undone by a crash: so nobody
+// may be reading, and what the transaction did before is synced first.
+void RocksdbDatabase::begin_restore() {
+  open_->is_restoring = true;
+  write_pending(true);
+  std::uint64_t readers = 1;
+  open_->db->GetIntProperty(rocksdb::DB::Properties::kNumSnapshots, &readers);
+  for (rocksdb::ColumnFamilyHandle* const family : open_->handles) {
+    if (family != open_->raft && !error_) clear(family, readers == 0);
   }
-  if (!error_) check(open_->db->Write({}, &batch));
+  write_pending(false);
 }
 
-std::unique_ptr<Dump> RocksdbDatabase::dump() { return std::make_unique<RocksdbDump>(open_); }
+void RocksdbDatabase::clear(rocksdb::ColumnFamilyHandle* family, bool may_delete_files) {
+  if (may_delete_files) check(rocksdb::DeleteFilesInRange(open_->db.get(), family, nullptr, nullptr));
+  const std::unique_ptr<rocksdb::Iterator> at(open_->db->NewIterator({}, family));
+  at->SeekToFirst();
+  if (at->Valid()) {
+    const std::string first = at->key().ToString();
+    at->SeekToLast();
+    if (at->Valid()) check(pending_.GetWriteBatch()->DeleteRange(family, first, at->key()));
+    if (at->Valid()) check(pending_.Delete(family, at->key()));
+  }
+  check(at->status());
+}
+
+std::unique_ptr<Dump> RocksdbDatabase::dump() { return std::make_unique<RocksdbDump>(open_, format_level()); }
 std::unique_ptr<Load> RocksdbDatabase::load_snapshot() { return std::make_unique<RocksdbLoad>(*this, *tables_); }
+std::unique_ptr<Digester> RocksdbDatabase::digester() { return std::make_unique<RocksdbDigester>(open_); }
 
 }  // namespace keel

@@ -1,14 +1,12 @@
 #pragma once
 
+#include "rocksdb/space.hpp"
 #include "rocksdb/tables.hpp"
 #include "storage/database/database.hpp"
 
 namespace keel {
 
-// The log, Raft's state and the application's state in one RocksDB database. Raft has the column family `keel`, with the keys
-//
-//   'e' and the index, highest byte first      an entry's frame
-//   's' and the name                           a value of Raft's state
+// The log, Raft's state and the application's state in one RocksDB database.
 class RocksdbDatabase final : public StateDatabase {
  public:
   explicit RocksdbDatabase(const RocksdbOptions& options) : options_(options) {}
@@ -23,7 +21,7 @@ class RocksdbDatabase final : public StateDatabase {
 
   void begin(Face face) override { face_ = face; }
   bool commit() override;
-  [[nodiscard]] Space space() const override { return disk_space(options_.directory / "CURRENT"); }
+  [[nodiscard]] Space space() const override { return space_->space(); }
 
   void append(Index index, ByteView frame) override;
   std::uint64_t remove(IndexRange range) override;
@@ -36,21 +34,26 @@ class RocksdbDatabase final : public StateDatabase {
   [[nodiscard]] std::vector<std::string> names(std::string_view prefix) override;
   [[nodiscard]] std::unique_ptr<Dump> dump() override;
   [[nodiscard]] std::unique_ptr<Load> load_snapshot() override;
+  [[nodiscard]] std::unique_ptr<Digester> digester() override;
+  [[nodiscard]] bool has_digest() const override { return true; }
 
-  // Deletes everything that the application has, after what the current transaction did before.
-  void clear_families();
+  // Deletes everything that the application has, after what the current transaction did before. Until `end_restore`, readers
+  // find nothing, and the memtables are kept small.
+  void begin_restore();
+  void end_restore() { open_->is_restoring = false; }
 
  private:
-  Result<void> check_existing() const;
-  [[nodiscard]] rocksdb::Options options() const;
-  Result<void> connect();
+  bool write_pending(bool sync);
+  void clear(rocksdb::ColumnFamilyHandle* family, bool may_delete_files);
   void check(const rocksdb::Status& status);
 
   const RocksdbOptions& options_;
   std::shared_ptr<OpenRocksdb> open_;
-  std::optional<RocksdbTables> tables_;
   rocksdb::WriteBatchWithIndex pending_{rocksdb::BytewiseComparator(), 0, true};
+  std::optional<RocksdbTables> tables_;
+  std::optional<RocksdbSpace> space_;
   Face face_ = Face::log;
+  std::uint64_t restored_bytes_ = 0;  // in the memtables
   std::optional<Error> error_;
 };
 

@@ -4,7 +4,7 @@
 
 namespace keel {
 
-RocksdbStore::RocksdbStore(RocksdbOptions options) : options_(std::move(options)) {}
+RocksdbStore::RocksdbStore(RocksdbOptions options) : DatabaseStore(options.versions), options_(std::move(options)) {}
 RocksdbStore::~RocksdbStore() = default;
 
 std::unique_ptr<StateDatabase> RocksdbStore::make_database() const {
@@ -14,7 +14,7 @@ std::unique_ptr<StateDatabase> RocksdbStore::make_database() const {
 std::unique_ptr<RocksdbReader> RocksdbStore::reader() {
   const auto open = std::static_pointer_cast<RocksdbDatabase>(database());
   if (open == nullptr || open->open_database() == nullptr) return nullptr;
-  return std::make_unique<RocksdbTables>(open->open_database());
+  return std::make_unique<RocksdbView>(open->open_database());
 }
 
 }  // namespace keel

@@ -31,7 +31,8 @@ class RocksdbReader {
   [[nodiscard]] virtual Pairs scan(std::string_view family, std::string_view from, std::string_view end,
                                    std::size_t max) = 0;
   // The first error of these calls, which find nothing after it. A command need not ask: after an error, nothing that it did
-  // counts. Errors: `invalid` (no such column family), `corrupt`, `io`.
+  // counts. Errors: `invalid` (no such column family; a key and value of 4 GiB), `corrupt`, `io`, and for a query
+  // `conflict` (a snapshot is replacing the state).
   [[nodiscard]] virtual Result<void> status() const = 0;
 };
 
@@ -46,7 +47,8 @@ class RocksdbBatch : public RocksdbReader {
 // store's own thread. Valid only during the call: the store commits what is in the batch, together with the applied index.
 //
 // A command that fails changes nothing, and its reply is the message of the error that this function returned or threw.
-// What it writes and returns must depend on the commands alone.
+// What it writes and returns must depend on the commands alone. If RocksDB fails in a call of the batch, this node stops,
+// whatever the function returns.
 using RocksdbCommand = std::function<Result<Reply>(RocksdbBatch& batch, const Command& command)>;
 
 // The database, and what to do with it.
@@ -54,13 +56,15 @@ struct RocksdbOptions {
   // The database's directory, created at the first start in an existing one. A place within a Replica's own directory is
   // good. Beside it is a file with -lock in its name, which is locked while the store is open.
   std::filesystem::path directory;
-  // The application's column families: the same on every replica. Later versions may add some, but not leave one out.
-  // `default` and `keel` are taken.
+  // The application's column families, in any order. Later versions may add some, but not leave one out. `default` and
+  // `keel` are taken. From format level 2 on, commands can also use families that are not listed, so replicas with different
+  // lists stay equal. At level 1 such a command fails, and the list must be the same on every replica.
   std::vector<std::string> column_families;
   RocksdbCommand execute;
-  // Changes RocksDB's options before the database is opened: memory, compression, threads. Those that durability depends on
-  // are set afterwards.
+  // Changes RocksDB's options before the database is opened: memory, compression, filters, threads. Replicas may differ in
+  // all but the comparator. Options that would change results or durability are ignored: docs/stores.md lists them.
   std::function<void(rocksdb::Options&)> configure = {};
+  StoreVersions versions = {};
 };
 
 // A state machine whose state is in column families of a RocksDB database, and the log store in the same database.
@@ -76,15 +80,16 @@ struct RocksdbOptions {
 // what was not committed is dropped. After a crash, damage in RocksDB's write-ahead log looks like an interrupted write,
 // and can cost acknowledged entries. Use WriteAheadLog where that matters more than one batch.
 //
-// Snapshots are streams of keys and values, and equal states give equal bytes. While one is saved, RocksDB keeps what is
-// overwritten.
+// Snapshots are streams of keys and values, and equal states give equal bytes; the digest is a hash of the same. While either
+// is computed, RocksDB keeps what is overwritten on the disk.
 class RocksdbStore final : public DatabaseStore {
  public:
   explicit RocksdbStore(RocksdbOptions options);
   ~RocksdbStore() override;
 
   // The state after the last applied command, for any thread; later commands do not change what it shows. Destroy it soon:
-  // RocksDB keeps what is overwritten meanwhile, and the database open. Null while the log is not open.
+  // RocksDB keeps what is overwritten meanwhile, and the database open. Null while the log is not open. Within a command,
+  // a reader shows what the command's batch shows.
   [[nodiscard]] std::unique_ptr<RocksdbReader> reader();
 
  private:

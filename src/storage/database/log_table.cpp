@@ -162,7 +162,7 @@ Result<std::vector<Entry>> LogTable::read(IndexRange range, std::size_t max_byte
   std::vector<Entry> found;
   std::size_t bytes = 0;
   Result<void> decoded;
-  db_.scan(range, [&](Index, ByteView frame) {
+  db_.scan({range.first, std::min(range.last, last_)}, [&](Index, ByteView frame) {
     auto entry = decode(frame);
     if (!entry) {
       decoded = std::unexpected(std::move(entry).error());

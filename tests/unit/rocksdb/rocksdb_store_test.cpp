@@ -71,10 +71,10 @@ TEST_F(RocksdbStoreTest, AFailedCommandChangesNothingAndAnswersItsError) {
   EXPECT_EQ(life_->run("1 2 30"), "no transfers today");
   reopen([](RocksdbBatch& bank, const Command&) -> Result<Reply> {
     bank.put("account", "1", "7");
-    bank.put("acount", "1", "7");
+    bank.put("keel", "1", "7");
     return "done";
   });
-  EXPECT_THAT(life_->run("typing error"), HasSubstr("no column family 'acount'"));
+  EXPECT_THAT(life_->run("a reserved name"), HasSubstr("no column family 'keel'"));
   EXPECT_EQ(life_->state(), "100 100 100 ");
 }
 
