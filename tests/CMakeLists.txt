@@ -212,7 +212,7 @@ endif()
 
 # libFuzzer follows what these do with an input. The core and the simulator have no parsers, and would only be slower.
 if(KEEL_FUZZ)
-  foreach(target keel_wire keel_port keel_storage keel_node keel_asio keel_client keel_replica app_keelkv)
+  foreach(target keel_wire keel_port keel_storage keel_sqlite keel_node keel_asio keel_client keel_replica app_keelkv)
     if(TARGET ${target})
       target_compile_options(${target} PRIVATE -fsanitize-coverage=inline-8bit-counters,pc-table
                              $<$<NOT:$<BOOL:${KEEL_QUICK_BUILD}>>:-fsanitize-coverage=trace-cmp>)

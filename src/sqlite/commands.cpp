@@ -1,87 +1,239 @@
 #include "sqlite/commands.hpp"
 
-#include <algorithm>
-#include <array>
+#include <vector>
 
 #include <fmt/format.h>
 
+#include "sqlite/catalog.hpp"
+
 namespace keel {
-namespace {
 
-// 1970-01-01 as a Julian day, in milliseconds.
-constexpr std::int64_t unix_epoch = 210'866'760'000'000;
-
-thread_local const Command* current_command = nullptr;
-
-int current_time(sqlite3_vfs* vfs, sqlite3_int64* now) {
-  if (current_command == nullptr) return sqlite3_vfs_find(nullptr)->xCurrentTimeInt64(vfs, now);
-  *now = unix_epoch + current_command->time().time_since_epoch().count();
-  return SQLITE_OK;
+void SqliteCommands::install(const std::function<void()>& prepare) {
+  world_.install();
+  errors_.install();
+  rowids_.install();
+  options_.note_own_limits();
+  prepare();
+  options_.note_defaults();
+  pragmas_.note_defaults();
 }
 
-// What a command must not do: it would end the transaction, change Raft's data, or give other results on other replicas.
-int authorize(void* is_running, int action, const char* first, const char* second, const char*, const char*) {
-  if (!*static_cast<const bool*>(is_running)) return SQLITE_OK;
-  const auto is_ours = [](const char* name) { return name != nullptr && sqlite3_strnicmp(name, "keel_", 5) == 0; };
-  switch (action) {
-    case SQLITE_SELECT:
-    case SQLITE_READ: return SQLITE_OK;
-    case SQLITE_TRANSACTION:
-    case SQLITE_ATTACH:
-    case SQLITE_DETACH: return SQLITE_DENY;
-    case SQLITE_FUNCTION: {
-      constexpr std::array<std::string_view, 3> varying{"random", "randomblob", "total_changes"};
-      return std::ranges::find(varying, std::string_view(second)) == varying.end() ? SQLITE_OK : SQLITE_DENY;
+void SqliteCommands::refresh() {
+  reload_schema();
+  pragmas_.load();
+  rowids_.scan();
+  if (level_ >= 2) level_ = 0;  // a rollback may have brought back TEMP objects of level 1
+}
+
+// The schema is like a command at index 0 and time 0. No older release has a result that it could disagree with.
+Result<void> SqliteCommands::run_schema(const std::string& sql) {
+  const Command command{.index = {},
+                        .term = {},
+                        .kind = EntryKind::command,
+                        .bytes = {},
+                        .envelope = {},
+                        .context = {},
+                        .version = 1,
+                        .format_level = 2};
+  const auto execute = [&](const Command&) -> Result<Reply> {
+    if (sqlite3_exec(db_.handle(), sql.c_str(), nullptr, nullptr, nullptr) == SQLITE_OK) return Reply();
+    return fail(ErrorCode::invalid, sqlite3_errmsg(db_.handle()));
+  };
+  is_schema_ = true;
+  Attempt result = attempt(command, execute, std::nullopt);
+  while (result.must_repeat && !result.lost_transaction)
+    result = attempt(command, execute, result.rowids);
+  is_schema_ = false;
+  if (!db_.ok() || result.reply) return db_.status();
+  return fail(ErrorCode::invalid,
+              fmt::format("{}: SqliteOptions::schema: {}", db_.name(), result.reply.error().message));
+}
+
+// RAISE(ROLLBACK) and its like end the whole transaction, and SQLite cannot be kept from it. Then the commands before run
+// again, and the one that failed keeps its reply. If they cannot be committed right away, the next such failure repeats them.
+Replies SqliteCommands::run(std::span<const Command> commands, const Execute& execute,
+                            const StateDatabase::CommitThrough& commit_through) {
+  struct Progress {
+    bool is_skipped = false;
+    std::optional<InsertedRowids> rowids;
+    std::optional<PragmaChanges> pragmas;  // after it; they outlast a failure
+  };
+  Replies replies(commands.size());
+  std::vector<Progress> progress(commands.size());
+  std::size_t committed = 0;
+  for (std::size_t next = 0; next < commands.size() && db_.ok();) {
+    Progress& known = progress[next];
+    if (!known.is_skipped) {
+      const PragmaChanges before = pragmas_.changes();
+      Attempt result = attempt(commands[next], execute, known.rowids);
+      if (result.must_repeat) {
+        known.rowids = result.rowids;
+        pragmas_.set(before);
+      } else {
+        replies[next] = result.reply ? std::move(*result.reply) : std::move(result.reply.error().message);
+        known.pragmas = known.pragmas.value_or(pragmas_.changes());
+        known.is_skipped = result.lost_transaction;
+      }
+      if (result.lost_transaction) {
+        db_.execute("ROLLBACK; BEGIN IMMEDIATE");
+        refresh();
+        next = committed;
+      }
+      if (result.must_repeat || result.lost_transaction) continue;
     }
-    default: return is_ours(first) || is_ours(second) ? SQLITE_DENY : SQLITE_OK;
+    if (known.pragmas != pragmas_.changes()) pragmas_.set(known.pragmas.value_or(PragmaChanges()));
+    const Index index = commands[next++].index;
+    if (known.is_skipped && commit_through && next < commands.size() && commands[next].index > index) {
+      commit_through(index);
+      committed = next;
+    }
   }
+  return replies;
 }
 
-}  // namespace
-
-const char* vfs_with_log_time() {
-  static sqlite3_vfs vfs = [] {
-    sqlite3_vfs copy = *sqlite3_vfs_find(nullptr);
-    copy.zName = "keel";
-    copy.xCurrentTimeInt64 = current_time;
-    return copy;
-  }();
-  sqlite3_vfs_register(&vfs, 0);
-  return vfs.zName;
-}
-
-void SqliteCommands::guard() {
-  db_.check(sqlite3_set_authorizer(db_.handle(), authorize, &is_running_));
-  // After a rollback by SQLite itself, nothing that the command does may count.
-  const auto veto = [](void* is_running) { return *static_cast<const bool*>(is_running) ? 1 : 0; };
-  sqlite3_commit_hook(db_.handle(), veto, &is_running_);
-}
-
-Reply SqliteCommands::run(const Command& command, const std::function<Result<Reply>()>& execute) {
+// Always ends in a transaction. If the first one was lost, the caller must roll that one back.
+SqliteCommands::Attempt SqliteCommands::attempt(const Command& command, const Execute& execute,
+                                                std::optional<InsertedRowids> earlier_rowids) {
+  use_level(command.format_level);
   begin_.with().run();
-  if (!db_.ok()) return {};
-  current_command = &command;
-  is_running_ = true;
-  Result<Reply> reply = execute();
-  is_running_ = false;
-  current_command = nullptr;
+  Attempt result;
+  if (!db_.ok()) return result;
+  const std::int64_t earlier_changes = sqlite3_total_changes64(db_.handle());
+  const CommandTraces traces = execute_guarded(command, execute, result);
+  if (!db_.ok()) return result;
 
-  db_.check_machine();
-  if (sqlite3_get_autocommit(db_.handle()) != 0) {
-    db_.fail(
-        {ErrorCode::failed, fmt::format("command {} rolled back the transaction, as ON CONFLICT ROLLBACK does: use "
-                                        "ABORT, which undoes only the command",
-                                        command.index.value())});
+  result.must_repeat = result.rowids && (!earlier_rowids || earlier_rowids->tables != result.rowids->tables);
+  if (result.rowids && result.rowids != earlier_rowids) {
+    result.reply = fail(ErrorCode::failed,
+                        "the table has the largest possible rowid, so SQLite would pick the next one at random: give "
+                        "the rowid, or delete that row");
   }
+  if (result.lost_transaction) {
+    db_.execute("BEGIN IMMEDIATE");
+  } else {
+    // A virtual table writes what it has buffered at the next savepoint, and a new one learns of no earlier one.
+    if (traces.changes_schema) db_.execute("SAVEPOINT keel_flush; RELEASE keel_flush");
+    if (result.reply) check_constraints(traces, earlier_changes, result.reply);
+    if (!result.reply) undo_.with().run();
+    end_.with().run();  // a virtual table may write now, and fail
+  }
+  if (auto error = db_.take_statement_error()) {
+    if (result.reply) result.reply = fail(ErrorCode::failed, std::move(*error));
+    result.lost_transaction = true;
+    db_.execute(sqlite3_get_autocommit(db_.handle()) != 0 ? "BEGIN IMMEDIATE" : "ROLLBACK; BEGIN IMMEDIATE");
+  }
+  tidy(traces, !result.reply);
+  return result;
+}
+
+CommandTraces SqliteCommands::execute_guarded(const Command& command, const Execute& execute, Attempt& result) {
+  world_.enter(command);
+  options_.enter();
+  rowids_.enter();
+  errors_.enter();
+  rules_.enter(is_schema_);
+  if (db_.ok()) result.reply = execute(command);
+  errors_.look();
+  const bool was_refused = errors_.last_error() == SQLITE_AUTH;
+  const bool went_on = errors_.went_on();
   db_.reset_statements();
-  // Such a constraint would fail only at the commit, with everything else in it.
+  errors_.look();
+  errors_.leave();
+  options_.leave();
+  CommandTraces traces = rules_.leave();
+  world_.leave();
+
+  db_.check_code(errors_.local_failure());
+  result.rowids = rowids_.inserted();
+  result.lost_transaction = sqlite3_get_autocommit(db_.handle()) != 0;
+  if (result.lost_transaction && !errors_.explains_rollback()) {
+    db_.fail(
+        {ErrorCode::failed,
+         fmt::format("{}: SQLite rolled back command {}, and its error was lost: return each error of SQLite at once",
+                     db_.name(), command.index.value())});
+  }
+  if (!result.reply && was_refused && !traces.refusal.empty()) result.reply.error().message += ": " + traces.refusal;
+  if (went_on || (result.reply && (result.lost_transaction || traces.abandons_migration)))
+    result.reply = fail(ErrorCode::failed, "a statement rolled back the command");
+  if (traces.sets_passing_pragma) db_.execute("PRAGMA query_only = OFF");
+  return traces;
+}
+
+// What SQLite would notice only at the commit, with everything else in it, or not at all.
+void SqliteCommands::check_constraints(const CommandTraces& traces, std::int64_t earlier_changes,
+                                       Result<Reply>& reply) {
   int unresolved = 0;
   int unused = 0;
   sqlite3_db_status(db_.handle(), SQLITE_DBSTATUS_DEFERRED_FKS, &unresolved, &unused, 0);
-  if (reply && unresolved != 0) reply = fail(ErrorCode::failed, "FOREIGN KEY constraint failed");
-  if (!reply) undo_.with().run();
-  end_.with().run();
-  return reply ? std::move(*reply) : std::move(reply.error().message);
+  if (unresolved != 0) reply = fail(ErrorCode::failed, "FOREIGN KEY constraint failed");
+  if (!reply || !traces.needs_attention()) return;
+
+  const bool has_new_schema = db_.number("PRAGMA schema_version") != schema_version_;
+  if (has_new_schema &&
+      db_.number("SELECT 1 FROM main.sqlite_schema AS s, pragma_foreign_key_list(s.name, 'main') AS k "
+                 "WHERE s.type = 'table' AND lower(k.\"table\") IN ('keel_log', 'keel_state')") != 0) {
+    reply = fail(ErrorCode::failed, "a foreign key cannot refer to Keel's tables, which differ between replicas");
+  }
+  if (!reply || !traces.suspends_foreign_keys || !options_.enforces_foreign_keys()) return;
+
+  if (traces.leaves_foreign_keys_off && !is_schema_ && !has_new_schema &&
+      sqlite3_total_changes64(db_.handle()) == earlier_changes) {
+    reply = fail(ErrorCode::failed,
+                 "PRAGMA foreign_keys = OFF ends with its command: put the whole migration into that command");
+    return;
+  }
+  Statement violations(db_, "SELECT min(\"table\") FROM pragma_foreign_key_check");
+  if (violations.with().next() && !violations.is_null(0)) {
+    reply =
+        fail(ErrorCode::failed, fmt::format("FOREIGN KEY constraint failed: the migration leaves rows of {} without "
+                                            "a parent",
+                                            violations.text(0)));
+  }
+}
+
+void SqliteCommands::tidy(const CommandTraces& traces, bool has_failed) {
+  if (traces.sets_replicated_pragma || pragmas_.were_configured()) pragmas_.capture();
+  if (!traces.needs_attention()) return;
+  if (traces.sets_passing_pragma) db_.execute("PRAGMA defer_foreign_keys = OFF");
+  const bool may_have_temporary = traces.changes_schema && sqlite3_txn_state(db_.handle(), "temp") == SQLITE_TXN_WRITE;
+  if (may_have_temporary && level_ >= 2) drop_temporary_objects();
+  if (may_have_temporary || traces.changes_statistics ||
+      (traces.changes_schema && (has_failed || db_.number("PRAGMA schema_version") != schema_version_))) {
+    reload_schema();
+    if (rowids_.knows_any()) rowids_.scan();  // a table may have another name now
+  }
+  rules_.install();  // so that a statement that the application has kept leaves its traces again
+}
+
+// At level 1 TEMP objects stay, because a program without `prepare` may create them once for each connection.
+void SqliteCommands::use_level(std::uint32_t level) {
+  if (std::exchange(level_, level) == level) return;
+  options_.use_level(level);
+  rules_.use_level(level);
+  if (level < 2) return;
+  drop_temporary_objects();
+  reload_schema();
+}
+
+// Virtual tables go first, and take the tables with their data along.
+void SqliteCommands::drop_temporary_objects() {
+  std::string drops;
+  Statement objects(db_,
+                    "SELECT type, name FROM temp.sqlite_schema WHERE type <> 'index' AND name NOT GLOB 'sqlite_*' "
+                    "ORDER BY rootpage <> 0, rowid");
+  objects.with();
+  while (objects.next())
+    drops += fmt::format("DROP {} IF EXISTS temp.{};", objects.text(0), quoted_name(objects.text(1)));
+  if (drops.empty()) return;
+  db_.turn(SQLITE_DBCONFIG_ENABLE_FKEY, false);
+  db_.execute(drops);
+  db_.turn(SQLITE_DBCONFIG_ENABLE_FKEY, options_.enforces_foreign_keys());
+}
+
+// A connection that has changed the schema or its statistics can plan queries in another way than one that has read them.
+void SqliteCommands::reload_schema() {
+  db_.execute("PRAGMA writable_schema = RESET; SELECT 1 FROM sqlite_schema LIMIT 0");
+  schema_version_ = db_.number("PRAGMA schema_version");
 }
 
 }  // namespace keel

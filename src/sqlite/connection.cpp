@@ -1,15 +1,17 @@
 #include "sqlite/connection.hpp"
 
+#include <thread>
+
 #include <fmt/format.h>
 
 namespace keel {
 namespace {
 
-// For how long another program, such as the sqlite3 shell, may hold a lock.
-constexpr int patience_ms = 5000;
+constexpr std::chrono::seconds usual_patience(5);
 
 Error error_of(int code, std::string_view file, std::string_view message) {
-  switch (code & 0xff) {
+  // Commands can make an index of FTS disagree with its content, alike on all replicas.
+  switch (code == SQLITE_CORRUPT_VTAB ? SQLITE_ERROR : code & 0xff) {
     case SQLITE_FULL:
       return {ErrorCode::overloaded, fmt::format("{}: no space left on the disk: free some and start again", file)};
     case SQLITE_CORRUPT:
@@ -17,7 +19,9 @@ Error error_of(int code, std::string_view file, std::string_view message) {
       return {ErrorCode::corrupt,
               fmt::format("{}: {}: treat this node's data as lost (docs/operating.md)", file, message)};
     case SQLITE_BUSY:
-      return {ErrorCode::locked, fmt::format("{}: another program has locked the database: end it", file)};
+      return {ErrorCode::locked,
+              fmt::format("{}: another program keeps the database locked: end it, or raise SqliteOptions::lock_timeout",
+                          file)};
     case SQLITE_ERROR:
     case SQLITE_ABORT:
     case SQLITE_LOCKED:  // by another statement of the same connection
@@ -36,15 +40,55 @@ bool is_error(int code) { return code != SQLITE_OK && code != SQLITE_ROW && code
 
 }  // namespace
 
+// A statement that the application has kept holds the connection open. It must not hold a lock too, or call back.
+Connection::~Connection() {
+  if (handle_ == nullptr) return;
+  sqlite3_set_authorizer(handle_, nullptr, nullptr);
+  sqlite3_update_hook(handle_, nullptr, nullptr);
+  sqlite3_busy_handler(handle_, nullptr, nullptr);
+  if (sqlite3_get_autocommit(handle_) == 0) sqlite3_exec(handle_, "ROLLBACK", nullptr, nullptr, nullptr);
+  sqlite3_close_v2(handle_);
+}
+
 Result<void> Connection::open(const std::filesystem::path& file, int flags, const char* vfs) {
   name_ = file.filename().string();
-  if (check(sqlite3_open_v2(file.c_str(), &handle_, flags | SQLITE_OPEN_NOMUTEX, vfs)))
-    check(sqlite3_busy_timeout(handle_, patience_ms));
+  if (check(sqlite3_open_v2(file.c_str(), &handle_, flags | SQLITE_OPEN_NOMUTEX, vfs))) wait_for_locks(usual_patience);
   return status();
 }
 
 void Connection::execute(const std::string& sql) {
   if (ok()) check(sqlite3_exec(handle_, sql.c_str(), nullptr, nullptr, nullptr));
+}
+
+std::int64_t Connection::number(const std::string& sql) {
+  Statement query(*this, sql);
+  return query.with().next() ? sqlite3_column_int64(query.handle(), 0) : 0;
+}
+
+bool Connection::is_on(int option) const {
+  int on = 0;
+  sqlite3_db_config(handle_, option, -1, &on);
+  return on != 0;
+}
+
+sqlite3_file* Connection::file(int which) const {
+  sqlite3_file* found = nullptr;
+  sqlite3_file_control(handle_, "main", which, static_cast<void*>(&found));
+  return found;
+}
+
+void Connection::wait_for_locks(std::chrono::milliseconds patience) {
+  patience_ = patience;
+  const auto wait = [](void* connection, int tries) {
+    Connection& self = *static_cast<Connection*>(connection);
+    const auto now = std::chrono::steady_clock::now();
+    if (tries == 0) self.waiting_since_ = now;
+    if (!self.may_wait_ || std::chrono::floor<std::chrono::milliseconds>(now - self.waiting_since_) >= self.patience_)
+      return 0;
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+    return 1;
+  };
+  sqlite3_busy_handler(handle_, wait, this);
 }
 
 void Connection::fail(Error error) {
@@ -53,19 +97,26 @@ void Connection::fail(Error error) {
 
 bool Connection::check(int code) {
   if (!is_error(code)) return true;
-  fail(error_of(code, name_, handle_ == nullptr ? sqlite3_errstr(code) : sqlite3_errmsg(handle_)));
+  if (handle_ == nullptr || sqlite3_errcode(handle_) != (code & 0xff)) return check_code(code);
+  fail(error_of(sqlite3_extended_errcode(handle_), name_, sqlite3_errmsg(handle_)));
   return false;
 }
 
-void Connection::check_machine() {
-  const int code = sqlite3_errcode(handle_);
-  if (is_error(code) && error_of(code, name_, "").code != ErrorCode::invalid) check(code);
+bool Connection::check_code(int code) {
+  if (is_error(code)) fail(error_of(code, name_, sqlite3_errstr(code)));
+  return !is_error(code);
 }
 
 Result<void> Connection::take_status() {
   Result<void> found = status();
   if (!found && found.error().code == ErrorCode::invalid) error_.reset();
   return found;
+}
+
+std::optional<std::string> Connection::take_statement_error() {
+  const Result<void> found = take_status();
+  if (found || !ok()) return std::nullopt;
+  return found.error().message.substr(name_.size() + std::string_view(": ").size());
 }
 
 void Connection::reset_statements() {
@@ -95,7 +146,10 @@ bool Statement::next() {
 
 ByteView Statement::bytes(int column) const {
   const void* const begin = sqlite3_column_blob(statement_, column);  // first: it may convert the value
-  return {static_cast<const std::byte*>(begin), static_cast<std::size_t>(sqlite3_column_bytes(statement_, column))};
+  if (begin != nullptr)
+    return {static_cast<const std::byte*>(begin), static_cast<std::size_t>(sqlite3_column_bytes(statement_, column))};
+  if (sqlite3_errcode(connection_.handle()) == SQLITE_NOMEM) connection_.check(SQLITE_NOMEM);
+  return {};
 }
 
 std::string Statement::text(int column) const {

@@ -2,6 +2,8 @@
 
 #include <sqlite3.h>
 
+#include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <filesystem>
 #include <optional>
@@ -19,7 +21,7 @@ namespace keel {
 class Connection {
  public:
   Connection() = default;
-  ~Connection() { sqlite3_close_v2(handle_); }
+  ~Connection();
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
 
@@ -27,6 +29,17 @@ class Connection {
   Result<void> open(const std::filesystem::path& file, int flags, const char* vfs = nullptr);
   // Runs statements that return nothing.
   void execute(const std::string& sql);
+  // The first column of the first row; 0 if there is none.
+  [[nodiscard]] std::int64_t number(const std::string& sql);
+  // One of the switches of sqlite3_db_config. A change makes SQLite compile all statements again.
+  [[nodiscard]] bool is_on(int option) const;
+  void turn(int option, bool on) { sqlite3_db_config(handle_, option, on ? 1 : 0, nullptr); }
+  // The file itself, or its write-ahead log. To open them again would drop this process's locks.
+  [[nodiscard]] sqlite3_file* file(int which = SQLITE_FCNTL_FILE_POINTER) const;
+
+  // For how long a statement waits for a lock that another program holds.
+  void wait_for_locks(std::chrono::milliseconds patience);
+  void stop_waiting() { may_wait_ = false; }  // on any thread
 
   [[nodiscard]] sqlite3* handle() const { return handle_; }
   [[nodiscard]] const std::string& name() const { return name_; }  // of the file
@@ -35,10 +48,12 @@ class Connection {
   void fail(Error error);
   // Keeps the error of a call of SQLite's, if `code` is one.
   bool check(int code);
-  // Keeps the latest error, if the machine is to blame for it and not the statement: its disk, its memory, damage.
-  void check_machine();
+  // The same for a code that is not the connection's latest: of a file, or of an earlier statement.
+  bool check_code(int code);
   // Forgets an error of a statement, and returns it.
   Result<void> take_status();
+  // The same, but only SQLite's message, which is equal on all replicas. Empty after any other error, or none.
+  std::optional<std::string> take_statement_error();
   // Resets the statements that somebody left unfinished.
   void reset_statements();
 
@@ -46,6 +61,9 @@ class Connection {
   sqlite3* handle_ = nullptr;
   std::string name_;
   std::optional<Error> error_;
+  std::chrono::milliseconds patience_{};
+  std::chrono::steady_clock::time_point waiting_since_;
+  std::atomic<bool> may_wait_ = true;
 };
 
 // A prepared statement, compiled at its first use.
@@ -77,6 +95,7 @@ class Statement {
   [[nodiscard]] std::uint64_t number(int column) const {
     return static_cast<std::uint64_t>(sqlite3_column_int64(statement_, column));
   }
+  [[nodiscard]] bool is_null(int column) const { return sqlite3_column_type(statement_, column) == SQLITE_NULL; }
   [[nodiscard]] ByteView bytes(int column) const;  // until the next row
   [[nodiscard]] std::string text(int column) const;
   [[nodiscard]] sqlite3_stmt* handle() const { return statement_; }

@@ -4,9 +4,32 @@
 
 #include <utility>
 
-#include "sqlite/dump.hpp"
+#include <fmt/format.h>
+
+#include "sqlite/digest.hpp"
 
 namespace keel {
+namespace {
+
+// It has no state that uses the connection, because it may be destroyed on any thread.
+class RecordsToRestore final : public Load {
+ public:
+  explicit RecordsToRestore(SqliteRestore& restore) : restore_(restore) {}
+  Result<void> begin() override { return restore_.begin(); }
+  Result<void> end() override {
+    const Result<void> whole = Load::end();
+    if (whole) return restore_.end();
+    restore_.clear();
+    return whole;
+  }
+
+ private:
+  Result<void> run(ByteView record) override { return restore_.take(record); }
+
+  SqliteRestore& restore_;
+};
+
+}  // namespace
 
 SqliteDatabase::~SqliteDatabase() {
   // After a failed sync the page cache may have lost what SQLite would copy to the database now (H50).
@@ -18,15 +41,47 @@ Result<bool> SqliteDatabase::open() {
   const int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE;
   if (auto opened = db_.open(options_.file, flags, vfs_with_log_time()); !opened)
     return std::unexpected(opened.error());
+  std::error_code ignored;
+  std::filesystem::remove(StagingDatabase::file_beside(options_.file), ignored);
+  db_.wait_for_locks(options_.lock_timeout);
+  db_.execute("PRAGMA journal_mode = WAL; PRAGMA foreign_keys = ON; PRAGMA journal_size_limit = 67108864");
+  if (db_.ok()) commands_.install([this] { prepare(db_); });
   db_.execute(
-      "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA wal_checkpoint(TRUNCATE); PRAGMA foreign_keys = ON;"
-      // A command then writes nothing to the disk before the commit, so a full disk cannot make it fail.
-      "PRAGMA cache_spill = OFF; PRAGMA temp_store = MEMORY; BEGIN IMMEDIATE");
+      "PRAGMA locking_mode = NORMAL; PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL;"
+      // A command then writes nothing to the disk before the commit, so lack of space cannot make it fail.
+      "PRAGMA cache_spill = OFF; PRAGMA temp_store = MEMORY; PRAGMA max_page_count = 2147483646");
+  make_durable();
+  begin(Face::log);
   const auto is_new = create_tables();
   if (!is_new) return is_new;
-  commands_.guard();
-  if (auto opened = reader_.open(options_.file, SQLITE_OPEN_READONLY); !opened) return std::unexpected(opened.error());
+  if (reader_.open(options_.file, SQLITE_OPEN_READONLY)) prepare(reader_);
+  if (auto opened = reader_.status(); !opened) return std::unexpected(opened.error());
   return is_new;
+}
+
+// What it wrote would not be replicated, and a TEMP table would carry rows from one command to the next.
+void SqliteDatabase::prepare(Connection& connection) {
+  if (!options_.prepare) return;
+  connection.execute("PRAGMA query_only = ON");
+  const Result<Reply> prepared = call([&]() -> Result<Reply> {
+    if (auto done = options_.prepare(connection.handle()); !done) return std::unexpected(std::move(done).error());
+    return Reply();
+  });
+  if (!prepared) {
+    connection.fail({prepared.error().code,
+                     fmt::format("{}: SqliteOptions::prepare: {}", connection.name(), prepared.error().message)});
+  }
+  connection.reset_statements();
+  connection.execute("PRAGMA query_only = OFF");
+}
+
+// A checkpoint syncs the write-ahead log only if it can copy something, which another program's reader may prevent.
+void SqliteDatabase::make_durable() {
+  db_.wait_for_locks({});
+  db_.execute("PRAGMA wal_checkpoint(TRUNCATE)");
+  if (!db_.ok()) return;
+  sqlite3_file* const log = db_.file(SQLITE_FCNTL_JOURNAL_POINTER);
+  if (log != nullptr && log->pMethods != nullptr) db_.check_code(log->pMethods->xSync(log, SQLITE_SYNC_NORMAL));
 }
 
 // False if they exist.
@@ -38,11 +93,10 @@ Result<bool> SqliteDatabase::create_tables() {
   tables.reset();
   if (found && !is_empty && !is_ours)
     return keel::fail(ErrorCode::invalid, db_.name() + " has tables but no log of Keel: use another file");
-  if (is_empty) {
-    db_.execute(
-        "CREATE TABLE keel_log(position INTEGER PRIMARY KEY, frame BLOB NOT NULL) STRICT;"
-        "CREATE TABLE keel_state(name TEXT PRIMARY KEY, value BLOB NOT NULL) STRICT, WITHOUT ROWID;");
-    db_.execute(options_.schema);
+  if (is_empty) db_.execute(keel_tables_sql);
+  if (db_.ok()) commands_.refresh();
+  if (is_empty && db_.ok()) {
+    if (auto created = commands_.run_schema(options_.schema); !created) db_.fail(std::move(created).error());
   }
   if (auto done = db_.status(); !done) return std::unexpected(std::move(done).error());
   return is_empty;
@@ -56,12 +110,15 @@ sqlite3* SqliteDatabase::reader() {
 void SqliteDatabase::begin(Face face) {
   if (std::exchange(face_, face) != face)
     db_.execute(face == Face::log ? "PRAGMA synchronous = FULL" : "PRAGMA synchronous = NORMAL");
-  db_.execute("BEGIN");
+  // The lock is taken now, because SQLite cannot wait for it in a transaction that has read.
+  db_.wait_for_locks(options_.lock_timeout);  // a command may have set another way to wait
+  begin_.with().run();
+  earlier_changes_ = sqlite3_total_changes64(db_.handle());
 }
 
 bool SqliteDatabase::commit() {
-  const bool syncs = face_ == Face::log && sqlite3_txn_state(db_.handle(), "main") == SQLITE_TXN_WRITE;
-  db_.execute("COMMIT");
+  const bool syncs = face_ == Face::log && sqlite3_total_changes64(db_.handle()) != earlier_changes_;
+  commit_.with().run();
   return syncs;
 }
 
@@ -98,11 +155,19 @@ std::vector<std::string> SqliteDatabase::names(std::string_view prefix) {
   return names;
 }
 
-Reply SqliteDatabase::run(const Command& command) {
-  return commands_.run(command, [&] { return call([&] { return options_.execute(db_.handle(), command); }); });
+Replies SqliteDatabase::run_batch(std::span<const Command> commands, const CommitThrough& commit_through) {
+  const auto execute = [this](const Command& command) {
+    return call([&] { return options_.execute(db_.handle(), command); });
+  };
+  return commands_.run(commands, execute, commit_through);
 }
 
-std::unique_ptr<Dump> SqliteDatabase::dump() { return std::make_unique<SqlDump>(options_.file); }
-std::unique_ptr<Load> SqliteDatabase::load_snapshot() { return std::make_unique<SqlLoad>(db_); }
+std::unique_ptr<Dump> SqliteDatabase::dump() {
+  if (format_level() < 2) return std::make_unique<SqlDump>(options_.file, commands_.pragmas());
+  return std::make_unique<PageDump>(options_.file, commands_.pragmas().changes());
+}
+
+std::unique_ptr<Load> SqliteDatabase::load_snapshot() { return std::make_unique<RecordsToRestore>(restore_); }
+std::unique_ptr<Digester> SqliteDatabase::digester() { return std::make_unique<SqliteDigester>(options_.file); }
 
 }  // namespace keel

@@ -3,6 +3,7 @@
 #include "keel/sqlite/sqlite_store.hpp"
 #include "sqlite/commands.hpp"
 #include "sqlite/connection.hpp"
+#include "sqlite/restore.hpp"
 #include "storage/database/database.hpp"
 
 namespace keel {
@@ -23,6 +24,7 @@ class SqliteDatabase final : public StateDatabase {
   Result<bool> open() override;
   [[nodiscard]] Result<void> status() const override { return db_.status(); }
   void fail(Error error) override { db_.fail(std::move(error)); }
+  void stop_waiting() override { db_.stop_waiting(); }
 
   void begin(Face face) override;
   bool commit() override;
@@ -34,25 +36,34 @@ class SqliteDatabase final : public StateDatabase {
   void save(std::string_view name, ByteView value) override { save_.with(name, value).run(); }
   std::vector<std::byte> load(std::string_view name) override;
 
-  [[nodiscard]] Reply run(const Command& command) override;
+  [[nodiscard]] Reply run(const Command& command) override { return run_batch({&command, 1}, {}).front(); }
+  [[nodiscard]] Replies run_batch(std::span<const Command> commands, const CommitThrough& commit_through) override;
   void erase(std::string_view name) override { erase_.with(name).run(); }
   [[nodiscard]] std::vector<std::string> names(std::string_view prefix) override;
   [[nodiscard]] std::unique_ptr<Dump> dump() override;
   [[nodiscard]] std::unique_ptr<Load> load_snapshot() override;
+  [[nodiscard]] std::unique_ptr<Digester> digester() override;
+  [[nodiscard]] bool has_digest() const override { return true; }
 
  private:
+  void prepare(Connection& connection);
+  void make_durable();
   Result<bool> create_tables();
 
   const SqliteOptions& options_;
   Connection db_;
   SqliteCommands commands_{db_};
+  SqliteRestore restore_{db_, commands_, options_.file};
   Face face_ = Face::log;
+  std::int64_t earlier_changes_ = 0;  // before this transaction
   Connection reader_;
 
+  Statement begin_{db_, "BEGIN IMMEDIATE"};
+  Statement commit_{db_, "COMMIT"};
   Statement save_{db_, "INSERT OR REPLACE INTO keel_state VALUES(?, ?)"};
   Statement load_{db_, "SELECT value FROM keel_state WHERE name = ?"};
   Statement erase_{db_, "DELETE FROM keel_state WHERE name = ?"};
-  Statement names_{db_, "SELECT name FROM keel_state WHERE name BETWEEN ? AND ?"};
+  Statement names_{db_, "SELECT name FROM keel_state WHERE name BETWEEN ? AND ? ORDER BY name"};
   Statement append_{db_, "INSERT INTO keel_log VALUES(?, ?)"};
   Statement remove_{db_, "DELETE FROM keel_log WHERE position BETWEEN ? AND ? RETURNING length(frame)"};
   Statement scan_{db_, "SELECT position, frame FROM keel_log WHERE position BETWEEN ? AND ? ORDER BY position"};

@@ -1,25 +1,30 @@
 #include "sqlite/dump.hpp"
 
-#include <algorithm>
+#include <array>
 #include <bit>
 
 #include <fmt/format.h>
 
+#include "sqlite/catalog.hpp"
 #include "storage/fields.hpp"
 
 namespace keel {
 namespace {
 
-// The application's tables and views.
-constexpr const char* own_tables =
-    "SELECT name, type, wr FROM pragma_table_list WHERE schema = 'main' AND name NOT GLOB 'sqlite_*' "
-    "AND name NOT GLOB 'keel_*' AND type <> 'shadow' ORDER BY name";
+constexpr std::string_view ignore_checks = "PRAGMA ignore_check_constraints = 1";
+constexpr std::string_view enforce_checks = "PRAGMA ignore_check_constraints = 0";
+constexpr std::string_view clear_sequences = "DELETE FROM sqlite_sequence";
+// Only in these ways does SQLite create its own tables.
+constexpr std::array create_sequences{"CREATE TABLE keel_sequence(id INTEGER PRIMARY KEY AUTOINCREMENT)",
+                                      "DROP TABLE keel_sequence"};
+constexpr const char* load_statistics = "ANALYZE sqlite_schema";
 
-std::string in_quotes(std::string_view name) {
-  std::string text = "\"";
-  for (const char c : name)
-    text += c == '"' ? std::string("\"\"") : std::string(1, c);
-  return text + "\"";
+Error needs_level_2(std::string_view why) {
+  return {
+      ErrorCode::wrong_version,
+      fmt::format("at format level 1 a snapshot is a list of SQL statements, which cannot rebuild this database ({}); "
+                  "the log grows until you upgrade all members and raise the format level (docs/compatibility.md)",
+                  why)};
 }
 
 void put_value(FieldWriter& out, sqlite3_stmt* row, int column) {
@@ -51,57 +56,84 @@ int bind_value(FieldReader& in, sqlite3_stmt* statement, int at) {
 
 }  // namespace
 
-SqlDump::SqlDump(const std::filesystem::path& file) : status_(db_.open(file, SQLITE_OPEN_READONLY)) {
+SqlDump::SqlDump(const std::filesystem::path& file, const ReplicatedPragmas& pragmas)
+    : status_(db_.open(file, SQLITE_OPEN_READONLY)) {
   db_.execute("BEGIN");
-  plan();
+  plan(pragmas);
+  if (status_ && db_.ok()) try_statements();
 }
 
-// Rows come before indexes, which are built faster then, and before triggers, which must not see them.
-void SqlDump::plan() {
-  Statement version(db_, "SELECT user_version FROM pragma_user_version");
-  if (version.with().next()) steps_.push_back({fmt::format("PRAGMA user_version = {}", version.number(0)), {}});
-  version.reset();
+// In the order of creation, in which triggers fire and indexes are considered. Rows follow their table at once, so no trigger
+// sees them.
+void SqlDump::plan(const ReplicatedPragmas& pragmas) {
+  for (const char* const pragma : {"user_version", "application_id"})
+    add(fmt::format("PRAGMA {} = {}", pragma, db_.number(fmt::format("PRAGMA {}", pragma))));
+  for (std::string& statement : pragmas.statements())
+    add(std::move(statement));
 
-  Statement tables(db_, own_tables);
-  tables.with();
-  while (tables.next()) {
-    if (tables.text(1) == "virtual" && status_) {
-      status_ = fail(ErrorCode::unsupported, "a snapshot cannot contain the virtual table " + tables.text(0));
+  bool has_sequences = false;
+  bool has_statistics = false;
+  for (const SchemaObject& object : application_objects(db_)) {
+    if (object.is_virtual_table()) {
+      status_ = std::unexpected(needs_level_2(object.name + " is a virtual table"));
+      return;
     }
-    if (tables.text(1) == "table") plan_table(tables.text(0), tables.number(2) == 0);
+    if (object.name == "sqlite_sequence") {
+      has_sequences = true;
+      for (const char* const statement : create_sequences)
+        add(statement);
+    } else if (object.name == "sqlite_stat1") {
+      has_statistics = true;
+      add(load_statistics);
+    } else if (!object.name.starts_with("sqlite_")) {
+      add(object.sql);
+      // A row has passed its checks when it was written, which it need not do at another time.
+      const bool suspends_checks = object.is_stored_table() && !pragmas.ignores_checks() &&
+                                   sqlite3_strlike("%check%", object.sql.c_str(), 0) == 0;
+      if (suspends_checks) add(std::string(ignore_checks));
+      if (object.is_stored_table()) plan_rows(object.name);
+      if (suspends_checks) add(std::string(enforce_checks));
+    }
   }
-  Statement sequence(db_, "SELECT 1 FROM sqlite_schema WHERE name = 'sqlite_sequence'");  // of AUTOINCREMENT
-  if (sequence.with().next()) {
-    steps_.push_back({"DELETE FROM sqlite_sequence", {}});
-    steps_.push_back({"INSERT INTO sqlite_sequence VALUES(?, ?)", "SELECT * FROM sqlite_sequence ORDER BY name"});
+  if (has_sequences) {
+    add(std::string(clear_sequences));
+    plan_rows("sqlite_sequence");
   }
-  sequence.reset();
-
-  Statement others(db_,
-                   "SELECT sql FROM sqlite_schema WHERE type <> 'table' AND sql IS NOT NULL "
-                   "ORDER BY type = 'trigger', type, name");
-  others.with();
-  while (others.next())
-    steps_.push_back({others.text(0), {}});
+  if (has_statistics) {
+    add("DELETE FROM sqlite_stat1");
+    plan_rows("sqlite_stat1");
+    add(load_statistics);
+  }
 }
 
 // Rowids are kept, because the next one depends on them.
-void SqlDump::plan_table(const std::string& name, bool has_rowid) {
-  Statement schema(db_, "SELECT sql FROM sqlite_schema WHERE type = 'table' AND name = ?");
-  if (schema.with(std::string_view(name)).next()) steps_.push_back({schema.text(0), {}});
-  schema.reset();
-
-  std::string columns = has_rowid ? "_rowid_" : "";
-  std::string parameters = has_rowid ? "?" : "";
-  Statement names(db_, "SELECT name FROM pragma_table_info(?) ORDER BY cid");  // without generated columns
-  names.with(std::string_view(name));
-  while (names.next()) {
-    columns += (columns.empty() ? "" : ", ") + in_quotes(names.text(0));
+void SqlDump::plan_rows(const std::string& name) {
+  const TableColumns stored = columns_of(db_, name);
+  std::string columns = stored.rowid;
+  std::string parameters = columns.empty() ? "" : "?";
+  for (const std::string& column : stored.names) {
+    columns += (columns.empty() ? "" : ", ") + quoted_name(column);
     parameters += parameters.empty() ? "?" : ", ?";
   }
-  const std::string table = in_quotes(name);
+  const std::string table = quoted_name(name);
   steps_.push_back({fmt::format("INSERT INTO {}({}) VALUES({})", table, columns, parameters),
                     fmt::format("SELECT {} FROM {} NOT INDEXED", columns, table)});  // in the order of the key
+}
+
+// An older release loads the snapshot before the application has added its functions and collations. A snapshot that it
+// could not load must not replace the log.
+void SqlDump::try_statements() {
+  Connection trial;
+  (void)trial.open(":memory:", SQLITE_OPEN_READWRITE);  // the connection keeps the error
+  for (const Step& step : steps_) {
+    if (step.rows.empty()) {
+      trial.execute(step.sql);
+    } else {
+      Statement(trial, step.sql).with();
+    }
+  }
+  const auto refusal = trial.take_statement_error();
+  status_ = refusal ? std::unexpected(needs_level_2(*refusal)) : trial.status();
 }
 
 bool SqlDump::write_more() {
@@ -134,29 +166,17 @@ void SqlDump::write_record(const std::string& sql, sqlite3_stmt* row) {
   });
 }
 
-Result<void> SqlLoad::begin() {
-  std::vector<std::string> drops;
-  Statement tables(db_, own_tables);
-  tables.with();
-  while (tables.next())
-    drops.push_back(fmt::format("DROP {} {}", tables.text(1) == "view" ? "VIEW" : "TABLE", in_quotes(tables.text(0))));
-  sqlite3_db_config(db_.handle(), SQLITE_DBCONFIG_ENABLE_FKEY, 0, nullptr);
-  for (const std::string& drop : drops)
-    db_.execute(drop);
-  sqlite3_db_config(db_.handle(), SQLITE_DBCONFIG_ENABLE_FKEY, 1, nullptr);
-  return status();
+// A row may come before its parent, and need not pass a check that uses the time.
+SqlLoad::SqlLoad(Connection& db, bool ignores_checks)
+    : db_(db), enforces_foreign_keys_(db.is_on(SQLITE_DBCONFIG_ENABLE_FKEY)), ignores_checks_(ignores_checks) {
+  db_.turn(SQLITE_DBCONFIG_ENABLE_FKEY, false);
+  db_.execute(std::string(ignore_checks));
 }
 
-Result<void> SqlLoad::take(ByteView piece) {
-  sqlite3_db_config(db_.handle(), SQLITE_DBCONFIG_ENABLE_FKEY, 0, nullptr);  // a row may come before its parent
-  auto taken = Load::take(piece);
-  sqlite3_db_config(db_.handle(), SQLITE_DBCONFIG_ENABLE_FKEY, 1, nullptr);
-  return taken;
-}
-
-Result<void> SqlLoad::end() {
-  statement_.reset();
-  return Load::end();
+SqlLoad::~SqlLoad() {
+  db_.turn(SQLITE_DBCONFIG_ENABLE_FKEY, enforces_foreign_keys_);
+  db_.check(
+      sqlite3_exec(db_.handle(), (ignores_checks_ ? ignore_checks : enforce_checks).data(), nullptr, nullptr, nullptr));
 }
 
 // SQL that does not work here is the snapshot's fault, and no reason to stop.
@@ -168,16 +188,24 @@ Result<void> SqlLoad::status() {
 
 Result<void> SqlLoad::run(ByteView record) {
   FieldReader in(record);
-  const ByteView sql = in.bytes(in.take<std::uint32_t>());
-  if (!sql.empty()) {
-    statement_ = std::make_unique<Statement>(db_, std::string(reinterpret_cast<const char*>(sql.data()), sql.size()));
+  const ByteView bytes = in.bytes(in.take<std::uint32_t>());
+  const std::string_view sql(reinterpret_cast<const char*>(bytes.data()), bytes.size());
+  if (sql == ignore_checks || sql == enforce_checks) {
+    ignores_checks_ = sql == ignore_checks;
+    return {};
   }
+  if (sql == clear_sequences) {  // older releases say this even if the last table with AUTOINCREMENT was dropped
+    for (const char* const statement : create_sequences)
+      db_.execute(statement);
+  }
+  if (!sql.empty()) statement_ = std::make_unique<Statement>(db_, std::string(sql));
   in.require(statement_ != nullptr);
   if (!in.ok()) {
     db_.check(SQLITE_MISMATCH);
     return status();
   }
   statement_->with();
+  if (db_.ok() && statement_->handle() == nullptr) db_.check_code(SQLITE_MISMATCH);
   for (int at = 1; db_.ok() && in.left() > 0; ++at)
     db_.check(in.ok() ? bind_value(in, statement_->handle(), at) : SQLITE_MISMATCH);
   statement_->run();

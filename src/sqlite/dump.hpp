@@ -6,16 +6,16 @@
 #include <vector>
 
 #include "sqlite/connection.hpp"
+#include "sqlite/settings.hpp"
 #include "storage/database/snapshot_records.hpp"
 
-// A snapshot of the application's tables: SQL statements with parameters, to be run in order. Equal tables give equal bytes,
-// whatever their pages look like. docs/formats-storage.md describes the bytes.
+// The snapshot of format level 1: SQL statements with parameters, to be run in order. docs/formats-storage.md describes the bytes.
 namespace keel {
 
 class SqlDump final : public Dump {
  public:
-  // Errors: `unsupported` (a virtual table), and those of the database.
-  explicit SqlDump(const std::filesystem::path& file);
+  // Errors: `wrong_version` (statements cannot rebuild this database), and those of the database.
+  SqlDump(const std::filesystem::path& file, const ReplicatedPragmas& pragmas);
 
  private:
   // Rows to copy, or a statement that only has to run.
@@ -23,8 +23,10 @@ class SqlDump final : public Dump {
     std::string sql;
     std::string rows;  // the SELECT that returns the parameters of `sql`
   };
-  void plan();
-  void plan_table(const std::string& name, bool has_rowid);
+  void plan(const ReplicatedPragmas& pragmas);
+  void plan_rows(const std::string& name);
+  void add(std::string sql) { steps_.push_back({std::move(sql), {}}); }
+  void try_statements();
   bool write_more() override;
   void write_record(const std::string& sql, sqlite3_stmt* row);
   [[nodiscard]] Result<void> status() const override { return status_ ? db_.status() : status_; }
@@ -35,18 +37,22 @@ class SqlDump final : public Dump {
   std::unique_ptr<Statement> rows_;  // of the first step
 };
 
-class SqlLoad final : public Load {
+// Runs such statements on a database that has only Keel's tables. While it exists, the connection is not fit for commands.
+class SqlLoad {
  public:
-  explicit SqlLoad(Connection& db) : db_(db) {}
-  Result<void> begin() override;
-  Result<void> take(ByteView piece) override;
-  Result<void> end() override;
+  SqlLoad(Connection& db, bool ignores_checks);
+  ~SqlLoad();
+  SqlLoad(const SqlLoad&) = delete;
+  SqlLoad& operator=(const SqlLoad&) = delete;
+
+  Result<void> run(ByteView record);
 
  private:
-  Result<void> run(ByteView record) override;
   Result<void> status();
 
   Connection& db_;
+  bool enforces_foreign_keys_;
+  bool ignores_checks_;  // after the load
   std::unique_ptr<Statement> statement_;
 };
 

@@ -42,10 +42,14 @@ inline Entry transfer(std::uint64_t index) {
 template <class Bank>
 struct StoreCrashes {
   struct Life : Bank::Life {
-    explicit Life(const std::filesystem::path& directory) : Bank::Life(directory) { this->machine = &this->sessions; }
+    explicit Life(const std::filesystem::path& directory) : Bank::Life(directory) {
+      this->machine = &this->sessions;
+      this->format_level = 1;  // where the session that entry 1 opens at time 0 has the id 1
+    }
   };
   // What queries find, and a digest of the snapshot, which has the table of sessions.
   static std::string state(Life& life) {
+    life.store.use_format_level(newest_format);
     const SnapshotBytes snapshot = life.snapshot().value();
     const std::string_view bytes(reinterpret_cast<const char*>(snapshot.data()), snapshot.size());
     return fmt::format("{} {:x}", Bank::state(life), std::hash<std::string_view>()(bytes));
@@ -130,6 +134,7 @@ struct StoreCrashes {
       Life life(directory.path());
       for (std::uint64_t i = 1; i <= crash_commands; ++i)
         life.run(transfer(i));
+      life.store.use_format_level(newest_format);
       snapshot = life.snapshot().value();
     }
     bool crashed = true;

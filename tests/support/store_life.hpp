@@ -49,6 +49,7 @@ class StoreLife {
     for (const Entry& entry : entries) {
       commands.push_back(
           {entry.index, entry.term, entry.kind, entry.payload.bytes(), wire::envelope_of(entry.payload), nullptr});
+      commands.back().format_level = format_level;
     }
     machine->apply(commands, entries.back().index, [this, last = entries.back().index](Result<Replies> done) {
       end(done ? Result<void>() : std::unexpected(done.error()));
@@ -102,7 +103,8 @@ class StoreLife {
   std::vector<Entry> entries;  // of the last batch
   std::vector<Command> commands;
   Replies replies;
-  Index applied;  // as reported
+  Index applied;                               // as reported
+  std::uint32_t format_level = newest_format;  // of the commands
   std::size_t begun = 0;
   std::size_t ended = 0;
   std::optional<Error> error;

@@ -1,6 +1,7 @@
 // The log and your tables in one SQLite database, for keel::Replica or a Node of your own. Link keel::sqlite.
 #pragma once
 
+#include <chrono>
 #include <filesystem>
 #include <functional>
 #include <memory>
@@ -20,21 +21,32 @@ namespace keel {
 //
 // To compile SQL costs more than to run it: prepare statements at their first use, and keep them.
 //
-// Tables and replies must depend on the commands alone. SQL's 'now' and CURRENT_TIMESTAMP are the command's time in the
-// log. Refused with "not authorized": random(), randomblob(), total_changes(), transactions, ATTACH, and changes to
-// tables named keel_*. Not prevented: 'localtime', SELECT without ORDER BY where the order matters, and ON CONFLICT
-// ROLLBACK, which would undo more than the command and therefore stops every replica.
+// Tables and replies must depend on the commands alone, and the store sees to most of that: 'now' is the command's time in
+// the log, random() is seeded from the entry, and nothing that a command leaves in the connection depends on a restart.
+// What cannot be the same on all replicas is refused. docs/sqlite.md has the rules, and what remains your part.
+//
+// If this node lacks memory or cannot read its disk during a command, it stops, whatever this function returns.
+//
+// It may be called again for a command whose changes were undone: after a crash, or after RAISE(ROLLBACK) in a later command
+// of the same transaction. So keep all state in the database.
 using SqliteCommand = std::function<Result<Reply>(sqlite3* database, const Command& command)>;
 
 // The database, and what to do with it.
 struct SqliteOptions {
   // The database, created at the first start in an existing directory. A Replica's own directory is a good place. Beside
-  // it are the files of SQLite, -wal and -shm, and -lock, which is locked while the store is open.
+  // it are the files of SQLite, -wal and -shm; -lock, which is locked while the store is open; and
+  // -restore while a snapshot is restored.
   std::filesystem::path file;
   // SQL that creates the first tables. It must be the same on every replica, and stay as it is: change tables by command.
   std::string schema = {};
   SqliteCommand execute;
   StoreVersions versions = {};
+  // Called for the connection of the commands and for that of `reader`, whenever the log is opened, before `schema`: add
+  // functions, collations and modules, and set pragmas and limits. It cannot write, and must do the same on every replica.
+  // An error fails `open`. The pragmas that durability depends on are set afterwards.
+  std::function<Result<void>(sqlite3* database)> prepare = {};
+  // For how long another program, such as a backup tool, may hold the write lock. The node waits, and then stops with `locked`.
+  std::chrono::milliseconds lock_timeout = std::chrono::minutes(1);
 };
 
 // A state machine whose state is the tables of a SQLite database, and the log store in the same database. DatabaseStore says
@@ -53,9 +65,8 @@ struct SqliteOptions {
 // tables have none: SQLite notices only damage to their structure. A damaged -wal file looks to SQLite like an
 // interrupted write, and can cost acknowledged entries. Use WriteAheadLog where that matters more than one transaction.
 //
-// Snapshots are streams of SQL with parameters, and equal tables give equal bytes. They contain tables, indexes, views,
-// triggers and `user_version`, but no virtual tables: with those, snapshots fail with `unsupported`. While one is saved,
-// the -wal file grows.
+// Snapshots are copies of the pages of your tables and indexes, without the log. At format level 1 they are SQL statements,
+// and fail with `wrong_version` if those could not rebuild the database. While one is saved, the -wal file grows.
 class SqliteStore final : public DatabaseStore {
  public:
   explicit SqliteStore(SqliteOptions options);
@@ -64,6 +75,10 @@ class SqliteStore final : public DatabaseStore {
   // A read-only connection for use on the replica's thread, best in Replica::read. Each call resets its statements: a
   // SELECT that is not read to its end would keep showing an old state. Null while the log is not open.
   [[nodiscard]] sqlite3* reader();
+
+  // The store sets SQLite's error log, to see the errors that a command does not return. A program that sets its own, with
+  // SQLITE_CONFIG_LOG, should call this from there with each code. On any thread.
+  static void note_error(int code);
 
  private:
   [[nodiscard]] std::unique_ptr<StateDatabase> make_database() const override;

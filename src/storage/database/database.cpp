@@ -5,6 +5,14 @@
 
 namespace keel {
 
+Replies StateDatabase::run_batch(std::span<const Command> commands, const CommitThrough&) {
+  Replies replies;
+  replies.reserve(commands.size());
+  for (const Command& command : commands)
+    replies.push_back(run(command));
+  return replies;
+}
+
 Result<Reply> StateDatabase::call(const std::function<Result<Reply>()>& execute) {
   try {
     return execute();

@@ -5,6 +5,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -39,6 +40,9 @@ class LogDatabase {
   [[nodiscard]] virtual Result<void> status() const = 0;
   virtual void fail(Error error) = 0;
 
+  // On any thread, before closing: ends a wait for another program's lock.
+  virtual void stop_waiting() {}
+
   virtual void begin(Face face) = 0;
   // Whether this needed a sync.
   virtual bool commit() = 0;
@@ -69,6 +73,10 @@ class StateDatabase : public LogDatabase {
  public:
   // Runs a command, all of it or nothing.
   [[nodiscard]] virtual Reply run(const Command& command) = 0;
+  // Commits the commands up to this index, and begins another transaction.
+  using CommitThrough = std::function<void(Index)>;
+  // Runs a batch, which is all that the transaction has changed. `commit_through` is empty if the batch must not be split.
+  [[nodiscard]] virtual Replies run_batch(std::span<const Command> commands, const CommitThrough& commit_through);
   // Of the values that `save` has stored: the names that begin with `prefix`; and how to remove one.
   [[nodiscard]] virtual std::vector<std::string> names(std::string_view prefix) = 0;
   virtual void erase(std::string_view name) = 0;

@@ -52,6 +52,7 @@ void LogRounds::end_thread() {
     is_closing_ = true;
     changed_.notify_one();
   }
+  db_->stop_waiting();
   if (thread_.joinable()) thread_.join();
 }
 
@@ -225,10 +226,13 @@ void StateRounds::apply(std::span<Command> commands, Index up_to, DurableMachine
   run<Replies>(
       Face::machine,
       [this, commands, up_to, finish = std::move(finish)]() mutable -> Result<Replies> {
-        Replies replies;
-        replies.reserve(commands.size());
-        for (const Command& command : commands)
-          replies.push_back(state_->run(command));
+        const auto commit_through = [this](Index index) {
+          log().set_applied(index);
+          state_->commit();
+          state_->begin(Face::machine);
+        };
+        // What `finish` returns must be committed with all of the commands.
+        Replies replies = state_->run_batch(commands, finish ? StateDatabase::CommitThrough() : commit_through);
         if (finish) store(finish(replies));
         log().set_applied(up_to);
         return replies;

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <filesystem>
@@ -28,9 +29,10 @@ class CrashVfs {
     return vfs;
   }
 
-  // Counts from 1. 0 for never.
-  void crash_at(std::uint64_t operation) {
+  // Counts from 1. 0 for never. Writes fail with `code`.
+  void crash_at(std::uint64_t operation, int code = SQLITE_IOERR) {
     const std::scoped_lock lock(mutex_);
+    code_ = code;
     crash_at_ = operation;
     count_ = 0;
     changes_.clear();
@@ -53,6 +55,8 @@ class CrashVfs {
     changes_.clear();
     crash_at_ = 0;
   }
+
+  std::atomic<bool> fails_reads = false;
 
  private:
   struct File {
@@ -85,7 +89,7 @@ class CrashVfs {
       return real(file)->pMethods->xClose(real(file));
     };
     methods_.xRead = [](sqlite3_file* file, void* into, int size, sqlite3_int64 offset) {
-      return real(file)->pMethods->xRead(real(file), into, size, offset);
+      return get().fails_reads ? SQLITE_IOERR_READ : real(file)->pMethods->xRead(real(file), into, size, offset);
     };
     methods_.xWrite = [](sqlite3_file* file, const void* bytes, int size, sqlite3_int64 offset) {
       return get().change(file, offset, size, [&](bool whole) {
@@ -148,13 +152,13 @@ class CrashVfs {
     const std::scoped_lock lock(mutex_);
     ++count_;
     if (crash_at_ == 0) return act(true);
-    if (count_ > crash_at_) return SQLITE_IOERR;
+    if (count_ > crash_at_) return code_;
     const std::string& path = *self(file).path;
     Change made{path, static_cast<std::uint64_t>(offset), image(path, offset, size), {}};
     const int code = act(count_ < crash_at_);
     made.after = image(path, offset, size);
     changes_.push_back(std::move(made));
-    return count_ < crash_at_ ? code : SQLITE_IOERR;
+    return count_ < crash_at_ ? code : code_;
   }
 
   // This program is not really killed, so nothing needs the device.
@@ -188,6 +192,7 @@ class CrashVfs {
   sqlite3_io_methods methods_{};
   std::mutex mutex_;
   std::uint64_t crash_at_ = 0;  // from here on guarded by mutex_
+  int code_ = SQLITE_IOERR;
   std::uint64_t count_ = 0;
   std::vector<Change> changes_;  // not synced
 };

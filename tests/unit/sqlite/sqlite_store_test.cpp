@@ -4,6 +4,7 @@
 #include <gmock/gmock.h>
 
 #include "bank.hpp"
+#include "crash_vfs.hpp"
 #include "temporary_directory.hpp"
 
 namespace keel {
@@ -44,6 +45,7 @@ TEST_F(SqliteStoreTest, ACommandOfASessionCountsOnceAcrossARestart) {
         test::entry_of(next, EntryKind::command, text, {.session = 1, .sequence = session_sequence(number, number)}));
   };
   life_->machine = &life_->sessions;
+  life_->format_level = 1;  // for the id 1
   life_->run(test::entry_of(Index(1), EntryKind::session, "", {}));
   EXPECT_EQ(session_reply(in_session(1, "1 2 30")), "done");
   reopen();
@@ -77,17 +79,9 @@ TEST_F(SqliteStoreTest, ACommandCannotTouchTheTransactionOrTheLog) {
   for (const char* const sql :
        {"COMMIT", "ROLLBACK", "RELEASE Keel_Command", "ATTACH ':memory:' AS other", "DELETE FROM keel_log",
         "UPDATE keel_state SET value = ''", "DROP TABLE keel_log", "CREATE TABLE keel_more(a)",
-        "CREATE TRIGGER t AFTER INSERT ON keel_log BEGIN SELECT 1; END", "INSERT INTO account VALUES(4, random())"})
-    EXPECT_THAT(life_->run(sql), testing::AnyOf("not authorized", HasSubstr("not authorized to use function"))) << sql;
+        "CREATE TRIGGER t AFTER INSERT ON keel_log BEGIN SELECT 1; END"})
+    EXPECT_EQ(life_->run(sql), "not authorized") << sql;
   EXPECT_EQ(balances(), "100 100 100");
-}
-
-TEST_F(SqliteStoreTest, ACommandThatRollsBackTheTransactionStopsTheNode) {
-  life_->run("1 2 30");
-  EXPECT_THAT(life_->run("INSERT OR ROLLBACK INTO account VALUES(1, 1)"), HasSubstr("ON CONFLICT ROLLBACK"));
-  reopen();
-  EXPECT_EQ(life_->store.applied(), Index(1));
-  EXPECT_EQ(balances(), "70 130 100");
 }
 
 // It would fail the commit, and every entry and command with it.
@@ -176,13 +170,14 @@ TEST_F(SqliteStoreTest, FindsDamage) {
 
 TEST_F(SqliteStoreTest, AFullDiskStopsTheNode) {
   life_->run("1 2 30");
-  life_->run("PRAGMA max_page_count = 1");  // as few as there are
-  EXPECT_THAT(life_->run("INSERT INTO account VALUES(9, 9); CREATE TABLE a(a); CREATE TABLE b(b)"),
-              HasSubstr("no space left"));
+  test::CrashVfs::get().crash_at(1, SQLITE_FULL);
+  EXPECT_THAT(life_->run("INSERT INTO account VALUES(9, 9)"), HasSubstr("no space left"));
+  test::CrashVfs::get().crash_at(0);
+  ASSERT_TRUE(life_->error);
   EXPECT_EQ(life_->error->code, ErrorCode::overloaded);
   EXPECT_TRUE(life_->log->stats().disk_limits);
   reopen();
-  EXPECT_GE(life_->found->last, Index(2));
+  EXPECT_GE(life_->found->last, Index(1));
   EXPECT_EQ(balances(), "70 130 100");
 }
 
@@ -248,12 +243,6 @@ TEST_F(SqliteStoreTest, AfterADamagedSnapshotAnotherOneHelps) {
   EXPECT_EQ(balances(), "70 130 100");
   reopen();
   EXPECT_EQ(life_->store.applied(), Index(1));
-}
-
-TEST_F(SqliteStoreTest, AVirtualTableHasNoSnapshot) {
-  ASSERT_EQ(life_->run("CREATE VIRTUAL TABLE places USING rtree(id, low, high)"), "done");
-  EXPECT_EQ(life_->snapshot().error().code, ErrorCode::unsupported);
-  EXPECT_EQ(life_->run("1 2 30"), "done");
 }
 
 TEST_F(SqliteStoreTest, NobodyElseMayReadItsFiles) { EXPECT_EQ(directory_.readable_by_others(), ""); }

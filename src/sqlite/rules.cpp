@@ -1,0 +1,223 @@
+#include "sqlite/rules.hpp"
+
+#include <algorithm>
+#include <cstdlib>
+#include <initializer_list>
+#include <new>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "sqlite/catalog.hpp"
+#include "sqlite/settings.hpp"
+
+namespace keel {
+namespace {
+
+bool is_one_of(const char* name, std::initializer_list<const char*> names) {
+  return std::ranges::any_of(names, [name](const char* each) { return is_same_name(name, each); });
+}
+
+bool shows_this_replica(const char* table) {
+  return is_one_of(table,
+                   {"dbstat", "sqlite_dbpage", "sqlite_dbdata", "sqlite_dbptr", "sqlite_stmt", "sqlite_memstat"});
+}
+
+enum class PragmaKind : std::uint8_t {
+  harmless,  // depends only on the replicated state, or cannot change in a transaction
+  passing,   // ends with the command
+  tuning,    // may be set, which changes no result; its value is this node's own
+  ignored,   // a hint whose effect would depend on the connection's history or on the pages
+  local,     // shows or changes this node's file, connection or build
+  unknown,
+};
+
+PragmaKind kind_of_pragma(const char* name, const char* value) {
+  if (is_one_of(name, {"table_info", "table_xinfo", "table_list", "index_info", "index_xinfo", "index_list",
+                       "foreign_key_list", "foreign_key_check", "integrity_check", "quick_check", "user_version",
+                       "application_id", "encoding", "page_size", "synchronous"}))
+    return PragmaKind::harmless;
+  if (is_one_of(name, {"defer_foreign_keys", "query_only"})) return PragmaKind::passing;
+  if (is_one_of(name, {"cache_size", "mmap_size", "secure_delete", "soft_heap_limit", "wal_autocheckpoint",
+                       "journal_size_limit", "busy_timeout", "fullfsync", "checkpoint_fullfsync", "cell_size_check",
+                       "read_uncommitted", "threads"}))
+    return PragmaKind::tuning;
+  if (is_one_of(name, {"optimize", "analysis_limit", "incremental_vacuum", "shrink_memory"}))
+    return PragmaKind::ignored;
+  if (is_one_of(name, {"cache_spill", "temp_store", "auto_vacuum"}))
+    return value == nullptr ? PragmaKind::harmless : PragmaKind::ignored;
+  if (is_same_name(name, "journal_mode"))
+    return value == nullptr || is_same_name(value, "wal") ? PragmaKind::harmless : PragmaKind::local;
+  if (is_one_of(name,
+                {"page_count", "freelist_count", "max_page_count", "schema_version", "data_version", "database_list",
+                 "compile_options", "function_list", "module_list", "collation_list", "pragma_list", "wal_checkpoint",
+                 "writable_schema", "locking_mode", "hard_heap_limit", "default_cache_size", "temp_store_directory"}))
+    return PragmaKind::local;
+  return PragmaKind::unknown;
+}
+
+// As SQLite reads the value of a switch.
+bool means_on(const char* value) {
+  return is_one_of(value, {"on", "yes", "true"}) || (*value >= '0' && *value <= '9' && std::atoi(value) != 0);
+}
+
+}  // namespace
+
+void CommandRules::install() {
+  const auto ask = [](void* rules, int action, const char* first, const char* second, const char* database,
+                      const char*) {
+    CommandRules& self = *static_cast<CommandRules*>(rules);
+    self.was_asked_ = true;
+    if (!self.is_running_) return SQLITE_OK;
+    self.errors_.look();
+    if (self.errors_.is_cut_off()) return SQLITE_DENY;
+    try {
+      return self.authorize(action, first, second, database);
+    } catch (const std::bad_alloc&) {
+      self.errors_.note(SQLITE_NOMEM);
+      return SQLITE_DENY;
+    }
+  };
+  db_.check(sqlite3_set_authorizer(db_.handle(), ask, this));
+}
+
+void CommandRules::use_level(std::uint32_t level) {
+  level_ = level;
+  install();
+  moves_root_pages_ = db_.number("PRAGMA auto_vacuum") != 0;
+}
+
+void CommandRules::enter(bool is_schema) {
+  is_schema_ = is_schema;
+  is_running_ = true;
+}
+
+// The command may have set an authorizer of its own. To set ours each time would cost every compiled statement.
+CommandTraces CommandRules::leave() {
+  is_running_ = false;
+  was_asked_ = false;
+  sqlite3_stmt* probe = nullptr;
+  sqlite3_prepare_v2(db_.handle(), "END", -1, &probe, nullptr);
+  sqlite3_finalize(probe);
+  if (!was_asked_) {
+    install();
+    traces_.changes_schema = traces_.changes_statistics = true;
+    traces_.sets_replicated_pragma = traces_.sets_passing_pragma = true;
+  }
+  return std::exchange(traces_, {});
+}
+
+int CommandRules::authorize(int action, const char* first, const char* second, const char* database) {
+  switch (action) {
+    case SQLITE_SELECT: return SQLITE_OK;
+    case SQLITE_READ: return read(first, second);
+    case SQLITE_FUNCTION: return function(second);
+    case SQLITE_TRANSACTION: return transaction(first);
+    case SQLITE_ATTACH:
+    case SQLITE_DETACH: return refuse({});
+    case SQLITE_ANALYZE:
+      traces_.changes_statistics = true;
+      if (level_ >= 2 && is_keel_table(first)) return SQLITE_IGNORE;
+      break;
+    default: break;
+  }
+  if (is_reserved(first) || is_reserved(second)) return refuse({});
+  return action == SQLITE_PRAGMA ? pragma(first, second, database) : change(action, first, second, database);
+}
+
+// A command is a transaction already. SQLite's recipe for a migration has its own BEGIN and COMMIT, which then do nothing.
+int CommandRules::transaction(const char* verb) {
+  if (!is_schema_ && !traces_.suspends_foreign_keys) return refuse({});
+  if (!is_same_name(verb, "ROLLBACK")) return SQLITE_IGNORE;
+  traces_.abandons_migration = true;
+  return refuse("to undo a command, return an error");
+}
+
+// CommandWorld has replaced the first three. Older releases refuse them.
+int CommandRules::function(const char* name) const {
+  const bool is_refused = level_ < 2 ? is_one_of(name, {"random", "randomblob", "total_changes"})
+                                     : is_one_of(name, {"sqlite_compileoption_get", "sqlite_compileoption_used",
+                                                        "fts5_source_id", "sqlite_offset"});
+  return is_refused ? SQLITE_DENY : SQLITE_OK;
+}
+
+int CommandRules::read(const char* table, const char* column) {
+  if (is_keel_table(table) || shows_this_replica(table))
+    return refuse(fmt::format("{} differs between replicas: read it with SqliteStore::reader", table));
+  // This makes it NULL. With auto_vacuum, DROP TABLE needs the number.
+  const bool is_page = is_same_name(column, "rootpage") && name_starts_with(table, "sqlite_");
+  return is_page && !moves_root_pages_ ? SQLITE_IGNORE : SQLITE_OK;
+}
+
+int CommandRules::change(int action, const char* first, const char* second, const char* database) {
+  switch (action) {
+    case SQLITE_SAVEPOINT:
+    case SQLITE_RECURSIVE: return SQLITE_OK;
+    case SQLITE_INSERT:
+    case SQLITE_UPDATE:
+    case SQLITE_DELETE:
+      if (name_starts_with(first, "sqlite_stat")) traces_.changes_statistics = true;
+      return SQLITE_OK;
+    case SQLITE_CREATE_VTABLE:
+      if (shows_this_replica(second) || is_one_of(second, {"bytecode", "tables_used"}))
+        return refuse(fmt::format("{} differs between replicas: read it with SqliteStore::reader", second));
+      break;
+    case SQLITE_CREATE_TABLE:
+    case SQLITE_CREATE_TEMP_TABLE:
+      // SQLite's own tables cannot be dropped, so they would outlive the command.
+      if (level_ >= 2 && is_same_name(database, "temp") && name_starts_with(first, "sqlite_"))
+        return refuse("a TEMP table cannot have AUTOINCREMENT or statistics: use an ordinary table");
+      break;
+    default: break;
+  }
+  traces_.changes_schema = true;
+  return SQLITE_OK;
+}
+
+int CommandRules::pragma(const char* name, const char* value, const char* database) {
+  if (is_same_name(name, "foreign_keys")) return foreign_keys(value);
+  if (ReplicatedPragmas::includes(name)) {
+    traces_.sets_replicated_pragma = traces_.sets_replicated_pragma || value != nullptr;
+    return SQLITE_OK;
+  }
+  // FTS5 asks in this form whether another connection has written, which none does.
+  if (is_same_name(name, "data_version") && database != nullptr) return SQLITE_IGNORE;
+  switch (kind_of_pragma(name, value)) {
+    case PragmaKind::harmless: return SQLITE_OK;
+    case PragmaKind::passing: traces_.sets_passing_pragma = true; return SQLITE_OK;
+    case PragmaKind::ignored: return SQLITE_IGNORE;
+    case PragmaKind::tuning:
+      if (value != nullptr) return SQLITE_OK;
+      break;
+    case PragmaKind::unknown:
+      if (level_ < 2) return SQLITE_OK;
+      break;
+    case PragmaKind::local: break;
+  }
+  if (is_schema_ && !is_same_name(name, "writable_schema")) return SQLITE_IGNORE;
+  return refuse(
+      fmt::format("PRAGMA {} is not the same on all replicas: set pragmas in SqliteOptions::prepare, and read "
+                  "them with SqliteStore::reader",
+                  name));
+}
+
+// In a transaction SQLite ignores this pragma, but not the switch. Like a pragma, the switch acts on compiling.
+int CommandRules::foreign_keys(const char* value) {
+  if (value == nullptr || level_ < 2) return SQLITE_OK;
+  traces_.sets_passing_pragma = true;
+  traces_.suspends_foreign_keys = traces_.suspends_foreign_keys || !means_on(value);
+  traces_.leaves_foreign_keys_off = !means_on(value);
+  db_.turn(SQLITE_DBCONFIG_ENABLE_FKEY, means_on(value));
+  return SQLITE_OK;
+}
+
+int CommandRules::refuse(std::string why) {
+  traces_.refusal = std::move(why);
+  return SQLITE_DENY;
+}
+
+bool CommandRules::is_reserved(const char* name) const {
+  return is_schema_ ? is_keel_table(name) || is_same_name(name, "keel_command") : name_starts_with(name, "keel_");
+}
+
+}  // namespace keel
