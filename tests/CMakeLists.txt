@@ -113,6 +113,12 @@ foreach(folder IN LISTS unit_folders)
   cmake_path(GET folder FILENAME name)
   keel_sources(sources unit/${name})
   keel_target_of(${name} links)
+  if(name STREQUAL "backup")  # whole replicas, with every store
+    set(links NOTFOUND)
+    if(KEEL_WITH_SQLITE AND KEEL_WITH_ROCKSDB AND KEEL_WITH_LMDB)
+      set(links keel_replica keel_sqlite keel_rocksdb keel_lmdb)
+    endif()
+  endif()
   if(sources AND NOT links STREQUAL "NOTFOUND")
     if(name STREQUAL "node")
       list(APPEND links keel_storage)  # for its stores in memory

@@ -26,6 +26,7 @@
 #include "keel/port/session_machine.hpp"
 #include "keel/port/simple_machine.hpp"
 #include "keel/replica/admin.hpp"
+#include "keel/replica/backup.hpp"
 #include "keel/replica/client_port.hpp"
 #include "keel/storage/content_store.hpp"
 #include "keel/storage/file_snapshot_store.hpp"
@@ -77,8 +78,8 @@ struct ReplicaOptions {
   Duration heartbeat_interval = std::chrono::milliseconds(100);
 
   // Makes the log store, if it is not a write-ahead log in `directory`: SqliteStore::log returns such a function. Called
-  // by `open`, once or twice. The log store is destroyed with the replica. An existing replica must keep the kind of log
-  // that it has; to change it, let it join again with an empty directory.
+  // by `open`, perhaps several times, one store after the other. The last is destroyed with the replica. An existing replica
+  // must keep the kind of log that it has; to change it, let it join again with an empty directory.
   std::function<std::unique_ptr<LogStore>(Executor& executor, const LogIdentity& owner)> make_log = {};
   // Keeps data outside the log, to which commands refer: a ContentStore for files, or your own. All replicas need one. Must
   // outlive the replica.
@@ -101,6 +102,11 @@ struct ReplicaOptions {
   // Whether an empty directory may found a cluster. The safe way: `new_cluster` for the very first start, `existing` ever after,
   // so that a lost disk can never begin a second cluster. `join_through` implies `existing`.
   Start start = Start::automatic;
+  // How often the members compare their states: see NodeOptions::check_interval. 0: only on request (Replica::verify).
+  Duration check_interval = std::chrono::minutes(5);
+  // The index of a command that crashes every replica: see NodeOptions::skip_entry. The environment variable KEEL_SKIP_ENTRY
+  // overrides it. With KEEL_SKIP_ENTRY=find, the replica writes each command's index to standard error before it applies it.
+  Index skip_entry = {};
 };
 
 // The state that a read sees: the one after the command at `applied`. `time` is that command's time in the log (the
@@ -139,6 +145,7 @@ class Replica {
   static Result<Replica> open(ReplicaOptions options, StateMachine& machine);
   // Starts a replica on your own event loop, which must be run by one thread and outlive the replica. Call it on that
   // thread, or before the loop runs. If you stop the loop, join its thread before you destroy the replica.
+  // The first start after `recover_replica` runs the loop until the old log is applied, so it must come before the loop runs.
   static Result<Replica> open(ReplicaOptions options, StateMachine& machine, boost::asio::io_context& loop);
 
   Replica(Replica&&) noexcept = default;
@@ -251,6 +258,34 @@ class Replica {
   [[nodiscard]] std::future<Result<Index>> change_members(std::vector<MemberChange> changes,
                                                           ChangeOptions options = {});
 
+  // Writes a backup into a new file, from which `restore_replica` or `keelctl restore` makes a new cluster. It has every
+  // command that was acknowledged anywhere before this call. The replica takes a snapshot and goes on serving, while another
+  // thread copies it, a few MiB at a time. The file appears when it is complete, checked and durable; until then it is
+  // `path`.part. Errors:
+  // - `exists`: there is a file `path`, which is never replaced. `locked`: another backup is being written there.
+  // - `no_leader`, `timed_out`: as for a read. BackupOptions::local needs no leader.
+  // - `unsupported`: the state machine has no snapshots, or there is a gate (BackupOptions::without_gate_data).
+  // - `failed`: this replica or its state machine has failed, or its state differs from that of the others. Use another one.
+  // - `not_found`: the directory does not exist, or newer snapshots kept replacing the one that was being copied.
+  // - `overloaded` (no space, or eight backups are in progress), `corrupt`, `io`, `stopping`.
+  [[nodiscard]] std::future<Result<BackupInfo>> backup(std::filesystem::path path, BackupOptions options = {}) {
+    auto [done, future] = make_future<BackupInfo>();
+    begin_backup(*core_, std::move(path), options, std::move(done));
+    return std::move(future);
+  }
+  template <class Token>
+  auto backup(std::filesystem::path path, BackupOptions options, Token&& token) {
+    return start_call<BackupInfo>(
+        loop_of(*core_), core_,
+        [path = std::move(path), options](Core& core, Completion<BackupInfo> done) mutable {
+          begin_backup(core, std::move(path), options, std::move(done));
+        },
+        std::forward<Token>(token));
+  }
+
+  // Lets all members compare their states now; see Node::verify for the result and the errors.
+  [[nodiscard]] std::future<Result<StateCheck>> verify(CallOptions options = {.timeout = std::chrono::minutes(1)});
+
   // What this replica knows about itself and the cluster.
   [[nodiscard]] std::future<Result<NodeStatus>> status() const;
 
@@ -283,6 +318,7 @@ class Replica {
   static void begin_wait(Core& core, Completion<void> done);
   static void begin_session(Core& core, CallOptions options, Completion<Session> done);
   static void begin_read(Core& core, const ReadOptions& options, Completion<ReadPoint> done);
+  static void begin_backup(Core& core, std::filesystem::path path, BackupOptions options, Completion<BackupInfo> done);
   static boost::asio::io_context::executor_type loop_of(const Core& core);
   static boost::asio::io_context::executor_type loop_of(const OpenSession& session);
 

@@ -8,13 +8,14 @@
 
 namespace keel {
 
-WriteBatch first_write_of_restored(const LogBase& base, std::uint64_t founding, std::uint64_t drawn) {
+WriteBatch first_write_of_restored(const LogBase& base, std::uint64_t founding, std::uint64_t drawn,
+                                   std::uint32_t later_level) {
   KEEL_ASSERT(base.genesis != nullptr && base.configuration != nullptr && founding != 0,
               "a restored log says which cluster it belongs to");
   Notes notes;
   notes.incarnation = Incarnation(drawn == 0 ? 1 : drawn);
   notes.founding = founding;
-  notes.has_level_two = base.configuration->format_level >= format_with_directories;
+  notes.has_level_two = std::max(base.configuration->format_level, later_level) >= format_with_directories;
   WriteBatch batch;
   batch.hard_state = HardState{base.position.term, nobody};
   batch.reset_to = base;

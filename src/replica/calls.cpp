@@ -17,6 +17,15 @@ bool is_retryable(ErrorCode code) {
          code == ErrorCode::discarded || code == ErrorCode::wrong_term;  // the leader's, since it was forwarded
 }
 
+Result<BackupInfo> backup_at(const Node& node, Index index) {
+  const RaftOptions& self = node.raft().options();
+  for (const SnapshotInfo& info : node.snapshots()) {
+    if (info.base.position.index == index)
+      return BackupInfo{info, {info.base.genesis->cluster_id(), self.group, self.id}};
+  }
+  return fail(ErrorCode::not_found, "newer snapshots have replaced the one for the backup");
+}
+
 }  // namespace
 
 // What commands and reads have in common: a deadline, a share of the limits on pending calls, and the last refusal.
@@ -279,6 +288,51 @@ void Replica::Core::change_members(std::vector<MemberChange> changes, ChangeOpti
   auto call = std::make_unique<MembersCall>(*this, std::move(changes), options, deadline_after(options.timeout),
                                             std::move(done));
   post([this, call = std::move(call)]() mutable { start(std::move(call)); });
+}
+
+void Replica::Core::verify(Duration timeout, Completion<StateCheck> done) {
+  post([this, timeout, done = std::move(done)]() mutable {
+    node_->verify(std::clamp(timeout, Duration(), longest_timeout), std::move(done));
+  });
+}
+
+void Replica::Core::backup(std::filesystem::path path, const BackupOptions& options, Completion<BackupInfo> done) {
+  post([this, path = std::move(path), options, done = std::move(done)]() mutable {
+    backups_.start(std::move(path), options, std::move(done));
+  });
+}
+
+BackupThreads::NodeCalls Replica::Core::backup_calls() {
+  return {.save = [this](const BackupOptions& options,
+                         Completion<BackupInfo> done) { save_for_backup(options, std::move(done)); },
+          .read =
+              [this](Index index, std::uint64_t offset, Completion<std::vector<std::byte>> done) {
+                node_->read_snapshot(index, offset, backup_piece_bytes, std::move(done));
+              }};
+}
+
+void Replica::Core::save_for_backup(const BackupOptions& options, Completion<BackupInfo> done) {
+  if (has_gate_ && !options.without_gate_data) {
+    return done(fail(ErrorCode::unsupported,
+                     "this replica has a gate, and a backup does not contain the data that the gate keeps: save that "
+                     "too (docs/backup-and-recovery.md), and say so with BackupOptions::without_gate_data (keelctl: "
+                     "--without-gate-data)"));
+  }
+  read({.level = options.local ? ReadLevel::local : ReadLevel::linearizable, .timeout = options.timeout},
+       [this, done = std::move(done)](Result<ReadPoint> point) mutable {
+         // A durable machine is ahead of the commit index until a leader is heard, and the node takes no snapshot there.
+         if (point && (point->applied <= Index(1) ||
+                       point->applied > std::max(node_->raft().commit(), node_->status().snapshot))) {
+           point =
+               fail(ErrorCode::no_leader,
+                    "this replica has not learned since its start how far the log is committed: use another one, or "
+                    "recover it (docs/backup-and-recovery.md)");
+         }
+         if (!point) return done(std::unexpected(std::move(point).error()));
+         node_->take_snapshot([this, done = std::move(done)](const Result<Index>& saved) mutable {
+           done(saved ? backup_at(*node_, *saved) : std::unexpected(saved.error()));
+         });
+       });
 }
 
 void Replica::Core::start(std::unique_ptr<Retry> call) {

@@ -8,7 +8,10 @@
 #include <fmt/format.h>
 
 #include "asio/callbacks.hpp"
+#include "replica/first_start.hpp"
 #include "replica/invitation.hpp"
+#include "replica/replay.hpp"
+#include "replica/skip_variable.hpp"
 #include "storage/wal_recovery.hpp"
 
 namespace keel {
@@ -80,9 +83,13 @@ Result<void> Replica::Core::open(ReplicaOptions options, StateMachine& machine) 
   if (options.observer != nullptr) observers.push_back(options.observer);
   announcer_.start(EventLog(options.log, options.log_levels), std::move(observers));
   has_sessions_ = dynamic_cast<const SessionMachine*>(&machine) != nullptr;
+  has_gate_ = options.gate != nullptr;
   ReplicaSettings settings = settings_for(options);
+  if (auto read = read_skip_variable(settings.node); !read) return read;
   if (options.tune) options.tune(settings);
   if (auto valid = validate(settings.tcp); !valid) return valid;
+  if (auto finished = finish_new_directory(options, settings, machine); !finished)
+    return in_directory(options, finished.error());
 
   auto disk = PosixDisk::open(options.directory, executor_);
   if (!disk) return fail(ErrorCode::invalid, disk.error().message);  // the directory, not the disk
@@ -101,7 +108,8 @@ Result<void> Replica::Core::open(ReplicaOptions options, StateMachine& machine) 
   transport_ = std::make_unique<TcpTransport>(executor_, settings.tcp);
   Transport& transport = settings.wrap ? settings.wrap(*transport_) : *transport_;
 
-  if (auto started = start_node(settings, std::move(*genesis), options, *identity, transport, machine); !started) {
+  StateMachine& used = resumed_ ? *resumed_ : machine;
+  if (auto started = start_node(settings, std::move(*genesis), options, *identity, transport, used); !started) {
     return in_directory(options, started.error());
   }
   if (options.join_through.empty()) {
@@ -123,13 +131,24 @@ Result<void> Replica::Core::open(ReplicaOptions options, StateMachine& machine) 
   return listen(options.listen.empty() ? options.members.at(options.id) : options.listen);
 }
 
+// Does what a restore or a recovery has left to the first start.
+Result<void> Replica::Core::finish_new_directory(const ReplicaOptions& options, const ReplicaSettings& settings,
+                                                 StateMachine& machine) {
+  if (auto moved = move_unstarted_log(options); !moved) return moved;
+  auto resumed = replay_recovered_log(options, settings, machine, loop_, announcer_.log());
+  if (!resumed) return std::unexpected(std::move(resumed).error());
+  resumed_ = std::move(*resumed);
+  return {};
+}
+
 Result<void> Replica::Core::open_admin(const ReplicaOptions& options) {
   if (options.admin.listen.empty()) return {};
   auto admin = Admin::open(options.admin,
                            {options.cluster, *node_, *transport_, *events_, executor_, clients_.get(),
                             [this](std::vector<MemberChange> changes, ChangeOptions change, Completion<Index> done) {
                               change_members(std::move(changes), change, std::move(done));
-                            }});
+                            },
+                            backup_calls()});
   if (!admin) return std::unexpected(admin.error());
   admin_ = std::move(*admin);
   return {};
@@ -197,6 +216,8 @@ ReplicaSettings Replica::Core::settings_for(const ReplicaOptions& options) {
   node.start = node.asks_to_join ? Start::existing : options.start;
   node.raft.election_timeout = options.election_timeout;
   node.raft.heartbeat_interval = options.heartbeat_interval;
+  node.check_interval = options.check_interval;
+  node.skip_entry = options.skip_entry;
   TcpOptions tcp;
   tcp.self.cluster_name = options.cluster;
   tcp.self.node = NodeId(options.id);
@@ -247,6 +268,10 @@ Result<void> Replica::Core::start_node(const ReplicaSettings& settings, std::opt
     return options.join_through.empty() ? Node::bootstrap(*genesis, settings.node, parts, executor_)
                                         : Node::join(*genesis, settings.node, parts, executor_);
   };
+  const bool may_found = options.join_through.empty();
+  if (may_found && !options.make_log && !has_log_files(*disk_).value_or(true)) {  // before an empty log is created
+    if (auto fresh = check_never_had_data(*disk_); !fresh) return fresh;
+  }
   auto node = start(false);
   if (!node && node.error().code == ErrorCode::not_found) {
     if (options.make_log && has_log_files(*disk_).value_or(false)) {
@@ -254,6 +279,7 @@ Result<void> Replica::Core::start_node(const ReplicaSettings& settings, std::opt
                   "this directory has a write-ahead log, and the store from `make_log` is empty: start without "
                   "`make_log`. To change the store, let this node join with an empty directory");
     }
+    if (auto fresh = may_found ? check_never_had_data(*disk_) : Result<void>(); !fresh) return fresh;
     if (!genesis) {  // the first start was interrupted before it wrote a log
       auto told = ask_for_genesis(options);
       if (!told) return std::unexpected(told.error());
@@ -360,6 +386,7 @@ void Replica::Core::stop() {
   if (!std::exchange(is_stopped_, true)) {
     executor_.cancel(std::exchange(listen_again_, TimerId()));
     executor_.cancel(std::exchange(look_again_, TimerId()));
+    backups_.stop();
     node_->stop();
     if (admin_) admin_->stop();
     if (clients_) clients_->stop();

@@ -19,6 +19,7 @@
 #include "replica/admin/admin.hpp"
 #include "replica/admission.hpp"
 #include "replica/announcer.hpp"
+#include "replica/backup_threads.hpp"
 #include "replica/client_port.hpp"
 #include "replica/cluster_watch.hpp"
 #include "replica/joiner.hpp"
@@ -54,6 +55,8 @@ class Replica::Core : public std::enable_shared_from_this<Core> {
   void post(Task task) { executor_.post(std::move(task)); }
   void status(Completion<NodeStatus> done);
   void change_members(std::vector<MemberChange> changes, ChangeOptions options, Completion<Index> done);
+  void verify(Duration timeout, Completion<StateCheck> done);
+  void backup(std::filesystem::path path, const BackupOptions& options, Completion<BackupInfo> done);
   void close(Completion<void> done);
   // The same, and waits for it. On the replica's own thread, which cannot wait for itself, it stops at once.
   void close_and_wait();
@@ -85,6 +88,8 @@ class Replica::Core : public std::enable_shared_from_this<Core> {
   // cluster's name if that is not given.
   Result<std::optional<Genesis>> find_genesis(ReplicaOptions& options);
   Result<Genesis> ask_for_genesis(const ReplicaOptions& options);
+  Result<void> finish_new_directory(const ReplicaOptions& options, const ReplicaSettings& settings,
+                                    StateMachine& machine);
   Result<void> begin_joining(const ReplicaOptions& options, const ReplicaSettings& settings);
   ReplicaSettings settings_for(const ReplicaOptions& options);
   void prefer_changed_addresses(const std::map<std::uint64_t, std::string>& given);
@@ -97,6 +102,9 @@ class Replica::Core : public std::enable_shared_from_this<Core> {
   void watch_again();
   Result<void> open_admin(const ReplicaOptions& options);
   Result<void> open_clients(const ReplicaOptions& options);
+  // The node's part of a backup, whether this process writes the file or a client of the admin port.
+  void save_for_backup(const BackupOptions& options, Completion<BackupInfo> done);
+  BackupThreads::NodeCalls backup_calls();
 
   template <class T>
   bool admit(std::size_t bytes, Completion<T>& done);
@@ -124,11 +132,13 @@ class Replica::Core : public std::enable_shared_from_this<Core> {
   std::unique_ptr<TcpTransport> transport_;
   std::optional<EventRecord> events_;  // for the admin port, from the very start
   std::optional<SharedTimeout> shared_timeout_;
+  std::unique_ptr<StateMachine> resumed_;  // stands for the state machine after a replay; otherwise null
   std::unique_ptr<Node> node_;
   std::unique_ptr<Admin> admin_;         // null without an admin port
   std::unique_ptr<ClientPort> clients_;  // null without a port for clients
   std::unique_ptr<Joiner> joiner_;       // null without ReplicaOptions::join_through
   Retries retries_{executor_};
+  BackupThreads backups_{executor_, backup_calls()};
   TimerId listen_again_;
   std::optional<ClusterWatch> watch_;  // empty without a log
   TimerId look_again_;
@@ -136,6 +146,7 @@ class Replica::Core : public std::enable_shared_from_this<Core> {
   std::promise<void> stopped_;
   std::shared_future<void> when_stopped_ = stopped_.get_future().share();
   bool has_sessions_ = false;  // the state machine is a SessionMachine
+  bool has_gate_ = false;
   bool is_stopped_ = false;
 };
 

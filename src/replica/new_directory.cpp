@@ -10,6 +10,8 @@
 #include "keel/asio/executor.hpp"
 #include "keel/storage/file_snapshot_store.hpp"
 #include "keel/storage/posix_disk.hpp"
+#include "replica/first_start.hpp"
+#include "replica/replay.hpp"
 
 namespace keel {
 namespace {
@@ -26,7 +28,22 @@ std::uint64_t segment_bytes_for(std::uint64_t log_bytes) {
 void remove_contents(const std::filesystem::path& directory) {
   std::error_code ignored;
   for (const auto& entry : std::filesystem::directory_iterator(directory, ignored))
-    std::filesystem::remove(entry.path(), ignored);
+    std::filesystem::remove_all(entry.path(), ignored);
+}
+
+FileSnapshotOptions tuned_snapshot_options(const ReplicaOptions& options) {
+  ReplicaSettings settings{.node = {.raft = {.id = NodeId(options.id), .seed = 1}}, .log = {.salt_seed = 1}, .tcp = {}};
+  if (options.tune) options.tune(settings);
+  return settings.snapshots;
+}
+
+// So that the operator hears of old data now, and not at the first start.
+Result<void> check_store_is_unused(const ReplicaOptions& options, Executor& executor, const LogIdentity& owner) {
+  if (!options.make_log) return {};
+  const auto store = options.make_log(executor, owner);
+  auto opened = open_unused_store(*store);
+  if (opened) store->close();
+  return opened;
 }
 
 }  // namespace
@@ -72,13 +89,22 @@ Result<void> NewDirectory::write_log(WriteBatch first, const NextEntries& next, 
 
 Result<void> NewDirectory::save_snapshot(const LogBase& base, std::unique_ptr<SnapshotSource> source,
                                          std::uint64_t checksum) {
-  FileSnapshotStore store(disk_, executor_, owner());
+  FileSnapshotStore store(disk_, executor_, owner(), snapshots_);
   if (auto opened = store.open(); !opened) return std::unexpected(std::move(opened.error()));
   const auto saved = wait_for<SnapshotInfo>(
       run_, [&](Completion<SnapshotInfo> done) { store.save(base, std::move(source), std::move(done)); });
   if (!saved) return std::unexpected(saved.error());
   if (saved->checksum == checksum) return {};
   return fail(ErrorCode::corrupt, "the checksum of the whole state does not match: it is damaged");
+}
+
+Result<void> NewDirectory::continue_at(Index next) {
+  return disk_.replace_now(next_index_file, encode_next_index(next));
+}
+
+Result<void> NewDirectory::finish() {
+  if (auto marked = disk_.replace_now(unstarted_file, {}); !marked) return marked;
+  return assign_data_directory(disk_, owner_);
 }
 
 Result<void> make_directory(const ReplicaOptions& options, const Genesis& genesis, ClusterId old,
@@ -97,9 +123,11 @@ Result<void> make_directory(const ReplicaOptions& options, const Genesis& genesi
                     {.cluster = genesis.cluster_id(),
                      .cluster_name = options.cluster,
                      .group = GroupId(),
-                     .node = NodeId(options.id)});
+                     .node = NodeId(options.id)},
+                    tuned_snapshot_options(options));
   Result<void> done = made.lock_empty();
   const bool is_ours = done.has_value();
+  if (done) done = check_store_is_unused(options, executor, made.owner());
   if (done) done = fill(made);
   if (done) done = made.finish();
   (*disk)->stop();

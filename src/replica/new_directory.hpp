@@ -36,8 +36,9 @@ class NewDirectory {
   // Returns the next entries of the log, framed; none at its end.
   using NextEntries = std::function<Result<std::vector<Entry>>()>;
 
-  NewDirectory(Disk& disk, Executor& executor, RunUntil run, DirectoryIdentity owner)
-      : disk_(disk), executor_(executor), run_(std::move(run)), owner_(std::move(owner)) {}
+  NewDirectory(Disk& disk, Executor& executor, RunUntil run, DirectoryIdentity owner,
+               FileSnapshotOptions snapshots = {})
+      : disk_(disk), executor_(executor), run_(std::move(run)), owner_(std::move(owner)), snapshots_(snapshots) {}
 
   [[nodiscard]] LogIdentity owner() const { return {owner_.cluster, owner_.group, owner_.node}; }
 
@@ -47,13 +48,16 @@ class NewDirectory {
   Result<void> write_log(WriteBatch first, const NextEntries& next, std::uint64_t bytes);
   // Error: `corrupt` if the state has another checksum.
   Result<void> save_snapshot(const LogBase& base, std::unique_ptr<SnapshotSource> source, std::uint64_t checksum);
-  Result<void> finish() { return assign_data_directory(disk_, owner_); }
+  // The first start applies the log, and continues at this index.
+  Result<void> continue_at(Index next);
+  Result<void> finish();
 
  private:
   Disk& disk_;
   Executor& executor_;
   const RunUntil run_;
   const DirectoryIdentity owner_;
+  const FileSnapshotOptions snapshots_;
 };
 
 // Makes the directory that `options` names, for a cluster that begins with `genesis`. `fill` writes log and snapshot.

@@ -47,6 +47,10 @@ void Replica::begin_read(Core& core, const ReadOptions& options, Completion<Read
   core.read(options, std::move(done));
 }
 
+void Replica::begin_backup(Core& core, std::filesystem::path path, BackupOptions options, Completion<BackupInfo> done) {
+  core.backup(std::move(path), options, std::move(done));
+}
+
 void Replica::begin_submit(OpenSession& session, std::string command, CallOptions options, Completion<Applied> done) {
   session.core->submit(session.client, std::move(command), options.timeout, std::move(done));
 }
@@ -63,6 +67,12 @@ boost::asio::io_context::executor_type Replica::loop_of(const OpenSession& sessi
 std::future<Result<Index>> Replica::change_members(std::vector<MemberChange> changes, ChangeOptions options) {
   auto [done, future] = make_future<Index>();
   core_->change_members(std::move(changes), options, std::move(done));
+  return std::move(future);
+}
+
+std::future<Result<StateCheck>> Replica::verify(CallOptions options) {
+  auto [done, future] = make_future<StateCheck>();
+  core_->verify(options.timeout, std::move(done));
   return std::move(future);
 }
 

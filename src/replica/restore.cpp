@@ -8,10 +8,10 @@
 namespace keel {
 namespace {
 
-// The same on every member, and different for another snapshot.
-std::uint64_t founding_of(const Genesis& genesis, const SnapshotInfo& info) {
-  std::uint64_t seed = genesis.cluster_id().value();
-  for (const std::uint64_t part : {info.checksum, info.base.position.index.value(), info.base.position.term.value()})
+// The same on every member, and different for another snapshot or position.
+std::uint64_t founding_of(const LogBase& base, std::uint64_t checksum) {
+  std::uint64_t seed = base.genesis->cluster_id().value();
+  for (const std::uint64_t part : {checksum, base.position.index.value(), base.position.term.value()})
     seed = Random(seed ^ part).next();
   return seed == 0 ? 1 : seed;
 }
@@ -19,20 +19,23 @@ std::uint64_t founding_of(const Genesis& genesis, const SnapshotInfo& info) {
 }  // namespace
 
 Result<void> restore_replica(const ReplicaOptions& options, const SnapshotFile& from,
-                             std::function<void(std::uint64_t)> progress) {
+                             std::function<void(std::uint64_t)> progress, const FencingOptions& fencing) {
   const auto genesis = genesis_of(options);
   if (!genesis) return std::unexpected(genesis.error());
+  LogBase base = from.info().base;
+  const auto position = fenced_position(base.position, fencing);
+  if (!position) return std::unexpected(position.error());
   // The members are new, and the first leader records their directories.
   Configuration members = genesis->configuration;
-  members.format_level = from.info().base.configuration->format_level;
-  if (members.format_level >= format_with_directories) members.changed_at = from.info().base.position.index;
-  const LogBase base{.position = from.info().base.position,
-                     .time = from.info().base.time,
-                     .genesis = std::make_shared<const Genesis>(*genesis),
-                     .configuration = std::make_shared<const Configuration>(std::move(members))};
+  members.format_level = base.configuration->format_level;
+  members.machine_version = base.configuration->machine_version;
+  if (members.format_level >= format_with_directories) members.changed_at = position->index;
+  base.position = *position;
+  base.genesis = std::make_shared<const Genesis>(*genesis);
+  base.configuration = std::make_shared<const Configuration>(std::move(members));
   return make_directory(options, *genesis, from.from().cluster, [&](NewDirectory& made) {
     auto written = made.write_log(
-        first_write_of_restored(base, founding_of(*genesis, from.info()), drawn_number()),
+        first_write_of_restored(base, founding_of(base, from.info().checksum), drawn_number()),
         [] { return std::vector<Entry>(); }, 0);
     if (!written) return written;
     return made.save_snapshot(base, from.source(std::move(progress)), from.info().checksum);

@@ -8,7 +8,9 @@
 #include "keel/raft/configurations.hpp"
 #include "keel/raft/log.hpp"
 #include "keel/wire/frame.hpp"
+#include "node/founding.hpp"
 #include "node/repair.hpp"
+#include "replica/first_start.hpp"
 #include "storage/log_base.hpp"
 #include "storage/wal_recovery.hpp"
 
@@ -23,7 +25,7 @@ std::string range_text(Index first, Index last) {
                        : fmt::format("entries {} to {}", first.value(), last.value());
 }
 
-// The members of the old cluster's newest configuration are replaced; everything else in it stays.
+// Only the members are replaced. Each command must be applied with the format level and machine version that it had.
 Configuration with_members_of(const Genesis& genesis, const Configuration& old) {
   Configuration configuration = old;
   configuration.joint = false;
@@ -64,7 +66,7 @@ Result<void> SurvivorData::open(const Survivor::Progress& progress) {
   if (auto opened = open_log(); !opened) return opened;
   if (auto opened = open_snapshots(); !opened) return opened;
   progress_ = progress;
-  total_ = log_->stats().bytes + (all_.empty() ? 0 : all_.back().bytes);
+  total_ = log_bytes_ + (all_.empty() ? 0 : all_.back().bytes);
   for (auto each = all_.rbegin(); each != all_.rend() && !info_.snapshot; ++each) {
     const auto read = read_through(*each);
     if (read) info_.snapshot = *each;
@@ -90,16 +92,22 @@ Result<void> SurvivorData::open(const Survivor::Progress& progress) {
 
 // A log that cannot be opened may still say up to where it went.
 Result<void> SurvivorData::open_log() {
-  if (const auto found = has_log_files(disk_); found && !*found) {
-    info_.problems.emplace_back(
-        "there is no write-ahead log here, so all writes after the snapshot are left out: the node has another log "
-        "store, or has lost its log");
-  }
-  log_ = std::make_unique<WriteAheadLog>(disk_, executor_, WriteAheadLogOptions{.salt_seed = 1}, info_.owner);
+  if (disk_.open(unstarted_file) && !disk_.open(moved_log_file)) make_log_ = nullptr;  // it has not moved there yet
+  log_ = make_log_
+             ? make_log_(executor_, info_.owner)
+             : std::make_unique<WriteAheadLog>(disk_, executor_, WriteAheadLogOptions{.salt_seed = 1}, info_.owner);
   auto opened = log_->open();
   is_log_readable_ = opened.has_value();
   if (opened) {
     recovered_ = std::move(*opened);
+    log_bytes_ = log_->stats().bytes;
+    info_.lacks_log = recovered_.last == Index();
+    if (info_.lacks_log) {
+      info_.problems.push_back(fmt::format(
+          "{}, so all writes after the snapshot are left out: the node has another log store, or has lost its "
+          "log",
+          make_log_ ? "the store from `make_log` is empty" : "there is no write-ahead log here"));
+    }
     return {};
   }
   if (opened.error().code != ErrorCode::corrupt) return std::unexpected(std::move(opened.error()));
@@ -135,11 +143,12 @@ LogPosition SurvivorData::start() const { return info_.snapshot ? info_.snapshot
 Result<void> SurvivorData::read_entries() {
   const Log log(recovered_);
   if (is_log_readable_ && recovered_.last <= Index(1) && all_.empty()) {
-    return fail(ErrorCode::not_found,
-                "this node has not received any data of its cluster yet, or its log store is not the write-ahead log");
+    return fail(ErrorCode::not_found, fmt::format("this node has not received any data of its cluster yet{}{}",
+                                                  info_.lacks_log ? ", or its log is in another store. " : "",
+                                                  info_.lacks_log ? other_store_advice : ""));
   }
   info_.last = start();
-  if (!is_log_readable_) {
+  if (!is_log_readable_ && !make_log_) {
     if (auto salvaged = salvage_entries(); !salvaged) return salvaged;
   }
   if (!info_.snapshot && (is_log_readable_ ? log.base().index > Index(1) : info_.last == start())) {
@@ -221,32 +230,48 @@ void SurvivorData::count(std::uint64_t bytes) {
   if (progress_) progress_(done_, std::max(done_, total_));
 }
 
-Result<void> SurvivorData::copy_to(NewDirectory& made, const Genesis& genesis, const Survivor::Progress& progress) {
+// The founding records it (node/founding.hpp), and commands may have come before a configuration did.
+Result<std::uint32_t> SurvivorData::level_at_founding() {
+  if (info_.snapshot || info_.last.index < founding_index)
+    return level_of_founding(decode_notes(recovered_.notes).value_or(Notes()).founding);
+  const auto entry = read({founding_index, founding_index});
+  if (!entry) return std::unexpected(entry.error());
+  return level_of_founding(wire::envelope_of(entry->front().payload).origin_tag);
+}
+
+Result<void> SurvivorData::copy_to(NewDirectory& made, const Genesis& genesis, const Survivor::Progress& progress,
+                                   Term term) {
   progress_ = progress;
   done_ = 0;
-  const Configuration members = with_members_of(genesis, *info_.members);
-  const LogBase base{
-      .position = start(),
-      .time = info_.snapshot ? info_.snapshot->base.time : WallTime(),
-      .genesis = std::make_shared<const Genesis>(genesis),
-      .configuration = std::make_shared<const Configuration>(info_.snapshot ? members : genesis.configuration)};
+  LogBase base = info_.snapshot ? info_.snapshot->base : LogBase();
+  base.position = start();
+  base.genesis = std::make_shared<const Genesis>(genesis);
+  base.configuration = std::make_shared<const Configuration>(
+      info_.snapshot ? with_members_of(genesis, *base.configuration) : genesis.configuration);
 
-  const std::uint64_t founding = std::max<std::uint64_t>(drawn_number(), 1);
-  WriteBatch first = first_write_of_restored(base, founding, drawn_number());
-  first.hard_state = HardState{info_.term, nobody};
+  const auto level = level_at_founding();
+  if (!level) return std::unexpected(level.error());
+  const std::uint64_t founding =
+      std::max<std::uint64_t>(make_founding(drawn_number(), static_cast<std::uint8_t>(*level)), 1);
+  WriteBatch first =
+      first_write_of_restored(base, founding, drawn_number(), std::max(*level, info_.members->format_level));
+  first.hard_state = HardState{std::max(term, info_.term), nobody};
   Index next = base.position.index.next();
   const auto entries = [&]() -> Result<std::vector<Entry>> {
     if (next > info_.last.index) return {};
     auto some = read({next, info_.last.index});
     if (!some) return some;
     for (Entry& entry : *some) {
-      entry = carried_over(entry, members, founding);
+      Result<Configuration> old;
+      if (entry.kind == EntryKind::configuration) old = decode_configuration(entry.payload.bytes());
+      if (!old) return std::unexpected(std::move(old).error());
+      entry = carried_over(entry, with_members_of(genesis, *old), founding);
       wire::frame(entry, made.owner().cluster, made.owner().group);
     }
     next = some->back().index.next();
     return some;
   };
-  if (auto written = made.write_log(std::move(first), entries, log_->stats().bytes); !written) return written;
+  if (auto written = made.write_log(std::move(first), entries, log_bytes_); !written) return written;
   if (!info_.snapshot) return {};
   return made.save_snapshot(base, std::make_unique<Source>(*this, base.position.index), info_.snapshot->checksum);
 }

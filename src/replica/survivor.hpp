@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string_view>
 #include <vector>
 
 #include "keel/replica/recover.hpp"
@@ -13,17 +14,24 @@
 
 namespace keel {
 
+inline constexpr std::string_view other_store_advice =
+    "Only the node's own program can read another log store than the write-ahead log: call Survivor::open_replica with "
+    "its `make_log`, and then recover_replica (docs/backup-and-recovery.md).";
+
 // Reads the data of a stopped replica from any disk, and writes it as that of a new cluster.
 class SurvivorData {
  public:
-  SurvivorData(Disk& disk, Executor& executor, RunUntil run) : disk_(disk), executor_(executor), run_(std::move(run)) {}
+  using MakeLog = decltype(ReplicaOptions::make_log);
+
+  SurvivorData(Disk& disk, Executor& executor, RunUntil run, MakeLog make_log = {})
+      : disk_(disk), executor_(executor), run_(std::move(run)), make_log_(std::move(make_log)) {}
 
   // Errors are those of Survivor::open. Call it once, before the rest.
   Result<void> open(const Survivor::Progress& progress);
   [[nodiscard]] const SurvivorInfo& info() const { return info_; }
 
-  // `genesis` has the only member.
-  Result<void> copy_to(NewDirectory& made, const Genesis& genesis, const Survivor::Progress& progress);
+  // `genesis` has the only member. It begins in `term`, or in the survivor's if that is higher.
+  Result<void> copy_to(NewDirectory& made, const Genesis& genesis, const Survivor::Progress& progress, Term term = {});
 
  private:
   class Source;
@@ -36,12 +44,15 @@ class SurvivorData {
   Result<std::vector<Entry>> read(IndexRange range);
   [[nodiscard]] LogPosition start() const;
   [[nodiscard]] Result<std::shared_ptr<const Configuration>> newest_members() const;
+  Result<std::uint32_t> level_at_founding();
   void count(std::uint64_t bytes);
 
   ReadOnlyDisk disk_;
   Executor& executor_;
   const RunUntil run_;
-  std::unique_ptr<WriteAheadLog> log_;
+  MakeLog make_log_;  // empty: the log is a write-ahead log in the directory
+  std::unique_ptr<LogStore> log_;
+  std::uint64_t log_bytes_ = 0;
   std::unique_ptr<FileSnapshotStore> snapshots_;
   Recovered recovered_;                                    // what the log has
   bool is_log_readable_ = false;                           // entries can be read from it

@@ -119,12 +119,19 @@ class LogChecker {
 
 }  // namespace
 
+Result<void> expect_write_ahead_log(Disk& disk) {
+  if (has_log_files(disk).value_or(true)) return {};
+  return fail(
+      ErrorCode::not_found,
+      "there is no write-ahead log here: the node has another log store, or has lost its log. Only the node's own "
+      "program can read another store: it checks the whole log of a database at each start, and "
+      "Survivor::open_replica does so without a start");
+}
+
 Result<LogCheck> check_log(Disk& disk, const LogIdentity& identity,
                            const std::function<void(std::uint64_t, std::uint64_t)>& progress) {
   if (auto locked = disk.lock(); !locked) return std::unexpected(std::move(locked.error()));
-  if (const auto found = has_log_files(disk); found && !*found)
-    return fail(ErrorCode::not_found,
-                "there is no write-ahead log here: the node has another log store, or has lost its log");
+  if (auto found = expect_write_ahead_log(disk); !found) return std::unexpected(std::move(found.error()));
   auto log = recover_log(disk, identity);
   if (!log) return std::unexpected(std::move(log.error()));
   return LogChecker(disk, std::move(*log)).run(progress);

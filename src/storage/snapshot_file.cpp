@@ -36,6 +36,14 @@ int append(int descriptor, ByteView bytes, std::uint64_t offset) {
   });
 }
 
+// Between opening PATH.part and locking it, another writer may have made that very file the finished backup.
+bool has_name(int file, int directory, const std::string& name) {
+  struct stat opened{};
+  struct stat named{};
+  return ::fstat(file, &opened) == 0 && ::fstatat(directory, name.c_str(), &named, AT_SYMLINK_NOFOLLOW) == 0 &&
+         opened.st_dev == named.st_dev && opened.st_ino == named.st_ino;
+}
+
 // Counts and checks the bytes of a state, part by part.
 class PartChecksums {
  public:
@@ -104,7 +112,7 @@ Result<SnapshotFileWriter> SnapshotFileWriter::create(const std::filesystem::pat
   state.file = std::make_unique<Descriptor>(
       ::openat(directory, state.part_name.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
   if (state.file->number < 0) return file_error("create", path.string() + ".part", errno);
-  if (::flock(state.file->number, LOCK_EX | LOCK_NB) < 0)
+  if (::flock(state.file->number, LOCK_EX | LOCK_NB) < 0 || !has_name(state.file->number, directory, state.part_name))
     return fail(ErrorCode::locked, fmt::format("{}.part is being written by another process", path.string()));
   state.is_ours = true;
   if (::ftruncate(state.file->number, 0) < 0) return file_error("truncate", path.string() + ".part", errno);

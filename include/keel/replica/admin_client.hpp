@@ -1,11 +1,13 @@
 #pragma once
 
+#include <filesystem>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "keel/base/error.hpp"
 #include "keel/base/time.hpp"
+#include "keel/replica/backup.hpp"
 
 namespace keel {
 
@@ -27,5 +29,11 @@ struct AdminReply {
 [[nodiscard]] Result<AdminReply> ask_admin(const AdminAddress& address, std::string_view target,
                                            std::optional<std::string_view> change = {},
                                            Duration timeout = std::chrono::seconds(5));
+
+// Like Replica::backup, for the replica with this admin port; the file is written here. It blocks. Errors: those of
+// Replica::backup; `io` also if the port cannot be reached, `failed` also if it refuses the token.
+[[nodiscard]] Result<BackupInfo> back_up_through(const AdminAddress& address, const std::filesystem::path& path,
+                                                 const BackupOptions& options = {},
+                                                 const BackupProgress& progress = {});
 
 }  // namespace keel

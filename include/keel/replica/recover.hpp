@@ -10,6 +10,7 @@
 
 #include "keel/port/snapshot_store.hpp"
 #include "keel/replica.hpp"
+#include "keel/replica/fencing.hpp"
 #include "keel/storage/write_ahead_log.hpp"
 
 namespace keel {
@@ -26,6 +27,14 @@ struct SurvivorInfo {
   Index committed;                       // certainly committed; later entries may be, too
   std::optional<SnapshotInfo> snapshot;  // the newest that is intact; the entries after it come from the log
   std::vector<std::string> problems;     // what is damaged or missing, one sentence each
+  bool lacks_log = false;                // there is only the snapshot: the log is in another store, or lost
+};
+
+// Options of `recover_replica`.
+struct RecoveryOptions {
+  FencingOptions fencing = {};
+  // Accepts a survivor that lacks its log, and with that the loss of all writes after its snapshot.
+  bool snapshot_only = false;
 };
 
 // The data directory of a replica that does not run. It stays locked for the life of this object and is never changed.
@@ -38,6 +47,9 @@ class Survivor {
   // `not_found`: not a data directory, or without any data; `locked`: a replica runs on it; `corrupt`: no complete state
   // can be read; `wrong_version`, `io`.
   static Result<Survivor> open(const std::filesystem::path& directory, const Progress& progress = {});
+  // The same for a replica with any log store. Only `directory` and `make_log` of its options are used. The store is opened as
+  // at a start, which may complete its own journal, and stays open for the life of this object; nothing is written to it.
+  static Result<Survivor> open_replica(const ReplicaOptions& options, const Progress& progress = {});
   Survivor(Survivor&&) noexcept;
   Survivor& operator=(Survivor&&) = delete;
   ~Survivor();
@@ -46,7 +58,7 @@ class Survivor {
 
  private:
   struct State;
-  friend Result<void> recover_replica(const ReplicaOptions&, const Survivor&, const Progress&);
+  friend Result<void> recover_replica(const ReplicaOptions&, const Survivor&, const Progress&, const RecoveryOptions&);
   explicit Survivor(std::unique_ptr<State> state);
   std::unique_ptr<State> state_;
 };
@@ -55,17 +67,21 @@ class Survivor {
 // of a new cluster, which has everything that the survivor has: every entry up to `info().last`, whether or not it was
 // committed. What only the lost members had is lost. Blocks until everything is durable.
 //
-// Only `cluster`, `id`, `members` and `directory` of the options are used. `members` is this replica alone; others join
-// later, as they join any cluster (ReplicaOptions::join). `directory` is absent or empty, and not the survivor's, which
-// stays as it is. Start the replica with the same options.
+// The options are used as by `restore_replica`. `members` is this replica alone; others join later, as they join any cluster
+// (ReplicaOptions::join_through). `directory` is absent or empty, and not the survivor's, which stays as it is. The log store
+// may be of any kind, but must be empty. Start the replica with the same options.
 //
 // The new cluster has another id than the old one, whose members can never join by accident. The id follows from name and
 // members, so if the old cluster began with the same ones, another name is needed.
 //
-// Entries keep their index, term, time and bytes. After a crash or an error no replica starts on the new directory; after
-// an error it is empty. Errors: `invalid` options; `exists`: the directory is not empty, or the old cluster has the same
-// id; `corrupt`: the survivor's data was damaged since it was opened; `locked`, `overloaded` (no space), `io`.
+// Entries keep their index, term, time and bytes. The first Replica::open applies them, and then continues at
+// `fenced_position`. That needs a snapshot: a state machine without snapshots gets only the higher term.
+//
+// After a crash or an error no replica starts on the new directory; after an error it is empty. Errors: `invalid` options;
+// `exists`: the directory or the log store is not empty, or the old cluster has the same id; `unsupported`: the survivor lacks
+// its log; `corrupt`: the survivor's data was damaged since it was opened; `locked`, `overloaded` (no space), `io`; those of
+// `fenced_position`.
 Result<void> recover_replica(const ReplicaOptions& options, const Survivor& from,
-                             const Survivor::Progress& progress = {});
+                             const Survivor::Progress& progress = {}, const RecoveryOptions& recovery = {});
 
 }  // namespace keel

@@ -4,23 +4,31 @@
 #include <functional>
 
 #include "keel/replica.hpp"
+#include "keel/replica/fencing.hpp"
 #include "keel/storage/snapshot_file.hpp"
 
 namespace keel {
 
 // Makes the data directory of one member of a new cluster that begins with the state in a snapshot file. Do this for
 // every member, with the same file, `cluster` and `members`; then start each with Replica::open and the same options.
-// Only `cluster`, `id`, `members` and `directory` of the options are used. Blocks until everything is durable.
+// Blocks until everything is durable.
+//
+// Of the options, `cluster`, `id`, `members` and `directory` are used, and `tune` for the snapshot store. The directory works
+// with any log store: its first start moves the log there. The store from `make_log` is opened here, to check that it is empty.
+//
+// The cluster has the file's format level and machine version. It continues at `fenced_position`, and that index is passed to
+// StateMachine::restore.
 //
 // The new cluster's id follows from its name, members and addresses. It must differ from that of the cluster in the
 // file, so that no member of the old cluster can join, or be joined by accident. If the same file is restored again with
-// the same name and members, the results belong to the same cluster.
+// the same name, members and `fencing`, the results belong to the same cluster.
 //
 // A replica refuses to start on a directory that is not complete, and after an error the directory is empty again.
 //
-// `progress` gets the number of bytes of the state read so far. Errors: `invalid` options; `exists`: the directory is not
-// empty, or the old cluster has the same id; `corrupt`: the file is damaged; `locked`, `overloaded` (no space), `io`.
+// `progress` gets the number of bytes of the state read so far. Errors: `invalid` options; `exists`: the directory or the log
+// store is not empty, or the old cluster has the same id; `corrupt`: the file is damaged; `locked`, `overloaded` (no space),
+// `io`; those of `fenced_position`.
 Result<void> restore_replica(const ReplicaOptions& options, const SnapshotFile& from,
-                             std::function<void(std::uint64_t)> progress = {});
+                             std::function<void(std::uint64_t)> progress = {}, const FencingOptions& fencing = {});
 
 }  // namespace keel

@@ -28,6 +28,9 @@ struct LogCheck {
   std::vector<LogDamage> damage;  // in the order of files and offsets
 };
 
+// For tools, because WriteAheadLog::open takes a directory without one for an empty log. Error: `not_found`.
+Result<void> expect_write_ahead_log(Disk& disk);
+
 // Opens a log and reads all of it, also what WriteAheadLog::open does not need to read. Blocks. `progress` gets the
 // number of bytes read so far, and how many there are. Use a ReadOnlyDisk if nothing may be written. Errors: as
 // WriteAheadLog::open; `corrupt` if a node could not open this log either; `not_found` if there is none.

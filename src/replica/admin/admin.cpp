@@ -9,6 +9,7 @@
 
 #include "asio/tcp_address.hpp"
 #include "keel/base/json.hpp"
+#include "replica/admin/backup_offer.hpp"
 #include "replica/admin/command_body.hpp"
 #include "replica/admin/member_changes.hpp"
 #include "replica/admin/page.hpp"
@@ -24,6 +25,9 @@ constexpr PortNames admin_port{.users = "admin requests",
 
 // Anyone may ask for this, so it names nothing.
 constexpr std::string_view has_failed = "this node has failed; its log and its status say why";
+
+constexpr Duration usual_verify_timeout = std::chrono::minutes(1);
+constexpr std::uint64_t longest_timeout_ms = 86'400'000;  // a connection is occupied meanwhile
 
 std::string keel_version() {
   return fmt::format("{}.{}.{}", KEEL_VERSION_MAJOR, KEEL_VERSION_MINOR, KEEL_VERSION_PATCH);
@@ -65,9 +69,28 @@ AdminAnswer answer_to(const Error& error) {
   return {.status = status_of(error.code), .body = json.text() + "\n"};
 }
 
+Result<Duration> timeout_in(const CommandBody& body, Duration usual) {
+  const auto given = body.number("timeout_ms");
+  if (!given) return std::unexpected(given.error());
+  return *given ? std::chrono::milliseconds(std::min(**given, longest_timeout_ms)) : usual;
+}
+
+// A digest is a text, because JSON readers round large numbers.
+std::string json_of(const StateCheck& check) {
+  std::vector<JsonObject> members;
+  for (const MemberCheck& member : check.members) {
+    JsonObject& json = members.emplace_back();
+    json.add("id", member.id.value()).add("verdict", to_string(member.verdict));
+    if (member.digest) json.add("digest", fmt::format("{}:{:016x}", member.digest->method, member.digest->value));
+    json.add("stopped", member.is_stopped);
+  }
+  JsonObject json;
+  return json.add("index", check.index.value()).add("outcome", to_string(check.outcome)).add("members", members).text();
+}
+
 }  // namespace
 
-// One row for each path. A query answers at once; a command changes something, and may take its time.
+// One row for each path. A query answers at once; a command changes something or reveals the state, and may take its time.
 struct Admin::Route {
   std::string_view path;
   AdminAnswer (Admin::*query)(const AdminRequest& request) = nullptr;
@@ -85,6 +108,9 @@ void Admin::handle(const AdminRequest& request, Answer answer) {
       {.path = "/join", .query = &Admin::join},
       {.path = "/transfer", .command = &Admin::transfer},
       {.path = "/members", .command = &Admin::members},
+      {.path = "/verify", .command = &Admin::verify},
+      {.path = "/backup", .command = &Admin::backup},
+      {.path = "/backup/part", .command = &Admin::backup_part},
   };
   if (auto refusal = refusal_of(request, policy_)) return answer(std::move(*refusal));
   const auto route = std::ranges::find(routes, request.path(), &Route::path);
@@ -187,6 +213,50 @@ void Admin::members(const AdminRequest& request, Answer answer) {
     answer(done ? AdminAnswer{.body = JsonObject().add("members_index", done->value()).text() + "\n"}
                 : answer_to(done.error()));
   });
+}
+
+// {"timeout_ms": 60000}
+void Admin::verify(const AdminRequest& request, Answer answer) {
+  const auto body = CommandBody::parse(request.body, {"timeout_ms"});
+  if (!body) return answer(answer_to(body.error()));
+  const auto timeout = timeout_in(*body, usual_verify_timeout);
+  if (!timeout) return answer(answer_to(timeout.error()));
+  parts_.node.verify(*timeout, [answer = std::move(answer)](const Result<StateCheck>& check) mutable {
+    answer(check ? AdminAnswer{.body = json_of(*check) + "\n"} : answer_to(check.error()));
+  });
+}
+
+// {"local": false, "without_gate_data": false, "timeout_ms": 10000}
+void Admin::backup(const AdminRequest& request, Answer answer) {
+  const auto body = CommandBody::parse(request.body, {"local", "without_gate_data", "timeout_ms"});
+  if (!body) return answer(answer_to(body.error()));
+  const auto local = body->flag("local");
+  if (!local) return answer(answer_to(local.error()));
+  const auto without_gate_data = body->flag("without_gate_data");
+  if (!without_gate_data) return answer(answer_to(without_gate_data.error()));
+  const auto timeout = timeout_in(*body, BackupOptions().timeout);
+  if (!timeout) return answer(answer_to(timeout.error()));
+  const BackupOptions options{.local = *local, .without_gate_data = *without_gate_data, .timeout = *timeout};
+  parts_.backup.save(options, [answer = std::move(answer)](const Result<BackupInfo>& saved) mutable {
+    answer(saved ? AdminAnswer{.body = backup_offer_json(*saved) + "\n"} : answer_to(saved.error()));
+  });
+}
+
+// {"index": 7175, "offset": 0}. The node keeps nothing for the client, so an abandoned backup costs nothing.
+void Admin::backup_part(const AdminRequest& request, Answer answer) {
+  const auto body = CommandBody::parse(request.body, {"index", "offset"});
+  if (!body) return answer(answer_to(body.error()));
+  const auto index = body->number("index");
+  if (!index) return answer(answer_to(index.error()));
+  const auto offset = body->number("offset");
+  if (!offset) return answer(answer_to(offset.error()));
+  if (!*index) return answer(answer_to({ErrorCode::invalid, "'index' is required: POST /backup returns it"}));
+  parts_.backup.read(Index(**index), offset->value_or(0),
+                     [answer = std::move(answer)](const Result<std::vector<std::byte>>& bytes) mutable {
+                       if (!bytes) return answer(answer_to(bytes.error()));
+                       answer({.body = std::string(reinterpret_cast<const char*>(bytes->data()), bytes->size()),
+                               .type = "application/octet-stream"});
+                     });
 }
 
 // Whether to send clients here.

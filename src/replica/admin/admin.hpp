@@ -13,6 +13,7 @@
 #include "replica/admin/event_record.hpp"
 #include "replica/admin/http_server.hpp"
 #include "replica/admin/node_view.hpp"
+#include "replica/backup_threads.hpp"
 #include "replica/client_port.hpp"
 
 namespace keel {
@@ -30,6 +31,7 @@ class Admin {
     const ClientPort* clients;  // null without a port for clients
     // Waits for a leader, unlike the node's.
     std::function<void(std::vector<MemberChange>, ChangeOptions, Completion<Index>)> change_members;
+    BackupThreads::NodeCalls backup;
   };
   // Error: `invalid`, for the person who chose the address.
   static Result<std::unique_ptr<Admin>> open(AdminOptions options, Parts parts);
@@ -56,6 +58,9 @@ class Admin {
   AdminAnswer join(const AdminRequest& request);
   void transfer(const AdminRequest& request, Answer answer);
   void members(const AdminRequest& request, Answer answer);
+  void verify(const AdminRequest& request, Answer answer);
+  void backup(const AdminRequest& request, Answer answer);
+  void backup_part(const AdminRequest& request, Answer answer);
 
   [[nodiscard]] std::string why_not_ready(const NodeStatus& status) const;
   [[nodiscard]] NodeView view();

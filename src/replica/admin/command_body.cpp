@@ -12,7 +12,8 @@ Result<CommandBody> CommandBody::parse(std::string_view text, std::initializer_l
   CommandBody body;
   if (text.empty()) return body;
   const auto malformed = [] {
-    return fail(ErrorCode::invalid, "the body must be a JSON object with texts and whole numbers, such as {\"to\": 3}");
+    return fail(ErrorCode::invalid,
+                "the body must be a JSON object with texts, booleans and whole numbers, such as {\"to\": 3}");
   };
   const auto object = parse_object(text);
   if (!object) return malformed();
@@ -27,6 +28,8 @@ Result<CommandBody> CommandBody::parse(std::string_view text, std::initializer_l
       body.fields_.emplace(name, number);
     } else if (read_json(field.value(), word)) {
       body.fields_.emplace(name, std::move(word));
+    } else if (field.value().is_bool()) {
+      body.fields_.emplace(name, field.value().get_bool());
     } else {
       return malformed();
     }
@@ -54,6 +57,13 @@ Result<std::optional<std::string>> CommandBody::text(std::string_view name) cons
   if (field == fields_.end()) return std::nullopt;
   if (const auto* const text = std::get_if<std::string>(&field->second)) return *text;
   return fail(ErrorCode::invalid, fmt::format("'{}' must be a text", name));
+}
+
+Result<bool> CommandBody::flag(std::string_view name) const {
+  const auto field = fields_.find(name);
+  if (field == fields_.end()) return false;
+  if (const auto* const flag = std::get_if<bool>(&field->second)) return *flag;
+  return fail(ErrorCode::invalid, fmt::format("'{}' must be true or false", name));
 }
 
 }  // namespace keel

@@ -13,7 +13,7 @@
 
 namespace keel {
 
-// The body of a command to the admin port: a JSON object whose values are texts and whole numbers, such as
+// The body of a command to the admin port: a JSON object whose values are texts, booleans and whole numbers, such as
 // {"id": 4, "address": "10.0.0.4:7101"}. All errors are `invalid` and say what was expected.
 class CommandBody {
  public:
@@ -25,9 +25,11 @@ class CommandBody {
   [[nodiscard]] Result<std::optional<NodeId>> node(std::string_view name) const;
   [[nodiscard]] Result<std::optional<std::uint64_t>> number(std::string_view name) const;
   [[nodiscard]] Result<std::optional<std::string>> text(std::string_view name) const;
+  // False if there is no such field.
+  [[nodiscard]] Result<bool> flag(std::string_view name) const;
 
  private:
-  std::map<std::string, std::variant<std::uint64_t, std::string>, std::less<>> fields_;
+  std::map<std::string, std::variant<std::uint64_t, std::string, bool>, std::less<>> fields_;
 };
 
 }  // namespace keel

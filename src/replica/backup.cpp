@@ -1,0 +1,43 @@
+#include "keel/replica/backup.hpp"
+
+#include <fmt/format.h>
+
+#include "keel/storage/snapshot_file.hpp"
+
+namespace keel {
+namespace {
+
+constexpr int most_backup_attempts = 5;
+
+Result<BackupInfo> copy_snapshot(BackupSource& source, SnapshotFileWriter& file, const BackupProgress& progress) {
+  auto info = source.begin();
+  if (!info) return info;
+  const SnapshotInfo& snapshot = info->snapshot;
+  for (std::uint64_t offset = 0; offset < snapshot.bytes;) {
+    if (progress) progress(offset, snapshot.bytes);
+    const auto piece = source.read(snapshot.base.position.index, offset);
+    if (!piece) return std::unexpected(piece.error());
+    if (piece->empty()) {
+      return fail(ErrorCode::corrupt,
+                  fmt::format("the node's snapshot ends after {} of {} bytes", offset, snapshot.bytes));
+    }
+    if (auto added = file.add(*piece); !added) return std::unexpected(added.error());
+    offset += piece->size();
+  }
+  if (auto finished = file.finish(snapshot, info->from); !finished) return std::unexpected(finished.error());
+  return info;
+}
+
+}  // namespace
+
+Result<BackupInfo> write_backup(BackupSource& source, const std::filesystem::path& path,
+                                const BackupProgress& progress) {
+  for (int attempt = 1;; ++attempt) {
+    auto file = SnapshotFileWriter::create(path);
+    if (!file) return std::unexpected(file.error());
+    auto copied = copy_snapshot(source, *file, progress);
+    if (copied || copied.error().code != ErrorCode::not_found || attempt == most_backup_attempts) return copied;
+  }
+}
+
+}  // namespace keel

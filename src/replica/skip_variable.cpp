@@ -1,0 +1,43 @@
+#include "replica/skip_variable.hpp"
+
+#include <unistd.h>
+
+#include <charconv>
+#include <cstdlib>
+#include <string>
+#include <string_view>
+
+#include <fmt/format.h>
+
+namespace keel {
+namespace {
+
+// Without any buffer: the process may crash in the next instruction.
+void announce_entry(Index index) {
+  const std::string line = fmt::format("keel: applying entry {}\n", index.value());
+  [[maybe_unused]] const auto written = ::write(STDERR_FILENO, line.data(), line.size());
+}
+
+}  // namespace
+
+Result<void> read_skip_variable(NodeOptions& options) {
+  const char* const set = std::getenv("KEEL_SKIP_ENTRY");
+  const std::string_view text = set == nullptr ? "" : set;
+  if (text.empty()) return {};
+  if (text == "find") {
+    options.before_command = announce_entry;
+    return {};
+  }
+  std::uint64_t index = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), index);
+  if (error != std::errc() || end != text.data() + text.size()) {
+    return fail(
+        ErrorCode::invalid,
+        fmt::format("invalid environment variable KEEL_SKIP_ENTRY '{}': expected the index of an entry, or 'find'",
+                    text));
+  }
+  options.skip_entry = Index(index);
+  return {};
+}
+
+}  // namespace keel
