@@ -37,18 +37,21 @@ std::string refusal_in(const keel::AdminReply& reply) {
 
 }  // namespace
 
-void add_admin_flags(CLI::App& command, AdminFlags& flags) {
-  command
-      .add_option("--admin", flags.addresses,
-                  "Admin ports of the nodes to ask (required; default: the environment variable KEELCTL_ADMIN)")
-      ->envname("KEELCTL_ADMIN")
-      ->required()
-      ->option_text("HOST:PORT,...");
+CLI::Option* add_admin_ports(CLI::App& command, AdminFlags& flags, const std::string& help) {
+  CLI::Option* const ports =
+      command.add_option("--admin", flags.addresses, help)->envname("KEELCTL_ADMIN")->option_text("HOST:PORT,...");
   command
       .add_option("--token-file", flags.token_file,
                   "File with the admin token; default: the environment variable KEELCTL_TOKEN_FILE")
       ->envname("KEELCTL_TOKEN_FILE")
       ->option_text("FILE");
+  return ports;
+}
+
+void add_admin_flags(CLI::App& command, AdminFlags& flags) {
+  add_admin_ports(command, flags,
+                  "Admin ports of the nodes to ask (required; default: the environment variable KEELCTL_ADMIN)")
+      ->required();
   command.add_flag("--json", flags.json, "Print JSON, one object per line");
 }
 
@@ -87,14 +90,16 @@ Result<AdminNodes> AdminNodes::of(const AdminFlags& flags) {
   return nodes;
 }
 
-AdminAnswer AdminNodes::ask(std::size_t node, std::string_view target, std::optional<std::string_view> change) const {
+AdminAnswer AdminNodes::ask(std::size_t node, std::string_view target, std::optional<std::string_view> change,
+                            std::optional<keel::Duration> timeout) const {
   const Node& asked = nodes_[node];
   AdminAnswer answer{.from = asked.name, .text = {}, .fields = {}};
   const auto refused = [&](ErrorCode code, std::string_view why) {
     answer.text = keel::fail(code, fmt::format("{}: {}", asked.name, why));
     return std::move(answer);
   };
-  auto reply = keel::ask_admin(asked.address, target, change, change ? change_patience : query_patience);
+  auto reply =
+      keel::ask_admin(asked.address, target, change, timeout.value_or(change ? change_patience : query_patience));
   if (!reply) return refused(reply.error().code, reply.error().message);
   if (reply->status != 200) return refused(ErrorCode::failed, refusal_in(*reply));
   boost::json::error_code error;

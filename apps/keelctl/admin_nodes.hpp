@@ -22,6 +22,8 @@ struct AdminFlags {
   bool json = false;
 };
 void add_admin_flags(CLI::App& command, AdminFlags& flags);
+// Only --admin, which is returned and not required, and --token-file.
+CLI::Option* add_admin_ports(CLI::App& command, AdminFlags& flags, const std::string& help);
 
 // What one node answered.
 struct AdminAnswer {
@@ -42,8 +44,8 @@ class AdminNodes {
   static keel::Result<AdminNodes> of(const AdminFlags& flags);
 
   // Asks one node, or all at the same time. Errors name the address.
-  [[nodiscard]] AdminAnswer ask(std::size_t node, std::string_view target,
-                                std::optional<std::string_view> change = {}) const;
+  [[nodiscard]] AdminAnswer ask(std::size_t node, std::string_view target, std::optional<std::string_view> change = {},
+                                std::optional<keel::Duration> timeout = {}) const;
   [[nodiscard]] std::vector<AdminAnswer> ask_all(std::string_view target) const;
   // The status of one node, or of all. Errors name the address.
   [[nodiscard]] keel::Result<keel::NodeReport> report(std::size_t node) const;
@@ -51,6 +53,7 @@ class AdminNodes {
   // The position of a node that takes changes of the cluster: any that knows a leader, and best the leader itself. Errors:
   // `no_leader`; those of the first node, if none answers.
   [[nodiscard]] keel::Result<std::size_t> find_member() const;
+  [[nodiscard]] const keel::AdminAddress& address(std::size_t node) const { return nodes_[node].address; }
   [[nodiscard]] std::size_t size() const { return nodes_.size(); }
 
  private:

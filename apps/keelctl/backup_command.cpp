@@ -1,13 +1,18 @@
-// keelctl backup: copies the state of a running keelkv node into one file. The node's side is keelkv/server/backup.hpp.
+// keelctl backup: copies the state of a running node into one file, through the admin port of any program, or through the client
+// port of keelkv (keelkv/server/backup.hpp).
+#include <algorithm>
 #include <charconv>
 #include <cstdlib>
 #include <fstream>
 #include <iterator>
+#include <tuple>
+#include <utility>
 
 #include <fmt/format.h>
 
 #include "keel/raft/configuration.hpp"
-#include "keel/storage/snapshot_file.hpp"
+#include "keel/replica/backup.hpp"
+#include "keelctl/admin_nodes.hpp"
 #include "keelctl/commands.hpp"
 #include "keelctl/output.hpp"
 #include "keelkv/config/settings.hpp"
@@ -18,20 +23,22 @@ namespace keelctl {
 namespace {
 
 using namespace std::chrono_literals;
+using keel::BackupInfo;
 using keel::ErrorCode;
 using keel::Result;
 using keelkv::RespAnswer;
 
 constexpr auto usual_patience = 30s;
 constexpr auto save_patience = std::chrono::hours(6);  // a large state on a slow disk
-constexpr int most_attempts = 5;                       // newer snapshots may replace the one that is being copied
+constexpr std::string_view local_advice = "; --local backs up what this node has, without asking the others";
 constexpr const char* password_variable = "KEELCTL_PASSWORD";
 
-struct BackupOptions {
+struct BackupFlags {
+  AdminFlags admin;
   std::string from;
   std::string file;
   std::string password_file;
-  bool local = false;
+  keel::BackupOptions backup;
 };
 
 // Without the line end that editors add.
@@ -43,29 +50,24 @@ Result<std::string> read_password(const std::string& file) {
   return text;
 }
 
-Result<std::string> password_of(const BackupOptions& options) {
+Result<std::string> password_of(const BackupFlags& options) {
   if (!options.password_file.empty()) return read_password(options.password_file);
   const char* const set = std::getenv(password_variable);
   return set == nullptr ? std::string() : std::string(set);
 }
 
-// The reply to KEEL BACKUP.
-struct Offered {
-  keel::SnapshotInfo info;
-  keel::LogIdentity from;
-};
-
+// Reads the reply to KEEL BACKUP.
 class OfferReader {
  public:
   explicit OfferReader(const RespAnswer& reply) : items_(reply.items) {}
 
-  std::optional<Offered> read() {
-    Offered offered;
-    keel::LogBase& base = offered.info.base;
+  std::optional<BackupInfo> read() {
+    BackupInfo offered;
+    keel::LogBase& base = offered.snapshot.base;
     base.position = {keel::Term(number("term")), keel::Index(number("index"))};
     base.time = keel::WallTime(std::chrono::milliseconds(number("time-ms")));
-    offered.info.bytes = number("bytes");
-    offered.info.checksum = number("checksum", 16);
+    offered.snapshot.bytes = number("bytes");
+    offered.snapshot.checksum = number("checksum", 16);
     auto genesis = keel::decode_genesis(bytes("genesis"));
     auto configuration = keel::decode_configuration(bytes("configuration"));
     if (!is_good_ || !genesis || !configuration) return std::nullopt;
@@ -96,30 +98,28 @@ class OfferReader {
   bool is_good_ = true;
 };
 
-class BackupCopy {
+class KeelkvSource final : public keel::BackupSource {
  public:
-  explicit BackupCopy(const BackupOptions& options) : options_(options) {}
+  explicit KeelkvSource(const BackupFlags& options) : options_(options) {}
 
-  // Error `not_found`: the snapshot was replaced meanwhile.
-  Result<Offered> run() {
-    auto writer = keel::SnapshotFileWriter::create(options_.file);
-    if (!writer) return std::unexpected(writer.error());
-    if (auto connected = connect(); !connected) return std::unexpected(connected.error());
-    const auto offered = begin();
-    if (!offered) return offered;
-    Progress progress("copying");
-    for (std::uint64_t offset = 0; offset < offered->info.bytes;) {
-      progress.show(offset, offered->info.bytes);
-      const auto part = call({"KEEL", "BACKUP-PART", fmt::format("{}", offered->info.base.position.index.value()),
-                              fmt::format("{}", offset)},
-                             usual_patience);
-      if (!part) return std::unexpected(part.error());
-      if (part->text.empty()) return strange();
-      if (auto added = writer->add(std::as_bytes(std::span(part->text))); !added) return std::unexpected(added.error());
-      offset += part->text.size();
+  Result<BackupInfo> begin() override {
+    if (!std::exchange(is_connected_, true)) {
+      if (auto connected = connect(); !connected) return std::unexpected(connected.error());
     }
-    if (auto ended = writer->finish(offered->info, offered->from); !ended) return std::unexpected(ended.error());
-    return offered;
+    std::vector<std::string> command{"KEEL", "BACKUP"};
+    if (options_.backup.local) command.emplace_back("LOCAL");
+    const auto reply = call(command, save_patience);
+    if (!reply) return std::unexpected(reply.error());
+    auto offered = OfferReader(*reply).read();
+    return offered ? Result<BackupInfo>(std::move(*offered)) : strange();
+  }
+
+  Result<std::vector<std::byte>> read(keel::Index index, std::uint64_t offset) override {
+    const auto part =
+        call({"KEEL", "BACKUP-PART", fmt::format("{}", index.value()), fmt::format("{}", offset)}, usual_patience);
+    if (!part) return std::unexpected(part.error());
+    const keel::ByteView bytes = std::as_bytes(std::span(part->text));
+    return std::vector(bytes.begin(), bytes.end());
   }
 
  private:
@@ -129,19 +129,10 @@ class BackupCopy {
     const auto password = password_of(options_);
     if (!password) return std::unexpected(password.error());
     if (auto connected = client_.connect(address->host, address->port, usual_patience); !connected)
-      return keel::fail(connected.error().code, at_node(connected.error().message));
+      return keel::fail(ErrorCode::io, at_node(connected.error().message));
     if (password->empty()) return {};
     const auto known = call({"AUTH", *password}, usual_patience);
     return known ? Result<void>() : std::unexpected(known.error());
-  }
-
-  Result<Offered> begin() {
-    std::vector<std::string> command{"KEEL", "BACKUP"};
-    if (options_.local) command.emplace_back("LOCAL");
-    const auto reply = call(command, save_patience);
-    if (!reply) return std::unexpected(reply.error());
-    auto offered = OfferReader(*reply).read();
-    return offered ? Result<Offered>(std::move(*offered)) : strange();
   }
 
   Result<RespAnswer> call(const std::vector<std::string>& command, std::chrono::milliseconds patience) {
@@ -155,8 +146,7 @@ class BackupCopy {
                                                                "the environment variable {}",
                                                                password_variable)));
     if (text.starts_with("CLUSTERDOWN") || text.starts_with("TRYAGAIN"))
-      return keel::fail(ErrorCode::failed,
-                        at_node(text + "; --local backs up what this node has, without asking the others"));
+      return keel::fail(ErrorCode::failed, at_node(text + std::string(local_advice)));
     return keel::fail(ErrorCode::failed, at_node(text));
   }
 
@@ -165,43 +155,74 @@ class BackupCopy {
     return keel::fail(ErrorCode::failed, at_node("unexpected reply: is this a keelkv node of the same version?"));
   }
 
-  const BackupOptions& options_;
+  const BackupFlags& options_;
   keelkv::RespClient client_;
+  bool is_connected_ = false;
 };
 
-int backup(const BackupOptions& options) {
-  for (int attempt = 1;; ++attempt) {
-    const auto copied = BackupCopy(options).run();
-    if (copied) {
-      const keel::SnapshotInfo& info = copied->info;
-      say(fmt::format("{}: backup of cluster \"{}\" up to entry {} of term {}, {}", options.file,
-                      info.base.genesis->cluster_name, info.base.position.index.value(),
-                      info.base.position.term.value(), size_text(info.bytes)));
-      return 0;
-    }
-    if (copied.error().code != ErrorCode::not_found || attempt == most_attempts) return print_error(copied.error());
+// Best a follower that is ready, which spares the leader. For a local backup, the node that has applied most.
+std::size_t choose_node(const AdminNodes& nodes, bool local) {
+  if (nodes.size() == 1) return 0;
+  const auto reports = nodes.reports();
+  const auto best = std::ranges::max_element(reports, {}, [local](const Result<keel::NodeReport>& node) {
+    if (!node) return std::tuple(false, std::uint64_t{0}, false, false);
+    return std::tuple(true, local ? node->applied : 0, node->ready, node->role != "leader");
+  });
+  return static_cast<std::size_t>(best - reports.begin());
+}
+
+Result<BackupInfo> copy(const BackupFlags& flags) {
+  Progress bar("copying");
+  const auto progress = [&](std::uint64_t done, std::uint64_t total) { bar.show(done, total); };
+  if (!flags.from.empty()) {
+    KeelkvSource source(flags);
+    return keel::write_backup(source, flags.file, progress);
   }
+  if (flags.admin.addresses.empty())
+    return keel::fail(ErrorCode::invalid, "name a node: --admin for any program, or --from for keelkv's client port");
+  const auto nodes = AdminNodes::of(flags.admin);
+  if (!nodes) return std::unexpected(nodes.error());
+  auto copied = keel::back_up_through(nodes->address(choose_node(*nodes, flags.backup.local)), flags.file, flags.backup,
+                                      progress);
+  if (!copied && !flags.backup.local &&
+      (copied.error().code == ErrorCode::no_leader || copied.error().code == ErrorCode::timed_out))
+    copied.error().message += local_advice;
+  return copied;
+}
+
+int backup(const BackupFlags& flags) {
+  const auto copied = copy(flags);
+  if (!copied) return print_error(copied.error());
+  const keel::SnapshotInfo& info = copied->snapshot;
+  say(fmt::format("{}: backup of cluster \"{}\" up to entry {} of term {}, {}", flags.file,
+                  info.base.genesis->cluster_name, info.base.position.index.value(), info.base.position.term.value(),
+                  size_text(info.bytes)));
+  return 0;
 }
 
 }  // namespace
 
 void add_backup_command(CLI::App& app, Chosen& chosen) {
-  const auto options = std::make_shared<BackupOptions>();
-  CLI::App* const command = app.add_subcommand("backup", "Copy the data of a running keelkv node into a file");
+  const auto options = std::make_shared<BackupFlags>();
+  CLI::App* const command = app.add_subcommand("backup", "Copy the data of a running cluster into a file");
   command->add_option("FILE", options->file, "The file to create; an existing one is not replaced")
       ->required()
       ->option_text(" ");
-  command->add_option("--from", options->from, "Client address of any node of the cluster (required)")
-      ->required()
+  add_admin_ports(*command, options->admin,
+                  "Admin ports, of which one is used; default: the environment variable KEELCTL_ADMIN");
+  command->add_option("--from", options->from, "Instead of --admin: the client address of any keelkv node")
       ->option_text("HOST:PORT");
   command
-      ->add_option(
-          "--password-file", options->password_file,
-          fmt::format("File with the node's password; default: the environment variable {}", password_variable))
+      ->add_option("--password-file", options->password_file,
+                   fmt::format("With --from: file with the node's password; default: the environment variable {}",
+                               password_variable))
       ->option_text("FILE");
-  command->add_flag("--local", options->local,
+  command->add_flag("--local", options->backup.local,
                     "Back up what this node has, which may be old, without asking the others: for a cluster without a "
                     "leader");
+  command->add_flag(
+      "--without-gate-data", options->backup.without_gate_data,
+      "For a program that keeps files beside the log: they are not in the backup, and you save them yourself");
   command->callback([options, &chosen] { chosen = [options] { return backup(*options); }; });
 }
 

@@ -41,6 +41,8 @@ class Dump {
   Dump(StoppedNode& node, const DumpOptions& options) : node_(node), options_(options) {}
 
   int run() {
+    if (const auto there = keel::expect_write_ahead_log(node_.disk()); !there)
+      return print_error(node_.in_directory(there.error()));
     keel::WriteAheadLog log(node_.disk(), node_.executor(), {.salt_seed = 1}, node_.owner());
     const auto found = log.open();
     if (!found) return print_error(node_.in_directory(found.error()));

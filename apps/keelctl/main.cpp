@@ -22,6 +22,7 @@ int main(int argc, char** argv) {
   });
   keelctl::Chosen chosen;
   keelctl::add_status_command(app, chosen);
+  keelctl::add_verify_command(app, chosen);
   keelctl::add_transfer_command(app, chosen);
   keelctl::add_members_commands(app, chosen);
   keelctl::add_settings_command(app, chosen);

@@ -12,7 +12,7 @@ namespace keelctl {
 
 // Exit statuses, apart from 0. Scripts rely on the difference between a problem that was found and a command that could
 // not be run.
-inline constexpr int found_problem = 1;  // damaged data, or a node that is not ready
+inline constexpr int found_problem = 1;  // damaged data, members that differ, or a node that is not ready
 inline constexpr int not_done = 2;       // also: invalid flags
 
 // Prints to standard output. `main` checks for errors at the end.

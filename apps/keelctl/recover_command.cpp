@@ -8,6 +8,7 @@
 
 #include "keel/replica/recover.hpp"
 #include "keelctl/commands.hpp"
+#include "keelctl/fencing_flags.hpp"
 #include "keelctl/output.hpp"
 #include "keelkv/config/settings.hpp"
 
@@ -24,6 +25,7 @@ struct RecoverOptions {
   std::string confirmed;  // the old cluster's name
   std::string name;
   std::string address;
+  keel::RecoveryOptions recovery;
 };
 
 std::string members_text(const keel::Configuration& configuration) {
@@ -93,6 +95,15 @@ Result<keel::ReplicaOptions> replica_options(const SurvivorInfo& info, const Rec
   return made;
 }
 
+// Such as that of a ContentStore.
+void name_other_directories(const RecoverOptions& options) {
+  for (const auto& entry : std::filesystem::directory_iterator(options.old)) {
+    if (!entry.is_directory() || entry.path().filename() == "lost+found") continue;
+    say(fmt::format("{} was not copied. If a gate keeps its files there, copy it to {} before the first start.",
+                    entry.path().string(), options.made));
+  }
+}
+
 int recover(const RecoverOptions& options) {
   const auto survivor = [&] {
     Progress progress("reading");
@@ -113,7 +124,8 @@ int recover(const RecoverOptions& options) {
   {
     Progress progress("copying");
     const auto made = keel::recover_replica(
-        *replica, *survivor, [&](std::uint64_t done, std::uint64_t total) { progress.show(done, total); });
+        *replica, *survivor, [&](std::uint64_t done, std::uint64_t total) { progress.show(done, total); },
+        options.recovery);
     if (!made) return print_error(made.error());
   }
   give_to_owner_of(options.old, options.made);
@@ -123,6 +135,8 @@ int recover(const RecoverOptions& options) {
                   "{} is unchanged. Never start a node on it again. Delete it when the new cluster has all its nodes.",
                   options.made, replica->cluster, info.last.index.value(), replica->id, replica->id,
                   replica->members.at(replica->id), options.old));
+  explain_fencing({info.term, info.last.index}, options.recovery.fencing);
+  name_other_directories(options);
   return 0;
 }
 
@@ -144,6 +158,9 @@ void add_recover_command(CLI::App& app, Chosen& chosen) {
   command->add_option("--name", options->name, "The new cluster's name; default: as before")->option_text("NAME");
   command->add_option("--address", options->address, "Where other nodes will reach this one; default: as before")
       ->option_text("HOST:PORT");
+  command->add_flag("--snapshot-only", options->recovery.snapshot_only,
+                    "Accept a node without a write-ahead log, and lose all writes after its snapshot");
+  add_fencing_flags(*command, options->recovery.fencing);
   command->footer("Without NEW_DIR, it shows what the node has and what would be lost.");
   command->callback([options, &chosen] { chosen = [options] { return recover(*options); }; });
 }

@@ -3,6 +3,7 @@
 
 #include "keel/replica/restore.hpp"
 #include "keelctl/commands.hpp"
+#include "keelctl/fencing_flags.hpp"
 #include "keelctl/output.hpp"
 #include "keelkv/config/settings.hpp"
 
@@ -17,6 +18,7 @@ struct RestoreOptions {
   std::string file;
   std::string directory;
   std::map<std::string_view, std::string> given;
+  keel::FencingOptions fencing;
 };
 
 Result<keel::ReplicaOptions> replica_options(const RestoreOptions& options) {
@@ -42,14 +44,15 @@ int restore(const RestoreOptions& options) {
   const keel::SnapshotInfo& info = file->info();
   {
     Progress progress("restoring");
-    const auto restored =
-        keel::restore_replica(*replica, *file, [&](std::uint64_t done) { progress.show(done, info.bytes); });
+    const auto restored = keel::restore_replica(
+        *replica, *file, [&](std::uint64_t done) { progress.show(done, info.bytes); }, options.fencing);
     if (!restored) return print_error(restored.error());
   }
   give_to_owner_of(options.directory, options.directory);
   say(fmt::format("{}: node {} of the new cluster \"{}\", with the data of \"{}\" up to entry {}, {}",
                   options.directory, replica->id, replica->cluster, info.base.genesis->cluster_name,
                   info.base.position.index.value(), size_text(info.bytes)));
+  explain_fencing(info.base.position, options.fencing);
   return 0;
 }
 
@@ -69,8 +72,10 @@ void add_restore_command(CLI::App& app, Chosen& chosen) {
         ->required()
         ->option_text(std::string(setting.value));
   }
+  add_fencing_flags(*command, options->fencing);
   command->footer(
-      "Run it for every node, with the same FILE, --cluster and --name. Then start the nodes with these flags.");
+      "Run it for every node, with the same FILE and the same flags but --id. Then start the nodes with that id, name "
+      "and cluster.");
   command->callback([options, &chosen] { chosen = [options] { return restore(*options); }; });
 }
 

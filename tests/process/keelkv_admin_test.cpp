@@ -145,5 +145,25 @@ TEST(KeelkvAdmin, NeedsATokenOutsideThisMachine) {
   EXPECT_THAT(refused.err, HasSubstr("a token is required: make one with"));
 }
 
+TEST_F(AdminCluster, IsBackedUpThroughItsAdminPortsAndRestoredWithHigherIndexes) {
+  const TemporaryDirectory folder;
+  const std::string file = folder.path() / "backup";
+  ASSERT_EQ(cluster_.client(leader_)->call({"SET", "k", "v"}).value().text, "OK");
+  const Ended backup = keelctl({"backup", file});
+  ASSERT_EQ(backup.status, std::optional(0)) << backup.err;
+  EXPECT_THAT(keelctl({"backup", file}).err, HasSubstr("File exists"));
+
+  KeelkvCluster fresh(1, {"--name", "restored"});
+  const std::vector<std::string> start = fresh.command(0);
+  const Ended restored = run({KEEL_APP_KEELCTL, "restore", file, fresh.data(0), start[1], start[2], start[3], start[4],
+                              "--name", "restored", "--above", "4000000000050"});
+  ASSERT_EQ(restored.status, std::optional(0)) << restored.err;
+  EXPECT_THAT(restored.out, HasSubstr("The new cluster continues after entry 80000000000"));
+  ASSERT_TRUE(fresh.start(0));
+  ASSERT_TRUE(fresh.await_leader());
+  EXPECT_EQ(fresh.client(0)->call({"GET", "k"}).value().text, "v");
+  EXPECT_EQ(fresh.client(0)->call({"SET", "k", "w"}).value().text, "OK");
+}
+
 }  // namespace
 }  // namespace keel::test

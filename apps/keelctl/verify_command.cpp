@@ -1,0 +1,115 @@
+// keelctl verify: lets the members of a running cluster compare their states.
+#include <chrono>
+#include <string>
+#include <vector>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "keel/base/json.hpp"
+#include "keelctl/admin_nodes.hpp"
+#include "keelctl/commands.hpp"
+#include "keelctl/output.hpp"
+
+namespace keelctl {
+namespace {
+
+constexpr auto verify_margin = std::chrono::seconds(30);  // for the node to answer after its own timeout
+
+struct VerifyFlags {
+  AdminFlags admin;
+  std::uint64_t timeout_seconds = 60;
+};
+
+struct Verdict {
+  std::uint64_t id;
+  std::string_view verdict;
+  std::string_view digest;
+  bool is_stopped;
+};
+
+std::vector<Verdict> verdicts_in(const boost::json::object& check) {
+  std::vector<Verdict> verdicts;
+  const auto* const members = check.if_contains("members");
+  if (members == nullptr || !members->is_array()) return verdicts;
+  for (const boost::json::value& member : members->get_array()) {
+    const auto* const fields = member.if_object();
+    if (fields == nullptr) continue;
+    const auto* const stopped = fields->if_contains("stopped");
+    verdicts.push_back({number_in(*fields, "id"), word_in(*fields, "verdict"), word_in(*fields, "digest"),
+                        stopped != nullptr && *stopped == true});
+  }
+  return verdicts;
+}
+
+void show_verdicts(const std::vector<Verdict>& verdicts) {
+  constexpr std::string_view row = "{:>5}  {:<8} {}";
+  say(fmt::format(row, "node", "verdict", "digest"));
+  for (const Verdict& each : verdicts)
+    say(fmt::format(row, each.id, each.verdict, each.digest.empty() ? "-" : each.digest));
+}
+
+void explain_difference(const std::vector<Verdict>& verdicts, std::uint64_t index) {
+  bool is_named = false;
+  for (const Verdict& each : verdicts) {
+    if (each.verdict != "differs") continue;
+    is_named = true;
+    say(fmt::format("node {} differs from the majority at entry {}{}", each.id, index,
+                    each.is_stopped ? ", and has stopped serving" : ""));
+    say(fmt::format(
+        "to rebuild node {}: stop it, move its data directory and its database aside, and let it join again", each.id));
+  }
+  if (is_named) return;
+  say(
+      fmt::format("the states differ at entry {}, and none has a majority: find out which is right. To rebuild another "
+                  "node: stop it, move its data directory and its database aside, and let it join again",
+                  index));
+}
+
+keel::Error incomplete_check(const std::vector<Verdict>& verdicts) {
+  std::vector<std::uint64_t> unknown;
+  for (const Verdict& each : verdicts) {
+    if (each.verdict != "agrees") unknown.push_back(each.id);
+  }
+  return {keel::ErrorCode::timed_out,
+          fmt::format("not compared: node {}. It may be down, lag, need a longer --timeout, or compute its digest in "
+                      "another way",
+                      fmt::join(unknown, ", "))};
+}
+
+int verify_states(const VerifyFlags& flags) {
+  const auto nodes = AdminNodes::of(flags.admin);
+  if (!nodes) return print_error(nodes.error());
+  const auto member = nodes->find_member();
+  if (!member) return print_error(member.error());
+  const std::string request = keel::JsonObject().add("timeout_ms", 1000 * flags.timeout_seconds).text();
+  const AdminAnswer check =
+      nodes->ask(*member, "/verify", request, std::chrono::seconds(flags.timeout_seconds) + verify_margin);
+  if (!check.text) return print_error(check.text.error());
+  const std::vector<Verdict> verdicts = verdicts_in(check.fields);
+  const std::string_view outcome = word_in(check.fields, "outcome");
+  if (flags.admin.json) {
+    say(*check.text);
+  } else {
+    show_verdicts(verdicts);
+    if (outcome == "equal") say(fmt::format("all members have the same state at entry {}", check.number("index")));
+    if (outcome == "differ") explain_difference(verdicts, check.number("index"));
+  }
+  if (outcome == "equal") return 0;
+  return outcome == "differ" ? found_problem : print_error(incomplete_check(verdicts));
+}
+
+}  // namespace
+
+void add_verify_command(CLI::App& app, Chosen& chosen) {
+  const auto flags = std::make_shared<VerifyFlags>();
+  CLI::App* const command = app.add_subcommand("verify", "Check that all members have the same state");
+  add_admin_flags(*command, flags->admin);
+  command->add_option("--timeout", flags->timeout_seconds, "How long to wait for the members' digests; default: 60")
+      ->check(CLI::Range(1, 86'400))
+      ->option_text("SECONDS");
+  command->footer("Exit status: 0 all are equal; 1 some differ; 2 some could not be compared.");
+  command->callback([flags, &chosen] { chosen = [flags] { return verify_states(*flags); }; });
+}
+
+}  // namespace keelctl
