@@ -65,7 +65,10 @@ void ErrorWatch::note(int code) {
     case SQLITE_CONSTRAINT:
     case SQLITE_FULL: seen_.explains_rollback = seen_.explains_rollback || code != SQLITE_CONSTRAINT_COMMITHOOK; break;
     case SQLITE_INTERRUPT: is_local = !seen_.is_cut_off; break;
-    case SQLITE_CORRUPT: is_local = code != SQLITE_CORRUPT_VTAB; break;
+    case SQLITE_CORRUPT:
+      is_local = code != SQLITE_CORRUPT_VTAB;
+      seen_.explains_rollback = seen_.explains_rollback || !is_local;
+      break;
     case SQLITE_READONLY:  // the plain code comes from PRAGMA query_only
     case SQLITE_BUSY: is_local = code > 0xff; break;
     case SQLITE_NOMEM:

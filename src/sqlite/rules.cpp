@@ -29,13 +29,13 @@ enum class PragmaKind : std::uint8_t {
   tuning,    // may be set, which changes no result; its value is this node's own
   ignored,   // a hint whose effect would depend on the connection's history or on the pages
   local,     // shows or changes this node's file, connection or build
-  unknown,
+  unknown,   // also table_list, whose counts of columns depend on which views the connection has used
 };
 
 PragmaKind kind_of_pragma(const char* name, const char* value) {
-  if (is_one_of(name, {"table_info", "table_xinfo", "table_list", "index_info", "index_xinfo", "index_list",
-                       "foreign_key_list", "foreign_key_check", "integrity_check", "quick_check", "user_version",
-                       "application_id", "encoding", "page_size", "synchronous"}))
+  if (is_one_of(name, {"table_info", "table_xinfo", "index_info", "index_xinfo", "index_list", "foreign_key_list",
+                       "foreign_key_check", "integrity_check", "quick_check", "user_version", "application_id",
+                       "encoding", "page_size", "synchronous"}))
     return PragmaKind::harmless;
   if (is_one_of(name, {"defer_foreign_keys", "query_only"})) return PragmaKind::passing;
   if (is_one_of(name, {"cache_size", "mmap_size", "secure_delete", "soft_heap_limit", "wal_autocheckpoint",

@@ -147,10 +147,9 @@ void ConnectionOptions::set(const Limits& wanted) {
     sqlite3_limit(db_.handle(), static_cast<int>(id), wanted[id]);
 }
 
-// The defensive mode forbids writes to the tables in which a virtual table keeps its data.
 void ConnectionOptions::reset_switches() {
   for (std::size_t i = 0; i < switches.size(); ++i)
-    db_.turn(switches[i], default_switches_[i] || (switches[i] == SQLITE_DBCONFIG_DEFENSIVE && level_ >= 2));
+    db_.turn(switches[i], default_switches_[i]);
 }
 
 }  // namespace keel

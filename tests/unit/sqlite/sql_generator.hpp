@@ -79,7 +79,7 @@ class SqlGenerator {
           "PRAGMA defer_foreign_keys",
           "SELECT type, name, rootpage FROM sqlite_schema",
           "SELECT * FROM sqlite_stat1 ORDER BY 1, 2",
-          "PRAGMA table_list",
+          "^PRAGMA table_list",
           "PRAGMA index_list({table})",
           "SELECT * FROM pragma_foreign_key_check",
           "PRAGMA user_version",
@@ -171,7 +171,7 @@ class SqlGenerator {
           "INSERT INTO {text}(x) SELECT '{word} ' || value FROM {many}", "DELETE FROM {text} WHERE rowid = {number}",
           "UPDATE {text} SET x = '{word}' WHERE rowid = {number}", "INSERT INTO {text}({=text}) VALUES('optimize')",
           "SELECT rowid FROM {text} WHERE x MATCH '{word}' LIMIT 20",
-          "SELECT rowid, rank FROM f5('{word}') ORDER BY rank LIMIT 5", "DELETE FROM f5_data",
+          "SELECT rowid, rank FROM f5('{word}') ORDER BY rank LIMIT 5",
           "INSERT INTO box SELECT NULL, value, value + {number} FROM {many}", "DELETE FROM box WHERE low < {number}",
           "SELECT id FROM box WHERE high > {number} LIMIT 20"}},
     };

@@ -60,11 +60,19 @@ TEST_F(SqliteFailures, ErrorsThatSoundLocalButAreTheCommandsOwn) {
                                        "SELECT a FROM words('gone')",
                                        "SELECT zeroblob(2000000000)",
                                        "?INSERT INTO t(a) VALUES(2) RETURNING a\nSAVEPOINT s",
-                                       "DELETE FROM words_data",
+
                                        "SELECT a FROM t"};
   EXPECT_THAT(life_->run_all(batch),
               testing::ElementsAre("", "database or disk is full", testing::Not(""), "string or blob too big",
-                                   HasSubstr("SQL statements in progress"), HasSubstr("may not be modified"), "1"));
+                                   HasSubstr("SQL statements in progress"), "1"));
+}
+
+// FTS5 then writes while no statement runs, which SQLite's defensive mode would forbid.
+TEST_F(SqliteFailures, AnUnfinishedInsertMayFillAFullTextIndex) {
+  sql("CREATE VIRTUAL TABLE words USING fts5(a)\nCREATE TRIGGER indexes AFTER INSERT ON t BEGIN INSERT INTO words "
+      "VALUES(new.a); END");
+  EXPECT_EQ(sql("?INSERT INTO t(a) VALUES('fox') RETURNING id"), "1");
+  EXPECT_EQ(sql("SELECT rowid FROM words('fox')"), "1");
 }
 
 TEST_F(SqliteFailures, ALocalFailureStopsTheNodeWhateverTheCommandReturns) {
