@@ -42,7 +42,10 @@ bool ReplicatedPragmas::includes(const char* pragma) {
   return std::ranges::any_of(replicated_pragmas, [pragma](const char* each) { return is_same_name(pragma, each); });
 }
 
-void ReplicatedPragmas::note_defaults() { defaults_ = read(); }
+void ReplicatedPragmas::note_defaults() {
+  defaults_ = read();
+  had_own_like_ = has_own_like();
+}
 
 void ReplicatedPragmas::load() {
   changes_ = {};
@@ -58,7 +61,8 @@ void ReplicatedPragmas::load() {
 
 void ReplicatedPragmas::capture() {
   const std::uint32_t found = read();
-  save({found ^ defaults_, found & ~defaults_});
+  const std::uint32_t changed = (found ^ defaults_) | (!had_own_like_ && has_own_like() ? 1u << like_bit : 0);
+  save({changed, found & changed});
 }
 
 void ReplicatedPragmas::set(PragmaChanges changes) {
@@ -91,8 +95,13 @@ std::uint32_t ReplicatedPragmas::read() {
   return found;
 }
 
+// Any use of case_sensitive_like replaces like() by one that trusted_schema = OFF forbids in views. So it counts as a change.
+bool ReplicatedPragmas::has_own_like() {
+  return db_.number("SELECT 1 FROM pragma_function_list WHERE name = 'like' AND NOT builtin") != 0;
+}
+
 void ReplicatedPragmas::apply() {
-  const std::uint32_t wrong = read() ^ values();
+  const std::uint32_t wrong = (read() ^ values()) | (changes_.changed & (1u << like_bit));
   for (std::size_t bit = 0; bit < replicated_pragmas.size(); ++bit) {
     if (has_bit(wrong, bit)) db_.execute(pragma_statement(values(), bit));
   }

@@ -43,11 +43,13 @@ class ReplicatedPragmas {
  private:
   [[nodiscard]] std::uint32_t values() const { return (defaults_ & ~changes_.changed) | changes_.on; }
   [[nodiscard]] std::uint32_t read();
+  [[nodiscard]] bool has_own_like();
   void apply();
   void save(PragmaChanges changes);
 
   Connection& db_;
   std::uint32_t defaults_ = 0;
+  bool had_own_like_ = false;
   PragmaChanges changes_;
 };
 

@@ -93,9 +93,10 @@ class SqlGenerator {
         {"local",
          {"page_count", "freelist_count", "schema_version", "data_version", "database_list", "cache_size",
           "journal_mode", "synchronous", "optimize", "collation_list"}},
+        // Without trusted_schema: docs/sqlite.md says how it can make replicas differ.
         {"switch",
          {"case_sensitive_like", "recursive_triggers", "reverse_unordered_selects", "automatic_index",
-          "legacy_alter_table", "count_changes", "trusted_schema", "ignore_check_constraints"}},
+          "legacy_alter_table", "count_changes", "ignore_check_constraints"}},
         {"pragma",
          {"PRAGMA {switch} = ON", "PRAGMA {switch} = OFF", "PRAGMA user_version = {number}",
           "PRAGMA application_id = {number}", "PRAGMA query_only = ON", "PRAGMA defer_foreign_keys = ON",

@@ -108,6 +108,13 @@ TEST_F(SqliteRules, APragmaThatChangesResultsIsReplicated) {
   }
 }
 
+TEST_F(SqliteRules, APragmaThatIsSetBackStillCountsAfterARestart) {
+  sql("CREATE VIEW v AS SELECT a LIKE 'x' FROM t\nPRAGMA trusted_schema = OFF\nPRAGMA case_sensitive_like = OFF");
+  const std::string before = sql("SELECT * FROM v");
+  restart();
+  EXPECT_EQ(sql("SELECT * FROM v"), before);
+}
+
 TEST_F(SqliteRules, SomePragmasAndAllSavepointsEndWithTheirCommand) {
   const std::vector<std::string> batch{
       "PRAGMA defer_foreign_keys = ON\nSAVEPOINT s\nPRAGMA query_only = ON\n!DELETE FROM t",
