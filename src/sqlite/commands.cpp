@@ -144,6 +144,7 @@ CommandTraces SqliteCommands::execute_guarded(const Command& command, const Exec
   world_.leave();
 
   db_.check_code(errors_.local_failure());
+  if (errors_.is_read_only() && sqlite3_get_autocommit(db_.handle()) == 0) db_.execute("ROLLBACK");
   result.rowids = rowids_.inserted();
   result.lost_transaction = sqlite3_get_autocommit(db_.handle()) != 0;
   if (result.lost_transaction && !errors_.explains_rollback()) {

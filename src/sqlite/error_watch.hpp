@@ -32,6 +32,8 @@ class ErrorWatch {
   [[nodiscard]] bool is_cut_off() const { return seen_.is_cut_off; }
   // Whether the command has tried one. With which error it fails can differ too.
   [[nodiscard]] bool went_on() const { return seen_.went_on; }
+  // After SQLITE_CORRUPT, SQLite refuses all writes until the transaction ends.
+  [[nodiscard]] bool is_read_only() const { return seen_.is_read_only; }
 
  private:
   struct Seen {
@@ -40,6 +42,7 @@ class ErrorWatch {
     bool explains_rollback = false;
     bool is_cut_off = false;
     bool went_on = false;
+    bool is_read_only = false;
   };
   static void rolled_back(void* watch);
 

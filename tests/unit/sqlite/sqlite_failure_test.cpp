@@ -67,6 +67,12 @@ TEST_F(SqliteFailures, ErrorsThatSoundLocalButAreTheCommandsOwn) {
                                    HasSubstr("SQL statements in progress"), "1"));
 }
 
+TEST_F(SqliteFailures, RankingAnInconsistentFullTextIndexFailsOnlyTheCommand) {
+  sql("CREATE VIRTUAL TABLE words USING fts5(a)\nINSERT INTO words VALUES('fox')\nDELETE FROM words_docsize");
+  EXPECT_EQ(sql("SELECT rank FROM words('fox') ORDER BY rank"), "database disk image is malformed");
+  EXPECT_EQ(sql("INSERT INTO t(a) VALUES(1) RETURNING id"), "1");
+}
+
 // FTS5 then writes while no statement runs, which SQLite's defensive mode would forbid.
 TEST_F(SqliteFailures, AnUnfinishedInsertMayFillAFullTextIndex) {
   sql("CREATE VIRTUAL TABLE words USING fts5(a)\nCREATE TRIGGER indexes AFTER INSERT ON t BEGIN INSERT INTO words "
