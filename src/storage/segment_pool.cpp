@@ -90,12 +90,13 @@ void SegmentPool::discard(std::vector<std::string> names) {
 
 void SegmentPool::work() {
   if (working_ || closed_) return;
-  // The log waits for a segment, perhaps because a compaction has just freed many. One of them helps at once; to remove the
-  // others first could take long. But an orphan may have the name that the segment will get.
-  const bool is_urgent = wanted_ && wanted_->needed && wanted_->size == options_.segment_bytes && !ready_;
-  const bool helps = !spares_.empty() && spares_.back().header.size == options_.segment_bytes;
-  if (is_urgent && helps && orphan_files_.empty()) return make();
-  if (clean_up()) return;
+  // The log waits for a segment, perhaps because a compaction has just freed many. To remove those first could take long, so it
+  // gets one of them, or a new one if there is space. But an orphan may have the name that the segment will get.
+  const bool is_urgent = wanted_ && wanted_->needed && (!ready_ || ready_->header.size < wanted_->size);
+  const bool helps = is_urgent && !spares_.empty() && wanted_->size == options_.segment_bytes &&
+                     spares_.back().header.size == wanted_->size;
+  const bool fits = is_urgent && wanted_->size != options_.segment_bytes && wanted_->size <= std::min(free_, budget());
+  if (!((helps || fits) && orphan_files_.empty()) && clean_up()) return;
   if (!wanted_ || (ready_ && ready_->header.size >= wanted_->size)) return;
   if (ready_) {  // too small for one large batch
     const Segment small = std::move(*ready_);

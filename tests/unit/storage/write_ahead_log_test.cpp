@@ -222,6 +222,20 @@ TEST(WriteAheadLog, DoesNotWaitForTheRemovalOfOldSegments) {
   EXPECT_GT(media.ops(DiskOp::remove), 20u);
 }
 
+TEST(WriteAheadLog, ALargeBatchDoesNotWaitForTheRemovalOfOldSegments) {
+  SimMedia media(1);
+  WalLife life(media);
+  ASSERT_TRUE(life.open());
+  Index last{0};
+  for (int i = 0; i < 30; ++i, last += 5)
+    ASSERT_TRUE(life.write(append(last.next(), last + 5, Term(1), 400)));
+  WriteBatch compaction;
+  compaction.compact_to = conformance::base(Term(1), last - 5);
+  ASSERT_TRUE(life.write(std::move(compaction)));
+  ASSERT_TRUE(life.write(append(last.next(), last + 100, Term(1), 400)));
+  EXPECT_LT(media.ops(DiskOp::remove), 10u) << "of some 25";
+}
+
 // Segments freed by compaction are reused: the directory does not grow, and no more files are created.
 TEST(WriteAheadLog, RecyclesItsSegments) {
   SimMedia media(1);
