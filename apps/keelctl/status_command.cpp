@@ -82,6 +82,20 @@ void print_redundancy(const NodeReport& leader) {
                     : fmt::format("can be stopped now, one at a time: {}", fmt::join(spare, ", ")));
 }
 
+bool states_differ(const NodeReport& node) { return node.check_outcome == keel::to_string(keel::CheckOutcome::differ); }
+
+// Says nothing while all is well.
+void print_machines(const Nodes& nodes) {
+  const NodeReport& leader = best_informed(nodes);
+  if (states_differ(leader))
+    say(fmt::format("states differ at entry {}: run keelctl verify", leader.check_index.value_or(0)));
+  for (const auto& node : nodes) {
+    if (!node || node->machine_version == leader.cluster_machine_version) continue;
+    say(fmt::format("node {} has version {} of the state machine; the cluster uses version {}", node->id,
+                    node->machine_version, leader.cluster_machine_version));
+  }
+}
+
 // Each node's line also has what only the leader knows about it.
 void print_json(const Nodes& nodes) {
   const NodeReport& leader = best_informed(nodes);
@@ -124,6 +138,7 @@ int show(const AdminNodes& admin, const StatusFlags& flags) {
   } else {
     print_table(nodes);
     print_redundancy(best_informed(nodes));
+    print_machines(nodes);
   }
   const bool is_well = std::ranges::all_of(nodes, [](const auto& node) { return node && node->ready; });
   return is_well ? 0 : found_problem;

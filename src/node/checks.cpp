@@ -23,10 +23,10 @@ void Node::Impl::tend_checks() {
     raft.delay_campaign(executor.now() + campaign_delay * raft.options().election_timeout);
   if (has_level_two()) exchange_reports();
   if (!verifiers.empty()) answer_verifiers();
-  if (runs() && has_level_two() && raft.role() == RoleName::leader && needs_check()) {
-    if (const auto position = propose(EntryKind::check, Payload::with_size(0), {}, std::nullopt))
-      check_schedule.appended(*position, executor.now());
-  }
+  if (!runs() || !has_level_two() || raft.role() != RoleName::leader || !needs_check()) return;
+  const auto position = propose(EntryKind::check, Payload::with_size(0), {}, std::nullopt);
+  if (position) return check_schedule.appended(*position, executor.now());
+  check_schedule.retry_at(executor.now() + raft.options().heartbeat_interval);
 }
 
 CheckResults::Members Node::Impl::checked_members() const {
@@ -72,6 +72,7 @@ void Node::Impl::handle_machine_report(NodeId from, const Sender& sender, const 
 }
 
 bool Node::Impl::needs_check() {
+  if (!check_schedule.may_try(executor.now())) return false;
   const Index last = std::max(check_results.newest(), check_schedule.appended_in(raft.term()));
   const Configuration& configuration = *raft.configurations().current();
   const bool is_regular =

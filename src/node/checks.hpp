@@ -60,6 +60,9 @@ class CheckSchedule {
     appended_at_ = now;
     regular_ = std::max(regular_, after(now, interval_));
   }
+  // Raft has refused a check, for example during a transfer of the leadership.
+  void retry_at(Instant when) { retry_at_ = when; }
+  [[nodiscard]] bool may_try(Instant now) const { return now >= retry_at_; }
   // The last check that this node has appended in this term; 0: none.
   [[nodiscard]] Index appended_in(Term term) const { return appended_.term == term ? appended_.index : Index(); }
   [[nodiscard]] Instant appended_at() const { return appended_at_; }
@@ -72,6 +75,7 @@ class CheckSchedule {
   Instant regular_;
   LogPosition appended_;
   Instant appended_at_{};
+  Instant retry_at_{};
 };
 
 }  // namespace keel

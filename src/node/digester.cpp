@@ -14,7 +14,7 @@ std::uint32_t method_of(const StateDigest& digest) {
 
 }  // namespace
 
-struct Digester::Job {
+struct MachineDigester::Job {
   Index index;
   Instant begun;
   bool is_asking = false;     // inside `compute_digest`
@@ -24,7 +24,7 @@ struct Digester::Job {
   wire::RunningChecksum hash;
 };
 
-void Digester::begin(Index index, std::uint32_t format_level, bool may_snapshot) {
+void MachineDigester::begin(Index index, std::uint32_t format_level, bool may_snapshot) {
   const auto job = job_ = std::make_shared<Job>();
   job->index = index;
   job->begun = executor_.now();
@@ -36,7 +36,7 @@ void Digester::begin(Index index, std::uint32_t format_level, bool may_snapshot)
   cost_.blocking = executor_.now() - job->begun;
 }
 
-void Digester::ask_machine(const std::shared_ptr<Job>& job, std::uint32_t format_level, bool may_snapshot) {
+void MachineDigester::ask_machine(const std::shared_ptr<Job>& job, std::uint32_t format_level, bool may_snapshot) {
   job->is_asking = true;
   machine_.compute_digest([this, weak = std::weak_ptr(job)](const Result<StateDigest>& digest) {
     const auto current = weak.lock();
@@ -56,7 +56,7 @@ void Digester::ask_machine(const std::shared_ptr<Job>& job, std::uint32_t format
 }
 
 // Each piece is a task of its own, so that the node goes on meanwhile, and the source is not destroyed inside its own call.
-void Digester::read_more() {
+void MachineDigester::read_more() {
   const auto take = [this, weak = std::weak_ptr(job_)](Result<std::vector<std::byte>> piece) {
     if (weak.expired()) return;
     executor_.post([this, weak, piece = std::move(piece)] {
@@ -74,19 +74,19 @@ void Digester::read_more() {
   }
 }
 
-void Digester::finish(std::uint32_t method, std::uint64_t value) {
+void MachineDigester::finish(std::uint32_t method, std::uint64_t value) {
   const DigestAt digest{job_->index, method, method == MachineReport::no_digest ? 0 : value};
   cost_.total = executor_.now() - job_->begun;
   job_.reset();
   done_(digest);
 }
 
-void Digester::abandon() {
+void MachineDigester::abandon() {
   if (holds_snapshot()) return finish(MachineReport::no_digest, 0);
   if (job_ != nullptr) job_->is_abandoned = true;
 }
 
-bool Digester::holds_snapshot() const { return job_ != nullptr && job_->source != nullptr; }
+bool MachineDigester::holds_snapshot() const { return job_ != nullptr && job_->source != nullptr; }
 
 DigestAt quick_digest_of(const StateMachine& machine, Index index) {
   try {

@@ -12,7 +12,7 @@ namespace keel {
 using DigestAt = MachineReport::Digest;
 
 // Computes one digest of the state machine at a time, beside normal work: the machine's own, or else the hash of its snapshot.
-class Digester {
+class MachineDigester {
  public:
   // What the last digest has cost.
   struct Cost {
@@ -20,7 +20,7 @@ class Digester {
     Duration blocking{};  // of the first call, during which the node did nothing else
   };
   // `done` gets each result, perhaps inside `begin`. A machine that fails or throws gives `no_digest`.
-  Digester(StateMachine& machine, Executor& executor, std::function<void(const DigestAt&)> done)
+  MachineDigester(StateMachine& machine, Executor& executor, std::function<void(const DigestAt&)> done)
       : machine_(machine), executor_(executor), done_(std::move(done)) {}
 
   // Digests the state as it is now, between two batches. `may_snapshot`: no other snapshot of the machine exists.

@@ -18,8 +18,7 @@ Fitness Node::Impl::fitness() {
       lacks_data(applier.position()))
     return Fitness::loading;
   check_free_bytes();
-  const bool has_space =
-      raft.role() == RoleName::leader ? !disk_full : free_bytes_for_commands() >= free_bytes_to_lead();
+  const bool has_space = raft.role() == RoleName::leader ? !disk_full : has_space_to_lead();
   if (!has_space) return Fitness::full;
   const bool lacks_snapshot = has_snapshots() && raft.log().base().index > Index(1) && !snapshots.has_readable();
   const bool lacks_gate = gated_voter() != nobody && raft.cluster().can_lead(options.raft.id);
@@ -43,10 +42,19 @@ std::uint64_t Node::Impl::free_bytes_to_lead() const {
   return options.min_free_bytes + std::min(spare, std::numeric_limits<std::uint64_t>::max() - options.min_free_bytes);
 }
 
+// A log whose own limit is too low for that margin has space while it is less than half full.
+bool Node::Impl::has_space_to_lead() {
+  const std::uint64_t free = free_bytes_for_commands();
+  if (free >= free_bytes_to_lead()) return true;
+  const LogStats log = pilot.log.stats();
+  const bool is_small = !log.disk_limits && log.bytes + log.left < free_bytes_to_lead();
+  return is_small && free > options.min_free_bytes && log.bytes < log.left;
+}
+
 // Reports a full disk before the first command is refused, and reports when there is space again.
 void Node::Impl::check_free_bytes() {
   if (disk_full) {
-    if (free_bytes_for_commands() >= free_bytes_to_lead()) set_disk_full(false);
+    if (has_space_to_lead()) set_disk_full(false);
   } else if (raft.role() == RoleName::leader && free_bytes_for_commands() < options.min_free_bytes) {
     set_disk_full(true);
   }

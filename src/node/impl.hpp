@@ -19,6 +19,7 @@
 #include "node/events.hpp"
 #include "node/forwarded_changes.hpp"
 #include "node/forwards.hpp"
+#include "node/founding_queue.hpp"
 #include "node/gate.hpp"
 #include "node/gate_census.hpp"
 #include "node/health.hpp"
@@ -133,6 +134,9 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   void forward(ByteView bytes, SubmitOptions submitted, Completion<Applied> done);
   void submit_with_data(ByteView bytes, SubmitOptions submitted, Completion<Applied> done);
   void handle_forward_request(NodeId from, ForwardRequest request, const Route* route);
+  void take_forwarded(NodeId from, ForwardRequest request, const Route* route);
+  [[nodiscard]] bool must_await_founding();
+  void release_founding_queue();
   void answer_forward(NodeId from, const ForwardRequest& request, const Result<void>& data, const Route* route);
   void handle_forward_reply(NodeId from, const ForwardReply& reply);
   void reject(NodeId from, std::string_view type, RejectReason reason);
@@ -326,6 +330,7 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   // hand_over.cpp: handing leadership to a node that can serve better.
   [[nodiscard]] Fitness fitness();
   [[nodiscard]] std::uint64_t free_bytes_to_lead() const;
+  [[nodiscard]] bool has_space_to_lead();
   void check_free_bytes();
   void set_disk_full(bool now_full);
   void hand_over_if_unfit();
@@ -367,6 +372,7 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   LogClock clock;
   Commands commands;
   CommitTimes commit_times;
+  FoundingQueue founding_queue;
   Forwards forwards;
   SeenForwards seen_forwards;
   ForwardedChanges forwarded_changes;
@@ -393,7 +399,7 @@ struct Node::Impl final : std::enable_shared_from_this<Node::Impl>, ApplySink, G
   const std::uint32_t machine_version;
   MachineReports reports;
   std::shared_ptr<const Configuration> reported_to;  // whose members `reports` informs
-  Digester digester;
+  MachineDigester digester;
   CheckSchedule check_schedule;
   CheckResults check_results;
   Verifiers verifiers;

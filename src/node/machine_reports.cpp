@@ -69,6 +69,12 @@ std::vector<std::pair<NodeId, MachineReport>> MachineReports::take_due(Instant n
   return due;
 }
 
+std::optional<MachineReport> MachineReports::unconfirmed_by(NodeId member) const {
+  const auto found = peers_.find(member);
+  if (found == peers_.end() || !found->second.is_member || found->second.has_ours) return std::nullopt;
+  return MachineReport{number_, found->second.number, true, own_};
+}
+
 const MachineFacts* MachineReports::of(const Member& member) const {
   if (member.id == self_) return &own_;
   const auto found = peers_.find(member.id);

@@ -27,6 +27,8 @@ class MachineReports {
   bool receive(NodeId from, const Sender& sender, const MachineReport& report);
   // The reports to send now. The first repetition comes after `pause`; later ones are rarer.
   [[nodiscard]] std::vector<std::pair<NodeId, MachineReport>> take_due(Instant now, Duration pause);
+  // The report for a member that has not confirmed it yet, to be sent out of turn.
+  [[nodiscard]] std::optional<MachineReport> unconfirmed_by(NodeId member) const;
   [[nodiscard]] std::optional<Instant> next_deadline() const { return next_; }
 
   [[nodiscard]] const MachineFacts& own() const { return own_; }

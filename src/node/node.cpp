@@ -322,6 +322,7 @@ void Node::Impl::fail_node(const Error& why, ErrorCode waiting) {
   outbox.close();
   applier.stop();
   digester.stop();
+  founding_queue.release();  // each command is refused now
   queued_forwards.clear();
   executor.cancel(timer);
   timer = TimerId();
@@ -345,6 +346,7 @@ void Node::Impl::stop() {
   outbox.close();
   applier.stop();
   digester.stop();
+  founding_queue.release();  // each command is refused now
   queued_forwards.clear();
   executor.cancel(timer);
   timer = TimerId();

@@ -68,6 +68,7 @@ void Node::Impl::do_work() {
   if (runs()) resume_if_skipped();
   if (runs()) tend_checks();
   if (runs()) look_after_members();
+  if (runs()) release_founding_queue();
   if (runs()) tend_snapshots();
   if (runs()) tend_gate();
   if (runs()) scrub_if_due();

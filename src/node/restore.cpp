@@ -36,6 +36,7 @@ Entry carried_over(const Entry& entry, const Configuration& configuration, std::
 std::string explain_missing(const Recovered& recovered, LogPosition last) {
   const auto notes = decode_notes(recovered.notes);
   if (notes && notes->outdated) return "this is an older copy of the node's data directory: later entries are missing";
+  if (notes && notes->differs_at != Index()) return "this node's state was found to differ from the majority's";
   if (notes && notes->joining) return "this node had not caught up since it joined its cluster: entries are missing";
   const LogPosition acknowledged =
       notes ? std::max(recovered.acknowledged, notes->acknowledged) : recovered.acknowledged;

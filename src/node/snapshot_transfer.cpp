@@ -63,6 +63,8 @@ void Node::Impl::offer_snapshots() {
   for (const Progress& peer : leader->peers) {
     const bool is_alive = now < peer.last_heard + raft.options().election_timeout;
     if (peer.state != ReplicationState::snapshot || !is_alive) continue;
+    const auto report = has_level_two() ? reports.unconfirmed_by(peer.id) : std::nullopt;
+    if (report) outbox.send(to_peer(peer.id, *report), nullptr);  // it has the snapshot's digest
     outbox.send(to_peer(peer.id, offer_of(snapshots.best_to_send())), nullptr);
   }
 }
@@ -79,7 +81,7 @@ void Node::Impl::ask_for_snapshot() {
 
 void Node::Impl::offer_on_request(NodeId peer, Index first_useful) {
   if (snapshots.newest() < first_useful || snapshots.stored.empty()) {
-    snapshots.wanted = first_useful;
+    snapshots.wanted = std::max(first_useful, Index(1));  // the peer may have the whole log
     return;
   }
   outbox.send(to_peer(peer, offer_of(snapshots.best_to_send(first_useful))), nullptr);
@@ -147,6 +149,7 @@ void Node::Impl::snapshot_received(const SnapshotTransfer& transfer, const Snaps
   }
   snapshots.add(saved);
   snapshots.space.saved(space_settles_at());
+  note_format_level(saved.base.configuration->format_level);
   note_received_digest(transfer.from, saved.base.position.index);
   snapshot_arrived(saved);
 }

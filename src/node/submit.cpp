@@ -22,6 +22,13 @@ void Node::Impl::submit(ByteView bytes, SubmitOptions submitted, Completion<Appl
   if (!refused && submitted.deadline && *submitted.deadline <= executor.now()) {
     refused = error(ErrorCode::invalid, "the deadline had already expired; the command was not appended");
   }
+  if (!refused && must_await_founding()) {
+    return founding_queue.add(
+        executor.now() + raft.options().election_timeout, bytes.size(),
+        [this, copy = Payload::copy_of(bytes), submitted = std::move(submitted), done = std::move(done)]() mutable {
+          submit(copy.bytes(), std::move(submitted), std::move(done));
+        });
+  }
   if (!refused && raft.leader() != nobody) refused = check_version(submitted.kind, bytes);
   if (!refused && raft.role() != RoleName::leader) {
     const bool passes = submitted.forward && raft.leader() != nobody;
@@ -48,6 +55,17 @@ void Node::Impl::submit(ByteView bytes, SubmitOptions submitted, Completion<Appl
   if (!position) return completions.add<Applied>(std::move(done), std::unexpected(std::move(position).error()));
   if (submitted.appended) completions.add(std::move(submitted.appended), *position);
   commands.add({*position, std::move(done), std::move(submitted.context), submitted.deadline});
+}
+
+bool Node::Impl::must_await_founding() {
+  return raft.role() == RoleName::leader && is_being_founded() && founding_queue.accepts();
+}
+
+// Runs once per turn. What has waited for too long is then refused.
+void Node::Impl::release_founding_queue() {
+  if (founding_queue.empty()) return;
+  if (raft.role() != RoleName::leader || !is_being_founded() || founding_queue.is_late(executor.now()))
+    founding_queue.release();
 }
 
 // The command is submitted again when its data is here. Until then others may overtake it.
@@ -153,7 +171,11 @@ Result<LogPosition> Node::Impl::propose(EntryKind kind, Payload payload, Envelop
   if (auto refused = check_gate_for(kind)) return std::unexpected(std::move(*refused));
   if (kind == EntryKind::session && envelope.session == 0 && has_level_two()) {
     const auto terms = call_machine<std::string>([this] { return pilot.machine.session_terms(); });
-    if (terms && !terms->empty()) payload = wire::copy_command(std::as_bytes(std::span(*terms)));
+    if (terms && !terms->empty()) {
+      const std::string both =
+          std::string(reinterpret_cast<const char*>(payload.bytes().data()), payload.size()) + *terms;
+      payload = wire::copy_command(std::as_bytes(std::span(both)));
+    }
   }
   const std::uint64_t bytes = payload.size() + wire::frame_header_max + wire::frame_checksum_size;
   envelope.wall_time = clock.stamp(raft.cluster());
@@ -198,6 +220,15 @@ void Node::Impl::forward(ByteView bytes, SubmitOptions submitted, Completion<App
 void Node::Impl::handle_forward_request(NodeId from, ForwardRequest request, const Route* route) {
   if (!raft.cluster().is_member(from)) return reject(from, "ForwardRequest", RejectReason::non_member);
   if (!seen_forwards.first_time(from, request.tag)) return reject(from, "ForwardRequest", RejectReason::stale);
+  if (!must_await_founding()) return take_forwarded(from, std::move(request), route);
+  const std::size_t bytes = request.command.size();
+  founding_queue.add(executor.now() + raft.options().election_timeout, bytes,
+                     [this, from, request = std::move(request)] {
+                       if (runs()) take_forwarded(from, request, nullptr);
+                     });
+}
+
+void Node::Impl::take_forwarded(NodeId from, ForwardRequest request, const Route* route) {
   const bool must_fetch = raft.role() == RoleName::leader && must_fetch_for(request.kind, request.command.bytes());
   if (!must_fetch) return answer_forward(from, request, {}, route);
   const Entry entry = next_entry(request.kind, request.command.bytes());

@@ -119,8 +119,10 @@ std::string SessionTable::terms() const {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
-void SessionTable::adopt(ByteView terms) {
-  ByteReader in(terms);
+// The terms follow whatever the caller has put into the entry.
+void SessionTable::adopt(ByteView payload) {
+  constexpr std::size_t size = 4 * sizeof(std::uint64_t);
+  ByteReader in(payload.last(std::min(size, payload.size())));
   in.require(in.take<std::uint64_t>() == terms_magic);
   const SessionLimits limits = take_limits(in);
   if (!in.ok()) return;

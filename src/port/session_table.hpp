@@ -74,7 +74,7 @@ class SessionTable {
   void put_limits(class ByteWriter& out) const;
   void load_limits(class ByteReader& in);
   void put_sessions(class ByteWriter& out) const;
-  void adopt(ByteView terms);
+  void adopt(ByteView payload);
   bool load_value(const Key& key, std::string_view value);
 
   const SessionLimits own_limits_;  // this replica's option

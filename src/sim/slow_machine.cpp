@@ -136,6 +136,14 @@ void SlowMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, C
                  });
 }
 
+void SlowMachine::compute_digest(Completion<StateDigest> done) {
+  inner_.compute_digest([this, done = std::move(done)](Result<StateDigest> digest) mutable {
+    if (!digest || latency_ <= Duration(0)) return done(std::move(digest));
+    timeline_.post(owner_, timeline_.now() + random_.between(Duration(1), latency_),
+                   [digest = *digest, done = std::move(done)]() mutable { done(digest); });
+  });
+}
+
 void SlowMachine::stop() {
   if (!work_) return;
   ++counts_.cut_short;

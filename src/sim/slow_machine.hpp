@@ -66,6 +66,15 @@ class SlowMachine final : public StateMachine {
   void appended(std::span<Command> commands, IndexRange range) override { inner_.appended(commands, range); }
   void truncated(IndexRange range) override { inner_.truncated(range); }
   [[nodiscard]] bool frees_space(ByteView command) const override { return inner_.frees_space(command); }
+  [[nodiscard]] std::uint32_t machine_version() const override { return inner_.machine_version(); }
+  [[nodiscard]] std::uint32_t version_needed_for(ByteView command) const override {
+    return inner_.version_needed_for(command);
+  }
+  [[nodiscard]] std::optional<StateDigest> quick_digest() const override { return inner_.quick_digest(); }
+  // The result comes as late as that of a batch.
+  void compute_digest(Completion<StateDigest> done) override;
+  void use_format_level(std::uint32_t level) override { inner_.use_format_level(level); }
+  [[nodiscard]] std::string session_terms() const override { return inner_.session_terms(); }
 
   // The node has stopped gracefully: finishes the current batch and replies.
   void stop();

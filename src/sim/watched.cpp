@@ -116,11 +116,10 @@ Entry BareGate::bare(const Entry& entry) {
 }
 
 std::vector<Command> WatchedMachine::without_marks(std::span<const Command> commands) {
-  std::vector<Command> bare(commands.begin(), commands.end());
-  for (Command& command : bare) {
-    if (mark_of(command.bytes) != 0) command.bytes = command.bytes.subspan(command_mark_size);
-  }
-  return bare;
+  std::vector<Command> copies(commands.begin(), commands.end());
+  for (Command& command : copies)
+    command.bytes = bare(command.bytes);
+  return copies;
 }
 
 void WatchedMachine::appended(std::span<Command> commands, IndexRange range) {

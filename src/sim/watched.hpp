@@ -116,11 +116,18 @@ class WatchedMachine final : public StateMachine {
   [[nodiscard]] bool wants_appended() const override { return inner_->wants_appended(); }
   void appended(std::span<Command> commands, IndexRange range) override;
   void truncated(IndexRange range) override { inner_->truncated(range); }
-  [[nodiscard]] bool frees_space(ByteView command) const override {
-    return inner_->frees_space(command.subspan(mark_of(command) == 0 ? 0 : command_mark_size));
+  [[nodiscard]] bool frees_space(ByteView command) const override { return inner_->frees_space(bare(command)); }
+  [[nodiscard]] std::uint32_t machine_version() const override { return inner_->machine_version(); }
+  [[nodiscard]] std::uint32_t version_needed_for(ByteView command) const override {
+    return inner_->version_needed_for(bare(command));
   }
+  [[nodiscard]] std::optional<StateDigest> quick_digest() const override { return inner_->quick_digest(); }
+  void compute_digest(Completion<StateDigest> done) override { inner_->compute_digest(std::move(done)); }
+  void use_format_level(std::uint32_t level) override { inner_->use_format_level(level); }
+  [[nodiscard]] std::string session_terms() const override { return inner_->session_terms(); }
 
  private:
+  static ByteView bare(ByteView command) { return command.subspan(mark_of(command) == 0 ? 0 : command_mark_size); }
   static std::vector<Command> without_marks(std::span<const Command> commands);
 
   std::unique_ptr<StateMachine> inner_;

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "keel/replica/admin_client.hpp"
+#include "keel/replica/report.hpp"
 #include "keelkv_cluster.hpp"
 
 namespace keel::test {
@@ -163,6 +164,30 @@ TEST_F(AdminCluster, IsBackedUpThroughItsAdminPortsAndRestoredWithHigherIndexes)
   ASSERT_TRUE(fresh.await_leader());
   EXPECT_EQ(fresh.client(0)->call({"GET", "k"}).value().text, "v");
   EXPECT_EQ(fresh.client(0)->call({"SET", "k", "w"}).value().text, "OK");
+}
+
+TEST_F(AdminCluster, ComparesItsMembersAndFindsOneThatHadAppliedASkippedCommand) {
+  ASSERT_EQ(cluster_.client(leader_)->call({"SET", "k", "v"}).value().text, "OK");
+  const NodeReport written = parse_report(ask(leader_, "/status").value().body).value();
+  const Ended equal = keelctl({"verify"});
+  EXPECT_EQ(equal.status, std::optional(0)) << equal.out << equal.err;
+  EXPECT_THAT(ask(leader_, "/metrics").value().body, HasSubstr("keel_states_differ 0"));
+
+  const std::string index = std::to_string(written.applied);
+  const std::array others{(leader_ + 1) % 3, (leader_ + 2) % 3};
+  ASSERT_EQ(::setenv("KEEL_SKIP_ENTRY", index.c_str(), 1), 0);
+  for (const std::size_t node : others) {
+    cluster_.kill(node);
+    EXPECT_TRUE(cluster_.start(node, [] {}, {"--admin", address(node)}));
+  }
+  ::unsetenv("KEEL_SKIP_ENTRY");
+  for (const std::size_t node : others)
+    ASSERT_TRUE(becomes(node, "/ready", 200));
+  const Ended differ = keelctl({"verify"});
+  EXPECT_EQ(differ.status, std::optional(1)) << differ.out << differ.err;
+  EXPECT_THAT(differ.out, HasSubstr("differs"));
+  EXPECT_TRUE(becomes(leader_, "/ready", 503));
+  EXPECT_TRUE(becomes(leader_, "/health", 200));
 }
 
 }  // namespace

@@ -75,6 +75,7 @@ inline constexpr auto head_sizes = [] {
   sizes[39] = common + 29;
   sizes[40] = common + 24;
   sizes[41] = common + 21;
+  sizes[42] = common + 94;
   return sizes;
 }();
 

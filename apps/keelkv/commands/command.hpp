@@ -75,6 +75,9 @@ struct CommandSpec {
   std::string_view summary;
   Cost cost = Cost::arguments;
   std::span<const CommandSpec> subcommands = {};
+  // The version of the state machine that brought the command, or its last new argument. Give a new one the next number: it is
+  // then refused until every member has it.
+  std::uint32_t since = 1;
 
   [[nodiscard]] bool takes(std::size_t args) const {
     const auto wanted = static_cast<std::size_t>(arity < 0 ? -arity : arity);

@@ -26,6 +26,14 @@ constexpr std::string_view transaction_out_of_memory =
 
 constexpr std::size_t kept_specs = 1u << 12;  // a larger buffer is freed when the next entry arrives
 
+// Null unless replicas may apply this command of the entry.
+const CommandSpec* applicable(const DecodedEntry& entry, std::size_t i) {
+  const auto resolved = CommandTable::get().resolve(entry.command(i));
+  const auto* const spec = std::get_if<const CommandSpec*>(&resolved);
+  const bool in_transaction = entry.kind() == DecodedEntry::Kind::transaction;
+  return spec != nullptr && (in_transaction ? (*spec)->fits_transaction() : (*spec)->is_write()) ? *spec : nullptr;
+}
+
 }  // namespace
 
 void KvMachine::apply(std::span<Command> commands, Index up_to, Completion<Replies> done) {
@@ -39,12 +47,12 @@ void KvMachine::apply_batch() {
   for (std::size_t& i = batch_.next; i < commands.size(); ++i) {
     if (executor_ != nullptr && executor_->now() >= break_at) return executor_->post([this] { apply_batch(); });
     if (i % decoded_ahead == 0) decode(commands.subspan(i, std::min(decoded_ahead, commands.size() - i)));
-    advance_to(commands[i].index.previous());
+    applied_ = std::max(applied_, commands[i].index.previous());
     if (auto applied = apply_one(commands[i], decoded_[i % decoded_ahead], batch_.replies[i]); !applied)
       return end_batch(std::move(applied));
-    advance_to(commands[i].index);
+    applied_ = std::max(applied_, commands[i].index);
   }
-  advance_to(batch_.up_to);
+  applied_ = std::max(applied_, batch_.up_to);
   end_batch({});
 }
 
@@ -64,6 +72,20 @@ bool KvMachine::frees_space(ByteView command) const {
     if (spec == nullptr || (spec->cost != Cost::frees && spec->cost != Cost::searches_and_frees)) return false;
   }
   return true;
+}
+
+std::uint32_t KvMachine::machine_version() const {
+  return (*std::ranges::max_element(CommandTable::get().all(), {}, &CommandSpec::since))->since;
+}
+
+std::uint32_t KvMachine::version_needed_for(ByteView command) const {
+  if (!submitted_.decode(command)) return machine_version() + 1;
+  std::uint32_t needed = 1;
+  for (std::size_t i = 0; i < submitted_.size(); ++i) {
+    const CommandSpec* const spec = applicable(submitted_, i);
+    needed = std::max(needed, spec == nullptr ? machine_version() + 1 : spec->since);
+  }
+  return needed;
 }
 
 // What FLUSHALL left.
@@ -124,17 +146,14 @@ Result<void> KvMachine::resolve(Index index, const DecodedEntry& entry) {
   if (specs_.capacity() > kept_specs) specs_ = std::vector<const CommandSpec*>();
   specs_.clear();
   for (std::size_t i = 0; i < entry.size(); ++i) {
-    const Args args = entry.command(i);
-    const auto resolved = CommandTable::get().resolve(args);
-    const auto* const spec = std::get_if<const CommandSpec*>(&resolved);
-    const bool in_transaction = entry.kind() == DecodedEntry::Kind::transaction;
-    if (spec == nullptr || !(in_transaction ? (*spec)->fits_transaction() : (*spec)->is_write())) {
+    const CommandSpec* const spec = applicable(entry, i);
+    if (spec == nullptr) {
       return fail(
           ErrorCode::wrong_version,
           fmt::format("entry {} contains a command that this version does not support ('{}'); run a version that does",
-                      index.value(), args[0].substr(0, 64)));
+                      index.value(), entry.command(i)[0].substr(0, 64)));
     }
-    specs_.push_back(*spec);
+    specs_.push_back(spec);
   }
   return {};
 }
@@ -197,26 +216,6 @@ void KvMachine::write(const CommandSpec& spec, Args args, std::uint64_t max_memo
     if (!store_.remove_more_dead()) return reply.error(errors::out_of_memory);
   }
   std::get<WriteHandler>(spec.handler)(store_, args, reply);
-}
-
-// The state does not change between `applied_` and `index`.
-void KvMachine::advance_to(Index index) {
-  const auto round_of = [](Index at) { return at.value() / checkpoint_interval; };
-  for (std::uint64_t round = round_of(applied_) + 1; round <= round_of(index); ++round) {
-    checkpoints_[round % kept_checkpoints] = {Index(round * checkpoint_interval), store_.hash()};
-  }
-  if (index > applied_) applied_ = index;
-}
-
-std::vector<KvMachine::Checkpoint> KvMachine::checkpoints() const {
-  std::vector<Checkpoint> kept;
-  const std::uint64_t newest = applied_.value() / checkpoint_interval;
-  const std::uint64_t oldest = newest >= kept_checkpoints ? newest - kept_checkpoints + 1 : 1;
-  for (std::uint64_t round = oldest; round <= newest; ++round) {
-    const Checkpoint& checkpoint = checkpoints_[round % kept_checkpoints];
-    if (checkpoint.index == Index(round * checkpoint_interval)) kept.push_back(checkpoint);
-  }
-  return kept;
 }
 
 }  // namespace keelkv

@@ -24,15 +24,6 @@ class KvMachine final : public StateMachine {
   KvMachine();
   ~KvMachine() override;
 
-  // The state's hash at an index. One is kept every `checkpoint_interval` entries, so that nodes can be compared even
-  // if they are never at the same index at the same moment.
-  struct Checkpoint {
-    Index index;
-    std::uint64_t hash = 0;
-  };
-  static constexpr std::uint64_t checkpoint_interval = 1024;
-  static constexpr std::size_t kept_checkpoints = 16;
-
   // Lets `apply` split a batch that takes longer than a few milliseconds into several tasks of `executor`, so that it
   // does not delay heartbeats and other clients. Without an executor a batch is applied in one go. Both must live until
   // the last task has run.
@@ -54,13 +45,16 @@ class KvMachine final : public StateMachine {
 
   // True for the commands that are also allowed above the memory limit because they remove data.
   [[nodiscard]] bool frees_space(ByteView command) const override;
+  // The highest CommandSpec::since of all commands, and of those in the entry. An entry that this build could not apply needs a
+  // version that it does not have.
+  [[nodiscard]] std::uint32_t machine_version() const override;
+  [[nodiscard]] std::uint32_t version_needed_for(ByteView command) const override;
+  [[nodiscard]] std::optional<StateDigest> quick_digest() const override { return StateDigest{.value = store_.hash()}; }
 
   [[nodiscard]] Index applied_index() const { return applied_; }
   // False while a snapshot is restored, and after that has failed: then the store contains only part of a state.
   [[nodiscard]] bool is_whole() const { return is_whole_; }
   [[nodiscard]] const KvStore& store() const { return store_; }
-  // The latest checkpoints, oldest first. A snapshot contains none.
-  [[nodiscard]] std::vector<Checkpoint> checkpoints() const;
 
  private:
   static constexpr Duration longest_turn = std::chrono::milliseconds(10);
@@ -92,7 +86,6 @@ class KvMachine final : public StateMachine {
   void run_in_transaction(const CommandSpec& spec, Args args, std::uint64_t max_memory, KvView& view,
                           RespWriter& reply);
   void write(const CommandSpec& spec, Args args, std::uint64_t max_memory, RespWriter& reply);
-  void advance_to(Index index);
 
   void free_remains();
 
@@ -110,7 +103,7 @@ class KvMachine final : public StateMachine {
   bool is_whole_ = true;
   Executor* executor_ = nullptr;
   std::uint64_t available_memory_ = std::numeric_limits<std::uint64_t>::max();
-  std::array<Checkpoint, kept_checkpoints> checkpoints_{};
+  mutable DecodedEntry submitted_;  // the last one whose version was asked for
   std::array<Decoded, decoded_ahead> decoded_;
   std::vector<const CommandSpec*> specs_;  // for the commands of the entry being applied
 };

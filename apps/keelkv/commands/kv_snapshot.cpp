@@ -95,7 +95,6 @@ void KvMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, Com
   store_.clear();
   free_remains();
   applied_ = Index();
-  checkpoints_ = {};
   restore_ = std::make_unique<Restore>(Restore{.source = std::move(source),
                                                .index = index,
                                                .done = std::move(done),

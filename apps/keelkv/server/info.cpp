@@ -156,8 +156,13 @@ void raft_section(const KvServer& server, Text out) {
   const KvMachine& machine = server.machine();
   fmt::format_to(out, "state_index:{}\r\nstate_hash:{}\r\n", server.applied().value(),
                  hash_text(machine.store().hash()));
-  for (const auto& [index, hash] : machine.checkpoints()) {
-    fmt::format_to(out, "state_hash_{}:{}\r\n", index.value(), hash_text(hash));
+  fmt::format_to(out, "state_version:{}\r\nstate_differs_at:{}\r\n", status.members->machine_version,
+                 status.differs_at.value());
+  if (!status.check) return;
+  fmt::format_to(out, "state_check:{}\r\n", to_string(status.check->outcome));
+  for (const MemberCheck& member : status.check->members) {
+    if (member.id == raft.id && member.digest)
+      fmt::format_to(out, "state_hash_{}:{}\r\n", status.check->index.value(), hash_text(member.digest->value));
   }
 }
 

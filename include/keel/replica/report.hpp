@@ -31,6 +31,7 @@ struct MemberReport {
   std::optional<bool> can_stop = {};
   std::optional<std::string> directory = {};
   std::optional<std::string> wanted_role = {};
+  std::optional<std::string> verdict = {};  // of the latest check
 
   bool operator==(const MemberReport&) const = default;
 };
@@ -77,6 +78,11 @@ struct NodeReport {
   std::optional<std::uint64_t> failures_tolerated = {};  // only the leader knows these two
   std::optional<bool> can_stop = {};
   std::optional<std::string> directory = {};
+  std::uint64_t machine_version = 1;
+  std::uint64_t cluster_machine_version = 1;
+  std::optional<std::uint64_t> check_index = {};  // these two once the members' states have been compared
+  std::optional<std::string> check_outcome = {};
+  std::optional<std::uint64_t> differs_at = {};
 
   bool operator==(const NodeReport&) const = default;
 };

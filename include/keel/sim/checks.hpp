@@ -21,13 +21,14 @@ namespace keel::sim {
 
 // A problem that a script or a fault causes on purpose, and the events by which the node may report it.
 enum class Trouble : std::uint8_t {
-  storage_fails,   // NodeFailed with a storage error; FetchFailed
-  storage_stalls,  // StorageStalled: because of a slow disk, a clock that jumps, or a paused process
-  storage_full,    // StorageFull; NodeFailed if the log cannot create a segment
-  machine_fails,   // MachineFailed
-  storage_rots,    // RepairStarted, EntriesLost; NodeFailed, SnapshotFailed and FetchFailed with `corrupt`
-  disk_replaced,   // PeerRefused and RefusedByPeer on all nodes; NodeFailed on a node that a majority refuses
-  disk_reverted,   // EntriesLost
+  storage_fails,    // NodeFailed with a storage error; FetchFailed
+  storage_stalls,   // StorageStalled: because of a slow disk, a clock that jumps, or a paused process
+  storage_full,     // StorageFull; NodeFailed if the log cannot create a segment
+  machine_fails,    // MachineFailed
+  storage_rots,     // RepairStarted, EntriesLost; NodeFailed, SnapshotFailed and FetchFailed with `corrupt`
+  disk_replaced,    // PeerRefused and RefusedByPeer on all nodes; NodeFailed on a node that a majority refuses
+  disk_reverted,    // EntriesLost
+  machine_differs,  // StatesDiffer on all nodes; the simulator no longer compares this node's state with the others'
 };
 
 // Whether a node's disk has lost entries that the node had acknowledged.
@@ -176,7 +177,7 @@ class SafetyChecks {
   };
   struct View {
     bool known = false;                  // the store has been opened before
-    std::array<unsigned, 7> troubles{};  // by Trouble: how many are expected
+    std::array<unsigned, 8> troubles{};  // by Trouble: how many are expected
     Durable durable;
     HardState written;  // the newest term and vote handed to the store, perhaps still pending
     Index last_written;

@@ -31,6 +31,7 @@ class RegisterMachine final : public SimpleMachine, public Digestible {
   [[nodiscard]] std::optional<std::string> save() const override;
   bool load(std::string_view state) override;
   [[nodiscard]] std::uint64_t digest() const override { return digest_; }
+  [[nodiscard]] std::optional<StateDigest> quick_digest() const override { return StateDigest{.value = digest_}; }
 
   [[nodiscard]] std::string get(std::string_view key) const;
 

@@ -100,16 +100,16 @@ inline bool read_json(const boost::json::value& json, Texts& texts) {
 template <HasFields T>
 bool read_json(const boost::json::value& json, T& value);
 template <class T>
-bool read_json(const boost::json::value& json, std::optional<T>& value) {
-  return read_json(json, value.emplace());
-}
-template <class T>
 bool read_json(const boost::json::value& json, std::vector<T>& values) {
   if (!json.is_array()) return false;
   for (const boost::json::value& item : json.get_array()) {
     if (!read_json(item, values.emplace_back())) return false;
   }
   return true;
+}
+template <class T>
+bool read_json(const boost::json::value& json, std::optional<T>& value) {
+  return read_json(json, value.emplace());
 }
 
 struct JsonFieldReader {

@@ -69,6 +69,17 @@ void add_redundancy(const NodeStatus& status, MetricsText& out) {
   }
 }
 
+void add_machine(const NodeStatus& status, MetricsText& out) {
+  const bool differ = status.differs_at != Index() || (status.check && status.check->outcome == CheckOutcome::differ);
+  out.gauge("keel_states_differ", "1 if the latest check has found members with different states.", differ ? 1 : 0);
+  out.gauge("keel_own_state_differs", "1 if this node serves no more because its state differs.",
+            status.differs_at != Index() ? 1 : 0);
+  out.gauge("keel_check_index", "The entry of the latest check; 0: none since this node started.",
+            number(status.check ? status.check->index.value() : 0));
+  out.gauge("keel_machine_version", "The version of this node's state machine.", status.machine_version);
+  out.gauge("keel_cluster_machine_version", "The version that commands may need.", status.members->machine_version);
+}
+
 void add_storage(const NodeStatus& status, MetricsText& out) {
   out.gauge("keel_log_bytes", "Size of the log on disk.", number(status.log.bytes));
   out.gauge("keel_log_free_bytes", "How much the log can still grow.", number(status.log.left));
@@ -101,6 +112,7 @@ void add_metrics(const NodeView& view, const EventRecord& events, MetricsText& o
   out.counter("keel_leader_changes_total", "Leaders that this node has seen take over.", events.leader_changes());
   add_peers(view, out);
   add_redundancy(view.status, out);
+  add_machine(view.status, out);
   add_storage(view.status, out);
   out.gauge("keel_waiting_commands", "Commands that have no result yet.", number(view.status.commands_waiting));
   out.gauge("keel_waiting_reads", "Reads that wait to be confirmed.", number(view.status.reads_waiting));

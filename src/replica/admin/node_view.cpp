@@ -37,6 +37,10 @@ MemberReport report_of(const Member& member, const NodeView& view) {
                       .can_stop = can_stop(member.id, view.status)};
   if (member.directory != Incarnation()) report.directory = directory_text(member.directory);
   if (member.wanted_role != MemberRole::none) report.wanted_role = name_of(member.wanted_role);
+  if (const auto& check = view.status.check) {
+    const auto checked = std::ranges::find(check->members, member.id, &MemberCheck::id);
+    if (checked != check->members.end()) report.verdict = to_string(checked->verdict);
+  }
   const auto& connections = view.connections.peers;
   const auto connection = std::ranges::find(connections, member.id, &TcpPeerStats::peer);
   if (connection != connections.end()) report.connected = connection->connected;
@@ -85,6 +89,11 @@ NodeReport report_of(const NodeView& view) {
   if (status.redundancy) report.failures_tolerated = status.redundancy->failures_tolerated;
   report.can_stop = can_stop(raft.id, status);
   report.directory = directory_text(status.directory);
+  report.machine_version = status.machine_version;
+  report.cluster_machine_version = status.members->machine_version;
+  if (status.check) report.check_index = status.check->index.value();
+  if (status.check) report.check_outcome = to_string(status.check->outcome);
+  if (status.differs_at != Index()) report.differs_at = status.differs_at.value();
   report.members_index = status.members_index.value();
   for (const Member& member : status.members->members)
     report.members.push_back(report_of(member, view));

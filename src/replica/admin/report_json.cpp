@@ -33,6 +33,7 @@ void for_each_field(Report& report, Field&& field) {
   field("can_stop", report.can_stop);
   field("directory", report.directory);
   field("wanted_role", report.wanted_role);
+  field("verdict", report.verdict);
 }
 
 template <SameAs<NodeReport> Report, class Field>
@@ -68,6 +69,11 @@ void for_each_field(Report& report, Field&& field) {
   field("failures_tolerated", report.failures_tolerated);
   field("can_stop", report.can_stop);
   field("directory", report.directory);
+  field("machine_version", report.machine_version);
+  field("cluster_machine_version", report.cluster_machine_version);
+  field("check_index", report.check_index);
+  field("check_outcome", report.check_outcome);
+  field("differs_at", report.differs_at);
 }
 
 namespace {
@@ -92,6 +98,8 @@ struct PlainConfiguration {
   std::uint32_t format_level = 1;
   Texts settings;
   std::optional<std::uint64_t> changed_at = {};
+  std::optional<std::uint32_t> machine_version = {};
+  std::optional<std::vector<std::uint64_t>> skipped = {};
 };
 
 template <SameAs<PlainMember> Plain, class Field>
@@ -116,6 +124,8 @@ void for_each_field(Plain& configuration, Field&& field) {
   field("format_level", configuration.format_level);
   field("settings", configuration.settings);
   field("changed_at", configuration.changed_at);
+  field("machine_version", configuration.machine_version);
+  field("skipped", configuration.skipped);
 }
 
 PlainMember plain_of(const Member& member, bool joint) {
@@ -170,6 +180,10 @@ std::string to_json(const Configuration& configuration) {
                            .format_level = configuration.format_level,
                            .settings = texts_of(configuration.settings)};
   if (configuration.changed_at != Index()) plain.changed_at = configuration.changed_at.value();
+  if (configuration.machine_version != 1) plain.machine_version = configuration.machine_version;
+  if (!configuration.skipped.empty()) {
+    std::ranges::transform(configuration.skipped, std::back_inserter(plain.skipped.emplace()), &Index::value);
+  }
   for (const Member& member : configuration.members)
     plain.members.push_back(plain_of(member, configuration.joint));
   return object_of(plain).text();
@@ -180,6 +194,9 @@ Result<Configuration> parse_configuration(std::string_view json) {
   if (!plain) return std::unexpected(plain.error());
   Configuration configuration{.members = {}, .joint = plain->joint, .format_level = plain->format_level};
   configuration.changed_at = Index(plain->changed_at.value_or(0));
+  configuration.machine_version = plain->machine_version.value_or(1);
+  for (const std::uint64_t index : plain->skipped.value_or(std::vector<std::uint64_t>()))
+    configuration.skipped.emplace_back(index);
   for (const PlainMember& each : plain->members) {
     auto member = member_of(each);
     if (!member) return std::unexpected(member.error());

@@ -224,6 +224,10 @@ void SafetyChecks::check_explained(NodeId node, const NodeEvent& event) {
   if (const auto* machine = std::get_if<MachineFailed>(&event)) {
     if (expects(node, Trouble::machine_fails) || may_lose_snapshot(node, machine->error.code)) return;
   }
+  // Equal states may have different snapshots, so only an alarm that stops a member must have a reason.
+  const auto* found = std::get_if<StatesDiffer>(&event);
+  if (found != nullptr && (!found->stops || expects(found->member, Trouble::machine_differs))) return;
+  if (const auto* skipped = std::get_if<EntrySkipped>(&event); skipped != nullptr && skipped->on_request) return;
   const bool of_lost_data = expects(node, Trouble::disk_reverted) || expects(node, Trouble::storage_rots);
   const bool unreadable = expects(node, Trouble::storage_fails);
   if (std::holds_alternative<RepairStarted>(event) && (of_lost_data || unreadable)) return;
@@ -368,6 +372,7 @@ void SafetyChecks::applied(NodeId node, const Command& command, std::string_view
 
 // A batch ends with its last command, but a snapshot may end with entries of Raft after that.
 void SafetyChecks::reached(NodeId node, Index up_to, std::uint64_t digest) {
+  if (expects(node, Trouble::machine_differs)) return;
   if (up_to.value() > applied_.size()) applied_.resize(up_to.value());
   while (up_to > Index() && applied_[slot(up_to)].first.node == nobody)
     up_to = up_to.previous();

@@ -28,6 +28,7 @@ void SafetyChecks::found(NodeId node, const FoundSnapshots& found) {
 void SafetyChecks::saved(NodeId node, const SnapshotInfo& info) {
   const Index index = info.base.position.index;
   view(node).snapshots.insert(index);
+  if (expects(node, Trouble::machine_differs)) return;
   const auto [known, is_new] = snapshots_.emplace(index, info.checksum);
   if (!is_new && known->second != info.checksum) {
     violate("equal states",

@@ -77,6 +77,7 @@ WorldOptions draw_world(const Profile& profile, Random random) {
   if (options.grain == Duration(0)) options.snapshot_piece_bytes = piece_bytes;  // else each piece takes long
   options.snapshot_part_bytes = static_cast<std::uint32_t>(random.between(2000, 50'000));
   options.node.scrub_interval = 20s;
+  options.node.check_interval = 4s;
   // A write may take dozens of disk operations, each at least a grain: with small segments it creates files.
   if (raft.write_stall_timeout > Duration(0))
     raft.write_stall_timeout = std::max(raft.write_stall_timeout, 100 * options.grain);

@@ -66,6 +66,7 @@ void each_setting(S& schedule, F f) {
   f("durable_machine", world.durable_machine);
   f("snapshot_log_bytes", world.node.snapshot_log_bytes);
   f("scrub_interval", world.node.scrub_interval);
+  f("check_interval", world.node.check_interval);
   f("snapshot_part_bytes", world.snapshot_part_bytes);
   f("snapshot_piece_bytes", world.snapshot_piece_bytes);
   f("lease", world.lease);

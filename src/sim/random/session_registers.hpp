@@ -21,6 +21,8 @@ class SessionRegisters final : public StateMachine, public Digestible {
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override {
     sessions_.restore(std::move(source), index, std::move(done));
   }
+  [[nodiscard]] std::optional<StateDigest> quick_digest() const override { return sessions_.quick_digest(); }
+  [[nodiscard]] std::string session_terms() const override { return sessions_.session_terms(); }
   [[nodiscard]] std::uint64_t digest() const override { return registers_.digest(); }
   [[nodiscard]] std::string get(std::string_view key) const { return registers_.get(key); }
 

@@ -27,7 +27,7 @@ TEST(ErrorCodes, EachHasItsOwnName) {
 TEST(ErrorCodes, EachOutcomeIsInOneClass) {
   const std::vector<ErrorCode> not_appended = {ErrorCode::not_leader, ErrorCode::no_leader,  ErrorCode::overloaded,
                                                ErrorCode::too_large,  ErrorCode::wrong_term, ErrorCode::stopping,
-                                               ErrorCode::no_data,    ErrorCode::invalid};
+                                               ErrorCode::no_data,    ErrorCode::invalid,    ErrorCode::wrong_version};
   for (int i = 0; i < codes; ++i) {
     const auto code = static_cast<ErrorCode>(i);
     Outcome expected = Outcome::unknown;

@@ -179,12 +179,7 @@ TEST(KvMachine, IsDeterministicHoweverTheLogIsBatched) {
   });
   EXPECT_EQ(at_once->store().hash(), one_by_one->store().hash());
   EXPECT_EQ(at_once->store().memory(), one_by_one->store().memory());
-  ASSERT_EQ(at_once->checkpoints().size(), 2u);
-  for (std::size_t i = 0; i < 2; ++i) {
-    EXPECT_EQ(at_once->checkpoints()[i].index, Index((i + 1) * KvMachine::checkpoint_interval));
-    EXPECT_EQ(at_once->checkpoints()[i].hash, one_by_one->checkpoints()[i].hash);
-  }
-  EXPECT_NE(at_once->checkpoints()[0].hash, at_once->checkpoints()[1].hash);
+  EXPECT_EQ(at_once->quick_digest(), (StateDigest{1, one_by_one->store().hash()}));
 }
 
 TEST(KvMachine, TheHashTellsTheStateAndNothingElse) {
@@ -205,25 +200,19 @@ TEST(KvMachine, TheHashTellsTheStateAndNothingElse) {
   EXPECT_EQ(one->store().memory(), 0u);
 }
 
-// No command may have been applied at a checkpoint's index, because Raft's own entries are in between.
-TEST(KvMachine, CheckpointsHoldTheStateAtTheirIndex) {
-  KvMachine machine;
-  std::string entry;
-  encode_command(Words{"set", "k", "v"}, entry);
-  std::vector<Command> commands(1);
-  commands[0] = {.index = Index(1030),
-                 .term = Term(1),
-                 .kind = EntryKind::command,
-                 .bytes = std::as_bytes(std::span(entry)),
-                 .envelope = {},
-                 .context = nullptr};
-  machine.apply(commands, Index(2050), [](Result<Replies> replies) { EXPECT_TRUE(replies); });
-  const auto checkpoints = machine.checkpoints();
-  ASSERT_EQ(checkpoints.size(), 2u);
-  EXPECT_EQ(checkpoints[0].hash, 0u);
-  EXPECT_EQ(checkpoints[1].index, Index(2048));
-  EXPECT_EQ(checkpoints[1].hash, machine.store().hash());
-  EXPECT_EQ(machine.applied_index(), Index(2050));
+TEST(KvMachine, AnEntryThatItCouldNotApplyNeedsALaterVersion) {
+  const KvMachine machine;
+  const auto needed = [&](const Words& words) {
+    std::string entry;
+    encode_command(words, entry);
+    return machine.version_needed_for(std::as_bytes(std::span(entry)));
+  };
+  EXPECT_EQ(machine.machine_version(), 1u);
+  EXPECT_EQ(needed({"set", "k", "v"}), 1u);
+  EXPECT_EQ(needed({"set", "k"}), 2u);
+  EXPECT_EQ(needed({"get", "k"}), 2u);
+  EXPECT_EQ(needed({"xadd", "k", "*", "f", "v"}), 2u);
+  EXPECT_EQ(machine.version_needed_for({}), 2u);
 }
 
 // An entry from another build, or one that is not a write, must not be skipped: the state machine fails.

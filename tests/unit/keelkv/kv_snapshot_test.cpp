@@ -96,19 +96,6 @@ TEST(KvSnapshot, RemembersWhenKeysChanged) {
   EXPECT_EQ(restored->store().now(), original->store().now());
 }
 
-// A restored machine has checkpoints again as soon as it has applied enough entries.
-TEST(KvSnapshot, ContainsNoCheckpoints) {
-  Machine machine;
-  for (int i = 0; i < 1500; ++i)
-    machine.run("incr n");
-  ASSERT_TRUE(restore(*machine, snapshot_of(machine), machine.last()));
-  EXPECT_TRUE(machine->checkpoints().empty());
-  for (int i = 0; i < 1000; ++i)
-    machine.run("incr n");
-  ASSERT_EQ(machine->checkpoints().size(), 1u);
-  EXPECT_EQ(machine->checkpoints()[0].index, Index(2048));
-}
-
 // Fills a store with small keys and with collections that are too large to be copied at once.
 void fill_large(Machine& machine) {
   filled(machine);

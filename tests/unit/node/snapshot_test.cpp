@@ -603,6 +603,17 @@ TEST_F(Snapshotting, DamagedOnesStayUntilTheStateIsBack) {
     EXPECT_FALSE(snapshot.damaged);
 }
 
+TEST_F(Snapshotting, ALeaderThatHasNoneTakesOneForAPeerWithTheWholeLog) {
+  submit(5);
+  ASSERT_TRUE(take(3)->ok());
+  crash(3);
+  start(3);
+  servers_[3].snapshot_image->snapshots.begin()->second.damaged = true;
+  executor_.advance(10s);
+  EXPECT_EQ(observer(3).count("RepairStarted"), 1u);
+  EXPECT_EQ(text(3), text(1));
+}
+
 TEST_F(Snapshotting, AreTriedAgainWithoutANewCommand) {
   servers_[1].snapshots->fail_with(Error{ErrorCode::io, "Input/output error"});
   submit(300);

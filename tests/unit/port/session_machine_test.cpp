@@ -211,11 +211,42 @@ TEST_F(SessionMachineTest, DamagedSnapshotsAreRefused) {
     EXPECT_FALSE(restore(member_->machine, bad, Index(2))) << "cut at " << i;
   }
   EXPECT_TRUE(restore(member_->machine, good, Index(2)));
+}
 
+TEST_F(SessionMachineTest, ASnapshotBringsItsLimits) {
+  open();
+  const SnapshotBytes saved = snapshot_of(member_->machine);
   Member other({.sessions = 5});
-  const auto refused = restore(other.machine, good, Index(2));
-  ASSERT_FALSE(refused);
-  EXPECT_THAT(refused.error().message, HasSubstr("other SessionLimits"));
+  ASSERT_TRUE(restore(other.machine, saved, Index(1)));
+  EXPECT_EQ(snapshot_of(other.machine), saved);
+}
+
+TEST(SessionIds, DifferWhileTheTimeStandsStill) {
+  for (const std::uint32_t level : {1u, 2u}) {
+    Member member;
+    std::vector<Command> opens;
+    for (const std::uint64_t index : {5u, 5u + (1u << 20)})
+      opens.push_back({Index(index), Term(1), EntryKind::session, {}, {WallTime(1000s)}, nullptr, 1, level});
+    Replies ids;
+    member.machine.apply(opens, opens.back().index, [&](Result<Replies> replies) { ids = replies.value(); });
+    EXPECT_NE(ids.at(0), ids.at(1));
+    Member restored;
+    EXPECT_TRUE(restore(restored.machine, snapshot_of(member.machine), opens.back().index));
+  }
+}
+
+// The client of the first must not get into the second.
+TEST(SessionIds, OfClosedSessionsAreNotGivenOutAgain) {
+  Member member;
+  const auto apply = [&](std::uint64_t index, std::uint64_t session) {
+    std::vector<Command> one{{Index(index), Term(1), EntryKind::session, {}, {WallTime(1000s), session}, nullptr}};
+    Reply reply;
+    member.machine.apply(one, Index(index), [&](Result<Replies> replies) { reply = replies.value().at(0); });
+    return session_reply(reply).value();
+  };
+  const Reply first = apply(5, 0);
+  apply(6, std::stoull(first));
+  EXPECT_NE(apply(5 + (1u << 20), 0), first);
 }
 
 TEST_F(SessionMachineTest, AnExceptionOfTheInnerMachineIsItsFailure) {

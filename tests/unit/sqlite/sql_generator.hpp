@@ -63,9 +63,10 @@ class SqlGenerator {
          {"{alter}", "{alter}", "{line}\n{line}\nSELECT abs(-9223372036854775808)", "{alter}\nSELECT nothing",
           "SAVEPOINT s\n!{line}\n!{line}\nROLLBACK TO s\n{query}", "^{temp}\n{write}\n{query}",
           "PRAGMA defer_foreign_keys = ON\n{write}\n{write}", "PRAGMA foreign_keys = OFF\n{write}",
-          "PRAGMA foreign_keys = OFF\nBEGIN\nCREATE TABLE rebuilt{columns}\nINSERT OR IGNORE INTO rebuilt(id, a, b, c) "
-          "SELECT id, a, b, c FROM {table}\nDROP TABLE {=table}\n"
-          "ALTER TABLE rebuilt RENAME TO {=table}\nCOMMIT\nPRAGMA foreign_keys = ON"}},
+          ("PRAGMA foreign_keys = OFF\nBEGIN\nCREATE TABLE rebuilt{columns}\nINSERT OR IGNORE INTO rebuilt(id, a, b, "
+           "c) "
+           "SELECT id, a, b, c FROM {table}\nDROP TABLE {=table}\n"
+           "ALTER TABLE rebuilt RENAME TO {=table}\nCOMMIT\nPRAGMA foreign_keys = ON")}},
         {"state",
          {"SELECT last_insert_rowid(), changes()",
           "SELECT total_changes()",
@@ -152,8 +153,8 @@ class SqlGenerator {
         {"action",
          {"UPDATE {table} SET c = substr(c || '{number}', -8) WHERE id = {number}",
           "UPDATE {table} SET c = c * 2 + {number}",
-          "INSERT INTO {table}(id, b) SELECT {number}, {value} WHERE NOT EXISTS (SELECT 1 FROM {=table} WHERE id = "
-          "{=number})",
+          ("INSERT INTO {table}(id, b) SELECT {number}, {value} WHERE NOT EXISTS (SELECT 1 FROM {=table} WHERE id = "
+           "{=number})"),
           "SELECT RAISE({raise}, 'raised') WHERE (SELECT count(*) FROM {table}) % 3 = 0",
           "DELETE FROM {table} WHERE id = {number}"}},
         {"raise", {"ROLLBACK", "ROLLBACK", "ABORT", "FAIL"}},

@@ -152,6 +152,7 @@ TEST_F(SqliteFailures, CheckpointsOfAnotherProgramDoNoHarm) {
     }
   }
   has_ended = true;
+  tool.get();
 }
 
 TEST_F(SqliteFailures, ALockThatIsHeldTooLongStopsTheNode) {

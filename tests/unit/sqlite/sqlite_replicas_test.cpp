@@ -1,5 +1,5 @@
 // Random schemas and commands on four replicas with different histories. Replies, tables and digests must be equal.
-// KEEL_SEED_BASE is the first seed. KEEL_SQLITE_SECONDS makes it go on with further seeds for so long.
+// KEEL_SQLITE_SEED is the first seed. KEEL_SQLITE_SECONDS makes it go on with further seeds for so long.
 #include <array>
 #include <chrono>
 #include <cstdlib>
@@ -200,13 +200,13 @@ class FourReplicas {
 };
 
 TEST(SqliteReplicas, NeverDiffer) {
-  const std::uint64_t first = number_in_environment("KEEL_SEED_BASE", 1);
+  const std::uint64_t first = number_in_environment("KEEL_SQLITE_SEED", 1);
   const auto end =
       std::chrono::steady_clock::now() + std::chrono::seconds(number_in_environment("KEEL_SQLITE_SECONDS", 0));
   Coverage coverage;
   std::uint64_t seed = first;
   for (; !HasFailure() && (seed < first + seed_count(8) || std::chrono::steady_clock::now() < end); ++seed) {
-    SCOPED_TRACE(fmt::format("KEEL_SEED_BASE={}; KEEL_SQLITE_VERBOSE=1 prints the commands", seed));
+    SCOPED_TRACE(fmt::format("KEEL_SQLITE_SEED={}; KEEL_SQLITE_VERBOSE=1 prints the commands", seed));
     FourReplicas(seed, coverage).run();
   }
   std::cout << fmt::format("{} seeds: {} commands, {} rollbacks, {} restarts, {} + {} restores at levels 1 and 2\n",
