@@ -25,6 +25,7 @@ class SqliteStoreTest : public testing::Test {
     ASSERT_TRUE(life_->found) << life_->found.error().message;
   }
 
+  test::CrashVfs& files_ = test::CrashVfs::get();  // before the database is opened
   test::TemporaryDirectory directory_;
   std::filesystem::path file_ = directory_.path() / "bank.db";
   std::unique_ptr<BankLife> life_ = std::make_unique<BankLife>(file_);
@@ -170,9 +171,9 @@ TEST_F(SqliteStoreTest, FindsDamage) {
 
 TEST_F(SqliteStoreTest, AFullDiskStopsTheNode) {
   life_->run("1 2 30");
-  test::CrashVfs::get().crash_at(1, SQLITE_FULL);
+  files_.crash_at(1, SQLITE_FULL);
   EXPECT_THAT(life_->run("INSERT INTO account VALUES(9, 9)"), HasSubstr("no space left"));
-  test::CrashVfs::get().crash_at(0);
+  files_.crash_at(0);
   ASSERT_TRUE(life_->error);
   EXPECT_EQ(life_->error->code, ErrorCode::overloaded);
   EXPECT_TRUE(life_->log->stats().disk_limits);
