@@ -1,11 +1,13 @@
-# keel_layer(<name> [USES <layers below>...] [LINKS <targets>...])
+# keel_layer(<name> [FOLDERS <folders>...] [USES <layers below>...] [LINKS <targets>...])
 #
 # Defines the library keel_<name> (alias keel::<name>) from include/keel/<name>/ (or include/keel/<name>.hpp) and
-# src/<name>/ with its folders. It is shared with BUILD_SHARED_LIBS. Within another project, it is built only if a target links it.
-# Private headers of a layer are included as "<name>/file.hpp".
+# src/<name>/, and from the other FOLDERS of src/. It is shared with BUILD_SHARED_LIBS. Within another project, it is built only
+# if a target links it. Private headers are included as "<folder>/file.hpp".
 function(keel_layer name)
-  cmake_parse_arguments(ARG "" "" "USES;LINKS" ${ARGN})
-  file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/src/${name}/*.cpp")
+  cmake_parse_arguments(ARG "" "" "FOLDERS;USES;LINKS" ${ARGN})
+  set(patterns ${name} ${ARG_FOLDERS})
+  list(TRANSFORM patterns REPLACE ".+" "${PROJECT_SOURCE_DIR}/src/\\0/*.cpp")
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${patterns})
   file(GLOB headers CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/include/keel/${name}/*.hpp"
        "${PROJECT_SOURCE_DIR}/include/keel/${name}.hpp")
 

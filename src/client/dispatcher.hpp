@@ -9,7 +9,7 @@
 
 #include "client/router.hpp"
 #include "keel/raft/random.hpp"
-#include "port/session_numbers.hpp"
+#include "machine/session_numbers.hpp"
 
 namespace keel::client {
 

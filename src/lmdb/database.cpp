@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "storage/posix_io.hpp"
+#include "storage/disk/posix_io.hpp"
 
 namespace keel {
 namespace {

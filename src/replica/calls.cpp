@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "port/session_numbers.hpp"
+#include "machine/session_numbers.hpp"
 #include "replica/core.hpp"
 
 namespace keel {

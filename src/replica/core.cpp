@@ -12,7 +12,7 @@
 #include "replica/invitation.hpp"
 #include "replica/replay.hpp"
 #include "replica/skip_variable.hpp"
-#include "storage/wal_recovery.hpp"
+#include "storage/wal/wal_recovery.hpp"
 
 namespace keel {
 namespace {

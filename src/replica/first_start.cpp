@@ -6,8 +6,8 @@
 #include <fmt/format.h>
 
 #include "keel/storage/read_only_disk.hpp"
-#include "storage/snapshot_format.hpp"
-#include "storage/wal_format.hpp"
+#include "storage/snapshot/snapshot_format.hpp"
+#include "storage/wal/wal_format.hpp"
 
 namespace keel {
 namespace {

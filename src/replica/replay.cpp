@@ -10,7 +10,7 @@
 #include "replica/first_start.hpp"
 #include "replica/resumed_machine.hpp"
 #include "storage/fields.hpp"
-#include "storage/wal_recovery.hpp"
+#include "storage/wal/wal_recovery.hpp"
 
 namespace keel {
 namespace {

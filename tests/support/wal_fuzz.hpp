@@ -10,7 +10,7 @@
 #include "keel/sim/sim_disk.hpp"
 #include "keel/storage/write_ahead_log.hpp"
 #include "keel/wire/frame.hpp"
-#include "storage/wal_format.hpp"
+#include "storage/wal/wal_format.hpp"
 #include "test_executor.hpp"
 #include "wire/bytes.hpp"
 #include "wire/checksum.hpp"

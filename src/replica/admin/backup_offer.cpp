@@ -7,7 +7,7 @@
 #include "replica/admin/json_fields.hpp"
 #include "replica/hex.hpp"
 #include "replica/invitation.hpp"
-#include "storage/snapshot_format.hpp"
+#include "storage/snapshot/snapshot_format.hpp"
 
 namespace keel {
 namespace {

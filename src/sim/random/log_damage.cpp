@@ -5,7 +5,7 @@
 #include <map>
 
 #include "keel/wire/frame.hpp"
-#include "storage/wal_format.hpp"
+#include "storage/wal/wal_format.hpp"
 #include "wire/bytes.hpp"
 
 namespace keel::sim {

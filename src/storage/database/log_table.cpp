@@ -8,7 +8,7 @@
 #include "keel/wire/frame.hpp"
 #include "storage/fields.hpp"
 #include "storage/log_base.hpp"
-#include "storage/wal_errors.hpp"
+#include "storage/wal/wal_errors.hpp"
 
 namespace keel {
 namespace {

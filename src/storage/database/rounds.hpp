@@ -12,7 +12,7 @@
 #include "keel/port/log_store.hpp"
 #include "storage/database/database.hpp"
 #include "storage/database/log_table.hpp"
-#include "storage/posix_io.hpp"
+#include "storage/disk/posix_io.hpp"
 
 namespace keel {
 

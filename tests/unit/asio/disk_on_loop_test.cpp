@@ -12,8 +12,8 @@
 #include "keel/asio/executor.hpp"
 #include "keel/raft/random.hpp"
 #include "keel/storage/posix_disk.hpp"
-#include "storage/device_file.hpp"
-#include "storage/write_ring.hpp"
+#include "storage/disk/device_file.hpp"
+#include "storage/disk/write_ring.hpp"
 #include "temporary_directory.hpp"
 
 namespace keel {

@@ -13,35 +13,38 @@ namespace {
 namespace fs = std::filesystem;
 using LayerNames = std::set<std::string>;
 
-// What the files of a layer may reach, beside the layer itself.
-const std::map<std::string, LayerNames> may_reach = {
+// The layers that each layer is built on. Its files may reach these, and all that these may reach.
+const std::map<std::string, LayerNames> built_on = {
     {"base", {}},
     {"raft", {"base"}},
-    {"wire", {"raft", "base"}},
-    {"port", {"wire", "raft", "base"}},
-    {"node", {"port", "wire", "raft", "base"}},
-    {"storage", {"port", "wire", "raft", "base"}},
-    {"transport", {"port", "wire", "raft", "base"}},
-    {"sqlite", {"storage", "port", "wire", "raft", "base"}},
-    {"rocksdb", {"storage", "port", "wire", "raft", "base"}},
-    {"lmdb", {"storage", "port", "wire", "raft", "base"}},
-    {"conformance", {"storage", "port", "wire", "raft", "base"}},
-    {"asio", {"node", "storage", "transport", "port", "wire", "raft", "base"}},
-    {"client", {"asio", "node", "storage", "transport", "port", "wire", "raft", "base"}},
-    {"replica", {"client", "asio", "node", "storage", "transport", "port", "wire", "raft", "base"}},
-    {"sim", {"node", "storage", "transport", "port", "wire", "raft", "base"}},
-    {"apps",
-     {"keelkv/server", "keelkv/config", "keelkv/commands", "keelkv/resp", "keelkv/data", "sim", "sqlite", "rocksdb",
-      "lmdb", "replica", "client", "asio", "node", "storage", "transport", "port", "wire", "raft", "base"}},
-    // Folders of keelkv. "apps" is what lies above them: keelkv/namespace.hpp.
-    {"keelkv/data", {"apps", "port", "wire", "raft", "base"}},
-    {"keelkv/resp", {"keelkv/data", "apps", "port", "wire", "raft", "base"}},
-    {"keelkv/commands", {"keelkv/resp", "keelkv/data", "apps", "port", "wire", "raft", "base"}},
-    {"keelkv/config", {"keelkv/data", "apps", "port", "wire", "raft", "base"}},
-    {"keelkv/server",
-     {"keelkv/config", "keelkv/commands", "keelkv/resp", "keelkv/data", "apps", "sim", "replica", "client", "asio",
-      "node", "storage", "transport", "port", "wire", "raft", "base"}},
+    {"wire", {"raft"}},
+    {"port", {"wire"}},
+    {"machine", {"port"}},
+    {"events", {"port"}},
+    {"node", {"port"}},
+    {"storage", {"port"}},
+    {"transport", {"port"}},
+    {"sqlite", {"storage"}},
+    {"rocksdb", {"storage"}},
+    {"lmdb", {"storage"}},
+    {"conformance", {"storage"}},
+    {"asio", {"node", "storage", "transport"}},
+    {"client", {"asio", "machine"}},
+    {"replica", {"client", "events"}},
+    {"offline", {"replica"}},
+    {"sim", {"node", "storage", "transport", "events"}},
+    {"apps", {"keelkv/server", "sqlite", "rocksdb", "lmdb"}},
+    {"keelkv", {}},
+    {"keelkv/data", {"keelkv", "port"}},
+    {"keelkv/resp", {"keelkv/data"}},
+    {"keelkv/commands", {"keelkv/resp"}},
+    {"keelkv/config", {"keelkv/data"}},
+    {"keelkv/server", {"keelkv/config", "keelkv/commands", "sim", "replica"}},
 };
+
+bool may_reach(const std::string& from, const std::string& to) {
+  return from == to || std::ranges::any_of(built_on.at(from), [&](const auto& below) { return may_reach(below, to); });
+}
 
 // Relative to the root, with forward slashes: "src/raft/log.cpp".
 using File = std::string;
@@ -68,10 +71,10 @@ std::vector<Include> includes_of(const fs::path& file) {
 // The layer a file lies in, by its path; empty if in none.
 std::string layer_of(const File& file) {
   static const std::regex in_layer(
-      R"(^(?:include/keel|src)/([^/]+)/.+|^include/keel/(\w+)\.hpp|^apps/(keelkv/[^/]+)/.+|^(apps)/.+)");
+      R"(^(?:include/keel|src)/([^/]+)/.+|^include/keel/(\w+)\.hpp|^apps/(keelkv/[^/]+)/.+|^apps/(keelkv)/.+hpp|^(apps)/.+)");
   std::smatch match;
   if (!std::regex_match(file, match, in_layer)) return {};
-  return match.str(1) + match.str(2) + match.str(3) + match.str(4);
+  return match.str(1) + match.str(2) + match.str(3) + match.str(4) + match.str(5);
 }
 
 bool is_standard(const Include& include) {
@@ -84,7 +87,7 @@ bool is_asio(const Include& include) {
 }
 
 bool may_include_asio(const File& file) {
-  static const std::set<std::string> with_asio = {"asio", "client", "replica", "apps", "keelkv/server"};
+  static const std::set<std::string> with_asio = {"asio", "client", "replica", "offline", "apps", "keelkv/server"};
   return with_asio.contains(layer_of(file));
 }
 
@@ -112,7 +115,7 @@ class Walk {
  private:
   void check(const File& file) {
     const std::string layer = layer_of(file);
-    if (!may_reach.contains(layer)) {
+    if (!built_on.contains(layer)) {
       broken_.push_back(file + ": lies in no layer");
       return;
     }
@@ -127,7 +130,7 @@ class Walk {
       }
       if (!included) continue;
       for (const std::string& reached : reach(*included)) {
-        if (reached != layer && !may_reach.at(layer).contains(reached)) {
+        if (!may_reach(layer, reached)) {
           broken_.push_back(place + layer + " may not use " + reached + ", reached through " + include.name);
         }
       }

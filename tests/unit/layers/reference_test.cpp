@@ -133,7 +133,7 @@ TEST(Reference, GivesTheLimitsThatTheCodeHas) {
       {"bytes of a cluster's name, an address, or a member's data",
        {"include/keel/raft/configuration.hpp", "max_name_bytes"}},
       {"a message between nodes", {"include/keel/wire/codec.hpp", "max_message_bytes"}},
-      {"parts of a snapshot", {"src/storage/snapshot_format.hpp", "max_snapshot_parts"}},
+      {"parts of a snapshot", {"src/storage/snapshot/snapshot_format.hpp", "max_snapshot_parts"}},
       {"pending calls of a `Replica`", {"src/replica/admission.hpp", "max_calls"}},
       {"pending commands of a `Replica`, together", {"src/replica/admission.hpp", "max_bytes"}},
       {"pending calls of a `Client`", {"src/client/dispatcher.hpp", "max_calls"}},

@@ -8,7 +8,7 @@
 #include "keel/conformance/snapshot_store.hpp"
 #include "keel/sim/sim_disk.hpp"
 #include "node/peers.hpp"
-#include "replica/survivor.hpp"
+#include "offline/survivor.hpp"
 #include "test_executor.hpp"
 
 namespace keel::conformance {

@@ -24,7 +24,7 @@
 
 #include "keel/sim/sim_disk.hpp"
 #include "keel/storage/posix_disk.hpp"
-#include "storage/device_file.hpp"
+#include "storage/disk/device_file.hpp"
 #include "temporary_directory.hpp"
 #include "test_executor.hpp"
 

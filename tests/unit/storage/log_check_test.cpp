@@ -5,7 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "keel/storage/read_only_disk.hpp"
-#include "storage/wal_format.hpp"
+#include "storage/wal/wal_format.hpp"
 #include "wal_life.hpp"
 
 namespace keel {

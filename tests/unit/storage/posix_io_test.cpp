@@ -1,4 +1,4 @@
-#include "storage/posix_io.hpp"
+#include "storage/disk/posix_io.hpp"
 
 #include <cstring>
 #include <filesystem>

@@ -1,4 +1,4 @@
-#include "storage/snapshot_format.hpp"
+#include "storage/snapshot/snapshot_format.hpp"
 
 #include <cstdlib>
 #include <filesystem>

@@ -1,7 +1,7 @@
 // Crashes and failures at every single disk operation, enumerated.
 #include <gtest/gtest.h>
 
-#include "storage/wal_format.hpp"
+#include "storage/wal/wal_format.hpp"
 #include "wal_life.hpp"
 
 namespace keel {

@@ -2,7 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "storage/wal_format.hpp"
+#include "storage/wal/wal_format.hpp"
 #include "wal_life.hpp"
 #include "wire/bytes.hpp"
 #include "wire/checksum.hpp"

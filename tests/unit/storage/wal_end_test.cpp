@@ -1,9 +1,9 @@
 // The end of a log: torn writes are cut, damage is reported, and the records that tell the two apart.
-#include "storage/wal_end.hpp"
+#include "storage/wal/wal_end.hpp"
 
 #include <gtest/gtest.h>
 
-#include "storage/wal_format.hpp"
+#include "storage/wal/wal_format.hpp"
 #include "wal_life.hpp"
 
 namespace keel {

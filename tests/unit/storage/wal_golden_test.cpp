@@ -7,7 +7,7 @@
 #include <gtest/gtest.h>
 
 #include "keel/storage/data_directory.hpp"
-#include "storage/wal_format.hpp"
+#include "storage/wal/wal_format.hpp"
 #include "wal_life.hpp"
 
 // A data directory written by an earlier build. A difference is a change of format and needs a new format version.

@@ -1,7 +1,7 @@
 // What the write-ahead log promises: entries reported durable, and room.
 #include <gtest/gtest.h>
 
-#include "storage/wal_format.hpp"
+#include "storage/wal/wal_format.hpp"
 #include "wal_life.hpp"
 
 namespace keel {

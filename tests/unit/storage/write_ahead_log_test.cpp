@@ -6,7 +6,7 @@
 #include "keel/conformance/log_store.hpp"
 #include "keel/sim/sim_disk.hpp"
 #include "keel/storage/posix_disk.hpp"
-#include "storage/wal_format.hpp"
+#include "storage/wal/wal_format.hpp"
 #include "temporary_directory.hpp"
 #include "test_executor.hpp"
 #include "wal_life.hpp"
