@@ -105,14 +105,14 @@ bool begins_with_sessions(ByteView snapshot) {
 }
 
 SessionMachine::SessionMachine(StateMachine& inner, SessionLimits limits)
-    : inner_(inner),
+    : ForwardingMachine(inner),
       durable_(dynamic_cast<DurableMachine*>(&inner)),
       table_(std::make_unique<SessionTable>(limits, durable_ != nullptr)) {}
 
 SessionMachine::~SessionMachine() = default;
 
 Index SessionMachine::applied() {
-  const Index applied = inner_.applied();
+  const Index applied = inner().applied();
   if (applied == Index(0)) return applied;
   if (durable_ == nullptr) {
     throw std::logic_error(
@@ -169,7 +169,7 @@ void SessionMachine::apply_collected() {
   passed_ = next_ == commands_.size() ? up_to_ : commands_[next_ - 1].index;
   const auto taken = [this](Result<Replies> replies) { take(std::move(replies)); };
   try {
-    if (durable_ == nullptr) return inner_.apply(collected_, passed_, taken);
+    if (durable_ == nullptr) return inner().apply(collected_, passed_, taken);
     durable_->apply_with(
         collected_, passed_,
         [this](Replies& replies) { return keep(replies) ? table_->take_changes() : DurableMachine::Values(); }, taken);
@@ -202,19 +202,19 @@ void SessionMachine::take(Result<Replies> replies) {
 }
 
 Result<std::unique_ptr<SnapshotSource>> SessionMachine::snapshot() {
-  auto state = inner_.snapshot();
+  auto state = inner().snapshot();
   if (!state) return state;
   return std::make_unique<TableAndState>(with_head(table_->save()), std::move(*state));
 }
 
 std::optional<StateDigest> SessionMachine::quick_digest() const {
-  std::optional<StateDigest> digest = inner_.quick_digest();
+  std::optional<StateDigest> digest = inner().quick_digest();
   if (digest) digest->value += table_->digest();
   return digest;
 }
 
 void SessionMachine::compute_digest(Completion<StateDigest> done) {
-  inner_.compute_digest([table = table_->digest(), done = std::move(done)](Result<StateDigest> digest) mutable {
+  inner().compute_digest([table = table_->digest(), done = std::move(done)](Result<StateDigest> digest) mutable {
     if (digest) digest->value += table;
     done(std::move(digest));
   });
@@ -228,7 +228,7 @@ void SessionMachine::restore(std::unique_ptr<SnapshotSource> source, Index index
     auto loaded = table ? table_->load(*table) : std::unexpected(std::move(table).error());
     if (!loaded) return done(std::move(loaded));
     auto rest = std::make_unique<Rest>(all);
-    if (durable_ == nullptr) return inner_.restore(std::move(rest), index, std::move(done));
+    if (durable_ == nullptr) return inner().restore(std::move(rest), index, std::move(done));
     durable_->restore_with(std::move(rest), index, table_->values(), std::move(done));
   });
 }

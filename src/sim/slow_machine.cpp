@@ -88,7 +88,7 @@ bool MachineImage::load_into(WatchedMachine& machine) const {
 
 SlowMachine::SlowMachine(WatchedMachine& inner, MachineImage* image, Timeline& timeline, Owner owner, Duration latency,
                          Random random, MachineCounts& counts)
-    : inner_(inner),
+    : ForwardingMachine(inner),
       image_(image),
       timeline_(timeline),
       owner_(owner),
@@ -97,7 +97,7 @@ SlowMachine::SlowMachine(WatchedMachine& inner, MachineImage* image, Timeline& t
       counts_(counts) {}
 
 Index SlowMachine::applied() {
-  const Index own = inner_.applied();
+  const Index own = inner().applied();
   return own > Index() || image_ == nullptr ? own : image_->applied();
 }
 
@@ -112,7 +112,7 @@ void SlowMachine::apply(std::span<Command> commands, Index up_to, Completion<Rep
 // The state changes only now, so that a read that does not wait for the batch returns stale data.
 void SlowMachine::finish() {
   try {
-    inner_.apply(work_->commands, work_->up_to, [this](Result<Replies> replies) { answer(std::move(replies)); });
+    inner().apply(work_->commands, work_->up_to, [this](Result<Replies> replies) { answer(std::move(replies)); });
   } catch (const std::exception& e) {
     answer(fail(ErrorCode::failed, std::string("the state machine threw: ") + e.what()));
   }
@@ -129,15 +129,15 @@ void SlowMachine::answer(Result<Replies> replies) {
 void SlowMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
   KEEL_ASSERT(!work_, "a machine is restored between two batches");
   const auto copy = std::make_shared<Bytes>();
-  inner_.restore(std::make_unique<CopyingSource>(std::move(source), copy), index,
-                 [this, index, copy, done = std::move(done)](Result<void> restored) mutable {
-                   if (restored && image_ != nullptr) image_->restored(index, std::move(*copy));
-                   done(std::move(restored));
-                 });
+  inner().restore(std::make_unique<CopyingSource>(std::move(source), copy), index,
+                  [this, index, copy, done = std::move(done)](Result<void> restored) mutable {
+                    if (restored && image_ != nullptr) image_->restored(index, std::move(*copy));
+                    done(std::move(restored));
+                  });
 }
 
 void SlowMachine::compute_digest(Completion<StateDigest> done) {
-  inner_.compute_digest([this, done = std::move(done)](Result<StateDigest> digest) mutable {
+  inner().compute_digest([this, done = std::move(done)](Result<StateDigest> digest) mutable {
     if (!digest || latency_ <= Duration(0)) return done(std::move(digest));
     timeline_.post(owner_, timeline_.now() + random_.between(Duration(1), latency_),
                    [digest = *digest, done = std::move(done)]() mutable { done(digest); });

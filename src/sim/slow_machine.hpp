@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "keel/port/state_machine.hpp"
+#include "keel/port/forwarding_machine.hpp"
 #include "keel/sim/random.hpp"
 #include "keel/sim/timeline.hpp"
 #include "sim/watched.hpp"
@@ -51,7 +51,7 @@ class MachineImage {
 };
 
 // Delays a state machine, and persists what it has applied if there is an image.
-class SlowMachine final : public StateMachine {
+class SlowMachine final : public ForwardingMachine {
  public:
   // A batch takes up to `latency`; some are applied immediately.
   SlowMachine(WatchedMachine& inner, MachineImage* image, Timeline& timeline, Owner owner, Duration latency,
@@ -60,21 +60,9 @@ class SlowMachine final : public StateMachine {
   // The machine's own index if it persists its state, else the image's.
   Index applied() override;
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
-  Result<std::unique_ptr<SnapshotSource>> snapshot() override { return inner_.snapshot(); }
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
-  [[nodiscard]] bool wants_appended() const override { return inner_.wants_appended(); }
-  void appended(std::span<Command> commands, IndexRange range) override { inner_.appended(commands, range); }
-  void truncated(IndexRange range) override { inner_.truncated(range); }
-  [[nodiscard]] bool frees_space(ByteView command) const override { return inner_.frees_space(command); }
-  [[nodiscard]] std::uint32_t machine_version() const override { return inner_.machine_version(); }
-  [[nodiscard]] std::uint32_t version_needed_for(ByteView command) const override {
-    return inner_.version_needed_for(command);
-  }
-  [[nodiscard]] std::optional<StateDigest> quick_digest() const override { return inner_.quick_digest(); }
   // The result comes as late as that of a batch.
   void compute_digest(Completion<StateDigest> done) override;
-  void use_format_level(std::uint32_t level) override { inner_.use_format_level(level); }
-  [[nodiscard]] std::string session_terms() const override { return inner_.session_terms(); }
 
   // The node has stopped gracefully: finishes the current batch and replies.
   void stop();
@@ -90,7 +78,6 @@ class SlowMachine final : public StateMachine {
   void finish();
   void answer(Result<Replies> replies);
 
-  WatchedMachine& inner_;
   MachineImage* image_;
   Timeline& timeline_;
   Owner owner_;

@@ -105,7 +105,7 @@ std::uint64_t mark_of(ByteView command) {
 }
 
 WatchedMachine::WatchedMachine(std::unique_ptr<StateMachine> inner, Watcher watcher)
-    : inner_(std::move(inner)), watcher_(std::move(watcher)) {}
+    : ForwardingMachine(*inner), inner_(std::move(inner)), watcher_(std::move(watcher)) {}
 
 WatchedMachine::~WatchedMachine() = default;
 

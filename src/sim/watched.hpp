@@ -5,9 +5,9 @@
 #include <vector>
 
 #include "keel/port/append_gate.hpp"
+#include "keel/port/forwarding_machine.hpp"
 #include "keel/port/log_store.hpp"
 #include "keel/port/snapshot_store.hpp"
-#include "keel/port/state_machine.hpp"
 
 namespace keel::sim {
 
@@ -91,7 +91,7 @@ class BareGate final : public AppendGate {
 
 // Reports each command of a state machine and its reply to a watcher, and when the machine has reached a new state: after
 // a batch, or from a snapshot.
-class WatchedMachine final : public StateMachine {
+class WatchedMachine final : public ForwardingMachine {
  public:
   struct Watcher {
     std::function<void(const Command&, std::string_view reply)> applied;
@@ -100,7 +100,7 @@ class WatchedMachine final : public StateMachine {
   WatchedMachine(std::unique_ptr<StateMachine> inner, Watcher watcher);
   ~WatchedMachine() override;
 
-  [[nodiscard]] StateMachine& inner() { return *inner_; }
+  using ForwardingMachine::inner;
   // The last applied command, or the last entry in the snapshot that the machine was restored from. There is no other
   // command in between.
   [[nodiscard]] Index reached() const { return reached_; }
@@ -111,20 +111,12 @@ class WatchedMachine final : public StateMachine {
 
   Index applied() override;
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
-  Result<std::unique_ptr<SnapshotSource>> snapshot() override { return inner_->snapshot(); }
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
-  [[nodiscard]] bool wants_appended() const override { return inner_->wants_appended(); }
   void appended(std::span<Command> commands, IndexRange range) override;
-  void truncated(IndexRange range) override { inner_->truncated(range); }
   [[nodiscard]] bool frees_space(ByteView command) const override { return inner_->frees_space(bare(command)); }
-  [[nodiscard]] std::uint32_t machine_version() const override { return inner_->machine_version(); }
   [[nodiscard]] std::uint32_t version_needed_for(ByteView command) const override {
     return inner_->version_needed_for(bare(command));
   }
-  [[nodiscard]] std::optional<StateDigest> quick_digest() const override { return inner_->quick_digest(); }
-  void compute_digest(Completion<StateDigest> done) override { inner_->compute_digest(std::move(done)); }
-  void use_format_level(std::uint32_t level) override { inner_->use_format_level(level); }
-  [[nodiscard]] std::string session_terms() const override { return inner_->session_terms(); }
 
  private:
   static ByteView bare(ByteView command) { return command.subspan(mark_of(command) == 0 ? 0 : command_mark_size); }

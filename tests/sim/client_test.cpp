@@ -50,20 +50,14 @@ class Counts final : public SimpleMachine {
   std::map<std::string, int> counts_;
 };
 
-class CountingMachine final : public StateMachine {
- public:
-  Index applied() override { return sessions_.applied(); }
-  void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override {
-    sessions_.apply(commands, up_to, std::move(done));
-  }
-  Result<std::unique_ptr<SnapshotSource>> snapshot() override { return sessions_.snapshot(); }
-  void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override {
-    sessions_.restore(std::move(source), index, std::move(done));
-  }
+struct CountsInSessions {
   Counts counts;
+  SessionMachine sessions{counts};
+};
 
- private:
-  SessionMachine sessions_{counts};
+class CountingMachine final : public CountsInSessions, public ForwardingMachine {
+ public:
+  CountingMachine() : ForwardingMachine(sessions) {}
 };
 
 // A client, and its connections to the nodes of a World: each message takes a while, and any may be the last.

@@ -74,24 +74,21 @@ class DurableRegisters final : public DurableMachine {
   Disk& disk_;
 };
 
+struct MachineInSessions {
+  std::unique_ptr<StateMachine> registers;
+  SessionMachine sessions{*registers};
+};
+
 // Each command "c+=x" adds one to the client's number c, and replies with it.
-class Counters final : public StateMachine {
+class Counters final : private MachineInSessions, public ForwardingMachine {
  public:
-  Counters(std::unique_ptr<StateMachine> registers, bool remembers)
-      : registers_(std::move(registers)), remembers_(remembers) {}
-  Index applied() override { return sessions_.applied(); }
+  Counters(std::unique_ptr<StateMachine> machine, bool remembers)
+      : MachineInSessions{std::move(machine)}, ForwardingMachine(sessions), remembers_(remembers) {}
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override {
-    if (remembers_) return sessions_.apply(commands, up_to, std::move(done));
-    registers_->apply(commands, up_to, std::move(done));
-  }
-  Result<std::unique_ptr<SnapshotSource>> snapshot() override { return sessions_.snapshot(); }
-  void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override {
-    sessions_.restore(std::move(source), index, std::move(done));
+    (remembers_ ? inner() : *registers).apply(commands, up_to, std::move(done));
   }
 
  private:
-  std::unique_ptr<StateMachine> registers_;
-  SessionMachine sessions_{*registers_};
   const bool remembers_;
 };
 

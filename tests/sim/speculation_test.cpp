@@ -14,30 +14,21 @@
 namespace keel::sim {
 namespace {
 
-class Speculating final : public StateMachine, public Digestible {
- public:
-  explicit Speculating(std::size_t& undone) : undone_(undone) {}
-  ~Speculating() override { undone_ += registers_.undone(); }
+struct EarlyRegisters {
+  test::UndoableRegisters registers;
+  SpeculativeMachine early{registers};
+};
 
-  Index applied() override { return early_.applied(); }
-  void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override {
-    early_.apply(commands, up_to, std::move(done));
-  }
-  Result<std::unique_ptr<SnapshotSource>> snapshot() override { return early_.snapshot(); }
-  void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override {
-    early_.restore(std::move(source), index, std::move(done));
-  }
-  [[nodiscard]] bool wants_appended() const override { return early_.wants_appended(); }
-  void appended(std::span<Command> commands, IndexRange range) override { early_.appended(commands, range); }
-  void truncated(IndexRange range) override { early_.truncated(range); }
+class Speculating final : private EarlyRegisters, public ForwardingMachine, public Digestible {
+ public:
+  explicit Speculating(std::size_t& undone) : ForwardingMachine(early), undone_(undone) {}
+  ~Speculating() override { undone_ += registers.undone(); }
 
   // Of the committed state: each node may be ahead of it by other commands.
-  [[nodiscard]] std::uint64_t digest() const override { return std::hash<std::string>()(*early_.save()); }
+  [[nodiscard]] std::uint64_t digest() const override { return std::hash<std::string>()(*early.save()); }
 
  private:
   std::size_t& undone_;
-  test::UndoableRegisters registers_;
-  SpeculativeMachine early_{registers_};
 };
 
 std::string grow(Random& random) {

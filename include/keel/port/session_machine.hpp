@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "keel/port/durable_machine.hpp"
+#include "keel/port/forwarding_machine.hpp"
 
 namespace keel {
 
@@ -47,7 +48,7 @@ struct SessionLimits {
 // | open a session | .kind = EntryKind::session | its id, in decimal |
 // | submit a command, also again | .session = id, .sequence = session_sequence(...) | the inner machine's |
 // | close it | .kind = EntryKind::session, .session = id | empty |
-class SessionMachine final : public StateMachine {
+class SessionMachine final : public ForwardingMachine {
  public:
   // `inner` must outlive this object.
   explicit SessionMachine(StateMachine& inner, SessionLimits limits = {});
@@ -57,15 +58,11 @@ class SessionMachine final : public StateMachine {
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
-  void truncated(IndexRange range) override { inner_.truncated(range); }
-  [[nodiscard]] bool frees_space(ByteView command) const override { return inner_.frees_space(command); }
-  [[nodiscard]] std::uint32_t machine_version() const override { return inner_.machine_version(); }
-  [[nodiscard]] std::uint32_t version_needed_for(ByteView command) const override {
-    return inner_.version_needed_for(command);
-  }
+  // The inner machine hears of no command before its commit: only then is it known whether the command is a repetition.
+  [[nodiscard]] bool wants_appended() const override { return false; }
+  void appended(std::span<Command>, IndexRange) override {}
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override;
   void compute_digest(Completion<StateDigest> done) override;
-  void use_format_level(std::uint32_t level) override { inner_.use_format_level(level); }
   [[nodiscard]] std::string session_terms() const override;
 
  private:
@@ -75,8 +72,7 @@ class SessionMachine final : public StateMachine {
   bool keep(Replies& replies);
   void take(Result<Replies> replies);
 
-  StateMachine& inner_;
-  DurableMachine* const durable_;  // the same; null if it keeps its state in memory
+  DurableMachine* const durable_;  // the inner machine; null if it keeps its state in memory
   const std::unique_ptr<SessionTable> table_;
 
   // The batch that is being applied.

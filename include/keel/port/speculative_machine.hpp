@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "keel/port/forwarding_machine.hpp"
 #include "keel/port/simple_machine.hpp"
 
 namespace keel {
@@ -30,11 +31,11 @@ class UndoableMachine : public SimpleMachine {
 //
 // Commands that were in the log when the node started are executed when they are committed, and so are all commands inside a
 // SessionMachine. `execute` gets no context. To take a snapshot or a digest, the commands that are not committed are taken back and
-// executed again.
-class SpeculativeMachine final : public SimpleMachine {
+// executed again. Snapshots are made with the inner machine's `save` and `load`.
+class SpeculativeMachine final : public detail::ForwardedHooks<SimpleMachine> {
  public:
   // `inner` must outlive this object.
-  explicit SpeculativeMachine(UndoableMachine& inner) : inner_(inner) {}
+  explicit SpeculativeMachine(UndoableMachine& inner) : ForwardedHooks(inner), inner_(inner) {}
 
   [[nodiscard]] bool wants_appended() const override { return true; }
   void appended(std::span<Command> commands, IndexRange range) override;
@@ -43,14 +44,8 @@ class SpeculativeMachine final : public SimpleMachine {
   Reply execute(const Command& command) override;
   [[nodiscard]] std::optional<std::string> save() const override;
   bool load(std::string_view state) override;
-  [[nodiscard]] bool frees_space(ByteView command) const override { return inner_.frees_space(command); }
-  [[nodiscard]] std::uint32_t machine_version() const override { return inner_.machine_version(); }
-  [[nodiscard]] std::uint32_t version_needed_for(ByteView command) const override {
-    return inner_.version_needed_for(command);
-  }
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override;
   void compute_digest(Completion<StateDigest> done) override;
-  void use_format_level(std::uint32_t level) override { inner_.use_format_level(level); }
 
  private:
   // In the log, but not applied yet.
