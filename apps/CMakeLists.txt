@@ -5,6 +5,13 @@ find_package(CLI11 REQUIRED)
 find_package(Boost 1.81 REQUIRED COMPONENTS json)
 get_property(layers GLOBAL PROPERTY KEEL_LAYERS)
 
+# What several programs share. They may also use the private headers of src/base.
+file(GLOB sources CONFIGURE_DEPENDS "common/*.cpp")
+add_library(app_common STATIC ${sources})
+target_include_directories(app_common PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}" "${PROJECT_SOURCE_DIR}/src")
+target_link_libraries(app_common PUBLIC keel_base fmt::fmt CLI11::CLI11)
+target_compile_options(app_common PRIVATE ${KEEL_COLD_OPTIONS})
+
 file(GLOB mains CONFIGURE_DEPENDS "*/main.cpp")
 foreach(main IN LISTS mains)
   cmake_path(GET main PARENT_PATH folder)
@@ -30,6 +37,9 @@ foreach(main IN LISTS mains)
   if(name STREQUAL "keel-bench")
     add_subdirectory(keel-bench/etcd)
     list(APPEND links bench_etcd app_keel-demo)  # it starts servers as the demo does
+  endif()
+  if(name MATCHES "^(keelkv|keel-check)$")
+    list(APPEND links app_common)
   endif()
   if(name MATCHES "^(keelctl|keel-demo)$")
     list(APPEND links app_keelkv)  # both are clients of keelkv; keelctl also reads its log and takes its flags

@@ -1,6 +1,6 @@
 #include "bounds.hpp"
 
-#include <charconv>
+#include "common/units.hpp"
 
 namespace keel::check {
 namespace {
@@ -38,15 +38,12 @@ Result<void> validate(const Bounds& bounds) {
 }
 
 Result<std::uint64_t> parse_memory(std::string_view text) {
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  const std::string_view unit = text.substr(static_cast<std::size_t>(end - text.data()));
-  const int shift = unit.empty() ? 0 : unit == "K" ? 10 : unit == "M" ? 20 : unit == "G" ? 30 : -1;
-  if (error != std::errc() || shift < 0 || number > (std::uint64_t{1} << 50 >> shift)) {
+  const auto bytes = apps::parse_size(text);
+  if (!bytes || *bytes > std::uint64_t{1} << 50) {
     return fail(ErrorCode::invalid, "invalid --memory '" + std::string(text) +
                                         "': expected a number of bytes with an optional suffix K, M or G, as in 4G");
   }
-  return number << shift;
+  return *bytes;
 }
 
 std::string flags_of(const Bounds& bounds) {

@@ -1,13 +1,14 @@
 #include "keelctl/admin_nodes.hpp"
 
 #include <algorithm>
-#include <fstream>
 #include <future>
 
 #include <boost/json/parse.hpp>
 #include <fmt/format.h>
 
-#include "keelkv/config/settings.hpp"
+#include "base/token_file.hpp"
+#include "base/words.hpp"
+#include "keelkv/config/addresses.hpp"
 
 namespace keelctl {
 
@@ -18,13 +19,6 @@ namespace {
 
 constexpr auto query_patience = std::chrono::seconds(3);
 constexpr auto change_patience = std::chrono::minutes(3);  // three of the longest election timeouts
-
-Result<std::string> first_line_of(const std::string& file) {
-  std::ifstream in(file);
-  std::string line;
-  if (std::getline(in, line)) return line;
-  return keel::fail(ErrorCode::invalid, fmt::format("cannot read the token from {}", file));
-}
 
 // The node's own words for its refusal.
 std::string refusal_in(const keel::AdminReply& reply) {
@@ -72,14 +66,13 @@ Result<AdminNodes> AdminNodes::of(const AdminFlags& flags) {
   AdminNodes nodes;
   std::string token;
   if (!flags.token_file.empty()) {
-    auto line = first_line_of(flags.token_file);
+    auto line = keel::read_presented_token(flags.token_file);
     if (!line) return std::unexpected(line.error());
     token = std::move(*line);
   }
   std::string_view list = flags.addresses;
   while (!list.empty()) {
-    const std::string_view item = list.substr(0, list.find(','));
-    list.remove_prefix(std::min(item.size() + 1, list.size()));
+    const std::string_view item = keel::take_item(list);
     const auto address = keelkv::parse_host_port(item);
     if (!address) return std::unexpected(address.error());
     nodes.nodes_.push_back(

@@ -4,15 +4,15 @@
 
 #include <fmt/format.h>
 
+#include "common/shell_support.hpp"
 #include "keelctl/commands.hpp"
 #include "keelctl/output.hpp"
-#include "keelkv/config/shell_support.hpp"
 
 int main(int argc, char** argv) {
   CLI::App app("The operator's tool for keelkv, and for the data directories of all programs that use Keel.",
                "keelctl");
   app.set_version_flag("--version", "keelctl " KEEL_VERSION);
-  keelkv::add_generate_flag(app);
+  keel::apps::add_generate_flag(app);
   app.require_subcommand(1);
   app.footer(
       "keelctl COMMAND --help lists the flags of a command.\n"

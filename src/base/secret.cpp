@@ -4,11 +4,27 @@
 #include <cstddef>
 #include <fstream>
 
+#include "base/token_file.hpp"
+
 namespace keel {
 namespace {
 
 constexpr std::size_t shortest_token = 16;
 constexpr std::size_t longest_token = 512;
+
+Error unreadable(const std::string& file) { return {ErrorCode::invalid, "cannot read the token from " + file}; }
+
+// Enough of the file for the longest token and a line end.
+Result<std::string> beginning_of(const std::string& file) {
+  std::ifstream in(file, std::ios::binary);
+  std::string text(longest_token + 2, '\0');
+  in.read(text.data(), static_cast<std::streamsize>(text.size()));
+  if (in.bad() || !in.is_open()) return std::unexpected(unreadable(file));
+  text.resize(static_cast<std::size_t>(in.gcount()));
+  return text;
+}
+
+std::string first_line(const std::string& text) { return text.substr(0, text.find_first_of("\r\n")); }
 
 }  // namespace
 
@@ -21,16 +37,19 @@ bool is_secret(std::string_view secret, std::string_view given) {
   return difference == 0;
 }
 
+Result<std::string> read_presented_token(const std::string& file) {
+  const auto text = beginning_of(file);
+  if (!text || text->empty()) return std::unexpected(unreadable(file));
+  return first_line(*text);
+}
+
 Result<std::string> read_token(const std::string& file) {
-  std::ifstream in(file, std::ios::binary);
-  std::string token(longest_token + 2, '\0');  // with a line end
-  in.read(token.data(), static_cast<std::streamsize>(token.size()));
-  if (in.bad() || !in.is_open()) return fail(ErrorCode::invalid, "cannot read the token from " + file);
-  token.resize(static_cast<std::size_t>(in.gcount()));
-  while (token.ends_with('\n') || token.ends_with('\r'))
-    token.pop_back();
+  const auto text = beginning_of(file);
+  if (!text) return std::unexpected(text.error());
+  std::string token = first_line(*text);
+  const bool is_one_line = text->find_first_not_of("\r\n", token.size()) == std::string::npos;
   const bool is_printable = std::ranges::all_of(token, [](char c) { return c > ' ' && c < '\x7f'; });
-  if (token.size() >= shortest_token && token.size() <= longest_token && is_printable) return token;
+  if (is_one_line && token.size() >= shortest_token && token.size() <= longest_token && is_printable) return token;
   return fail(ErrorCode::invalid, "the token in " + file + " must be one line of " + std::to_string(shortest_token) +
                                       " to " + std::to_string(longest_token) +
                                       " printable characters without spaces; make one with: head -c 24 /dev/urandom | "

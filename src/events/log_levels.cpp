@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/words.hpp"
 #include "keel/port/event_log.hpp"
 
 namespace keel {
@@ -30,8 +31,7 @@ std::string_view to_string(LogLevel level) { return level_names[static_cast<std:
 Result<LogLevels> LogLevels::parse(std::string_view list) {
   LogLevels levels;
   while (!list.empty()) {
-    const std::string_view item = list.substr(0, list.find(','));
-    list.remove_prefix(std::min(item.size() + 1, list.size()));
+    const std::string_view item = take_item(list);
     const std::size_t equals = item.find('=');
     const auto level = parse_level(equals == std::string_view::npos ? item : item.substr(equals + 1));
     if (!level) return std::unexpected(level.error());

@@ -4,8 +4,8 @@
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
+#include "common/shell_support.hpp"
 #include "keelkv/config/settings.hpp"
-#include "keelkv/config/shell_support.hpp"
 
 namespace keelkv {
 
@@ -26,7 +26,7 @@ EarlyExit refusal(std::string_view text) {
 std::expected<CommandLine, EarlyExit> read_command_line(int argc, const char* const* argv) {
   CLI::App app("keelkv: a replicated key-value store that Redis clients can talk to", "keelkv");
   app.set_version_flag("--version", "keelkv " KEEL_VERSION);
-  add_generate_flag(app);
+  apps::add_generate_flag(app);
   CommandLine line;
   app.add_option("--config", line.config, "Configuration file (TOML, name = value); flags override it")
       ->type_name("FILE")

@@ -9,27 +9,21 @@
 #include <string_view>
 #include <vector>
 
+#include "common/units.hpp"
 #include "keel/base/error.hpp"
 #include "keel/base/time.hpp"
 #include "keel/port/event_log.hpp"
 #include "keel/port/start.hpp"
 #include "keel/raft/configuration.hpp"
+#include "keelkv/config/addresses.hpp"
 #include "keelkv/namespace.hpp"
 
 namespace keelkv {
 
-struct HostPort {
-  std::string host;
-  std::uint16_t port = 0;
-};
-// "127.0.0.1:6401", "example.org:6401", "[::1]:6401".
-[[nodiscard]] Result<HostPort> parse_host_port(std::string_view text);
-// A time such as 250ms or 5s.
-[[nodiscard]] std::optional<Duration> parse_duration(std::string_view text);
-[[nodiscard]] std::string show_duration(Duration duration);
-[[nodiscard]] std::string to_string(const HostPort& address);
-// "1=127.0.0.1:7101,2=127.0.0.1:7102"
-[[nodiscard]] std::string list_of(std::span<const Member> members);
+using apps::parse_duration;
+using apps::parse_size;
+using apps::show_duration;
+using apps::show_size;
 
 // What a follower does with a command that has keys.
 enum class OnFollower : std::uint8_t {

@@ -6,9 +6,9 @@
 #include <fmt/format.h>
 
 #include "asio/tcp_address.hpp"
+#include "base/words.hpp"
 #include "replica/admin/directory_text.hpp"
 #include "replica/admin/role_names.hpp"
-#include "replica/admin/words.hpp"
 
 namespace keel {
 namespace {

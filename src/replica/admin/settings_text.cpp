@@ -1,56 +1,34 @@
 #include "replica/admin/settings_text.hpp"
 
-#include <algorithm>
-#include <charconv>
-#include <span>
 #include <type_traits>
 
 #include <fmt/format.h>
 
-#include "replica/admin/words.hpp"
+#include "base/units.hpp"
+#include "base/words.hpp"
 
 namespace keel {
 namespace {
 
-struct Unit {
-  std::string_view name;
-  std::uint64_t size;
-};
-constexpr Unit times[] = {{"s", 1'000'000'000}, {"ms", 1'000'000}, {"us", 1'000}, {"ns", 1}};
-constexpr Unit sizes[] = {{"mb", 1u << 20}, {"kb", 1u << 10}, {"", 1}};
-
-std::optional<std::uint64_t> parse_number(std::string_view text, std::span<const Unit> units) {
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc()) return std::nullopt;
-  const auto unit = std::ranges::find(units, text.substr(static_cast<std::size_t>(end - text.data())), &Unit::name);
-  if (unit == units.end() || number > std::uint64_t{1'000'000'000'000'000'000} / unit->size) return std::nullopt;
-  return number * unit->size;
-}
-
-// With the largest unit that leaves a whole number.
-std::string number_text(std::uint64_t number, std::span<const Unit> units) {
-  const auto unit = std::ranges::find_if(units, [&](const Unit& one) { return number % one.size == 0; });
-  return fmt::format("{}{}", number / unit->size, unit->name);
-}
+// Of nanoseconds or bytes. Sums of a few such values do not overflow.
+constexpr std::int64_t largest_setting = 1'000'000'000'000'000'000;
 
 bool parse(std::string_view text, std::optional<bool>& value) {
   if (text == "yes" || text == "no") value = text == "yes";
   return text == "yes" || text == "no";
 }
 bool parse(std::string_view text, std::optional<std::uint64_t>& value) {
-  value = parse_number(text, sizes);
-  return value.has_value();
+  value = units::parse_size(text);
+  return value && *value <= largest_setting;
 }
 bool parse(std::string_view text, std::optional<Duration>& value) {
-  const auto time = parse_number(text, times);
-  if (time) value = Duration(static_cast<Duration::rep>(*time));
-  return time.has_value();
+  value = units::parse_duration(text);
+  return value && value->count() <= largest_setting;
 }
 
 std::string text_of(bool value) { return value ? "yes" : "no"; }
-std::string text_of(std::uint64_t value) { return number_text(value, sizes); }
-std::string text_of(Duration value) { return number_text(static_cast<std::uint64_t>(value.count()), times); }
+std::string text_of(std::uint64_t value) { return units::size_text(value, {"mb", "kb"}); }
+std::string text_of(Duration value) { return units::duration_text(value, {"s", "ms", "us"}); }
 
 template <class Value>
 constexpr std::string_view example = "64mb";
@@ -62,7 +40,7 @@ constexpr std::string_view example<Duration> = "500ms or 2s";
 Result<void> change_one(ClusterChange& change, std::string_view text) {
   const std::string_view name = take_until(text, '=');
   if (name == "format_level") {
-    const auto level = parse_number(text, std::span(sizes).last(1));
+    const auto level = text.find_first_not_of("0123456789") == text.npos ? units::parse_size(text) : std::nullopt;
     if (!level || *level > 0xffff) return fail(ErrorCode::invalid, "format_level must be a whole number");
     change.format_level = static_cast<std::uint32_t>(*level);
     return {};

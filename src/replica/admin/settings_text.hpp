@@ -10,9 +10,8 @@
 namespace keel {
 
 // Changes some of the `current` settings, and the format level: "election_timeout=2s, pre_vote=no, heartbeat_interval=default,
-// format_level=2". Times have the unit
-// s, ms, us or ns, sizes none, kb or mb; `default` leaves the choice to each node again. Errors are `invalid` and say what was
-// expected.
+// format_level=2". Times and sizes are those of base/units.hpp; `default` leaves the choice to each node again. Errors are
+// `invalid` and say what was expected.
 [[nodiscard]] Result<ClusterChange> change_settings(const ClusterSettings& current, std::string_view text);
 
 // The value of each setting that is set, by name, as `change_settings` takes it.

@@ -34,11 +34,12 @@ const std::map<std::string, LayerNames> built_on = {
     {"offline", {"replica"}},
     {"sim", {"node", "storage", "transport", "events"}},
     {"apps", {"keelkv/server", "sqlite", "rocksdb", "lmdb"}},
+    {"common", {"base"}},
     {"keelkv", {}},
     {"keelkv/data", {"keelkv", "port"}},
     {"keelkv/resp", {"keelkv/data"}},
     {"keelkv/commands", {"keelkv/resp"}},
-    {"keelkv/config", {"keelkv/data"}},
+    {"keelkv/config", {"keelkv/data", "common"}},
     {"keelkv/server", {"keelkv/config", "keelkv/commands", "sim", "replica"}},
 };
 
@@ -71,7 +72,7 @@ std::vector<Include> includes_of(const fs::path& file) {
 // The layer a file lies in, by its path; empty if in none.
 std::string layer_of(const File& file) {
   static const std::regex in_layer(
-      R"(^(?:include/keel|src)/([^/]+)/.+|^include/keel/(\w+)\.hpp|^apps/(keelkv/[^/]+)/.+|^apps/(keelkv)/.+hpp|^(apps)/.+)");
+      R"(^(?:include/keel|src)/([^/]+)/.+|^include/keel/(\w+)\.hpp|^apps/(keelkv/[^/]+|common)/.+|^apps/(keelkv)/.+hpp|^(apps)/.+)");
   std::smatch match;
   if (!std::regex_match(file, match, in_layer)) return {};
   return match.str(1) + match.str(2) + match.str(3) + match.str(4) + match.str(5);

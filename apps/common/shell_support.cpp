@@ -1,5 +1,5 @@
 // Completion scripts and manual pages, made from a CLI11 command line.
-#include "keelkv/config/shell_support.hpp"
+#include "common/shell_support.hpp"
 
 #include <algorithm>
 #include <cctype>
@@ -9,7 +9,7 @@
 
 #include <fmt/format.h>
 
-namespace keelkv {
+namespace keel::apps {
 namespace {
 
 std::string replace_all(std::string text, std::string_view from, std::string_view to) {
@@ -266,4 +266,4 @@ void add_generate_flag(CLI::App& app) {
       ->option_text("bash|zsh|man");
 }
 
-}  // namespace keelkv
+}  // namespace keel::apps

@@ -4,7 +4,7 @@
 
 #include <CLI/CLI.hpp>
 
-namespace keelkv {
+namespace keel::apps {
 
 // Adds --generate, which prints a completion script for a shell, or the manual page. Both are made from what `app` and
 // its commands know for --help, so add them all before they are parsed. The texts arrive as CLI::CallForVersion.
@@ -14,4 +14,4 @@ void add_generate_flag(CLI::App& app);
 [[nodiscard]] std::string zsh_completion(const CLI::App& app);
 [[nodiscard]] std::string manual_page(const CLI::App& app);
 
-}  // namespace keelkv
+}  // namespace keel::apps

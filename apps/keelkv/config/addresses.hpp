@@ -1,0 +1,30 @@
+// Addresses, node ids and lists of members, as flags give them.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "keel/base/error.hpp"
+#include "keel/raft/configuration.hpp"
+#include "keelkv/namespace.hpp"
+
+namespace keelkv {
+
+struct HostPort {
+  std::string host;
+  std::uint16_t port = 0;
+};
+// "127.0.0.1:6401", "example.org:6401", "[::1]:6401". The errors in this file are `invalid`, and say what was expected.
+[[nodiscard]] Result<HostPort> parse_host_port(std::string_view text);
+[[nodiscard]] std::string to_string(const HostPort& address);
+
+[[nodiscard]] Result<NodeId> parse_node_id(std::string_view text);
+
+// "1=127.0.0.1:7101,2=127.0.0.1:7102". The result is sorted by id.
+[[nodiscard]] Result<std::vector<Member>> parse_members(std::string_view list);
+[[nodiscard]] std::string list_of(std::span<const Member> members);
+
+}  // namespace keelkv

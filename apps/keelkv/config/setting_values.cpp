@@ -1,0 +1,230 @@
+#include "keelkv/config/setting_values.hpp"
+
+#include <algorithm>
+#include <array>
+
+#include <fmt/format.h>
+
+#include "base/words.hpp"
+#include "keelkv/data/letter_case.hpp"
+#include "keelkv/data/numbers.hpp"
+
+namespace keelkv::setting_values {
+
+Apply duration_between(Duration KvSettings::* field, Duration least, Duration most) {
+  return [=](KvSettings& settings, std::string_view text) -> Result<void> {
+    const auto value = parse_duration(text);
+    if (!value || *value < least || *value > most) {
+      return fail(ErrorCode::invalid, fmt::format("expected a time from {} to {}, such as 250ms or 5s",
+                                                  show_duration(least), show_duration(most)));
+    }
+    settings.*field = *value;
+    return {};
+  };
+}
+
+Apply size_between(std::uint64_t KvSettings::* field, std::uint64_t least, std::uint64_t most) {
+  return [=](KvSettings& settings, std::string_view text) -> Result<void> {
+    const auto value = parse_size(text);
+    if (!value || *value < least || *value > most) {
+      return fail(ErrorCode::invalid,
+                  fmt::format("expected a size from {} to {}, in bytes or with the unit kb, mb or gb", show_size(least),
+                              show_size(most)));
+    }
+    settings.*field = *value;
+    return {};
+  };
+}
+
+Apply number_between(std::uint64_t KvSettings::* field, std::uint64_t least, std::uint64_t most) {
+  return [=](KvSettings& settings, std::string_view text) -> Result<void> {
+    const auto value = parse_integer(text);
+    if (!value || *value < 0 || static_cast<std::uint64_t>(*value) < least ||
+        static_cast<std::uint64_t>(*value) > most) {
+      return fail(ErrorCode::invalid, fmt::format("expected an integer from {} to {}", least, most));
+    }
+    settings.*field = static_cast<std::uint64_t>(*value);
+    return {};
+  };
+}
+
+Show shown_duration(Duration KvSettings::* field) {
+  return [=](const KvSettings& settings) { return show_duration(settings.*field); };
+}
+Show shown_size(std::uint64_t KvSettings::* field) {
+  return [=](const KvSettings& settings) { return show_size(settings.*field); };
+}
+Show shown_number(std::uint64_t KvSettings::* field) {
+  return [=](const KvSettings& settings) { return fmt::format("{}", settings.*field); };
+}
+
+Result<void> set_id(KvSettings& settings, std::string_view text) {
+  const auto id = parse_node_id(text);
+  if (!id) return std::unexpected(id.error());
+  settings.id = *id;
+  return {};
+}
+
+Apply members_in(std::vector<Member> KvSettings::* field) {
+  return [=](KvSettings& settings, std::string_view list) -> Result<void> {
+    auto members = parse_members(list);
+    if (!members) return std::unexpected(members.error());
+    settings.*field = std::move(*members);
+    return {};
+  };
+}
+
+constexpr std::array<std::pair<std::string_view, Start>, 3> start_names{
+    {{"auto", Start::automatic}, {"new", Start::new_cluster}, {"existing", Start::existing}}};
+
+Result<void> set_start(KvSettings& settings, std::string_view text) {
+  const auto named =
+      std::ranges::find_if(start_names, [&](const auto& each) { return equal_ignoring_case(each.first, text); });
+  if (named == start_names.end()) return fail(ErrorCode::invalid, "expected new, existing or auto");
+  settings.start = named->second;
+  return {};
+}
+
+std::string show_start(const KvSettings& settings) {
+  return std::string(
+      std::ranges::find(start_names, settings.start, [](const auto& each) { return each.second; })->first);
+}
+
+Result<void> set_forget(KvSettings& settings, std::string_view list) {
+  std::vector<NodeId> peers;
+  while (!list.empty()) {
+    const std::string_view item = take_item(list);
+    const auto id = parse_node_id(item);
+    if (!id) return std::unexpected(id.error());
+    peers.push_back(*id);
+  }
+  settings.forget = std::move(peers);
+  return {};
+}
+
+std::string show_forget(const KvSettings& settings) {
+  std::string text;
+  for (const NodeId peer : settings.forget)
+    text += fmt::format("{}{}", text.empty() ? "" : ",", peer.value());
+  return text;
+}
+
+Result<void> set_listen(KvSettings& settings, std::string_view text) {
+  auto address = parse_host_port(text);
+  if (!address) return std::unexpected(address.error());
+  settings.listen = std::move(*address);
+  return {};
+}
+
+Result<void> set_bind(KvSettings& settings, std::string_view text) {
+  settings.bind.reset();
+  if (text.empty()) return {};
+  auto address = parse_host_port(text);
+  if (!address) return std::unexpected(address.error());
+  if (address->port == 0) {
+    return fail(ErrorCode::invalid, "expected HOST:PORT; the port must not be 0, because peers must know it");
+  }
+  settings.bind = std::move(*address);
+  return {};
+}
+
+Result<void> set_advertise(KvSettings& settings, std::string_view text) {
+  settings.advertise.reset();
+  if (text.empty()) return {};
+  auto address = parse_host_port(text);
+  if (!address) return std::unexpected(address.error());
+  if (address->port == 0)
+    return fail(ErrorCode::invalid, "expected HOST:PORT as clients reach it; the port must not be 0");
+  if (text.size() > max_name_bytes)
+    return fail(ErrorCode::invalid, fmt::format("too long: at most {} bytes", max_name_bytes));
+  settings.advertise = std::move(*address);
+  return {};
+}
+
+Result<void> set_admin(KvSettings& settings, std::string_view text) {
+  settings.admin.reset();
+  if (text.empty()) return {};
+  auto address = parse_host_port(text);
+  if (!address) return std::unexpected(address.error());
+  settings.admin = std::move(*address);
+  return {};
+}
+
+Result<void> set_join(KvSettings& settings, std::string_view list) {
+  std::vector<HostPort> ports;
+  while (!list.empty()) {
+    const std::string_view item = take_item(list);
+    auto address = parse_host_port(item);
+    if (!address) return std::unexpected(address.error());
+    ports.push_back(std::move(*address));
+  }
+  if (ports.size() > max_members)
+    return fail(ErrorCode::invalid, fmt::format("too many addresses: at most {} are allowed", max_members));
+  settings.join = std::move(ports);
+  return {};
+}
+
+std::string show_join(const KvSettings& settings) {
+  std::string text;
+  for (const HostPort& port : settings.join)
+    text += (text.empty() ? "" : ",") + to_string(port);
+  return text;
+}
+
+Result<void> set_on_follower(KvSettings& settings, std::string_view text) {
+  if (text != "forward" && text != "moved") return fail(ErrorCode::invalid, "expected forward or moved");
+  settings.on_follower = text == "moved" ? OnFollower::moved : OnFollower::forward;
+  return {};
+}
+
+Apply yes_or_no(bool KvSettings::* field) {
+  return [field](KvSettings& settings, std::string_view text) -> Result<void> {
+    if (text != "yes" && text != "no") return fail(ErrorCode::invalid, "expected yes or no");
+    settings.*field = text == "yes";
+    return {};
+  };
+}
+Show shown_yes_or_no(bool KvSettings::* field) {
+  return [field](const KvSettings& settings) { return std::string(settings.*field ? "yes" : "no"); };
+}
+
+Result<void> set_password(KvSettings& settings, std::string_view text) {
+  constexpr std::size_t most = 512;
+  if (text.size() > most) return fail(ErrorCode::invalid, fmt::format("too long: at most {} bytes", most));
+  settings.password = text;
+  return {};
+}
+
+Apply file_name(std::string KvSettings::* field) {
+  return [=](KvSettings& settings, std::string_view text) -> Result<void> {
+    constexpr std::size_t most = 4096;
+    if (text.size() > most) return fail(ErrorCode::invalid, fmt::format("too long: at most {} bytes", most));
+    settings.*field = text;
+    return {};
+  };
+}
+
+Apply text_up_to(std::string KvSettings::* field, std::size_t most) {
+  return [=](KvSettings& settings, std::string_view text) -> Result<void> {
+    if (text.empty() || text.size() > most) {
+      return fail(ErrorCode::invalid, fmt::format("expected 1 to {} bytes of text", most));
+    }
+    settings.*field = text;
+    return {};
+  };
+}
+
+Result<void> set_maxmemory(KvSettings& settings, std::string_view text) {
+  settings.maxmemory = equal_ignoring_case(text, "auto") ? std::nullopt : parse_size(text);
+  if (settings.maxmemory || equal_ignoring_case(text, "auto")) return {};
+  return fail(ErrorCode::invalid, "expected auto, 0 for no limit, or a size in bytes or with the unit kb, mb or gb");
+}
+
+Result<void> set_log_level(KvSettings& settings, std::string_view text) {
+  const auto levels = LogLevels::parse(text);
+  if (!levels) return std::unexpected(levels.error());
+  settings.log_level = *levels;
+  return {};
+}
+
+}  // namespace keelkv::setting_values
