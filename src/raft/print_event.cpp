@@ -1,59 +1,10 @@
-#include <array>
 #include <string>
 
 #include "keel/raft/event.hpp"
+#include "raft/event_rows.hpp"
 #include "raft/text.hpp"
 
 namespace keel {
-
-namespace {
-
-std::string fields(const RoleChanged& e) { return std::string(to_string(e.role)) + " term " + text(e.term); }
-std::string fields(const TermChanged& e) { return text(e.term); }
-std::string fields(const LeaderChanged& e) {
-  return (e.leader == nobody ? std::string("nobody") : "node " + text(e.leader)) + " term " + text(e.term);
-}
-std::string fields(const CampaignStarted& e) {
-  return std::string(e.pre_vote ? "pre-vote for" : "for") + " term " + text(e.term) + (e.for_transfer ? ", asked" : "");
-}
-std::string fields(const VoteCast& e) { return "for node " + text(e.candidate) + " term " + text(e.term); }
-std::string fields(const SplitVote& e) { return "term " + text(e.term); }
-std::string fields(const LeaderReady& e) { return "term " + text(e.term); }
-std::string fields(const SteppedDown& e) { return "term " + text(e.term) + ": " + std::string(to_string(e.reason)); }
-std::string fields(const CommitAdvanced& e) { return text(e.commit); }
-std::string fields(const EntriesAppended& e) { return text(e.range) + " term " + text(e.term); }
-std::string fields(const EntriesTruncated& e) { return text(e.range); }
-std::string fields(const ConfigurationInForce& e) {
-  return "index " + text(e.index) + ": " + short_form(*e.configuration);
-}
-std::string fields(const PeerStateChanged& e) { return "node " + text(e.peer) + " " + std::string(to_string(e.state)); }
-std::string fields(const MessageRejected& e) {
-  return std::string(e.type) + " from node " + text(e.from) + ": " + std::string(to_string(e.reason));
-}
-std::string fields(const TransferStarted& e) { return "to node " + text(e.target); }
-std::string fields(const TransferEnded& e) {
-  return "to node " + text(e.target) + ": " + std::string(to_string(e.end));
-}
-std::string fields(const StorageStalled& e) { return text(e.stalled); }
-std::string fields(const FetchFailed& e) {
-  return text(e.range) + " for node " + text(e.peer) + ": " + std::string(to_string(e.error.code)) + ", " +
-         e.error.message;
-}
-std::string fields(const EntriesLost& e) {
-  return "the log ends at " + text(e.last) + ", acknowledged was " + text(e.acknowledged);
-}
-std::string fields(const JoinedLog& e) { return "must reach " + text(e.until); }
-std::string fields(const LogReplaced& e) { return "by a snapshot up to " + text(e.base); }
-std::string fields(const ProtocolViolation& e) { return e.what; }
-
-constexpr std::array<std::string_view, std::variant_size_v<RaftEvent>> names = {
-    "RoleChanged",      "TermChanged",          "LeaderChanged",    "CampaignStarted", "VoteCast",
-    "SplitVote",        "LeaderReady",          "SteppedDown",      "CommitAdvanced",  "EntriesAppended",
-    "EntriesTruncated", "ConfigurationInForce", "PeerStateChanged", "MessageRejected", "TransferStarted",
-    "TransferEnded",    "StorageStalled",       "FetchFailed",      "EntriesLost",     "JoinedLog",
-    "LogReplaced",      "ProtocolViolation"};
-
-}  // namespace
 
 std::string_view to_string(RoleName role) {
   switch (role) {
@@ -122,10 +73,13 @@ std::string short_form(const Configuration& configuration) {
   }
   return out;
 }
-std::string_view name_of(const RaftEvent& event) { return names[event.index()]; }
+
+std::string_view name_of(const RaftEvent& event) {
+  return std::visit([]<class E>(const E&) { return event_rows::row<E>.kind.name; }, event);
+}
 
 std::string describe(const RaftEvent& event) {
-  return std::string(name_of(event)) + " " + std::visit([](const auto& e) { return fields(e); }, event);
+  return std::visit([](const auto& each) { return event_rows::name_and_fields(each); }, event);
 }
 
 }  // namespace keel

@@ -8,18 +8,12 @@
 #include <string>
 #include <string_view>
 
+#include "keel/base/log_level.hpp"
 #include "keel/port/observer.hpp"
 
 namespace keel {
 
-// What a line is about. Each subject has a level of its own, so that a program can give each its own logger.
-enum class LogSubject : std::uint8_t { election, replication, membership, snapshot, log, transport, client };
-inline constexpr std::size_t log_subjects = 7;
 [[nodiscard]] std::string_view to_string(LogSubject subject);
-
-// `warn` is for what an operator should look at, and for the end of such a condition: a healthy cluster has no such lines.
-// `info` tells what happens seldom, such as changes of leader; `debug` and `trace` what the protocol does.
-enum class LogLevel : std::uint8_t { trace, debug, info, warn, error, off };
 [[nodiscard]] std::string_view to_string(LogLevel level);
 
 // One line, as a LogSink receives it.
