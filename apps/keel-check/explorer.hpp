@@ -9,7 +9,8 @@
 #include <unordered_map>
 #include <vector>
 
-#include "replica.hpp"
+#include "digest.hpp"
+#include "driver.hpp"
 #include "store.hpp"
 
 namespace keel::check {

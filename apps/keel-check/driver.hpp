@@ -1,0 +1,48 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "bounds.hpp"
+#include "input.hpp"
+#include "replica.hpp"
+
+namespace keel::check {
+
+// Stands in for keel::Node: takes the Raft's output after each input, and applies and fetches entries within the same
+// step. Checks each step against the rules for single nodes.
+class Driver {
+ public:
+  explicit Driver(const Bounds& bounds);
+  // A new node with only the genesis entry, durable.
+  [[nodiscard]] Replica start(NodeId id);
+  [[nodiscard]] Turn act(Replica& replica, const Input& input);
+  // All snapshots taken so far, in any run. They are numbered from 0.
+  [[nodiscard]] const std::vector<LogBase>& snapshots() const { return snapshots_; }
+  // The number of the snapshot with which this log begins.
+  [[nodiscard]] unsigned snapshot_before(const Raft& raft) const;
+
+ private:
+  void apply(Replica& replica, const Input& input, Turn& turn);
+  void receive(Replica& replica, const Input& input) const;
+  void persist(Replica& replica, Turn& turn) const;
+  void crash(Replica& replica, Cut cut) const;
+  void restart(Replica& replica) const;
+  void pump(Replica& replica, Turn& turn);
+  void leave(Replica& replica, Message&& message, Turn& turn) const;
+  [[nodiscard]] std::optional<std::string> judge_step(const Raft& before, const Input& input, const Replica& after,
+                                                      const Turn& turn) const;
+  void answer(Replica& replica, const ReadReady& read, Turn& turn) const;
+  void fetch(Replica& replica, const Fetch& fetch) const;
+  [[nodiscard]] Raft make(NodeId id, const Disk& disk, Instant now, unsigned life = 0) const;
+
+  Bounds bounds_;
+  std::shared_ptr<const Genesis> genesis_;
+  std::vector<LogBase> snapshots_;
+  Output out_;
+  std::vector<Message> said_;  // messages produced in the current step, held back or not
+};
+
+}  // namespace keel::check
