@@ -216,9 +216,14 @@ if(TARGET keelkv AND NOT KEEL_SANITIZE)
   set_tests_properties(admin_page PROPERTIES TIMEOUT 120 COST 8)
 endif()
 
-# libFuzzer follows what these do with an input. The core and the simulator have no parsers, and would only be slower.
+# libFuzzer follows what these do with an input. The simulator has no parsers. Those of the two lowest layers are followed
+# only in long runs, because the random tests would be slower.
 if(KEEL_FUZZ)
-  foreach(target keel_wire keel_port keel_storage keel_sqlite keel_node keel_asio keel_client keel_replica app_keelkv)
+  set(lowest)
+  if(NOT KEEL_QUICK_BUILD)
+    set(lowest keel_base keel_raft)
+  endif()
+  foreach(target ${lowest} keel_wire keel_port keel_storage keel_sqlite keel_node keel_asio keel_client keel_replica app_keelkv)
     if(TARGET ${target})
       target_compile_options(${target} PRIVATE -fsanitize-coverage=inline-8bit-counters,pc-table
                              $<$<NOT:$<BOOL:${KEEL_QUICK_BUILD}>>:-fsanitize-coverage=trace-cmp>)

@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "replay/accepted.hpp"
 #include "replica/admin/backup_offer.hpp"
 #include "replica/admin/command_body.hpp"
 #include "replica/admin/request.hpp"
@@ -67,9 +68,13 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (body) check(!body->node("to").value_or(std::nullopt) || request.body.find("\"to\"") != std::string::npos);
   if (body) (void)body->text("at");
   if (body) (void)body->flag("at");
-  if (const auto offer = keel::parse_backup_offer(request.body))
-    check(offer->snapshot.base.genesis != nullptr && offer->snapshot.base.configuration != nullptr);
-  if (const auto invitation = keel::Invitation::parse(request.body))
-    check(keel::Invitation::parse(invitation->json())->genesis == invitation->genesis);
+  const auto offer = keel::parse_backup_offer(request.body);
+  if (offer) check(offer->snapshot.base.genesis != nullptr && offer->snapshot.base.configuration != nullptr);
+  const auto invitation = keel::Invitation::parse(request.body);
+  if (invitation) {
+    const auto again = keel::Invitation::parse(invitation->json());
+    check(again && again->genesis == invitation->genesis && again->members == invitation->members);
+  }
+  keel::fuzz::was_accepted = offer || invitation;
   return 0;
 }

@@ -7,6 +7,8 @@
 #include <iterator>
 #include <vector>
 
+#include "accepted.hpp"
+
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size);
 
 int main(int argc, char** argv) {
@@ -16,7 +18,12 @@ int main(int argc, char** argv) {
     for (const auto& entry : std::filesystem::directory_iterator(argv[i], error)) {
       std::ifstream file(entry.path(), std::ios::binary);
       const std::vector<char> input{std::istreambuf_iterator<char>(file), {}};
+      keel::fuzz::was_accepted = false;
       LLVMFuzzerTestOneInput(reinterpret_cast<const std::uint8_t*>(input.data()), input.size());
+      if (entry.path().filename().string().starts_with("valid_") && !keel::fuzz::was_accepted) {
+        std::fprintf(stderr, "%s was refused: write it again in the present format\n", entry.path().c_str());
+        return 1;
+      }
       ++inputs;
     }
   }

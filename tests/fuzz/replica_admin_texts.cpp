@@ -1,0 +1,46 @@
+// Reads the input as the admin port's text for changes of the members, and as that for settings.
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "keel/base/assert.hpp"
+#include "replay/accepted.hpp"
+#include "replica/admin/member_changes.hpp"
+#include "replica/admin/settings_text.hpp"
+
+namespace {
+
+using namespace keel;
+
+void take_member_changes(std::string_view text) {
+  const auto changes = parse_member_changes(text);
+  KEEL_ASSERT(changes ? !changes->empty() : changes.error().code == ErrorCode::invalid, "changes, or `invalid`");
+  if (!changes) return;
+  fuzz::was_accepted = true;
+  for (const MemberChange& change : *changes) {
+    KEEL_ASSERT(change.id != nobody && change != MemberChange{.id = change.id}, "a change names a member and a value");
+    KEEL_ASSERT(!change.address || text.contains(*change.address), "an address is taken as it was written");
+  }
+}
+
+void take_settings(std::string_view text) {
+  const auto change = change_settings({.pre_vote = false}, text);
+  KEEL_ASSERT(change || change.error().code == ErrorCode::invalid, "settings, or `invalid`");
+  if (!change) return;
+  fuzz::was_accepted = true;
+  (void)validate(*change->settings);  // must not overflow
+  std::string shown = "format_level=1";
+  for (const auto& [name, value] : texts_of(*change->settings))
+    shown += "," + name + "=" + value;
+  const auto again = change_settings({}, shown);
+  KEEL_ASSERT(again && again->settings == change->settings, "settings can be set as they are shown");
+}
+
+}  // namespace
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  const std::string_view text(reinterpret_cast<const char*>(data), size);
+  take_member_changes(text);
+  take_settings(text);
+  return 0;
+}
