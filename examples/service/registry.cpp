@@ -4,13 +4,11 @@
 //   set NAME VALUE, erase NAME, get NAME   the data
 //   backup FILE                            writes a backup
 //   members, remove ID                     shows and changes the members
-//   upgrade                                enables the newest version; only when every replica runs this release
 #include "registry.hpp"
 
 #include <iostream>
 #include <keel/replica.hpp>
-
-#include "backup.hpp"
+#include <keel/replica/restore.hpp>
 
 namespace {
 
@@ -42,18 +40,23 @@ keel::Result<std::string> remove_member(keel::Replica& replica, std::uint64_t id
   return "OK";
 }
 
-keel::Result<std::string> answer(keel::Replica& replica, const Registry& registry, int release,
-                                 const std::string& line) {
+// Makes the directory of one member of a new cluster. Open the replica with the same options afterwards.
+keel::Result<void> restore(const keel::ReplicaOptions& options, const std::filesystem::path& path) {
+  const auto file = keel::SnapshotFile::open(path);
+  if (!file) return std::unexpected(file.error());
+  return keel::restore_replica(options, *file);
+}
+
+keel::Result<std::string> answer(keel::Replica& replica, const Registry& registry, const std::string& line) {
   std::istringstream words(line);
   std::string verb, name;
   words >> verb >> name;
   if (verb == "set" || verb == "erase") return submit(replica, line);
   if (verb == "get") return replica.read([&] { return registry.get(name); }).get();
-  if (verb == "upgrade") return submit(replica, "enable " + std::to_string(release));
   if (verb == "members") return replica.read([&] { return members_of(replica.node()); }).get();
   if (verb == "remove") return remove_member(replica, std::strtoull(name.c_str(), nullptr, 10));
   if (verb != "backup") return "unknown command";
-  if (const auto saved = back_up(replica, name); !saved) return std::unexpected(saved.error());
+  if (const auto saved = replica.backup(name).get(); !saved) return std::unexpected(saved.error());
   return "OK";
 }
 
@@ -62,7 +65,8 @@ keel::Result<std::string> answer(keel::Replica& replica, const Registry& registr
 int main(int argc, char** argv) {
   const std::string how = argc == 7 ? argv[5] : "";
   if (argc != 5 && how != "join" && how != "restore") return std::cerr << usage, 2;
-  const int release = std::atoi(argv[1]);  // a constant in a real program; here one program plays both releases
+  // A constant in a real program; here one program plays both releases.
+  const std::uint32_t release = std::string_view(argv[1]) == "1" ? 1 : 2;
   const std::uint64_t id = std::strtoull(argv[3], nullptr, 10);
 
   keel::ReplicaOptions options{
@@ -80,7 +84,7 @@ int main(int argc, char** argv) {
   if (!replica) return std::cerr << replica.error().message << "\n", 1;
   std::cout << "started" << std::endl;
   for (std::string line; std::getline(std::cin, line);) {
-    const auto reply = answer(*replica, registry, release, line);
+    const auto reply = answer(*replica, registry, line);
     std::cout << (reply ? *reply : "error: " + reply.error().message) << std::endl;
   }
 }

@@ -88,10 +88,10 @@ def grow() -> None:
 
 def upgrade() -> None:
     for number, rest in ((3, "join 1"), (2, "join 1"), (1, "")):
+        wait_for("a refusal of the new command", lambda: "needs version 2" in ask(3, "erase colour"))
+        expect(3, "get colour", "red")
         kill(number)
         start(number, f"2 tuesday {number} data-{number} {rest}")
-        expect(number, "erase colour", "unknown command")
-    expect(1, "upgrade")
     expect(2, "erase colour")
     expect(3, "get colour", "(none)")
 
