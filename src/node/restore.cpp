@@ -4,7 +4,7 @@
 
 #include "keel/base/assert.hpp"
 #include "keel/wire/envelope.hpp"
-#include "node/peers.hpp"
+#include "node/identity/peers.hpp"
 
 namespace keel {
 

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "keel/raft/configurations.hpp"
-#include "node/repair.hpp"
+#include "node/repair/repair.hpp"
 #include "replica/first_start.hpp"
 #include "replica/resumed_machine.hpp"
 #include "storage/fields.hpp"

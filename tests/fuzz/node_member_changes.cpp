@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "keel/base/assert.hpp"
-#include "node/forwarded_changes.hpp"
+#include "node/members/forwarded_changes.hpp"
 #include "replay/accepted.hpp"
 
 namespace {

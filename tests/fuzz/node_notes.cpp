@@ -1,6 +1,6 @@
 // Decodes a node's notes from arbitrary bytes, as a damaged log store might return them.
 #include "keel/base/assert.hpp"
-#include "node/peers.hpp"
+#include "node/identity/peers.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const keel::ByteView bytes(reinterpret_cast<const std::byte*>(data), size);

@@ -7,7 +7,7 @@
 
 #include "keel/sim/checks.hpp"
 #include "keel/sim/schedule.hpp"
-#include "node/peers.hpp"
+#include "node/identity/peers.hpp"
 
 namespace keel::sim {
 

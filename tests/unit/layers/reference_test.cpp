@@ -145,7 +145,7 @@ TEST(Reference, GivesTheLimitsThatTheCodeHas) {
       {"body of an admin request", {"src/replica/admin/http_server.hpp", "max_body_bytes"}},
       {"time for an admin request to arrive", {"src/replica/admin/http_server.hpp", "longest_request"}},
       {"events that the admin port keeps", {"src/replica/admin/event_record.hpp", "most_events"}},
-      {"starts of a node while a peer is down", {"src/node/peers.hpp", "max_draws"}},
+      {"starts of a node while a peer is down", {"src/node/identity/peers.hpp", "max_draws"}},
       {"memory that small entries keep for later ones", {"src/wire/arena.hpp", "max_arena_bytes"}}};
   std::set<std::string> in_page;
   for (const Row& row : rows_under(options_page, "Limits")) {

@@ -1,4 +1,4 @@
-#include "node/commands.hpp"
+#include "node/commands/commands.hpp"
 
 #include "cluster.hpp"
 

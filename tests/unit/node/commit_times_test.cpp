@@ -1,4 +1,4 @@
-#include "node/commit_times.hpp"
+#include "node/commands/commit_times.hpp"
 
 #include <numeric>
 

@@ -1,7 +1,7 @@
 #include <set>
 
 #include "cluster.hpp"
-#include "node/forwards.hpp"
+#include "node/commands/forwards.hpp"
 
 namespace keel::test {
 namespace {

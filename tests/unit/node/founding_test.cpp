@@ -1,6 +1,6 @@
 // A founder with an empty directory, and what it does when there is a cluster already.
 #include "directories.hpp"
-#include "node/peers.hpp"
+#include "node/identity/peers.hpp"
 
 namespace keel::test {
 namespace {

@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "cluster.hpp"
-#include "node/peers.hpp"
+#include "node/identity/peers.hpp"
 
 namespace keel::test {
 namespace {

@@ -1,7 +1,7 @@
 // Pledges in the notes, and what version 0.2 makes of them.
 #include <gtest/gtest.h>
 
-#include "node/peers.hpp"
+#include "node/identity/peers.hpp"
 
 namespace keel::test {
 namespace {

@@ -1,5 +1,5 @@
 #include "cluster.hpp"
-#include "node/reads.hpp"
+#include "node/commands/reads.hpp"
 
 namespace keel::test {
 namespace {

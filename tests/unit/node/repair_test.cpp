@@ -2,7 +2,7 @@
 #include <gmock/gmock.h>
 
 #include "cluster.hpp"
-#include "node/peers.hpp"
+#include "node/identity/peers.hpp"
 
 namespace keel::test {
 namespace {

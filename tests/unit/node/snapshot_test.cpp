@@ -4,7 +4,7 @@
 #include "keel/port/simple_machine.hpp"
 #include "keel/storage/memory_log_store.hpp"
 #include "keel/storage/memory_snapshot_store.hpp"
-#include "node/peers.hpp"
+#include "node/identity/peers.hpp"
 
 namespace keel::test {
 namespace {

@@ -1,4 +1,4 @@
-#include "node/transfers.hpp"
+#include "node/members/transfers.hpp"
 
 #include "cluster.hpp"
 

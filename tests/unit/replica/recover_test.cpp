@@ -7,7 +7,7 @@
 #include "keel/conformance/log_store.hpp"
 #include "keel/conformance/snapshot_store.hpp"
 #include "keel/sim/sim_disk.hpp"
-#include "node/peers.hpp"
+#include "node/identity/peers.hpp"
 #include "offline/survivor.hpp"
 #include "test_executor.hpp"
 

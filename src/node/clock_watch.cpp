@@ -1,0 +1,15 @@
+#include "node/clock_watch.hpp"
+
+namespace keel {
+
+void ClockWatch::became_leader() { next_comparison_ = node.now() + raft.options().election_timeout; }
+
+// Compares once per election timeout. The first time, all reachable nodes have reported their clocks to this leader.
+void ClockWatch::run() {
+  if (raft.role() != RoleName::leader || node.now() < next_comparison_) return;
+  next_comparison_ = node.now() + raft.options().election_timeout;
+  for (const ClockDiffers& change : clock.take_changes(raft.cluster()))
+    node.record(change);
+}
+
+}  // namespace keel

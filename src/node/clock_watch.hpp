@@ -1,0 +1,26 @@
+#pragma once
+
+#include "node/log_clock.hpp"
+#include "node/runtime.hpp"
+
+namespace keel {
+
+struct ClockWatchNeeds {
+  Runtime& node;
+  LogClock& clock;
+  const Raft& raft = node.raft();
+};
+
+// Lets a leader report the members whose wall clocks differ from the others'.
+class ClockWatch : private ClockWatchNeeds {
+ public:
+  explicit ClockWatch(const ClockWatchNeeds& needs) : ClockWatchNeeds(needs) {}
+
+  void became_leader();
+  void run();
+
+ private:
+  Instant next_comparison_{};
+};
+
+}  // namespace keel

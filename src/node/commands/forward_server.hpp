@@ -1,0 +1,38 @@
+#pragma once
+
+#include "node/commands/log_space.hpp"
+#include "node/commands/proposer.hpp"
+#include "node/commands/submitter.hpp"
+#include "node/gate/data_gate.hpp"
+#include "node/machine/versions.hpp"
+#include "node/messenger.hpp"
+#include "node/runtime.hpp"
+
+namespace keel {
+
+struct ForwardServerNeeds {
+  Runtime& node;
+  Messenger& messenger;
+  LogSpace& space;
+  const Versions& versions;
+  DataGate& gate;
+  Proposer& proposer;
+  const Submitter& submitter;
+  const Raft& raft = node.raft();
+};
+
+// Appends the commands that other nodes forward to this leader, each at most once.
+class ForwardServer : private ForwardServerNeeds {
+ public:
+  explicit ForwardServer(const ForwardServerNeeds& needs) : ForwardServerNeeds(needs) {}
+
+  void handle_request(NodeId from, ForwardRequest request, const Route* route);
+
+ private:
+  void take(NodeId from, ForwardRequest request, const Route* route);
+  void append(NodeId from, const ForwardRequest& request, const Result<void>& data, const Route* route);
+
+  SeenForwards seen_;
+};
+
+}  // namespace keel

@@ -1,0 +1,109 @@
+#include "node/commands/log_space.hpp"
+
+#include <algorithm>
+#include <limits>
+
+#include <fmt/format.h>
+
+#include "keel/wire/frame.hpp"
+#include "node/machine/call_machine.hpp"
+
+namespace keel {
+
+// The store is asked once per turn; what the turn accepts is subtracted.
+std::uint64_t LogSpace::free_bytes() {
+  if (!free_bytes_left_) free_bytes_left_ = log.stats().free_bytes;
+  return *free_bytes_left_;
+}
+
+// Commands that shrink the state may use a quarter of the reserve; followers accept entries until half of it is left.
+std::optional<Error> LogSpace::check_command(EntryKind kind, ByteView command) {
+  const auto fits = [&](std::uint64_t free, std::uint64_t reserve) {
+    return free >= reserve && free - reserve >= command.size();
+  };
+  if (fits(free_bytes_for_commands(), options.min_free_bytes)) return std::nullopt;
+  set_full(true);
+  room.log_refused(node.now());
+  if (fits(free_bytes(), options.min_free_bytes - options.min_free_bytes / 4) && frees_space(kind, command))
+    return std::nullopt;
+  if (fits(free_bytes(), options.min_free_bytes)) {
+    return Error{ErrorCode::overloaded,
+                 "the remaining disk space is kept for a snapshot, which does not fit yet; free disk space or delete "
+                 "data"};
+  }
+  return Error{ErrorCode::overloaded, fmt::format("the log store has {} free bytes, and {} are kept in reserve "
+                                                  "(min_free_bytes); free disk space or raise the store's limit",
+                                                  free_bytes(), options.min_free_bytes)};
+}
+
+void LogSpace::appended(std::uint64_t bytes) {
+  free_bytes_left_ = free_bytes() - std::min(free_bytes(), bytes);
+  room.log_grew(bytes);
+}
+
+// A follower whose disk is full drops commands as if the network had lost them, because a full disk must never become a
+// failed write. It also leaves later append requests without entries unanswered; otherwise its leader would resend the
+// commands again and again. Raft's own entries are small and always accepted, or no leader could become ready. A leader
+// stops at twice this reserve, so with equal disks no follower gets here.
+bool LogSpace::admits(Message& message) {
+  auto* append = std::get_if<AppendRequest>(&message.body);
+  if (append == nullptr) return true;
+  std::uint64_t bytes = 0;
+  for (const Entry& entry : append->entries)
+    bytes += is_for_raft(entry.kind) ? 0 : wire::frame_size(entry);
+  if (bytes == 0 && !append->entries.empty()) return true;
+  const std::uint64_t wanted = bytes == 0 ? free_bytes_wanted_ : options.min_free_bytes / 2 + bytes;
+  if (wanted == 0) return true;
+  const bool fits = free_bytes_for_commands() >= wanted;
+  if (fits) appended(bytes);
+  if (!fits) set_full(true);
+  free_bytes_wanted_ = fits ? 0 : wanted;
+  return fits || refuse_entries(*append);
+}
+
+// Only committed entries can be compacted, so the commit index must get through. Returns whether the request, which has no
+// entries afterwards, raises it.
+bool LogSpace::refuse_entries(AppendRequest& append) {
+  room.log_refused(node.now());
+  if (std::ranges::any_of(append.entries,
+                          [this](const Entry& each) { return frees_space(each.kind, each.payload.bytes()); }))
+    room.deletion_refused();
+  append.entries.clear();
+  return raft.log().has(append.previous) && std::min(append.commit, append.previous.index) > raft.commit();
+}
+
+bool LogSpace::frees_space(EntryKind kind, ByteView command) {
+  return is_for_machine(kind) && kind != EntryKind::session &&
+         call_machine<bool>([&] { return machine.frees_space(command); }).value_or(false);
+}
+
+std::uint64_t LogSpace::free_bytes_to_lead() const {
+  const std::uint64_t spare = std::max<std::uint64_t>(options.min_free_bytes, options.raft.max_entry_bytes);
+  return options.min_free_bytes + std::min(spare, std::numeric_limits<std::uint64_t>::max() - options.min_free_bytes);
+}
+
+// A log whose own limit is too low for that margin has space while it is less than half full.
+bool LogSpace::has_space_to_lead() {
+  const std::uint64_t free = free_bytes_for_commands();
+  if (free >= free_bytes_to_lead()) return true;
+  const LogStats stats = log.stats();
+  const bool is_small = !stats.disk_limits && stats.bytes + stats.left < free_bytes_to_lead();
+  return is_small && free > options.min_free_bytes && stats.bytes < stats.left;
+}
+
+// Reports a full disk before the first command is refused, and reports when there is space again.
+void LogSpace::check_free_bytes() {
+  if (disk_full_) {
+    if (has_space_to_lead()) set_full(false);
+  } else if (raft.role() == RoleName::leader && free_bytes_for_commands() < options.min_free_bytes) {
+    set_full(true);
+  }
+}
+
+void LogSpace::set_full(bool now_full) {
+  if (disk_full_ == now_full) return;
+  disk_full_ = now_full;
+  node.record(StorageFull{disk_full_, free_bytes()});
+}
+
+}  // namespace keel

@@ -1,0 +1,54 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "node/runtime.hpp"
+#include "node/snapshot/snapshot_space.hpp"
+
+namespace keel {
+
+struct LogSpaceNeeds {
+  Runtime& node;
+  const LogStore& log;
+  const StateMachine& machine;
+  SnapshotSpace& room;
+  const Raft& raft = node.raft();
+  const NodeOptions& options = node.options();
+};
+
+// Decides which commands still fit into the log, on a leader and on a follower.
+class LogSpace : private LogSpaceNeeds {
+ public:
+  explicit LogSpace(const LogSpaceNeeds& needs) : LogSpaceNeeds(needs) {}
+
+  [[nodiscard]] std::uint64_t free_bytes();
+  // Without the space that is kept for a snapshot.
+  [[nodiscard]] std::uint64_t free_bytes_for_commands() { return room.allowed(free_bytes()); }
+  void end_turn() { free_bytes_left_.reset(); }
+
+  // Why a leader must not append this command.
+  [[nodiscard]] std::optional<Error> check_command(EntryKind kind, ByteView command);
+  void appended(std::uint64_t bytes);
+  // Whether Raft gets this message. It may lose its entries.
+  bool admits(Message& message);
+
+  // As last reported by StorageFull.
+  [[nodiscard]] bool is_full() const { return disk_full_; }
+  // Whether the last append request with commands did not fit.
+  [[nodiscard]] bool drops_entries() const { return free_bytes_wanted_ != 0; }
+  bool has_space_to_lead();
+  void check_free_bytes();
+
+ private:
+  bool refuse_entries(AppendRequest& append);
+  bool frees_space(EntryKind kind, ByteView command);
+  [[nodiscard]] std::uint64_t free_bytes_to_lead() const;
+  void set_full(bool now_full);
+
+  std::optional<std::uint64_t> free_bytes_left_;  // in this turn
+  std::uint64_t free_bytes_wanted_ = 0;           // needed by the last dropped append request; none is answered before
+  bool disk_full_ = false;
+};
+
+}  // namespace keel

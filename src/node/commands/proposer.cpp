@@ -1,0 +1,56 @@
+#include "node/commands/proposer.hpp"
+
+#include <string>
+#include <utility>
+
+#include "keel/wire/envelope.hpp"
+#include "keel/wire/frame.hpp"
+#include "node/machine/call_machine.hpp"
+#include "wire/arena.hpp"
+
+namespace keel {
+
+// Appends an entry on the leader. After an error, nothing was appended.
+Result<LogPosition> Proposer::propose(EntryKind kind, Payload payload, Envelope envelope,
+                                      std::optional<Term> expected) {
+  if (!clock.known()) {
+    return fail(ErrorCode::no_leader, "this node is starting and has not yet read the end of its log");
+  }
+  if (founding.is_in_progress()) return fail(ErrorCode::no_leader, "the cluster is being founded; try again");
+  if (auto refused = gate.check_command(kind)) return std::unexpected(std::move(*refused));
+  if (kind == EntryKind::session && envelope.session == 0 && has_level_two(raft)) {
+    const auto terms = call_machine<std::string>([this] { return machine.session_terms(); });
+    if (terms && !terms->empty()) {
+      const std::string both =
+          std::string(reinterpret_cast<const char*>(payload.bytes().data()), payload.size()) + *terms;
+      payload = wire::copy_command(std::as_bytes(std::span(both)));
+    }
+  }
+  const std::uint64_t bytes = payload.size() + wire::frame_header_max + wire::frame_checksum_size;
+  envelope.wall_time = clock.stamp(raft.cluster());
+  wire::set_envelope(payload, envelope);
+  auto position = raft.propose(kind, std::move(payload), expected);
+  if (!position) {
+    if (position.error().code == ErrorCode::not_leader) position.error() = node.not_leader_error();
+    return position;
+  }
+  space.appended(bytes);
+  return position;
+}
+
+bool Proposer::must_await_founding() const {
+  return raft.role() == RoleName::leader && founding.is_in_progress() && founding_queue_.accepts();
+}
+
+void Proposer::await_founding(std::size_t bytes, Task resume) {
+  founding_queue_.add(node.now() + raft.options().election_timeout, bytes, std::move(resume));
+}
+
+// What has waited for too long is then refused.
+void Proposer::run() {
+  if (founding_queue_.empty()) return;
+  if (raft.role() != RoleName::leader || !founding.is_in_progress() || founding_queue_.is_late(node.now()))
+    founding_queue_.release();
+}
+
+}  // namespace keel

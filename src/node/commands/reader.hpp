@@ -1,0 +1,46 @@
+#pragma once
+
+#include <cstddef>
+#include <optional>
+
+#include "node/commands/reads.hpp"
+#include "node/machine/applier.hpp"
+#include "node/machine/machine_state.hpp"
+#include "node/members/health.hpp"
+#include "node/runtime.hpp"
+#include "node/snapshot/restorer.hpp"
+
+namespace keel {
+
+struct ReaderNeeds {
+  Runtime& node;
+  const Applier& applier;
+  const MachineState& state;
+  const Restorer& restorer;
+  const Health& health;
+  Raft& raft = node.raft();
+  const NodeOptions& options = node.options();
+};
+
+// Answers each read when the state machine has what its level asks for.
+class Reader : private ReaderNeeds {
+ public:
+  explicit Reader(const ReaderNeeds& needs) : ReaderNeeds(needs) {}
+
+  void read(const ReadOptions& wanted, Completion<Index> done);
+  // Asks Raft for an index for the new reads. Call this after the turn's other inputs.
+  void ask_raft();
+  [[nodiscard]] bool has_new() const { return reads_.has_new(); }
+  void handle_ready(const ReadReady& ready);
+  void run();
+  [[nodiscard]] std::optional<Instant> next_deadline() const { return reads_.next_deadline(); }
+  void end_all(const Error& why) { reads_.end_all(why, node.completions()); }
+  [[nodiscard]] std::size_t waiting() const { return reads_.size(); }
+
+ private:
+  [[nodiscard]] std::optional<Index> known_index(const ReadOptions& wanted) const;
+
+  Reads reads_;
+};
+
+}  // namespace keel

@@ -1,0 +1,174 @@
+#include "node/commands/submitter.hpp"
+
+#include <string>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "wire/arena.hpp"
+
+namespace keel {
+namespace {
+
+// A forwarded command without a deadline is given up after this many election timeouts: its request may be lost, and
+// nothing proves that while the same leader leads.
+constexpr int forward_patience = 10;
+
+}  // namespace
+
+void Submitter::submit(ByteView bytes, SubmitOptions submitted, Completion<Applied> done) {
+  auto refused = check(bytes, submitted);
+  if (!refused && submitted.deadline && *submitted.deadline <= node.now()) {
+    refused = Error{ErrorCode::invalid, "the deadline had already expired; the command was not appended"};
+  }
+  if (!refused && proposer.must_await_founding()) {
+    return proposer.await_founding(bytes.size(), [this, copy = Payload::copy_of(bytes),
+                                                  submitted = std::move(submitted), done = std::move(done)]() mutable {
+      submit(copy.bytes(), std::move(submitted), std::move(done));
+    });
+  }
+  if (!refused && raft.leader() != nobody) refused = versions.check_command(submitted.kind, bytes);
+  if (!refused && raft.role() != RoleName::leader) {
+    const bool passes = submitted.forward && raft.leader() != nobody;
+    refused = passes ? check_forwarded_bytes(bytes.size()) : node.not_leader_error();
+    if (!refused) return forward(bytes, std::move(submitted), std::move(done));
+  }
+  if (refused) return node.refuse(std::move(done), std::move(*refused));
+  bool must_fetch = false;
+  node.guard([&] { must_fetch = gate.must_fetch_for(submitted.kind, bytes); });
+  if (must_fetch) return node.guard([&] { submit_with_data(bytes, std::move(submitted), std::move(done)); });
+  Result<LogPosition> position = fail(ErrorCode::stopping, "this node failed before the command was appended");
+  node.feed([&] {
+    if (auto no_space = space.check_command(submitted.kind, bytes)) {
+      position = std::unexpected(std::move(*no_space));
+    } else {
+      position =
+          proposer.propose(submitted.kind, wire::copy_command(bytes),
+                           {.session = submitted.session, .sequence = submitted.sequence}, submitted.expected_term);
+    }
+  });
+  if (!position) return node.completions().add<Applied>(std::move(done), std::unexpected(std::move(position).error()));
+  if (submitted.appended) node.completions().add(std::move(submitted.appended), *position);
+  commands_.add({*position, std::move(done), std::move(submitted.context), submitted.deadline});
+}
+
+// The command is submitted again when its data is here. Until then others may overtake it.
+void Submitter::submit_with_data(ByteView bytes, SubmitOptions submitted, Completion<Applied> done) {
+  const Instant deadline = submitted.deadline.value_or(default_deadline());
+  const Entry entry = gate.next_entry(submitted.kind, bytes);
+  gate.await_data(entry, nobody, deadline,
+                  [this, entry, submitted = std::move(submitted), done = std::move(done)](Result<void> data) mutable {
+                    if (data) return submit(entry.payload.bytes(), std::move(submitted), std::move(done));
+                    node.completions().add<Applied>(std::move(done), std::unexpected(std::move(data).error()));
+                  });
+}
+
+// The checks that do not depend on which node leads.
+std::optional<Error> Submitter::check(ByteView bytes, const SubmitOptions& submitted) const {
+  if (!node.runs()) {
+    return Error{ErrorCode::stopping, "this node has failed and accepts no commands: " +
+                                          (node.failure() ? node.failure()->message : std::string("unknown"))};
+  }
+  if (!is_for_machine(submitted.kind)) {
+    return Error{ErrorCode::invalid,
+                 fmt::format("entry kind {} is reserved for Raft; use kind {}, {}, or {} and above",
+                             static_cast<unsigned>(submitted.kind), static_cast<unsigned>(EntryKind::command),
+                             static_cast<unsigned>(EntryKind::session), static_cast<unsigned>(EntryKind::application))};
+  }
+  if (bytes.size() > options.raft.max_entry_bytes) {
+    return Error{ErrorCode::too_large, fmt::format("the command has {} bytes; max_entry_bytes is {}", bytes.size(),
+                                                   options.raft.max_entry_bytes)};
+  }
+  if (const char* why_not = health.why_not_applying()) {
+    Error why = node.not_leader_error();
+    why.message = fmt::format("{}; {}", why_not, why.message);
+    return why;
+  }
+  if (submitted.expected_term && *submitted.expected_term < raft.term()) {
+    return Error{ErrorCode::wrong_term,
+                 fmt::format("the current term is {}, not {}", raft.term().value(), submitted.expected_term->value())};
+  }
+  if (waiting() >= options.max_waiting_commands) {
+    return Error{ErrorCode::overloaded,
+                 fmt::format("{} commands are already waiting (max_waiting_commands); try again later",
+                             options.max_waiting_commands)};
+  }
+  return std::nullopt;
+}
+
+std::optional<Error> Submitter::check_forwarded_bytes(std::size_t bytes) const {
+  const std::size_t sent = forwards_.bytes();
+  const std::size_t most = options.max_forwarded_bytes;
+  if (sent == 0 || (sent <= most && most - sent >= bytes)) return std::nullopt;
+  return Error{ErrorCode::overloaded, fmt::format("{} bytes of forwarded commands are already waiting for the leader "
+                                                  "(max_forwarded_bytes is {}); try again later",
+                                                  sent, most)};
+}
+
+// The command is pinned to the leader's term: no node can append it in another one, so its outcome can be determined
+// (see Forwards).
+void Submitter::forward(ByteView bytes, SubmitOptions submitted, Completion<Applied> done) {
+  const NodeId leader = raft.leader();
+  const Term term = submitted.expected_term.value_or(raft.term());
+  ForwardRequest request{.session = submitted.session,
+                         .sequence = submitted.sequence,
+                         .expected_term = term,
+                         .command = Payload::copy_of(bytes),
+                         .kind = submitted.kind};
+  request = forwards_.add({.leader = leader,
+                           .term = term,
+                           .done = std::move(done),
+                           .appended = std::move(submitted.appended),
+                           .context = std::move(submitted.context),
+                           .deadline = submitted.deadline.value_or(default_deadline()),
+                           .request = std::move(request),
+                           .bytes = bytes.size(),
+                           .directory = notebook.directory_of(leader)},
+                          node.now());
+  messenger.send_next_turn(leader, std::move(request));
+  node.wake();
+}
+
+void Submitter::handle_reply(NodeId from, Incarnation directory, const ForwardReply& reply) {
+  if (!forwards_.may_answer(reply, directory)) return;
+  if (reply.position.index != Index()) return forwards_.appended(from, reply.tag, reply.position, node.completions());
+  if (outcome_of(reply.refusal) != Outcome::not_appended) return;  // the leader cannot tell either; the log will
+  Error why{reply.refusal, fmt::format("node {} refused the command: {}", from.value(), to_string(reply.refusal)),
+            reply.leader.value()};
+  forwards_.refused(from, reply.tag, std::move(why), node.completions());
+}
+
+Instant Submitter::default_deadline() const { return node.now() + forward_patience * raft.options().election_timeout; }
+
+void Submitter::run() {
+  const Instant now = node.now();
+  commands_.expire(now, node.completions());
+  forwards_.expire(now, node.completions());
+  for (Forwards::Resend& again : forwards_.unconfirmed(now))
+    messenger.send_next_turn(again.leader, std::move(again.request));
+}
+
+std::optional<Instant> Submitter::next_deadline() const {
+  return earliest(commands_.next_deadline(), forwards_.next_deadline());
+}
+
+Context Submitter::context_of(const Entry& entry, const Envelope& envelope) {
+  if (envelope.origin == options.raft.id) return forwards_.context_of(envelope.origin_tag, entry.term);
+  return commands_.context_at({entry.term, entry.index});
+}
+
+void Submitter::applied(LogPosition position, const Envelope* envelope, Reply* reply) {
+  if (envelope != nullptr && envelope->origin == options.raft.id) {
+    forwards_.applied(envelope->origin_tag, position, std::move(*reply), node.completions());
+  } else {
+    commands_.applied(position, reply, node.completions());
+  }
+  forwards_.term_applied(position, node.completions());
+}
+
+void Submitter::end_all(const Error& unsent, const Error& unknown) {
+  commands_.end_all(last_issued_, unsent, unknown, node.completions());
+  forwards_.end_all(unknown, node.completions());
+}
+
+}  // namespace keel

@@ -1,0 +1,66 @@
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <optional>
+
+#include "node/commands/commands.hpp"
+#include "node/commands/forwards.hpp"
+#include "node/commands/log_space.hpp"
+#include "node/commands/proposer.hpp"
+#include "node/gate/data_gate.hpp"
+#include "node/identity/notebook.hpp"
+#include "node/machine/versions.hpp"
+#include "node/members/health.hpp"
+#include "node/messenger.hpp"
+#include "node/runtime.hpp"
+
+namespace keel {
+
+struct SubmitterNeeds {
+  Runtime& node;
+  const Notebook& notebook;
+  Messenger& messenger;
+  LogSpace& space;
+  const Versions& versions;
+  DataGate& gate;
+  const Health& health;
+  Proposer& proposer;
+  const Raft& raft = node.raft();
+  const NodeOptions& options = node.options();
+};
+
+// Takes the commands of this node's callers, appends or forwards them, and answers each caller once.
+class Submitter : private SubmitterNeeds {
+ public:
+  explicit Submitter(const SubmitterNeeds& needs) : SubmitterNeeds(needs) {}
+
+  void submit(ByteView bytes, SubmitOptions submitted, Completion<Applied> done);
+  [[nodiscard]] std::optional<Error> check(ByteView bytes, const SubmitOptions& submitted) const;
+  void handle_reply(NodeId from, Incarnation directory, const ForwardReply& reply);
+  void run();
+  [[nodiscard]] std::optional<Instant> next_deadline() const;
+  void follow_settings() { forwards_.set_patience(raft.options().election_timeout); }
+  [[nodiscard]] std::size_t waiting() const { return commands_.size() + forwards_.size() + gate.waiting(); }
+  // When a command without a deadline is given up, if it has to wait for another node from now on.
+  [[nodiscard]] Instant default_deadline() const;
+
+  // The entries up to here are handed to the log store or to peers, so they may be in some log.
+  void issued(LogPosition last) { last_issued_ = std::max(last_issued_, last); }
+  [[nodiscard]] Context context_of(const Entry& entry, const Envelope& envelope);
+  // Call this for each applied entry, in order. `envelope` and `reply` are null if the machine did not see it.
+  void applied(LogPosition position, const Envelope* envelope, Reply* reply);
+  // Ends the commands that are in no log with `unsent`, and all others with `unknown`.
+  void end_all(const Error& unsent, const Error& unknown);
+
+ private:
+  void submit_with_data(ByteView bytes, SubmitOptions submitted, Completion<Applied> done);
+  [[nodiscard]] std::optional<Error> check_forwarded_bytes(std::size_t bytes) const;
+  void forward(ByteView bytes, SubmitOptions submitted, Completion<Applied> done);
+
+  Commands commands_;
+  Forwards forwards_{options.raft.seed.drawn, options.raft.election_timeout};
+  LogPosition last_issued_ = raft.log().last();
+};
+
+}  // namespace keel

@@ -1,0 +1,67 @@
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <optional>
+#include <set>
+
+#include "node/identity/notebook.hpp"
+#include "node/identity/peer_formats.hpp"
+#include "node/identity/standing.hpp"
+#include "node/messenger.hpp"
+#include "node/outbox.hpp"
+#include "node/runtime.hpp"
+
+namespace keel {
+
+struct IdentityNeeds {
+  Runtime& node;
+  Notebook& notebook;
+  Outbox& outbox;
+  Messenger& messenger;
+  PeerFormats& formats;
+  Standing& standing;
+  const Raft& raft = node.raft();
+  const NodeOptions& options = node.options();
+  Peers& peers = notebook.peers();
+};
+
+// Introduces this start to the members, and decides whose messages the node accepts. See Peers for the rules.
+class Identity : private IdentityNeeds {
+ public:
+  explicit Identity(const IdentityNeeds& needs) : IdentityNeeds(needs) {}
+
+  // Call this before the first turn.
+  void introduce();
+  void begin_introductions();
+  void run();
+  [[nodiscard]] std::optional<Instant> next_deadline() const { return introduction_due_; }
+
+  bool admits(const PeerMessage& message, const Route* route);
+  // The peers whose directory is durable in the notes.
+  [[nodiscard]] std::size_t peers_met() const { return notebook.notes().peers.size() - meeting_.size(); }
+
+ private:
+  struct Question {
+    Run run;  // that the peer has shown
+    Instant at;
+  };
+
+  [[nodiscard]] bool knows_later_members(const PeerMessage& message) const;
+  [[nodiscard]] bool is_from_elected(const PeerMessage& message) const;
+  void answer(const PeerMessage& message, const Route* route);
+  void meet(const PeerMessage& message, const Route* route);
+  void ask_who(NodeId peer, Run run);
+  void refuse(Peers::Verdict verdict, const PeerMessage& message, const Route* route);
+
+  const Instant started_at_ = node.now();
+  std::optional<Instant> introduction_due_;  // when to introduce this start again; unset once all members know it
+  Duration introduction_pause_{};            // until the next one
+  std::set<NodeId> knows_us_;                // members that know this start
+  std::map<NodeId, Instant> met_;            // when each peer's current run was first seen, since this start
+  std::set<NodeId> meeting_;                 // peers whose current run is not recorded on disk yet
+  std::map<NodeId, Question> asked_;         // the last question to a peer with an unknown run, to limit their rate
+  std::map<NodeId, Instant> refused_;        // peers that this node refuses, and when an event last reported it
+};
+
+}  // namespace keel

@@ -1,0 +1,31 @@
+#include "node/identity/notebook.hpp"
+
+#include <utility>
+
+namespace keel {
+
+Notebook::Notebook(const NotebookNeeds& needs, Notes notes)
+    : NotebookNeeds(needs), peers_(node.cluster(), std::move(notes), options.raft.seed.drawn, options.forget) {}
+
+void Notebook::write(Task then) {
+  WriteBatch batch;
+  batch.notes = encode(peers_.notes());
+  log.write(std::move(batch), node.while_running([this, then = std::move(then)](Result<void> result) mutable {
+    if (!result) return node.store_failed(result.error());
+    if (then) then();
+    node.wake();
+  }));
+}
+
+// A leader has the newest configuration, so nobody can know a later one.
+void Notebook::follow_directories() {
+  peers_.follow(raft.configurations().current(), options.raft.id);
+  if (raft.role() == RoleName::leader) peers_.forget_successors();
+}
+
+// Called before the first entry of that level is written.
+void Notebook::note_format_level(std::uint32_t level) {
+  if (level >= format_with_directories && !std::exchange(peers_.notes().has_level_two, true)) write();
+}
+
+}  // namespace keel

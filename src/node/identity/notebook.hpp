@@ -1,0 +1,39 @@
+#pragma once
+
+#include <cstdint>
+
+#include "node/identity/peers.hpp"
+#include "node/runtime.hpp"
+
+namespace keel {
+
+struct NotebookNeeds {
+  Runtime& node;
+  LogStore& log;
+  const Raft& raft = node.raft();
+  const NodeOptions& options = node.options();
+};
+
+// Keeps the node's Notes, and writes them in order with its votes and entries.
+class Notebook : private NotebookNeeds {
+ public:
+  Notebook(const NotebookNeeds& needs, Notes notes);
+
+  [[nodiscard]] const Notes& notes() const { return peers_.notes(); }
+  // A `write` must follow each change.
+  [[nodiscard]] Notes& edit() { return peers_.notes(); }
+  [[nodiscard]] Peers& peers() { return peers_; }
+  // The directory that messages to this peer are meant for.
+  [[nodiscard]] Incarnation directory_of(NodeId peer) const { return peers_.sender_to(peer).peer; }
+
+  // `then` runs when the notes are durable. An error of the store fails the node.
+  void write(Task then = {});
+  // Gives `peers` the configuration in force.
+  void follow_directories();
+  void note_format_level(std::uint32_t level);
+
+ private:
+  Peers peers_;
+};
+
+}  // namespace keel

@@ -1,0 +1,35 @@
+#include "node/identity/peer_formats.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+namespace keel {
+
+std::uint16_t PeerFormats::common() const {
+  std::uint16_t level = std::min(options.newest_format, newest_format);
+  for (const auto& [id, newest] : formats_)
+    level = std::min(level, newest);
+  return level;
+}
+
+// Whether every member can read this format.
+Result<void> PeerFormats::check(std::uint32_t level) const {
+  const auto too_old = [&](NodeId id, std::uint32_t newest) {
+    return fail(
+        ErrorCode::wrong_version,
+        fmt::format("node {} reads formats up to {}, not {}: start a newer version there", id.value(), newest, level));
+  };
+  if (level > options.newest_format) return too_old(options.raft.id, options.newest_format);
+  for (const NodeId id : raft.cluster().members()) {
+    const auto heard = formats_.find(id);
+    if (id == options.raft.id || level == 1) continue;
+    if (heard == formats_.end()) {
+      return fail(ErrorCode::wrong_version, fmt::format("node {} has not said yet which formats it reads", id.value()));
+    }
+    if (heard->second < level) return too_old(id, heard->second);
+  }
+  return {};
+}
+
+}  // namespace keel

@@ -1,0 +1,32 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+
+#include "node/runtime.hpp"
+
+namespace keel {
+
+struct PeerFormatsNeeds {
+  Runtime& node;
+  const Raft& raft = node.raft();
+  const NodeOptions& options = node.options();
+};
+
+// The newest format level that each member can read, as far as this node has heard.
+class PeerFormats : private PeerFormatsNeeds {
+ public:
+  explicit PeerFormats(const PeerFormatsNeeds& needs) : PeerFormatsNeeds(needs) {}
+
+  void heard(NodeId member, std::uint16_t newest) { formats_[member] = newest; }
+  [[nodiscard]] const std::map<NodeId, std::uint16_t>& by_member() const { return formats_; }
+  // The highest level that this node and all that it has heard can read.
+  [[nodiscard]] std::uint16_t common() const;
+  // Error: `wrong_version`.
+  [[nodiscard]] Result<void> check(std::uint32_t level) const;
+
+ private:
+  std::map<NodeId, std::uint16_t> formats_;
+};
+
+}  // namespace keel

@@ -1,0 +1,152 @@
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "keel/base/error.hpp"
+#include "keel/base/time.hpp"
+#include "keel/raft/configuration.hpp"
+#include "keel/wire/peer_message.hpp"
+#include "node/identity/pledges.hpp"
+
+namespace keel {
+
+inline constexpr Index founding_index{2};  // the entry after the genesis, which has Notes::founding
+
+// What a node must remember about itself and its peers across restarts. Kept in the log store (WriteBatch::notes).
+struct Notes {
+  struct Peer {
+    Incarnation incarnation;
+    Run run;      // the peer's last start that this node accepted
+    Index added;  // Member::added when it was accepted
+    bool operator==(const Peer&) const = default;
+  };
+
+  Incarnation incarnation;   // identifies the data directory; drawn at the first start, 0 before
+  std::uint32_t starts = 0;  // how often the node has started
+  bool outdated = false;     // a peer knows a start that is missing here: this log store is an older copy
+  LogPosition acknowledged;  // the disk has lost entries up to here: no vote until they are back
+  bool joining = false;      // the same, but they are missing because this node has joined later
+  // See Sender. Set when the entry that contains it is applied, here or by the leader, so it can never be that of an entry
+  // which another leader replaces. 0: not known, every founding is accepted.
+  std::uint64_t founding = 0;
+  // The payload of the log's first entry, in case that the log is damaged. Empty: not known.
+  std::string genesis;
+  std::map<NodeId, Peer> peers;
+  // Run::drawn of the last min(starts, max_draws) starts, newest last.
+  std::vector<std::uint32_t> draws;
+  static constexpr std::uint32_t max_draws = 8192;
+  Pledges pledges = {};
+  // The log may have entries of format level 2. The notes then have a version that 0.2 refuses before it touches the log,
+  // where it would take those entries for damage.
+  bool has_level_two = false;
+  // The rest is stored only with `has_level_two`.
+  Index differs_at = {};  // the check that has found this node's state to differ from the majority's
+  std::vector<MachineReport::Digest> snapshot_digests = {};  // that the state had when they were saved; oldest first
+  static constexpr std::size_t max_snapshot_digests = 8;
+  bool operator==(const Notes&) const = default;
+};
+[[nodiscard]] std::vector<std::byte> encode(const Notes& notes);
+// Errors: `corrupt`, `wrong_version`.
+[[nodiscard]] Result<Notes> decode_notes(ByteView bytes);
+
+// This node's identity, and the check that a message comes from the data directory that its sender had before. A voter
+// that returns with another incarnation has lost its disk; one with an earlier run uses an older copy of it. Either has
+// forgotten votes and entries that the others rely on.
+//
+// Counting starts is not enough: an older copy that is started often enough has a higher count than the original. So
+// each node also keeps a random number for each of its starts, and checks that the start which a peer remembers is
+// among them:
+//
+//   the original    1:a  2:b  3:c           node 1 remembers 3:c
+//   a copy of 2:b   1:a  2:b  3:x  4:y      its start 3 is x, not c: it is an older copy
+//
+// A peer accepts a new start only when the node has confirmed the start that the peer remembers
+// (Introduction::confirmed).
+//
+// Where the configuration names a member's directory, that decides, whichever directory this node has met.
+class Peers {
+ public:
+  // `drawn`: a new random number for each start.
+  // `forgotten`: see NodeOptions::forget.
+  Peers(ClusterId cluster, Notes notes, std::uint64_t drawn, std::vector<NodeId> forgotten = {});
+
+  // Call this with the configuration in force before anything else, whenever it may have changed.
+  void follow(const std::shared_ptr<const Configuration>& configuration, NodeId self);
+
+  // The sender fields of each message to `peer`.
+  [[nodiscard]] Sender sender_to(NodeId peer) const;
+
+  enum class Verdict : std::uint8_t {
+    known,           // the directory and the run that this node remembers
+    new_run,         // the same directory, restarted since
+    unknown,         // this node remembers nothing about the peer
+    other_cluster,   // its log has another first entry
+    other_founding,  // the same first entry, but another cluster
+    lost_disk,       // another directory than the one that the log names, or this node remembers
+    old_copy,        // an earlier run than the one that this node remembers
+    refuses_us,      // remembers another directory of this node
+    outdates_us,     // remembers a start that is missing from this directory's history: this is an older copy
+    cannot_tell,     // remembers a start that is older than the notes reach back
+    impossible,      // has a start count that no node can have reached: damaged, or not from a node
+  };
+  [[nodiscard]] Verdict judge(const PeerMessage& message) const;
+  // The reason for a refusal, for the log. Only for verdicts by which one side refuses the other.
+  [[nodiscard]] Error explain(Verdict verdict, const PeerMessage& message) const;
+
+  // This node's Member::added in the configuration in force; 0 if that names another directory.
+  [[nodiscard]] Index added() const { return added_; }
+  // Whether the configuration names this very directory.
+  [[nodiscard]] bool is_recorded() const { return is_recorded_; }
+  // The directory that the configuration names for a peer; 0 if none, or if the operator allows another one.
+  [[nodiscard]] Incarnation named(NodeId peer) const;
+  // The directories that this node has met, itself included, and that the configuration should name but does not.
+  [[nodiscard]] std::vector<Records::Directory> unrecorded(NodeId self) const;
+
+  // The sender is not the directory that the configuration names, but knows a later configuration. Messages to its id are for
+  // this sender now, until the named directory is heard, or `forget_successors`.
+  void accept_successor(const PeerMessage& message) { successors_[message.from] = message.sender.incarnation; }
+  [[nodiscard]] bool is_successor(const PeerMessage& message) const;
+  void forget_successor(NodeId peer) { successors_.erase(peer); }
+  void forget_successors() { successors_.clear(); }
+
+  // Whether the sender remembers this node's current start.
+  [[nodiscard]] bool knows_us(const Sender& sender) const {
+    return sender.peer == notes_.incarnation && sender.peer_run == run_;
+  }
+  // Whether the message is an answer to this node and confirms the start of the sender that this node remembers.
+  [[nodiscard]] bool is_confirmed(const PeerMessage& message) const;
+  // Stores the incarnation and run of the sender, a member of `configuration`, in the notes. At the limit, those that are no
+  // longer members are forgotten.
+  void remember(const PeerMessage& message, const Configuration& configuration);
+  // Forgets peers that were removed and added again since they were remembered: they may have another directory. Returns
+  // whether there were any.
+  bool forget_replaced(const Configuration& configuration);
+  // The same for the sender of a message, which may have heard of that before this node.
+  bool forget_replaced(const PeerMessage& message);
+  // The caller must write the notes to the log store after each change.
+  [[nodiscard]] Notes& notes() { return notes_; }
+  [[nodiscard]] const Notes& notes() const { return notes_; }
+
+  static constexpr std::size_t max_peers = 512;
+
+ private:
+  // What follows for this directory if a peer remembers `met` as this node's last start; `known` if it is consistent.
+  [[nodiscard]] Verdict judge_memory(const Run& met) const;
+  [[nodiscard]] bool has_other_founding(const Sender& sender) const;
+
+  ClusterId cluster_;
+  std::vector<NodeId> forgotten_;
+  std::shared_ptr<const Configuration> configuration_;  // null until `follow`
+  std::map<NodeId, Incarnation> successors_;            // only of members
+  Index added_;
+  bool is_recorded_ = false;
+  Notes notes_;
+  Run run_;
+};
+
+}  // namespace keel

@@ -1,0 +1,71 @@
+#include "node/identity/pledges.hpp"
+
+#include <algorithm>
+
+#include "node/repair/repair.hpp"
+
+namespace keel {
+namespace {
+
+constexpr std::uint32_t promise_mask = 0xffff;  // a lease lasts at most a minute
+constexpr std::uint32_t has_promise_bit = 1u << 16;
+constexpr std::uint32_t alone_bit = 1u << 17;
+constexpr std::uint32_t torn_bit = 1u << 18;
+constexpr std::uint32_t lost_bit = 1u << 19;
+
+Duration as_recorded(Duration promise) {
+  return std::min(std::chrono::ceil<std::chrono::milliseconds>(promise), std::chrono::milliseconds(promise_mask));
+}
+
+// The record grows at once. It shrinks when the longer promises have run out, but not while a longer one is being written:
+// the end of that write raises Raft's limit.
+std::optional<Duration> promise_to_record(const Raft& raft, std::optional<Duration> recorded) {
+  const Duration needed = as_recorded(raft.longest_promise());
+  const Duration before = recorded.value_or(Duration());
+  const bool may_shrink = needed == as_recorded(raft.options().lease) && raft.promise_limit() >= before;
+  return needed > before || (needed < before && may_shrink) ? needed : recorded;
+}
+
+}  // namespace
+
+StoredPledges pack(const Pledges& pledges, std::uint32_t starts, LogPosition& acknowledged) {
+  StoredPledges stored{.doubted_term = pledges.doubt.term.value(), .starts = starts, .acknowledged = {}};
+  if (pledges.longest_promise) {
+    stored.bits = has_promise_bit |
+                  static_cast<std::uint32_t>(as_recorded(*pledges.longest_promise) / std::chrono::milliseconds(1));
+  }
+  if (pledges.is_alone) stored.bits |= alone_bit;
+  if (pledges.doubt.end == LogEnd::torn) stored.bits |= torn_bit;
+  if (pledges.doubt.end == LogEnd::lost) {
+    stored.bits |= lost_bit;
+    if (acknowledged.term == pledges.doubt.term) stored.acknowledged = acknowledged.index;
+    acknowledged = std::max(acknowledged, end_of_term(pledges.doubt.term));
+  }
+  return stored;
+}
+
+Pledges unpack(const StoredPledges& stored, std::uint32_t starts, LogPosition& acknowledged) {
+  Pledges pledges;
+  if (stored.starts == starts) {
+    if ((stored.bits & has_promise_bit) != 0) {
+      pledges.longest_promise = std::chrono::milliseconds(stored.bits & promise_mask);
+    }
+    pledges.is_alone = (stored.bits & alone_bit) != 0;
+    if ((stored.bits & torn_bit) != 0) pledges.doubt = {LogEnd::torn, Term(stored.doubted_term)};
+  }
+  if (is_end_of_term(acknowledged)) {
+    pledges.doubt = {LogEnd::lost, acknowledged.term.previous()};
+    const bool knows_more = (stored.bits & lost_bit) != 0 && Term(stored.doubted_term) == pledges.doubt.term &&
+                            stored.acknowledged != Index();
+    acknowledged = knows_more ? LogPosition{pledges.doubt.term, stored.acknowledged} : LogPosition{};
+  }
+  return pledges;
+}
+
+Pledges pledges_of(const Raft& raft, const Pledges& recorded, bool has_met_others) {
+  return {.doubt = raft.doubt(),
+          .longest_promise = promise_to_record(raft, recorded.longest_promise),
+          .is_alone = has_met_others && is_alone(raft)};
+}
+
+}  // namespace keel

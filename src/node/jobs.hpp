@@ -1,0 +1,122 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "node/inbox.hpp"
+#include "node/repair/scrubber.hpp"
+
+namespace keel {
+
+// What a node has found in its stores and its state machine when it starts.
+struct FoundAtStart {
+  Notes notes;
+  std::vector<SnapshotInfo> snapshots;  // that fit the log, oldest first
+  Index applied;                        // the state machine's last entry
+  WallTime log_time;                    // at the log's base
+  std::uint32_t machine_version = 1;
+};
+
+// The jobs of one node, and how they are connected. Each is a class with private state. Its `Needs` name all that it uses, and
+// that is declared above it here. The four callbacks and the applier's sink are the only calls in the other direction.
+struct Jobs {
+  Jobs(Runtime& runtime, Pilot parts, FoundAtStart at_start)
+      : node(runtime), pilot(parts), found(std::move(at_start)) {}
+
+  // Lets each job do its work for this turn, after Raft's output was carried out.
+  void run();
+  // When the next job needs a turn, if nothing else causes one.
+  [[nodiscard]] std::optional<Instant> next_deadline() const;
+  // Whether the next turn could do something at once.
+  [[nodiscard]] bool have_more() const;
+  void end_turn();
+
+  // Nothing is sent or applied any more.
+  void halt();
+  // Ends all calls but commands. `change`: the error for changes of the members, which may still be completed.
+  void end_other_calls(const Error& why, const Error& change);
+  void machine_stopped(const Error& why);
+
+  Runtime& node;
+  const Pilot pilot;
+  FoundAtStart found;  // the jobs take what they need from it
+
+  // Parts that several jobs share.
+  Outbox outbox{pilot.transport};
+  LogClock clock{node.executor(), node.options().raft.id, node.options().let_time_go_back};
+  Applier applier{
+      pilot.log,
+      pilot.machine,
+      {node.options().max_apply_bytes, node.options().before_command ? 1 : node.options().max_apply_entries},
+      node.raft().log().base().index,
+      found.applied};
+  MachineDigester digester{pilot.machine, node.executor(),
+                           [this](const DigestAt& digest) { checker.digest_finished(digest); }};
+  MachineReports reports{node.options().raft.seed.drawn};
+  CatchUp catch_up;
+  SnapshotSpace room;
+
+  // Who this node is.
+  Notebook notebook{{node, pilot.log}, std::move(found.notes)};
+  Messenger messenger{{node, notebook, outbox}};
+  PeerFormats formats{{node}};
+  Founding founding{{node, pilot.log, notebook, formats, applier}};
+  MachineState state{{node, notebook, applier, digester}, found.applied, found.log_time, [this](const Error& why) {
+                       machine_stopped(why);
+                     }};
+  Standing standing{{node, notebook, outbox}};
+  Identity identity{{node, notebook, outbox, messenger, formats, standing}};
+
+  // What it stores.
+  SnapshotShelf shelf{{node, pilot.log, pilot.snapshots, state},
+                      std::move(found.snapshots),
+                      [this](Index index, const Error& why) { return snapshotter.removal_failed(index, why); }};
+  LogSpace space{{node, pilot.log, pilot.machine, room}};
+  Versions versions{{node, pilot.machine, applier, reports, catch_up, founding, state}, found.machine_version};
+  DataExchange exchange{{node, pilot.gate, messenger}};
+  DataGate gate{{node, pilot.log, pilot.gate, messenger, applier},
+                [this](Message request) { inbox.receive_raft_message(std::move(request), nullptr); }};
+  LogRepair repair{{node, pilot.log, notebook, outbox, messenger, formats, clock, applier, state, shelf, gate}};
+  SnapshotDigests digests{{node, pilot.machine, notebook, reports, shelf}};
+  Restorer restorer{{node, pilot.machine, pilot.snapshots, applier, digester, state, shelf, digests, repair}};
+
+  // Members and leadership.
+  Health health{{node, notebook, outbox, clock, applier, catch_up, founding, state, shelf, space, versions, gate,
+                 repair, restorer}};
+  Membership membership{{node, notebook, outbox, identity, founding, versions}};
+  ChangeForwarder change_forwarder{{node, notebook, messenger}};
+  MemberChanges member_changes{{node, formats, membership, change_forwarder}};
+  HandOver hand_over{{node, outbox, messenger, gate, health, change_forwarder}};
+  ClockWatch clock_watch{{node, clock}};
+  ChangeServer change_server{{node, messenger, member_changes, hand_over}};
+
+  // Commands and reads.
+  Proposer proposer{{node, pilot.machine, clock, founding, space, gate}};
+  Submitter submitter{{node, notebook, messenger, space, versions, gate, health, proposer}};
+  ForwardServer forward_server{{node, messenger, space, versions, gate, proposer, submitter}};
+  Reader reader{{node, applier, state, restorer, health}};
+
+  // Work beside them.
+  RoomMaker room_maker{{node, pilot.log, pilot.snapshots, applier, room, state, shelf, space, restorer}};
+  Snapshotter snapshotter{{node, pilot.log, pilot.machine, pilot.snapshots, applier, digester, room, state, shelf,
+                           digests, repair, restorer, room_maker}};
+  SnapshotSender sender{{node, pilot.snapshots, messenger, reports, state, shelf, snapshotter}};
+  SnapshotReceiver receiver{{node, pilot.snapshots, notebook, messenger, clock, applier, room, state, shelf, digests,
+                             restorer, room_maker, snapshotter, member_changes, submitter}};
+  Scrubber scrubber{{node, pilot.log, state, shelf, repair, restorer}};
+  Checker checker{
+      {node, notebook, messenger, digester, reports, founding, state, shelf, space, versions, digests, proposer}};
+
+  // Input and output.
+  MachineFeed machine_feed{
+      {node, pilot.machine, applier, founding, state, versions, gate, repair, submitter, snapshotter, checker}};
+  RaftOutput output{{node,        pilot.log, outbox, notebook,    messenger, clock,      applier,          founding,
+                     standing,    gate,      repair, restorer,    health,    membership, change_forwarder, hand_over,
+                     clock_watch, submitter, reader, machine_feed}};
+  Inbox inbox{{node, clock, catch_up, founding, identity, space, exchange, gate, repair, change_forwarder, hand_over,
+               change_server, submitter, forward_server, sender, receiver, checker, output}};
+};
+
+}  // namespace keel

@@ -1,0 +1,113 @@
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <vector>
+
+#include "keel/port/log_store.hpp"
+#include "keel/port/state_machine.hpp"
+#include "keel/raft/raft.hpp"
+
+namespace keel {
+
+// The applier's callbacks into the node.
+class ApplySink {
+ public:
+  virtual ~ApplySink() = default;
+  virtual Context context_of(const Entry& entry, const Envelope& envelope) = 0;
+  // Whether the entry can be applied now. If not, `Applier::data_arrived` follows.
+  [[nodiscard]] virtual bool is_ready(const Entry& entry) = 0;
+  // Called once per entry, in order. `envelope` and `reply` are null for entries that the state machine does not see.
+  virtual void applied(const Entry& entry, const Envelope* envelope, Reply* reply) = 0;
+  // Whether the cluster skips this command, which `is_ready` has let pass.
+  [[nodiscard]] virtual bool skips(Index index) const = 0;
+  virtual void skipped(const Entry& entry) = 0;  // that command, or an entry of an unknown kind
+  // The machine is idle, and has the state at this check entry.
+  virtual void check_state(Index index, std::uint32_t format_level) = 0;
+  virtual void machine_failed(Index first, Error error) = 0;
+  virtual void log_unreadable(Index first,
+                              Error error) = 0;  // the sink then calls `stop`, `give_up_from` or `wait_for_data`
+  virtual void wake() = 0;                       // there is work to do: run the pump soon
+};
+
+// Feeds committed entries to the state machine: in order, in bounded batches, one batch at a time, from memory or from
+// the log store. Nothing else waits for the state machine, however slow it is (H54: see docs/design/hazards.md).
+class Applier {
+ public:
+  struct Limits {
+    std::size_t bytes;
+    std::size_t entries;
+  };
+  // `applied` is the last entry that the machine already has; entries up to it are skipped.
+  Applier(LogStore& log, StateMachine& machine, Limits limits, Index base, Index applied);
+  // Call this before `run`.
+  void connect(ApplySink& sink) { sink_ = &sink; }
+
+  // Adds entries that are committed, and durable on this node. Each range starts where the previous one ended.
+  void extend(IndexRange range);
+  // Applies what it can apply now, within the limits, which count per turn. `alive` guards completions that come later.
+  void run(const Raft& raft, const std::weak_ptr<const void>& alive);
+  void end_turn() { left_this_turn_ = limits_; }
+  // Whether the next turn could continue at once.
+  [[nodiscard]] bool has_more() const { return !stopped_ && !held_ && !busy_ && !lacks_data_ && position_ < target_; }
+
+  // The last entry that went through here.
+  [[nodiscard]] Index position() const { return position_; }
+  // The last entry that the machine's state contains. After a start it can be higher than `position`, because a durable
+  // machine may have entries that are not yet known to be committed.
+  [[nodiscard]] Index applied() const { return std::max(position_, machine_start_); }
+  void stop() { stopped_ = true; }
+  // The entries from `first` on, none of which is applied, will be added again by `extend`.
+  void give_up_from(Index first) {
+    target_ = std::min(target_, first.previous());
+    lacks_data_ = false;
+  }
+  // The next entry cannot be read until `data_arrived`.
+  void wait_for_data() { lacks_data_ = true; }
+  // The next entry was not ready, and may be now.
+  void data_arrived() { lacks_data_ = false; }
+
+  // For restoring the machine from a snapshot. From `hold` to `restored` no batch begins. Entries that are being read are
+  // not used, because the log may have been replaced.
+  void hold();
+  // The log was replaced by a snapshot up to `index`: the next range to apply starts after it.
+  void skip_to(Index index) { target_ = index; }
+  // The machine now has the state at this base.
+  void restored(const LogBase& base);
+  // Whether the machine is working on a batch.
+  [[nodiscard]] bool is_applying() const { return applying_; }
+
+ private:
+  void skip_applied();
+  void read_entries(const Raft& raft, const std::weak_ptr<const void>& alive);
+  void apply_batch(std::vector<Entry> entries, const std::weak_ptr<const void>& alive);
+  void finish_batch(Result<Replies> replies);
+  void cut_batch(std::vector<Entry>& entries);
+  void follow(const Configuration& configuration);
+  void fail_machine(Error error);
+  [[nodiscard]] Index batch_end() const { return batch_.back().index; }
+
+  LogStore& log_;
+  StateMachine& machine_;
+  Limits limits_;
+  Limits left_this_turn_;
+  ApplySink* sink_ = nullptr;
+  Index position_;
+  Index target_;
+  Index machine_start_;  // its last entry when this node started
+  // Of the configuration at the last entry that was given to the machine; 0 until the first batch.
+  std::uint32_t version_ = 0;
+  std::uint32_t format_level_ = 0;
+  bool busy_ = false;      // a batch or a read is outstanding
+  bool applying_ = false;  // a batch is outstanding
+  bool held_ = false;
+  bool running_ = false;  // inside `run`, which continues by itself after a completion that runs at once
+  bool stopped_ = false;
+  bool lacks_data_ = false;          // the next entry is not ready
+  std::uint64_t last_call_ = 0;      // number of the latest call; a second completion of an earlier one is ignored
+  std::vector<Entry> entries_read_;  // read from the store, to be applied next
+  std::vector<Entry> batch_;         // being applied; keeps the entries' bytes alive
+  std::vector<Command> commands_;    // those of `batch_` that the machine sees
+};
+
+}  // namespace keel

@@ -1,0 +1,81 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+
+#include "node/commands/log_space.hpp"
+#include "node/commands/proposer.hpp"
+#include "node/identity/founding.hpp"
+#include "node/identity/notebook.hpp"
+#include "node/machine/check_results.hpp"
+#include "node/machine/check_schedule.hpp"
+#include "node/machine/digester.hpp"
+#include "node/machine/machine_reports.hpp"
+#include "node/machine/machine_state.hpp"
+#include "node/machine/verifiers.hpp"
+#include "node/machine/versions.hpp"
+#include "node/messenger.hpp"
+#include "node/runtime.hpp"
+#include "node/snapshot/snapshot_digests.hpp"
+#include "node/snapshot/snapshot_shelf.hpp"
+
+namespace keel {
+
+struct CheckerNeeds {
+  Runtime& node;
+  const Notebook& notebook;
+  Messenger& messenger;
+  MachineDigester& digester;
+  MachineReports& reports;
+  const Founding& founding;
+  MachineState& state;
+  const SnapshotShelf& shelf;
+  LogSpace& space;
+  const Versions& versions;
+  const SnapshotDigests& digests;
+  Proposer& proposer;
+  Raft& raft = node.raft();
+  const NodeOptions& options = node.options();
+};
+
+// Notices that replicas differ.
+//
+//   leader    appends an entry of kind `check`, at an interval and when a member asks for one
+//   member    digests its state at that entry, beside normal work, and reports the digest to all others (MachineReports)
+//   member    judges for itself (CheckResults), and stops serving if a majority of the voters has another digest
+class Checker : private CheckerNeeds {
+ public:
+  explicit Checker(const CheckerNeeds& needs) : CheckerNeeds(needs) {}
+
+  void run();
+  [[nodiscard]] std::optional<Instant> next_deadline() const;
+  void handle_report(NodeId from, const Sender& sender, const MachineReport& report);
+  // For Node::verify.
+  void verify(Duration timeout, Completion<StateCheck> done);
+  void end_all(const Error& why) { verifiers_.end_all(why, node.completions()); }
+  // The latest check for which no more digests are expected.
+  [[nodiscard]] std::optional<StateCheck> latest() const { return results_.latest(checked_members()); }
+
+  // The machine is idle, and has the state at this check entry.
+  void check_state(Index index, std::uint32_t format_level);
+  void digest_finished(const DigestAt& digest);
+  // A check follows, in case that some member has applied the command.
+  void command_skipped(Index index) { last_skipped_ = index; }
+
+ private:
+  [[nodiscard]] CheckResults::Members checked_members() const;
+  void exchange_reports();
+  [[nodiscard]] MachineFacts own_facts() const;
+  bool needs_check();
+  void answer_verifiers();
+
+  CheckSchedule schedule_{options.check_interval, node.now()};
+  CheckResults results_;
+  Verifiers verifiers_;
+  std::shared_ptr<const Configuration> reported_to_;  // whose members `reports` informs
+  DigestAt own_digest_;                               // at the latest check that this node has digested
+  Index last_skipped_;
+};
+
+}  // namespace keel

@@ -1,0 +1,62 @@
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+#include <vector>
+
+#include "node/commands/submitter.hpp"
+#include "node/gate/data_gate.hpp"
+#include "node/identity/founding.hpp"
+#include "node/machine/applier.hpp"
+#include "node/machine/checker.hpp"
+#include "node/machine/machine_state.hpp"
+#include "node/machine/versions.hpp"
+#include "node/repair/log_repair.hpp"
+#include "node/runtime.hpp"
+#include "node/snapshot/snapshotter.hpp"
+
+namespace keel {
+
+struct MachineFeedNeeds {
+  Runtime& node;
+  StateMachine& machine;
+  Applier& applier;
+  Founding& founding;
+  MachineState& state;
+  Versions& versions;
+  DataGate& gate;
+  LogRepair& repair;
+  Submitter& submitter;
+  Snapshotter& snapshotter;
+  Checker& checker;
+  const Raft& raft = node.raft();
+  const NodeOptions& options = node.options();
+};
+
+// Tells the state machine of appended and truncated entries, has the Applier apply committed ones, and passes on what follows.
+class MachineFeed final : private MachineFeedNeeds, private ApplySink {
+ public:
+  explicit MachineFeed(const MachineFeedNeeds& needs);
+
+  // Applies what can be applied now, and tells Raft.
+  void apply();
+  void announce(const std::vector<Entry>& entries);
+  void truncated(IndexRange range);
+
+ private:
+  template <class Call>
+  void tell_machine(std::string_view function, Index first, Call call);
+
+  // ApplySink.
+  bool is_ready(const Entry& entry) override;
+  [[nodiscard]] bool skips(Index index) const override;
+  [[nodiscard]] Context context_of(const Entry& entry, const Envelope& envelope) override;
+  void applied(const Entry& entry, const Envelope* envelope, Reply* reply) override;
+  void skipped(const Entry& entry) override;
+  void check_state(Index index, std::uint32_t format_level) override;
+  void machine_failed(Index first, Error error) override;
+  void log_unreadable(Index first, Error error) override;
+  void wake() override;
+};
+
+}  // namespace keel

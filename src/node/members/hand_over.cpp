@@ -1,0 +1,95 @@
+#include "node/members/hand_over.hpp"
+
+#include <utility>
+
+namespace keel {
+
+void HandOver::transfer(NodeId target, Completion<void> done) {
+  if (change_forwarder.can_forward()) {
+    return change_forwarder.forward({.timeout = 2 * raft.options().election_timeout, .successor = target},
+                                    [done = std::move(done)](const Result<Index>& result) mutable {
+                                      done(result ? Result<void>() : std::unexpected(result.error()));
+                                    });
+  }
+  Result<void> begun = std::unexpected(Error{ErrorCode::stopping, "this node has failed"});
+  node.feed([&] {
+    if (target == nobody) target = raft.best_successor();
+    const bool is_alone = target == nobody && raft.role() == RoleName::leader;
+    begun = is_alone ? fail(ErrorCode::no_quorum, "no other member can lead now") : raft.transfer_leadership(target);
+  });
+  if (!begun) {
+    if (begun.error().code == ErrorCode::not_leader) begun.error() = node.not_leader_error();
+    node.completions().add<void>(std::move(done), std::move(begun));
+    return node.wake();
+  }
+  transfers_.add(target, std::move(done));
+}
+
+void HandOver::run() {
+  hand_over_if_unfit();
+  transfers_.expire(node.now(), node.completions());
+}
+
+void HandOver::became_leader() {
+  peer_fitness_.clear();  // reported to an earlier leadership
+  asked_for_fitness_ = false;
+  loading_since_.reset();
+}
+
+// Retried only after a while, because nothing can be appended during a transfer.
+void HandOver::hand_over_if_unfit() {
+  if (raft.role() != RoleName::leader || node.now() < next_hand_over_) return;
+  const Fitness own = health.fitness();
+  if (own != Fitness::loading) loading_since_.reset();
+  if (own == Fitness::fit) return;
+  if (own == Fitness::loading) {  // a short replay takes less time than an election
+    if (!loading_since_) loading_since_ = node.now();
+    if (node.now() < *loading_since_ + raft.options().election_timeout) return;
+    if (gate.blocks_the_others()) return raft.step_down();
+  }
+  const RaftStatus status = raft.status();
+  if (status.transferring_to != nobody) return;
+  if (own == Fitness::broken && peer_fitness_.empty() && !std::exchange(asked_for_fitness_, true)) {
+    raft.expire(Timer::heartbeat);  // the replies contain it; in other cases the next regular heartbeat is early enough
+  }
+  const NodeId best = fitter_peer(own, status);
+  if (best == nobody) return;
+  next_hand_over_ = node.now() + 2 * raft.options().election_timeout;
+  (void)raft.transfer_leadership(best);  // fails only if the peer cannot lead, which fitter_peer has checked
+}
+
+NodeId HandOver::fitter_peer(Fitness own, const RaftStatus& status) const {
+  NodeId best = nobody;
+  Fitness most = own;
+  Index match;
+  for (const PeerStatus& peer : status.peers) {
+    const auto report = peer_fitness_.find(peer.id);
+    if (report == peer_fitness_.end() || !raft.cluster().can_lead(peer.id)) continue;
+    const bool is_alive = peer.last_heard && raft.now() < *peer.last_heard + raft.options().election_timeout;
+    if (!is_alive || peer.match < raft.commit()) continue;
+    if (report->second > most || (best != nobody && report->second == most && peer.match > match)) {
+      best = peer.id;
+      most = report->second;
+      match = peer.match;
+    }
+  }
+  return best;
+}
+
+// The disk has failed, so this node will not serve again. Nothing may be sent that could depend on the failed write. A
+// request to take over (TimeoutNow) does not depend on any write.
+void HandOver::hand_over_at_once() {
+  if (raft.role() != RoleName::leader) return;
+  raft.step_down();
+  Output last;  // the turn's own may be in use further up the stack
+  raft.take_output(last);
+  for (RaftEvent& event : last.events)
+    node.record(std::move(event));
+  for (Message& message : last.send) {
+    const NodeId to = message.to;
+    if (std::holds_alternative<TimeoutNow>(message.body)) messenger.send(to, std::move(message));
+  }
+  outbox.flush_transport();
+}
+
+}  // namespace keel

@@ -1,0 +1,64 @@
+#pragma once
+
+#include <map>
+#include <optional>
+
+#include "node/gate/data_gate.hpp"
+#include "node/members/change_forwarder.hpp"
+#include "node/members/health.hpp"
+#include "node/members/transfers.hpp"
+#include "node/messenger.hpp"
+#include "node/outbox.hpp"
+#include "node/runtime.hpp"
+
+namespace keel {
+
+struct HandOverNeeds {
+  Runtime& node;
+  Outbox& outbox;
+  Messenger& messenger;
+  const DataGate& gate;
+  Health& health;
+  ChangeForwarder& change_forwarder;
+  Raft& raft = node.raft();
+  const NodeOptions& options = node.options();
+};
+
+// Moves the leadership: when a caller asks for it, and when this leader cannot serve.
+//
+// Each node reports with its heartbeat replies how well it could lead (Fitness). A leader that is less than fit hands
+// over to a peer that is fitter than itself and has all committed entries (thesis 3.10). So leadership only moves to
+// fitter nodes, and settles: if all disks are full or all state machines have failed, it stays where it is.
+class HandOver : private HandOverNeeds {
+ public:
+  explicit HandOver(const HandOverNeeds& needs) : HandOverNeeds(needs) {}
+
+  // For Node::transfer_leadership.
+  void transfer(NodeId target, Completion<void> done);
+  void hand_over_at_once();
+  void run();
+  [[nodiscard]] std::optional<Instant> next_deadline() const { return transfers_.next_deadline(); }
+  void end_all(const Error& why) { transfers_.end_all(why, node.completions()); }
+  void follow_settings() { transfers_.set_patience(2 * raft.options().election_timeout); }
+
+  // Raft's events.
+  void became_leader();
+  void leader_changed(NodeId leader) { transfers_.leader_changed(leader, node.completions()); }
+  void transfer_ended(const TransferEnded& event) { transfers_.ended(event, node.now(), node.completions()); }
+
+  void peer_reported(NodeId peer, Fitness fitness) { peer_fitness_[peer] = fitness; }
+  // As reported to this node since it leads.
+  [[nodiscard]] const std::map<NodeId, Fitness>& peer_fitness() const { return peer_fitness_; }
+
+ private:
+  void hand_over_if_unfit();
+  [[nodiscard]] NodeId fitter_peer(Fitness own, const RaftStatus& status) const;
+
+  Transfers transfers_{2 * options.raft.election_timeout};
+  std::map<NodeId, Fitness> peer_fitness_;
+  bool asked_for_fitness_ = false;        // whether a heartbeat was sent early to get these reports
+  std::optional<Instant> loading_since_;  // set while it leads but still applies the entries from before its start
+  Instant next_hand_over_{};
+};
+
+}  // namespace keel

@@ -1,0 +1,55 @@
+#include "node/members/health.hpp"
+
+#include <algorithm>
+
+namespace keel {
+
+// A leader counts as full only when it must refuse commands, but other nodes count as full earlier, so that a new
+// leader can serve for a while. Otherwise leadership would alternate between nodes whose disks fill alike.
+Fitness Health::fitness() {
+  if (state.is_broken() || raft.is_stalled()) return Fitness::broken;
+  if (!restorer.has_state() || !clock.known() ||
+      applier.position() < std::min(node.last_index_at_start(), raft.commit()) || gate.lacks_data(applier.position()))
+    return Fitness::loading;
+  space.check_free_bytes();
+  const bool has_space = raft.role() == RoleName::leader ? !space.is_full() : space.has_space_to_lead();
+  if (!has_space) return Fitness::full;
+  const bool lacks_snapshot = shelf.is_supported() && raft.log().base().index > Index(1) && !shelf.has_readable();
+  const bool lacks_gate = gate.gated_voter() != nobody && raft.cluster().can_lead(options.raft.id);
+  return repair.unreadable_from() || lacks_snapshot || lacks_gate ? Fitness::damaged : Fitness::fit;
+}
+
+// Why this node applies nothing for now, although it learns of commits; null if it does apply. Callers would wait for
+// its state machine in vain, while another node can serve them.
+const char* Health::why_not_applying() const {
+  if (state.differs()) return "this node's state differs from the majority's, and must be rebuilt";
+  if (state.is_broken()) return "this node's state machine has failed";
+  if (versions.held_at() != Index())
+    return "this node waits until a majority wants to skip the same entry, which needs format level 2";
+  if (raft.is_stalled()) return "this node's disk is not responding";
+  if (space.drops_entries() && raft.role() != RoleName::leader) return "this node's log store is full";
+  return nullptr;
+}
+
+std::optional<Error> Health::why_not_ready() {
+  const auto wait = [](const char* why) { return Error{ErrorCode::no_leader, why}; };
+  if (!restorer.has_state()) return wait("restoring the state from a snapshot");
+  if (raft.leader() == nobody) return wait("no leader known");
+  if (outbox.is_paused()) return wait("this node waits for its disk");
+  if (const auto* leader = std::get_if<Leader>(&raft.role_state())) {
+    if (!leader->ready || !clock.known() || founding.is_in_progress())
+      return wait("this node is taking over as leader");
+    if (leader->is_cut_off) return wait("this leader does not hear a majority");
+    if (gate.gated_voter() != nobody) return wait("this leader has no gate for the data of commands");
+    if (space.is_full() && space.free_bytes_for_commands() < options.min_free_bytes)
+      return Error{ErrorCode::overloaded, "this node's log store is full"};
+    return std::nullopt;
+  }
+  if (notebook.notes().joining) return wait("this node is joining the cluster");
+  if (!raft.is_member()) return wait("this node is not a member");
+  if (shelf.is_receiving()) return wait("receiving a snapshot");
+  if (!catch_up.is_caught_up()) return wait("catching up with the leader");
+  return std::nullopt;
+}
+
+}  // namespace keel

@@ -1,0 +1,52 @@
+#pragma once
+
+#include <optional>
+
+#include "node/commands/log_space.hpp"
+#include "node/gate/data_gate.hpp"
+#include "node/identity/founding.hpp"
+#include "node/identity/notebook.hpp"
+#include "node/log_clock.hpp"
+#include "node/machine/applier.hpp"
+#include "node/machine/machine_state.hpp"
+#include "node/machine/versions.hpp"
+#include "node/members/catch_up.hpp"
+#include "node/outbox.hpp"
+#include "node/repair/log_repair.hpp"
+#include "node/runtime.hpp"
+#include "node/snapshot/restorer.hpp"
+#include "node/snapshot/snapshot_shelf.hpp"
+
+namespace keel {
+
+struct HealthNeeds {
+  Runtime& node;
+  const Notebook& notebook;
+  const Outbox& outbox;
+  const LogClock& clock;
+  const Applier& applier;
+  const CatchUp& catch_up;
+  const Founding& founding;
+  const MachineState& state;
+  const SnapshotShelf& shelf;
+  LogSpace& space;
+  const Versions& versions;
+  const DataGate& gate;
+  const LogRepair& repair;
+  const Restorer& restorer;
+  const Raft& raft = node.raft();
+  const NodeOptions& options = node.options();
+};
+
+// What a client would get from this node now, and how well the node could lead.
+class Health : private HealthNeeds {
+ public:
+  explicit Health(const HealthNeeds& needs) : HealthNeeds(needs) {}
+
+  [[nodiscard]] Fitness fitness();
+  [[nodiscard]] const char* why_not_applying() const;
+  // For a node that would accept a command: what would refuse it later, or leave it waiting.
+  [[nodiscard]] std::optional<Error> why_not_ready();
+};
+
+}  // namespace keel

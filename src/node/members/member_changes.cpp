@@ -1,0 +1,215 @@
+#include "node/members/member_changes.hpp"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include <fmt/format.h>
+
+namespace keel {
+namespace {
+
+constexpr std::size_t max_members_changes = max_members;  // at a time: enough for all members to join at once
+
+bool is_voter(MemberRole role) { return role == MemberRole::voter || role == MemberRole::witness; }
+
+bool is_join(const MemberChange& change) { return change.directory.has_value(); }
+
+// Whether the configuration has what these joins ask for.
+bool has_joined(const Configuration& configuration, const std::vector<MemberChange>& changes) {
+  return !changes.empty() && std::ranges::all_of(changes, [&](const MemberChange& change) {
+    const Member* member = configuration.find(change.id);
+    return member != nullptr && member->directory == change.directory &&
+           member->address == change.address.value_or(member->address);
+  });
+}
+
+bool is_changing(const Raft& raft) {
+  return raft.cluster().joint() || raft.commit() < raft.configurations().current_index();
+}
+
+bool have_answered(const Raft& raft, const MembershipChange& change) {
+  return std::ranges::none_of(std::get<Leader>(raft.role_state()).peers, [&](const Progress& peer) {
+    return peer.last_heard < change.began && std::ranges::count(change.promoted, peer.id) > 0;
+  });
+}
+
+Error another_change() {
+  return {ErrorCode::conflict, "another change of the members is in progress; try again when it has ended"};
+}
+
+}  // namespace
+
+void MemberChanges::change(std::vector<MemberChange> changes, ChangeOptions change, Completion<Index> done) {
+  const auto refuse = [&](Error why) { node.refuse(std::move(done), std::move(why)); };
+  if (!node.runs()) return refuse(node.failed_error());
+  if (changes.empty() && change.cluster == ClusterChange{}) {
+    return refuse({ErrorCode::invalid, "there is nothing to change"});
+  }
+  // A leader of the version before could not read the request.
+  const std::uint32_t level =
+      std::max(raft.configurations().current()->format_level, membership.records().format_level);
+  if (std::ranges::any_of(changes, is_join) && level < format_with_directories && raft.leader() != nobody) {
+    return refuse({ErrorCode::wrong_version, "a node can join with its directory once the format level is 2"});
+  }
+  if (change_forwarder.can_forward()) {
+    return change_forwarder.forward({.expected = change.expected.value_or(Index()),
+                                     .timeout = change.timeout,
+                                     .changes = encode({std::move(changes), change.cluster})},
+                                    std::move(done));
+  }
+  if (raft.role() != RoleName::leader) return refuse(node.not_leader_error());
+  if (auto good = formats.check(change.cluster.format_level.value_or(1)); !good) return refuse(good.error());
+  MembershipChange next{.changes = std::move(changes),
+                        .cluster = change.cluster,
+                        .expected = change.expected,
+                        .deadline = node.now() + change.timeout,
+                        .done = {},
+                        .began = node.now()};
+  for (const MemberChange& one : next.changes) {
+    if (!is_join(one) && one.role && is_voter(*one.role) && !raft.cluster().is_voter(one.id))
+      next.promoted.push_back(one.id);
+  }
+  // A change that has added learners takes them back if it fails, so only one at a time may add them.
+  const bool has_added =
+      std::ranges::any_of(changes_, [](const MembershipChange& other) { return !other.added.empty(); });
+  if (changes_.size() == max_members_changes || (has_added && !new_learners(next).empty()))
+    return refuse(another_change());
+  next.done = std::move(done);
+  const bool asks_learners = !have_answered(raft, next);
+  changes_.push_back(std::move(next));
+  node.feed([&] {
+    if (asks_learners) raft.expire(Timer::heartbeat);
+    run();
+  });
+}
+
+// The whole change as it will be, but new voters are learners. Empty if they are all members already.
+std::vector<MemberChange> MemberChanges::new_learners(const MembershipChange& change) const {
+  std::vector<MemberChange> learners;
+  for (MemberChange one : change.changes) {
+    const bool is_new = std::ranges::count(change.promoted, one.id) > 0 && !raft.cluster().is_member(one.id);
+    one.role = MemberRole::learner;
+    if (is_new) learners.push_back(std::move(one));
+  }
+  return learners;
+}
+
+void MemberChanges::run() {
+  for (auto change = changes_.begin(); change != changes_.end();) {
+    ChangeEnd end = advance(*change);
+    if (end) node.completions().add<Index>(std::move(change->done), std::move(*end));
+    change = end ? changes_.erase(change) : std::next(change);
+  }
+}
+
+std::optional<Instant> MemberChanges::next_deadline() const {
+  if (changes_.empty()) return std::nullopt;
+  return std::ranges::min_element(changes_, {}, &MembershipChange::deadline)->deadline;
+}
+
+ChangeEnd MemberChanges::advance(MembershipChange& change) {
+  if (change.step) {
+    if (ChangeEnd end = follow_step(change); end || change.step) return end;
+  }
+  if (raft.role() != RoleName::leader)
+    return fail(ErrorCode::leadership_lost, "the leader changed before the change began; send it to the new leader");
+  ChangeEnd end;
+  if (node.now() >= change.deadline) {
+    end = std::unexpected(timeout_error(change));
+  } else {
+    end = propose_step(change);
+  }
+  if (end && !*end) remove_added_learners(change);
+  return end;
+}
+
+// Resets `change.step` when it is complete and another one follows.
+ChangeEnd MemberChanges::follow_step(MembershipChange& change) {
+  // An entry that was truncated here may still be committed by another leader, until one of a later term is committed.
+  const bool is_here = change.step->index < raft.log().first() || raft.log().has(*change.step);
+  if (!is_here && raft.log().term_at(raft.commit()) > change.step->term) {
+    return fail(ErrorCode::discarded,
+                "the leader changed before the change was committed: nothing has changed; try again");
+  }
+  if (!is_here || is_changing(raft)) {
+    if (node.now() < change.deadline) return std::nullopt;
+    return fail(ErrorCode::timed_out, "the change is not committed yet, and may still be: look at the members again");
+  }
+  const Index current = raft.configurations().changed_at();
+  if (change.is_last_step) return current;
+  if (change.expected) change.expected = current;
+  change.step.reset();
+  change.waits_for_learners = true;
+  return std::nullopt;
+}
+
+// Proposes the next step. Raft refuses a new voter that has not caught up; then this is repeated with each turn.
+ChangeEnd MemberChanges::propose_step(MembershipChange& change) {
+  const bool joins = std::ranges::any_of(change.changes, is_join);
+  if (is_changing(raft) && (joins || change.waits_for_learners)) return std::nullopt;
+  // An explicit level must not be refused as the one that the cluster has.
+  const Records known = change.cluster.format_level ? Records() : membership.records();
+  if (joins && change.cluster == ClusterChange{}) {
+    const Configuration& current = *raft.configurations().current();
+    const bool is_complete = std::get<Leader>(raft.role_state()).term_start <= raft.commit();
+    if (is_complete && has_joined(current, change.changes)) return raft.configurations().changed_at();
+    if (has_joined(with_records(current, known), change.changes)) return (void)raft.record(known), std::nullopt;
+  }
+  const std::vector<MemberChange> learners = new_learners(change);
+  if (!learners.empty() && change.waits_for_learners) {
+    return fail(ErrorCode::conflict, fmt::format("node {} was removed before it had caught up: nothing has changed",
+                                                 learners.front().id.value()));
+  }
+  const bool is_wanted = !change.expected || change.expected >= raft.configurations().changed_at();
+  if (learners.empty() && is_wanted && !have_answered(raft, change)) {
+    change.waits_for_learners = true;
+    return std::nullopt;
+  }
+  const auto proposed = learners.empty() ? raft.change_members(change.changes, change.expected, change.cluster, known)
+                                         : raft.change_members(learners, change.expected, {}, known);
+  if (proposed) {
+    change.step = *proposed;
+    change.is_last_step = learners.empty();
+    for (const MemberChange& learner : learners)
+      change.added.push_back(learner.id);
+    return std::nullopt;
+  }
+  const ErrorCode why = proposed.error().code;
+  const bool catches_up = why == ErrorCode::no_quorum && !change.promoted.empty();
+  change.waits_for_learners = change.waits_for_learners || (catches_up && learners.empty());
+  if (catches_up || why == ErrorCode::no_leader) return std::nullopt;  // for now
+  return std::unexpected(proposed.error());
+}
+
+Error MemberChanges::timeout_error(const MembershipChange& change) const {
+  std::string lag;
+  for (const PeerStatus& peer : raft.status().peers) {
+    if (std::ranges::count(change.promoted, peer.id) == 0) continue;
+    lag += fmt::format("; node {} has the log up to entry {} of {}", peer.id.value(), peer.match.value(),
+                       raft.log().last().index.value());
+  }
+  if (change.promoted.empty())
+    return {ErrorCode::timed_out, "the leader had no time for the change: nothing has changed"};
+  return {ErrorCode::timed_out,
+          "too few of the new voters answer, or they did not catch up in time: nothing has changed" + lag};
+}
+
+// A change that fails leaves nothing behind, unless another one has taken its learners over. If even this fails, the learners
+// stay; they have no vote.
+void MemberChanges::remove_added_learners(const MembershipChange& change) {
+  std::vector<MemberChange> gone;
+  for (const NodeId id : change.added) {
+    const Member* member = raft.configurations().current()->find(id);
+    if (member != nullptr && member->role == MemberRole::learner && member->wanted_role == MemberRole::none)
+      gone.push_back({.id = id, .role = MemberRole::none});
+  }
+  if (!gone.empty()) (void)raft.change_members(gone);
+}
+
+void MemberChanges::end_all(const Error& why) {
+  for (MembershipChange& change : std::exchange(changes_, {}))
+    node.completions().add<Index>(std::move(change.done), std::unexpected(why));
+}
+
+}  // namespace keel

@@ -1,0 +1,63 @@
+#pragma once
+
+#include <list>
+#include <optional>
+#include <vector>
+
+#include "node/identity/peer_formats.hpp"
+#include "node/members/change_forwarder.hpp"
+#include "node/members/membership.hpp"
+#include "node/runtime.hpp"
+
+namespace keel {
+
+// A change of the members that a caller waits for. New voters first become learners and catch up; then the whole change
+// takes effect at once.
+struct MembershipChange {
+  std::vector<MemberChange> changes;
+  ClusterChange cluster;
+  std::optional<Index> expected;  // the configuration that must be in force when the next step is proposed
+  Instant deadline;
+  Completion<Index> done;
+  Instant began;  // a learner is promoted only if it has answered since
+
+  std::vector<NodeId> promoted = {};     // learners that will be voters
+  std::vector<NodeId> added = {};        // those of them that this change has added, and removes again if it fails
+  std::optional<LogPosition> step = {};  // the configuration appended last
+  bool is_last_step = false;             // that is the whole change
+  bool waits_for_learners = false;       // meanwhile other changes are made, and it waits for those too
+};
+// The result of such a change; empty while it goes on.
+using ChangeEnd = std::optional<Result<Index>>;
+
+struct MemberChangesNeeds {
+  Runtime& node;
+  const PeerFormats& formats;
+  Membership& membership;
+  ChangeForwarder& change_forwarder;
+  Raft& raft = node.raft();
+};
+
+// Carries out the changes of the members that callers wait for. Raft takes one at a time, but one that only waits for a learner holds
+// up no other: the learner may be dead, and the next change its removal.
+class MemberChanges : private MemberChangesNeeds {
+ public:
+  explicit MemberChanges(const MemberChangesNeeds& needs) : MemberChangesNeeds(needs) {}
+
+  void change(std::vector<MemberChange> changes, ChangeOptions change, Completion<Index> done);
+  void run();
+  [[nodiscard]] std::optional<Instant> next_deadline() const;
+  void end_all(const Error& why);
+
+ private:
+  [[nodiscard]] std::vector<MemberChange> new_learners(const MembershipChange& change) const;
+  [[nodiscard]] ChangeEnd advance(MembershipChange& change);
+  [[nodiscard]] ChangeEnd follow_step(MembershipChange& change);
+  [[nodiscard]] ChangeEnd propose_step(MembershipChange& change);
+  [[nodiscard]] Error timeout_error(const MembershipChange& change) const;
+  void remove_added_learners(const MembershipChange& change);
+
+  std::list<MembershipChange> changes_;  // oldest first
+};
+
+}  // namespace keel

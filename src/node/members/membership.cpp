@@ -1,0 +1,132 @@
+#include "node/members/membership.hpp"
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include <fmt/format.h>
+
+namespace keel {
+namespace {
+
+constexpr int farewell = 4;  // election timeouts for which a former member stays connected
+
+constexpr std::string_view check_quorum_advice =
+    "pre_vote is on and check_quorum is off: a leader that can send but not receive keeps its role, and nothing is "
+    "committed until its links are repaired; turn check_quorum on";
+
+}  // namespace
+
+Result<void> check_own_format(const Configuration& configuration, const NodeOptions& options) {
+  if (configuration.format_level <= options.newest_format) return {};
+  return fail(ErrorCode::wrong_version,
+              fmt::format("the cluster uses format {}, and this version of Keel reads formats up to "
+                          "{}: start a newer version on this node",
+                          configuration.format_level, options.newest_format));
+}
+
+void Membership::start() {
+  warn_of_options();
+  was_joining_ = notebook.notes().joining;
+  was_member_ = raft.is_member() && !was_joining_;
+}
+
+void Membership::run() {
+  const bool is_joining = notebook.notes().joining;
+  if (std::exchange(was_joining_, is_joining) && !is_joining) connect_members();
+  if (is_joining) was_member_ = false;
+  if (auto good = check_own_format(*raft.configurations().current(), options); !good) {
+    return node.fail_node(good.error(), ErrorCode::failed);
+  }
+  if (auto good = check_own_version(*raft.configurations().current(), versions.own()); !good) {
+    return node.fail_node(good.error(), ErrorCode::failed);
+  }
+  const Instant now = node.now();
+  if (std::erase_if(former_members_, [&](const FormerMember& former) { return now >= former.until; }) > 0) {
+    connect_members();
+  }
+  write_records();
+  // On its way to the present, a log passes through removals of this id that were followed by additions.
+  if (is_joining || (raft.lacks_entries() && !raft.was_removed())) return;
+  const bool is_member = raft.is_member();
+  const Index current = raft.configurations().current_index();
+  const bool is_committed = raft.was_removed() || raft.commit() >= current;
+  if (is_committed && std::exchange(was_member_, is_member) && !is_member) {
+    node.record(LeftCluster{raft.was_removed() ? raft.removed_at().index : current});
+  }
+}
+
+// A new configuration is in force.
+void Membership::changed(const Configuration& configuration) {
+  const Instant until = node.now() + farewell * raft.options().election_timeout;
+  for (const Member& member : known_members_) {
+    if (configuration.find(member.id) == nullptr) former_members_.push_back({member, until});
+  }
+  known_members_ = configuration.members;
+  std::erase_if(former_members_,
+                [&](const FormerMember& former) { return configuration.find(former.member.id) != nullptr; });
+  notebook.follow_directories();
+  if (peers.forget_replaced(configuration)) notebook.write();
+  connect_members();
+  identity.begin_introductions();
+  warn_of_options();
+}
+
+void Membership::set_contacts(std::vector<Member> members) {
+  contacts_ = std::move(members);
+  node.guard([this] { connect_members(); });
+}
+
+// What the configuration should say and does not: the level that the cluster was founded with, the directories that this
+// node has met, and what the members' reports call for.
+Records Membership::records() {
+  notebook.follow_directories();
+  const Configuration& current = *raft.configurations().current();
+  Records due;
+  due.format_level = founding.level_to_record();
+  if (std::max(current.format_level, due.format_level) >= format_with_directories)
+    due.directories = peers.unrecorded(options.raft.id);
+  if (current.format_level >= format_with_directories) {
+    due.machine_version = versions.version_to_record();
+    due.skipped = versions.entry_to_skip();
+  }
+  return due;
+}
+
+// If Raft is busy with another change, a later turn tries again.
+void Membership::write_records() {
+  if (raft.role() != RoleName::leader) return;
+  const Configurations& known = raft.configurations();
+  const bool may_begin = options.start || known.current()->format_level >= format_with_directories;
+  if (!may_begin || known.current()->joint || raft.commit() < known.current_index()) return;
+  const Records due = records();
+  if (due.format_level != 0 || !due.directories.empty() || due.machine_version != 0 || due.skipped != Index())
+    (void)raft.record(due);
+}
+
+void Membership::warn_of_options() {
+  const RaftOptions& in_force = raft.options();
+  if (in_force.pre_vote && !in_force.check_quorum && !std::exchange(warned_of_options_, true))
+    node.record(OptionsWarning{std::string(check_quorum_advice)});
+}
+
+// Before a joining node has the log, it knows only the first members, and those may be gone.
+void Membership::connect_members() {
+  std::vector<Member> all;
+  const auto add = [&](const Member& member) {
+    if (std::ranges::find(all, member.id, &Member::id) == all.end()) all.push_back(member);
+  };
+  // The contacts' addresses are newer than those of the first members. The log may bring older ones while it is replayed, and
+  // newer ones at its end.
+  const bool is_new = notebook.notes().joining || !raft.cluster().is_member(options.raft.id);
+  const bool has_only_founders = raft.configurations().changed_at() == Index(1);
+  if (is_new && has_only_founders) std::ranges::for_each(contacts_, add);
+  std::ranges::for_each(known_members_, add);
+  for (const FormerMember& former : former_members_)
+    add(former.member);
+  if (is_new) std::ranges::for_each(contacts_, add);
+  outbox.set_members(options.raft.group, all);
+}
+
+}  // namespace keel

@@ -1,0 +1,61 @@
+#pragma once
+
+#include <vector>
+
+#include "node/identity/founding.hpp"
+#include "node/identity/identity.hpp"
+#include "node/identity/notebook.hpp"
+#include "node/machine/versions.hpp"
+#include "node/outbox.hpp"
+#include "node/runtime.hpp"
+
+namespace keel {
+
+// Whether this node can read what the cluster writes. Error: `wrong_version`.
+[[nodiscard]] Result<void> check_own_format(const Configuration& configuration, const NodeOptions& options);
+
+struct MembershipNeeds {
+  Runtime& node;
+  Notebook& notebook;
+  Outbox& outbox;
+  Identity& identity;
+  const Founding& founding;
+  const Versions& versions;
+  Raft& raft = node.raft();
+  const NodeOptions& options = node.options();
+  Peers& peers = notebook.peers();
+};
+
+// Follows the configuration in force: who this node stays connected to, and what it records there when it leads.
+class Membership : private MembershipNeeds {
+ public:
+  explicit Membership(const MembershipNeeds& needs) : MembershipNeeds(needs) {}
+
+  // Call this before the first turn.
+  void start();
+  void run();
+  void changed(const Configuration& configuration);
+  // See NodeOptions::contacts.
+  void set_contacts(std::vector<Member> members);
+  [[nodiscard]] Records records();
+
+ private:
+  // Members that have left are still connected for a while, so that they learn of it.
+  struct FormerMember {
+    Member member;
+    Instant until;
+  };
+
+  void write_records();
+  void warn_of_options();
+  void connect_members();
+
+  std::vector<Member> known_members_;  // of the configuration in force
+  std::vector<FormerMember> former_members_;
+  std::vector<Member> contacts_ = options.contacts;
+  bool was_joining_ = false;  // in the last turn
+  bool was_member_ = false;   // at the start, then in the last committed configuration
+  bool warned_of_options_ = false;
+};
+
+}  // namespace keel

@@ -1,0 +1,61 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+
+#include "node/machine/applier.hpp"
+#include "node/machine/digester.hpp"
+#include "node/machine/machine_state.hpp"
+#include "node/repair/log_repair.hpp"
+#include "node/runtime.hpp"
+#include "node/snapshot/snapshot_digests.hpp"
+#include "node/snapshot/snapshot_shelf.hpp"
+
+namespace keel {
+
+struct RestorerNeeds {
+  Runtime& node;
+  StateMachine& machine;
+  SnapshotStore* store;
+  Applier& applier;
+  MachineDigester& digester;
+  MachineState& state;
+  SnapshotShelf& shelf;
+  const SnapshotDigests& digests;
+  LogRepair& repair;
+  const Raft& raft = node.raft();
+};
+
+// Restores the state machine from a snapshot, and falls back to older ones or to the leader's if that fails.
+class Restorer : private RestorerNeeds {
+ public:
+  explicit Restorer(const RestorerNeeds& needs) : RestorerNeeds(needs) {}
+
+  void install(const SnapshotInfo& info);
+  void lose_state(const Error& why);
+  // Whether the state machine has a state that commands can be applied to.
+  [[nodiscard]] bool has_state() const { return !installing_ && !state.is_lost(); }
+  [[nodiscard]] bool is_installing() const { return installing_.has_value(); }
+
+  // This write replaces the log. The state machine is restored only when it is durable.
+  void log_reset_begins(WriteId write) { reset_ = write; }
+  void written(WriteId write);
+  void restore_if_due();
+
+ private:
+  struct Attempt {
+    SnapshotInfo info;
+    bool is_damaged = false;  // the store has said so; an error of the state machine proves nothing about the bytes
+  };
+
+  [[nodiscard]] std::unique_ptr<SnapshotSource> source_for(const std::shared_ptr<Attempt>& attempt);
+  void end_restore(const std::shared_ptr<Attempt>& attempt, const Result<void>& result);
+  void succeeded(const SnapshotInfo& info);
+  void restore_failed(const Attempt& attempt, const Error& why);
+
+  std::optional<SnapshotInfo> installing_;  // the state machine will be restored from it
+  std::optional<WriteId> reset_;            // the write that replaces the log, which comes first
+  std::shared_ptr<Attempt> restoring_;      // the state machine is reading it
+};
+
+}  // namespace keel

@@ -1,0 +1,173 @@
+#include "node/snapshot/snapshotter.hpp"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "node/machine/call_machine.hpp"
+
+namespace keel {
+namespace {
+
+// A snapshot is worth its cost when the log has grown by as much as the state is large: then snapshots at most double
+// what is written. Long before the log is full, one is taken in any case. A second one is taken before the log can use
+// up the space for it: from then on, the older one holds the place of the next.
+bool is_worth_a_snapshot(const SnapshotSituation& now, std::size_t stored, const NodeOptions& options) {
+  if (now.log_bytes >= std::max(options.snapshot_log_bytes, now.snapshot_bytes)) return true;
+  if (options.snapshot_interval > Duration() && now.age >= options.snapshot_interval) return true;
+  if (now.log_bytes < options.snapshot_log_bytes / 64) return false;
+  if (stored == 1 && std::max(now.log.left, now.log.free_bytes) / 2 < now.snapshot_bytes) return true;
+  return is_half_full(now.log) && now.log_bytes >= now.log.bytes / 8;
+}
+
+}  // namespace
+
+void Snapshotter::run() {
+  if (store == nullptr) return;
+  shelf.retry_removal();
+  if (const auto entry = repair.unreadable_from(); entry && shelf.compact_past(*entry))
+    repair.forget_unreadable(*entry);
+  if (skipped_in_log_ && shelf.compact_past(*skipped_in_log_)) skipped_in_log_.reset();
+  room_maker.make_room_if_needed(node.now() >= next_try_);
+  if (restorer.has_state() && !state.is_broken()) shelf.remove_obsolete(applier.applied());
+  answer_callers();
+  if (needs_snapshot()) save_snapshot();
+}
+
+bool Snapshotter::needs_snapshot() {
+  if (shelf.is_saving() || shelf.is_receiving() || !restorer.has_state() || !shelf.is_supported() || state.is_broken())
+    return false;
+  if (digester.holds_snapshot()) return false;
+  if (applier.is_applying() || applier.position() != applier.applied() || applier.position() <= shelf.newest())
+    return false;
+  if (applier.position() < state.reported()) return false;  // it was restored from an older snapshot
+  if (shelf.is_being_removed(applier.position()) || room.delays_saving(node.now())) return false;
+  if (!callers_.empty()) return true;
+  if (node.now() < next_try_) return false;
+  if (room.wants_snapshot()) return true;
+  if (repair.unreadable_from() && applier.position() >= *repair.unreadable_from()) return true;
+  if (skipped_in_log_ && applier.position() >= *skipped_in_log_) return true;
+  if (wanted_ > shelf.newest() && applier.position() >= wanted_) return true;
+  if (shelf.stored().empty() && raft.log().base().index > Index()) return true;  // a peer may need one
+  if (shelf.is_unreadable(shelf.newest())) return true;
+  const bool is_first = shelf.stored().empty();
+  const WallTime last_taken = is_first ? state.log_time() : shelf.stored().back().base.time;
+  const SnapshotSituation now{.log_bytes = state.log_bytes(),
+                              .snapshot_bytes = is_first ? 0 : shelf.stored().back().bytes,
+                              .age = std::max<Duration>(state.log_time() - last_taken, Duration()),
+                              .log = log.stats()};
+  if (!options.snapshot_policy) return is_worth_a_snapshot(now, shelf.stored().size(), options);
+  try {
+    return options.snapshot_policy(now);
+  } catch (const std::exception& e) {
+    snapshot_failed({ErrorCode::failed, std::string("snapshot_policy threw: ") + e.what()});
+  } catch (...) {
+    snapshot_failed({ErrorCode::failed, "snapshot_policy threw an unknown exception"});
+  }
+  return false;
+}
+
+void Snapshotter::save_snapshot() {
+  LogBase base = raft.base_at(applier.position());
+  base.time = state.log_time();
+  auto source = call_machine<std::unique_ptr<SnapshotSource>>([&] {
+    machine.use_format_level(base.configuration->format_level);
+    return machine.snapshot();
+  });
+  if (!source) {
+    if (source.error().code == ErrorCode::unsupported) shelf.set_unsupported();
+    return snapshot_failed(source.error());
+  }
+  const auto abandoned = std::make_shared<bool>(false);
+  auto read = [taken = std::move(*source), abandoned](std::size_t max_bytes, Completion<Bytes> done) {
+    if (*abandoned) return done(fail(ErrorCode::stopping, "a snapshot from the leader is needed instead"));
+    taken->read(max_bytes, std::move(done));
+  };
+  abandoned_ = abandoned;
+  digests.note_own(base.position.index);
+  room_maker.prepare_save();
+  room_maker.set_space_aside();
+  shelf.save(SnapshotShelf::Origin::machine, std::move(base), std::move(read),
+             [this, abandoned, covered = state.log_bytes()](Result<SnapshotInfo> saved) {
+               if (saved) {
+                 state.snapshot_covers(covered);
+                 node.guard([&] { snapshot_saved(*saved); });
+               } else if (saved.error().code == ErrorCode::overloaded) {
+                 next_try_ = did_not_fit(saved.error(), true);
+               } else if (*abandoned) {
+                 room.failed_otherwise();
+               } else {
+                 snapshot_failed(saved.error());
+               }
+             });
+}
+
+void Snapshotter::abandon_save() {
+  if (shelf.is_saving()) *abandoned_ = true;
+}
+
+void Snapshotter::snapshot_saved(const SnapshotInfo& saved) {
+  shelf.add(saved);
+  room_maker.saved();
+  node.record(SnapshotSaved{saved.base.position.index, saved.bytes});
+  shelf.drop_old();
+}
+
+void Snapshotter::snapshot_failed(const Error& why) {
+  next_try_ = node.now() + 10 * raft.options().election_timeout;
+  room.failed_otherwise();
+  if (why.code != ErrorCode::unsupported) node.record(SnapshotFailed{why});
+  end_all(why);
+  node.wake();
+}
+
+// Returns when to try again. Attempts that fail early cost little, and notice soon that there is space again.
+Instant Snapshotter::did_not_fit(const Error& why, bool is_own) {
+  const Instant now = node.now();
+  node.wake();
+  if (!room.did_not_fit(is_own)) return now;
+  const Duration timeout = raft.options().election_timeout;
+  if (now >= next_space_report_) {
+    next_space_report_ = now + 10 * timeout;
+    node.record(SnapshotFailed{why});
+  }
+  end_all(why);
+  return now + std::clamp(4 * room.time_saving(now), timeout, 10 * timeout);
+}
+
+bool Snapshotter::removal_failed(Index index, const Error& why) {
+  if (index != applier.position() || callers_.empty()) return false;
+  snapshot_failed(why);
+  return true;
+}
+
+void Snapshotter::take(Completion<Index> done) {
+  std::optional<Error> refused;
+  if (!node.runs()) {
+    refused = node.failed_error();
+  } else if (state.is_broken()) {
+    refused = state.why_stopped();
+  } else if (!shelf.is_supported()) {
+    refused = Error{ErrorCode::unsupported, "this node has no snapshot store, or its state machine has no snapshots"};
+  }
+  node.wake();
+  if (refused) return node.refuse(std::move(done), std::move(*refused));
+  callers_.push_back({applier.applied(), std::move(done)});
+}
+
+// A snapshot that was being saved when somebody asked for one may be too old.
+void Snapshotter::answer_callers() {
+  if (shelf.stored().empty()) return;
+  std::erase_if(callers_, [this](Caller& caller) {
+    if (caller.wanted > shelf.newest()) return false;
+    node.completions().add<Index>(std::move(caller.done), shelf.newest());
+    return true;
+  });
+}
+
+void Snapshotter::end_all(const Error& why) {
+  for (Caller& caller : std::exchange(callers_, {}))
+    node.completions().add<Index>(std::move(caller.done), std::unexpected(why));
+}
+
+}  // namespace keel

@@ -1,0 +1,79 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "node/machine/applier.hpp"
+#include "node/machine/digester.hpp"
+#include "node/machine/machine_state.hpp"
+#include "node/repair/log_repair.hpp"
+#include "node/runtime.hpp"
+#include "node/snapshot/restorer.hpp"
+#include "node/snapshot/room_maker.hpp"
+#include "node/snapshot/snapshot_digests.hpp"
+#include "node/snapshot/snapshot_shelf.hpp"
+#include "node/snapshot/snapshot_space.hpp"
+
+namespace keel {
+
+struct SnapshotterNeeds {
+  Runtime& node;
+  const LogStore& log;
+  StateMachine& machine;
+  SnapshotStore* store;
+  const Applier& applier;
+  const MachineDigester& digester;
+  SnapshotSpace& room;
+  MachineState& state;
+  SnapshotShelf& shelf;
+  SnapshotDigests& digests;
+  LogRepair& repair;
+  const Restorer& restorer;
+  RoomMaker& room_maker;
+  const Raft& raft = node.raft();
+  const NodeOptions& options = node.options();
+};
+
+// Decides when the node takes a snapshot of its state machine, and saves it.
+class Snapshotter : private SnapshotterNeeds {
+ public:
+  explicit Snapshotter(const SnapshotterNeeds& needs) : SnapshotterNeeds(needs) {}
+
+  void run();
+  [[nodiscard]] std::optional<Instant> next_deadline() const { return room_maker.next_deadline(); }
+
+  // For Node::take_snapshot.
+  void take(Completion<Index> done);
+  void end_all(const Error& why);
+  // A peer needs a snapshot at this entry or later.
+  void want(Index index) { wanted_ = index; }
+  // A skipped command is dropped from the log as soon as possible: a member that got it before the decision to skip it would crash.
+  void command_skipped(Index index) { skipped_in_log_ = index; }
+  // The store is needed for a snapshot from the leader.
+  void abandon_save();
+  [[nodiscard]] Instant did_not_fit(const Error& why, bool is_own);
+  // The store still has a snapshot at this index, so no other can be saved there. Returns whether that fails any callers.
+  bool removal_failed(Index index, const Error& why);
+
+ private:
+  struct Caller {
+    Index wanted;  // waits for a snapshot that includes this entry
+    Completion<Index> done;
+  };
+
+  bool needs_snapshot();
+  void save_snapshot();
+  void snapshot_saved(const SnapshotInfo& saved);
+  void snapshot_failed(const Error& why);
+  void answer_callers();
+
+  std::vector<Caller> callers_;
+  std::shared_ptr<bool> abandoned_;  // shared with the source of the latest save
+  Index wanted_;
+  std::optional<Index> skipped_in_log_;  // the latest skipped command, until a snapshot has replaced it
+  Instant next_try_{};                   // after a failure
+  Instant next_space_report_{};
+};
+
+}  // namespace keel

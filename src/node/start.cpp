@@ -1,0 +1,283 @@
+// Opens the stores, decides whether the node can run with what they hold, and starts it.
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "keel/wire/frame.hpp"
+#include "node/impl.hpp"
+#include "node/repair/repair.hpp"
+
+namespace keel {
+namespace {
+
+// Makes the seed different at each start, even if the caller's is not. Numbers drawn from it distinguish replies to
+// this start's requests from replies to those of earlier starts. The count of starts is not enough, since it begins
+// again in an empty directory.
+Seed seed_of_start(const RaftOptions& options, const Notes& notes, const Executor& executor) {
+  const auto count = [](auto moment) { return static_cast<std::uint64_t>(moment.time_since_epoch().count()); };
+  std::uint64_t seed = options.seed.drawn;
+  for (const std::uint64_t part :
+       {options.id.value(), std::uint64_t{notes.starts}, count(executor.now()), count(executor.wall_now())}) {
+    seed = Random(seed ^ part).next();
+  }
+  return seed;
+}
+
+Result<void> validate(const NodeOptions& options) {
+  const auto at_least_one = [](const char* field, std::size_t value) -> Result<void> {
+    if (value > 0) return {};
+    return fail(ErrorCode::invalid, fmt::format("{} is 0; it must be 1 or more", field));
+  };
+  const auto at_most = [](const char* field, std::size_t value, std::size_t most) -> Result<void> {
+    if (value <= most) return {};
+    return fail(ErrorCode::invalid, fmt::format("{} is {}; it must be {} or less", field, value, most));
+  };
+  for (const auto& good :
+       {at_least_one("max_waiting_commands", options.max_waiting_commands),
+        at_least_one("max_forwarded_bytes", options.max_forwarded_bytes),
+        at_least_one("max_waiting_reads", options.max_waiting_reads),
+        at_least_one("max_apply_bytes", options.max_apply_bytes),
+        at_least_one("max_apply_entries", options.max_apply_entries),
+        at_most("raft.max_entry_bytes", options.raft.max_entry_bytes, wire::max_payload_bytes),
+        at_most("raft.max_append_bytes", options.raft.max_append_bytes, wire::max_payload_bytes / 2)}) {
+    if (!good) return good;
+  }
+  return {};
+}
+
+// A voter is bootstrapped exactly once, and never runs without its log afterwards.
+Result<void> check_bootstrap(bool first, const FoundLog& found) {
+  if (found.damage) return first ? Result<void>(std::unexpected(*found.damage)) : Result<void>();
+  const Recovered& recovered = found.recovered;
+  const bool empty = recovered.last == Index(0);
+  const bool voted = recovered.hard_state.term > Term(1) || recovered.hard_state.vote != nobody;
+  if (first && (!empty || voted)) {
+    return fail(ErrorCode::exists,
+                fmt::format("this log already has {}: bootstrap a node only once; start it without bootstrapping, "
+                            "or give it an empty data directory",
+                            empty ? "a vote" : "entries"));
+  }
+  if (empty && !recovered.notes.empty()) {
+    return fail(
+        ErrorCode::corrupt,
+        "the log is missing, but this node has been a member of its cluster: restore the log; a node without its "
+        "log must not vote (docs/operating.md)");
+  }
+  if (!first && empty) {
+    return fail(ErrorCode::not_found,
+                "the log is empty: this node has not been bootstrapped and belongs to no cluster yet");
+  }
+  return {};
+}
+
+// Reads the node's notes about itself and its peers. They may only be missing if its very first start ended before they
+// were written.
+Result<Notes> read_notes(const NodeOptions& options, const Recovered& recovered) {
+  const bool first_start = recovered.last <= Index(1) && recovered.hard_state.vote == nobody;
+  if (recovered.notes.empty() && first_start) return Notes{};
+  if (recovered.notes.empty()) {
+    return fail(ErrorCode::corrupt,
+                "the log store returned a log but not this node's notes (WriteBatch::notes), and must keep "
+                "both; treat this node's data as lost (docs/operating.md)");
+  }
+  auto notes = decode_notes(recovered.notes);
+  if (notes && notes->outdated) {
+    return fail(
+        ErrorCode::wrong_incarnation,
+        "this is an older copy of the node's data directory: its later votes and acknowledged entries are missing; see "
+        "'A node that lost its directory' in docs/operating.md");
+  }
+  if (notes) {
+    for (const NodeId peer : options.forget)
+      notes->peers.erase(peer);
+  }
+  return notes;
+}
+
+// Calls one of the pilot's parts during the start. An exception makes the start fail.
+template <class T, class Call>
+Result<T> call_part(std::string_view part, std::string_view when, Call call) {
+  try {
+    return call();
+  } catch (const std::exception& e) {
+    return fail(ErrorCode::failed, fmt::format("{} threw {}: {}", part, when, e.what()));
+  } catch (...) {
+    return fail(ErrorCode::failed, fmt::format("{} threw {}", part, when));
+  }
+}
+
+Result<std::uint32_t> version_of(const StateMachine& machine) {
+  auto version = call_part<std::uint32_t>("the state machine", "when asked for its version",
+                                          [&] { return machine.machine_version(); });
+  if (version == 0u) return fail(ErrorCode::invalid, "the state machine's machine_version is 0; it must be 1 or more");
+  return version;
+}
+
+// Whether the last entry that the state machine has applied fits the log.
+Result<void> check_applied(Index applied, const Recovered& log) {
+  const Index end = std::max(log.last, log.acknowledged.index);
+  if (applied > end && !log.doubt) {
+    return fail(ErrorCode::invalid,
+                fmt::format("the state machine has applied entry {} but the log ends at entry {}: they do not belong "
+                            "together, or the log was lost; start with the log that this state was built from, or with "
+                            "an empty state machine",
+                            applied.value(), end.value()));
+  }
+  return {};
+}
+
+Result<FoundSnapshots> open_snapshots(SnapshotStore* store) {
+  if (store == nullptr) return {};
+  return call_part<FoundSnapshots>("the snapshot store", "when opened", [&] { return store->open(); });
+}
+
+// Removes those that this log does not continue from: they belong to a log that was replaced, or were never installed.
+std::vector<Index> take_useless(std::vector<SnapshotInfo>& snapshots, const Log& log) {
+  std::vector<Index> useless;
+  std::erase_if(snapshots, [&](const SnapshotInfo& each) {
+    if (!log.has(each.base.position)) useless.push_back(each.base.position.index);
+    return !log.has(each.base.position);
+  });
+  return useless;
+}
+
+// Why the state machine's state cannot be restored; nothing if it can.
+std::optional<Error> check_restorable(Index applied, Index base, const FoundSnapshots& found) {
+  if (applied >= base || base <= Index(1) || !found.snapshots.empty()) return std::nullopt;
+  return Error{ErrorCode::compacted,
+               fmt::format("the state machine has applied entry {} but the log starts after entry {}, and there is no "
+                           "snapshot of the entries before{}{}",
+                           applied.value(), base.value(), found.damaged.empty() ? "" : ": ",
+                           found.damaged.empty() ? "" : found.damaged.back())};
+}
+
+Result<Raft> make_raft(const RaftOptions& options, const Genesis* genesis, bool joins, const FoundLog& found,
+                       Instant now) {
+  if (genesis != nullptr) return joins ? Raft::join(options, *genesis, now) : Raft::bootstrap(options, *genesis, now);
+  auto raft = Raft::make(options, found.recovered, now);
+  if (!raft) return raft;
+  if (found.new_base) raft->install(*found.new_base);
+  if (raft->genesis() == nullptr) {
+    return std::unexpected(lost_for_good({ErrorCode::corrupt, "the log does not start with a cluster's first entry"}));
+  }
+  return raft;
+}
+
+}  // namespace
+
+Result<std::unique_ptr<Node>> Node::start(const NodeOptions& options, Pilot pilot, Executor& executor) {
+  return open({}, options, pilot, executor);
+}
+
+Result<std::unique_ptr<Node>> Node::bootstrap(const Genesis& genesis, const NodeOptions& options, Pilot pilot,
+                                              Executor& executor) {
+  return open({&genesis}, options, pilot, executor);
+}
+
+Result<std::unique_ptr<Node>> Node::join(const Genesis& genesis, const NodeOptions& options, Pilot pilot,
+                                         Executor& executor) {
+  return open({&genesis, true}, options, pilot, executor);
+}
+
+Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& options, Pilot pilot,
+                                         Executor& executor) {
+  if (auto good = validate(options); !good) return std::unexpected(good.error());
+  auto found = call_part<FoundLog>("the log store", "when opened", [&] { return open_log(pilot.log); });
+  if (!found) return std::unexpected(found.error());
+
+  const auto refuse = [&](const Error& why) -> Result<std::unique_ptr<Node>> {
+    pilot.log.close();
+    if (pilot.snapshots != nullptr) pilot.snapshots->close();
+    return std::unexpected(why);
+  };
+  if (auto good = check_bootstrap(first.genesis != nullptr, *found); !good) return refuse(good.error());
+  auto notes = read_notes(options, found->recovered);
+  if (!notes) return refuse(notes.error());
+  if (options.start == Start::new_cluster && notes->acknowledged == unknown_end) {  // the operator overrules the wait
+    notes->joining = false;
+    notes->acknowledged = {};
+  }
+  auto snapshots = open_snapshots(pilot.snapshots);
+  if (!snapshots) return refuse(snapshots.error());
+  if (auto left = give_up_damaged(*found, snapshots->snapshots, *notes); !left) return refuse(left.error());
+  const auto applied = call_part<Index>("the state machine", "when asked for its last applied entry",
+                                        [&] { return pilot.machine.applied(); });
+  if (!applied) return refuse(applied.error());
+  if (auto good = recall_pledges(*found, *notes, options.raft.id, *applied); !good) return refuse(good.error());
+  LogPosition& acknowledged = found->recovered.acknowledged;
+
+  const std::vector<Index> damaged = pilot.log.can_replace() ? take_replaceable(*found) : std::vector<Index>();
+
+  NodeOptions own = options;
+  if (pilot.gate != nullptr) own.raft.peers_hold_appends = true;
+  own.raft.seed = seed_of_start(options.raft, *notes, executor);
+  auto raft = make_raft(own.raft, first.genesis, first.joins, *found, executor.now());
+  if (!raft) return refuse(raft.error());
+  if (auto good = check_own_format(*raft->configurations().current(), options); !good) return refuse(good.error());
+  const auto version = version_of(pilot.machine);
+  if (!version) return refuse(version.error());
+  if (auto good = check_own_version(*raft->configurations().current(), *version); !good) return refuse(good.error());
+  if (first.joins) notes->joining = true;
+  if (first.joins) acknowledged = unknown_end;
+  if (raft->lacks_entries()) notes->acknowledged = acknowledged;
+  const Payload first_entry = encode(*raft->genesis());
+  notes->genesis.assign(reinterpret_cast<const char*>(first_entry.bytes().data()), first_entry.size());
+  notes->pledges = pledges_of(*raft, notes->pledges, !notes->peers.empty());
+  raft->limit_promises(
+      notes->pledges.longest_promise.value_or(Duration()));  // nothing is sent before the notes are durable
+  if (auto good = check_applied(*applied, found->recovered); !good) return refuse(good.error());
+  const std::vector<Index> useless = take_useless(snapshots->snapshots, raft->log());
+  const std::optional<Error> lost_state = check_restorable(*applied, raft->log().base().index, *snapshots);
+  if (lost_state && (is_alone(*raft) || pilot.snapshots == nullptr)) return refuse(lost_for_good(*lost_state));
+
+  auto impl = std::make_shared<Impl>(
+      std::move(own), pilot, executor, std::move(*raft),
+      FoundAtStart{.notes = std::move(*notes),
+                   .snapshots = std::move(snapshots->snapshots),
+                   .applied = *applied,
+                   .log_time = found->new_base ? found->new_base->time : found->recovered.base.time,
+                   .machine_version = *version});
+  Jobs& jobs = impl->jobs();
+  if (jobs.shelf.newest() > *applied) jobs.restorer.install(jobs.shelf.stored().back());
+  std::unique_ptr<Node> node(new Node(std::move(impl)));
+  const auto begun =
+      call_part<void>("the log store, the gate or the transport", "when the node started", [&]() -> Result<void> {
+        if (auto opened = jobs.gate.start(jobs.exchange, jobs.shelf.newest()); !opened) return opened;
+        node->impl_->begin();
+        if (found->recovered.torn_tail) node->impl_->record(LogTailCut{*found->recovered.torn_tail});
+        jobs.repair.start(damaged, found->damage ? found->damage : found->corrected);
+        if (lost_state) jobs.restorer.lose_state(*lost_state);
+        for (std::string& what : snapshots->damaged)
+          node->impl_->record(SnapshotFailed{{ErrorCode::corrupt, std::move(what)}});
+        for (const Index index : useless)
+          jobs.shelf.drop(index);
+        pilot.transport.attach(options.raft.group, *node);
+        return {};
+      });
+  if (!begun) return std::unexpected(begun.error());
+  return node;
+}
+
+Node::Impl::Impl(NodeOptions options, Pilot pilot, Executor& executor, Raft raft, FoundAtStart found)
+    : Runtime(std::move(options), executor, std::move(raft)), jobs_(*this, pilot, std::move(found)) {}
+
+void Node::Impl::begin() {
+  if (jobs_.pilot.observer != nullptr) events().add(*jobs_.pilot.observer);
+  raft().want_events(events().wanted() | handled_events);
+  const Log& log = raft().log();
+  record(NodeStarted{raft().term(), log.last().index});
+  jobs_.state.start();
+  jobs_.output.follow_settings();
+  jobs_.standing.start();
+  jobs_.membership.start();
+  jobs_.clock.start(jobs_.pilot.log, {log.first(), log.stable()}, jobs_.state.log_time(), alive());
+  // Start writing a new log's first entry before any message can ask this node for a vote or an acknowledgement.
+  if (log.stable() == Index(0)) guard([this] { do_work(); });
+  jobs_.founding.recall(jobs_.shelf.newest());
+  jobs_.scrubber.start();
+  jobs_.identity.introduce();
+  wake();
+}
+
+}  // namespace keel

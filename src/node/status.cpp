@@ -1,0 +1,70 @@
+#include "node/impl.hpp"
+#include "node/members/redundancy.hpp"
+
+namespace keel {
+namespace {
+
+// Begins with the test that every command passes.
+std::optional<Error> why_not_ready(Jobs& jobs) {
+  auto refused = jobs.submitter.check({}, {});
+  return refused && refused->code != ErrorCode::overloaded ? refused : jobs.health.why_not_ready();
+}
+
+void add_members(NodeStatus& status, const Raft& raft) {
+  status.members = raft.configurations().current();
+  status.members_index = raft.configurations().changed_at();
+  status.is_member = raft.is_member();
+  if (const Member* leader = status.members->find(status.raft.leader)) {
+    status.leader_address = leader->address;
+    status.leader_data = leader->data;
+  }
+}
+
+void add_snapshots(NodeStatus& status, const Jobs& jobs) {
+  status.snapshot = jobs.shelf.newest();
+  if (!jobs.shelf.stored().empty()) status.snapshot_bytes = jobs.shelf.stored().back().bytes;
+  status.saving_snapshot = jobs.shelf.is_saving();
+  status.restoring = !jobs.restorer.has_state();
+  if (const SnapshotTransfer* transfer = jobs.receiver.transfer()) {
+    status.snapshot_bytes_wanted = transfer->offer.bytes;
+    status.snapshot_bytes_received = transfer->offset;
+  }
+}
+
+}  // namespace
+
+std::string_view to_string(NodeState state) {
+  constexpr std::array<std::string_view, 4> names = {"running", "failed", "stopping", "stopped"};
+  return names[static_cast<std::size_t>(state)];
+}
+
+NodeStatus Node::Impl::status() {
+  NodeStatus status;
+  status.state = state();
+  status.failure = failure() ? failure() : jobs_.state.failure();
+  status.raft = raft().status();
+  add_members(status, raft());
+  add_snapshots(status, jobs_);
+  status.log = runs() || state() == NodeState::failed ? jobs_.pilot.log.stats() : stats_at_stop_;
+  status.peers_met = jobs_.identity.peers_met();
+  if (raft().role() == RoleName::leader) status.peer_fitness = jobs_.hand_over.peer_fitness();
+  status.commit_times = jobs_.output.commit_times();
+  status.commands_waiting = jobs_.submitter.waiting();
+  status.reads_waiting = jobs_.reader.waiting();
+  status.events = events().last_number();
+  status.rejected = events().rejected();
+  for (const std::uint64_t count : status.rejected)
+    status.rejected_messages += count;
+  status.caught_exceptions = completions().caught() + events().caught() + jobs_.outbox.caught() + caught_at_stop_;
+  status.not_ready = why_not_ready(jobs_);
+  if (runs() && status.raft.ready) status.redundancy = redundancy_of(raft(), status.peer_fitness, !status.not_ready);
+  const Notes& notes = jobs_.notebook.notes();
+  status.directory = notes.incarnation;
+  status.is_joining = notes.joining;
+  status.differs_at = notes.differs_at;
+  status.check = jobs_.checker.latest();
+  status.machine_version = jobs_.versions.own();
+  return status;
+}
+
+}  // namespace keel

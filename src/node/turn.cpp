@@ -1,0 +1,65 @@
+#include "node/impl.hpp"
+
+namespace keel {
+
+void Node::Impl::wake() {
+  if (pump_posted_ || in_turn_ || state() == NodeState::stopped) return;
+  pump_posted_ = true;
+  executor().post([this, weak = alive()] {
+    const auto self = weak.lock();
+    if (self == nullptr) return;
+    pump_posted_ = false;
+    pump();
+  });
+}
+
+// Commands submitted from inside completions are handled in a second turn at once. They are sent together with the
+// commit notices of the first: one write per peer instead of two.
+void Node::Impl::pump() {
+  if (state() == NodeState::stopped) return;
+  run_turn();
+  if (runs() && raft().has_output()) run_turn();
+  guard([this] { jobs_.outbox.flush(); });
+  forget_time();
+  if (!completions().empty() || !events().empty() || (runs() && jobs_.have_more())) wake();
+  arm_timer();
+}
+
+void Node::Impl::run_turn() {
+  in_turn_ = true;
+  guard([this] { do_work(); });
+  in_turn_ = false;
+  jobs_.end_turn();
+  events().deliver();
+  completions().run();
+  guard([this] { jobs_.restorer.restore_if_due(); });
+}
+
+void Node::Impl::do_work() {
+  forget_time();
+  update_time();  // again: time may have passed since the first input
+  jobs_.outbox.release();
+  jobs_.messenger.send_queued();
+  if (!runs()) return;
+  jobs_.reader.ask_raft();
+  do {
+    jobs_.output.carry_out();
+    if (runs()) jobs_.machine_feed.apply();
+  } while (runs() && raft().has_output());
+  jobs_.run();
+}
+
+// One timer for the earliest deadline. One that is armed too early is kept: it finds nothing to do and arms the next.
+void Node::Impl::arm_timer() {
+  if (!runs()) return;
+  const std::optional<Instant> next = earliest(raft().next_deadline(), jobs_.next_deadline());
+  if (!next || (timer_ != TimerId() && timer_at_ <= *next)) return;
+  cancel_timer();
+  timer_at_ = *next;
+  timer_ = executor().at(*next, while_running([this] {
+    timer_ = TimerId();
+    pump();
+  }));
+}
+
+}  // namespace keel
