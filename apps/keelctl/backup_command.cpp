@@ -160,14 +160,24 @@ class KeelkvSource final : public keel::BackupSource {
   bool is_connected_ = false;
 };
 
-// Best a follower that is ready, which spares the leader. For a local backup, the node that has applied most.
+bool was_outvoted(const keel::NodeReport& node) {
+  const auto own = std::ranges::find(node.members, node.id, &keel::MemberReport::id);
+  return own != node.members.end() && own->verdict == "differs";
+}
+
+// Best a follower that is ready, which spares the leader. For a local backup, the node that has applied most. Above all one whose
+// state is not in doubt.
 std::size_t choose_node(const AdminNodes& nodes, bool local) {
-  if (nodes.size() == 1) return 0;
   const auto reports = nodes.reports();
   const auto best = std::ranges::max_element(reports, {}, [local](const Result<keel::NodeReport>& node) {
-    if (!node) return std::tuple(false, std::uint64_t{0}, false, false);
-    return std::tuple(true, local ? node->applied : 0, node->ready, node->role != "leader");
+    if (!node) return std::tuple(false, false, std::uint64_t{0}, false, false);
+    return std::tuple(true, !was_outvoted(*node), local ? node->applied : 0, node->ready, node->role != "leader");
   });
+  if (*best && was_outvoted(**best)) {
+    say(fmt::format(
+        "warning: the state of node {} differed from the majority's at the latest check; back up another node",
+        (*best)->id));
+  }
   return static_cast<std::size_t>(best - reports.begin());
 }
 

@@ -1,6 +1,7 @@
 #include "keelctl/fencing_flags.hpp"
 
 #include <cstdint>
+#include <limits>
 
 #include <fmt/format.h>
 
@@ -13,7 +14,7 @@ void add_fencing_flags(CLI::App& command, keel::FencingOptions& fencing) {
       .add_option_function<std::uint64_t>(
           "--above", [&fencing](std::uint64_t index) { fencing.above = keel::Index(index); },
           "If another cluster was restored or recovered since this data was saved: any index of that cluster")
-      ->check(CLI::PositiveNumber)
+      ->check(CLI::Range(std::int64_t{1}, std::numeric_limits<std::int64_t>::max()))
       ->option_text("INDEX");
   command.add_flag("--keep-position", fencing.keep_position,
                    "Continue with the old index and term, so that fencing tokens are given out again");

@@ -60,10 +60,10 @@ void explain_difference(const std::vector<Verdict>& verdicts, std::uint64_t inde
         "to rebuild node {}: stop it, move its data directory and its database aside, and let it join again", each.id));
   }
   if (is_named) return;
-  say(
-      fmt::format("the states differ at entry {}, and none has a majority: find out which is right. To rebuild another "
-                  "node: stop it, move its data directory and its database aside, and let it join again",
-                  index));
+  say(fmt::format(
+      "the states differ at entry {}, and none has a majority: choose the one to keep, back up that node, and restore "
+      "the cluster from it (docs/state-machines.md)",
+      index));
 }
 
 keel::Error incomplete_check(const std::vector<Verdict>& verdicts) {
@@ -71,10 +71,12 @@ keel::Error incomplete_check(const std::vector<Verdict>& verdicts) {
   for (const Verdict& each : verdicts) {
     if (each.verdict != "agrees") unknown.push_back(each.id);
   }
-  return {keel::ErrorCode::timed_out,
-          fmt::format("not compared: node {}. It may be down, lag, need a longer --timeout, or compute its digest in "
-                      "another way",
-                      fmt::join(unknown, ", "))};
+  return {
+      keel::ErrorCode::timed_out,
+      fmt::format(
+          "not compared: node {}. It may be down, lag, need a longer --timeout, have neither a digest nor snapshots, "
+          "or compute its digest in another way",
+          fmt::join(unknown, ", "))};
 }
 
 int verify_states(const VerifyFlags& flags) {

@@ -50,8 +50,10 @@ void Inbox::dispatch(PeerMessage& message, const Route* route) {
   const Incarnation directory = message.sender.incarnation;
   if (auto* protocol = std::get_if<Message>(&message.body)) {
     if (protocol->from != from) return node.reject(from, name_of(protocol->body), RejectReason::malformed);
-    if (const auto commit = commit_of_leader(message); commit && protocol->term >= raft.term())
+    if (const auto commit = commit_of_leader(message); commit && protocol->term >= raft.term()) {
       catch_up.leader_committed(*commit, std::holds_alternative<AppendRequest>(protocol->body), raft.now());
+      checker.heard_leader();
+    }
     receive_raft_message(std::move(*protocol), route);
   } else if (auto* request = std::get_if<ForwardRequest>(&message.body)) {
     forward_server.handle_request(from, std::move(*request), route);

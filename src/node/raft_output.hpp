@@ -2,7 +2,6 @@
 
 #include <vector>
 
-#include "node/clock_watch.hpp"
 #include "node/commands/commit_times.hpp"
 #include "node/commands/reader.hpp"
 #include "node/commands/submitter.hpp"
@@ -14,6 +13,7 @@
 #include "node/machine/applier.hpp"
 #include "node/machine/machine_feed.hpp"
 #include "node/members/change_forwarder.hpp"
+#include "node/members/clock_watch.hpp"
 #include "node/members/hand_over.hpp"
 #include "node/members/health.hpp"
 #include "node/members/membership.hpp"

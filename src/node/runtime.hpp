@@ -38,6 +38,10 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
   [[nodiscard]] const NodeOptions& options() const { return options_; }
   [[nodiscard]] Executor& executor() const { return executor_; }
   [[nodiscard]] Instant now() const { return executor_.now(); }
+  // As a deadline: a moment that had passed when this turn began needs no other turn.
+  [[nodiscard]] std::optional<Instant> if_ahead(Instant when) const {
+    return when > raft_.now() ? std::optional(when) : std::nullopt;
+  }
   [[nodiscard]] Raft& raft() { return raft_; }
   [[nodiscard]] ClusterId cluster() const { return cluster_; }
   // This node may have led this term, or an earlier one, before it was restarted.

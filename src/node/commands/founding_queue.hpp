@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -14,6 +15,9 @@ class FoundingQueue {
   [[nodiscard]] bool empty() const { return waiting_.empty(); }
   [[nodiscard]] bool accepts() const { return !is_releasing_ && waiting_.size() < max_commands && bytes_ < max_bytes; }
   [[nodiscard]] bool is_late(Instant now) const { return now >= deadline_; }
+  [[nodiscard]] std::optional<Instant> next_deadline() const {
+    return empty() ? std::nullopt : std::optional(deadline_);
+  }
 
   // `resume` submits the command again. The first deadline counts for all.
   void add(Instant deadline, std::size_t bytes, Task resume) {

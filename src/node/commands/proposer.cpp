@@ -53,4 +53,6 @@ void Proposer::run() {
     founding_queue_.release();
 }
 
+std::optional<Instant> Proposer::next_deadline() const { return founding_queue_.next_deadline(); }
+
 }  // namespace keel

@@ -147,6 +147,17 @@ void DataGate::run() {
   user_gate->log_starts_at(log_start_);
 }
 
+std::optional<Instant> DataGate::next_deadline() const {
+  if (user_gate == nullptr) return std::nullopt;
+  std::optional<Instant> next = census_.next_announcement();
+  for (const auto& [position, each] : missing_) {
+    if (!each.asked) next = earliest(next, each.next_try);
+  }
+  for (const auto& [number, proposal] : proposals_)
+    next = earliest(next, proposal.deadline);
+  return next;
+}
+
 // Often enough for a member that has just started to know of the gate before it can be elected.
 void DataGate::announce_gate() {
   if (!census_.take_announcement(node.now(), raft.options().election_timeout / 2)) return;
@@ -170,16 +181,8 @@ std::optional<Error> DataGate::check_command(EntryKind kind) const {
 
 void DataGate::end_late_calls(Instant now) {
   std::vector<std::uint64_t> late;
-  due_.reset();
-  const auto look_at = [&](Instant deadline) {
-    if (deadline > now) due_ = earliest(due_, deadline);
-    return deadline <= now;
-  };
-  for (const auto& [position, each] : missing_) {
-    if (!each.asked) look_at(each.next_try);
-  }
   for (const auto& [number, proposal] : proposals_) {
-    if (look_at(proposal.deadline)) late.push_back(number);
+    if (proposal.deadline <= now) late.push_back(number);
   }
   for (const std::uint64_t number : late)
     end_proposal(number, fail(ErrorCode::timed_out, "it did not arrive in time"));

@@ -37,7 +37,7 @@ class DataGate : private DataGateNeeds {
   // Call this before the first turn, with the index of the newest snapshot.
   [[nodiscard]] Result<void> start(GateHost& host, Index snapshot);
   void run();
-  [[nodiscard]] std::optional<Instant> next_deadline() const { return due_; }
+  [[nodiscard]] std::optional<Instant> next_deadline() const;
   void end_all(const Error& why);
 
   // For every message of a peer.
@@ -95,8 +95,7 @@ class DataGate : private DataGateNeeds {
   std::uint64_t last_number_ = 0;  // of a proposal
   Index next_to_check_;            // in the log that this node started with
   bool checking_ = false;
-  Index log_start_;             // as last told to the gate
-  std::optional<Instant> due_;  // when something here must be looked at again
+  Index log_start_;  // as last told to the gate
 };
 
 }  // namespace keel

@@ -40,6 +40,7 @@ class GateCensus {
     next_announcement_ = now + interval;
     return true;
   }
+  [[nodiscard]] Instant next_announcement() const { return next_announcement_; }
   void announce_soon() { next_announcement_ = {}; }
 
  private:

@@ -181,6 +181,10 @@ void Applier::fail_machine(Error error) {
   applying_ = false;
   if (stopped_) return;
   stopped_ = true;
+  if (commands_.size() > 1) {
+    error.message += fmt::format(" (at one of the entries {} to {})", commands_.front().index.value(),
+                                 commands_.back().index.value());
+  }
   sink_->machine_failed(commands_.empty() ? position_.next() : commands_.front().index, std::move(error));
 }
 

@@ -62,11 +62,11 @@ StateCheck CheckResults::judge(Index index, const Members& members) const {
   for (const Member& member : members.configuration.members) {
     const MachineFacts* facts = members.reports.of(member);
     MemberCheck& each = check.members.emplace_back(member.id);
-    each.is_stopped = facts != nullptr && facts->differs_at != Index();
+    each.is_stopped = facts != nullptr && facts->differs_at != Index() && facts->differs_at <= index;
     const DigestAt* digest = find(index, member);
     if (digest == nullptr || digest->method == MachineReport::no_digest) continue;
     // A state that is known to be wrong must not help to outvote another.
-    if (!each.is_stopped || facts->differs_at >= index) each.digest = StateDigest{digest->method, digest->value};
+    if (!each.is_stopped || facts->differs_at == index) each.digest = StateDigest{digest->method, digest->value};
   }
   const auto contradicts_any = [&](const MemberCheck& one) {
     return std::ranges::any_of(check.members,

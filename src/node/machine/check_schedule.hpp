@@ -23,8 +23,9 @@ class CheckSchedule {
     regular_ = std::max(regular_, after(now, interval_));
   }
   // Raft has refused a check, for example during a transfer of the leadership.
-  void retry_at(Instant when) { retry_at_ = when; }
-  [[nodiscard]] bool may_try(Instant now) const { return now >= retry_at_; }
+  void pause_until(Instant when) { retry_at_ = when; }
+  [[nodiscard]] Instant retry_at() const { return retry_at_; }
+  [[nodiscard]] Instant regular_at() const { return regular_; }
   // The last check that this node has appended in this term; 0: none.
   [[nodiscard]] Index appended_in(Term term) const { return appended_.term == term ? appended_.index : Index(); }
   [[nodiscard]] Instant appended_at() const { return appended_at_; }

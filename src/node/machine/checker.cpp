@@ -12,18 +12,28 @@ constexpr int campaign_delay = 3;   // election timeouts that a member which dif
 }  // namespace
 
 void Checker::run() {
-  if (state.differs() && raft.role() == RoleName::follower && raft.leader() != nobody)
+  // Only while a leader is heard: without one, this member's log may be the only one that can win.
+  if (std::exchange(has_heard_leader_, false) && state.differs() && raft.role() == RoleName::follower)
     raft.delay_campaign(node.now() + campaign_delay * raft.options().election_timeout);
   if (has_level_two(raft)) exchange_reports();
   if (!verifiers_.empty()) answer_verifiers();
   if (!node.runs() || !has_level_two(raft) || raft.role() != RoleName::leader || !needs_check()) return;
   const auto position = proposer.propose(EntryKind::check, Payload::with_size(0), {}, std::nullopt);
   if (position) return schedule_.appended(*position, node.now());
-  schedule_.retry_at(node.now() + raft.options().heartbeat_interval);
+  schedule_.pause_until(node.now() + raft.options().heartbeat_interval);
 }
 
 std::optional<Instant> Checker::next_deadline() const {
-  return earliest(has_level_two(raft) ? reports.next_deadline() : std::nullopt, verifiers_.next_deadline());
+  if (!has_level_two(raft)) return verifiers_.next_deadline();
+  std::optional<Instant> next = earliest(reports.next_deadline(), verifiers_.next_deadline());
+  if (raft.role() != RoleName::leader) return next;
+  for (const Instant moment : {schedule_.regular_at(), schedule_.retry_at(), patience_ends_at()})
+    next = earliest(next, node.if_ahead(moment));
+  return next;
+}
+
+Instant Checker::patience_ends_at() const {
+  return schedule_.appended_at() + check_patience * raft.options().election_timeout;
 }
 
 CheckResults::Members Checker::checked_members() const {
@@ -43,7 +53,16 @@ void Checker::exchange_reports() {
     node.record(difference);
     if (difference.member == options.raft.id && difference.stops) state.stop_as_different(difference.index);
   }
+  note_own_verdict();
   reports.publish(own_facts());
+}
+
+void Checker::note_own_verdict() {
+  const std::optional<StateCheck> check = latest();
+  if (!check) return;
+  const auto own = std::ranges::find(check->members, options.raft.id, &MemberCheck::id);
+  if (own != check->members.end() && own->verdict != CheckVerdict::unknown)
+    state.set_suspect(own->verdict == CheckVerdict::differs);
 }
 
 MachineFacts Checker::own_facts() const {
@@ -67,7 +86,7 @@ void Checker::handle_report(NodeId from, const Sender& sender, const MachineRepo
 }
 
 bool Checker::needs_check() {
-  if (!schedule_.may_try(node.now())) return false;
+  if (node.now() < schedule_.retry_at()) return false;
   const Index last = std::max(results_.newest(), schedule_.appended_in(raft.term()));
   const Configuration& configuration = *raft.configurations().current();
   const bool is_regular =
@@ -79,17 +98,14 @@ bool Checker::needs_check() {
   };
   if (!is_regular && std::ranges::none_of(configuration.members, asks)) return false;
   if (digester.is_busy() || space.free_bytes_for_commands() < options.min_free_bytes) return false;
-  const Duration patience = check_patience * raft.options().election_timeout;
   return last != schedule_.appended_in(raft.term()) || last == Index() ||
-         results_.is_settled(last, checked_members()) || node.now() >= schedule_.appended_at() + patience;
+         results_.is_settled(last, checked_members()) || node.now() >= patience_ends_at();
 }
 
 // Only the latest check is of interest. One from before this start is repeated if the others still have their digests.
 void Checker::check_state(Index index, std::uint32_t format_level) {
   const Index newest = results_.newest();
-  if (index < newest || (index <= node.last_index_at_start() && index != newest)) {
-    return state.passed_check(index);
-  }
+  if (index < newest || (index <= node.last_index_at_start() && index != newest)) return state.passed_check(index);
   if (digester.is_busy()) return digest_finished({.index = index});
   digester.begin(index, format_level, !shelf.is_saving());
   if (!digester.is_busy()) schedule_.finished(node.now(), digester.cost().total, digester.cost().blocking);

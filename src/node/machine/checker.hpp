@@ -51,6 +51,7 @@ class Checker : private CheckerNeeds {
   void run();
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   void handle_report(NodeId from, const Sender& sender, const MachineReport& report);
+  void heard_leader() { has_heard_leader_ = true; }
   // For Node::verify.
   void verify(Duration timeout, Completion<StateCheck> done);
   void end_all(const Error& why) { verifiers_.end_all(why, node.completions()); }
@@ -65,7 +66,9 @@ class Checker : private CheckerNeeds {
 
  private:
   [[nodiscard]] CheckResults::Members checked_members() const;
+  [[nodiscard]] Instant patience_ends_at() const;
   void exchange_reports();
+  void note_own_verdict();
   [[nodiscard]] MachineFacts own_facts() const;
   bool needs_check();
   void answer_verifiers();
@@ -76,6 +79,7 @@ class Checker : private CheckerNeeds {
   std::shared_ptr<const Configuration> reported_to_;  // whose members `reports` informs
   DigestAt own_digest_;                               // at the latest check that this node has digested
   Index last_skipped_;
+  bool has_heard_leader_ = false;  // in this turn
 };
 
 }  // namespace keel

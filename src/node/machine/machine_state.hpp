@@ -42,6 +42,9 @@ class MachineState : private MachineStateNeeds {
   void stop_as_failed(Index first, Error error);
   // `index`: the check that has shown the difference.
   void stop_as_different(Index index);
+  // The majority had another digest at the latest check. If that is a hash of snapshots, the states may still be equal.
+  [[nodiscard]] bool is_suspect() const { return is_suspect_; }
+  void set_suspect(bool is_suspect) { is_suspect_ = is_suspect; }
 
   // No snapshot here is intact, so the leader's is needed.
   [[nodiscard]] bool is_lost() const { return is_lost_; }
@@ -68,6 +71,7 @@ class MachineState : private MachineStateNeeds {
   Stopped stopped_;
   std::optional<Error> failure_;
   bool is_broken_ = false;
+  bool is_suspect_ = false;
   bool is_lost_ = false;
   Index restored_at_;
   Index reported_;

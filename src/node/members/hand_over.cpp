@@ -1,6 +1,9 @@
 #include "node/members/hand_over.hpp"
 
+#include <algorithm>
 #include <utility>
+
+#include <fmt/format.h>
 
 namespace keel {
 
@@ -12,22 +15,41 @@ void HandOver::transfer(NodeId target, Completion<void> done) {
                                     });
   }
   Result<void> begun = std::unexpected(Error{ErrorCode::stopping, "this node has failed"});
-  node.feed([&] {
-    if (target == nobody) target = raft.best_successor();
-    const bool is_alone = target == nobody && raft.role() == RoleName::leader;
-    begun = is_alone ? fail(ErrorCode::no_quorum, "no other member can lead now") : raft.transfer_leadership(target);
-  });
-  if (!begun) {
-    if (begun.error().code == ErrorCode::not_leader) begun.error() = node.not_leader_error();
-    node.completions().add<void>(std::move(done), std::move(begun));
-    return node.wake();
-  }
+  node.feed([&] { begun = begin_transfer(target); });
+  if (!begun)
+    return node.refuse(std::move(done),
+                       begun.error().code == ErrorCode::not_leader ? node.not_leader_error() : begun.error());
   transfers_.add(target, std::move(done));
+}
+
+// Chooses the target if that is `nobody`.
+Result<void> HandOver::begin_transfer(NodeId& target) {
+  if (raft.role() != RoleName::leader) return raft.transfer_leadership(target);
+  const auto is_broken = [this](NodeId id) {
+    const auto report = peer_fitness_.find(id);
+    return report != peer_fitness_.end() && report->second == Fitness::broken;
+  };
+  if (target == nobody) {
+    target = raft.best_successor();
+    if (is_broken(target)) target = fitter_peer(Fitness::broken, raft.status());
+    if (target == nobody) return fail(ErrorCode::no_quorum, "no other member can lead now");
+  }
+  if (!is_broken(target)) return raft.transfer_leadership(target);
+  return fail(
+      ErrorCode::invalid,
+      fmt::format("node {} could not serve as leader: its state differs or has failed, or its disk does not respond",
+                  target.value()));
 }
 
 void HandOver::run() {
   hand_over_if_unfit();
   transfers_.expire(node.now(), node.completions());
+}
+
+std::optional<Instant> HandOver::next_deadline() const {
+  if (raft.role() != RoleName::leader) return transfers_.next_deadline();
+  const Instant loaded_by = loading_since_ ? *loading_since_ + raft.options().election_timeout : Instant();
+  return earliest(transfers_.next_deadline(), node.if_ahead(std::max(next_hand_over_, loaded_by)));
 }
 
 void HandOver::became_leader() {

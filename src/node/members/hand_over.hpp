@@ -37,7 +37,7 @@ class HandOver : private HandOverNeeds {
   void transfer(NodeId target, Completion<void> done);
   void hand_over_at_once();
   void run();
-  [[nodiscard]] std::optional<Instant> next_deadline() const { return transfers_.next_deadline(); }
+  [[nodiscard]] std::optional<Instant> next_deadline() const;
   void end_all(const Error& why) { transfers_.end_all(why, node.completions()); }
   void follow_settings() { transfers_.set_patience(2 * raft.options().election_timeout); }
 
@@ -51,6 +51,7 @@ class HandOver : private HandOverNeeds {
   [[nodiscard]] const std::map<NodeId, Fitness>& peer_fitness() const { return peer_fitness_; }
 
  private:
+  [[nodiscard]] Result<void> begin_transfer(NodeId& target);
   void hand_over_if_unfit();
   [[nodiscard]] NodeId fitter_peer(Fitness own, const RaftStatus& status) const;
 

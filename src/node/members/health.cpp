@@ -16,7 +16,8 @@ Fitness Health::fitness() {
   if (!has_space) return Fitness::full;
   const bool lacks_snapshot = shelf.is_supported() && raft.log().base().index > Index(1) && !shelf.has_readable();
   const bool lacks_gate = gate.gated_voter() != nobody && raft.cluster().can_lead(options.raft.id);
-  return repair.unreadable_from() || lacks_snapshot || lacks_gate ? Fitness::damaged : Fitness::fit;
+  const bool is_poor_source = repair.unreadable_from() || state.is_suspect();  // for a peer that lags or joins
+  return is_poor_source || lacks_snapshot || lacks_gate ? Fitness::damaged : Fitness::fit;
 }
 
 // Why this node applies nothing for now, although it learns of commits; null if it does apply. Callers would wait for
@@ -24,8 +25,10 @@ Fitness Health::fitness() {
 const char* Health::why_not_applying() const {
   if (state.differs()) return "this node's state differs from the majority's, and must be rebuilt";
   if (state.is_broken()) return "this node's state machine has failed";
-  if (versions.held_at() != Index())
-    return "this node waits until a majority wants to skip the same entry, which needs format level 2";
+  if (versions.held_at() != Index()) {
+    return has_level_two(raft) ? "this node waits until a majority wants to skip the same entry"
+                               : "this node waits to skip an entry, which needs format level 2";
+  }
   if (raft.is_stalled()) return "this node's disk is not responding";
   if (space.drops_entries() && raft.role() != RoleName::leader) return "this node's log store is full";
   return nullptr;

@@ -57,6 +57,11 @@ void Membership::run() {
   }
 }
 
+std::optional<Instant> Membership::next_deadline() const {
+  if (former_members_.empty()) return std::nullopt;
+  return std::ranges::min_element(former_members_, {}, &FormerMember::until)->until;
+}
+
 // A new configuration is in force.
 void Membership::changed(const Configuration& configuration) {
   const Instant until = node.now() + farewell * raft.options().election_timeout;

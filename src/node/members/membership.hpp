@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <vector>
 
 #include "node/identity/founding.hpp"
@@ -34,6 +35,7 @@ class Membership : private MembershipNeeds {
   // Call this before the first turn.
   void start();
   void run();
+  [[nodiscard]] std::optional<Instant> next_deadline() const;
   void changed(const Configuration& configuration);
   // See NodeOptions::contacts.
   void set_contacts(std::vector<Member> members);

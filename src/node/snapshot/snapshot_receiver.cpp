@@ -39,7 +39,8 @@ void SnapshotReceiver::run() {
 }
 
 std::optional<Instant> SnapshotReceiver::next_deadline() const {
-  return arriving_ != nullptr && !arriving_->given_up ? arriving_->window.next_deadline() : std::nullopt;
+  if (arriving_ == nullptr) return node.if_ahead(next_question_);
+  return arriving_->given_up ? std::nullopt : arriving_->window.next_deadline();
 }
 
 // The log after the snapshot must be here.

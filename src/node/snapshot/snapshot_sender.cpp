@@ -29,6 +29,13 @@ void SnapshotSender::run() {
   answer_requests();
 }
 
+std::optional<Instant> SnapshotSender::next_deadline() const {
+  const auto* leader = std::get_if<Leader>(&raft.role_state());
+  const bool offers =
+      leader != nullptr && std::ranges::count(leader->peers, ReplicationState::snapshot, &Progress::state) > 0;
+  return earliest(requests_.next_deadline(), offers ? node.if_ahead(next_offer_) : std::nullopt);
+}
+
 void SnapshotSender::offer_snapshots() {
   const auto* leader = std::get_if<Leader>(&raft.role_state());
   const Instant now = node.now();

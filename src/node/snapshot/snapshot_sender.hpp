@@ -40,7 +40,7 @@ class SnapshotSender : private SnapshotSenderNeeds {
 
   void handle_request(NodeId from, const SnapshotRequest& request);
   void run();
-  [[nodiscard]] std::optional<Instant> next_deadline() const { return requests_.next_deadline(); }
+  [[nodiscard]] std::optional<Instant> next_deadline() const;
 
  private:
   void offer_snapshots();

@@ -180,4 +180,12 @@ void SnapshotShelf::retry_removal() {
   if (due != dropping_.end()) remove_from_store(due->first);
 }
 
+std::optional<Instant> SnapshotShelf::next_removal() const {
+  std::optional<Instant> next;
+  for (const auto& [index, due] : dropping_) {
+    if (due != Instant::max()) next = earliest(next, due);
+  }
+  return next;
+}
+
 }  // namespace keel

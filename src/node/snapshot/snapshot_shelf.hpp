@@ -90,6 +90,7 @@ class SnapshotShelf : private SnapshotShelfNeeds {
   void remove_from_store(Index index);
   [[nodiscard]] bool is_being_removed(Index index) const { return dropping_.contains(index); }
   void retry_removal();
+  [[nodiscard]] std::optional<Instant> next_removal() const;
 
  private:
   void read_failed(Index index, const Error& why);
@@ -101,7 +102,7 @@ class SnapshotShelf : private SnapshotShelfNeeds {
   std::set<Index> unreadable_;
   std::set<Index> unloadable_;
   std::set<Index> obsolete_;           // given up, and kept in the store until the state machine has their state
-  std::map<Index, Instant> dropping_;  // being removed from the store: when to try again to remove each
+  std::map<Index, Instant> dropping_;  // being removed from the store: when to try again; max() during a try
   std::optional<Origin> saving_;
   std::map<std::uint64_t, Completion<Bytes>> readers_;  // of `read_for_caller`, by number
   std::uint64_t last_reader_ = 0;

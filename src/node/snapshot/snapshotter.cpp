@@ -31,7 +31,22 @@ void Snapshotter::run() {
   room_maker.make_room_if_needed(node.now() >= next_try_);
   if (restorer.has_state() && !state.is_broken()) shelf.remove_obsolete(applier.applied());
   answer_callers();
+  if (!callers_.empty()) commit_applied();
   if (needs_snapshot()) save_snapshot();
+}
+
+std::optional<Instant> Snapshotter::next_deadline() const {
+  return earliest(earliest(room_maker.next_deadline(), shelf.next_removal()), node.if_ahead(next_try_));
+}
+
+// After a restart a durable machine has entries that Raft does not yet know to be committed, and no leader may come to say so.
+// The machine has applied only committed entries, so it is proof enough, unless this log has lost some.
+void Snapshotter::commit_applied() {
+  const Index index = applier.applied();
+  if (index <= raft.commit() || index > raft.log().stable() || raft.lacks_entries() || raft.doubt()) return;
+  LogBase proof;
+  proof.position = {raft.log().term_at(index).value(), index};
+  (void)raft.install(proof);
 }
 
 bool Snapshotter::needs_snapshot() {

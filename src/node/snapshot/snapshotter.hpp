@@ -31,7 +31,7 @@ struct SnapshotterNeeds {
   LogRepair& repair;
   const Restorer& restorer;
   RoomMaker& room_maker;
-  const Raft& raft = node.raft();
+  Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };
 
@@ -41,7 +41,7 @@ class Snapshotter : private SnapshotterNeeds {
   explicit Snapshotter(const SnapshotterNeeds& needs) : SnapshotterNeeds(needs) {}
 
   void run();
-  [[nodiscard]] std::optional<Instant> next_deadline() const { return room_maker.next_deadline(); }
+  [[nodiscard]] std::optional<Instant> next_deadline() const;
 
   // For Node::take_snapshot.
   void take(Completion<Index> done);
@@ -62,6 +62,7 @@ class Snapshotter : private SnapshotterNeeds {
     Completion<Index> done;
   };
 
+  void commit_applied();
   bool needs_snapshot();
   void save_snapshot();
   void snapshot_saved(const SnapshotInfo& saved);

@@ -48,7 +48,8 @@ class AdminBackupSource final : public BackupSource {
     if (reply->status == 200) return std::move(reply->body);
     if (reply->status == 401) return at_node(ErrorCode::failed, "this port requires its token (keelctl: --token-file)");
     if (reply->status == 404)
-      return at_node(ErrorCode::unsupported, "this port makes no backups: upgrade the node, or check the address");
+      return at_node(ErrorCode::unsupported,
+                     "this port makes no backups: check the address; for keelkv 0.2, use keelctl backup --from");
     for (const ErrorCode code : {ErrorCode::not_found, ErrorCode::no_leader, ErrorCode::timed_out,
                                  ErrorCode::unsupported, ErrorCode::overloaded, ErrorCode::corrupt}) {
       if (is_refused_with(*reply, code)) return at_node(code, refusal_in(*reply));

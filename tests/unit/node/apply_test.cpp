@@ -249,5 +249,16 @@ TEST(Apply, MachineMaySubmitFromInsideApply) {
     EXPECT_TRUE(command->ok()) << command->text();
 }
 
+TEST(Apply, AFailureNamesAllEntriesThatMayHaveCausedIt) {
+  TestCluster cluster(1);
+  cluster.elect(1);
+  cluster.machine(1).throw_on = "b";
+  for (const char* command : {"a", "b", "c"})
+    cluster.submit(1, command);
+  cluster.run();
+  const std::string message = cluster.node(1).status().failure.value_or(Error{}).message;
+  EXPECT_TRUE(message.ends_with("cannot do b (at one of the entries 3 to 5)")) << message;
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -260,5 +260,57 @@ TEST_F(Checks, AReceivedSnapshotIsCheckedAgainstTheSendersDigest) {
   EXPECT_THAT(status(4).failure.value_or(Error{}).message, HasSubstr("does not save or load all of it"));
 }
 
+TEST_F(Checks, AMemberThatDiffersCampaignsWhenOnlyItsLogCanWin) {
+  start_all();
+  machine(2).spoil();
+  ASSERT_EQ(verify(1), "differ: agrees differs agrees");
+  crash(3);
+  ASSERT_TRUE(submit(1, "a")->ok());
+  crash(1);
+  start(3);
+  wait(10s);
+  EXPECT_EQ(leader(), 3u);
+  EXPECT_EQ(machine(3).text(), "a");
+}
+
+TEST_F(Checks, ADifferenceIsNotReportedForChecksThatTheMemberPassed) {
+  start_all();
+  for (int i = 0; i < 3; ++i)
+    ASSERT_THAT(verify(1), StartsWith("equal"));
+  machine(2).spoil();
+  ASSERT_THAT(verify(1), StartsWith("differ"));
+  for (const std::uint64_t id : {1, 2, 3})
+    EXPECT_EQ(observer(id).count("StatesDiffer"), 1u);
+}
+
+TEST_F(Checks, LeadershipIsNotTransferredToAMemberThatHasStopped) {
+  start_all();
+  machine(2).spoil();
+  ASSERT_THAT(verify(1), StartsWith("differ"));
+  const Term term = status(1).raft.term;
+  const auto ended = std::make_shared<Ended<void>>();
+  node(1).transfer_leadership(NodeId(2), record(ended));
+  wait(100ms);
+  EXPECT_EQ(ended->code(), ErrorCode::invalid);
+  node(1).transfer_leadership(nobody, {});
+  wait(100ms);
+  EXPECT_EQ(leader(), 3u);
+  EXPECT_EQ(status(3).raft.term, term.next());
+}
+
+TEST_F(Checks, ALeaderThatRaisesAnAlarmHandsOverBeforeItsStateSpreads) {
+  const Program program{.digest = Program::Digest::none};
+  start_all(program);
+  machine(1).spoil();
+  ASSERT_EQ(verify(1), "differ: differs agrees agrees");
+  wait(1s);
+  ASSERT_NE(leader(), 1u);
+  EXPECT_TRUE(serves(1));
+  compact(1);
+  compact(leader());
+  join(4, program);
+  EXPECT_EQ(machine(4).text(), machine(2).text());
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -21,6 +21,7 @@ struct Program {
   bool forgets_in_load = false;
   std::optional<SessionLimits> sessions = {};
   std::function<void(NodeOptions&)> adjust = {};
+  StateMachine* instead = nullptr;  // of the machine that the other fields describe
 };
 
 // Its state is the text of all commands. "v2..." needs version 2, "crash" throws, and "version" shows the cluster's.
@@ -95,9 +96,10 @@ class Programs : public testing::Test {
     server.sessions = program.sessions ? std::make_unique<SessionMachine>(*server.machine, *program.sessions) : nullptr;
     if (server.transport == nullptr) server.transport = std::make_unique<FakeTransport>(network_, NodeId(id));
     server.observer = std::make_unique<Recorder>();
+    StateMachine& own = program.sessions ? static_cast<StateMachine&>(*server.sessions) : *server.machine;
     const Pilot pilot{.transport = *server.transport,
                       .log = *server.log,
-                      .machine = program.sessions ? static_cast<StateMachine&>(*server.sessions) : *server.machine,
+                      .machine = program.instead != nullptr ? *program.instead : own,
                       .snapshots = server.snapshots.get(),
                       .observer = server.observer.get()};
     NodeOptions options{.raft = {.id = NodeId(id), .seed = 5}};

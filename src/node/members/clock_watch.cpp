@@ -1,4 +1,4 @@
-#include "node/clock_watch.hpp"
+#include "node/members/clock_watch.hpp"
 
 namespace keel {
 
@@ -10,6 +10,10 @@ void ClockWatch::run() {
   next_comparison_ = node.now() + raft.options().election_timeout;
   for (const ClockDiffers& change : clock.take_changes(raft.cluster()))
     node.record(change);
+}
+
+std::optional<Instant> ClockWatch::next_deadline() const {
+  return raft.role() == RoleName::leader ? std::optional(next_comparison_) : std::nullopt;
 }
 
 }  // namespace keel

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <optional>
+
 #include "node/log_clock.hpp"
 #include "node/runtime.hpp"
 
@@ -18,6 +20,7 @@ class ClockWatch : private ClockWatchNeeds {
 
   void became_leader();
   void run();
+  [[nodiscard]] std::optional<Instant> next_deadline() const;
 
  private:
   Instant next_comparison_{};
