@@ -1,6 +1,7 @@
 #include "sqlite/catalog.hpp"
 
 #include <algorithm>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -16,6 +17,33 @@ std::vector<SchemaObject> application_objects(Connection& db) {
                        static_cast<std::uint32_t>(rows.number(4)), rows.text(5)});
   }
   return objects;
+}
+
+// The modules of SQLite are known by these tables. With the option `content`, the rows are in a table of the application.
+std::vector<ShadowTable> shadow_tables(const std::vector<SchemaObject>& objects) {
+  std::set<std::string> stored;
+  for (const SchemaObject& object : objects) {
+    if (object.is_stored_table()) stored.insert(object.name);
+  }
+  std::vector<ShadowTable> found;
+  for (const SchemaObject& object : objects) {
+    if (!object.is_virtual_table()) continue;
+    const auto has = [&](const char* suffix) { return stored.contains(object.name + suffix); };
+    const auto add = [&](std::initializer_list<const char*> suffixes, bool can_differ) {
+      for (const char* const suffix : suffixes) {
+        if (has(suffix)) found.push_back({object.name + suffix, object.name, can_differ});
+      }
+    };
+    const bool is_fts5 = has("_data") && has("_idx") && has("_config");
+    const bool is_fts4 = has("_segments") && has("_segdir");
+    if (is_fts5) add({"_data", "_idx", "_config"}, true);
+    if (is_fts4) add({"_segments", "_segdir", "_stat"}, true);
+    if (has("_node") && has("_parent") && has("_rowid")) add({"_node", "_parent", "_rowid"}, true);
+    if (!is_fts5 && !is_fts4) continue;
+    add({"_docsize"}, false);
+    if (sqlite3_strlike("%content%=%", object.sql.c_str(), 0) != 0) add({"_content"}, false);
+  }
+  return found;
 }
 
 TableColumns columns_of(Connection& db, const std::string& table) {

@@ -30,6 +30,14 @@ struct SchemaObject {
 // All objects but Keel's, in the order of their creation. It decides in which order triggers fire.
 [[nodiscard]] std::vector<SchemaObject> application_objects(Connection& db);
 
+// A table in which FTS or an R-tree keeps its data.
+struct ShadowTable {
+  std::string name;
+  std::string owner;        // the virtual table
+  bool can_differ = false;  // between correct replicas: it has a layout, not rows of the application
+};
+[[nodiscard]] std::vector<ShadowTable> shadow_tables(const std::vector<SchemaObject>& objects);
+
 // How to select all that a table stores.
 struct TableColumns {
   std::string rowid;               // a name of the rowid that no column hides; empty if there is none

@@ -10,7 +10,7 @@ namespace keel {
 
 void SqliteCommands::install(const std::function<void()>& prepare) {
   world_.install();
-  errors_.install();
+  errors_.install([this](sqlite3_stmt* ended) { rules_.note_ended(ended); });
   rowids_.install();
   options_.note_own_limits();
   prepare();
@@ -50,11 +50,12 @@ Result<void> SqliteCommands::run_schema(const std::string& sql) {
 }
 
 // RAISE(ROLLBACK) and its like end the whole transaction, and SQLite cannot be kept from it. Then the commands before run
-// again, and the one that failed keeps its reply. If they cannot be committed right away, the next such failure repeats them.
+// again, except those that have failed. If they cannot be committed right away, the next such failure repeats them.
 Replies SqliteCommands::run(std::span<const Command> commands, const Execute& execute,
                             const StateDatabase::CommitThrough& commit_through) {
   struct Progress {
-    bool is_skipped = false;
+    bool has_failed = false;
+    bool lost_transaction = false;
     std::optional<InsertedRowids> rowids;
     std::optional<PragmaChanges> pragmas;  // after it; they outlast a failure
   };
@@ -63,16 +64,17 @@ Replies SqliteCommands::run(std::span<const Command> commands, const Execute& ex
   std::size_t committed = 0;
   for (std::size_t next = 0; next < commands.size() && db_.ok();) {
     Progress& known = progress[next];
-    if (!known.is_skipped) {
+    if (!known.has_failed) {
       const PragmaChanges before = pragmas_.changes();
       Attempt result = attempt(commands[next], execute, known.rowids);
       if (result.must_repeat) {
         known.rowids = result.rowids;
         pragmas_.set(before);
       } else {
+        known.has_failed = !result.reply;
         replies[next] = result.reply ? std::move(*result.reply) : std::move(result.reply.error().message);
         known.pragmas = known.pragmas.value_or(pragmas_.changes());
-        known.is_skipped = result.lost_transaction;
+        known.lost_transaction = result.lost_transaction;
       }
       if (result.lost_transaction) {
         db_.execute("ROLLBACK; BEGIN IMMEDIATE");
@@ -83,7 +85,7 @@ Replies SqliteCommands::run(std::span<const Command> commands, const Execute& ex
     }
     if (known.pragmas != pragmas_.changes()) pragmas_.set(known.pragmas.value_or(PragmaChanges()));
     const Index index = commands[next++].index;
-    if (known.is_skipped && commit_through && next < commands.size() && commands[next].index > index) {
+    if (known.lost_transaction && commit_through && next < commands.size() && commands[next].index > index) {
       commit_through(index);
       committed = next;
     }
@@ -122,6 +124,7 @@ SqliteCommands::Attempt SqliteCommands::attempt(const Command& command, const Ex
     result.lost_transaction = true;
     db_.execute(sqlite3_get_autocommit(db_.handle()) != 0 ? "BEGIN IMMEDIATE" : "ROLLBACK; BEGIN IMMEDIATE");
   }
+  db_.reset_statements();
   tidy(traces, !result.reply);
   return result;
 }
@@ -132,16 +135,18 @@ CommandTraces SqliteCommands::execute_guarded(const Command& command, const Exec
   rowids_.enter();
   errors_.enter();
   rules_.enter(is_schema_);
+  const bool trusts_schema = db_.is_on(SQLITE_DBCONFIG_TRUSTED_SCHEMA);
   if (db_.ok()) result.reply = execute(command);
   errors_.look();
   const bool was_refused = errors_.last_error() == SQLITE_AUTH;
   const bool went_on = errors_.went_on();
-  db_.reset_statements();
+  db_.reset_statements_but_blobs();
   errors_.look();
   errors_.leave();
   options_.leave();
   CommandTraces traces = rules_.leave();
   world_.leave();
+  if (level_ >= 2 && !is_schema_) db_.turn(SQLITE_DBCONFIG_TRUSTED_SCHEMA, trusts_schema);
 
   db_.check_code(errors_.local_failure());
   if (errors_.is_read_only() && sqlite3_get_autocommit(db_.handle()) == 0) db_.execute("ROLLBACK");
@@ -156,6 +161,10 @@ CommandTraces SqliteCommands::execute_guarded(const Command& command, const Exec
   if (!result.reply && was_refused && !traces.refusal.empty()) result.reply.error().message += ": " + traces.refusal;
   if (went_on || (result.reply && (result.lost_transaction || traces.abandons_migration)))
     result.reply = fail(ErrorCode::failed, "a statement rolled back the command");
+  if (!statements_.refusal().empty()) {
+    result.reply = fail(ErrorCode::failed, statements_.refusal());
+    traces.changes_schema = true;  // so that virtual tables forget what they have read
+  }
   if (traces.sets_passing_pragma) db_.execute("PRAGMA query_only = OFF");
   return traces;
 }
@@ -195,6 +204,7 @@ void SqliteCommands::check_constraints(const CommandTraces& traces, std::int64_t
 void SqliteCommands::tidy(const CommandTraces& traces, bool has_failed) {
   if (traces.sets_replicated_pragma || pragmas_.were_configured()) pragmas_.capture();
   if (!traces.needs_attention()) return;
+  if (level_ >= 2 && traces.changes_schema && statements_.stores_like()) pragmas_.keep_builtin_like();
   if (traces.sets_passing_pragma) db_.execute("PRAGMA defer_foreign_keys = OFF");
   const bool may_have_temporary = traces.changes_schema && sqlite3_txn_state(db_.handle(), "temp") == SQLITE_TXN_WRITE;
   if (may_have_temporary && level_ >= 2) drop_temporary_objects();
@@ -235,6 +245,7 @@ void SqliteCommands::drop_temporary_objects() {
 void SqliteCommands::reload_schema() {
   db_.execute("PRAGMA writable_schema = RESET; SELECT 1 FROM sqlite_schema LIMIT 0");
   schema_version_ = db_.number("PRAGMA schema_version");
+  statements_.scan();
 }
 
 }  // namespace keel

@@ -10,6 +10,7 @@
 #include "sqlite/rowid_watch.hpp"
 #include "sqlite/rules.hpp"
 #include "sqlite/settings.hpp"
+#include "sqlite/statement_watch.hpp"
 #include "sqlite/world.hpp"
 #include "storage/database/database.hpp"
 
@@ -55,9 +56,10 @@ class SqliteCommands {
   Connection& db_;
   CommandWorld world_{db_};
   ErrorWatch errors_{db_};
-  CommandRules rules_{db_, errors_};
-  RowidWatch rowids_{db_};
+  StatementWatch statements_{db_};
   ReplicatedPragmas pragmas_{db_};
+  CommandRules rules_{db_, errors_, statements_, pragmas_};
+  RowidWatch rowids_{db_};
   ConnectionOptions options_{db_};
   std::uint32_t level_ = 0;  // of the last command
   bool is_schema_ = false;

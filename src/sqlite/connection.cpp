@@ -125,6 +125,20 @@ void Connection::reset_statements() {
   }
 }
 
+void Connection::reset_statements_but_blobs() {
+  for (sqlite3_stmt* each = nullptr; (each = sqlite3_next_stmt(handle_, each)) != nullptr;) {
+    if (sqlite3_stmt_busy(each) != 0 && (sqlite3_sql(each) != nullptr || sqlite3_stmt_readonly(each) == 0))
+      sqlite3_reset(each);
+  }
+}
+
+bool Connection::has_unfinished_statement() const {
+  for (sqlite3_stmt* each = nullptr; (each = sqlite3_next_stmt(handle_, each)) != nullptr;) {
+    if (sqlite3_stmt_busy(each) != 0) return true;
+  }
+  return false;
+}
+
 bool Statement::begin() {
   if (!connection_.ok()) return false;
   if (statement_ != nullptr) {

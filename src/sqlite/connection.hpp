@@ -54,8 +54,12 @@ class Connection {
   Result<void> take_status();
   // The same, but only SQLite's message, which is equal on all replicas. Empty after any other error, or none.
   std::optional<std::string> take_statement_error();
-  // Resets the statements that somebody left unfinished.
+  // Resets the statements that somebody left unfinished. An open blob is such a statement.
   void reset_statements();
+  // The same without the blobs that are open for reading. FTS5 has one until it has written what it buffers. If that was
+  // reset and has expired, FTS5 drops the buffer and returns SQLITE_SCHEMA, which SQLite answers by trying again.
+  void reset_statements_but_blobs();
+  [[nodiscard]] bool has_unfinished_statement() const;
 
  private:
   sqlite3* handle_ = nullptr;

@@ -39,26 +39,11 @@ SqliteDigester::SqliteDigester(const std::filesystem::path& file) {
   plan(application_objects(db_));
 }
 
-// The modules of SQLite are known by the tables in which they keep their data.
 void SqliteDigester::plan(const std::vector<SchemaObject>& objects) {
-  std::set<std::string> stored;
-  for (const SchemaObject& object : objects) {
-    if (object.is_stored_table()) stored.insert(object.name);
-  }
   std::set<std::string> internal;
-  for (const SchemaObject& object : objects) {
-    if (!object.is_virtual_table()) continue;
-    const auto has = [&](const char* suffix) { return stored.contains(object.name + suffix); };
-    const auto leave_out = [&](std::initializer_list<const char*> suffixes) {
-      for (const char* const suffix : suffixes)
-        internal.insert(object.name + suffix);
-    };
-    if (has("_data") && has("_idx") && has("_config")) leave_out({"_data", "_idx", "_config"});
-    if (has("_segments") && has("_segdir")) leave_out({"_segments", "_segdir", "_stat"});
-    if (has("_node") && has("_parent") && has("_rowid")) {
-      leave_out({"_node", "_parent", "_rowid"});
-      tables_.push_back({object.name, true});
-    }
+  for (const ShadowTable& table : shadow_tables(objects)) {
+    if (table.can_differ) internal.insert(table.name);
+    if (table.name == table.owner + "_node") tables_.push_back({table.owner, true});
   }
   for (const SchemaObject& object : objects) {
     if (object.name == "sqlite_sequence") tables_.push_back({object.name});  // an empty one is like none

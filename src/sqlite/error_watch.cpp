@@ -1,5 +1,8 @@
 #include "sqlite/error_watch.hpp"
 
+#include <new>
+#include <utility>
+
 namespace keel {
 namespace {
 
@@ -19,12 +22,23 @@ void ErrorWatch::note_on_this_thread(int code) {
   if (current_watch != nullptr) current_watch->note(code);
 }
 
-void ErrorWatch::install() {
-  const auto traced = [](unsigned, void*, void*, void*) {
-    if (current_watch != nullptr) current_watch->look();
+void ErrorWatch::install(std::function<void(sqlite3_stmt*)> ended) {
+  ended_ = std::move(ended);
+  const auto traced = [](unsigned event, void*, void* statement, void*) {
+    if (current_watch != nullptr) current_watch->trace(event, static_cast<sqlite3_stmt*>(statement));
     return 0;
   };
   db_.check(sqlite3_trace_v2(db_.handle(), SQLITE_TRACE_PROFILE | SQLITE_TRACE_ROW, traced, nullptr));
+}
+
+void ErrorWatch::trace(unsigned event, sqlite3_stmt* statement) {
+  look();
+  if (event != SQLITE_TRACE_PROFILE || seen_.is_cut_off) return;
+  try {
+    ended_(statement);
+  } catch (const std::bad_alloc&) {
+    note(SQLITE_NOMEM);
+  }
 }
 
 void ErrorWatch::enter() {

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <functional>
+
 #include "sqlite/connection.hpp"
 
 namespace keel {
@@ -12,8 +14,8 @@ namespace keel {
 class ErrorWatch {
  public:
   explicit ErrorWatch(Connection& db) : db_(db) {}
-  // Call once, when the connection is open.
-  void install();
+  // Call once, when the connection is open. `ended` gets each statement of a command that has run, up to a rollback.
+  void install(std::function<void(sqlite3_stmt*)> ended);
   void enter();
   void leave();
 
@@ -45,8 +47,10 @@ class ErrorWatch {
     bool is_read_only = false;
   };
   static void rolled_back(void* watch);
+  void trace(unsigned event, sqlite3_stmt* statement);
 
   Connection& db_;
+  std::function<void(sqlite3_stmt*)> ended_;
   Seen seen_;
 };
 

@@ -9,7 +9,6 @@
 #include <fmt/format.h>
 
 #include "sqlite/catalog.hpp"
-#include "sqlite/settings.hpp"
 
 namespace keel {
 namespace {
@@ -90,6 +89,15 @@ void CommandRules::use_level(std::uint32_t level) {
 void CommandRules::enter(bool is_schema) {
   is_schema_ = is_schema;
   is_running_ = true;
+  is_defining_ = false;
+  has_replaced_like_ = pragmas_.has_replaced_like();
+  statements_.enter(level_);
+}
+
+// A kept statement notices another schema only once it runs, or never, and would then count where a new one does not compile.
+void CommandRules::note_ended(sqlite3_stmt* statement) {
+  statements_.note(statement, traces_.changes_schema);
+  if (std::exchange(is_defining_, false)) install();
 }
 
 // The command may have set an authorizer of its own. To set ours each time would cost every compiled statement.
@@ -170,16 +178,13 @@ int CommandRules::change(int action, const char* first, const char* second, cons
       break;
     default: break;
   }
-  traces_.changes_schema = true;
+  traces_.changes_schema = is_defining_ = true;
   return SQLITE_OK;
 }
 
 int CommandRules::pragma(const char* name, const char* value, const char* database) {
   if (is_same_name(name, "foreign_keys")) return foreign_keys(value);
-  if (ReplicatedPragmas::includes(name)) {
-    traces_.sets_replicated_pragma = traces_.sets_replicated_pragma || value != nullptr;
-    return SQLITE_OK;
-  }
+  if (ReplicatedPragmas::includes(name)) return value == nullptr ? SQLITE_OK : replicated_pragma(name, value);
   // FTS5 asks in this form whether another connection has written, which none does.
   if (is_same_name(name, "data_version") && database != nullptr) return SQLITE_IGNORE;
   switch (kind_of_pragma(name, value)) {
@@ -199,6 +204,33 @@ int CommandRules::pragma(const char* name, const char* value, const char* databa
       fmt::format("PRAGMA {} is not the same on all replicas: set pragmas in SqliteOptions::prepare, and read "
                   "them with SqliteStore::reader",
                   name));
+}
+
+// With another trusted_schema, SQLite may be unable to load the schema, and take that for damage.
+int CommandRules::replicated_pragma(const char* name, const char* value) {
+  traces_.sets_replicated_pragma = true;
+  if (is_same_name(name, "case_sensitive_like")) return case_sensitive_like(means_on(value));
+  if (!is_same_name(name, "trusted_schema") || level_ < 2 || is_schema_) return SQLITE_OK;
+  if (means_on(value) == db_.is_on(SQLITE_DBCONFIG_TRUSTED_SCHEMA)) return SQLITE_IGNORE;
+  return refuse("a command cannot change trusted_schema: set it in SqliteOptions::prepare");
+}
+
+// The pragma replaces LIKE for the connection's life, by a function that is neither deterministic nor trusted. Beside an
+// unfinished statement that fails, and SQLite 3.40 then changes how all connections of the process use indexes for LIKE.
+int CommandRules::case_sensitive_like(bool on) {
+  const char* why = nullptr;
+  if (db_.has_unfinished_statement()) {
+    why = "beside an unfinished statement: reset that first";
+  } else if (statements_.stores_like() || pragmas_.keeps_builtin_like()) {
+    why = "once an index or a generated column has used LIKE: use GLOB instead";
+  } else if (level_ >= 2 && !is_schema_ && !has_replaced_like_ && !db_.is_on(SQLITE_DBCONFIG_TRUSTED_SCHEMA)) {
+    why = "by a command while trusted_schema is off: set it in SqliteOptions::prepare";
+  }
+  if (why == nullptr) {
+    has_replaced_like_ = true;
+    return SQLITE_OK;
+  }
+  return on || has_replaced_like_ ? refuse(fmt::format("case_sensitive_like cannot be set {}", why)) : SQLITE_IGNORE;
 }
 
 // In a transaction SQLite ignores this pragma, but not the switch. Like a pragma, the switch acts on compiling.

@@ -5,6 +5,8 @@
 
 #include "sqlite/connection.hpp"
 #include "sqlite/error_watch.hpp"
+#include "sqlite/settings.hpp"
+#include "sqlite/statement_watch.hpp"
 
 namespace keel {
 
@@ -29,12 +31,14 @@ struct CommandTraces {
 // replicas. SQLite asks when it compiles a statement, not when it runs one. docs/sqlite.md lists the rules.
 class CommandRules {
  public:
-  CommandRules(Connection& db, ErrorWatch& errors) : db_(db), errors_(errors) {}
+  CommandRules(Connection& db, ErrorWatch& errors, StatementWatch& statements, const ReplicatedPragmas& pragmas)
+      : db_(db), errors_(errors), statements_(statements), pragmas_(pragmas) {}
   // Also makes SQLite compile every statement again before its next use.
   void install();
   void use_level(std::uint32_t level);
   // SqliteOptions::schema returns no results, so more is allowed or ignored there.
   void enter(bool is_schema);
+  void note_ended(sqlite3_stmt* statement);
   [[nodiscard]] CommandTraces leave();
 
  private:
@@ -44,17 +48,23 @@ class CommandRules {
   int read(const char* table, const char* column);
   int change(int action, const char* first, const char* second, const char* database);
   int pragma(const char* name, const char* value, const char* database);
+  int replicated_pragma(const char* name, const char* value);
+  int case_sensitive_like(bool on);
   int foreign_keys(const char* value);
   int refuse(std::string why);
   [[nodiscard]] bool is_reserved(const char* name) const;
 
   Connection& db_;
   ErrorWatch& errors_;
+  StatementWatch& statements_;
+  const ReplicatedPragmas& pragmas_;
   std::uint32_t level_ = 1;
   bool moves_root_pages_ = false;
   bool is_running_ = false;
   bool is_schema_ = false;
   bool was_asked_ = false;
+  bool has_replaced_like_ = false;
+  bool is_defining_ = false;  // a change of the schema was compiled, and no statement has ended since
   CommandTraces traces_;
 };
 

@@ -19,6 +19,7 @@ constexpr std::size_t like_bit = 0;
 constexpr std::size_t ignore_checks_bit = 1;
 constexpr std::size_t legacy_alter_bit = 2;
 constexpr std::size_t trusted_schema_bit = 3;
+constexpr std::size_t builtin_like_bit = 31;
 
 constexpr std::string_view pragmas_name = "pragmas";
 
@@ -62,8 +63,12 @@ void ReplicatedPragmas::load() {
 void ReplicatedPragmas::capture() {
   const std::uint32_t found = read();
   const std::uint32_t changed = (found ^ defaults_) | (!had_own_like_ && has_own_like() ? 1u << like_bit : 0);
-  save({changed, found & changed});
+  save({changed | (changes_.changed & (1u << builtin_like_bit)), found & changed});
 }
+
+void ReplicatedPragmas::keep_builtin_like() { save({changes_.changed | (1u << builtin_like_bit), changes_.on}); }
+bool ReplicatedPragmas::keeps_builtin_like() const { return has_bit(changes_.changed, builtin_like_bit); }
+bool ReplicatedPragmas::has_replaced_like() const { return had_own_like_ || has_bit(changes_.changed, like_bit); }
 
 void ReplicatedPragmas::set(PragmaChanges changes) {
   save(changes);
@@ -101,6 +106,7 @@ bool ReplicatedPragmas::has_own_like() {
 }
 
 void ReplicatedPragmas::apply() {
+  db_.reset_statements();  // see CommandRules::case_sensitive_like
   const std::uint32_t wrong = (read() ^ values()) | (changes_.changed & (1u << like_bit));
   for (std::size_t bit = 0; bit < replicated_pragmas.size(); ++bit) {
     if (has_bit(wrong, bit)) db_.execute(pragma_statement(values(), bit));

@@ -9,7 +9,8 @@
 
 namespace keel {
 
-// The pragmas that commands have changed, one bit for each, and their values.
+// The pragmas that commands have changed, one bit for each, and their values. One more bit of `changed` is for
+// ReplicatedPragmas::keep_builtin_like.
 struct PragmaChanges {
   std::uint32_t changed = 0;
   std::uint32_t on = 0;
@@ -33,6 +34,12 @@ class ReplicatedPragmas {
   // Gives the connection these values, and stores them.
   void set(PragmaChanges changes);
 
+  // Stores that case_sensitive_like can no longer be used. That pragma replaces SQLite's LIKE for the connection's life by
+  // one that indexes cannot use, so a command that has needed the original could not be repeated after a rollback.
+  void keep_builtin_like();
+
+  [[nodiscard]] bool keeps_builtin_like() const;
+  [[nodiscard]] bool has_replaced_like() const;
   [[nodiscard]] PragmaChanges changes() const { return changes_; }
   // Two of them can also be changed with sqlite3_db_config.
   [[nodiscard]] bool were_configured() const;

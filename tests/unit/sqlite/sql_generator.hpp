@@ -63,6 +63,7 @@ class SqlGenerator {
          {"{alter}", "{alter}", "{line}\n{line}\nSELECT abs(-9223372036854775808)", "{alter}\nSELECT nothing",
           "SAVEPOINT s\n!{line}\n!{line}\nROLLBACK TO s\n{query}", "^{temp}\n{write}\n{query}",
           "PRAGMA defer_foreign_keys = ON\n{write}\n{write}", "PRAGMA foreign_keys = OFF\n{write}",
+          "^!{virtual}\n!{virtual}\n!{line}", "^!{virtual}\n!{pragma}",
           ("PRAGMA foreign_keys = OFF\nBEGIN\nCREATE TABLE rebuilt{columns}\nINSERT OR IGNORE INTO rebuilt(id, a, b, "
            "c) "
            "SELECT id, a, b, c FROM {table}\nDROP TABLE {=table}\n"
@@ -90,14 +91,16 @@ class SqlGenerator {
           "SELECT count(*) FROM dbstat",
           "SELECT count(*) FROM sqlite_stmt",
           "PRAGMA {local}",
-          "SELECT * FROM pragma_{local}"}},
+          "SELECT * FROM pragma_{local}",
+          "^EXPLAIN {query}"}},
         {"local",
          {"page_count", "freelist_count", "schema_version", "data_version", "database_list", "cache_size",
           "journal_mode", "synchronous", "optimize", "collation_list"}},
-        // Without trusted_schema: docs/sqlite.md says how it can make replicas differ.
+        // At level 1, trusted_schema can make replicas differ: see docs/sqlite.md.
         {"switch",
          {"case_sensitive_like", "recursive_triggers", "reverse_unordered_selects", "automatic_index",
-          "legacy_alter_table", "count_changes", "ignore_check_constraints"}},
+          "legacy_alter_table", "count_changes", "ignore_check_constraints", "^trusted_schema",
+          "^case_sensitive_like"}},
         {"pragma",
          {"PRAGMA {switch} = ON", "PRAGMA {switch} = OFF", "PRAGMA user_version = {number}",
           "PRAGMA application_id = {number}", "PRAGMA query_only = ON", "PRAGMA defer_foreign_keys = ON",
@@ -144,6 +147,7 @@ class SqlGenerator {
         {"create",
          {"CREATE TABLE {table}{columns}", "CREATE TABLE IF NOT EXISTS {table}{columns}",
           "CREATE INDEX {index} ON {table}({key})", "CREATE UNIQUE INDEX {index} ON {table}({key}) WHERE a > {number}",
+          "^CREATE INDEX {index} ON {table}({key}) WHERE {condition}",
           "CREATE VIEW {view} AS SELECT a, b FROM {table} WHERE {condition}",
           "CREATE TRIGGER {trigger} {event} ON {table} BEGIN {action}; END"}},
         {"key",
@@ -175,7 +179,9 @@ class SqlGenerator {
           "SELECT rowid FROM {text} WHERE x MATCH '{word}' LIMIT 20",
           "SELECT rowid, rank FROM f5('{word}') ORDER BY rank LIMIT 5",
           "INSERT INTO box SELECT NULL, value, value + {number} FROM {many}", "DELETE FROM box WHERE low < {number}",
-          "SELECT id FROM box WHERE high > {number} LIMIT 20"}},
+          "SELECT id FROM box WHERE high > {number} LIMIT 20", "{shadow_use}"}},
+        {"shadow_use", {"SELECT * FROM {shadow} LIMIT 5", "DELETE FROM {shadow}", "DROP TABLE main.{shadow}"}},
+        {"shadow", {"f5_data", "f5_content", "f5_docsize", "f4_segdir", "f4_content", "box_node", "box_rowid"}},
     };
   }
 

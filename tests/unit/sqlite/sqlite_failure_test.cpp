@@ -68,7 +68,10 @@ TEST_F(SqliteFailures, ErrorsThatSoundLocalButAreTheCommandsOwn) {
 }
 
 TEST_F(SqliteFailures, RankingAnInconsistentFullTextIndexFailsOnlyTheCommand) {
-  sql("CREATE VIRTUAL TABLE words USING fts5(a)\nINSERT INTO words VALUES('fox')\nDELETE FROM words_docsize");
+  use_level(1);
+  ASSERT_EQ(sql("CREATE VIRTUAL TABLE words USING fts5(a)\nINSERT INTO words VALUES('fox')\nDELETE FROM words_docsize"),
+            "");
+  use_level(2);
   EXPECT_EQ(sql("SELECT rank FROM words('fox') ORDER BY rank"), "database disk image is malformed");
   EXPECT_EQ(sql("INSERT INTO t(a) VALUES(1) RETURNING id"), "1");
 }
@@ -79,6 +82,31 @@ TEST_F(SqliteFailures, AnUnfinishedInsertMayFillAFullTextIndex) {
       "VALUES(new.a); END");
   EXPECT_EQ(sql("?INSERT INTO t(a) VALUES('fox') RETURNING id"), "1");
   EXPECT_EQ(sql("SELECT rowid FROM words('fox')"), "1");
+}
+
+TEST_F(SqliteFailures, AFullTextIndexKeepsAChangeAfterWhichStatementsExpire) {
+  sql("CREATE VIRTUAL TABLE words USING fts5(a)");
+  for (const char* const expire : {"PRAGMA recursive_triggers = ON", "!CREATE TABLE t(a)"}) {
+    sql("INSERT INTO words(rowid, a) VALUES(1, 'fox')");
+    restart();
+    sql(std::string("DELETE FROM words WHERE rowid = 1\n") + expire);
+    EXPECT_EQ(sql("SELECT rowid FROM words('fox')"), "") << expire;
+  }
+}
+
+TEST_F(SqliteFailures, ABlobThatIsLeftOpenHoldsNothingBack) {
+  std::vector<std::unique_ptr<sqlite3_blob, decltype(&sqlite3_blob_close)>> blobs;
+  options_.execute = [&blobs, run = test::SqlRunner()](sqlite3* db, const Command& command) mutable -> Result<Reply> {
+    if (command.text() != "read" && command.text() != "write") return run(db, command);
+    sqlite3_blob* blob = nullptr;
+    const int code = sqlite3_blob_open(db, "main", "big", "b", 1, command.text() == "write" ? 1 : 0, &blob);
+    blobs.emplace_back(blob, sqlite3_blob_close);
+    return sqlite3_errstr(code);
+  };
+  restart();
+  fill();
+  const std::vector<std::string> batch{"read", "write", "DROP TABLE big"};
+  EXPECT_EQ(life_->run_all(batch), (Replies{"not an error", "not an error", ""}));
 }
 
 TEST_F(SqliteFailures, ALocalFailureStopsTheNodeWhateverTheCommandReturns) {

@@ -109,10 +109,88 @@ TEST_F(SqliteRules, APragmaThatChangesResultsIsReplicated) {
 }
 
 TEST_F(SqliteRules, APragmaThatIsSetBackStillCountsAfterARestart) {
+  use_level(1);
   sql("CREATE VIEW v AS SELECT a LIKE 'x' FROM t\nPRAGMA trusted_schema = OFF\nPRAGMA case_sensitive_like = OFF");
   const std::string before = sql("SELECT * FROM v");
   restart();
   EXPECT_EQ(sql("SELECT * FROM v"), before);
+}
+
+TEST_F(SqliteRules, LikeIsNotReplacedBesideAnUnfinishedStatement) {
+  sql("INSERT INTO t(a) VALUES('Ant'), ('ant')");
+  for (const std::uint32_t level : {1u, 2u}) {
+    use_level(level);
+    EXPECT_THAT(sql("?SELECT a FROM t\nPRAGMA case_sensitive_like = ON"), HasSubstr("unfinished statement"));
+    EXPECT_EQ(sql("SELECT a FROM t WHERE a LIKE 'a%' ORDER BY a"), "Ant ant");
+  }
+}
+
+TEST_F(SqliteRules, LikeIsNotReplacedOnceItsResultWasStored) {
+  int number = 0;
+  for (const char* const definition :
+       {"CREATE INDEX i ON t(a) WHERE a LIKE 'x'", "CREATE INDEX i ON t(like('x', a))\nDROP INDEX i",
+        "ALTER TABLE t ADD b AS (a NOT LIKE 'x')", "/* new */ CREATE TABLE u(a, b AS (a like 'x') STORED)"}) {
+    life_ = open(fmt::format("{}.db", ++number));
+    const std::vector<std::string> batch{definition, "!PRAGMA case_sensitive_like = OFF\nDROP TABLE t",
+                                         "PRAGMA case_sensitive_like = ON",
+                                         "CREATE TABLE w(a UNIQUE)\nINSERT OR ROLLBACK INTO w VALUES(1), (1)"};
+    const auto refused = HasSubstr("use GLOB instead");
+    EXPECT_THAT(life_->run_all(batch), testing::ElementsAre("", "", refused, HasSubstr("UNIQUE"))) << definition;
+    EXPECT_THAT(copy(fmt::format("copy{}.db", number))->sql("PRAGMA case_sensitive_like = ON"), refused) << definition;
+  }
+  restart();
+  EXPECT_EQ(
+      sql("CREATE TABLE u(a CHECK (a LIKE 'x%'), \"like\")\nCREATE INDEX i ON u(\"like\") WHERE a <> 'like' -- like\n"
+          "PRAGMA case_sensitive_like = ON\nSELECT 'a' LIKE 'A'"),
+      "0");
+}
+
+TEST_F(SqliteRules, ARepeatedRoundFindsTheLikeThatAnUntrustedSchemaMayUse) {
+  options_.schema += "; CREATE VIEW v AS SELECT 'a' LIKE 'A' FROM (SELECT 1); PRAGMA trusted_schema = OFF";
+  const std::vector<std::string> batch{"SELECT * FROM v", "PRAGMA case_sensitive_like = ON",
+                                       "INSERT OR ROLLBACK INTO t(a) VALUES(1), (1)"};
+  EXPECT_THAT(open("other.db")->run_all(batch),
+              testing::ElementsAre("1", HasSubstr("SqliteOptions::prepare"), HasSubstr("UNIQUE")));
+}
+
+TEST_F(SqliteRules, ACommandCannotChangeWhetherTheSchemaIsTrusted) {
+  EXPECT_THAT(sql("PRAGMA trusted_schema = OFF"), HasSubstr("SqliteOptions::prepare"));
+  EXPECT_EQ(sql("PRAGMA trusted_schema = ON\nPRAGMA trusted_schema"), "1");
+}
+
+TEST_F(SqliteRules, ExplainUndoesItsCommand) {
+  for (const char* const explain :
+       {"EXPLAIN SELECT * FROM t", "?EXPLAIN SELECT * FROM t", "!EXPLAIN QUERY PLAN SELECT 1"}) {
+    EXPECT_THAT(sql(std::string(explain) + "\nINSERT INTO t(a) VALUES(1)"), HasSubstr("SqliteStore::reader"))
+        << explain;
+  }
+  EXPECT_EQ(sql("SELECT count(*) FROM t"), "0");
+  sql("SELECT 1\nEXPLAIN SELECT * FROM t");
+  EXPECT_EQ(sql("DROP TABLE t\n!EXPLAIN SELECT * FROM t"), "[no such table: t]") << "though it was compiled";
+  use_level(1);
+  EXPECT_THAT(sql("EXPLAIN SELECT 1"), HasSubstr("Init"));
+}
+
+TEST_F(SqliteRules, OnlyItsModuleChangesTheTablesOfAVirtualTable) {
+  ASSERT_EQ(sql("CREATE VIRTUAL TABLE f USING fts5(a)\nCREATE VIRTUAL TABLE g USING fts4(a)\n"
+                "CREATE VIRTUAL TABLE box USING rtree(id, low, high, +note)\nCREATE TABLE own_content(a)\n"
+                "CREATE VIRTUAL TABLE own USING fts5(a, content = own_content)"),
+            "");
+  EXPECT_EQ(sql("INSERT INTO f VALUES('DELETE FROM f_data')\nINSERT INTO g VALUES('fox')\nINSERT INTO box VALUES(1, 2, "
+                "3, 'x')\n"
+                "INSERT INTO own_content SELECT c0 FROM f_content JOIN t ON f_content.id = t.id"),
+            "");
+  for (const char* const change :
+       {"DELETE FROM f_data", "!delete from main.[F_DOCSIZE]", "UPDATE OR FAIL \"g_segdir\" SET root = x''",
+        "REPLACE INTO box_rowid(rowid, nodeno) VALUES(1, 9)", "DROP TABLE IF EXISTS f_content",
+        "CREATE TRIGGER spy AFTER INSERT ON f_idx BEGIN SELECT 1; END",
+        "CREATE TRIGGER later AFTER INSERT ON t BEGIN DELETE FROM g_content; END"})
+    EXPECT_THAT(sql(change), HasSubstr("change that table instead")) << change;
+  EXPECT_THAT(sql("SELECT count(*) FROM f_data"), HasSubstr("SqliteStore::reader"));
+  EXPECT_EQ(
+      sql("SELECT rowid FROM f('delete')\nSELECT a FROM g WHERE a MATCH 'fox'\nSELECT note FROM box WHERE id = 1"),
+      "1 fox x");
+  EXPECT_EQ(sql("ALTER TABLE box RENAME TO crate\nALTER TABLE f RENAME TO h\nDROP TABLE g"), "");
 }
 
 TEST_F(SqliteRules, SomePragmasAndAllSavepointsEndWithTheirCommand) {
@@ -156,14 +234,16 @@ TEST_F(SqliteRules, WhatACommandSetsWithTheCInterfaceEndsWithIt) {
     if (command.text() != "meddle") return run(db, command);
     sqlite3_limit(db, SQLITE_LIMIT_LENGTH, 10);
     sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, 0, nullptr);
+    sqlite3_db_config(db, SQLITE_DBCONFIG_TRUSTED_SCHEMA, 0, nullptr);
     sqlite3_set_authorizer(db, nullptr, nullptr);
     sqlite3_commit_hook(db, [](void*) { return 1; }, nullptr);
     return "done";
   };
   restart();
   EXPECT_EQ(sql("meddle"), "done");
-  EXPECT_EQ(sql("SELECT length(zeroblob(99) || 'x') > -1\nPRAGMA foreign_keys\n!DELETE FROM keel_log"),
-            "1 1[not authorized]");
+  EXPECT_EQ(
+      sql("SELECT length(zeroblob(99) || 'x') > -1\nPRAGMA foreign_keys\nPRAGMA trusted_schema\n!DELETE FROM keel_log"),
+      "1 1 1[not authorized]");
 }
 
 constexpr const char* parents_and_children =

@@ -1,0 +1,91 @@
+#include "sqlite/statement_watch.hpp"
+
+#include <algorithm>
+#include <array>
+
+#include <fmt/format.h>
+
+#include "sqlite/sql_words.hpp"
+
+namespace keel {
+namespace {
+
+// A CHECK with LIKE counts too if it follows a generated column.
+bool defines_stored_like(std::string_view sql) {
+  SqlWords words(sql);
+  SqlWord word = words.next();
+  if (!word.is("CREATE") && !word.is("ALTER")) return false;
+  bool is_stored = false;
+  for (SqlWord before; word.kind != SqlWord::Kind::none; before = word, word = words.next()) {
+    if (word.is("SELECT") || word.is("BEGIN")) break;
+    is_stored = is_stored || word.is("INDEX") || (before.is("AS") && word.is("("));
+    if (is_stored && word.is("LIKE")) return true;
+  }
+  return false;
+}
+
+enum class TableUse : std::uint8_t { none, read, write };
+
+// What a statement does with a name after these words, the last of which comes first. SQLite's modules name their tables
+// with a quoted schema before them, which gives `none`.
+TableUse use_after(const std::array<SqlWord, 4>& before) {
+  const std::size_t at = before[0].is(".") && before[1].kind == SqlWord::Kind::bare ? 2 : 0;
+  const SqlWord& verb = before.at(at);
+  if (verb.is("FROM") || verb.is("JOIN")) return before.at(at + 1).is("DELETE") ? TableUse::write : TableUse::read;
+  const bool writes =
+      verb.is("INTO") || verb.is("UPDATE") || verb.is("TABLE") || verb.is("EXISTS") || verb.is("ON") ||
+      (before.at(at + 1).is("OR") && std::ranges::any_of(std::array{"ROLLBACK", "ABORT", "FAIL", "IGNORE", "REPLACE"},
+                                                         [&verb](const char* each) { return verb.is(each); }));
+  return writes ? TableUse::write : TableUse::none;
+}
+
+}  // namespace
+
+void StatementWatch::scan() {
+  const std::vector<SchemaObject> objects = application_objects(db_);
+  shadow_tables_ = shadow_tables(objects);
+  schema_stores_like_ = std::ranges::any_of(objects, defines_stored_like, &SchemaObject::sql);
+}
+
+void StatementWatch::enter(std::uint32_t level) {
+  level_ = level;
+  command_stores_like_ = false;
+  refusal_.clear();
+}
+
+void StatementWatch::note(sqlite3_stmt* statement, bool may_define) {
+  const char* const sql = sqlite3_sql(statement);
+  if (sql == nullptr) return;
+  if (may_define && defines_stored_like(sql)) command_stores_like_ = true;
+  if (level_ < 2 || !refusal_.empty()) return;
+  if (sqlite3_stmt_isexplain(statement) != 0) {
+    refusal_ = "the output of EXPLAIN differs between replicas: run it with SqliteStore::reader";
+  } else if (!shadow_tables_.empty()) {
+    check_tables(sql);
+  }
+}
+
+void StatementWatch::check_tables(std::string_view sql) {
+  SqlWords words(sql);
+  std::array<SqlWord, 4> before{};
+  for (SqlWord word = words.next(), after; word.kind != SqlWord::Kind::none; word = after) {
+    after = words.next();
+    const SqlWord name{SqlWord::Kind::bare, word.text};
+    const auto table = std::ranges::find_if(shadow_tables_, [&name](const auto& each) { return name.is(each.name); });
+    const bool is_table = word.is_name() && table != shadow_tables_.end() && !after.is(".");
+    const TableUse use = is_table ? use_after(before) : TableUse::none;
+    if (use == TableUse::write) {
+      refusal_ =
+          fmt::format("{} belongs to the virtual table {}: change that table instead", table->name, table->owner);
+      return;
+    }
+    if (use == TableUse::read && table->can_differ) {
+      refusal_ = fmt::format("{} differs between replicas: read it with SqliteStore::reader", table->name);
+      return;
+    }
+    std::shift_right(before.begin(), before.end(), 1);
+    before[0] = word;
+  }
+}
+
+}  // namespace keel

@@ -1,0 +1,40 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "sqlite/catalog.hpp"
+#include "sqlite/connection.hpp"
+
+namespace keel {
+
+// Reads each statement that a command has run, for what SQLite's authorizer cannot tell: it does not see EXPLAIN, and a
+// module's own statements look to it like those of the command.
+class StatementWatch {
+ public:
+  explicit StatementWatch(Connection& db) : db_(db) {}
+  // Call whenever the schema may have changed.
+  void scan();
+
+  void enter(std::uint32_t level);
+  // `may_define`: the command has compiled a change of the schema.
+  void note(sqlite3_stmt* statement, bool may_define);
+  // Why the command must be undone. Empty if it need not.
+  [[nodiscard]] const std::string& refusal() const { return refusal_; }
+  // Whether an index or a generated column uses LIKE: one that `scan` has found, or one that the command has defined since.
+  [[nodiscard]] bool stores_like() const { return schema_stores_like_ || command_stores_like_; }
+
+ private:
+  void check_tables(std::string_view sql);
+
+  Connection& db_;
+  std::vector<ShadowTable> shadow_tables_;
+  bool schema_stores_like_ = false;
+  bool command_stores_like_ = false;
+  std::uint32_t level_ = 1;
+  std::string refusal_;
+};
+
+}  // namespace keel
