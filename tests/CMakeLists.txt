@@ -126,6 +126,9 @@ foreach(folder IN LISTS unit_folders)
     if(name MATCHES "^(storage|replica)$")
       list(APPEND links keel_sim)  # for its simulated disk
     endif()
+    if(name MATCHES "^(sqlite|rocksdb)$" AND TARGET keel_replica)
+      list(APPEND links keel_replica)  # for backups
+    endif()
     if(name STREQUAL "lmdb")
       list(APPEND links keel_node keel_transport)  # for a cluster on small logs
     endif()

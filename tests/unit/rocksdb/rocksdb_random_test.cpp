@@ -6,6 +6,7 @@
 #include <iostream>
 #include <map>
 
+#include "backup_file.hpp"
 #include "crash_files.hpp"
 #include "option_samples.hpp"
 #include "seeds.hpp"
@@ -122,12 +123,28 @@ class Follower {
     }
   }
 
-  // As a node does with a snapshot from its leader, and with a backup.
+  // As a node does with a snapshot from its leader.
   void install(const SnapshotBytes& snapshot, Index index) {
     WriteBatch batch;
     batch.reset_to = conformance::base(Term(1), compacted_ = index);
     life_->write(std::move(batch));
     ASSERT_TRUE(life_->wait()) << life_->error->message;
+    load(snapshot, index);
+  }
+  // Only for a new replica.
+  void restore_backup(const SnapshotBytes& snapshot, Index index) {
+    life_->log->close();
+    const auto state = test::restore_from_backup(snapshot, index, life_->store);
+    ASSERT_TRUE(state) << state.error().message;
+    compacted_ = index;
+    restart();
+    load(*state, index);
+  }
+
+  [[nodiscard]] const std::string& history() const { return history_; }
+
+ private:
+  void load(const SnapshotBytes& snapshot, Index index) {
     const auto restored = life_->await<void>([&](auto done) {
       life_->store.restore(std::make_unique<ByteSource>(snapshot, 1000 + random_.below(100'000)), index,
                            std::move(done));
@@ -136,9 +153,6 @@ class Follower {
     life_->applied = index;
   }
 
-  [[nodiscard]] const std::string& history() const { return history_; }
-
- private:
   void start() {
     for (const char* const family : random_families) {
       if (std::ranges::count(listed_, family) == 0 && random_.below(3) == 0) listed_.emplace_back(family);
@@ -205,7 +219,7 @@ void compare_replicas(std::uint64_t seed) {
     sender.life().store.use_format_level(level);
     if (phase == 1 || random.below(3) == 0) lagging.install(sender.life().whole_snapshot(), sender.life().applied);
     if (phase == 2) {
-      restored.emplace(random.next(), level).install(sender.life().whole_snapshot(), sender.life().applied);
+      restored.emplace(random.next(), level).restore_backup(sender.life().whole_snapshot(), sender.life().applied);
       restored->restart();
     }
     for (Follower* const replica : {&steady, &restarting, &lagging, restored ? &*restored : nullptr}) {

@@ -6,6 +6,7 @@
 #include <iostream>
 #include <sstream>
 
+#include "backup_file.hpp"
 #include "seeds.hpp"
 #include "sql_generator.hpp"
 #include "sql_life.hpp"
@@ -50,8 +51,9 @@ class FourReplicas {
  public:
   FourReplicas(std::uint64_t seed, Coverage& coverage) : random_(seed), sql_(random_()), coverage_(coverage) {
     const std::size_t count = 150 + random_() % 250;
-    backup_at_ = random_() % count;
+    backup_at_ = 1 + random_() % (count - 1);
     raised_at_ = random_() % 3 == 0 ? random_() % count : 0;
+    if (raised_at_ == 0 && random_() % 3 == 0) schema_ += ";PRAGMA trusted_schema = OFF";
     for (std::size_t i = 0; i < count; ++i)
       commands_.push_back(sql_.command(level_at(i)));
     coverage_.commands += count;
@@ -169,11 +171,14 @@ class FourReplicas {
   // Into a new file, which is then started like any other.
   void restore_backup() {
     ASSERT_NO_FATAL_FAILURE(open(from_backup));
-    WriteBatch first;
-    first.reset_to = conformance::base(Term(1), backup_.index);
-    lives_[from_backup]->write(std::move(first));
-    ASSERT_TRUE(lives_[from_backup]->wait());
-    ASSERT_NO_FATAL_FAILURE(load(from_backup, backup_));
+    ASSERT_TRUE(backup_.bytes) << backup_.bytes.error().message;
+    lives_[from_backup]->log->close();
+    const Saved restored{test::restore_from_backup(*backup_.bytes, backup_.index, lives_[from_backup]->store),
+                         backup_.index};
+    ASSERT_TRUE(restored.bytes) << restored.bytes.error().message;
+    ASSERT_NO_FATAL_FAILURE(open(from_backup));
+    ASSERT_EQ(lives_[from_backup]->found->base.position.index, backup_.index);
+    ASSERT_NO_FATAL_FAILURE(load(from_backup, restored));
     open(from_backup);
   }
 
@@ -189,7 +194,7 @@ class FourReplicas {
   Coverage& coverage_;
   const bool is_verbose_ = number_in_environment("KEEL_SQLITE_VERBOSE", 0) != 0;
   const bool adds_functions_late_ = random_() % 2 == 0;
-  const std::string schema_ = sql_.schema();
+  std::string schema_ = sql_.schema();
   std::size_t raised_at_ = 0;  // the first command of format level 2
   std::size_t backup_at_ = 0;
   std::vector<std::string> commands_;
@@ -208,6 +213,7 @@ TEST(SqliteReplicas, NeverDiffer) {
   for (; !HasFailure() && (seed < first + seed_count(8) || std::chrono::steady_clock::now() < end); ++seed) {
     SCOPED_TRACE(fmt::format("KEEL_SQLITE_SEED={}; KEEL_SQLITE_VERBOSE=1 prints the commands", seed));
     FourReplicas(seed, coverage).run();
+    if ((seed - first) % 500 == 499) std::cout << seed + 1 - first << " seeds from " << first << '\n' << std::flush;
   }
   std::cout << fmt::format("{} seeds: {} commands, {} rollbacks, {} restarts, {} + {} restores at levels 1 and 2\n",
                            seed - first, coverage.commands, coverage.rollbacks, coverage.restarts, coverage.restores[0],
