@@ -20,6 +20,7 @@
 
 #include "keel/asio/run.hpp"
 #include "keel/lmdb/lmdb_log_store.hpp"
+#include "keel/raft/random.hpp"
 #include "keel/replica.hpp"
 #include "keel/rocksdb/rocksdb_store.hpp"
 #include "keel/sqlite/sqlite_store.hpp"
@@ -36,10 +37,35 @@ class Nothing final : public StateMachine {
   void apply(std::span<Command> commands, Index, Completion<Replies> done) override { done(Replies(commands.size())); }
 };
 
+// The command that adds 1 MiB to the state.
+constexpr std::string_view grow_command = "grow";
+constexpr int grown_rows = 4096;
+constexpr std::size_t grown_row_bytes = 256;
+
+Result<Reply> grow_table(sqlite3* database) {
+  const std::string sql = fmt::format(
+      "WITH n(i) AS (VALUES(1) UNION ALL SELECT i + 1 FROM n WHERE i < {}) INSERT INTO ballast SELECT zeroblob({}) "
+      "FROM n",
+      grown_rows, grown_row_bytes);
+  if (sqlite3_exec(database, sql.c_str(), nullptr, nullptr, nullptr) == SQLITE_OK) return Reply();
+  return fail(ErrorCode::failed, sqlite3_errmsg(database));
+}
+
+Reply grow_family(RocksdbBatch& batch, Index index) {
+  Random random(index.value());
+  std::string value(grown_row_bytes, 'x');
+  for (int row = 0; row < grown_rows; ++row) {
+    std::ranges::generate(value, [&random] { return static_cast<char>(random.next()); });
+    batch.put("counter", fmt::format("{:08x}{:04x}", index.value(), row), value);
+  }
+  return {};
+}
+
 // Prepares its statement once, as an application does that cares about speed.
 class SqliteCounter {
  public:
-  Result<Reply> operator()(sqlite3* database, const Command&) {
+  Result<Reply> operator()(sqlite3* database, const Command& command) {
+    if (command.text() == grow_command) return grow_table(database);
     if (update_ == nullptr) {
       sqlite3_stmt* made = nullptr;
       sqlite3_prepare_v3(database, "UPDATE counter SET commands = commands + 1", -1, SQLITE_PREPARE_PERSISTENT, &made,
@@ -56,15 +82,17 @@ class SqliteCounter {
 };
 
 SqliteOptions counter_in(const std::string& folder) {
-  return {.file = folder + "/counter.db",
-          .schema = "CREATE TABLE counter(commands INTEGER); INSERT INTO counter VALUES(0)",
-          .execute = SqliteCounter()};
+  return {
+      .file = folder + "/counter.db",
+      .schema = "CREATE TABLE counter(commands INTEGER); INSERT INTO counter VALUES(0); CREATE TABLE ballast(bytes)",
+      .execute = SqliteCounter()};
 }
 
 RocksdbOptions counter_database_in(const std::string& folder) {
   return {.directory = folder + "/counter",
           .column_families = {"counter"},
-          .execute = [](RocksdbBatch& batch, const Command&) -> Result<Reply> {
+          .execute = [](RocksdbBatch& batch, const Command& command) -> Result<Reply> {
+            if (command.text() == grow_command) return grow_family(batch, command.index);
             const std::string count = batch.get("counter", "commands").value_or("0");
             batch.put("counter", "commands", std::to_string(std::stoull(count) + 1));
             return Reply();
@@ -228,9 +256,22 @@ class BenchMember {
       return finish();
     }
     if (verb == "end" && run_) run_->end();
+    if (verb == "grow") {
+      replica_->node().submit(std::as_bytes(std::span(grow_command)), {},
+                              [](const Result<Applied>& done) { report("grow", done && done->reply.empty()); });
+    }
+    if (verb == "verify") {
+      replica_->node().verify(std::chrono::minutes(10), [](const Result<StateCheck>& check) {
+        report("verify", check && check->outcome == CheckOutcome::equal);
+      });
+    }
     if (verb == "cpu") fmt::print("cpu {:.6f}\n", cpu_seconds());
     if (verb == "applied") fmt::print("applied {}\n", replica_->node().status().raft.applied.value());
     if (verb == "memory") fmt::print("memory {}\n", peak_memory());
+    std::fflush(stdout);
+  }
+  static void report(std::string_view verb, bool has_succeeded) {
+    fmt::print("{} {:d}\n", verb, has_succeeded);
     std::fflush(stdout);
   }
   void finish() {

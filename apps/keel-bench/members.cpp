@@ -200,6 +200,18 @@ Figures ThreeMembers::hear_figures(double cpu_before, int milliseconds) {
   return f;
 }
 
+void ThreeMembers::grow(std::uint64_t mebibytes) {
+  for (std::uint64_t i = 0; i < mebibytes; ++i) {
+    if (member(leader_).ask("grow\n") != "grow 1") throw std::runtime_error("a command has failed");
+  }
+}
+
+void ThreeMembers::verify() {
+  member(leader_).say("verify\n");
+  if (member(leader_).hear("verify", 660'000) != "verify 1")
+    throw std::runtime_error("the members were not found equal");
+}
+
 double ThreeMembers::restart(int id) {
   stop(id);
   const auto begun = std::chrono::steady_clock::now();

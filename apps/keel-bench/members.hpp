@@ -38,6 +38,11 @@ class ThreeMembers {
   // Runs it until `meanwhile` returns, which may use the other members.
   Figures run_during(std::size_t in_flight, std::size_t payload, const std::function<void()>& meanwhile);
 
+  // Adds rows or keys of 256 bytes to the state in sqlite or rocksdb.
+  void grow(std::uint64_t mebibytes);
+  // Returns when all members have computed their digests, and these are equal.
+  void verify();
+
   [[nodiscard]] int leader() const { return leader_; }
   void stop(int id);
   void start(int id);
