@@ -104,6 +104,10 @@ void Raft::fetched(const Fetch& fetch, std::vector<Entry> entries) {
   auto* leader = std::get_if<Leader>(&role_);
   Progress* peer = leader != nullptr && fetch.term == hard_state_.term ? leader->find(fetch.peer) : nullptr;
   if (peer == nullptr || peer->fetching != fetch.request) return;  // requested in an earlier term or abandoned
+  if (fetch.range.first <= log_.base().index) {  // a late reply showed that the peer has them, and they were compacted
+    peer->fetching = 0;
+    return;
+  }
   Index expected = fetch.range.first.previous();
   const bool ours = std::ranges::all_of(
       entries, [&](const Entry& entry) { return entry.index == ++expected && log_.has({entry.term, entry.index}); });

@@ -408,6 +408,17 @@ TEST_F(Fetching, CompactedEntriesNeedSnapshot) {
   EXPECT_EQ(lagging().state, ReplicationState::snapshot);
 }
 
+TEST_F(Fetching, EntriesThatWereCompactedMeanwhileAreNoDamage) {
+  const std::vector<Entry> read = stored(2, 4);
+  node.receive(2, 2, holds(5));
+  node.raft->compact(node.raft->base_at(Index(5)));
+  node.turn();
+  node.raft->fetched(node.fetches[0], read);
+  ASSERT_TRUE(node.propose("more"));
+  EXPECT_GT(std::ranges::count(node.turn(), NodeId(2), &Message::to), 0);
+  EXPECT_EQ(node.count<FetchFailed>(), 0u);
+}
+
 TEST_F(Fetching, UnreachablePeerAbandonsFetch) {
   node.raft->unreachable(NodeId(2));
   node.raft->fetched(node.fetches[0], stored(2, 4));
