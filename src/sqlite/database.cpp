@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "sqlite/catalog.hpp"
 #include "sqlite/digest.hpp"
 
 namespace keel {
@@ -28,6 +29,13 @@ class RecordsToRestore final : public Load {
 
   SqliteRestore& restore_;
 };
+
+// The store chooses these two pragmas. On a connection that only reads, they would fail or lock the writer out.
+int ignore_locking_pragmas(void*, int action, const char* name, const char* value, const char*, const char*) {
+  const bool is_set = action == SQLITE_PRAGMA && value != nullptr;
+  return is_set && (is_same_name(name, "journal_mode") || is_same_name(name, "locking_mode")) ? SQLITE_IGNORE
+                                                                                              : SQLITE_OK;
+}
 
 }  // namespace
 
@@ -54,7 +62,10 @@ Result<bool> SqliteDatabase::open() {
   begin(Face::log);
   const auto is_new = create_tables();
   if (!is_new) return is_new;
-  if (reader_.open(options_.file, SQLITE_OPEN_READONLY)) prepare(reader_);
+  if (reader_.open(options_.file, SQLITE_OPEN_READONLY)) {
+    sqlite3_set_authorizer(reader_.handle(), ignore_locking_pragmas, nullptr);
+    prepare(reader_);
+  }
   if (auto opened = reader_.status(); !opened) return std::unexpected(opened.error());
   return is_new;
 }
@@ -93,6 +104,8 @@ Result<bool> SqliteDatabase::create_tables() {
   tables.reset();
   if (found && !is_empty && !is_ours)
     return keel::fail(ErrorCode::invalid, db_.name() + " has tables but no log of Keel: use another file");
+  if (is_empty && db_.number("SELECT encoding = 'UTF-8' FROM pragma_encoding") == 0 && db_.ok())
+    return keel::fail(ErrorCode::invalid, db_.name() + " must be UTF-8, as snapshots are: do not set PRAGMA encoding");
   if (is_empty) db_.execute(keel_tables_sql);
   if (db_.ok()) commands_.refresh();
   if (is_empty && db_.ok()) {

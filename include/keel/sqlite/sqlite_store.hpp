@@ -43,7 +43,7 @@ struct SqliteOptions {
   StoreVersions versions = {};
   // Called for the connection of the commands and for that of `reader`, whenever the log is opened, before `schema`: add
   // functions, collations and modules, and set pragmas and limits. It cannot write, and must do the same on every replica.
-  // An error fails `open`. The pragmas that durability depends on are set afterwards.
+  // An error fails `open`. The pragmas that durability depends on are set afterwards. The encoding must stay UTF-8.
   std::function<Result<void>(sqlite3* database)> prepare = {};
   // For how long another program, such as a backup tool, may hold the write lock. The node waits, and then stops with `locked`.
   std::chrono::milliseconds lock_timeout = std::chrono::minutes(1);

@@ -311,6 +311,25 @@ TEST_F(SqliteRules, PrepareServesCommandsAndTheReader) {
   EXPECT_THAT(open("other.db")->found.error().message, HasSubstr("SqliteOptions::prepare: attempt to write"));
 }
 
+TEST_F(SqliteRules, PrepareCannotChooseJournalLockingOrEncoding) {
+  const auto setting = [](const char* pragma) {
+    return [pragma](sqlite3* db) -> Result<void> {
+      if (sqlite3_exec(db, pragma, nullptr, nullptr, nullptr) == SQLITE_OK) return {};
+      return fail(ErrorCode::invalid, sqlite3_errmsg(db));
+    };
+  };
+  for (const char* pragma : {"PRAGMA journal_mode = DELETE", "PRAGMA locking_mode = EXCLUSIVE"}) {
+    options_.prepare = setting(pragma);
+    restart();
+    EXPECT_EQ(test::SqlRunner().run(life_->store.reader(), "SELECT count(*) > 0 FROM sqlite_schema"), "1") << pragma;
+    EXPECT_EQ(sql("PRAGMA journal_mode"), "wal") << pragma;
+  }
+  options_.prepare = setting("PRAGMA encoding = 'UTF-16'");
+  const auto other = open("other.db");
+  ASSERT_FALSE(other->found);
+  EXPECT_THAT(other->found.error().message, HasSubstr("must be UTF-8"));
+}
+
 TEST_F(SqliteRules, TheOptionsGiveTheVersions) {
   EXPECT_EQ(life_->store.machine_version(), 1u);
   EXPECT_EQ(life_->store.version_needed_for({}), 1u);
