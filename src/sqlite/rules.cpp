@@ -216,10 +216,12 @@ int CommandRules::replicated_pragma(const char* name, const char* value) {
 }
 
 // The pragma replaces LIKE for the connection's life, by a function that is neither deterministic nor trusted. Beside an
-// unfinished statement that fails, and SQLite 3.40 then changes how all connections of the process use indexes for LIKE.
+// unfinished statement or an open blob that fails, and SQLite 3.40 then changes how all connections of the process use indexes for LIKE.
 int CommandRules::case_sensitive_like(bool on) {
   const char* why = nullptr;
-  if (db_.has_unfinished_statement()) {
+  if (statements_.may_have_open_blob() && !is_schema_) {
+    why = "after other statements, in a database with FTS or an R-tree: begin the command with it";
+  } else if (db_.has_unfinished_statement()) {
     why = "beside an unfinished statement: reset that first";
   } else if (statements_.stores_like() || pragmas_.keeps_builtin_like()) {
     why = "once an index or a generated column has used LIKE: use GLOB instead";

@@ -24,6 +24,16 @@ bool defines_stored_like(std::string_view sql) {
   return false;
 }
 
+bool creates_virtual_table(std::string_view sql) {
+  SqlWords words(sql);
+  return words.next().is("CREATE") && words.next().is("VIRTUAL");
+}
+
+// Not what a module runs when it connects, which it does at other times on each replica.
+bool may_use_virtual_table(std::string_view sql) {
+  return !SqlWords(sql).next().is("PRAGMA") && !sql.contains("'main'.");
+}
+
 enum class TableUse : std::uint8_t { none, read, write };
 
 // What a statement does with a name after these words, the last of which comes first. SQLite's modules name their tables
@@ -49,7 +59,7 @@ void StatementWatch::scan() {
 
 void StatementWatch::enter(std::uint32_t level) {
   level_ = level;
-  command_stores_like_ = false;
+  command_stores_like_ = may_have_open_blob_ = false;
   refusal_.clear();
 }
 
@@ -57,6 +67,9 @@ void StatementWatch::note(sqlite3_stmt* statement, bool may_define) {
   const char* const sql = sqlite3_sql(statement);
   if (sql == nullptr) return;
   if (may_define && defines_stored_like(sql)) command_stores_like_ = true;
+  if (!may_have_open_blob_)
+    may_have_open_blob_ =
+        shadow_tables_.empty() ? may_define && creates_virtual_table(sql) : may_use_virtual_table(sql);
   if (level_ < 2 || !refusal_.empty()) return;
   if (sqlite3_stmt_isexplain(statement) != 0) {
     refusal_ = "the output of EXPLAIN differs between replicas: run it with SqliteStore::reader";

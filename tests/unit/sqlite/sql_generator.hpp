@@ -63,7 +63,7 @@ class SqlGenerator {
          {"{alter}", "{alter}", "{line}\n{line}\nSELECT abs(-9223372036854775808)", "{alter}\nSELECT nothing",
           "SAVEPOINT s\n!{line}\n!{line}\nROLLBACK TO s\n{query}", "^{temp}\n{write}\n{query}",
           "PRAGMA defer_foreign_keys = ON\n{write}\n{write}", "PRAGMA foreign_keys = OFF\n{write}",
-          "^!{virtual}\n!{virtual}\n!{line}", "^!{virtual}\n!{pragma}",
+          "^!{virtual}\n!{virtual}\n!{line}", "^!{virtual}\n!{pragma}", "^!{virtual}\n!PRAGMA case_sensitive_like = ON",
           ("PRAGMA foreign_keys = OFF\nBEGIN\nCREATE TABLE rebuilt{columns}\nINSERT OR IGNORE INTO rebuilt(id, a, b, "
            "c) "
            "SELECT id, a, b, c FROM {table}\nDROP TABLE {=table}\n"

@@ -125,6 +125,22 @@ TEST_F(SqliteRules, LikeIsNotReplacedBesideAnUnfinishedStatement) {
   }
 }
 
+TEST_F(SqliteRules, WhetherLikeIsReplacedDoesNotDependOnTheCachesOfModules) {
+  const auto refused = HasSubstr("begin the command with it");
+  const std::string like = "\nPRAGMA case_sensitive_like = ON";
+  const std::string create =
+      "CREATE VIRTUAL TABLE f USING fts5(a)\nCREATE VIRTUAL TABLE box USING rtree(id, low, high)";
+  EXPECT_THAT(sql(create + like), refused);
+  sql(create);
+  const std::vector<std::string> batch{"SELECT * FROM f('fox')", "INSERT INTO f(f) VALUES('optimize')" + like,
+                                       "SELECT * FROM box" + like, "INSERT INTO box VALUES(1, 2, 3)",
+                                       "SELECT * FROM box" + like};
+  EXPECT_THAT(life_->run_all(batch), testing::ElementsAre("", refused, refused, "", refused));
+  restart();
+  EXPECT_EQ(sql("!SELECT b FROM f, box\nPRAGMA user_version = 1" + like + "\nSELECT 'a' LIKE 'A'"),
+            "[no such column: b] 0");
+}
+
 TEST_F(SqliteRules, LikeIsNotReplacedOnceItsResultWasStored) {
   int number = 0;
   for (const char* const definition :
