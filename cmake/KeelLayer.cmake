@@ -1,13 +1,16 @@
-# keel_layer(<name> [FOLDERS <folders>...] [USES <layers below>...] [LINKS <targets>...])
+# keel_layer(<name> [FOLDERS <folders>...] [WITHOUT <folder>] [USES <layers below>...] [LINKS <targets>...])
 #
 # Defines the library keel_<name> (alias keel::<name>) from include/keel/<name>/ (or include/keel/<name>.hpp) and
-# src/<name>/, and from the other FOLDERS of src/. It is shared with BUILD_SHARED_LIBS. Within another project, it is built only
-# if a target links it. Private headers are included as "<folder>/file.hpp".
+# src/<name>/, and from the other FOLDERS of src/, but WITHOUT one of their subfolders. It is shared with BUILD_SHARED_LIBS.
+# Within another project, it is built only if a target links it. Private headers are included as "<folder>/file.hpp".
 function(keel_layer name)
-  cmake_parse_arguments(ARG "" "" "FOLDERS;USES;LINKS" ${ARGN})
+  cmake_parse_arguments(ARG "" "WITHOUT" "FOLDERS;USES;LINKS" ${ARGN})
   set(patterns ${name} ${ARG_FOLDERS})
   list(TRANSFORM patterns REPLACE ".+" "${PROJECT_SOURCE_DIR}/src/\\0/*.cpp")
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${patterns})
+  if(ARG_WITHOUT)
+    list(FILTER sources EXCLUDE REGEX "/src/${ARG_WITHOUT}/")
+  endif()
   file(GLOB headers CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/include/keel/${name}/*.hpp"
        "${PROJECT_SOURCE_DIR}/include/keel/${name}.hpp")
 

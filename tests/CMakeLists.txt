@@ -113,6 +113,9 @@ foreach(folder IN LISTS unit_folders)
   cmake_path(GET folder FILENAME name)
   keel_sources(sources unit/${name})
   keel_target_of(${name} links)
+  if(name STREQUAL "net")  # a folder of two libraries
+    set(links keel_asio)
+  endif()
   if(name STREQUAL "backup")  # whole replicas, with every store
     set(links NOTFOUND)
     if(KEEL_WITH_SQLITE AND KEEL_WITH_ROCKSDB AND KEEL_WITH_LMDB)
@@ -226,7 +229,8 @@ if(KEEL_FUZZ)
   if(NOT KEEL_QUICK_BUILD)
     set(lowest keel_base keel_raft)
   endif()
-  foreach(target ${lowest} keel_wire keel_port keel_storage keel_sqlite keel_node keel_asio keel_client keel_replica app_keelkv)
+  foreach(target ${lowest} keel_wire keel_port keel_storage keel_sqlite keel_node keel_transport keel_asio keel_client
+                 keel_replica app_keelkv)
     if(TARGET ${target})
       target_compile_options(${target} PRIVATE -fsanitize-coverage=inline-8bit-counters,pc-table
                              $<$<NOT:$<BOOL:${KEEL_QUICK_BUILD}>>:-fsanitize-coverage=trace-cmp>)

@@ -2,12 +2,15 @@
 
 #include <utility>
 
-#include "asio/tcp_hub.hpp"
+#include "net/system/system_network.hpp"
+#include "transport/tcp/tcp_hub.hpp"
 
 namespace keel {
 
 TcpTransport::TcpTransport(AsioExecutor& executor, TcpOptions options)
-    : hub_(std::make_shared<TcpHub>(executor, std::move(options))) {}
+    : network_(std::make_unique<net::SystemNetwork>(
+          executor, net::Polling::each, net::SystemResolver::Options{options.lookup, options.silence_timeout})),
+      hub_(std::make_shared<TcpHub>(*network_, std::move(options))) {}
 
 TcpTransport::~TcpTransport() { stop(); }
 
@@ -15,7 +18,7 @@ Result<void> TcpTransport::listen(std::string_view address) { return hub_->liste
 std::string TcpTransport::listening_at() const { return hub_->listening_at(); }
 void TcpTransport::attach(GroupId group, TransportReceiver& receiver) { hub_->attach(group, receiver); }
 void TcpTransport::detach(GroupId group) { hub_->detach(group); }
-void TcpTransport::send(PeerMessage message) { hub_->send(message); }
+void TcpTransport::send(PeerMessage message) { hub_->enqueue(message); }
 void TcpTransport::flush() { hub_->flush(); }
 void TcpTransport::set_addresses(std::map<NodeId, std::string> addresses) { hub_->set_addresses(std::move(addresses)); }
 void TcpTransport::set_silence_timeout(Duration timeout) { hub_->set_silence_timeout(timeout); }

@@ -3,21 +3,18 @@
 #include <random>
 #include <thread>
 
-#include <boost/asio/connect.hpp>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/post.hpp>
 
-#include "asio/address_book.hpp"
 #include "asio/callbacks.hpp"
-#include "asio/tcp_address.hpp"
-#include "client/dispatcher.hpp"
-#include "client/frame_connection.hpp"
+#include "client/connector.hpp"
+#include "keel/asio/executor.hpp"
 #include "keel/base/secret.hpp"
+#include "net/system/system_network.hpp"
+#include "port/thread.hpp"
 
 namespace keel {
 namespace {
-
-constexpr Duration fresh_addresses = std::chrono::seconds(5);
 
 Result<void> validate(const ClientOptions& options) {
   if (options.servers.empty()) return fail(ErrorCode::invalid, "no servers are given");
@@ -25,35 +22,34 @@ Result<void> validate(const ClientOptions& options) {
   if (options.cluster.size() > client::max_text_bytes / 2)
     return fail(ErrorCode::invalid, "the cluster name is too long");
   for (const std::string& server : options.servers) {
-    if (const auto address = split_address(server); !address) return std::unexpected(address.error());
+    if (const auto address = net::Address::parse(server); !address) return std::unexpected(address.error());
   }
   return {};
 }
 
 }  // namespace
 
-// The connections and the thread around a Dispatcher.
-class Client::Core final : public std::enable_shared_from_this<Core>, private client::Connections {
+// The loop and the thread around a Connector.
+class Client::Core final : public std::enable_shared_from_this<Core> {
  public:
   Core(boost::asio::io_context* loop, ClientOptions options, std::string token)
       : own_loop_(loop == nullptr ? std::make_unique<boost::asio::io_context>(1) : nullptr),
         loop_(loop == nullptr ? *own_loop_ : *loop),
         executor_(loop_),
         options_(std::move(options)),
-        hello_{.cluster = options_.cluster, .token = std::move(token)},
-        lines_(options_.servers.size()),
-        dispatcher_({options_.servers, options_.exactly_once, std::random_device()(),
-                     [this](std::string_view line) { log(line); }},
-                    *this, executor_) {}
+        connector_(network_,
+                   {options_.servers, options_.exactly_once, std::random_device()(),
+                    [this](std::string_view line) { log(line); }},
+                   {.cluster = options_.cluster, .token = std::move(token)}) {}
 
-  void start_thread() {
-    thread_ = std::thread([self = shared_from_this(), busy = boost::asio::make_work_guard(loop_)] {
+  void run_on_own_thread() {
+    thread_ = start_thread([self = shared_from_this(), busy = boost::asio::make_work_guard(loop_)] {
       run_callbacks(self->loop_, [&](std::string_view line) { self->log(line); });
     });
   }
   void call(client::Request request, Duration timeout, Completion<client::Answer> done) {
     executor_.post([this, request = std::move(request), timeout, done = std::move(done)]() mutable {
-      dispatcher_.call(std::move(request), timeout, std::move(done));
+      connector_.call(std::move(request), timeout, std::move(done));
     });
   }
   // Gives up the caller's reference.
@@ -63,11 +59,6 @@ class Client::Core final : public std::enable_shared_from_this<Core>, private cl
   [[nodiscard]] Instant now() const { return executor_.now(); }
 
  private:
-  class Line;
-
-  void connect(std::size_t server) override;
-  void send(std::size_t server, const client::Request& request) override;
-  void close(std::size_t server) override;
   void close();
   void log(std::string_view line) const {
     try {
@@ -81,79 +72,12 @@ class Client::Core final : public std::enable_shared_from_this<Core>, private cl
   std::thread thread_;
   AsioExecutor executor_;
   const ClientOptions options_;
-  const client::Hello hello_;
-  AddressBook addresses_{{}, fresh_addresses};
-  std::vector<std::shared_ptr<Line>> lines_;  // to each server; null: none
-  client::Dispatcher dispatcher_;
+  net::SystemNetwork network_{executor_};
+  client::Connector connector_;
 };
-
-// The connection to one server.
-class Client::Core::Line final : public client::FrameConnection {
- public:
-  Line(Core& core, std::size_t server) : FrameConnection(Socket(core.loop_)), core_(core), server_(server) {}
-
-  void connect(const std::optional<Result<AddressBook::Endpoints>>& found) {
-    if (!found) return fail_soon({ErrorCode::io, "still looking up its name"});
-    if (!*found) return fail_soon({ErrorCode::io, found->error().message});
-    boost::asio::async_connect(socket_, **found, [self = shared_from_this(), this](const auto& error, const auto&) {
-      if (is_closed()) return;
-      if (error) return fail_with({ErrorCode::io, error.message()});
-      boost::system::error_code ignored;
-      std::ignore = socket_.set_option(boost::asio::ip::tcp::no_delay(true), ignored);
-      is_greeting_ = true;
-      FrameConnection::send(core_.hello_);
-      receive();
-    });
-  }
-
- private:
-  void fail_soon(Error why) {
-    core_.executor_.post([self = shared_from_this(), this, why = std::move(why)] { fail_with(why); });
-  }
-  void on_frame(ByteView frame) override {
-    if (!is_welcome_) return greet(frame);
-    auto answer = client::decode<client::Answer>(frame);
-    answer ? core_.dispatcher_.on_answer(server_, std::move(*answer)) : fail_with(answer.error());
-  }
-  void greet(ByteView frame) {
-    const auto welcome = client::decode<client::Welcome>(frame);
-    if (!welcome) return fail_with(welcome.error());
-    if (!welcome->reason.empty()) return fail_with({welcome->refusal, welcome->reason});
-    is_greeting_ = false;
-    is_welcome_ = true;
-    reader_.set_longest(client::max_body_bytes + client::max_overhead_bytes);
-    core_.dispatcher_.on_welcome(server_, *welcome);
-  }
-  void on_received() override { core_.dispatcher_.on_heard(server_); }
-  void on_end(const Error& reason) override {
-    Error why = reason;
-    if (is_greeting_ && why.code == ErrorCode::io)
-      why.message += " without an answer; is this its port for clients (ReplicaOptions::clients)?";
-    core_.lines_[server_].reset();
-    core_.dispatcher_.on_lost(server_, std::move(why));
-  }
-
-  Core& core_;
-  const std::size_t server_;
-  bool is_greeting_ = false;  // waits for the Welcome
-  bool is_welcome_ = false;
-};
-
-void Client::Core::connect(std::size_t server) {
-  lines_[server] = std::make_shared<Line>(*this, server);
-  lines_[server]->connect(addresses_.find(options_.servers[server]));
-}
-
-void Client::Core::send(std::size_t server, const client::Request& request) {
-  lines_[server]->FrameConnection::send(request);
-}
-
-void Client::Core::close(std::size_t server) {
-  if (const auto line = std::exchange(lines_[server], nullptr)) line->close();
-}
 
 void Client::Core::close() {
-  dispatcher_.close();
+  connector_.close();
   executor_.close();
   if (own_loop_) loop_.stop();
 }
@@ -179,7 +103,7 @@ Result<Client> Client::open_on(boost::asio::io_context* loop, ClientOptions opti
   if (!token) return std::unexpected(token.error());
   try {
     auto core = std::make_shared<Core>(loop, std::move(options), std::move(*token));
-    if (loop == nullptr) core->start_thread();
+    if (loop == nullptr) core->run_on_own_thread();
     return Client(std::move(core));
   } catch (const std::exception& thrown) {  // for example, no file descriptor or no thread is available
     return fail(ErrorCode::io, std::string("cannot start a client: ") + thrown.what());

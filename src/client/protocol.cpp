@@ -1,7 +1,6 @@
 #include "client/protocol.hpp"
 
 #include <algorithm>
-#include <cstring>
 #include <utility>
 
 #include <fmt/format.h>
@@ -17,8 +16,6 @@ using wire::Of;
 
 using Size = std::uint32_t;  // of what follows it
 enum class Type : std::uint8_t { hello = 1, welcome, request, answer };
-
-constexpr std::size_t read_ahead = 16u << 10;  // bytes
 
 Type type_of(const Hello&) { return Type::hello; }
 Type type_of(const Welcome&) { return Type::welcome; }
@@ -124,25 +121,12 @@ template Result<Welcome> decode(ByteView);
 template Result<Request> decode(ByteView);
 template Result<Answer> decode(ByteView);
 
-// Memory grows only with what has arrived, whatever size a frame claims to have.
-std::span<std::byte> FrameReader::writable() {
-  if (taken_ > 0) {
-    std::memmove(buffer_.data(), buffer_.data() + taken_, filled_ - taken_);
-    filled_ -= std::exchange(taken_, 0);
-  }
-  if (filled_ == 0 && buffer_.size() > 4 * read_ahead) buffer_ = {};  // after a large frame
-  if (buffer_.size() - filled_ < read_ahead) buffer_.resize(filled_ + std::max(filled_, read_ahead));
-  return std::span(buffer_).subspan(filled_);
-}
-
 Result<std::optional<ByteView>> FrameReader::next() {
-  const ByteView arrived = ByteView(buffer_).first(filled_).subspan(taken_);
-  if (arrived.size() < sizeof(Size)) return std::nullopt;
-  const std::size_t size = wire::load<Size>(arrived.data());
+  if (arrived().size() < sizeof(Size)) return std::nullopt;
+  const std::size_t size = wire::load<Size>(arrived().data());
   if (size == 0 || size > longest_) return corrupt("the other side does not speak Keel's protocol for clients");
-  if (arrived.size() - sizeof(Size) < size) return std::nullopt;
-  taken_ += sizeof(Size) + size;
-  return arrived.subspan(sizeof(Size), size);
+  if (arrived().size() - sizeof(Size) < size) return std::nullopt;
+  return take(sizeof(Size) + size).subspan(sizeof(Size));
 }
 
 }  // namespace keel::client

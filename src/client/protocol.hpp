@@ -9,6 +9,7 @@
 
 #include "keel/node/node.hpp"
 #include "keel/wire/frame.hpp"
+#include "net/framer.hpp"
 
 // What a client and a replica say to each other: docs/formats.md.
 namespace keel::client {
@@ -80,23 +81,15 @@ inline constexpr Duration longest_timeout =
     std::chrono::hours(24 * 365);  // longer ones are shortened, so that no sum overflows
 
 // Splits a stream of bytes into frames.
-class FrameReader {
+class FrameReader : public net::Framer {
  public:
   // A longer frame is an error.
   void set_longest(std::size_t bytes) { longest_ = bytes; }
-
-  // Where to put the next bytes of the stream; never empty. What `next` has returned is no longer valid then.
-  [[nodiscard]] std::span<std::byte> writable();
-  // Reports how many bytes were put there.
-  void commit(std::size_t bytes) { filled_ += bytes; }
 
   // The next complete frame, without its size, or nullopt. Error: `corrupt`: the stream is not of this protocol.
   [[nodiscard]] Result<std::optional<ByteView>> next();
 
  private:
-  std::vector<std::byte> buffer_;
-  std::size_t taken_ = 0;  // [taken_, filled_) has arrived and was not returned yet
-  std::size_t filled_ = 0;
   std::size_t longest_ = max_greeting_bytes;
 };
 

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "keel/port/future.hpp"
+#include "port/thread.hpp"
 
 namespace keel {
 namespace {
@@ -68,7 +69,7 @@ void BackupThreads::start(std::filesystem::path path, const BackupOptions& optio
   const auto job = jobs_.emplace(jobs_.end());
   job->done = std::move(done);
   try {
-    job->thread = std::jthread([this, job, path = std::move(path), options](std::stop_token stop) {
+    job->thread = start_thread<std::jthread>([this, job, path = std::move(path), options](std::stop_token stop) {
       Result<BackupInfo> result;
       try {
         Source source(executor_, node_, options, std::move(stop));

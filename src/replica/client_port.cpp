@@ -5,15 +5,12 @@
 
 #include <fmt/format.h>
 
-#include "asio/tcp_address.hpp"
 #include "client/frame_connection.hpp"
 #include "keel/base/secret.hpp"
 #include "replica/guarded_address.hpp"
 
 namespace keel {
 namespace {
-
-using boost::asio::ip::tcp;
 
 constexpr PortNames client_port{.users = "clients", .token_option = "ClientPortOptions::token_file"};
 
@@ -25,10 +22,8 @@ constexpr int sweeps_of_silence = 12;  // clients send something every few secon
 
 class ClientPort::Connection final : public client::FrameConnection {
  public:
-  Connection(ClientPort& port, tcp::socket socket) : FrameConnection(std::move(socket)), port_(port) {
-    boost::system::error_code ignored;
-    std::ignore = socket_.set_option(tcp::no_delay(true), ignored);
-  }
+  Connection(ClientPort& port, std::unique_ptr<net::Stream> stream)
+      : FrameConnection(port.parts_.network.executor(), std::move(stream)), port_(port) {}
   void start() { receive(); }
 
   [[nodiscard]] bool is_known() const { return is_known_; }
@@ -121,35 +116,34 @@ Result<std::unique_ptr<ClientPort>> ClientPort::open(const ClientPortOptions& op
                          fmt::format("ClientPortOptions::max_request_bytes is {}, and must be from 1 to {}",
                                      options.max_request_bytes, client::max_body_bytes));
   }
-  boost::asio::io_context& loop = parts.executor.context();
-  auto address = guard_address(loop, options.listen, options.token_file, client_port);
+  auto address = guard_address(parts.network.resolver(), options.listen, options.token_file, client_port);
   if (!address) return std::unexpected(address.error());
   std::unique_ptr<ClientPort> port(new ClientPort(options, std::move(parts), std::move(address->token)));
-  auto listener =
-      Listener::open(loop, address->endpoint, [raw = port.get()](tcp::socket socket) { raw->add(std::move(socket)); });
+  auto listener = port->parts_.network.listen(
+      address->numeric, {[raw = port.get()](std::unique_ptr<net::Stream> stream) { raw->add(std::move(stream)); }});
   if (!listener) return cannot_listen(options.listen, client_port, listener.error().message);
-  port->address_ = to_address(listener->address());
-  port->listener_.emplace(std::move(*listener));
+  port->address_ = (*listener)->address().text();
+  port->listener_ = std::move(*listener);
   port->sweep();
   return port;
 }
 
 void ClientPort::stop() {
   listener_.reset();
-  parts_.executor.cancel(std::exchange(sweep_timer_, TimerId()));
+  parts_.network.executor().cancel(std::exchange(sweep_timer_, TimerId()));
   for (const auto& connection : std::exchange(connections_, {}))
     connection->close();
 }
 
 // Strangers cannot keep others out: the oldest of them makes room for the next.
-void ClientPort::add(tcp::socket socket) {
+void ClientPort::add(std::unique_ptr<net::Stream> stream) {
   const auto is_stranger = [](const auto& connection) { return !connection->is_known(); };
   if (std::ranges::count_if(connections_, is_stranger) >= static_cast<std::ptrdiff_t>(max_strangers)) {
     const auto oldest = std::ranges::find_if(connections_, is_stranger);
     (*oldest)->close();
     connections_.erase(oldest);
   }
-  connections_.push_back(std::make_shared<Connection>(*this, std::move(socket)));
+  connections_.push_back(std::make_shared<Connection>(*this, std::move(stream)));
   connections_.back()->start();
 }
 
@@ -181,7 +175,8 @@ void ClientPort::sweep() {
     connection->close();
     return true;
   });
-  sweep_timer_ = parts_.executor.at(parts_.executor.now() + sweep_interval, [this] { sweep(); });
+  Executor& executor = parts_.network.executor();
+  sweep_timer_ = executor.at(executor.now() + sweep_interval, [this] { sweep(); });
 }
 
 }  // namespace keel

@@ -2,13 +2,11 @@
 
 #include <list>
 #include <memory>
-#include <optional>
 #include <string>
 
-#include "asio/listener.hpp"
 #include "client/service.hpp"
-#include "keel/asio/executor.hpp"
 #include "keel/replica/client_port.hpp"
+#include "net/network.hpp"
 
 namespace keel {
 
@@ -21,7 +19,7 @@ class ClientPort {
   struct Parts {
     std::string cluster;
     Node& node;
-    AsioExecutor& executor;
+    net::Network& network;
     bool has_sessions;  // the state machine is a SessionMachine
   };
   // Error: `invalid`, for the person who chose the options.
@@ -42,7 +40,7 @@ class ClientPort {
   class Connection;
 
   ClientPort(const ClientPortOptions& options, Parts parts, std::string token);
-  void add(boost::asio::ip::tcp::socket socket);
+  void add(std::unique_ptr<net::Stream> stream);
   void remove(const Connection& connection);
   [[nodiscard]] Result<void> admit(const client::Hello& hello) const;
   void sweep();
@@ -51,7 +49,7 @@ class ClientPort {
   const Parts parts_;
   const std::string token_;  // empty: none is required
   client::Service service_;
-  std::optional<Listener> listener_;  // none once stopped
+  std::unique_ptr<net::Listener> listener_;  // null once stopped
   std::string address_;
   std::list<std::shared_ptr<Connection>> connections_;  // the oldest first
   TimerId sweep_timer_;

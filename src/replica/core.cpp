@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "asio/callbacks.hpp"
+#include "port/thread.hpp"
 #include "replica/first_start.hpp"
 #include "replica/invitation.hpp"
 #include "replica/replay.hpp"
@@ -143,12 +144,13 @@ Result<void> Replica::Core::finish_new_directory(const ReplicaOptions& options, 
 
 Result<void> Replica::Core::open_admin(const ReplicaOptions& options) {
   if (options.admin.listen.empty()) return {};
-  auto admin = Admin::open(options.admin,
-                           {options.cluster, *node_, *transport_, *events_, executor_, clients_.get(),
-                            [this](std::vector<MemberChange> changes, ChangeOptions change, Completion<Index> done) {
-                              change_members(std::move(changes), change, std::move(done));
-                            },
-                            backup_calls()});
+  auto admin =
+      Admin::open(options.admin,
+                  {options.cluster, *node_, [this] { return transport_->stats(); }, *events_, network_, clients_.get(),
+                   [this](std::vector<MemberChange> changes, ChangeOptions change, Completion<Index> done) {
+                     change_members(std::move(changes), change, std::move(done));
+                   },
+                   backup_calls()});
   if (!admin) return std::unexpected(admin.error());
   admin_ = std::move(*admin);
   return {};
@@ -156,7 +158,7 @@ Result<void> Replica::Core::open_admin(const ReplicaOptions& options) {
 
 Result<void> Replica::Core::open_clients(const ReplicaOptions& options) {
   if (options.clients.listen.empty()) return {};
-  auto clients = ClientPort::open(options.clients, {options.cluster, *node_, executor_, has_sessions_});
+  auto clients = ClientPort::open(options.clients, {options.cluster, *node_, network_, has_sessions_});
   if (!clients) return std::unexpected(clients.error());
   clients_ = std::move(*clients);
   return {};
@@ -204,7 +206,7 @@ Result<void> Replica::Core::begin_joining(const ReplicaOptions& options, const R
     announcer_.log().write(LogSubject::membership, LogLevel::info, line);
   };
   joiner_ = std::make_unique<Joiner>(std::move(*ports), options.members.at(options.id),
-                                     Joiner::Parts{*node_, executor_, std::move(log)});
+                                     Joiner::Parts{*node_, network_, std::move(log)});
   joiner_->start();
   return {};
 }
@@ -352,7 +354,7 @@ Result<void> Replica::Core::listen(const std::string& address) {
 
 void Replica::Core::start_thread() {
   busy_.emplace(loop_.get_executor());
-  thread_ = std::thread([self = shared_from_this()] { self->run(); });
+  thread_ = keel::start_thread([self = shared_from_this()] { self->run(); });
 }
 
 void Replica::Core::run() {

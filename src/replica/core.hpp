@@ -16,6 +16,7 @@
 #include "keel/replica.hpp"
 #include "keel/storage/data_directory.hpp"
 #include "keel/storage/posix_disk.hpp"
+#include "net/system/system_network.hpp"
 #include "replica/admin/admin.hpp"
 #include "replica/admission.hpp"
 #include "replica/announcer.hpp"
@@ -125,6 +126,7 @@ class Replica::Core : public std::enable_shared_from_this<Core> {
   std::thread thread_;
 
   AsioExecutor executor_;
+  net::SystemNetwork network_{executor_};  // for the admin port, the client port and joining
   Announcer announcer_;
   std::unique_ptr<PosixDisk> disk_;
   std::unique_ptr<LogStore> log_;

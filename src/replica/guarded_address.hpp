@@ -3,15 +3,13 @@
 #include <string>
 #include <string_view>
 
-#include <boost/asio/ip/tcp.hpp>
-
-#include "keel/base/error.hpp"
+#include "net/network.hpp"
 
 namespace keel {
 
 // Where a port for operators or clients listens, and the token that they need.
 struct GuardedAddress {
-  boost::asio::ip::tcp::endpoint endpoint;
+  net::Address numeric;
   std::string token;  // empty: none, because only this machine can reach the address
 };
 
@@ -22,7 +20,7 @@ struct PortNames {
 };
 
 // Error: `invalid`, for the person who chose the address. Waits for a host name to be looked up.
-[[nodiscard]] Result<GuardedAddress> guard_address(boost::asio::io_context& loop, const std::string& listen,
+[[nodiscard]] Result<GuardedAddress> guard_address(net::Resolver& resolver, const std::string& listen,
                                                    const std::string& token_file, const PortNames& names);
 [[nodiscard]] std::unexpected<Error> cannot_listen(const std::string& listen, const PortNames& names,
                                                    std::string_view why);

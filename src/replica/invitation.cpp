@@ -5,9 +5,10 @@
 
 #include <fmt/format.h>
 
-#include "asio/tcp_address.hpp"
 #include "keel/base/json.hpp"
 #include "keel/base/secret.hpp"
+#include "keel/replica.hpp"
+#include "net/address.hpp"
 #include "replica/admin/command_body.hpp"
 #include "replica/hex.hpp"
 
@@ -53,9 +54,9 @@ Result<std::vector<AdminAddress>> ports_to_join(const ReplicaOptions& options) {
   }
   std::vector<AdminAddress> ports;
   for (const std::string& text : options.join_through) {
-    auto address = split_address(text);
+    auto address = net::Address::parse(text);
     if (!address) return std::unexpected(address.error());
-    ports.push_back({.host = std::move(address->host), .port = std::move(address->port), .token = token});
+    ports.push_back({.host = std::move(address->host), .port = std::to_string(address->port), .token = token});
   }
   return ports;
 }

@@ -4,10 +4,12 @@
 #include <string_view>
 #include <vector>
 
-#include "keel/replica.hpp"
+#include "keel/raft/configuration.hpp"
 #include "keel/replica/admin_client.hpp"
 
 namespace keel {
+
+struct ReplicaOptions;
 
 // What a new replica must know to join a cluster. Each member gives it to those who ask its admin port: GET /join.
 struct Invitation {

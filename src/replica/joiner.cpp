@@ -30,6 +30,7 @@ Joiner::Joiner(std::vector<AdminAddress> ports, std::string address, Parts parts
     : ports_(std::move(ports)),
       address_(std::move(address)),
       parts_(std::move(parts)),
+      executor_(parts_.network.executor()),
       id_(parts_.node.raft().options().id) {}
 
 void Joiner::start() {
@@ -51,12 +52,12 @@ void Joiner::start() {
 }
 
 void Joiner::stop() {
-  parts_.executor.cancel(std::exchange(timer_, TimerId()));
+  executor_.cancel(std::exchange(timer_, TimerId()));
   call_.reset();
 }
 
 void Joiner::continue_soon() {
-  timer_ = parts_.executor.at(parts_.executor.now() + step_pause, [this] {
+  timer_ = executor_.at(executor_.now() + step_pause, [this] {
     timer_ = TimerId();
     take_step();
   });
@@ -131,7 +132,7 @@ void Joiner::accepted() {
 void Joiner::follow_log() {
   const NodeStatus status = parts_.node.status();
   const std::uint64_t wanted = status.snapshot_bytes_wanted;
-  if (parts_.executor.now() >= told_at_ + progress_interval) {
+  if (executor_.now() >= told_at_ + progress_interval) {
     tell(wanted > 0 ? fmt::format("got {} of {} MB of a snapshot", status.snapshot_bytes_received >> 20, wanted >> 20)
          : has_log(parts_.node)
              ? fmt::format("got the log up to entry {}", status.raft.last.value())
@@ -154,7 +155,7 @@ bool Joiner::is_final(const AdminReply& refusal) {
   const bool is_join = !promotion_ && !is_added_;
   if (is_join && is_refused_with(refusal, ErrorCode::invalid)) return true;
   if (!is_refused_with(refusal, ErrorCode::exists)) return taken_since_.reset(), false;
-  const Instant now = parts_.executor.now();
+  const Instant now = executor_.now();
   taken_since_ = taken_since_.value_or(now);
   return now >= *taken_since_ + patience_with_taken_id * election_timeout_;
 }
@@ -167,7 +168,7 @@ void Joiner::ask(const std::string& target, std::optional<std::string> changes, 
   if (changes) body = JsonObject().add("changes", *changes).text();
   auto answered = [this, name = fmt::format("{}:{}", port.host, port.port),
                    next = std::move(next)](Result<AdminReply> reply) mutable {
-    parts_.executor.cancel(std::exchange(timer_, TimerId()));
+    executor_.cancel(std::exchange(timer_, TimerId()));
     if (reply && reply->status == 200) return next(*reply);
     if (reply && is_final(*reply)) {
       const ErrorCode code = taken_since_ ? ErrorCode::exists : ErrorCode::invalid;
@@ -179,13 +180,12 @@ void Joiner::ask(const std::string& target, std::optional<std::string> changes, 
     continue_soon();
   };
   if (changes) tell_if_slow();
-  call_.emplace(parts_.executor.context(), port, target, body, changes ? longest_change : longest_query,
-                std::move(answered));
+  call_.emplace(parts_.network, port, target, body, changes ? longest_change : longest_query, std::move(answered));
 }
 
 // The node that was asked waits for a leader, too.
 void Joiner::tell_if_slow() {
-  timer_ = parts_.executor.at(parts_.executor.now() + quick_change, [this] {
+  timer_ = executor_.at(executor_.now() + quick_change, [this] {
     timer_ = TimerId();
     tell(std::string(waiting));
   });
@@ -193,7 +193,7 @@ void Joiner::tell_if_slow() {
 
 void Joiner::tell(std::string text) {
   if (text == told_) return;
-  told_at_ = parts_.executor.now();
+  told_at_ = executor_.now();
   told_ = std::move(text);
   parts_.log(told_);
 }

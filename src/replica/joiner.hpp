@@ -7,7 +7,6 @@
 #include <string_view>
 #include <vector>
 
-#include "keel/asio/executor.hpp"
 #include "keel/node/node.hpp"
 #include "keel/replica/admin_client.hpp"
 #include "replica/admin/admin_call.hpp"
@@ -23,7 +22,7 @@ class Joiner {
  public:
   struct Parts {
     Node& node;
-    AsioExecutor& executor;
+    net::Network& network;
     std::function<void(std::string_view)> log;  // progress, for a person
   };
   // `address`: where the other members reach this replica.
@@ -56,6 +55,7 @@ class Joiner {
   const std::vector<AdminAddress> ports_;
   const std::string address_;
   const Parts parts_;
+  Executor& executor_;
   const NodeId id_;
   std::size_t port_ = 0;                   // the one that is asked
   bool is_added_ = false;                  // the cluster has accepted the request, which is never made again

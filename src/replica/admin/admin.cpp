@@ -3,11 +3,10 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <fstream>
+#include <cstdio>
 
 #include <fmt/format.h>
 
-#include "asio/tcp_address.hpp"
 #include "keel/base/json.hpp"
 #include "replica/admin/backup_offer.hpp"
 #include "replica/admin/command_body.hpp"
@@ -34,9 +33,11 @@ std::string keel_version() {
 }
 
 std::uint64_t resident_memory() {
-  std::uint64_t pages = 0;
-  std::ifstream file("/proc/self/statm");
-  file >> pages >> pages;
+  std::FILE* const file = std::fopen("/proc/self/statm", "re");  // close-on-exec, unlike a std::ifstream
+  if (file == nullptr) return 0;
+  unsigned long long pages = 0;
+  if (std::fscanf(file, "%*u %llu", &pages) != 1) pages = 0;
+  std::fclose(file);
   return pages * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
 }
 
@@ -162,7 +163,7 @@ AdminAnswer Admin::join(const AdminRequest& request) {
   const Configuration& members = *raft.configurations().current();
   const NodeId id(request.number("id"));
   const Member* const known = members.find(id);
-  const TcpStats connections = parts_.transport.stats();
+  const TcpStats connections = parts_.connections();
   const bool runs = id == raft.options().id || std::ranges::any_of(connections.peers, [&](const TcpPeerStats& peer) {
                       return peer.peer == id && (peer.connected || peer.heard);
                     });
@@ -273,11 +274,11 @@ NodeView Admin::view() {
                 .version = options_.version.empty() ? keel_version() : options_.version,
                 .status = parts_.node.status(),
                 .options = parts_.node.raft().options(),
-                .connections = parts_.transport.stats(),
+                .connections = parts_.connections(),
                 .not_ready = {},
-                .now = parts_.executor.now(),
+                .now = parts_.network.executor().now(),
                 .started = started_,
-                .wall_now = parts_.executor.wall_now(),
+                .wall_now = parts_.network.executor().wall_now(),
                 .memory = resident_memory()};
   view.not_ready = why_not_ready(view.status);
   return view;
@@ -287,19 +288,18 @@ Admin::Admin(AdminOptions options, Parts parts, AdminPolicy policy)
     : options_(std::move(options)),
       parts_(std::move(parts)),
       policy_(std::move(policy)),
-      started_(parts_.executor.now()) {}
+      started_(parts_.network.executor().now()),
+      server_(parts_.network,
+              [this](const AdminRequest& request, Answer answer) { handle(request, std::move(answer)); }) {}
 
 Result<std::unique_ptr<Admin>> Admin::open(AdminOptions options, Parts parts) {
-  auto address = guard_address(parts.executor.context(), options.listen, options.token_file, admin_port);
+  auto address = guard_address(parts.network.resolver(), options.listen, options.token_file, admin_port);
   if (!address) return std::unexpected(address.error());
   AdminPolicy policy{.token = std::move(address->token), .host_names = options.host_names};
   std::unique_ptr<Admin> admin(new Admin(std::move(options), std::move(parts), std::move(policy)));
-  auto server = HttpServer::listen(
-      admin->parts_.executor.context(), address->endpoint,
-      [raw = admin.get()](const AdminRequest& request, Answer answer) { raw->handle(request, std::move(answer)); });
-  if (!server) return cannot_listen(admin->options_.listen, admin_port, server.error().message);
-  admin->address_ = to_address(server->address());
-  admin->server_.emplace(std::move(*server));
+  const auto listening = admin->server_.listen(address->numeric);
+  if (!listening) return cannot_listen(admin->options_.listen, admin_port, listening.error().message);
+  admin->address_ = listening->text();
   return admin;
 }
 

@@ -2,12 +2,9 @@
 
 #include <functional>
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
-#include "keel/asio/executor.hpp"
-#include "keel/asio/tcp_transport.hpp"
 #include "keel/node/node.hpp"
 #include "keel/replica/admin.hpp"
 #include "replica/admin/event_record.hpp"
@@ -25,9 +22,9 @@ class Admin {
   struct Parts {
     std::string cluster;
     Node& node;
-    const TcpTransport& transport;
+    std::function<TcpStats()> connections;
     const EventRecord& events;
-    AsioExecutor& executor;
+    net::Network& network;
     const ClientPort* clients;  // null without a port for clients
     // Waits for a leader, unlike the node's.
     std::function<void(std::vector<MemberChange>, ChangeOptions, Completion<Index>)> change_members;
@@ -39,7 +36,7 @@ class Admin {
   // The replica hands over and stops soon: from now on it is not ready.
   void begin_closing() { is_closing_ = true; }
   // Closes all connections. May be called from inside a request.
-  void stop() { server_.reset(); }
+  void stop() { server_.stop(); }
   [[nodiscard]] const std::string& address() const { return address_; }  // numeric
 
  private:
@@ -70,7 +67,7 @@ class Admin {
   const AdminPolicy policy_;
   const Instant started_;
   bool is_closing_ = false;
-  std::optional<HttpServer> server_;  // none once stopped
+  HttpServer server_;
   std::string address_;
 };
 

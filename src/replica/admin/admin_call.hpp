@@ -2,28 +2,43 @@
 
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
-
-#include <boost/asio/io_context.hpp>
 
 #include "keel/port/completion.hpp"
 #include "keel/replica/admin_client.hpp"
+#include "net/network.hpp"
 
 namespace keel {
 
+// Error: `invalid`.
+[[nodiscard]] Result<net::Address> address_of(const AdminAddress& admin);
+
 // One request to an admin port, on an event loop: what `ask_admin` does without waiting. If this object is destroyed first,
-// `done` is never called.
+// `done` is never called; `done` may destroy it.
 class AdminCall {
  public:
-  AdminCall(boost::asio::io_context& loop, const AdminAddress& address, std::string_view target,
+  AdminCall(net::Network& network, const AdminAddress& address, std::string_view target,
             std::optional<std::string_view> change, Duration timeout, Completion<AdminReply> done);
-  AdminCall(AdminCall&&) noexcept = default;
-  AdminCall& operator=(AdminCall&&) = delete;
-  ~AdminCall();
+  ~AdminCall() { cancel(); }
+  AdminCall(const AdminCall&) = delete;
+  AdminCall& operator=(const AdminCall&) = delete;
 
  private:
   class Exchange;
-  std::shared_ptr<Exchange> exchange_;  // operations that are cancelled may outlive the call
+
+  void connect_after(Duration pause);
+  void connect();
+  void finish(Result<AdminReply> reply);
+  void cancel();
+
+  net::Network& network_;
+  const Result<net::Address> address_;
+  const std::string request_;
+  Completion<AdminReply> done_;
+  TimerId deadline_;
+  TimerId next_lookup_;
+  std::shared_ptr<Exchange> exchange_;  // null until the host's addresses are known
 };
 
 }  // namespace keel

@@ -1,13 +1,10 @@
 #pragma once
 
 #include <functional>
+#include <list>
 #include <memory>
-#include <string>
 
-#include <boost/asio/io_context.hpp>
-#include <boost/asio/ip/tcp.hpp>
-
-#include "keel/base/error.hpp"
+#include "net/network.hpp"
 #include "replica/admin/request.hpp"
 
 namespace keel {
@@ -25,21 +22,24 @@ class HttpServer {
   static constexpr std::size_t max_body_bytes = 16384;
   static constexpr Duration longest_request = std::chrono::seconds(10);  // to arrive; and its answer, to be taken
 
-  // Errors: `io`.
-  static Result<HttpServer> listen(boost::asio::io_context& loop, const boost::asio::ip::tcp::endpoint& address,
-                                   Handle handle);
-  HttpServer(HttpServer&&) noexcept = default;
-  HttpServer& operator=(HttpServer&&) noexcept = delete;
-  // Closes all connections; `handle` is not called again.
-  ~HttpServer();
+  HttpServer(net::Network& network, Handle handle) : network_(network), handle_(std::move(handle)) {}
+  ~HttpServer() { stop(); }
+  HttpServer(const HttpServer&) = delete;
+  HttpServer& operator=(const HttpServer&) = delete;
 
-  [[nodiscard]] boost::asio::ip::tcp::endpoint address() const;
+  // Returns the address with the actual port. Error: `io`.
+  Result<net::Address> listen(const net::Address& address);
+  // Closes all connections; `handle` is not called again. May be called from inside it.
+  void stop();
 
  private:
-  class Acceptor;
   class Connection;
-  explicit HttpServer(std::shared_ptr<Acceptor> acceptor);
-  std::shared_ptr<Acceptor> acceptor_;  // operations that are cancelled may outlive the server
+  void add(std::unique_ptr<net::Stream> stream);
+
+  net::Network& network_;
+  const Handle handle_;
+  std::unique_ptr<net::Listener> listener_;
+  std::list<std::shared_ptr<Connection>> connections_;  // the oldest first
 };
 
 }  // namespace keel

@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "asio/tcp_address.hpp"
 #include "base/words.hpp"
+#include "net/address.hpp"
 #include "replica/admin/directory_text.hpp"
 #include "replica/admin/role_names.hpp"
 
@@ -47,7 +47,7 @@ Result<MemberChange> parse_one(std::string_view text) {
       change.priority = priority;
     } else if (const auto directory = directory_in(word); directory && !change.directory) {
       change.directory = directory;
-    } else if (!change.address && split_address(word)) {
+    } else if (!change.address && net::Address::parse(word)) {
       change.address = std::string(word);
     } else {
       return wrong();

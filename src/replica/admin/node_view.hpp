@@ -2,9 +2,9 @@
 
 #include <string>
 
-#include "keel/asio/tcp_transport.hpp"
 #include "keel/node/node.hpp"
 #include "keel/replica/report.hpp"
+#include "keel/transport/tcp_options.hpp"
 
 namespace keel {
 

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <charconv>
 
-#include <boost/asio/ip/address.hpp>
 #include <fmt/format.h>
 
 #include "keel/base/json.hpp"
 #include "keel/base/secret.hpp"
+#include "net/address.hpp"
 
 namespace keel {
 namespace {
@@ -34,9 +34,7 @@ bool names_this_server(std::string_view host, const std::vector<std::string>& na
   const bool is_printable = std::ranges::all_of(host, [](char c) { return c > ' ' && c < '\x7f'; });
   if (!is_printable || !ends_with_port(host)) return false;
   const std::string_view name = host_of(host);
-  boost::system::error_code not_numeric;
-  (void)boost::asio::ip::make_address(std::string(name), not_numeric);
-  return !not_numeric || same_word(name, "localhost") ||
+  return net::Address{std::string(name)}.is_numeric() || same_word(name, "localhost") ||
          std::ranges::any_of(names, [&](const std::string& known) { return same_word(known, name); });
 }
 

@@ -17,6 +17,7 @@
 #include <fmt/format.h>
 
 #include "keel/base/assert.hpp"
+#include "port/thread.hpp"
 #include "storage/disk/device_file.hpp"
 #include "storage/disk/posix_io.hpp"
 #include "storage/disk/write_ring.hpp"
@@ -150,7 +151,10 @@ class PosixDisk::Lane {
 
   // `finishes`: `stop` first completes the operations already submitted.
   Lane(Executor& executor, std::shared_ptr<Directory> directory, bool finishes = false)
-      : executor_(executor), directory_(std::move(directory)), finishes_(finishes), thread_([this] { run(); }) {}
+      : executor_(executor),
+        directory_(std::move(directory)),
+        finishes_(finishes),
+        thread_(start_thread([this] { run(); })) {}
 
   // `act` runs on the lane's thread; `done` gets its result on the executor.
   template <class T, class Act>

@@ -1,5 +1,3 @@
-#include "asio/address_book.hpp"
-
 #include <condition_variable>
 #include <map>
 #include <memory>
@@ -8,6 +6,7 @@
 
 #include <gtest/gtest.h>
 
+#include "net/system/system_resolver.hpp"
 #include "tcp_nodes.hpp"
 
 namespace keel::test {
@@ -32,7 +31,7 @@ class NameServer {
     const std::lock_guard lock(state_->mutex);
     return state_->asked[host];
   }
-  [[nodiscard]] AddressBook::Lookup lookup() const {
+  [[nodiscard]] net::SystemResolver::Lookup lookup() const {
     return [state = state_](const std::string& host) {
       std::unique_lock lock(state->mutex);
       ++state->asked[host];
@@ -136,33 +135,32 @@ TEST_F(Names, ListeningAtANameThatHasNoAddressYetMayBeTriedAgain) {
   }));
 }
 
-TEST(AddressBookTest, KeepsWhatANameLedToWhenItCanNoLongerBeLookedUp) {
+TEST(SystemResolver, KeepsWhatANameLedToWhenItCanNoLongerBeLookedUp) {
   NameServer names;
   names.answer("peer", std::vector<std::string>{"10.0.0.1", "::1"});
-  AddressBook book(names.lookup(), 0s);
-  const auto first = book.wait_for("peer:7", patience);
+  net::SystemResolver book({names.lookup(), 0s});
+  const auto first = book.wait_for({"peer", 7}, patience);
   ASSERT_TRUE(first) << first.error().message;
   ASSERT_EQ(first->size(), 2u);
-  EXPECT_EQ(first->at(0).address().to_string(), "10.0.0.1");
-  EXPECT_EQ(first->at(0).port(), 7);
+  EXPECT_EQ(first->at(0).host, "10.0.0.1");
+  EXPECT_EQ(first->at(0).port, 7);
 
   for (const bool silent : {false, true}) {
     silent ? names.go_silent("peer") : names.answer("peer", fail(ErrorCode::not_found, "no such name"));
     const int before = names.asked("peer");
     while (names.asked("peer") < before + 2) {  // one may have been in progress
-      ASSERT_EQ(book.find("peer:7").value(), first);
+      ASSERT_EQ(book.find({"peer", 7}).value(), first);
       if (silent && names.asked("peer") > before) break;  // this lookup never ends
     }
-    EXPECT_EQ(book.find("peer:7").value(), first);
+    EXPECT_EQ(book.find({"peer", 7}).value(), first);
   }
 }
 
-TEST(AddressBookTest, NumbersAreNotLookedUp) {
+TEST(SystemResolver, NumbersAreNotLookedUp) {
   NameServer names;
-  AddressBook book(names.lookup(), 1h);
-  EXPECT_EQ(book.find("[::1]:7").value().value().front().port(), 7);
-  EXPECT_EQ(book.find("nonsense").value().error().code, ErrorCode::invalid);
-  EXPECT_FALSE(book.find("name:7").has_value());
+  net::SystemResolver book({names.lookup(), 1h});
+  EXPECT_EQ(book.find({"::1", 7}).value().value().front().port, 7);
+  EXPECT_FALSE(book.find({"name", 7}).has_value());
 }
 
 }  // namespace

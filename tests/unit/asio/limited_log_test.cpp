@@ -1,4 +1,4 @@
-#include "asio/limited_log.hpp"
+#include "transport/tcp/limited_log.hpp"
 
 #include <string>
 #include <vector>

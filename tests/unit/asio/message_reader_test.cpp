@@ -1,4 +1,4 @@
-#include "asio/message_reader.hpp"
+#include "transport/tcp/message_reader.hpp"
 
 #include <algorithm>
 #include <cstring>

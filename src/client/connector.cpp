@@ -1,0 +1,82 @@
+#include "client/connector.hpp"
+
+#include <string>
+#include <utility>
+
+#include "client/frame_connection.hpp"
+
+namespace keel::client {
+
+// The connection to one server.
+class Connector::Line final : public FrameConnection {
+ public:
+  // Without addresses the stream fails, and the line reports why there are none.
+  Line(Connector& owner, std::size_t server, Result<net::Addresses> addresses)
+      : FrameConnection(owner.network_.executor(), owner.network_.connect(addresses.value_or(net::Addresses()))),
+        owner_(owner),
+        server_(server),
+        lookup_failure_(addresses ? "" : addresses.error().message) {}
+
+  void start() {
+    send(owner_.hello_);
+    receive();
+  }
+
+ private:
+  enum class State : std::uint8_t { connecting, greeting, welcome };
+
+  void on_sent() override {
+    if (state_ == State::connecting) state_ = State::greeting;
+  }
+  void on_frame(ByteView frame) override {
+    if (state_ != State::welcome) return greet(frame);
+    auto answer = decode<Answer>(frame);
+    answer ? owner_.dispatcher_.on_answer(server_, std::move(*answer)) : fail_with(answer.error());
+  }
+  void greet(ByteView frame) {
+    const auto welcome = decode<Welcome>(frame);
+    if (!welcome) return fail_with(welcome.error());
+    if (!welcome->reason.empty()) return fail_with({welcome->refusal, welcome->reason});
+    state_ = State::welcome;
+    reader_.set_longest(max_body_bytes + max_overhead_bytes);
+    owner_.dispatcher_.on_welcome(server_, *welcome);
+  }
+  void on_received() override { owner_.dispatcher_.on_heard(server_); }
+  void on_end(const Error& reason) override {
+    Error why = reason;
+    if (!lookup_failure_.empty()) why.message = lookup_failure_;
+    if (state_ == State::greeting && why.code == ErrorCode::io)
+      why.message += " without an answer; is this its port for clients (ReplicaOptions::clients)?";
+    owner_.lines_[server_].reset();
+    owner_.dispatcher_.on_lost(server_, std::move(why));
+  }
+
+  Connector& owner_;
+  const std::size_t server_;
+  const std::string lookup_failure_;
+  State state_ = State::connecting;
+};
+
+Connector::Connector(net::Network& network, const Dispatcher::Options& options, Hello hello)
+    : network_(network),
+      servers_(options.servers),
+      hello_(std::move(hello)),
+      lines_(servers_.size()),
+      dispatcher_(options, *this, network.executor()) {}
+
+Connector::~Connector() = default;
+
+void Connector::connect(std::size_t server) {
+  auto found = network_.resolver().find(net::Address::parse(servers_[server]).value());
+  lines_[server] =
+      std::make_shared<Line>(*this, server, found.value_or(fail(ErrorCode::io, "still looking up its name")));
+  lines_[server]->start();
+}
+
+void Connector::send(std::size_t server, const Request& request) { lines_[server]->send(request); }
+
+void Connector::close(std::size_t server) {
+  if (const auto line = std::exchange(lines_[server], nullptr)) line->close();
+}
+
+}  // namespace keel::client

@@ -1,0 +1,31 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "keel/base/error.hpp"
+
+namespace keel::net {
+
+struct Address {
+  std::string host;  // a name or a numeric address, without brackets
+  std::uint16_t port = 0;
+
+  // "host:port" or "[IPv6]:port". Error: `invalid`.
+  [[nodiscard]] static Result<Address> parse(std::string_view text);
+  // The form that `parse` accepts.
+  [[nodiscard]] std::string text() const;
+
+  // Whether the host is an IPv4 or IPv6 address, which needs no lookup.
+  [[nodiscard]] bool is_numeric() const;
+  // Whether it is numeric, and only this machine can reach it.
+  [[nodiscard]] bool is_loopback() const;
+
+  bool operator==(const Address&) const = default;
+};
+
+using Addresses = std::vector<Address>;
+
+}  // namespace keel::net

@@ -1,0 +1,66 @@
+#include "net/system/send_limit.hpp"
+
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <chrono>
+
+namespace keel::net {
+
+namespace {
+
+using namespace std::chrono_literals;
+
+constexpr std::chrono::milliseconds between_looks{10};
+constexpr std::int64_t least_buffer = 8 << 10;       // with less in flight, a long round trip has other causes
+constexpr std::int64_t greatest_buffer = 128 << 10;  // from here on the kernel chooses, until a queue builds up
+
+}  // namespace
+
+// At least four segments, because the receiver may delay its acknowledgement of a single one by 40 ms. Segments as
+// large as on the loopback interface mean that there is no slow link, and nothing is limited.
+void SendLimit::begin(int socket) {
+  tcp_info info{};
+  socklen_t size = sizeof info;
+  if (::getsockopt(socket, IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return;
+  const std::int64_t segments = 4 * std::int64_t{info.tcpi_snd_mss};
+  if (segments > greatest_buffer / 2) return;
+  least_ = std::max(least_buffer, segments);
+  set(socket, least_);
+}
+
+void SendLimit::adjust(int socket, Instant now, bool more) {
+  if (least_ == 0 || now < next_look_) return;
+  next_look_ = now + between_looks;
+  tcp_info info{};
+  socklen_t size = sizeof info;
+  if (::getsockopt(socket, IPPROTO_TCP, TCP_INFO, &info, &size) != 0 || info.tcpi_rtt == 0) return;
+  const Duration round_trip = std::chrono::microseconds(info.tcpi_rtt);
+  least_round_trip_ = std::min(least_round_trip_, round_trip);
+  const Duration allowed = least_round_trip_ + most_delay_;
+
+  const auto in_flight = static_cast<std::int64_t>(info.tcpi_unacked) * info.tcpi_snd_mss;
+  const bool in_use = 2 * in_flight >= buffer_ || round_trip < 1ms;  // too short to see anything in flight
+  if (round_trip > allowed && in_flight > least_) {
+    set(socket, in_flight * (allowed / 1us) / (round_trip / 1us));
+  } else if (more && in_use && buffer_ < greatest_buffer && round_trip < least_round_trip_ + most_delay_ / 2) {
+    set(socket, 2 * buffer_);
+    next_look_ = now + 2 * most_delay_;  // the kernel's estimate of the round trip follows slowly
+  }
+}
+
+// Errors are ignored: the limit is only an optimisation.
+void SendLimit::set(int socket, std::int64_t buffer) {
+  buffer_ = std::clamp(buffer, least_, greatest_buffer);
+  const int bytes = static_cast<int>(buffer_);
+  ::setsockopt(socket, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof bytes);
+  ::setsockopt(socket, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
+#ifdef SO_BUF_LOCK
+  const int by_system = 0;
+  if (buffer_ == greatest_buffer) ::setsockopt(socket, SOL_SOCKET, SO_BUF_LOCK, &by_system, sizeof by_system);
+#endif
+}
+
+}  // namespace keel::net

@@ -1,0 +1,35 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "keel/base/time.hpp"
+
+namespace keel::net {
+
+// Limits how much of a bulk connection's data is in flight. On a slow link all connections share one queue; TCP would
+// fill it with megabytes, and heartbeats would wait for them. The queue shows as a longer round trip. So the socket's
+// send buffer begins small, grows while there is more to send and the round trip stays short, and shrinks when the
+// round trip has grown by more than `most_delay`. Example: 200 kB are in flight and the round trip is 400 ms; it was 20
+// ms at best, and `most_delay` is 80 ms. The buffer becomes 200 kB × (20 + 80) / 400 = 50 kB.
+class SendLimit {
+ public:
+  explicit SendLimit(Duration most_delay) : most_delay_(most_delay) {}
+
+  void begin(int socket);
+  // Maximum bytes per write. The buffer size alone does not limit them: a socket accepts a large write whole.
+  [[nodiscard]] std::size_t most_at_once() const { return static_cast<std::size_t>(buffer_); }
+  // Call after each write. `more`: there is more to send.
+  void adjust(int socket, Instant now, bool more);
+
+ private:
+  void set(int socket, std::int64_t buffer);
+
+  Duration most_delay_;
+  Duration least_round_trip_ = Duration::max();
+  Instant next_look_{};
+  std::int64_t least_ = 0;  // 0: no limit
+  std::int64_t buffer_ = 16 << 20;
+};
+
+}  // namespace keel::net

@@ -1,0 +1,106 @@
+#pragma once
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "keel/port/transport.hpp"
+#include "keel/transport/tcp_options.hpp"
+#include "net/network.hpp"
+#include "transport/tcp/limited_log.hpp"
+
+namespace keel {
+
+class TcpInbound;
+class TcpPeer;
+
+// The implementation of TcpTransport, on any network: its receivers, its peers, the connections it has accepted, and what they
+// share. Hold it in a shared_ptr.
+class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHub> {
+ public:
+  // Names are looked up by the network, not by TcpOptions::lookup.
+  TcpHub(net::Network& network, TcpOptions options);
+  ~TcpHub() override;
+
+  // As in TcpTransport.
+  Result<void> listen(std::string_view address);
+  [[nodiscard]] std::string listening_at() const;
+  void attach(GroupId group, TransportReceiver& receiver) override { receivers_[group] = &receiver; }
+  void detach(GroupId group) override;
+  void send(PeerMessage message) override { enqueue(message); }
+  void enqueue(const PeerMessage& message);
+  void flush() override;
+  void members(GroupId group, std::span<const Member> members) override;
+  void set_addresses(std::map<NodeId, std::string> addresses);
+  void set_silence_timeout(Duration timeout);
+  // A peer has connected, and says where it is reached.
+  void heard_from(NodeId node, const std::string& address);
+  void stop();
+  [[nodiscard]] TcpStats stats() const;
+
+  // For peers and connections.
+  [[nodiscard]] Executor& executor() { return executor_; }
+  [[nodiscard]] net::Network& network() { return network_; }
+  [[nodiscard]] const TcpOptions& options() const { return options_; }
+  void log(LogLevel level, const std::string& key, std::string line);
+  // Half the silence timeout, so that a second attempt ends within it too.
+  [[nodiscard]] Duration handshake_timeout() const {
+    return std::max(options_.silence_timeout, first_silence_timeout_) / 2;
+  }
+  // The Hello for `peer`, on a bulk or an urgent connection.
+  [[nodiscard]] wire::Hello hello_to(NodeId peer, bool bulk) const;
+  // Whether to accept the node that sent this Hello. `expected`: the node that we dialled, or `nobody`.
+  [[nodiscard]] Result<void> check(const wire::Hello& theirs, NodeId expected) const;
+  // The counters of a peer. All nodes that no configuration names share one set.
+  [[nodiscard]] TcpPeerStats& counters(NodeId peer);
+  // Receivers are notified later, not from inside this call.
+  void report_unreachable(NodeId peer);
+
+  // For accepted connections.
+
+  // Counts a refused handshake. `unreadable`: the other side did not speak Keel's protocol at all.
+  void count_refusal(bool unreadable);
+  // Refuses a second machine with the id of a connected peer. Error: `exists`.
+  [[nodiscard]] Result<void> check_single(const wire::Hello& theirs, const std::string& from);
+  // Called when the handshake is done. Closes an older connection of the same peer for the same purpose.
+  void admitted(TcpInbound& connection);
+  void gone(TcpInbound& connection);
+  // A connection's messages have named their sender, for the first time or differently.
+  void identified(const TcpInbound& connection);
+  // The receiver may stop the transport: check `is_closed` before going on.
+  void deliver(PeerMessage message);
+
+ private:
+  void accepted(std::unique_ptr<net::Stream> stream);
+  bool make_room_for_connection();
+  [[nodiscard]] const TcpInbound* connection_from(NodeId node) const;
+  [[nodiscard]] const Member* find_member(NodeId node) const;
+  [[nodiscard]] bool is_single(const TcpInbound& connection, const std::string& rival_address) const;
+  void choose_machine(NodeId node);
+  void add_guest(NodeId node);
+  void update_peers();
+  void report_unreachable();
+
+  net::Network& network_;
+  Executor& executor_;
+  TcpOptions options_;
+  const Duration first_silence_timeout_ = options_.silence_timeout;
+  Result<void> fit_;  // result of `validate(options_)`; after an error nothing is opened
+  LimitedLog log_;
+  std::map<GroupId, TransportReceiver*> receivers_;
+  std::map<GroupId, std::map<NodeId, Member>> members_;  // without this node
+  std::map<NodeId, std::string> guests_;                 // connected nodes that no group names, but that are answered
+  std::string own_address_;                              // as a group has named it
+  std::map<NodeId, std::unique_ptr<TcpPeer>> peers_;
+  std::set<NodeId> unreachable_;  // to be reported; if not empty, a task for that is queued
+  std::unique_ptr<net::Listener> listener_;
+  std::vector<std::shared_ptr<TcpInbound>> inbound_;  // oldest first
+  TcpPeerStats others_;
+  TcpStats totals_;
+  bool stopped_ = false;
+};
+
+}  // namespace keel

@@ -1,0 +1,56 @@
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "transport/tcp/message_reader.hpp"
+#include "transport/tcp/tcp_connection.hpp"
+
+namespace keel {
+
+// An accepted connection, on which this node receives.
+class TcpInbound final : public TcpConnection {
+ public:
+  TcpInbound(TcpHub& hub, std::unique_ptr<net::Stream> accepted);
+
+  void start();
+  // The peer's id; `nobody` until the handshake is done.
+  [[nodiscard]] NodeId peer() const { return peer_; }
+  // Whether this connection excludes a new one with this Hello: it is alive, and of the same peer for the same purpose.
+  // Also sends a keepalive: if the peer has restarted, its machine answers with a reset, which ends this connection.
+  [[nodiscard]] bool excludes(const wire::Hello& hello);
+  [[nodiscard]] bool replaced_by(const TcpInbound& newer) const;
+  [[nodiscard]] const std::string& address() const { return address_; }
+  // Where the peer listens, by its Hello; may be empty.
+  [[nodiscard]] const std::string& reached_at() const { return reached_at_; }
+  // Sender::incarnation and Sender::added of its last message; 0 before the first.
+  [[nodiscard]] Incarnation directory() const { return directory_; }
+  [[nodiscard]] Index added() const { return added_; }
+  [[nodiscard]] bool is_from_machine_of(const TcpInbound& other) const {
+    return peer_ == other.peer_ && host_ == other.host_ && reached_at_ == other.reached_at_;
+  }
+
+ private:
+  void lost(const std::string& why) override;
+  void unreadable(const Error& error) override;
+  void end() override;
+  void keep_alive() override;
+  void on_hello(ByteView bytes);
+  void on_welcome(const wire::Hello& hello, ByteView bytes);
+  void receive();
+  void on_bytes(std::size_t count);
+  void malformed(const Error& error);
+  [[nodiscard]] std::string who() const;
+
+  std::string address_;  // numeric address of the peer
+  std::string host_;     // without the port, which changes; identifies unknown peers
+  std::string reached_at_;
+  NodeId peer_{};
+  Incarnation directory_{};
+  Index added_{};
+  bool bulk_ = false;     // the connection's purpose, from the peer's Hello
+  bool writing_ = false;  // a keepalive is being written
+  MessageReader reader_;
+};
+
+}  // namespace keel

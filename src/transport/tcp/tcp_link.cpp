@@ -1,0 +1,169 @@
+#include "transport/tcp/tcp_link.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "transport/tcp/tcp_hub.hpp"
+#include "transport/tcp/tcp_outbound.hpp"
+#include "transport/tcp/tcp_peer.hpp"
+
+namespace keel {
+
+namespace {
+
+constexpr Duration first_backoff = std::chrono::milliseconds(10);
+
+// The backoff doubles after each attempt, up to this limit. A member that comes back with an empty directory must be reached
+// before it founds a cluster (Start::automatic), whatever timeout this cluster has.
+Duration longest_backoff(const TcpOptions& options) {
+  return std::min<Duration>(options.silence_timeout / 4, std::chrono::milliseconds(500));
+}
+
+// Seeds the backoff's jitter, which must differ between nodes that lost each other at the same moment.
+std::uint64_t seed_of(NodeId self, NodeId peer, bool bulk) {
+  return self.value() << 32 ^ peer.value() << 1 ^ static_cast<std::uint64_t>(bulk);
+}
+
+}  // namespace
+
+TcpLink::TcpLink(TcpHub& hub, TcpPeer& peer, bool bulk)
+    : hub_(hub),
+      peer_(peer),
+      bulk_(bulk),
+      backoff_(first_backoff),
+      random_(seed_of(hub.options().self.node, peer.id(), bulk)) {}
+
+TcpLink::~TcpLink() { drop_connection(); }
+
+void TcpLink::redial() {
+  drop_connection();
+  if (queued_messages_ > 0) drop_queue();
+  backoff_ = first_backoff;
+  failures_ = 0;
+  dial();
+}
+
+void TcpLink::restart_keepalives() {
+  if (connection_ != nullptr) connection_->restart_keepalives();
+}
+
+void TcpLink::send(const PeerMessage& message) {
+  const auto& options = hub_.options();
+  if (connection_ == nullptr || queued_messages_ >= options.max_queued_messages ||
+      queue_.size() >= options.max_queued_bytes) {
+    ++peer_.counters().dropped_messages;
+    return drop_queue();
+  }
+  if (const auto encoded = wire::encode(message, queue_); !encoded) {
+    ++peer_.counters().dropped_messages;
+    hub_.log(LogLevel::warn, fmt::format("too large {}", peer_.id().value()),
+             fmt::format("dropped a message: {}", encoded.error().message));
+    return;
+  }
+  ++queued_messages_;
+}
+
+void TcpLink::flush() {
+  if (!up_ || writing_ || queue_.empty()) return;
+  writing_ = true;
+  writing_messages_ = std::exchange(queued_messages_, 0);
+  writing_bytes_ = queue_.size();
+  connection_->send(queue_);
+}
+
+void TcpLink::up() {
+  up_ = true;
+  up_since_ = hub_.executor().now();
+  peer_.up();
+  flush();
+}
+
+bool TcpLink::begin_writing() { return !std::exchange(writing_, true); }
+
+void TcpLink::written() {
+  writing_ = false;
+  peer_.counters().sent_messages += std::exchange(writing_messages_, 0);
+  peer_.counters().sent_bytes += std::exchange(writing_bytes_, 0);
+  flush();
+}
+
+void TcpLink::refused(std::string line) {
+  ++peer_.counters().refused;
+  hub_.log(LogLevel::warn, fmt::format("refusal {}", peer_.id().value()), std::move(line));
+}
+
+void TcpLink::unreadable(const Error& error) {
+  ++peer_.counters().undecodable;
+  hub_.log(LogLevel::warn, fmt::format("unreadable {}", peer_.id().value()),
+           fmt::format("closed the connection to {}: {}", peer_.name(), error.message));
+}
+
+void TcpLink::lost(const std::string& why) {
+  const char* const what = up_ ? "lost the connection to {}: {}; reconnecting" : "cannot reach {}: {}; retrying";
+  hub_.log(LogLevel::info, fmt::format("{} {}", up_ ? "ended" : "unreached", peer_.id().value()),
+           fmt::format(fmt::runtime(what), peer_.name(), why));
+}
+
+// A peer that accepts and then closes is treated like one that cannot be reached: the backoff starts again from its
+// minimum only after a connection has lasted longer than the longest wait.
+void TcpLink::down() {
+  if (!up_) ++failures_;
+  if (up_ && hub_.executor().now() - up_since_ > 2 * longest_backoff(hub_.options())) backoff_ = first_backoff;
+  drop_connection();
+  drop_queue();
+  dial_later();
+}
+
+void TcpLink::dial() {
+  hub_.executor().cancel(std::exchange(dial_timer_, TimerId{}));
+  if (peer_.address().empty()) return;
+  const std::vector<std::string> addresses = peer_.addresses();
+  dialled_ = addresses[failures_ % addresses.size()];
+  const auto parsed = net::Address::parse(dialled_);
+  auto found = parsed ? hub_.network().resolver().find(*parsed) : std::unexpected(parsed.error());
+  if (!found) return dial_later();  // its name is being looked up
+  if (!*found) {
+    lost(found->error().message);
+    return down();
+  }
+  auto& endpoints = **found;
+  const auto first = static_cast<std::ptrdiff_t>(failures_ / addresses.size() % endpoints.size());
+  std::ranges::rotate(endpoints, endpoints.begin() + first);
+  connection_ = std::make_shared<TcpOutbound>(hub_, *this, std::move(endpoints));
+  connection_->start();
+}
+
+// Waits for between half the backoff and all of it, so that nodes that lost each other at the same moment do not all
+// dial at once.
+void TcpLink::dial_later() {
+  const Duration longest = longest_backoff(hub_.options());
+  const auto half = std::min(backoff_, longest).count() / 2;
+  const Duration delay(half + static_cast<Duration::rep>(random_() % static_cast<std::uint64_t>(half + 1)));
+  backoff_ = std::min(2 * backoff_, longest);
+  Executor& executor = hub_.executor();
+  dial_timer_ = executor.at(executor.now() + delay, [this] { dial(); });
+}
+
+void TcpLink::drop_queue() {
+  peer_.counters().dropped_messages += std::exchange(queued_messages_, 0);
+  queue_.clear();
+  hub_.report_unreachable(peer_.id());
+}
+
+void TcpLink::drop_connection() {
+  hub_.executor().cancel(std::exchange(dial_timer_, TimerId{}));
+  if (connection_ != nullptr) std::exchange(connection_, nullptr)->close();
+  peer_.counters().dropped_messages += std::exchange(writing_messages_, 0);
+  writing_bytes_ = 0;
+  writing_ = false;
+  up_ = false;
+}
+
+void TcpLink::add_queued(TcpPeerStats& stats) const {
+  stats.queued_messages += queued_messages_ + writing_messages_;
+  stats.queued_bytes += queue_.size() + writing_bytes_;
+}
+
+}  // namespace keel

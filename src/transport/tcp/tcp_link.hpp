@@ -1,0 +1,74 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <random>
+#include <string>
+
+#include "keel/port/executor.hpp"
+#include "keel/transport/tcp_options.hpp"
+#include "keel/wire/codec.hpp"
+
+namespace keel {
+
+class TcpHub;
+class TcpOutbound;
+class TcpPeer;
+
+// One of the two connections to a peer, with its send queue. The connection is redialled whenever it breaks.
+class TcpLink {
+ public:
+  TcpLink(TcpHub& hub, TcpPeer& peer, bool bulk);
+  ~TcpLink();
+  TcpLink(const TcpLink&) = delete;
+  TcpLink& operator=(const TcpLink&) = delete;
+
+  [[nodiscard]] TcpPeer& peer() const { return peer_; }
+  [[nodiscard]] bool bulk() const { return bulk_; }
+
+  // Called when the peer's address has changed.
+  void redial();
+  void leave_other_than(const std::string& address) {
+    if (dialled_ != address) redial();
+  }
+  void restart_keepalives();
+  void send(const PeerMessage& message);
+  void flush();
+  [[nodiscard]] bool is_up() const { return up_; }
+  void add_queued(TcpPeerStats& stats) const;
+
+  // Called by the connection.
+  void up();
+  // False if a write is already in progress.
+  [[nodiscard]] bool begin_writing();
+  void written();
+  void refused(std::string line);
+  void unreadable(const Error& error);
+  void lost(const std::string& why);
+  void down();
+
+ private:
+  void dial();
+  void dial_later();
+  void drop_queue();
+  void drop_connection();
+
+  TcpHub& hub_;
+  TcpPeer& peer_;
+  bool bulk_;
+  std::shared_ptr<TcpOutbound> connection_;  // null while waiting to dial, or without an address
+  std::string dialled_;                      // the address of the last attempt
+  bool up_ = false;
+  Instant up_since_{};
+  bool writing_ = false;
+  wire::Encoded queue_;
+  std::size_t queued_messages_ = 0;
+  std::size_t writing_messages_ = 0;
+  std::size_t writing_bytes_ = 0;
+  TimerId dial_timer_{};
+  std::size_t failures_ = 0;  // to connect; the next attempt begins with the peer's next address
+  Duration backoff_;
+  std::mt19937_64 random_;
+};
+
+}  // namespace keel

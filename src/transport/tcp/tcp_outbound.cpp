@@ -1,0 +1,87 @@
+#include "transport/tcp/tcp_outbound.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "transport/tcp/tcp_link.hpp"
+#include "transport/tcp/tcp_peer.hpp"
+
+namespace keel {
+
+TcpOutbound::TcpOutbound(TcpHub& hub, TcpLink& link, net::Addresses addresses)
+    : TcpConnection(hub, hub.network().connect(std::move(addresses))), link_(link) {}
+
+void TcpOutbound::start() {
+  if (link_.bulk()) stream().limit_queueing(hub_.options().silence_timeout / 16);
+  set_deadline();
+  write_greeting(wire::encode(hub_.hello_to(link_.peer().id(), link_.bulk())),
+                 [this] { read_greeting([this](ByteView bytes) { on_welcome(bytes); }); });
+}
+
+void TcpOutbound::on_welcome(ByteView bytes) {
+  const auto welcome = wire::decode_welcome(bytes);
+  if (!welcome) return unreadable(welcome.error());
+  if (!welcome->reason.empty()) {
+    link_.refused(fmt::format("{} refuses this node: {}", link_.peer().name(), welcome->reason));
+    return end();
+  }
+  read_greeting([this](ByteView hello) { on_hello(hello); });
+}
+
+void TcpOutbound::on_hello(ByteView bytes) {
+  const auto hello = wire::decode_hello(bytes);
+  if (!hello) return unreadable(hello.error());
+  if (const auto fits = hub_.check(*hello, link_.peer().id()); !fits) {
+    link_.refused(fmt::format("refused {}: {}", link_.peer().name(), fits.error().message));
+    return refuse(fits.error());
+  }
+  write_greeting(wire::encode(wire::Welcome{}), [this, theirs = hello->silence_timeout] { up(theirs); });
+}
+
+void TcpOutbound::up(Duration their_silence_timeout) {
+  start_keepalives(their_silence_timeout);
+  listen();
+  link_.up();
+}
+
+// A keepalive is all zeros, so it can be checked in pieces of any size.
+void TcpOutbound::listen() {
+  read_some(keepalives_, [this](std::size_t count) {
+    const auto zero = [](std::byte byte) { return byte == std::byte{}; };
+    if (!std::ranges::all_of(std::span(keepalives_).first(count), zero)) {
+      return unreadable({ErrorCode::corrupt, "unexpected data on an outgoing connection"});
+    }
+    heard();
+    listen();
+  });
+}
+
+void TcpOutbound::keep_alive() {
+  if (link_.begin_writing()) write_keepalive([this] { link_.written(); });
+}
+
+void TcpOutbound::send(wire::Encoded& out) {
+  writing_.clear();
+  writing_.swap(out);
+  write_all(writing_.pieces(), [this] { link_.written(); });
+}
+
+void TcpOutbound::unreadable(const Error& error) {
+  link_.unreadable(error);
+  end();
+}
+
+void TcpOutbound::lost(const std::string& why) {
+  link_.lost(why);
+  end();
+}
+
+void TcpOutbound::end() {
+  const auto self = shared_from_this();  // the link drops its reference
+  close();
+  link_.down();
+}
+
+}  // namespace keel

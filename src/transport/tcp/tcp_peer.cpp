@@ -1,0 +1,83 @@
+#include "transport/tcp/tcp_peer.hpp"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include <fmt/format.h>
+
+#include "transport/tcp/tcp_hub.hpp"
+
+namespace keel {
+
+namespace {
+
+// By kind, not by size, so that messages of one kind stay in order: a follower refuses appends that are out of order,
+// and the commands of one caller must arrive in order too. "Campaign now" follows the entries that were sent before it: a
+// target without them would lose the election to a node that has them.
+bool is_bulk(const PeerMessage& message) {
+  if (const auto* raft = std::get_if<Message>(&message.body)) {
+    return std::holds_alternative<AppendRequest>(raft->body) || std::holds_alternative<TimeoutNow>(raft->body);
+  }
+  return std::holds_alternative<ForwardRequest>(message.body) || std::holds_alternative<SnapshotPart>(message.body) ||
+         std::holds_alternative<DataPart>(message.body);
+}
+
+}  // namespace
+
+TcpPeer::TcpPeer(TcpHub& hub, NodeId id)
+    : hub_(hub), counters_{.peer = id, .address = {}}, urgent_(hub, *this, false), bulk_(hub, *this, true) {}
+
+std::string TcpPeer::name() const { return fmt::format("node {} at {}", id().value(), address()); }
+
+void TcpPeer::set_address(const std::string& address) {
+  if (address == counters_.address) return;
+  counters_.address = address;
+  urgent_.redial();
+  bulk_.redial();
+}
+
+void TcpPeer::pin(const std::string& address) {
+  if (std::exchange(pinned_, address) == address || address.empty()) return;
+  urgent_.leave_other_than(address);
+  bulk_.leave_other_than(address);
+}
+
+std::vector<std::string> TcpPeer::addresses() const {
+  if (!pinned_.empty()) return {pinned_};
+  std::vector<std::string> all{address()};
+  const auto add = [&](const std::string& other) {
+    if (!other.empty() && std::ranges::find(all, other) == all.end()) all.push_back(other);
+  };
+  add(own_address_);
+  std::ranges::for_each(fallbacks_, add);
+  return all;
+}
+
+void TcpPeer::send(const PeerMessage& message) { (is_bulk(message) ? bulk_ : urgent_).send(message); }
+
+void TcpPeer::flush() {
+  urgent_.flush();
+  bulk_.flush();
+}
+
+void TcpPeer::restart_keepalives() {
+  urgent_.restart_keepalives();
+  bulk_.restart_keepalives();
+}
+
+void TcpPeer::up() {
+  if (!connected()) return;
+  ++counters_.connects;
+  hub_.log(LogLevel::info, fmt::format("up {}", id().value()), fmt::format("connected to {}", name()));
+}
+
+TcpPeerStats TcpPeer::stats() const {
+  TcpPeerStats stats = counters_;
+  stats.connected = connected();
+  urgent_.add_queued(stats);
+  bulk_.add_queued(stats);
+  return stats;
+}
+
+}  // namespace keel

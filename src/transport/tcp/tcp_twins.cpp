@@ -1,0 +1,83 @@
+// Two machines with one id: a clone, or one that was replaced and has come back. A handshake does not tell them apart, but each
+// message names its sender's directory, and the configuration names the member's.
+#include <algorithm>
+#include <tuple>
+
+#include <fmt/format.h>
+
+#include "transport/tcp/tcp_hub.hpp"
+#include "transport/tcp/tcp_inbound.hpp"
+#include "transport/tcp/tcp_peer.hpp"
+
+namespace keel {
+namespace {
+
+constexpr std::size_t max_twins = 4;  // connections with the same id and purpose
+
+}  // namespace
+
+const Member* TcpHub::find_member(NodeId node) const {
+  for (const auto& [group, others] : members_) {
+    if (const auto found = others.find(node); found != others.end()) return &found->second;
+  }
+  return nullptr;
+}
+
+// Whether the connection leaves no room for one from a machine that says it is reached at `rival_address`. If it may be from a
+// machine that was replaced, it must not: this node's own configuration can be older than the replacement.
+bool TcpHub::is_single(const TcpInbound& connection, const std::string& rival_address) const {
+  const Member* member = find_member(connection.peer());
+  if (member == nullptr || member->directory == Incarnation()) return true;
+  return connection.reached_at() == rival_address && std::ranges::any_of(inbound_, [&](const auto& each) {
+           return each->is_from_machine_of(connection) && each->directory() == member->directory;
+         });
+}
+
+// A cloned machine sends the same Hello as the original. The one that is connected first stays.
+Result<void> TcpHub::check_single(const wire::Hello& theirs, const std::string& from) {
+  for (const auto& each : inbound_) {
+    if (!each->excludes(theirs)) continue;
+    std::string both = fmt::format(
+        "node {} is already connected from {}, and another machine with its id connects from {}: if one is a copy of "
+        "the "
+        "other, stop the copy; if one has replaced the other, stop the old one",
+        theirs.node.value(), each->address(), from);
+    if (is_single(*each, theirs.address)) return fail(ErrorCode::exists, std::move(both));
+    log(LogLevel::warn, fmt::format("twin {}", theirs.node.value()), std::move(both));
+  }
+  return {};
+}
+
+void TcpHub::admitted(TcpInbound& connection) {
+  std::size_t twins = std::ranges::count_if(inbound_, [&](const auto& each) { return each->replaced_by(connection); });
+  for (const auto& each : std::vector(inbound_)) {  // oldest first
+    if (!each->replaced_by(connection) || (twins < max_twins && !is_single(*each, connection.reached_at()))) continue;
+    --twins;
+    each->close();
+    std::erase(inbound_, each);
+  }
+}
+
+void TcpHub::identified(const TcpInbound& connection) { choose_machine(connection.peer()); }
+
+// A machine that was replaced accepts connections like the member, so a link that has reached it would stay there. While two
+// directories with one id are connected, the links go to the one that was added last.
+void TcpHub::choose_machine(NodeId node) {
+  const auto peer = peers_.find(node);
+  const Member* member = find_member(node);
+  if (peer == peers_.end() || member == nullptr) return;
+  const auto rank = [&](const TcpInbound& connection) {
+    return std::tuple(std::max(connection.added(), member->added), connection.directory() == member->directory);
+  };
+  const TcpInbound* best = nullptr;
+  bool has_rival = false;
+  for (const auto& each : inbound_) {
+    if (each->peer() != node || each->directory() == Incarnation()) continue;
+    has_rival =
+        has_rival || (best != nullptr && rank(*best) != rank(*each) && best->reached_at() != each->reached_at());
+    if (best == nullptr || rank(*best) < rank(*each)) best = each.get();
+  }
+  peer->second->pin(has_rival ? best->reached_at() : std::string());
+}
+
+}  // namespace keel
