@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "keel/wire/envelope.hpp"
+#include "node/once.hpp"
 
 namespace keel {
 
@@ -34,7 +35,7 @@ void LogClock::find_last_time(LogStore& log, IndexRange entries, int tries, cons
       find_last_time(log, {entries.first, entries.last.previous()}, tries - 1, alive);
     }
   };
-  log.read({entries.last, entries.last}, 1, done);
+  log.read({entries.last, entries.last}, 1, once(done));
 }
 
 void LogClock::observe(const Entry& entry) {

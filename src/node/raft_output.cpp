@@ -137,7 +137,7 @@ void RaftOutput::frame_entries(std::vector<Entry>& entries) {
 void RaftOutput::start_write(Write& write) {
   if (write.batch.reset_to) restorer.log_reset_begins(write.id);
   log.write(std::move(write.batch),
-            node.while_running([this, id = write.id](Result<void> result) { write_finished(id, std::move(result)); }));
+            node.completion([this, id = write.id](Result<void> result) { write_finished(id, std::move(result)); }));
 }
 
 void RaftOutput::write_finished(WriteId id, Result<void> result) {
@@ -151,7 +151,7 @@ void RaftOutput::write_finished(WriteId id, Result<void> result) {
 
 void RaftOutput::start_fetch(const Fetch& wanted) {
   if (!node.runs()) return;
-  log.read(wanted.range, wanted.max_bytes, node.while_running([this, wanted](Result<std::vector<Entry>> found) {
+  log.read(wanted.range, wanted.max_bytes, node.completion([this, wanted](Result<std::vector<Entry>> found) {
     node.feed([&] {
       if (found) {
         repair.forget_unreadable(wanted.range.first);

@@ -10,6 +10,7 @@
 #include "keel/node/node.hpp"
 #include "node/completion_queue.hpp"
 #include "node/events.hpp"
+#include "node/once.hpp"
 
 namespace keel {
 
@@ -74,13 +75,18 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
     guard(std::move(input));
     wake();
   }
-  // A completion for the pilot's parts. It calls `call` only while the node runs, and keeps the node alive meanwhile.
+  // A function that calls `call` only while the node runs, and keeps the node alive meanwhile.
   template <class Call>
   [[nodiscard]] auto while_running(Call call) {
     return [weak = weak_from_this(), call = std::move(call)]<class... Arguments>(Arguments&&... arguments) mutable {
       const auto self = weak.lock();
       if (self != nullptr && self->runs()) call(std::forward<Arguments>(arguments)...);
     };
+  }
+  // The same as a completion for the pilot's parts: only the first call counts.
+  template <class Call>
+  [[nodiscard]] auto completion(Call call) {
+    return while_running(once(std::move(call)));
   }
   [[nodiscard]] std::weak_ptr<const void> alive() const { return weak_from_this(); }
 

@@ -94,7 +94,7 @@ void DataExchange::handle_request(NodeId from, const DataRequest& request) {
   const ByteView name = request.name.bytes();
   const std::size_t most = std::min<std::size_t>(request.max_bytes, max_data_piece);
   user_gate->read({reinterpret_cast<const char*>(name.data()), name.size()}, request.offset, most,
-                  node.while_running([this, answer](const Result<DataPiece>& piece) {
+                  node.completion([this, answer](const Result<DataPiece>& piece) {
                     --served_;
                     answer(piece);
                   }));

@@ -193,7 +193,7 @@ void DataGate::fetch_data(LogPosition position) {
   if (at == missing_.end()) return;
   at->second.asked = true;
   const Entry entry = at->second.entry;
-  user_gate->fetch(entry, at->second.from, node.while_running([this, position](Result<void> fetched) {
+  user_gate->fetch(entry, at->second.from, node.completion([this, position](Result<void> fetched) {
     node.guard([&] { data_fetched(position, fetched); });
   }));
 }
@@ -227,7 +227,7 @@ void DataGate::check_log_for_data() {
     return;
   }
   checking_ = true;
-  log.read(rest, background_piece, node.while_running([this](Result<std::vector<Entry>> found) {
+  log.read(rest, background_piece, node.completion([this](Result<std::vector<Entry>> found) {
     checking_ = false;
     if (!found || found->empty()) next_to_check_ = node.last_index_at_start().next();  // others report what is damaged
     node.feed([&] {
@@ -269,7 +269,7 @@ void DataGate::await_data(const Entry& entry, NodeId from, Instant deadline, Com
   }
   const std::uint64_t number = ++last_number_;
   proposals_.emplace(number, Proposal{deadline, std::move(resume)});
-  user_gate->fetch(entry, from, node.while_running([this, number, entry](Result<void> fetched) {
+  user_gate->fetch(entry, from, node.completion([this, number, entry](Result<void> fetched) {
     node.feed([&] { end_proposal(number, confirm(entry, std::move(fetched))); });
   }));
 }

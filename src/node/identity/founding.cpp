@@ -24,7 +24,7 @@ void Founding::recall(Index snapshot) {
   const bool is_passed = std::max(applier.applied(), snapshot) >= founding_index;
   const bool is_in_log = raft.log().first() <= founding_index && founding_index <= raft.log().stable();
   if (notebook.notes().founding != 0 || !is_passed || !is_in_log) return;
-  log.read({founding_index, founding_index}, 1, node.while_running([this](Result<std::vector<Entry>> found) {
+  log.read({founding_index, founding_index}, 1, node.completion([this](Result<std::vector<Entry>> found) {
     if (!found || found->empty()) return;  // a leader tells it too
     node.feed([&] { learn(wire::envelope_of(found->front().payload).origin_tag); });
   }));

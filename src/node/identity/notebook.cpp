@@ -10,7 +10,7 @@ Notebook::Notebook(const NotebookNeeds& needs, Notes notes)
 void Notebook::write(Task then) {
   WriteBatch batch;
   batch.notes = encode(peers_.notes());
-  log.write(std::move(batch), node.while_running([this, then = std::move(then)](Result<void> result) mutable {
+  log.write(std::move(batch), node.completion([this, then = std::move(then)](Result<void> result) mutable {
     if (!result) return node.store_failed(result.error());
     if (then) then();
     node.wake();

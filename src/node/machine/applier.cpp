@@ -48,6 +48,17 @@ void Applier::extend(IndexRange range) {
 
 void Applier::hold() {
   held_ = true;
+  forget_read();
+}
+
+void Applier::give_up_from(Index first) {
+  target_ = std::min(target_, first.previous());
+  lacks_data_ = false;
+  forget_read();
+}
+
+// Drops the entries that were read, and the result of a read in progress.
+void Applier::forget_read() {
   if (applying_) return;
   busy_ = false;
   ++last_call_;
@@ -99,7 +110,7 @@ void Applier::read_entries(const Raft& raft, const std::weak_ptr<const void>& al
   const std::uint64_t call = ++last_call_;
   const IndexRange wanted = IndexRange{position_.next(), target_}.first_few(limits_.entries);
   log_.read(wanted, limits_.bytes, [this, &raft, wanted, call, alive](Result<std::vector<Entry>> found) {
-    if (alive.expired() || call != last_call_ || stopped_) return;
+    if (alive.expired() || call != last_call_ || !busy_ || stopped_) return;
     busy_ = false;
     if (found) found = check_read(raft.log(), wanted, std::move(*found));
     if (!found) return sink_->log_unreadable(wanted.first, std::move(found).error());

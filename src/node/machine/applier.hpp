@@ -57,11 +57,8 @@ class Applier {
   // machine may have entries that are not yet known to be committed.
   [[nodiscard]] Index applied() const { return std::max(position_, machine_start_); }
   void stop() { stopped_ = true; }
-  // The entries from `first` on, none of which is applied, will be added again by `extend`.
-  void give_up_from(Index first) {
-    target_ = std::min(target_, first.previous());
-    lacks_data_ = false;
-  }
+  // The entries from `first` on, none of which is applied or being applied, will be added again by `extend`.
+  void give_up_from(Index first);
   // The next entry cannot be read until `data_arrived`.
   void wait_for_data() { lacks_data_ = true; }
   // The next entry was not ready, and may be now.
@@ -79,6 +76,7 @@ class Applier {
 
  private:
   void skip_applied();
+  void forget_read();
   void read_entries(const Raft& raft, const std::weak_ptr<const void>& alive);
   void apply_batch(std::vector<Entry> entries, const std::weak_ptr<const void>& alive);
   void finish_batch(Result<Replies> replies);

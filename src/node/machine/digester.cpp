@@ -1,5 +1,6 @@
 #include "node/machine/digester.hpp"
 
+#include "node/once.hpp"
 #include "wire/checksum.hpp"
 
 namespace keel {
@@ -46,10 +47,11 @@ void MachineDigester::ask_machine(const std::shared_ptr<Job>& job, std::uint32_t
     digest && !current->is_abandoned ? finish(method_of(*digest), digest->value) : finish(MachineReport::no_digest, 0);
   });
   job->is_asking = false;
-  if (!job->has_none) return;
+  if (job_ != job || !job->has_none) return;  // the machine may stop the node from inside any call
   if (!may_snapshot) return finish(MachineReport::no_digest, 0);
   machine_.use_format_level(format_level);
   auto source = machine_.snapshot();
+  if (job_ != job) return;
   if (!source) return finish(MachineReport::no_digest, 0);
   job->source = std::move(*source);
   read_more();
@@ -68,7 +70,7 @@ void MachineDigester::read_more() {
     });
   };
   try {
-    job_->source->read(digest_piece_bytes, take);
+    job_->source->read(digest_piece_bytes, once(take));
   } catch (...) {
     finish(MachineReport::no_digest, 0);
   }

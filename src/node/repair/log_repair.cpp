@@ -101,7 +101,7 @@ void LogRepair::replace_entries() {
   if (damaged_.empty()) return;
   if (damaged_.forget_outside(raft.log())) applier.data_arrived();
   if (damaged_.is_time_to_ask(raft)) ask_for_entry(damaged_.first());
-  if (damaged_.is_in_vain(raft)) {
+  if (damaged_.is_in_vain(raft) && !applier.is_applying()) {  // the batch may have the entry, from an earlier read
     const Index first = damaged_.first();
     const Error why = damaged_.why();
     damaged_.give_up_first();
@@ -141,7 +141,7 @@ bool LogRepair::handle_request(NodeId from, const DataRequest& request) {
     answer(fail(index < raft.log().first() ? ErrorCode::compacted : ErrorCode::not_found, ""));
   } else if (entries_served_ < max_entries_served) {
     ++entries_served_;
-    log.read({index, index}, 1, node.while_running([this, answer](const Result<std::vector<Entry>>& found) {
+    log.read({index, index}, 1, node.completion([this, answer](const Result<std::vector<Entry>>& found) {
       --entries_served_;
       if (found || found.error().code != ErrorCode::corrupt) answer(found);  // it may soon be repaired here
     }));
@@ -159,7 +159,7 @@ bool LogRepair::handle_part(NodeId from, const DataPart& part) {
   }
   if (!damaged_.take_copy(index)) return true;
   if (index == raft.log().last().index) clock.observe(*entry);
-  log.replace(std::move(*entry), node.while_running([this, index](const Result<void>& replaced) {
+  log.replace(std::move(*entry), node.completion([this, index](const Result<void>& replaced) {
     node.feed([&] {
       damaged_.replaced(index, replaced.has_value());
       raft.suspend_campaigns(damaged_.has_uncommitted(raft));

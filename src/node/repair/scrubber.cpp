@@ -41,7 +41,7 @@ void Scrubber::scrub_log() {
   next_entry_ = std::max(next_entry_, raft.log().first());
   const IndexRange rest{next_entry_, state.reported()};
   if (rest.empty()) return begin_next_snapshot();
-  log.read(rest, background_piece, node.while_running([this, first = rest.first](Result<std::vector<Entry>> found) {
+  log.read(rest, background_piece, node.completion([this, first = rest.first](Result<std::vector<Entry>> found) {
     reading_ = false;
     if (found && !found->empty()) {
       next_entry_ = found->back().index.next();

@@ -33,9 +33,8 @@ void Restorer::restore_if_due() {
   restoring_ = attempt;
   digester.abandon();
   const auto begun = call_machine<void>([&]() -> Result<void> {
-    machine.restore(
-        source_for(attempt), attempt->info.base.position.index,
-        node.while_running([this, attempt](const Result<void>& restored) { end_restore(attempt, restored); }));
+    machine.restore(source_for(attempt), attempt->info.base.position.index,
+                    node.completion([this, attempt](const Result<void>& restored) { end_restore(attempt, restored); }));
     return {};
   });
   if (!begun) end_restore(attempt, begun);
@@ -58,11 +57,12 @@ std::unique_ptr<SnapshotSource> Restorer::source_for(const std::shared_ptr<Attem
     });
     if (!taken) end_restore(attempt, taken);
   };
-  return std::make_unique<FunctionSource>(node.while_running([this, attempt, offset, pass_on](std::size_t max_bytes,
-                                                                                              Completion<Bytes> done) {
-    store->read(attempt->info.base.position.index, *offset, max_bytes,
-                [pass_on, done = std::move(done)](Result<Bytes> bytes) mutable { pass_on(std::move(bytes), done); });
-  }));
+  return std::make_unique<FunctionSource>(
+      node.while_running([this, attempt, offset, pass_on](std::size_t max_bytes, Completion<Bytes> done) {
+        store->read(
+            attempt->info.base.position.index, *offset, max_bytes,
+            once([pass_on, done = std::move(done)](Result<Bytes> bytes) mutable { pass_on(std::move(bytes), done); }));
+      }));
 }
 
 void Restorer::end_restore(const std::shared_ptr<Attempt>& attempt, const Result<void>& result) {

@@ -44,7 +44,7 @@ void SnapshotShelf::mark_unloadable(Index index) {
 void SnapshotShelf::save(Origin origin, LogBase base, FunctionSource::Read source, Completion<SnapshotInfo> done) {
   saving_ = origin;
   store->save(std::move(base), std::make_unique<FunctionSource>(std::move(source)),
-              node.while_running([this, done = std::move(done)](Result<SnapshotInfo> saved) mutable {
+              node.completion([this, done = std::move(done)](Result<SnapshotInfo> saved) mutable {
                 saving_.reset();
                 node.wake();
                 done(std::move(saved));
@@ -58,7 +58,7 @@ void SnapshotShelf::add(const SnapshotInfo& info) {
 
 void SnapshotShelf::read(Index index, std::uint64_t offset, std::size_t max_bytes, Completion<Bytes> done) {
   store->read(index, offset, max_bytes,
-              node.while_running([this, index, done = std::move(done)](Result<Bytes> bytes) mutable {
+              node.completion([this, index, done = std::move(done)](Result<Bytes> bytes) mutable {
                 if (!bytes) read_failed(index, bytes.error());
                 done(std::move(bytes));
                 node.wake();
@@ -167,7 +167,7 @@ void SnapshotShelf::make_way_for(Index index) {
 // A snapshot that stayed in the store would waste its space, and no other could be saved at its index.
 void SnapshotShelf::remove_from_store(Index index) {
   const bool is_first_try = dropping_.insert_or_assign(index, Instant::max()).second;
-  store->drop(index, node.while_running([this, index, is_first_try](const Result<void>& dropped) {
+  store->drop(index, node.completion([this, index, is_first_try](const Result<void>& dropped) {
     node.wake();
     if (dropped || dropped.error().code == ErrorCode::not_found) return void(dropping_.erase(index));
     dropping_[index] = node.now() + raft.options().election_timeout;

@@ -96,7 +96,7 @@ void Snapshotter::save_snapshot() {
   const auto abandoned = std::make_shared<bool>(false);
   auto read = [taken = std::move(*source), abandoned](std::size_t max_bytes, Completion<Bytes> done) {
     if (*abandoned) return done(fail(ErrorCode::stopping, "a snapshot from the leader is needed instead"));
-    taken->read(max_bytes, std::move(done));
+    taken->read(max_bytes, once(std::move(done)));
   };
   abandoned_ = abandoned;
   digests.note_own(base.position.index);
