@@ -126,6 +126,9 @@ foreach(folder IN LISTS unit_folders)
     if(name STREQUAL "node")
       list(APPEND links keel_storage)  # for its stores in memory
     endif()
+    if(name STREQUAL "jobs")  # of the node, one at a time
+      list(APPEND links keel_node keel_storage)
+    endif()
     if(name MATCHES "^(storage|replica)$")
       list(APPEND links keel_sim)  # for its simulated disk
     endif()

@@ -1,0 +1,25 @@
+#include "job_test.hpp"
+
+namespace keel::test {
+namespace {
+
+using ClockWatchTest = JobTest;
+
+TEST_F(ClockWatchTest, ALeaderComparesClocksAtItsOwnDeadline) {
+  start();
+  EXPECT_FALSE(jobs().clock_watch.next_deadline());
+  lead();
+  jobs().clock.set_member_clock(NodeId(2), executor.wall_now());
+  jobs().clock.set_member_clock(NodeId(3), executor.wall_now() + 1h);
+  EXPECT_TRUE(works_after(jobs().clock_watch, 1s, [&] { return told<ClockDiffers>() == 1; }));
+}
+
+TEST_F(ClockWatchTest, AFollowerComparesNothing) {
+  start();
+  jobs().clock.set_member_clock(NodeId(3), executor.wall_now() + 1h);
+  run(jobs().clock_watch);
+  EXPECT_EQ(told<ClockDiffers>(), 0);
+}
+
+}  // namespace
+}  // namespace keel::test

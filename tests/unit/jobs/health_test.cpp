@@ -1,0 +1,117 @@
+#include "job_test.hpp"
+
+namespace keel::test {
+namespace {
+
+using HealthTest = JobTest;
+
+TEST_F(HealthTest, ANodeLoadsUntilItsReplayHasReachedTheCommittedEntriesItStartedWith) {
+  start({.last = 9, .applied = 8});
+  EXPECT_TRUE(jobs().health.fitness() == Fitness::fit);
+  commit(6);
+  EXPECT_TRUE(jobs().health.fitness() == Fitness::loading);
+  apply(9);
+  append();
+  commit(10);
+  EXPECT_TRUE(jobs().health.fitness() == Fitness::fit);
+}
+
+TEST_F(HealthTest, ANodeLoadsWhileItLacksTheTime) {
+  knows_time = false;
+  start();
+  EXPECT_TRUE(jobs().health.fitness() == Fitness::loading);
+  lead();
+  EXPECT_TRUE(jobs().health.why_not_ready());
+}
+
+TEST_F(HealthTest, ANodeLoadsWhileAnEntryThatItsReplayNeedsLacksData) {
+  start({.last = 9, .applied = 8, .has_gate = true});
+  apply(4);
+  user_gate.lack(6, 6);
+  EXPECT_FALSE(jobs().gate.may_apply(entry(6)));
+  EXPECT_TRUE(jobs().health.fitness() == Fitness::loading);
+}
+
+TEST_F(HealthTest, ANodeWhoseDiskHangsIsBroken) {
+  start();
+  holds_writes = true;
+  append();
+  pass(5s);
+  EXPECT_TRUE(jobs().health.fitness() == Fitness::broken);
+}
+
+TEST_F(HealthTest, ANodeWithoutASnapshotStoreLacksNoSnapshot) {
+  start({.last = 9, .applied = 9, .base = 4, .has_store = false});
+  EXPECT_TRUE(jobs().health.fitness() == Fitness::fit);
+}
+
+TEST_F(HealthTest, ALearnerNeedsNoGate) {
+  start();
+  jobs().gate.observe(from(2, GateCensus::announcement()));
+  configure([](Configuration& next) { next.members[0].role = MemberRole::learner; });
+  EXPECT_TRUE(jobs().health.fitness() == Fitness::fit);
+}
+
+TEST_F(HealthTest, AFollowerThatHasCaughtUpIsNotReadyWhileAnythingElseIsMissing) {
+  start();
+  apply(1);
+  jobs().catch_up.leader_committed(Index(1), true, now());
+  jobs().catch_up.update(raft());
+  const auto is_ready = [&] { return !jobs().health.why_not_ready(); };
+  EXPECT_TRUE(is_ready());
+  jobs().outbox.pause();
+  EXPECT_FALSE(is_ready());
+  jobs().outbox.resume();
+  jobs().notebook.edit().joining = true;
+  EXPECT_FALSE(is_ready());
+  jobs().notebook.edit().joining = false;
+  jobs().shelf.save(SnapshotShelf::Origin::peer, snapshot(9).base, {}, [](const Result<SnapshotInfo>&) {});
+  EXPECT_FALSE(is_ready());
+  finish_save();
+  configure([](Configuration& next) { next.members.erase(next.members.begin()); });
+  EXPECT_FALSE(is_ready());
+}
+
+TEST_F(HealthTest, ALeaderIsNotReadyWhileItWouldRefuseACommand) {
+  start();
+  const auto is_ready = [&] { return !jobs().health.why_not_ready(); };
+  win_election();
+  EXPECT_FALSE(is_ready());
+  acknowledge(2);
+  apply();
+  EXPECT_TRUE(is_ready());
+  log.space.free_bytes = 0;
+  settle();
+  jobs().space.check_free_bytes();
+  EXPECT_FALSE(is_ready());
+  log.space.free_bytes = options.min_free_bytes;
+  jobs().gate.observe(from(2, GateCensus::announcement()));
+  settle();
+  EXPECT_FALSE(is_ready());
+  PeerMessage restarted = from(2);
+  ++restarted.sender.run.count;
+  jobs().gate.observe(restarted);
+  EXPECT_TRUE(is_ready());
+  jobs().state.lose();
+  EXPECT_FALSE(is_ready());
+}
+
+TEST_F(HealthTest, ALeaderIsNotReadyDuringTheFounding) {
+  options.start = Start::new_cluster;
+  start();
+  lead();
+  EXPECT_TRUE(jobs().health.why_not_ready());
+}
+
+TEST_F(HealthTest, WhatANodeDroppedAsFollowerDoesNotStopItAsLeader) {
+  start();
+  log.space.free_bytes = 0;
+  Message request{GroupId(), NodeId(2), NodeId(1), Term(2), AppendRequest{{}, {}, {entry(2)}}};
+  EXPECT_FALSE(jobs().space.admits(request));
+  EXPECT_NE(jobs().health.why_not_applying(), nullptr);
+  lead();
+  EXPECT_EQ(jobs().health.why_not_applying(), nullptr);
+}
+
+}  // namespace
+}  // namespace keel::test

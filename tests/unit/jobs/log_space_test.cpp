@@ -1,0 +1,89 @@
+#include "job_test.hpp"
+
+namespace keel::test {
+namespace {
+
+class LogSpaceTest : public JobTest {
+ protected:
+  void SetUp() override {
+    options.min_free_bytes = 1000;
+    options.raft.max_entry_bytes = 1000;
+    start({.last = 6});
+  }
+  LogSpace& space() { return jobs().space; }
+  void set_free(std::uint64_t bytes) {
+    log.space.free_bytes = bytes;
+    space().end_turn();
+  }
+  bool admits(Entries entries, std::uint64_t previous = 6, std::uint64_t commit = 0) {
+    Message message{GroupId(), NodeId(2), NodeId(1), Term(2),
+                    AppendRequest{{Term(2), Index(previous)}, Index(commit), std::move(entries)}};
+    return space().admits(message);
+  }
+  bool can_lead(const LogStats& stats) {
+    log.space = stats;
+    space().end_turn();
+    return space().has_space_to_lead();
+  }
+};
+
+TEST_F(LogSpaceTest, AFullFollowerTakesRaftsOwnEntriesAndAnswersNoEmptyRequest) {
+  set_free(400);
+  EXPECT_FALSE(admits({entry(7)}));
+  EXPECT_EQ(space().free_bytes(), 400u);
+  EXPECT_TRUE(admits({entry(7, EntryKind::term_start)}));
+  EXPECT_FALSE(admits({}));
+  EXPECT_TRUE(space().drops_entries());
+}
+
+TEST_F(LogSpaceTest, AFullFollowerLetsOnlyACommitIndexThroughThatItCanUse) {
+  commit(4);
+  set_free(400);
+  EXPECT_TRUE(admits({entry(7)}, 6, 5));
+  EXPECT_FALSE(admits({entry(7)}, 6, 4));
+  EXPECT_FALSE(admits({entry(5)}, 4, 6));
+  EXPECT_FALSE(admits({entry(9)}, 8, 6));
+}
+
+TEST_F(LogSpaceTest, OnlyCommandsCanFreeSpace) {
+  set_free(900);
+  EXPECT_FALSE(space().check_command(EntryKind::command, {}));
+  EXPECT_TRUE(space().check_command(EntryKind::session, {}));
+  EXPECT_TRUE(space().check_command(EntryKind::check, {}));
+}
+
+TEST_F(LogSpaceTest, OnlyARefusedDeletionEarnsANewAllowance) {
+  SnapshotSpace& room = jobs().room;
+  room.save_begins(now(), 0);
+  (void)room.did_not_fit(true);
+  room.save_begins(now(), 5000);
+  EXPECT_FALSE(admits({entry(7)}));
+  (void)room.did_not_fit(true);
+  EXPECT_EQ(space().free_bytes_for_commands(), 0u);
+  EXPECT_FALSE(admits({{Index(7), Term(2), EntryKind::command, Payload::with_size(0)}}));
+  (void)room.did_not_fit(true);
+  EXPECT_EQ(space().free_bytes_for_commands(), 5000u);
+}
+
+TEST_F(LogSpaceTest, NeverCountsBelowZero) {
+  set_free(10);
+  space().appended(20);
+  EXPECT_EQ(space().free_bytes(), 0u);
+}
+
+TEST_F(LogSpaceTest, OnlyALogWithALowLimitOfItsOwnLeadsWithLessThanTheMargin) {
+  EXPECT_TRUE(can_lead({.first = {}, .last = {}, .bytes = 100, .free_bytes = 1500, .left = 1800}));
+  EXPECT_FALSE(can_lead({.first = {}, .last = {}, .bytes = 100, .free_bytes = 900, .left = 1800}));
+  EXPECT_FALSE(can_lead({.first = {}, .last = {}, .bytes = 100, .free_bytes = 1500, .left = 3000}));
+  EXPECT_FALSE(
+      can_lead({.first = {}, .last = {}, .bytes = 100, .free_bytes = 1500, .left = 1800, .disk_limits = true}));
+}
+
+TEST_F(LogSpaceTest, AFollowerIsNotFullBeforeItDropsEntries) {
+  set_free(900);
+  space().check_free_bytes();
+  EXPECT_FALSE(space().is_full());
+}
+
+}  // namespace
+}  // namespace keel::test

@@ -1,0 +1,79 @@
+#include "job_test.hpp"
+
+namespace keel::test {
+namespace {
+
+using MachineFeedTest = JobTest;
+
+TEST_F(MachineFeedTest, AnnouncesOnlyCommandsThatWillBeApplied) {
+  options.skip_entry = Index(3);
+  start();
+  append();
+  machine.speculates = true;
+  append();
+  append(EntryKind::check);
+  append();
+  ASSERT_EQ(machine.announced.size(), 1u);
+  EXPECT_EQ(machine.announced[0].first, 5u);
+}
+
+TEST_F(MachineFeedTest, TellsNothingToAMachineThatHasFailed) {
+  machine.speculates = true;
+  start({.last = 4});
+  fail_machine();
+  follow(2, 3);
+  hear(AppendRequest{{Term(2), Index(3)}, {}, {entry(4, EntryKind::command, 3)}});
+  EXPECT_TRUE(machine.announced.empty());
+  EXPECT_TRUE(machine.truncations.empty());
+}
+
+TEST_F(MachineFeedTest, AMachineThatIsTooOldForTheClusterSeesNoCommand) {
+  machine.speculates = true;
+  start();
+  configure([](Configuration& next) {
+    next.format_level = format_with_directories;
+    next.machine_version = 2;
+  });
+  append();
+  apply(3);
+  EXPECT_TRUE(machine.announced.empty());
+  EXPECT_TRUE(machine.seen.empty());
+}
+
+TEST_F(MachineFeedTest, ASkippedCommandDoesNotWaitForItsData) {
+  start({.last = 2, .has_gate = true});
+  user_gate.lack(2, 2);
+  configure([](Configuration& next) {
+    next.format_level = format_with_directories;
+    next.skipped = {Index(2)};
+  });
+  apply(3);
+  EXPECT_EQ(jobs().applier.position().value(), 3u);
+}
+
+TEST_F(MachineFeedTest, AnEntryOfAnUnknownKindCausesNoSnapshot) {
+  start();
+  append(static_cast<EntryKind>(100));
+  apply(2);
+  run(jobs().snapshotter);
+  EXPECT_EQ(told<EntrySkipped>(), 1);
+  EXPECT_TRUE(store.saves.empty());
+}
+
+TEST_F(MachineFeedTest, ACommandThatComesAgainAfterItWasAppliedIsAnnouncedWithRulesThatAreKnown) {
+  machine.speculates = true;
+  start({.version = 2});
+  append();
+  configure([](Configuration& next) {
+    next.format_level = format_with_directories;
+    next.machine_version = 2;
+  });
+  append();
+  EXPECT_EQ(machine.announced.at(1).second, 2u);
+  apply(4);
+  jobs().machine_feed.announce({entry(2)});
+  EXPECT_FALSE(jobs().state.is_broken());
+}
+
+}  // namespace
+}  // namespace keel::test

@@ -1,0 +1,89 @@
+#include "job_test.hpp"
+
+namespace keel::test {
+namespace {
+
+class ProposerTest : public JobTest {
+ protected:
+  Proposer& proposer() { return jobs().proposer; }
+  void begin_founding() {
+    options.start = Start::new_cluster;
+    start();
+    win_election();
+  }
+  void wait(std::size_t bytes = 1) {
+    proposer().await_founding(bytes, [this] { ++resumed; });
+  }
+  std::size_t size_of(EntryKind kind, std::uint64_t session = 0) {
+    EXPECT_TRUE(proposer().propose(kind, Payload::copy_of(Bytes(1)), {.session = session}, {}));
+    settle();
+    return log.image.entries().back().payload.size();
+  }
+
+  int resumed = 0;
+};
+
+TEST_F(ProposerTest, CommandsWaitForTheFoundingUntilTheFirstOnesDeadline) {
+  begin_founding();
+  wait();
+  pass(400ms);
+  wait();
+  EXPECT_TRUE(works_after(proposer(), 600ms, [&] { return resumed == 2; }));
+  EXPECT_FALSE(proposer().propose(EntryKind::command, Payload::with_size(0), {}, {}));
+}
+
+TEST_F(ProposerTest, CommandsDoNotWaitOnANodeThatDoesNotLead) {
+  begin_founding();
+  wait();
+  follow(2, 4);
+  EXPECT_FALSE(proposer().must_await_founding());
+  run(proposer());
+  EXPECT_EQ(resumed, 1);
+}
+
+TEST_F(ProposerTest, ACommandThatIsReleasedDoesNotWaitAgain) {
+  begin_founding();
+  bool must_wait = true;
+  proposer().await_founding(1, [&] { must_wait = proposer().must_await_founding(); });
+  proposer().release_all();
+  EXPECT_FALSE(must_wait);
+}
+
+TEST_F(ProposerTest, BoundedBytesAndCommandsWait) {
+  begin_founding();
+  wait(64u << 20);
+  EXPECT_FALSE(proposer().must_await_founding());
+  proposer().release_all();
+  EXPECT_TRUE(proposer().must_await_founding());
+  for (unsigned i = 0; i < 1u << 16; ++i)
+    wait();
+  EXPECT_FALSE(proposer().must_await_founding());
+}
+
+TEST_F(ProposerTest, OnlyAnEntryThatOpensASessionGetsTheTerms) {
+  start();
+  raise_level();
+  lead();
+  EXPECT_EQ(size_of(EntryKind::session), 6u);
+  EXPECT_EQ(size_of(EntryKind::session, 5), 1u);
+  EXPECT_EQ(size_of(EntryKind::command), 1u);
+  machine.throw_in("session_terms");
+  EXPECT_EQ(size_of(EntryKind::session), 1u);
+}
+
+TEST_F(ProposerTest, AnEntryOfLevelOneGetsNoTerms) {
+  start();
+  lead();
+  EXPECT_EQ(size_of(EntryKind::session), 1u);
+}
+
+TEST_F(ProposerTest, CommandsGoOnAsSoonAsTheClusterIsFounded) {
+  begin_founding();
+  wait();
+  jobs().founding.learn(5);
+  run(proposer());
+  EXPECT_EQ(resumed, 1);
+}
+
+}  // namespace
+}  // namespace keel::test

@@ -1,0 +1,204 @@
+#include "job_test.hpp"
+
+namespace keel::test {
+namespace {
+
+class RoomMakerTest : public JobTest {
+ protected:
+  RoomMaker& maker() { return jobs().room_maker; }
+  void begin(const Numbers& snapshots = {3, 6}) {
+    start({.last = 9, .applied = 6, .snapshots = snapshots});
+    apply(6);
+  }
+  // Whether a read of a snapshot begins.
+  bool checks() {
+    const std::size_t before = store.reads.size();
+    jobs().room.want_room();
+    maker().make_room_if_needed(true);
+    return store.reads.size() > before;
+  }
+  void end_read(Result<Bytes> bytes) {
+    store.reads.back().done(std::move(bytes));
+    settle();
+  }
+};
+
+TEST_F(RoomMakerTest, DropsOlderSnapshotsOnlyAfterItHasReadTheNewestThrough) {
+  begin();
+  ASSERT_TRUE(checks());
+  EXPECT_FALSE(checks());
+  EXPECT_FALSE(maker().next_deadline());
+  end_read(Bytes(100));
+  EXPECT_EQ(stored(), (Numbers{3, 6}));
+  EXPECT_TRUE(maker().next_deadline() == now());
+  ASSERT_TRUE(checks());
+  EXPECT_EQ(store.reads[1].offset, 100u);
+  end_read(Bytes());
+  EXPECT_EQ(stored(), Numbers{6});
+  EXPECT_EQ(raft().log().base().index.value(), 6u);
+}
+
+TEST_F(RoomMakerTest, SavingGoesOnAtItsOwnDeadlineWhenTheStoresHaveRemovedTheirFiles) {
+  begin();
+  apply(7);
+  ASSERT_TRUE(checks());
+  end_read(Bytes());
+  jobs().snapshotter.want(Index(7));
+  EXPECT_TRUE(works_after(jobs().snapshotter, 100ms, [&] { return store.saves.size() == 1; }));
+}
+
+TEST_F(RoomMakerTest, KeepsOlderSnapshotsIfTheNewestCannotBeRead) {
+  begin();
+  ASSERT_TRUE(checks());
+  end_read(failure(ErrorCode::io));
+  EXPECT_EQ(stored(), (Numbers{3, 6}));
+  EXPECT_FALSE(jobs().room.wants_room());
+}
+
+TEST_F(RoomMakerTest, ASnapshotThatWasReadThroughIsReadableAgain) {
+  begin();
+  ASSERT_TRUE(checks());
+  end_read(failure(ErrorCode::io));
+  ASSERT_TRUE(checks());
+  end_read(Bytes());
+  EXPECT_TRUE(jobs().shelf.has_readable());
+}
+
+TEST_F(RoomMakerTest, KeepsOlderSnapshotsIfTheNewestWasDroppedDuringTheCheck) {
+  begin();
+  ASSERT_TRUE(checks());
+  jobs().shelf.drop(Index(6));
+  end_read(Bytes());
+  EXPECT_EQ(stored(), Numbers{3});
+}
+
+TEST_F(RoomMakerTest, KeepsTheLogThatTheReplayStillNeeds) {
+  start({.last = 9, .applied = 6, .snapshots = {3, 6}});
+  ASSERT_TRUE(checks());
+  EXPECT_EQ(raft().commit().value(), 6u);
+  end_read(Bytes());
+  EXPECT_EQ(stored(), (Numbers{3, 6}));
+  EXPECT_TRUE(node->runs());
+}
+
+TEST_F(RoomMakerTest, ANewerSnapshotIsCheckedFromItsBeginning) {
+  begin({3, 5});
+  ASSERT_TRUE(checks());
+  end_read(Bytes(50));
+  jobs().shelf.add(snapshot(6));
+  ASSERT_TRUE(checks());
+  EXPECT_EQ(store.reads[1].offset, 0u);
+}
+
+TEST_F(RoomMakerTest, APieceThatIsDeliveredTwiceIsCountedOnce) {
+  begin();
+  ASSERT_TRUE(checks());
+  end_read(Bytes(50));
+  end_read(Bytes(50));
+  ASSERT_TRUE(checks());
+  EXPECT_EQ(store.reads[1].offset, 50u);
+}
+
+TEST_F(RoomMakerTest, DoesNotRelyOnASnapshotThatTheMachineCouldNotLoad) {
+  begin();
+  jobs().shelf.mark_unloadable(Index(6));
+  EXPECT_FALSE(checks());
+}
+
+TEST_F(RoomMakerTest, DoesNotRelyOnASnapshotThatTheLogDoesNotReach) {
+  begin({3, 20});
+  EXPECT_FALSE(checks());
+  EXPECT_EQ(last(), 9u);
+}
+
+TEST_F(RoomMakerTest, ChecksNothingIfThatWouldFreeNothing) {
+  start({.last = 9, .applied = 6, .snapshots = {6}, .base = 6});
+  EXPECT_FALSE(checks());
+  jobs().shelf.add(snapshot(3));
+  EXPECT_TRUE(checks());
+}
+
+TEST_F(RoomMakerTest, ASingleSnapshotFreesTheLogBeforeIt) {
+  begin({6});
+  EXPECT_TRUE(checks());
+}
+
+TEST_F(RoomMakerTest, WaitsWhileTheStoreSaves) {
+  begin();
+  for (const auto origin : {SnapshotShelf::Origin::machine, SnapshotShelf::Origin::peer}) {
+    jobs().shelf.save(origin, snapshot(8).base, {}, {});
+    EXPECT_FALSE(checks());
+    EXPECT_FALSE(maker().next_deadline());
+  }
+}
+
+TEST_F(RoomMakerTest, LeavesTheSnapshotsToARestore) {
+  begin();
+  jobs().restorer.install(snapshot(6));
+  EXPECT_FALSE(checks());
+}
+
+TEST_F(RoomMakerTest, LeavesTheSnapshotsOfAMachineThatHasFailed) {
+  begin();
+  fail_machine();
+  EXPECT_FALSE(checks());
+  EXPECT_FALSE(maker().next_deadline());
+}
+
+TEST_F(RoomMakerTest, AFullLogGetsANewSnapshotFirstIfOneCanBeSaved) {
+  begin();
+  log.space.free_bytes = 0;
+  apply(7);
+  maker().make_room_if_needed(true);
+  EXPECT_TRUE(store.reads.empty());
+  maker().make_room_if_needed(false);
+  EXPECT_EQ(store.reads.size(), 1u);
+}
+
+TEST_F(RoomMakerTest, AFullLogGetsRoomIfOnlyTheMachineIsAheadOfTheNewestSnapshot) {
+  start({.last = 9, .applied = 8, .snapshots = {3, 6}});
+  log.space.free_bytes = 0;
+  apply(6);
+  maker().make_room_if_needed(true);
+  EXPECT_EQ(store.reads.size(), 1u);
+}
+
+TEST_F(RoomMakerTest, ASaveGetsMoreOfTheReserveWhenTheLogRefusesCommands) {
+  begin();
+  maker().prepare_save();
+  EXPECT_GT(store.reserve, options.min_free_bytes);
+  (void)jobs().room.did_not_fit(false);
+  maker().prepare_save();
+  EXPECT_EQ(store.reserve, options.min_free_bytes);
+  log.space.free_bytes = options.min_free_bytes - 1;
+  settle();
+  maker().prepare_save();
+  EXPECT_EQ(store.reserve, options.min_free_bytes / 4);
+  EXPECT_TRUE(jobs().space.check_command(EntryKind::command, Bytes(1)));
+  log.space.free_bytes = options.min_free_bytes;
+  settle();
+  maker().prepare_save();
+  EXPECT_EQ(store.reserve, options.min_free_bytes / 4);
+}
+
+TEST_F(RoomMakerTest, SetsSpaceAsideOnlyOnADiskThatAlsoLimitsTheLog) {
+  begin({6});
+  maker().prepare_save();
+  maker().set_space_aside();
+  EXPECT_EQ(jobs().space.free_bytes_for_commands(), log.space.free_bytes);
+  log.space.disk_limits = true;
+  maker().set_space_aside();
+  EXPECT_EQ(jobs().space.free_bytes_for_commands(), log.space.free_bytes - snapshot_bytes / 2);
+}
+
+TEST_F(RoomMakerTest, OlderSnapshotsHoldThePlaceOfTheNext) {
+  begin({3, 4, 6});
+  apply(7);
+  log.space.disk_limits = true;
+  maker().prepare_save();
+  maker().set_space_aside();
+  EXPECT_EQ(jobs().space.free_bytes_for_commands(), log.space.free_bytes);
+}
+
+}  // namespace
+}  // namespace keel::test

@@ -1,0 +1,184 @@
+#include "job_test.hpp"
+
+namespace keel::test {
+namespace {
+
+class StandingTest : public JobTest {
+ protected:
+  Standing& standing() { return jobs().standing; }
+  void begin(const AtStart& at = {.last = 4}) {
+    notes.incarnation = Incarnation(10);
+    start(at);
+    standing().start();
+  }
+  void refuse(std::uint64_t peer, Peers::Verdict verdict = Peers::Verdict::refuses_us) {
+    standing().refused_by(verdict, from(peer));
+    settle();
+  }
+  void refuse_as_leader(std::uint64_t peer, Peers::Verdict verdict = Peers::Verdict::refuses_us) {
+    standing().refused_by(verdict, protocol(peer, Heartbeat{.commit = Index(99)}));
+    settle();
+  }
+  void record_self(std::uint64_t directory, std::uint64_t added = 0) {
+    configure([&](Configuration& next) {
+      next.format_level = format_with_directories;
+      next.members[0].directory = Incarnation(directory);
+      next.members[0].added = Index(added);
+    });
+  }
+  void meet_other_founding(std::uint64_t remembered) {
+    PeerMessage message = protocol(2, Heartbeat{});
+    message.sender.peer = Incarnation(remembered);
+    standing().yield_to_earlier_cluster(message);
+  }
+  bool is_joining() { return jobs().notebook.notes().joining; }
+};
+
+TEST_F(StandingTest, ANodeWithDataDoesNotWaitToBeAdded) {
+  options.start = Start::existing;
+  begin();
+  EXPECT_FALSE(is_joining());
+}
+
+TEST_F(StandingTest, ANodeThatHasLostItsEntriesIsAMemberStill) {
+  options.start = Start::existing;
+  begin({.acknowledged = {Term(2), Index(9)}});
+  EXPECT_FALSE(is_joining());
+}
+
+TEST_F(StandingTest, ANodeInDoubtIsAMemberStill) {
+  options.start = Start::existing;
+  begin({.end = LogEnd::torn});
+  EXPECT_FALSE(is_joining());
+}
+
+TEST_F(StandingTest, OnlyAnAutomaticStartListensFirstAndForASecondAtLeast) {
+  options.raft.election_timeout = 30ms;
+  options.raft.heartbeat_interval = 10ms;
+  options.start = Start::automatic;
+  begin({});
+  EXPECT_TRUE(raft().next_deadline() >= now() + 1s);
+}
+
+TEST_F(StandingTest, ANodeThatTheLogNamesFailsOnlyAtTheWordOfALeader) {
+  begin();
+  record_self(10);
+  refuse(2);
+  refuse(3);
+  EXPECT_TRUE(node->runs());
+  refuse_as_leader(2);
+  EXPECT_FALSE(node->runs());
+}
+
+TEST_F(StandingTest, ANodeThatHasJustJoinedIsNotReplacedByALeaderThatLags) {
+  notes.joining = true;
+  begin();
+  run(standing());
+  record_self(10);
+  refuse_as_leader(2);
+  EXPECT_TRUE(node->runs());
+}
+
+TEST_F(StandingTest, BeingNamedInTheLogDoesNotExcuseAnOlderCopy) {
+  begin();
+  record_self(10);
+  refuse(2, Peers::Verdict::outdates_us);
+  EXPECT_FALSE(node->runs());
+  EXPECT_TRUE(jobs().notebook.notes().outdated);
+}
+
+TEST_F(StandingTest, ANonMemberShowsAnOlderCopyOnlyIfItLeads) {
+  begin();
+  refuse(9, Peers::Verdict::outdates_us);
+  refuse_as_leader(9);
+  EXPECT_EQ(told<RefusedByPeer>(), 0);
+  refuse_as_leader(9, Peers::Verdict::outdates_us);
+  EXPECT_FALSE(node->runs());
+}
+
+TEST_F(StandingTest, AnybodyCanShowASoleVoterThatItIsAnOlderCopy) {
+  begin({.last = 4, .members = 1});
+  refuse_as_leader(9);
+  EXPECT_TRUE(node->runs());
+  refuse(9, Peers::Verdict::outdates_us);
+  EXPECT_FALSE(node->runs());
+}
+
+TEST_F(StandingTest, ANewSoleVoterFoundsNothingIfALeaderKnowsItsId) {
+  begin({.members = 1});
+  refuse_as_leader(9, Peers::Verdict::cannot_tell);
+  EXPECT_TRUE(node->runs());
+  refuse_as_leader(9);
+  EXPECT_FALSE(node->runs());
+  EXPECT_TRUE(is_joining());
+}
+
+TEST_F(StandingTest, ANewNodeThatALeaderRefusesWaitsAndSaysSoOnce) {
+  options.start = Start::new_cluster;
+  begin({});
+  refuse_as_leader(2);
+  refuse_as_leader(2);
+  EXPECT_TRUE(node->runs());
+  EXPECT_EQ(log.writes.size(), 1u);
+}
+
+TEST_F(StandingTest, ANodeWithDataFailsWhenTheRestIsNoMajority) {
+  options.start = Start::automatic;
+  begin();
+  refuse(2);
+  standing().accepted_by(NodeId(2));
+  refuse(3);
+  EXPECT_TRUE(node->runs());
+  EXPECT_FALSE(is_joining());
+  refuse(2);
+  EXPECT_FALSE(node->runs());
+}
+
+TEST_F(StandingTest, ANodeThatWasAddedWaitsUntilTheOthersHearOfIt) {
+  begin();
+  record_self(0, 5);
+  refuse(2);
+  refuse(3);
+  EXPECT_TRUE(node->runs());
+}
+
+TEST_F(StandingTest, ANodeThatAsksToJoinOutlastsAllRefusals) {
+  notes.joining = true;
+  begin();
+  refuse(2, Peers::Verdict::cannot_tell);
+  refuse(3, Peers::Verdict::cannot_tell);
+  EXPECT_TRUE(node->runs());
+}
+
+TEST_F(StandingTest, RemembersABoundedNumberOfNodesThatRefuseIt) {
+  options.start = Start::automatic;
+  begin({});
+  for (std::uint64_t id = 10; id <= 10 + Peers::max_peers; ++id)
+    refuse(id);
+  EXPECT_EQ(told<RefusedByPeer>(), static_cast<int>(Peers::max_peers));
+}
+
+TEST_F(StandingTest, YieldsOnlyAsAFounderWhoseIdHadAnotherDirectory) {
+  begin();
+  meet_other_founding(10);
+  record_self(0, 5);
+  meet_other_founding(11);
+  configure([](Configuration& next) { next.members.erase(next.members.begin()); });
+  meet_other_founding(11);
+  EXPECT_FALSE(standing().is_failing());
+}
+
+TEST_F(StandingTest, ALongerPromiseIsMadeOnlyWhenItsRecordIsDurable) {
+  begin();
+  raft().limit_promises({});
+  configure([](Configuration& next) { next.settings.lease = 2s; });
+  holds_writes = true;
+  run(standing());
+  EXPECT_TRUE(raft().promise_limit() == 0s);
+  holds_writes = false;
+  settle();
+  EXPECT_TRUE(raft().promise_limit() == 2s);
+}
+
+}  // namespace
+}  // namespace keel::test
