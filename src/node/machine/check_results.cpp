@@ -107,15 +107,13 @@ std::vector<StatesDiffer> CheckResults::take_differences(const Members& members)
   for (auto& [index, check] : checks_) {
     const StateCheck judged = judge(index, members);
     if (judged.outcome != CheckOutcome::differ) continue;
-    bool has_culprit = false;
     for (const MemberCheck& member : judged.members) {
-      has_culprit = has_culprit || member.verdict == CheckVerdict::differs;
       if (member.verdict != CheckVerdict::differs || std::ranges::count(check.named, member.id) > 0) continue;
       check.named.push_back(member.id);
       const bool is_exact = member.digest && member.digest->method != MachineReport::hash_of_snapshot;
       found.push_back({index, member.id, member.is_stopped || is_exact});
     }
-    if (!has_culprit && check.named.empty() && (index < newest() || is_settled(index, members))) {
+    if (check.named.empty() && (index < newest() || is_settled(index, members))) {
       check.named.push_back(nobody);
       found.push_back({index, nobody, false});
     }
