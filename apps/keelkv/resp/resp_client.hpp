@@ -1,24 +1,22 @@
 #pragma once
 
 #include <chrono>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "keelkv/resp/resp_answer.hpp"
+#include "net/framer.hpp"
+#include "net/system/blocking_stream.hpp"
 
 namespace keelkv {
 
 // A small blocking client for programs that wait for each reply. Every call has a timeout. Not thread-safe.
 class RespClient {
  public:
-  RespClient() = default;
-  RespClient(const RespClient&) = delete;
-  RespClient& operator=(const RespClient&) = delete;
-  ~RespClient() { close(); }
-
   // Tries all addresses of the host. Errors: `io`, `timed_out`.
   Result<void> connect(const std::string& host, int port, std::chrono::milliseconds patience);
-  [[nodiscard]] bool connected() const { return fd_ >= 0; }
+  [[nodiscard]] bool connected() const { return stream_.has_value(); }
   void close();
 
   // Errors: `timed_out`, `io` and `corrupt`. All close the connection, and the command may or may not have taken effect.
@@ -29,16 +27,12 @@ class RespClient {
                                            std::chrono::milliseconds patience);
 
  private:
-  using Deadline = std::chrono::steady_clock::time_point;
-  Result<void> open(int family, const void* address, unsigned size, Deadline deadline);
-  Result<void> wait(short events, Deadline deadline);
-  Result<void> send_all(const std::string& bytes, Deadline deadline);
-  Result<void> fill(Deadline deadline);
+  using Deadline = net::BlockingStream::Deadline;
   Result<RespAnswer> answer(Deadline deadline);
+  std::unexpected<Error> close_after(Error error);
 
-  int fd_ = -1;
-  std::string received_;
-  std::size_t taken_ = 0;
+  std::optional<net::BlockingStream> stream_;
+  net::Framer received_;
 };
 
 }  // namespace keelkv

@@ -1,47 +1,14 @@
+// A client connection's life: its stream, and the bounds on its memory.
 #include "keelkv/server/kv_connection.hpp"
 
-#include <sys/socket.h>
-#include <unistd.h>
-
-#include <algorithm>
-#include <cerrno>
-#include <system_error>
+#include <array>
 #include <utility>
 
-#include <fmt/format.h>
-
-#include "keelkv/commands/command_table.hpp"
-#include "keelkv/commands/cost.hpp"
-#include "keelkv/data/kv_view.hpp"
 #include "keelkv/data/release.hpp"
-#include "keelkv/resp/command_bytes.hpp"
 #include "keelkv/server/kv_server.hpp"
-#include "keelkv/server/outcome.hpp"
 
 namespace keelkv {
-
 namespace {
-
-using boost::asio::ip::tcp;
-using boost::system::error_code;
-
-constexpr std::size_t max_writes_in_flight = 4096;  // per connection; WriteWindow limits all of them together
-constexpr std::size_t output_pause = 1u << 20;      // with more unsent bytes of replies, no requests are read
-constexpr std::size_t usual_output = 64u << 10;     // a larger buffer is freed once it has been sent
-constexpr std::size_t usual_scratch = 1u << 20;
-constexpr std::size_t drained_at_close = 1u << 20;
-
-std::string describe(const tcp::endpoint& endpoint) {
-  return to_string(HostPort{endpoint.address().to_string(), endpoint.port()});
-}
-
-bool is_http(std::string_view word) { return equal_ignoring_case(word, "post") || equal_ignoring_case(word, "host:"); }
-
-// A lower bound, in bytes: each entry removes some expired keys.
-std::uint64_t freed_by_next_entry(const KvStore& store) {
-  constexpr std::uint64_t smallest_key = 64;  // bytes, with its expiry
-  return smallest_key * std::min<std::uint64_t>(store.count_dead(store.now()), KvStore::dead_removed_at_once);
-}
 
 RespLimits limits_of(const KvSettings& settings) {
   return {.max_bulk_bytes = settings.max_bulk, .max_request_bytes = settings.max_request};
@@ -49,16 +16,15 @@ RespLimits limits_of(const KvSettings& settings) {
 
 }  // namespace
 
-KvConnection::KvConnection(KvServer& server, tcp::socket socket, std::uint64_t id)
+KvConnection::KvConnection(KvServer& server, std::unique_ptr<net::Stream> stream, std::uint64_t id)
     : server_(server),
+      stream_(std::move(stream)),
       parser_(limits_of(server.settings())),
       target_(std::make_shared<ReplyTarget>(RespVersion::resp2, server.settings().max_client_output,
                                             server.reply_budget())) {
-  error_code ignored;
   session_.id = id;
-  session_.peer = describe(socket.remote_endpoint(ignored));
-  session_.local = describe(socket.local_endpoint(ignored));
-  socket_ = socket.release(ignored);
+  session_.peer = stream_->remote().text();
+  session_.local = stream_->local().text();
   session_.authenticated = server.settings().password.empty();
   session_.since = session_.last_active = server.executor().now();
 }
@@ -74,8 +40,7 @@ void KvConnection::close() {
   server_.log().debug("client {}: closed", session_.id);
   server_.add_memory(-static_cast<std::int64_t>(accounted_));
   server_.write_line().leave(write_turn);
-  server_.poller().remove(socket_);
-  ::close(std::exchange(socket_, -1));
+  stream_.reset();
   server_.closed(*this);
 }
 
@@ -83,317 +48,19 @@ void KvConnection::receive() {
   if (receiving_ || closed_ || ending_ || input_ended_ || waiting_ != Waiting::no) return;
   receiving_ = true;
   input_.make_room();  // now, so that a large buffer is freed even if nothing more arrives
-  if (!server_.poller().await_readable(socket_, *this)) close_unwatched();
+  stream_->when_readable([this] { on_readable(); });
 }
 
 void KvConnection::on_readable() {
   receiving_ = false;
   server_.touched(*this);  // which also keeps this object alive
-  const auto room = input_.writable();
-  const ssize_t bytes = ::recv(socket_, room.data(), room.size(), 0);
-  if (bytes < 0 && errno == EAGAIN) return;
-  if (bytes < 0) return close();
-  if (bytes == 0) input_ended_ = true;  // a half-closed connection still gets its replies
-  input_.commit(static_cast<std::size_t>(bytes));
+  const auto bytes = stream_->read(std::as_writable_bytes(input_.writable()));
+  if (bytes && *bytes == 0) return;
+  if (!bytes && !net::is_end_of_stream(bytes.error())) return close_after(bytes.error());
+  if (!bytes) input_ended_ = true;  // a half-closed connection still gets its replies
+  input_.commit(bytes.value_or(0));
   session_.last_active = server_.executor().now();
   process();
-}
-
-// Processes the received requests, up to one that must wait.
-void KvConnection::process() {
-  waiting_ = Waiting::no;
-  while (!closed_ && !ending_ && take_request()) {
-  }
-}
-
-// True if there may be another complete request.
-bool KvConnection::take_request() {
-  if (output_bytes() > output_pause) return wait(Waiting::for_output);
-  parser_.restrict(!server_.gate().knows(session_));
-  switch (parser_.parse(input_.readable())) {
-    case RespParser::Status::incomplete: return false;
-    case RespParser::Status::complete: break;
-    case RespParser::Status::broken:
-      if (!refuse(fmt::format("ERR {}", parser_.error()))) return false;
-      ++server_.counters().protocol_errors;
-      ending_ = true;
-      return false;
-  }
-  if (!parser_.args().empty()) return dispatch();
-  request_done();
-  return true;
-}
-
-// Anything but a write waits until the writes before it are answered, so that it sees them and replies stay in order.
-bool KvConnection::dispatch() {
-  if (is_http(parser_.args()[0])) return close_for_http();
-  const auto resolved = CommandTable::get().resolve(parser_.args());
-  if (const auto* unknown = std::get_if<CommandTable::Unknown>(&resolved)) {
-    if (equal_ignoring_case(parser_.args()[0], "exec")) return abort_transaction(unknown->error);
-    return transaction_.is_open() ? break_transaction(unknown->error) : refuse(unknown->error);
-  }
-  const CommandSpec& command = *std::get<const CommandSpec*>(resolved);
-  session_.last_command = command.name;
-  if (const auto refusal = server_.gate().refusal(command, parser_.args(), session_)) {
-    return transaction_.is_open() ? break_transaction(*refusal) : refuse(*refusal);
-  }
-  const AdmissionCost cost =
-      command.is_write() ? admission_cost_of(command, parser_.args(), server_.machine().store()) : AdmissionCost();
-  if (command.is_write() && !fits_memory(cost)) {
-    if (time_may_make_room()) return advance_log_time();
-    return transaction_.is_open() ? break_transaction(out_of_memory()) : refuse(out_of_memory());
-  }
-  const auto* const step = std::get_if<TransactionStep>(&command.handler);
-  if (step != nullptr && !(transaction_.is_open() && command.is_unwatch())) return run_step(*step);
-  if (transaction_.is_open() && command.name != "quit" && command.name != "reset") return queue_command(command);
-  if (command.is_write()) return run_write(cost.steps);
-  if (!replies_.empty()) return wait(Waiting::for_writes);
-  if (!server_.turns().has_time()) return wait_for_turn();
-  if (const auto* read = std::get_if<ReadHandler>(&command.handler)) return run_read(*read);
-  RespWriter reply = bounded_reply();
-  if (const auto* plain = std::get_if<PlainHandler>(&command.handler)) {
-    (*plain)(parser_.args(), reply);
-  } else {
-    std::get<SessionHandler>(command.handler)(*this, parser_.args(), reply);
-  }
-  return reply_done(reply);
-}
-
-bool KvConnection::refuse(std::string_view error) {
-  if (!replies_.empty()) return wait(Waiting::for_writes);
-  RespWriter(output_, session_.version).error(error);
-  request_done();
-  return true;
-}
-
-// A web page can make a visitor's browser send HTTP requests, with Redis commands in them, to any address that the
-// browser can reach.
-bool KvConnection::close_for_http() {
-  ++server_.counters().protocol_errors;
-  server_.log().warn(
-      "client {} at {}: connection closed: it sent an HTTP request (POST or Host:); a web page may have tried to reach "
-      "this node through a user's browser",
-      session_.id, session_.peer);
-  close();
-  return false;
-}
-
-// Writes in flight may still add to the data, so the entry carries the limit with it (see command_bytes.hpp). While
-// there are expired keys the replicas decide, because they remove those keys to free memory.
-//
-// Replicas do not count longer names, so those are decided here, as if every byte in flight were part of a name.
-bool KvConnection::fits_memory(const AdmissionCost& cost) const {
-  const KvStore& store = server_.machine().store();
-  if (cost.name_growth > 0 && cost.name_growth > freed_by_next_entry(store)) {
-    const std::uint64_t growth = cost.growth + cost.name_growth + server_.write_line().window().bytes();
-    return keelkv::fits_memory(growth, store, server_.max_memory());
-  }
-  return keelkv::fits_memory(cost.growth, store, server_.max_memory()) || store.count_dead(store.now()) > 0;
-}
-
-// Keys expire by the log's time, which does not advance while every write is refused.
-bool KvConnection::time_may_make_room() const {
-  return !time_committed_ && server_.machine().store().count_dead(server_.read_clock().now()) > 0;
-}
-
-std::string_view KvConnection::out_of_memory() {
-  if (server_.counters().refused_for_memory++ == 0) {
-    server_.log().warn("refusing writes: the data takes {} bytes and maxmemory is {}; delete keys or raise maxmemory",
-                       server_.machine().store().memory(), server_.max_memory());
-  }
-  return errors::out_of_memory;
-}
-
-// Only a write that waits for nothing else may stay in the write line. A connection that first waits for its own client
-// to read, for example, might wait forever and block all others.
-bool KvConnection::wait(Waiting what) {
-  waiting_ = what;
-  if (what != Waiting::for_window) server_.write_line().leave(write_turn);
-  return false;
-}
-
-bool KvConnection::has_room_for_reply() { return replies_.size() < max_writes_in_flight || wait(Waiting::for_room); }
-
-// Queues the reply after those of the writes in flight.
-bool KvConnection::answer(std::string_view reply) {
-  if (!has_room_for_reply()) return false;
-  if (replies_.empty()) {
-    output_.append(reply);
-  } else {
-    replies_.finish(replies_.open(), std::string(reply), output_);
-  }
-  request_done();
-  return true;
-}
-
-// False if it has to wait until fewer writes are in flight on this node, from all clients.
-bool KvConnection::may_submit(std::size_t bytes, std::uint64_t steps) {
-  return has_room_for_reply() && (server_.write_line().admits(*this, bytes, steps) || wait(Waiting::for_window));
-}
-
-bool KvConnection::run_write(std::uint64_t steps) {
-  const std::size_t bytes = parser_.consumed();
-  if (!may_submit(bytes, steps)) return false;
-  encode_command(parser_.args(), server_.scratch(), server_.max_memory());
-  return submit_scratch(bytes, steps);
-}
-
-// `bytes` and `steps`: what was admitted.
-bool KvConnection::submit_scratch(std::size_t bytes, std::uint64_t steps) {
-  target_->update(session_.version, server_.settings().max_client_output);
-  const ReplyQueue::Place place = replies_.open();
-  const Instant now = server_.executor().now();
-  server_.write_line().submitted(write_id(place), bytes, steps, now);
-  const Instant deadline = now + server_.settings().command_timeout;
-  // A larger capture would make the completion allocate memory.
-  server_.replica().submit(std::as_bytes(std::span(server_.scratch())), target_, deadline,
-                           [self = boost::intrusive_ptr(this), place, bytes = static_cast<std::uint32_t>(bytes)](
-                               Result<Applied> result) { self->write_done(place, bytes, std::move(result)); });
-  if (server_.scratch().capacity() > usual_scratch) release(server_.scratch());
-  request_done();
-  return true;
-}
-
-bool KvConnection::run_read(ReadHandler handler) {
-  RespWriter reply = bounded_reply();
-  return read(handler, reply) && reply_done(reply);
-}
-
-// Reads are executed here, and delay other clients and the node's heartbeats; writes are only forwarded to the log.
-bool KvConnection::wait_for_turn() {
-  server_.turns().wait([&server = server_, id = session_.id] {
-    const auto found = server.connections().find(id);  // a closed connection must not keep its buffers until its turn
-    if (found != server.connections().end()) found->second->take_turn();
-  });
-  return wait(Waiting::for_turn);
-}
-
-void KvConnection::take_turn() {
-  server_.touched(*this);  // which also keeps this object alive
-  if (!server_.stopping()) process();
-}
-
-// False while it has to wait: for the read to be confirmed, or for the log's time to advance.
-bool KvConnection::read(ReadHandler handler, RespWriter& reply) {
-  if (!may_read()) return false;
-  if (read_failed()) {
-    reply.error(read_failure(read_error_ ? *read_error_ : time_committed_->error()));
-    return true;
-  }
-  const KvStore& store = server_.machine().store();
-  // A local read asks nobody, so keys die only with the log's time.
-  const bool by_clock = store.expiring() > 0 && !time_committed_ && session_.reads.level != ReadLevel::local;
-  KvView view(store, by_clock ? server_.read_clock().now() : store.now(), server_.counters().requests);
-  const std::size_t before = output_.size();
-  handler(view, parser_.args(), reply);
-  if (!view.found_due()) return true;
-  output_.resize(before);
-  return advance_log_time();
-}
-
-bool KvConnection::read_failed() const { return read_error_ || (time_committed_ && !*time_committed_); }
-
-bool KvConnection::advance_log_time() {
-  wait(Waiting::for_read);
-  server_.read_clock().advance_log_time(
-      server_.deadline(),
-      [self = boost::intrusive_ptr(this)](const Result<void>& result) { self->time_committed(result); });
-  return false;
-}
-
-// A confirmation covers only requests whose first byte had arrived when it was requested: a later read must also see
-// writes that were acknowledged since.
-bool KvConnection::may_read() {
-  if (consumed_ < reads_confirmed_) return true;
-  wait(Waiting::for_read);
-  const std::uint64_t up_to = consumed_ + input_.readable().size();
-  ReadOptions options = session_.reads;
-  options.deadline = server_.deadline();
-  server_.replica().read(options, [self = boost::intrusive_ptr(this), up_to](Result<Index> result) {
-    self->read_done(up_to, std::move(result));
-  });
-  return false;
-}
-
-// A small reply is always allowed: if all connections together then exceed the limit, the largest client is closed, not
-// this one.
-RespWriter KvConnection::bounded_reply() {
-  const KvSettings& settings = server_.settings();
-  const std::uint64_t left = settings.max_client_memory - std::min(settings.max_client_memory, server_.memory());
-  const std::uint64_t for_all = output_bytes() + std::max<std::uint64_t>(left, usual_output);
-  return {output_, session_.version, sent_ + std::min(settings.max_client_output, for_all)};
-}
-
-// A large reply is accounted for immediately, because other clients are answered in the same turn.
-bool KvConnection::reply_done(const RespWriter& reply) {
-  request_done();
-  if (output_bytes() > usual_output) account();
-  if (reply.overflowed()) close_for_output();
-  return true;
-}
-
-void KvConnection::request_done() {
-  server_.write_line().leave(write_turn);  // a write that was refused at its turn must not block the others
-  time_committed_.reset();
-  ++server_.counters().requests;
-  consumed_ += parser_.consumed();
-  input_.consume(parser_.consumed());
-  parser_.next();
-}
-
-void KvConnection::refuse_late_write() {
-  std::string reply;
-  RespWriter(reply, session_.version)
-      .error(write_failure(
-          {ErrorCode::overloaded, "the write waited for command-timeout because too many writes are in flight"}));
-  answer(reply);                                     // there is room: only a write that has it may wait in line
-  if (transaction_.is_open()) transaction_.clear();  // it was EXEC
-  ++server_.counters().not_appended;
-  wait(Waiting::for_settle);
-  server_.touched(*this);
-}
-
-std::move_only_function<void(std::string)> KvConnection::reply_later() {
-  return [self = boost::intrusive_ptr(this), place = replies_.open()](std::string reply) {
-    if (self->closed_) return;
-    self->replies_.finish(place, std::move(reply), self->output_);
-    self->server_.touched(*self);
-  };
-}
-
-void KvConnection::write_done(ReplyQueue::Place place, std::uint32_t bytes, Result<Applied> result) {
-  server_.write_line().answered(write_id(place), bytes, result.has_value());
-  KvCounters& counters = server_.counters();
-  std::string reply;
-  if (result) {
-    reply = std::move(result->reply);
-    target_->taken(reply.size());
-    if (!reply.starts_with('-')) ++counters.acknowledged;
-  } else {
-    ++(outcome_of(result.error().code) == Outcome::unknown ? counters.unknown : counters.not_appended);
-    RespWriter(reply, session_.version).error(write_failure(result.error()));
-  }
-  if (closed_) return;
-  if (reply.empty()) return close_for_output();
-  replies_.finish(place, std::move(reply), output_);
-  server_.touched(*this);
-}
-
-void KvConnection::time_committed(const Result<void>& result) {
-  if (closed_) return;
-  time_committed_ = result;
-  waiting_ = Waiting::no;
-  process();
-  server_.touched(*this);
-}
-
-void KvConnection::read_done(std::uint64_t up_to, Result<Index> result) {
-  if (closed_) return;
-  reads_confirmed_ = up_to;
-  read_error_ = result ? std::nullopt : std::optional(std::move(result.error()));
-  waiting_ = Waiting::no;
-  process();  // at once, while the store is at least as new as confirmed
-  server_.touched(*this);
 }
 
 void KvConnection::settle() {
@@ -413,9 +80,11 @@ void KvConnection::settle() {
 void KvConnection::send() {
   if (closed_ || wait_writable_) return;
   while (sent_ < output_.size()) {
-    const ssize_t bytes = ::send(socket_, output_.data() + sent_, output_.size() - sent_, MSG_NOSIGNAL);
-    if (bytes < 0) return errno == EAGAIN ? wait_until_writable() : close();
-    sent_ += static_cast<std::size_t>(bytes);
+    const ByteView unsent = std::as_bytes(std::span(output_)).subspan(sent_);
+    const auto bytes = stream_->write(std::span(&unsent, 1));
+    if (!bytes) return close_after(bytes.error());
+    if (*bytes == 0) return wait_until_writable();
+    sent_ += *bytes;
     session_.last_active = server_.executor().now();
   }
   sent_ = 0;
@@ -427,20 +96,19 @@ void KvConnection::send() {
 void KvConnection::wait_until_writable() {
   if (sent_ > output_.size() / 2) output_.erase(0, std::exchange(sent_, 0));
   wait_writable_ = true;
-  if (!server_.poller().await_writable(socket_, *this)) close_unwatched();
-}
-
-void KvConnection::on_writable() {
-  wait_writable_ = false;
-  server_.touched(*this);
+  stream_->when_writable([this] {
+    wait_writable_ = false;
+    server_.touched(*this);
+  });
 }
 
 // Closing a socket with unread bytes sends a reset, which may cost the client our last reply.
 void KvConnection::end() {
-  ::shutdown(socket_, SHUT_WR);
-  char unread[4096];
-  for (std::size_t drained = 0; drained < drained_at_close; drained += sizeof(unread)) {
-    if (::recv(socket_, unread, sizeof(unread), 0) <= 0) break;
+  constexpr std::size_t most_drained = 1u << 20;
+  stream_->end_writing();
+  std::array<std::byte, 4096> unread;
+  for (std::size_t drained = 0; drained < most_drained; drained += unread.size()) {
+    if (stream_->read(unread).value_or(0) == 0) break;
   }
   close();
 }
@@ -471,12 +139,10 @@ void KvConnection::close_for_output() {
   close();
 }
 
-void KvConnection::close_unwatched() {
-  const std::string why = std::generic_category().message(errno);
-  server_.log().warn(
-      "client {} at {}: connection closed: cannot watch its socket: {}; check fs.epoll.max_user_watches and free "
-      "memory",
-      session_.id, session_.peer, why);
+// A client that breaks its connection is not worth a line, but a limit of this machine is.
+void KvConnection::close_after(const Error& error) {
+  if (error.code == ErrorCode::overloaded)
+    server_.log().warn("client {} at {}: connection closed: {}", session_.id, session_.peer, error.message);
   close();
 }
 

@@ -1,10 +1,10 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 
-#include <boost/asio/ip/tcp.hpp>
 #include <boost/smart_ptr/intrusive_ref_counter.hpp>
 
 #include "keel/node/node.hpp"
@@ -16,8 +16,8 @@
 #include "keelkv/resp/reply_target.hpp"
 #include "keelkv/resp/resp_parser.hpp"
 #include "keelkv/resp/resp_writer.hpp"
-#include "keelkv/server/socket_poller.hpp"
 #include "keelkv/server/write_line.hpp"
+#include "net/stream.hpp"
 
 namespace keelkv {
 
@@ -48,10 +48,9 @@ struct KvSession {
 // that this node executes itself share their time with those of all other connections: see ClientTurns.
 //
 // Kept alive by the server until it is closed, and by its operations in flight.
-class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boost::thread_unsafe_counter>,
-                           SocketPoller::Owner {
+class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boost::thread_unsafe_counter> {
  public:
-  KvConnection(KvServer& server, boost::asio::ip::tcp::socket socket, std::uint64_t id);
+  KvConnection(KvServer& server, std::unique_ptr<net::Stream> stream, std::uint64_t id);
 
   void start();
   // Called once per turn of the event loop after something happened: resumes waiting requests and sends output.
@@ -95,53 +94,65 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
     for_settle
   };
 
+  static constexpr std::size_t max_writes_in_flight = 4096;  // per connection; WriteWindow limits all of them together
+  static constexpr std::size_t output_pause = 1u << 20;      // with more unsent bytes of replies, no requests are read
+  static constexpr std::size_t usual_output = 64u << 10;     // a larger buffer is freed once it has been sent
+
+  // kv_connection.cpp: the stream, and the bounds on memory.
   void receive();
-  void on_readable() override;
+  void on_readable();
+  void send();
+  void wait_until_writable();
+  void end();
+  void account();
+  bool within_bounds();
+  void close_for_output();
+  void close_after(const Error& error);
+
+  // kv_requests.cpp: from bytes to commands, and the order of replies.
   void process();
   bool take_request();
   bool dispatch();
   bool refuse(std::string_view error);
   bool close_for_http();
+  bool wait(Waiting what);
+  bool wait_for_turn();
+  void take_turn();
+  bool has_room_for_reply();
+  bool answer(std::string_view reply);
+  [[nodiscard]] RespWriter bounded_reply();
+  bool reply_done(const RespWriter& reply);
+  void request_done();
+
+  // kv_writes.cpp
   [[nodiscard]] bool fits_memory(const AdmissionCost& cost) const;
   [[nodiscard]] bool time_may_make_room() const;
   [[nodiscard]] std::string_view out_of_memory();
-  bool wait(Waiting what);
-  bool has_room_for_reply();
   bool may_submit(std::size_t bytes, std::uint64_t steps);
-  bool answer(std::string_view reply);
   bool run_write(std::uint64_t steps);
   bool submit_scratch(std::size_t bytes, std::uint64_t steps);
+  void write_done(ReplyQueue::Place place, std::uint32_t bytes, Result<Applied> result);
+  [[nodiscard]] std::uint64_t write_id(ReplyQueue::Place place) const { return session_.id << 32 | place; }
+
+  // kv_reads.cpp
   bool run_read(ReadHandler handler);
-  bool wait_for_turn();
-  void take_turn();
-  bool may_read();
   bool read(ReadHandler handler, RespWriter& reply);
   [[nodiscard]] bool read_failed() const;
+  bool may_read();
+  void read_done(std::uint64_t up_to, Result<Index> result);
   bool advance_log_time();
+  void time_committed(const Result<void>& result);
+
+  // transaction_commands.cpp
   bool run_step(TransactionStep step);
   bool break_transaction(std::string_view error);
   bool abort_transaction(std::string_view error);
   bool queue_command(const CommandSpec& command);
   bool run_transaction();
   bool run_watch();
-  void request_done();
-  [[nodiscard]] RespWriter bounded_reply();
-  bool reply_done(const RespWriter& reply);
-  void write_done(ReplyQueue::Place place, std::uint32_t bytes, Result<Applied> result);
-  [[nodiscard]] std::uint64_t write_id(ReplyQueue::Place place) const { return session_.id << 32 | place; }
-  void read_done(std::uint64_t up_to, Result<Index> result);
-  void time_committed(const Result<void>& result);
-  void send();
-  void wait_until_writable();
-  void on_writable() override;
-  void end();
-  void account();
-  bool within_bounds();
-  void close_for_output();
-  void close_unwatched();
 
   KvServer& server_;
-  int socket_ = -1;  // open until `close`
+  std::unique_ptr<net::Stream> stream_;  // null after `close`
   KvSession session_;
 
   InputBuffer input_;

@@ -4,12 +4,12 @@
 #include <csignal>
 #include <map>
 
-#include <boost/asio/ip/tcp.hpp>
 #include <fmt/format.h>
 
 #include "keel/asio/run.hpp"
 #include "keelkv/server/descriptors.hpp"
 #include "keelkv/server/kv_metrics.hpp"
+#include "net/system/system_resolver.hpp"
 
 namespace keelkv {
 
@@ -78,24 +78,21 @@ Result<void> KvProcess::await_names() {
 }
 
 Result<HostPort> KvProcess::await_name(const HostPort& address) {
-  using boost::asio::ip::tcp;
-  tcp::resolver resolver(context_);
   bool is_waiting = false;
   while (!stopping_) {
-    boost::system::error_code error;
-    const auto found = resolver.resolve(address.host, std::to_string(address.port), tcp::resolver::passive, error);
-    if (!error && is_waiting) {
+    const auto found = net::look_up(address.host);
+    if (found && is_waiting) {
       context_.poll();  // a signal may have arrived meanwhile
       if (stopping_) break;
       signals_.cancel();
       signals_.clear();
     }
-    if (!error) return HostPort{found.begin()->endpoint().address().to_string(), address.port};
+    if (found) return HostPort{found->front(), address.port};
     if (!std::exchange(is_waiting, true)) {
       await_signal();  // first: whoever reads the line may stop the node at once
       logs_.of(LogSubject::transport)
           .warn("cannot listen on {} yet: '{}' has no address: {}; retrying every second", to_string(address),
-                address.host, error.message());
+                address.host, found.error().message);
     }
     context_.run_for(std::chrono::seconds(1));
   }

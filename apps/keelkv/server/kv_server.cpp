@@ -1,20 +1,13 @@
 #include "keelkv/server/kv_server.hpp"
 
-#include <netinet/tcp.h>
-#include <sys/socket.h>
-
 #include <algorithm>
 #include <utility>
 
-#include <boost/asio/buffer.hpp>
 #include <fmt/format.h>
 
 #include "keelkv/server/kv_connection.hpp"
 
 namespace keelkv {
-
-using boost::asio::ip::tcp;
-using boost::system::error_code;
 
 namespace {
 
@@ -39,33 +32,17 @@ constexpr std::string_view protected_mode_error =
     "user (requirepass). NOTE: You only need to do one of the above things in order for the server to start "
     "accepting connections from the outside.\r\n";
 
-bool is_loopback(const boost::asio::ip::address& address) {
-  if (address.is_v4() || !address.to_v6().is_v4_mapped()) return address.is_loopback();
-  return boost::asio::ip::make_address_v4(boost::asio::ip::v4_mapped, address.to_v6()).is_loopback();
-}
-
-// As in Redis: after five idle minutes TCP probes the client, three times within another five.
-void keep_alive(tcp::socket& socket) {
-  error_code ignored;
-  socket.set_option(boost::asio::socket_base::keep_alive(true), ignored);
-  const auto set = [&](int option, int value) {
-    ::setsockopt(socket.native_handle(), IPPROTO_TCP, option, &value, sizeof(value));
-  };
-  set(TCP_KEEPIDLE, 300);
-  set(TCP_KEEPINTVL, 100);
-  set(TCP_KEEPCNT, 3);
-}
+constexpr Duration idle_before_probes = std::chrono::minutes(5);  // as in Redis
 
 }  // namespace
 
-KvServer::KvServer(AsioExecutor& executor, KvSettings& settings, KvReplica& replica, const KvMachine& machine,
+KvServer::KvServer(Executor& executor, KvSettings& settings, KvReplica& replica, const KvMachine& machine,
                    spdlog::logger& log)
     : executor_(executor),
       settings_(settings),
       replica_(replica),
       machine_(machine),
       log_(log),
-      acceptor_(executor.context()),
       started_(executor.now()),
       write_line_(*this, make_window(settings)) {}
 
@@ -73,63 +50,44 @@ KvServer::~KvServer() { stop(); }
 
 Result<void> KvServer::listen() {
   const HostPort& wanted = settings_.listen;
-  const auto refused = [&](const error_code& error) {
-    return fail(ErrorCode::io, fmt::format("cannot listen for clients on {}: {}; choose another --listen",
-                                           to_string(wanted), error.message()));
+  const auto refused = [&](const Error& error) {
+    return fail(ErrorCode::io, fmt::format("cannot listen for clients on {} (choose another --listen): {}",
+                                           to_string(wanted), error.message));
   };
-  error_code error;
-  tcp::resolver resolver(executor_.context());
-  const auto found = resolver.resolve(wanted.host, std::to_string(wanted.port), tcp::resolver::passive, error);
-  if (error) return refused(error);
-  const tcp::endpoint endpoint = *found.begin();
-  if (acceptor_.open(endpoint.protocol(), error)) return refused(error);
-  if (acceptor_.set_option(tcp::acceptor::reuse_address(true), error)) return refused(error);
-  if (acceptor_.bind(endpoint, error)) return refused(error);
-  if (acceptor_.listen(boost::asio::socket_base::max_listen_connections, error)) return refused(error);
-  if (auto opened = poller_.open(executor_); !opened) return opened;
-  accept();
+  const auto found = network_.resolver().wait_for({wanted.host, wanted.port}, net::whole_lookup);
+  if (!found) return refused(found.error());
+  const auto on_accepted = [this](std::unique_ptr<net::Stream> stream) { accepted(std::move(stream)); };
+  const auto on_failed = [this](const Error& error) {
+    log_.warn("cannot accept a client connection: {}; retrying", error.message);
+  };
+  auto listener = network_.listen(found->front(), {on_accepted, on_failed});
+  if (!listener) return refused(listener.error());
+  listener_ = std::move(*listener);
   watch_idleness();
   return {};
 }
 
 HostPort KvServer::address() const {
-  error_code error;
-  const tcp::endpoint endpoint = acceptor_.local_endpoint(error);
-  return {settings_.listen.host, endpoint.port()};
+  return {settings_.listen.host, listener_ ? listener_->address().port : std::uint16_t{0}};
 }
 
-void KvServer::accept() {
-  acceptor_.async_accept([this](const error_code& error, tcp::socket socket) {
-    if (error == boost::asio::error::operation_aborted) return;
-    if (!error) accepted(std::move(socket));
-    if (!error || error == boost::asio::error::connection_aborted) return accept();
-    // Out of descriptors or memory: retrying immediately would busy-loop.
-    log_.warn("cannot accept a client connection: {}; retrying", error.message());
-    executor_.at(executor_.now() + std::chrono::milliseconds(100), [this] {
-      if (acceptor_.is_open()) accept();
-    });
-  });
-}
-
-std::string_view KvServer::refusal_of(const boost::asio::ip::address& client) const {
+std::string_view KvServer::refusal_of(const net::Address& client) const {
   if (connections_.size() >= settings_.max_clients) return "-ERR max number of clients reached\r\n";
   const bool is_protected = settings_.protected_mode && settings_.password.empty();
-  return is_protected && !is_loopback(client) ? protected_mode_error : "";
+  return is_protected && !client.is_loopback() ? protected_mode_error : "";
 }
 
-void KvServer::accepted(tcp::socket socket) {
-  error_code ignored;
-  socket.non_blocking(true, ignored);
-  if (const auto refusal = refusal_of(socket.remote_endpoint(ignored).address()); !refusal.empty()) {
+void KvServer::accepted(std::unique_ptr<net::Stream> stream) {
+  if (const auto refusal = refusal_of(stream->remote()); !refusal.empty()) {
     ++counters_.refused_connections;
-    socket.write_some(boost::asio::buffer(refusal), ignored);
+    const ByteView bytes = std::as_bytes(std::span(refusal));
+    (void)stream->write(std::span(&bytes, 1));  // a new stream has room, and a client that has left needs no reason
     return;
   }
   ++counters_.connections;
-  socket.set_option(tcp::no_delay(true), ignored);
-  keep_alive(socket);
+  stream->probe_when_idle(idle_before_probes);
   const std::uint64_t id = next_id_++;
-  const boost::intrusive_ptr<KvConnection> connection(new KvConnection(*this, std::move(socket), id));
+  const boost::intrusive_ptr<KvConnection> connection(new KvConnection(*this, std::move(stream), id));
   connections_.emplace(id, connection);
   connection->start();
 }
@@ -137,13 +95,11 @@ void KvServer::accepted(tcp::socket socket) {
 void KvServer::stop() {
   stopping_ = true;
   executor_.cancel(idle_timer_);
-  error_code ignored;
-  acceptor_.close(ignored);
+  listener_.reset();
   read_clock_->stop();
   settle_touched();
   while (!connections_.empty())
     connections_.begin()->second->close();
-  poller_.close();
 }
 
 void KvServer::closed(KvConnection& connection) { connections_.erase(connection.session().id); }

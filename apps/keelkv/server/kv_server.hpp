@@ -3,14 +3,13 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
-#include <boost/asio/ip/tcp.hpp>
 #include <boost/smart_ptr/intrusive_ptr.hpp>
 #include <spdlog/logger.h>
 
-#include "keel/asio/executor.hpp"
 #include "keelkv/commands/kv_machine.hpp"
 #include "keelkv/config/settings.hpp"
 #include "keelkv/namespace.hpp"
@@ -20,8 +19,8 @@
 #include "keelkv/server/machine_memory.hpp"
 #include "keelkv/server/read_clock.hpp"
 #include "keelkv/server/roster.hpp"
-#include "keelkv/server/socket_poller.hpp"
 #include "keelkv/server/write_line.hpp"
+#include "net/system/system_network.hpp"
 
 namespace keelkv {
 
@@ -50,8 +49,7 @@ class KvServer {
 
   // All arguments must outlive the server; `settings` may change while it runs. The event loop must not run after the
   // server is destroyed.
-  KvServer(AsioExecutor& executor, KvSettings& settings, KvReplica& replica, const KvMachine& machine,
-           spdlog::logger& log);
+  KvServer(Executor& executor, KvSettings& settings, KvReplica& replica, const KvMachine& machine, spdlog::logger& log);
   ~KvServer();
   KvServer(const KvServer&) = delete;
   KvServer& operator=(const KvServer&) = delete;
@@ -64,15 +62,14 @@ class KvServer {
   void stop();
 
   // The error for a client that connects from this address, before its connection is closed; empty if it is accepted.
-  [[nodiscard]] std::string_view refusal_of(const boost::asio::ip::address& client) const;
+  [[nodiscard]] std::string_view refusal_of(const net::Address& client) const;
 
   // For connections and command handlers.
   void touched(KvConnection& connection);  // settles the connection at the end of this turn
   void closed(KvConnection& connection);
   [[nodiscard]] bool stopping() const { return stopping_; }
-  [[nodiscard]] AsioExecutor& executor() const { return executor_; }
+  [[nodiscard]] Executor& executor() const { return executor_; }
   [[nodiscard]] ClientTurns& turns() { return turns_; }
-  [[nodiscard]] SocketPoller& poller() { return poller_; }
   [[nodiscard]] KvSettings& settings() const { return settings_; }
   [[nodiscard]] KvReplica& replica() const { return replica_; }
   [[nodiscard]] const KvMachine& machine() const { return machine_; }
@@ -109,20 +106,19 @@ class KvServer {
   void settings_changed();
 
  private:
-  void accept();
-  void accepted(boost::asio::ip::tcp::socket socket);
+  void accepted(std::unique_ptr<net::Stream> stream);
   void settle_touched();
   void watch_idleness();
   void close_idle();
 
-  AsioExecutor& executor_;
+  Executor& executor_;
   KvSettings& settings_;
   KvReplica& replica_;
   const KvMachine& machine_;
   std::shared_ptr<ReadClock> read_clock_ = std::make_shared<ReadClock>(executor_, replica_, machine_);
   spdlog::logger& log_;
-  boost::asio::ip::tcp::acceptor acceptor_;
-  SocketPoller poller_;
+  net::SystemNetwork network_{executor_, net::Polling::together};
+  std::unique_ptr<net::Listener> listener_;
   Instant started_;
   KvGate gate_{*this};
   Roster roster_;

@@ -1,3 +1,8 @@
+#include <unistd.h>
+
+#include <filesystem>
+#include <fstream>
+
 #include <gmock/gmock.h>
 #include <spdlog/sinks/ringbuffer_sink.h>
 
@@ -390,9 +395,17 @@ TEST_F(KvServerTest, SlowReadsOfManyClientsShareOneTurn) {
 TEST_F(KvServerTest, LogsAClientThatCannotBeWatched) {
   const auto lines = std::make_shared<spdlog::sinks::ringbuffer_sink_st>(4);
   log_.sinks().push_back(lines);
-  server_->poller().close();
+  // The server's epoll set is the only empty one. It is replaced by a descriptor that can watch nothing.
+  for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd")) {
+    std::error_code closed;
+    if (std::filesystem::read_symlink(entry.path(), closed) != "anon_inode:[eventpoll]") continue;
+    const std::string number = entry.path().filename().string();
+    std::string info;
+    std::getline(std::ifstream("/proc/self/fdinfo/" + number), info, '\0');
+    if (!info.contains("tfd:")) ::dup2(STDERR_FILENO, std::stoi(number));
+  }
   EXPECT_TRUE(connect()->is_closed());
-  EXPECT_THAT(lines->last_formatted(), testing::Contains(HasSubstr("cannot watch its socket: Bad file descriptor")));
+  EXPECT_THAT(lines->last_formatted(), testing::Contains(HasSubstr("cannot watch its socket: Invalid argument")));
 }
 
 }  // namespace

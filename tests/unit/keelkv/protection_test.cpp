@@ -26,9 +26,7 @@ TEST_F(Protection, AWebPageCannotWrite) {
 }
 
 TEST_F(Protection, WithoutAPasswordOnlyThisMachineIsServed) {
-  const auto refusal = [&](const char* address) {
-    return std::string(server_->refusal_of(boost::asio::ip::make_address(address)));
-  };
+  const auto refusal = [&](const char* address) { return std::string(server_->refusal_of({address})); };
   for (const char* const here : {"127.0.0.1", "127.1.2.3", "::1", "::ffff:127.0.0.1"})
     EXPECT_EQ(refusal(here), "") << here;
   for (const char* const outside : {"10.0.0.1", "2001:db8::1", "::ffff:10.0.0.1"})

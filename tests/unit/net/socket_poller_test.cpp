@@ -1,16 +1,17 @@
-#include "keelkv/server/socket_poller.hpp"
+#include "net/system/socket_poller.hpp"
 
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <functional>
+#include <stdexcept>
 #include <vector>
 
 #include <gtest/gtest.h>
 
 #include "keel/asio/executor.hpp"
 
-namespace keelkv {
+namespace keel::net {
 namespace {
 
 class SocketPollerTest : public testing::Test {
@@ -112,6 +113,17 @@ TEST_F(SocketPollerTest, SocketsThatAreAlwaysReadyTakeTurnsAndLetOtherTasksRun) 
     EXPECT_NEAR(pair.readable, pairs[0].readable, 1);
 }
 
+TEST_F(SocketPollerTest, GoesOnAfterAnOwnerHasThrown) {
+  Pair pair;
+  pair.then = [] { throw std::runtime_error("from a callback"); };
+  pair.arrive();
+  await(pair);
+  EXPECT_THROW(comes_to_rest(), std::runtime_error);
+  ASSERT_TRUE(poller_.await_writable(pair.ours(), pair));
+  ASSERT_TRUE(comes_to_rest());
+  EXPECT_EQ(pair.writable, 1);
+}
+
 TEST_F(SocketPollerTest, SaysSoIfTheKernelRefusesASocket) {
   Pair pair;
   const int closed = ::dup(pair.ours());
@@ -120,4 +132,4 @@ TEST_F(SocketPollerTest, SaysSoIfTheKernelRefusesASocket) {
 }
 
 }  // namespace
-}  // namespace keelkv
+}  // namespace keel::net
