@@ -23,12 +23,14 @@ const std::map<std::string, LayerNames> built_on = {
     {"events", {"port"}},
     {"node", {"port"}},
     {"storage", {"port"}},
-    {"transport", {"port"}},
+    {"net", {"port"}},
+    {"net/system", {"net"}},
+    {"transport", {"net"}},
     {"sqlite", {"storage"}},
     {"rocksdb", {"storage"}},
     {"lmdb", {"storage"}},
     {"conformance", {"storage"}},
-    {"asio", {"node", "storage", "transport"}},
+    {"asio", {"node", "storage", "transport", "net/system"}},
     {"client", {"asio", "machine"}},
     {"replica", {"client", "events"}},
     {"offline", {"replica"}},
@@ -37,7 +39,7 @@ const std::map<std::string, LayerNames> built_on = {
     {"common", {"base"}},
     {"keelkv", {}},
     {"keelkv/data", {"keelkv", "port"}},
-    {"keelkv/resp", {"keelkv/data"}},
+    {"keelkv/resp", {"keelkv/data", "net/system"}},
     {"keelkv/commands", {"keelkv/resp"}},
     {"keelkv/config", {"keelkv/data", "common"}},
     {"keelkv/server", {"keelkv/config", "keelkv/commands", "sim", "replica"}},
@@ -72,7 +74,7 @@ std::vector<Include> includes_of(const fs::path& file) {
 // The layer a file lies in, by its path; empty if in none.
 std::string layer_of(const File& file) {
   static const std::regex in_layer(
-      R"(^(?:include/keel|src)/([^/]+)/.+|^include/keel/(\w+)\.hpp|^apps/(keelkv/[^/]+|common)/.+|^apps/(keelkv)/.+hpp|^(apps)/.+)");
+      R"(^(?:include/keel|src)/(net/system|[^/]+)/.+|^include/keel/(\w+)\.hpp|^apps/(keelkv/[^/]+|common)/.+|^apps/(keelkv)/.+hpp|^(apps)/.+)");
   std::smatch match;
   if (!std::regex_match(file, match, in_layer)) return {};
   return match.str(1) + match.str(2) + match.str(3) + match.str(4) + match.str(5);
@@ -87,9 +89,46 @@ bool is_asio(const Include& include) {
   return include.name.starts_with("boost/asio") || include.name.starts_with("asio");
 }
 
+// Asio is the event loop, and the public headers take its completion tokens. These files create or run a loop.
 bool may_include_asio(const File& file) {
-  static const std::set<std::string> with_asio = {"asio", "client", "replica", "offline", "apps", "keelkv/server"};
-  return with_asio.contains(layer_of(file));
+  static const std::regex with_loop(
+      R"((include/keel|src)/asio/.+|include/keel/(client|replica)\.hpp|src/client/client\.cpp|src/offline/recover\.cpp|)"
+      R"(src/replica/(core|new_directory|replay)\.[ch]pp|apps/keel-bench/.+|apps/keelctl/stopped_node\.hpp|)"
+      R"(apps/keelkv/server/kv_process\.hpp)");
+  return std::regex_match(file, with_loop);
+}
+
+// Protocols in layers that have an event loop. The simulator must be able to run them on its own network.
+bool is_protocol(const File& file) {
+  static const std::regex protocol(
+      R"(src/client/(?!client\.).+|src/replica/(admin/(?!ask_admin\.).+|(client_port|joiner)\..+))");
+  return std::regex_match(file, protocol);
+}
+
+// Something that only a few files may contain, outside comments.
+struct Reserved {
+  std::vector<std::string> hints;  // a line without any of these need not be searched, which is slow
+  std::regex text;
+  std::regex files;
+  std::string rule;
+};
+
+const std::vector<Reserved>& reserved_texts() {
+  static const std::vector<Reserved> all = {
+      {{"#include <", " ::", "(::", "!::", "asio::", "beast::"},
+       std::regex(
+           R"(#include <(sys/(socket|un|epoll)\.h|netdb\.h|netinet/|arpa/|boost/asio/(ip|local|generic)/)|asio::(ip|local)::|)"
+           R"(beast::tcp_stream|(^|[^\w>])::(socket|socketpair|connect|bind|listen|accept4?|(send|recv)(msg|to|from)?|)"
+           R"(shutdown|[gs]etsockopt|getaddrinfo|gethostbyname)\()"),
+       // The benchmark measures the machine and loads servers without Keel's code; the demo holds ports that it never uses.
+       std::regex(R"(src/net/.+|apps/keel-bench/(limits|resp_load)\.cpp|apps/keel-demo/held_ports\.cpp)"),
+       "only src/net may use sockets and look up names"},
+      {{"thread", "async"},
+       std::regex(R"(std::j?thread( \w+)?[({]\[|std::async\(|pthread_create)"),
+       std::regex(R"(apps/.+|src/storage/database/rounds\.cpp)"),
+       "start a thread with start_thread (port/thread.hpp), which blocks its signals"},
+  };
+  return all;
 }
 
 class Walk {
@@ -109,6 +148,7 @@ class Walk {
     for (const File& file : files_) {
       check(file);
       check_types(file);
+      check_reserved(file);
     }
     return broken_;
   }
@@ -127,13 +167,29 @@ class Walk {
         broken_.push_back(place + layer + " uses only the C++ standard library, not " + include.name);
       }
       if (is_asio(include) && !may_include_asio(file)) {
-        broken_.push_back(place + "only the layers asio, client, replica and apps may include Asio");
+        broken_.push_back(place + "only files that create or run an event loop may include Asio");
       }
       if (!included) continue;
       for (const std::string& reached : reach(*included)) {
         if (!may_reach(layer, reached)) {
           broken_.push_back(place + layer + " may not use " + reached + ", reached through " + include.name);
+        } else if ((reached == "asio" || reached == "net/system") && is_protocol(file)) {
+          broken_.push_back(place + "a protocol may not use " + reached + ", reached through " + include.name);
         }
+      }
+    }
+  }
+
+  void check_reserved(const File& file) {
+    for (const Reserved& reserved : reserved_texts()) {
+      if (std::regex_match(file, reserved.files)) continue;
+      std::ifstream in(root_ / file);
+      std::string text;
+      for (int line = 1; std::getline(in, text); ++line) {
+        text.resize(std::min(text.find("//"), text.size()));
+        const auto is_in_text = [&](const std::string& hint) { return text.contains(hint); };
+        if (std::ranges::any_of(reserved.hints, is_in_text) && std::regex_search(text, reserved.text))
+          broken_.push_back(file + ":" + std::to_string(line) + ": " + reserved.rule);
       }
     }
   }

@@ -8,6 +8,7 @@
 // the layering:
 // - a file reaches, through any number of includes, a layer that its own may not use;
 // - base or raft includes anything but the C++ standard library;
-// - Asio is included outside include/keel/asio/, src/asio/, src/transport/ and apps/;
+// - a file that neither creates nor runs an event loop includes Asio, or a protocol reaches it or the system's network;
+// - a file outside src/net/ uses a socket, or the library starts a thread without blocking its signals;
 // - a file lies in no layer.
 std::vector<std::string> broken_layer_rules(const std::filesystem::path& root);

@@ -45,7 +45,7 @@ TEST_F(Layers, ArrowsDownwardAreFine) {
   file("src/asio/tcp.cpp", "#include \"keel/asio/tcp.hpp\"\n");
   file("src/raft/log.cpp", "#include \"log.hpp\"\n#include \"raft/log.hpp\"\n");
   file("src/raft/log.hpp", "#include <map>\n");
-  file("apps/keelkv/main.cpp", "#include <boost/asio/ip/tcp.hpp>\n#include \"keel/asio/loop.hpp\"\n");
+  file("apps/keelkv/main.cpp", "#include \"keel/asio/loop.hpp\"\n");
   EXPECT_THAT(broken_layer_rules(root_), IsEmpty());
 }
 
@@ -107,8 +107,36 @@ TEST_F(Layers, AsioStaysInItsPlaces) {
   file("src/transport/tcp.cpp", "#include <boost/asio.hpp>\n");
   EXPECT_THAT(
       broken_layer_rules(root_),
-      ElementsAre(HasSubstr("tcp.hpp:1: only the layers"), HasSubstr("transport may not use asio"),
-                  HasSubstr("world.cpp:1: only the layers"), HasSubstr("transport/tcp.cpp:1: only the layers")));
+      ElementsAre(HasSubstr("tcp.hpp:1: only files that"), HasSubstr("transport may not use asio"),
+                  HasSubstr("world.cpp:1: only files that"), HasSubstr("transport/tcp.cpp:1: only files that")));
+}
+
+TEST_F(Layers, SocketsStayInNet) {
+  const std::string text = "#include <sys/socket.h>\n  int a = ::socket(2, 1, 0);\n  boost::asio::ip::tcp::socket b;\n";
+  file("src/net/system/socket.cpp", text);
+  file("src/asio/socket.cpp", text);
+  file("apps/keelctl/line.cpp", "void Line::connect() { send(); }  // not ::send(socket)\n");
+  EXPECT_THAT(broken_layer_rules(root_), ElementsAre(HasSubstr("src/asio/socket.cpp:1: only src/net may use sockets"),
+                                                     HasSubstr("socket.cpp:2: "), HasSubstr("socket.cpp:3: ")));
+}
+
+TEST_F(Layers, ProtocolsSeeOnlyTheInterfacesOfNet) {
+  file("src/net/network.hpp", "");
+  file("src/net/system/socket.hpp", "");
+  const std::string text =
+      "#include \"net/network.hpp\"\n#include \"net/system/socket.hpp\"\n#include \"keel/asio/run.hpp\"\n";
+  file("src/client/client.cpp", text);
+  file("src/client/router.cpp", text);
+  file("src/transport/tcp/hub.cpp", text);
+  EXPECT_THAT(broken_layer_rules(root_), ElementsAre(HasSubstr("router.cpp:2: a protocol may not use net/system"),
+                                                     HasSubstr("router.cpp:3: a protocol may not use asio"),
+                                                     HasSubstr("hub.cpp:2: transport may not use net/system"),
+                                                     HasSubstr("hub.cpp:3: transport may not use asio")));
+}
+
+TEST_F(Layers, TheLibraryStartsThreadsInOneWay) {
+  file("src/storage/lane.cpp", "std::thread thread_;\nthread_ = start_thread([] {});\nstd::jthread other([] {});\n");
+  EXPECT_THAT(broken_layer_rules(root_), ElementsAre(HasSubstr("lane.cpp:3: start a thread with start_thread")));
 }
 
 TEST_F(Layers, AFileOutsideTheLayersIsNamed) {
