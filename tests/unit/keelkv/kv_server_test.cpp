@@ -405,6 +405,7 @@ TEST_F(KvServerTest, LogsAClientThatCannotBeWatched) {
     if (!info.contains("tfd:")) ::dup2(STDERR_FILENO, std::stoi(number));
   }
   EXPECT_TRUE(connect()->is_closed());
+  ASSERT_TRUE(run_until([&] { return server_->connections().empty(); }));
   EXPECT_THAT(lines->last_formatted(), testing::Contains(HasSubstr("cannot watch its socket: Invalid argument")));
 }
 
