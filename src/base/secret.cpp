@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
-#include <fstream>
+#include <cstdio>
 
 #include "base/token_file.hpp"
 
@@ -16,11 +16,13 @@ Error unreadable(const std::string& file) { return {ErrorCode::invalid, "cannot 
 
 // Enough of the file for the longest token and a line end.
 Result<std::string> beginning_of(const std::string& file) {
-  std::ifstream in(file, std::ios::binary);
+  std::FILE* const in = std::fopen(file.c_str(), "rbe");  // "e": close-on-exec
+  if (in == nullptr) return std::unexpected(unreadable(file));
   std::string text(longest_token + 2, '\0');
-  in.read(text.data(), static_cast<std::streamsize>(text.size()));
-  if (in.bad() || !in.is_open()) return std::unexpected(unreadable(file));
-  text.resize(static_cast<std::size_t>(in.gcount()));
+  text.resize(std::fread(text.data(), 1, text.size(), in));
+  const bool has_failed = std::ferror(in) != 0;
+  std::fclose(in);
+  if (has_failed) return std::unexpected(unreadable(file));
   return text;
 }
 

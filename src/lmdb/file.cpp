@@ -27,6 +27,8 @@ LmdbFile::LmdbFile(const std::filesystem::path& path, std::uint64_t map_bytes) {
   if (error_ == 0) check(mdb_env_set_mapsize(env_, map_bytes));
   if (error_ == 0) check(mdb_env_open(env_, path.c_str(), MDB_NOSUBDIR | MDB_NOLOCK, 0600));
   if (error_ != 0) return;
+  // LMDB has no flag to open its data file close-on-exec.
+  if (int data = -1; mdb_env_get_fd(env_, &data) == 0) ::fcntl(data, F_SETFD, FD_CLOEXEC);
 
   // LMDB need not have written unused pages at the end. If others were cut off, it finds zeros there instead of ending the
   // process.

@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "port/thread.hpp"
 #include "rocksdb/keys.hpp"
 #include "rocksdb/options.hpp"
 
@@ -134,6 +135,7 @@ Result<std::shared_ptr<OpenRocksdb>> connect(const std::filesystem::path& direct
   auto open = std::make_shared<OpenRocksdb>();
   open->path = directory;
   rocksdb::DB* db = nullptr;
+  const BlockedSignals blocked;  // for the threads that RocksDB starts
   const auto opened = rocksdb::DB::Open(options, directory.string(), families, &open->handles, &db);
   open->db.reset(db);
   if (opened.ToString().contains("/LOCK")) {

@@ -1,6 +1,7 @@
 #include "net/system/system_resolver.hpp"
 
 #include <netdb.h>
+#include <netinet/in.h>
 #include <sys/socket.h>
 
 #include <array>
@@ -25,6 +26,14 @@ constexpr std::size_t max_lookups = 32;  // at a time; further names are looked 
 constexpr std::size_t max_names = 1024;
 
 }  // namespace
+
+std::optional<std::uint16_t> port_of_service(const std::string& name) {
+  servent service{};
+  servent* found = nullptr;
+  std::array<char, 1024> space{};
+  ::getservbyname_r(name.c_str(), "tcp", &service, space.data(), space.size(), &found);
+  return found == nullptr ? std::nullopt : std::optional(ntohs(static_cast<std::uint16_t>(found->s_port)));
+}
 
 Result<std::vector<std::string>> look_up(const std::string& host) {
   addrinfo hints{};

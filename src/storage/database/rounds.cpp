@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "port/thread.hpp"
+
 namespace keel {
 namespace {
 
@@ -71,7 +73,7 @@ Result<Recovered> LogRounds::open(const LogIdentity& owner) {
   stats_.last = log_.last();
   reported_space_ = db_->space();
   finish({db_->status(), {}, log_.bytes(), reported_space_, false});
-  thread_ = std::thread([this] { run_rounds(); });
+  thread_ = start_thread([this] { run_rounds(); });
   return recovered;
 }
 

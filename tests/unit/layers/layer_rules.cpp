@@ -125,7 +125,7 @@ const std::vector<Reserved>& reserved_texts() {
        "only src/net may use sockets and look up names"},
       {{"thread", "async"},
        std::regex(R"(std::j?thread( \w+)?[({]\[|std::async\(|pthread_create)"),
-       std::regex(R"(apps/.+|src/storage/database/rounds\.cpp)"),
+       std::regex(R"(apps/.+)"),
        "start a thread with start_thread (port/thread.hpp), which blocks its signals"},
   };
   return all;
