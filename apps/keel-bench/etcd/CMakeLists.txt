@@ -3,7 +3,7 @@
 option(KEEL_BENCH_ETCD "Build the etcd client of keel-bench if gRPC is found" ON)
 
 add_library(bench_etcd STATIC client.cpp absent.cpp)
-target_include_directories(bench_etcd PRIVATE "${PROJECT_SOURCE_DIR}/apps")
+target_include_directories(bench_etcd PRIVATE "${PROJECT_SOURCE_DIR}/apps" "${PROJECT_SOURCE_DIR}/src")
 target_link_libraries(bench_etcd PUBLIC keel_base)
 
 if(NOT KEEL_BENCH_ETCD OR KEEL_SANITIZE)  # gRPC is not instrumented
