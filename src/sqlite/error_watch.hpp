@@ -18,6 +18,8 @@ class ErrorWatch {
   void install(std::function<void(sqlite3_stmt*)> ended);
   void enter();
   void leave();
+  // The command will be undone whatever follows, and may have spoiled a virtual table: SQLITE_CORRUPT is no local failure.
+  void expect_damage() { seen_.expects_damage = true; }
 
   // Reads the connection's latest error.
   void look() { note(sqlite3_extended_errcode(db_.handle())); }
@@ -45,6 +47,7 @@ class ErrorWatch {
     bool is_cut_off = false;
     bool went_on = false;
     bool is_read_only = false;
+    bool expects_damage = false;
   };
   static void rolled_back(void* watch);
   void trace(unsigned event, sqlite3_stmt* statement);

@@ -97,6 +97,7 @@ void CommandRules::enter(bool is_schema) {
 // A kept statement notices another schema only once it runs, or never, and would then count where a new one does not compile.
 void CommandRules::note_ended(sqlite3_stmt* statement) {
   statements_.note(statement, traces_.changes_schema);
+  if (!statements_.refusal().empty()) errors_.expect_damage();
   if (std::exchange(is_defining_, false)) install();
 }
 

@@ -202,6 +202,9 @@ TEST_F(SqliteRules, OnlyItsModuleChangesTheTablesOfAVirtualTable) {
         "CREATE TRIGGER spy AFTER INSERT ON f_idx BEGIN SELECT 1; END",
         "CREATE TRIGGER later AFTER INSERT ON t BEGIN DELETE FROM g_content; END"})
     EXPECT_THAT(sql(change), HasSubstr("change that table instead")) << change;
+  EXPECT_THAT(sql("!DELETE FROM f_data\n!SELECT rowid, rank FROM f('delete') ORDER BY rank LIMIT 5\n!SELECT * FROM t"),
+              HasSubstr("change that table instead"))
+      << "what it has spoiled itself is no damage";
   EXPECT_THAT(sql("SELECT count(*) FROM f_data"), HasSubstr("SqliteStore::reader"));
   EXPECT_EQ(
       sql("SELECT rowid FROM f('delete')\nSELECT a FROM g WHERE a MATCH 'fox'\nSELECT note FROM box WHERE id = 1"),
