@@ -125,6 +125,7 @@ SqliteCommands::Attempt SqliteCommands::attempt(const Command& command, const Ex
     db_.execute(sqlite3_get_autocommit(db_.handle()) != 0 ? "BEGIN IMMEDIATE" : "ROLLBACK; BEGIN IMMEDIATE");
   }
   db_.reset_statements();
+  if (traces.sets_replicated_pragma || (result.may_have_switched && pragmas_.were_configured())) pragmas_.capture();
   tidy(traces, !result.reply);
   return result;
 }
@@ -143,10 +144,11 @@ CommandTraces SqliteCommands::execute_guarded(const Command& command, const Exec
   db_.reset_statements_but_blobs();
   errors_.look();
   errors_.leave();
-  options_.leave();
+  result.may_have_switched = begin_.has_expired();
+  options_.leave(result.may_have_switched);
   CommandTraces traces = rules_.leave();
   world_.leave();
-  if (level_ >= 2 && !is_schema_) db_.turn(SQLITE_DBCONFIG_TRUSTED_SCHEMA, trusts_schema);
+  if (result.may_have_switched && level_ >= 2 && !is_schema_) db_.turn(SQLITE_DBCONFIG_TRUSTED_SCHEMA, trusts_schema);
 
   db_.check_code(errors_.local_failure());
   if (errors_.is_read_only() && sqlite3_get_autocommit(db_.handle()) == 0) db_.execute("ROLLBACK");
@@ -202,7 +204,6 @@ void SqliteCommands::check_constraints(const CommandTraces& traces, std::int64_t
 }
 
 void SqliteCommands::tidy(const CommandTraces& traces, bool has_failed) {
-  if (traces.sets_replicated_pragma || pragmas_.were_configured()) pragmas_.capture();
   if (!traces.needs_attention()) return;
   if (level_ >= 2 && traces.changes_schema && statements_.stores_like()) pragmas_.keep_builtin_like();
   if (traces.sets_passing_pragma) db_.execute("PRAGMA defer_foreign_keys = OFF");

@@ -42,6 +42,7 @@ class SqliteCommands {
     Result<Reply> reply;
     bool must_repeat = false;
     bool lost_transaction = false;  // and with it the commands before
+    bool may_have_switched = false;  // with sqlite3_db_config; to ask for each switch would cost more
     std::optional<InsertedRowids> rowids = {};
   };
 

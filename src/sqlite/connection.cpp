@@ -139,13 +139,14 @@ bool Connection::has_unfinished_statement() const {
   return false;
 }
 
-bool Statement::begin() {
-  if (!connection_.ok()) return false;
+void Statement::begin() {
+  bound_ = 0;
+  if (!connection_.ok()) return;
   if (statement_ != nullptr) {
     sqlite3_reset(statement_);
-    return true;
+    return;
   }
-  return connection_.check(sqlite3_prepare_v3(connection_.handle(), sql_.c_str(), static_cast<int>(sql_.size()) + 1,
+  connection_.check(sqlite3_prepare_v3(connection_.handle(), sql_.c_str(), static_cast<int>(sql_.size()) + 1,
                                               SQLITE_PREPARE_PERSISTENT, &statement_, nullptr));
 }
 

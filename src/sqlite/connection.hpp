@@ -81,10 +81,13 @@ class Statement {
   // Starts again with these parameters, whose bytes must stay until the last row.
   template <class... Values>
   Statement& with(const Values&... values) {
-    if (begin()) {
-      int at = 0;
-      (bind(++at, values), ...);
-    }
+    begin();
+    return and_with(values...);
+  }
+  // Gives the next parameters.
+  template <class... Values>
+  Statement& and_with(const Values&... values) {
+    if (connection_.ok()) (bind(++bound_, values), ...);
     return *this;
   }
   // Goes to the next row. False after the last one, and after an error.
@@ -102,10 +105,12 @@ class Statement {
   [[nodiscard]] bool is_null(int column) const { return sqlite3_column_type(statement_, column) == SQLITE_NULL; }
   [[nodiscard]] ByteView bytes(int column) const;  // until the next row
   [[nodiscard]] std::string text(int column) const;
+  // Whether SQLite will compile it again, as it does after any change of a switch.
+  [[nodiscard]] bool has_expired() const { return sqlite3_expired(statement_) != 0; }
   [[nodiscard]] sqlite3_stmt* handle() const { return statement_; }
 
  private:
-  bool begin();
+  void begin();
   void bind(int at, std::uint64_t value) {
     connection_.check(sqlite3_bind_int64(statement_, at, static_cast<sqlite3_int64>(value)));
   }
@@ -116,6 +121,7 @@ class Statement {
   Connection& connection_;
   std::string sql_;
   sqlite3_stmt* statement_ = nullptr;
+  int bound_ = 0;
 };
 
 }  // namespace keel

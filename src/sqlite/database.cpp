@@ -12,6 +12,9 @@
 namespace keel {
 namespace {
 
+// One statement for so many entries takes half the time of one for each.
+constexpr std::size_t appended_at_once = 16;
+
 // It has no state that uses the connection, because it may be destroyed on any thread.
 class RecordsToRestore final : public Load {
  public:
@@ -133,6 +136,24 @@ bool SqliteDatabase::commit() {
   const bool syncs = face_ == Face::log && sqlite3_total_changes64(db_.handle()) != earlier_changes_;
   commit_.with().run();
   return syncs;
+}
+
+// With OR FAIL, SQLite keeps no copies of pages to undo the statement. After an error nothing is committed anyway.
+std::string SqliteDatabase::append_many_sql() {
+  std::string sql = "INSERT OR FAIL INTO keel_log VALUES(?, ?)";
+  for (std::size_t row = 1; row < appended_at_once; ++row)
+    sql += ", (?, ?)";
+  return sql;
+}
+
+void SqliteDatabase::append_all(std::span<const Entry> entries) {
+  for (; entries.size() >= appended_at_once; entries = entries.subspan(appended_at_once)) {
+    append_many_.with();
+    for (const Entry& entry : entries.first(appended_at_once))
+      append_many_.and_with(entry.index, entry.payload.frame());
+    append_many_.run();
+  }
+  StateDatabase::append_all(entries);
 }
 
 std::uint64_t SqliteDatabase::remove(IndexRange range) {

@@ -31,6 +31,7 @@ class SqliteDatabase final : public StateDatabase {
   [[nodiscard]] Space space() const override { return disk_space(options_.file); }
 
   void append(Index index, ByteView frame) override { append_.with(index, frame).run(); }
+  void append_all(std::span<const Entry> entries) override;
   std::uint64_t remove(IndexRange range) override;
   void scan(IndexRange range, const Take& take) override;
   void save(std::string_view name, ByteView value) override { save_.with(name, value).run(); }
@@ -46,6 +47,7 @@ class SqliteDatabase final : public StateDatabase {
   [[nodiscard]] bool has_digest() const override { return true; }
 
  private:
+  static std::string append_many_sql();
   void prepare(Connection& connection);
   void make_durable();
   Result<bool> create_tables();
@@ -65,6 +67,7 @@ class SqliteDatabase final : public StateDatabase {
   Statement erase_{db_, "DELETE FROM keel_state WHERE name = ?"};
   Statement names_{db_, "SELECT name FROM keel_state WHERE name BETWEEN ? AND ? ORDER BY name"};
   Statement append_{db_, "INSERT INTO keel_log VALUES(?, ?)"};
+  Statement append_many_{db_, append_many_sql()};
   Statement remove_{db_, "DELETE FROM keel_log WHERE position BETWEEN ? AND ? RETURNING length(frame)"};
   Statement scan_{db_, "SELECT position, frame FROM keel_log WHERE position BETWEEN ? AND ? ORDER BY position"};
 };

@@ -143,11 +143,14 @@ void ConnectionOptions::enter() {
 }
 
 // At level 1 a change stays, because a program without `prepare` may make it once for each connection.
-void ConnectionOptions::leave() {
+void ConnectionOptions::leave(bool may_have_switched) {
   const Limits found = limits();
   if (found != own_limits_) set(own_limits_);
-  if (level_ >= 2) return reset_switches();
-  command_limits_ = found;
+  if (level_ < 2) {
+    command_limits_ = found;
+  } else if (may_have_switched) {
+    reset_switches();
+  }
 }
 
 ConnectionOptions::Limits ConnectionOptions::limits() const {

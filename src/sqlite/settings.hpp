@@ -70,7 +70,7 @@ class ConnectionOptions {
 
   void use_level(std::uint32_t level);
   void enter();
-  void leave();
+  void leave(bool may_have_switched);
   [[nodiscard]] bool enforces_foreign_keys() const { return enforces_foreign_keys_; }
 
  private:

@@ -6,6 +6,7 @@
 #include <limits>
 
 #include "raft/bytes.hpp"
+#include "sqlite/wal_writes.hpp"
 #include "wire/checksum.hpp"
 
 namespace keel {
@@ -18,9 +19,16 @@ thread_local const Command* current_command = nullptr;
 
 bool is_at_level_2() { return current_command != nullptr && current_command->format_level >= 2; }
 
+// SQLite asks twice for each statement, because they are traced. The coarse clock is much cheaper than the exact one.
+std::chrono::milliseconds real_time() {
+  std::timespec now{};
+  ::clock_gettime(CLOCK_REALTIME_COARSE, &now);
+  return std::chrono::floor<std::chrono::milliseconds>(std::chrono::seconds(now.tv_sec) +
+                                                       std::chrono::nanoseconds(now.tv_nsec));
+}
+
 int current_time(sqlite3_vfs*, sqlite3_int64* now) {
-  const auto real = std::chrono::floor<std::chrono::milliseconds>(std::chrono::system_clock::now().time_since_epoch());
-  *now = unix_epoch + (current_command != nullptr ? current_command->time().time_since_epoch() : real).count();
+  *now = unix_epoch + (current_command != nullptr ? current_command->time().time_since_epoch() : real_time()).count();
   return SQLITE_OK;
 }
 
@@ -52,7 +60,7 @@ std::uint64_t mixed(std::uint64_t number, std::uint64_t seed) {
 
 const char* vfs_with_log_time() {
   static sqlite3_vfs vfs = [] {
-    sqlite3_vfs copy = *sqlite3_vfs_find(nullptr);
+    sqlite3_vfs copy = with_collected_wal_writes(*sqlite3_vfs_find(nullptr));
     copy.zName = "keel";
     copy.xCurrentTimeInt64 = current_time;
     return copy;

@@ -7,8 +7,8 @@
 
 namespace keel {
 
-// The name of a file system for SQLite, which differs from its own in one thing: during a command, the time is the
-// command's. Registered by the first call.
+// The name of a file system for SQLite, which differs from its own in two things: during a command, the time is the
+// command's, and writes to the -wal file are collected. Registered by the first call.
 [[nodiscard]] const char* vfs_with_log_time();
 
 // What SQL learns from outside the database: time, time zone, random numbers and counters of the connection. During a

@@ -5,6 +5,11 @@
 
 namespace keel {
 
+void LogDatabase::append_all(std::span<const Entry> entries) {
+  for (const Entry& entry : entries)
+    append(entry.index, entry.payload.frame());
+}
+
 Replies StateDatabase::run_batch(std::span<const Command> commands, const CommitThrough&) {
   Replies replies;
   replies.reserve(commands.size());

@@ -12,6 +12,7 @@
 
 #include "keel/base/error.hpp"
 #include "keel/port/durable_machine.hpp"
+#include "keel/raft/entry.hpp"
 #include "storage/database/snapshot_records.hpp"
 
 // What a database must be able to do to keep a log, and an application's state beside it.
@@ -50,6 +51,7 @@ class LogDatabase {
 
   // The log: frames by index.
   virtual void append(Index index, ByteView frame) = 0;
+  virtual void append_all(std::span<const Entry> entries);
   virtual std::uint64_t remove(IndexRange range) = 0;  // returns the size of their frames
   // Calls `take` for each frame in this range, ascending, until it returns false.
   using Take = std::function<bool(Index, ByteView)>;

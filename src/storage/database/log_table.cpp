@@ -135,8 +135,8 @@ void LogTable::write(const WriteBatch& batch) {
     bytes_ -= db_.remove({*batch.truncate_from, last_});
     last_ = std::min(last_, batch.truncate_from->previous());
   }
+  db_.append_all(batch.entries);
   for (const Entry& entry : batch.entries) {
-    db_.append(entry.index, entry.payload.frame());
     bytes_ += entry.payload.frame().size();
     last_ = entry.index;
   }

@@ -17,7 +17,7 @@ constexpr std::size_t restore_bytes = 256u << 10;
 // How long the thread waits for work before it looks after the space by itself.
 constexpr std::chrono::milliseconds removal_pause(20);
 constexpr std::chrono::milliseconds space_pause(500);
-// With more free space than this, an idle store does not report changes.
+// With more free space than this, only the rounds of the log report changes.
 constexpr std::uint64_t ample_space = 1u << 30;
 
 // Before the names of a DurableMachine's values, which are stored beside Raft's state.
@@ -126,9 +126,11 @@ LogStats LogRounds::stats() const {
 }
 
 void LogRounds::add(Face face, Job job) {
-  const std::scoped_lock lock(mutex_);
-  (face == Face::log ? log_jobs_ : machine_jobs_).push_back(std::move(job));
-  changed_.notify_one();
+  {
+    const std::scoped_lock lock(mutex_);
+    (face == Face::log ? log_jobs_ : machine_jobs_).push_back(std::move(job));
+  }
+  changed_.notify_one();  // without the lock, for which the thread would have to wait again
 }
 
 void LogRounds::run_rounds() {
@@ -175,8 +177,9 @@ void LogRounds::run_round(Face face, std::vector<Job> jobs) {
   for (Job& job : jobs)
     endings.push_back(job());
   const bool synced = db_->commit();
-  const Round round{db_->status(), std::chrono::steady_clock::now() - begun, log_.bytes(), db_->space(), synced};
-  reported_space_ = round.space;
+  const auto taken = std::chrono::steady_clock::now() - begun;
+  if (face == Face::log || reported_space_.bytes < ample_space || !db_->status()) reported_space_ = db_->space();
+  const Round round{db_->status(), taken, log_.bytes(), reported_space_, synced};
   // A completion may destroy this object.
   executor_.post([this, alive = weak_from_this(), round, endings = std::move(endings)]() mutable {
     if (!alive.expired()) finish(round);
