@@ -180,6 +180,11 @@ void SqliteCommands::check_constraints(const CommandTraces& traces, std::int64_t
   if (unresolved != 0) reply = fail(ErrorCode::failed, "FOREIGN KEY constraint failed");
   if (!reply || !traces.needs_attention()) return;
 
+  // The authorizer does not learn the new name of a table.
+  if (level_ >= 2 && !is_schema_ && traces.changes_schema && count_reserved_names() > reserved_names_) {
+    reply = fail(ErrorCode::failed, "names that begin with keel_ are reserved: give the table another name");
+    return;
+  }
   const bool has_new_schema = db_.number("PRAGMA schema_version") != schema_version_;
   if (has_new_schema &&
       db_.number("SELECT 1 FROM main.sqlite_schema AS s, pragma_foreign_key_list(s.name, 'main') AS k "
@@ -246,7 +251,15 @@ void SqliteCommands::drop_temporary_objects() {
 void SqliteCommands::reload_schema() {
   db_.execute("PRAGMA writable_schema = RESET; SELECT 1 FROM sqlite_schema LIMIT 0");
   schema_version_ = db_.number("PRAGMA schema_version");
+  reserved_names_ = count_reserved_names();
   statements_.scan();
+}
+
+// Not with LIKE, which commands can change. The character after '_' is '`'.
+std::int64_t SqliteCommands::count_reserved_names() {
+  return db_.number(
+      "SELECT count(*) FROM (SELECT type, name FROM main.sqlite_schema UNION ALL SELECT type, name FROM "
+      "temp.sqlite_schema) WHERE type = 'table' AND name COLLATE NOCASE >= 'keel_' AND name COLLATE NOCASE < 'keel`'");
 }
 
 }  // namespace keel

@@ -41,7 +41,7 @@ class SqliteCommands {
   struct Attempt {
     Result<Reply> reply;
     bool must_repeat = false;
-    bool lost_transaction = false;  // and with it the commands before
+    bool lost_transaction = false;   // and with it the commands before
     bool may_have_switched = false;  // with sqlite3_db_config; to ask for each switch would cost more
     std::optional<InsertedRowids> rowids = {};
   };
@@ -53,6 +53,7 @@ class SqliteCommands {
   void use_level(std::uint32_t level);
   void drop_temporary_objects();
   void reload_schema();
+  [[nodiscard]] std::int64_t count_reserved_names();
 
   Connection& db_;
   CommandWorld world_{db_};
@@ -65,6 +66,7 @@ class SqliteCommands {
   std::uint32_t level_ = 0;  // of the last command
   bool is_schema_ = false;
   std::int64_t schema_version_ = 0;  // at the last reload
+  std::int64_t reserved_names_ = 0;  // of tables, at the last reload
   Statement begin_{db_, "SAVEPOINT keel_command"};
   Statement undo_{db_, "ROLLBACK TO keel_command"};
   Statement end_{db_, "RELEASE keel_command"};

@@ -147,7 +147,7 @@ void Statement::begin() {
     return;
   }
   connection_.check(sqlite3_prepare_v3(connection_.handle(), sql_.c_str(), static_cast<int>(sql_.size()) + 1,
-                                              SQLITE_PREPARE_PERSISTENT, &statement_, nullptr));
+                                       SQLITE_PREPARE_PERSISTENT, &statement_, nullptr));
 }
 
 bool Statement::next() {

@@ -140,7 +140,7 @@ bool SqliteDatabase::commit() {
 
 // With OR FAIL, SQLite keeps no copies of pages to undo the statement. After an error nothing is committed anyway.
 std::string SqliteDatabase::append_many_sql() {
-  std::string sql = "INSERT OR FAIL INTO keel_log VALUES(?, ?)";
+  std::string sql = "INSERT OR FAIL INTO main.keel_log VALUES(?, ?)";
   for (std::size_t row = 1; row < appended_at_once; ++row)
     sql += ", (?, ?)";
   return sql;

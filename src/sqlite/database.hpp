@@ -12,6 +12,8 @@ namespace keel {
 //
 //   keel_log(position, frame)     one row per entry
 //   keel_state(name, value)
+//
+// Statements name them with `main.`, because at format level 1 a TEMP table can be renamed to hide one.
 class SqliteDatabase final : public StateDatabase {
  public:
   explicit SqliteDatabase(const SqliteOptions& options) : options_(options) {}
@@ -62,14 +64,14 @@ class SqliteDatabase final : public StateDatabase {
 
   Statement begin_{db_, "BEGIN IMMEDIATE"};
   Statement commit_{db_, "COMMIT"};
-  Statement save_{db_, "INSERT OR REPLACE INTO keel_state VALUES(?, ?)"};
-  Statement load_{db_, "SELECT value FROM keel_state WHERE name = ?"};
-  Statement erase_{db_, "DELETE FROM keel_state WHERE name = ?"};
-  Statement names_{db_, "SELECT name FROM keel_state WHERE name BETWEEN ? AND ? ORDER BY name"};
-  Statement append_{db_, "INSERT INTO keel_log VALUES(?, ?)"};
+  Statement save_{db_, "INSERT OR REPLACE INTO main.keel_state VALUES(?, ?)"};
+  Statement load_{db_, "SELECT value FROM main.keel_state WHERE name = ?"};
+  Statement erase_{db_, "DELETE FROM main.keel_state WHERE name = ?"};
+  Statement names_{db_, "SELECT name FROM main.keel_state WHERE name BETWEEN ? AND ? ORDER BY name"};
+  Statement append_{db_, "INSERT INTO main.keel_log VALUES(?, ?)"};
   Statement append_many_{db_, append_many_sql()};
-  Statement remove_{db_, "DELETE FROM keel_log WHERE position BETWEEN ? AND ? RETURNING length(frame)"};
-  Statement scan_{db_, "SELECT position, frame FROM keel_log WHERE position BETWEEN ? AND ? ORDER BY position"};
+  Statement remove_{db_, "DELETE FROM main.keel_log WHERE position BETWEEN ? AND ? RETURNING length(frame)"};
+  Statement scan_{db_, "SELECT position, frame FROM main.keel_log WHERE position BETWEEN ? AND ? ORDER BY position"};
 };
 
 }  // namespace keel

@@ -219,6 +219,7 @@ int CommandRules::replicated_pragma(const char* name, const char* value) {
 // The pragma replaces LIKE for the connection's life, by a function that is neither deterministic nor trusted. Beside an
 // unfinished statement or an open blob that fails, and SQLite 3.40 then changes how all connections of the process use indexes for LIKE.
 int CommandRules::case_sensitive_like(bool on) {
+  if (level_ < 2) return case_sensitive_like_at_level_1(on);
   const char* why = nullptr;
   if (statements_.may_have_open_blob() && !is_schema_) {
     why = "after other statements, in a database with FTS or an R-tree: begin the command with it";
@@ -226,7 +227,7 @@ int CommandRules::case_sensitive_like(bool on) {
     why = "beside an unfinished statement: reset that first";
   } else if (statements_.stores_like() || pragmas_.keeps_builtin_like()) {
     why = "once an index or a generated column has used LIKE: use GLOB instead";
-  } else if (level_ >= 2 && !is_schema_ && !has_replaced_like_ && !db_.is_on(SQLITE_DBCONFIG_TRUSTED_SCHEMA)) {
+  } else if (!is_schema_ && !has_replaced_like_ && !db_.is_on(SQLITE_DBCONFIG_TRUSTED_SCHEMA)) {
     why = "by a command while trusted_schema is off: set it in SqliteOptions::prepare";
   }
   if (why == nullptr) {
@@ -234,6 +235,15 @@ int CommandRules::case_sensitive_like(bool on) {
     return SQLITE_OK;
   }
   return on || has_replaced_like_ ? refuse(fmt::format("case_sensitive_like cannot be set {}", why)) : SQLITE_IGNORE;
+}
+
+// Older releases never refuse the pragma. There it does nothing beside an unfinished statement. If an index uses LIKE, it
+// leaves a connection that cannot load the schema again, so this release acts like an older one that restarts right away.
+int CommandRules::case_sensitive_like_at_level_1(bool on) {
+  if (db_.has_unfinished_statement()) return SQLITE_IGNORE;
+  if (!statements_.stores_like()) return SQLITE_OK;
+  statements_.refuse_like(on);
+  return SQLITE_IGNORE;
 }
 
 // In a transaction SQLite ignores this pragma, but not the switch. Like a pragma, the switch acts on compiling.

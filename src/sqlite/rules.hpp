@@ -50,6 +50,7 @@ class CommandRules {
   int pragma(const char* name, const char* value, const char* database);
   int replicated_pragma(const char* name, const char* value);
   int case_sensitive_like(bool on);
+  int case_sensitive_like_at_level_1(bool on);
   int foreign_keys(const char* value);
   int refuse(std::string why);
   [[nodiscard]] bool is_reserved(const char* name) const;

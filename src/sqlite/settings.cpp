@@ -50,7 +50,7 @@ void ReplicatedPragmas::note_defaults() {
 
 void ReplicatedPragmas::load() {
   changes_ = {};
-  Statement row(db_, "SELECT value FROM keel_state WHERE name = ?");
+  Statement row(db_, "SELECT value FROM main.keel_state WHERE name = ?");
   if (row.with(pragmas_name).next()) {
     if (!checks_out(row.bytes(0), pragmas_seed())) db_.check_code(SQLITE_CORRUPT);
     FieldReader in(row.bytes(0));
@@ -121,7 +121,7 @@ void ReplicatedPragmas::save(PragmaChanges changes) {
   out.put(changes.changed);
   out.put(changes.on);
   out.checksum(pragmas_seed());
-  Statement(db_, "INSERT OR REPLACE INTO keel_state VALUES(?, ?)").with(pragmas_name, ByteView(value)).run();
+  Statement(db_, "INSERT OR REPLACE INTO main.keel_state VALUES(?, ?)").with(pragmas_name, ByteView(value)).run();
 }
 
 void ConnectionOptions::note_defaults() {

@@ -92,7 +92,7 @@ Result<void> StagingDatabase::complete(const PageSnapshotHead& head, std::span<c
 }
 
 void StagingDatabase::copy_rows(Connection& real, const char* table) {
-  Statement rows(real, fmt::format("SELECT * FROM {} ORDER BY 1", table));
+  Statement rows(real, fmt::format("SELECT * FROM main.{} ORDER BY 1", table));
   Statement insert(*db_, fmt::format("INSERT INTO {} VALUES(?, ?)", table));
   rows.with();
   while (db_->ok() && rows.next()) {

@@ -24,6 +24,14 @@ bool defines_stored_like(std::string_view sql) {
   return false;
 }
 
+bool uses_like(std::string_view sql) {
+  SqlWords words(sql);
+  SqlWord word = words.next();
+  while (word.kind != SqlWord::Kind::none && !word.is("LIKE"))
+    word = words.next();
+  return word.is("LIKE");
+}
+
 bool creates_virtual_table(std::string_view sql) {
   SqlWords words(sql);
   return words.next().is("CREATE") && words.next().is("VIRTUAL");
@@ -59,7 +67,7 @@ void StatementWatch::scan() {
 
 void StatementWatch::enter(std::uint32_t level) {
   level_ = level;
-  command_stores_like_ = may_have_open_blob_ = false;
+  command_stores_like_ = refuses_like_ = may_have_open_blob_ = false;
   refusal_.clear();
 }
 
@@ -70,6 +78,8 @@ void StatementWatch::note(sqlite3_stmt* statement, bool may_define) {
   if (!may_have_open_blob_)
     may_have_open_blob_ =
         shadow_tables_.empty() ? may_define && creates_virtual_table(sql) : may_use_virtual_table(sql);
+  if (refuses_like_ && uses_like(sql))
+    refusal_ = "case_sensitive_like cannot be set while an index or a generated column uses LIKE: use GLOB instead";
   if (level_ < 2 || !refusal_.empty()) return;
   if (sqlite3_stmt_isexplain(statement) != 0) {
     refusal_ = "the output of EXPLAIN differs between replicas: run it with SqliteStore::reader";

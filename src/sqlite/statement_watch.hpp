@@ -25,6 +25,8 @@ class StatementWatch {
   [[nodiscard]] const std::string& refusal() const { return refusal_; }
   // Whether an index or a generated column uses LIKE: one that `scan` has found, or one that the command has defined since.
   [[nodiscard]] bool stores_like() const { return schema_stores_like_ || command_stores_like_; }
+  // For the rest of the command, which has asked for a case-sensitive LIKE and cannot have it.
+  void refuse_like(bool refuses) { refuses_like_ = refuses; }
 
   // Whether FTS or an R-tree may have a blob open. Whether it has one depends on its caches, and so on the replica.
   [[nodiscard]] bool may_have_open_blob() const { return may_have_open_blob_; }
@@ -36,6 +38,7 @@ class StatementWatch {
   std::vector<ShadowTable> shadow_tables_;
   bool schema_stores_like_ = false;
   bool command_stores_like_ = false;
+  bool refuses_like_ = false;
   bool may_have_open_blob_ = false;
   std::uint32_t level_ = 1;
   std::string refusal_;

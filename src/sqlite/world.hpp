@@ -31,7 +31,7 @@ class CommandWorld {
   std::uint64_t seed_ = 0;
   std::uint64_t drawn_ = 0;
   std::int64_t earlier_changes_ = 0;
-  Statement change_nothing_{db_, "DELETE FROM keel_log WHERE 0"};
+  Statement change_nothing_{db_, "DELETE FROM main.keel_log WHERE 0"};
 };
 
 }  // namespace keel

@@ -118,11 +118,30 @@ TEST_F(SqliteRules, APragmaThatIsSetBackStillCountsAfterARestart) {
 
 TEST_F(SqliteRules, LikeIsNotReplacedBesideAnUnfinishedStatement) {
   sql("INSERT INTO t(a) VALUES('Ant'), ('ant')");
-  for (const std::uint32_t level : {1u, 2u}) {
-    use_level(level);
-    EXPECT_THAT(sql("?SELECT a FROM t\nPRAGMA case_sensitive_like = ON"), HasSubstr("unfinished statement"));
-    EXPECT_EQ(sql("SELECT a FROM t WHERE a LIKE 'a%' ORDER BY a"), "Ant ant");
-  }
+  const std::string like = "?SELECT a FROM t ORDER BY a\nPRAGMA case_sensitive_like = ON";
+  const std::string found = "SELECT a FROM t WHERE a LIKE 'a%' ORDER BY a";
+  EXPECT_THAT(sql(like), HasSubstr("unfinished statement"));
+  EXPECT_EQ(sql(found), "Ant ant");
+  use_level(1);
+  EXPECT_EQ(sql(like + "\nSELECT 'a' LIKE 'A'"), "Ant 1") << "as older releases";
+  EXPECT_EQ(sql(found), "Ant ant");
+}
+
+TEST_F(SqliteRules, Level1ReplacesLikeAfterOtherStatementsAsOlderReleasesDo) {
+  use_level(1);
+  ASSERT_EQ(sql("CREATE VIRTUAL TABLE f USING fts5(a)\nINSERT INTO f VALUES('fox')"), "");
+  EXPECT_EQ(sql("INSERT INTO t(a) VALUES(1)\nPRAGMA case_sensitive_like = ON\nSELECT 'a' LIKE 'A'"), "0");
+  EXPECT_EQ(sql("SELECT * FROM f('fox')\nPRAGMA case_sensitive_like = OFF\nSELECT 'a' LIKE 'A'"), "fox 1");
+}
+
+TEST_F(SqliteRules, Level1AcceptsThePragmaButKeepsTheLikeOfAnIndex) {
+  use_level(1);
+  sql("CREATE INDEX i ON t(a) WHERE a LIKE 'x'");
+  const std::string like = "PRAGMA case_sensitive_like = ON\n";
+  EXPECT_EQ(sql(like + "INSERT INTO t(a) VALUES('X')"), "");
+  EXPECT_THAT(sql(like + "SELECT 'a' LIKE 'A'"), HasSubstr("use GLOB instead")) << "rather than a wrong result";
+  EXPECT_EQ(sql(like + "PRAGMA case_sensitive_like = OFF\nSELECT 'a' LIKE 'A'"), "1");
+  EXPECT_EQ(sql("ALTER TABLE t RENAME TO u\nSELECT a FROM u WHERE a LIKE 'x'\nPRAGMA integrity_check"), "X ok");
 }
 
 TEST_F(SqliteRules, WhetherLikeIsReplacedDoesNotDependOnTheCachesOfModules) {
@@ -210,6 +229,27 @@ TEST_F(SqliteRules, OnlyItsModuleChangesTheTablesOfAVirtualTable) {
       sql("SELECT rowid FROM f('delete')\nSELECT a FROM g WHERE a MATCH 'fox'\nSELECT note FROM box WHERE id = 1"),
       "1 fox x");
   EXPECT_EQ(sql("ALTER TABLE box RENAME TO crate\nALTER TABLE f RENAME TO h\nDROP TABLE g"), "");
+}
+
+TEST_F(SqliteRules, ATableCannotBeRenamedToAReservedName) {
+  options_.schema += "; CREATE TABLE keel_own(a); CREATE VIRTUAL TABLE f USING fts5(a)";
+  life_ = open("other.db");
+  for (const char* const rename :
+       {"ALTER TABLE t RENAME TO keel_x", "!ALTER TABLE t RENAME TO 'KEEL_'", "ALTER TABLE f RENAME TO keel",
+        "CREATE TEMP TABLE x(a)\nALTER TABLE x RENAME TO keel_log"})
+    EXPECT_THAT(sql(rename), HasSubstr("keel_ are reserved")) << rename;
+  EXPECT_EQ(sql("ALTER TABLE t RENAME TO keeler\nSELECT count(*) FROM f"), "0");
+  use_level(1);
+  EXPECT_EQ(sql("ALTER TABLE keeler RENAME TO keel_x"), "") << "as older releases";
+  use_level(2);
+  EXPECT_EQ(sql("CREATE TABLE u(a)"), "");
+}
+
+TEST_F(SqliteRules, ATemporaryTableOfLevel1DoesNotHideRaftsState) {
+  use_level(1);
+  ASSERT_EQ(sql("CREATE TEMP TABLE x(name, value)\nALTER TABLE x RENAME TO keel_state"), "");
+  restart();
+  EXPECT_EQ(life_->applied, Index(1));
 }
 
 TEST_F(SqliteRules, SomePragmasAndAllSavepointsEndWithTheirCommand) {
