@@ -25,6 +25,10 @@ constexpr std::uint32_t format = 1;
 constexpr std::uint64_t head_size = 28;
 constexpr std::uint64_t max_table_size = 4ull << 30;
 
+// A durable machine commits what it gets as a whole, with the table. If a command rolls that transaction back, as SQLite's can,
+// those before it run again. Without a limit, many such commands would take quadratic time.
+constexpr std::size_t max_in_transaction = 256;
+
 struct Head {
   std::uint64_t size;
   std::uint64_t checksum;
@@ -156,6 +160,7 @@ void SessionMachine::collect() {
   collected_.clear();
   places_.clear();
   for (; next_ < commands_.size() && !table_->must_wait(commands_[next_]); ++next_) {
+    if (durable_ != nullptr && collected_.size() == max_in_transaction) break;
     if (auto reply = table_->answer(commands_[next_])) {
       replies_[next_] = std::move(*reply);
     } else {

@@ -52,6 +52,27 @@ TEST_F(SqliteFailures, RollbacksRepeatEachCommandAtMostOnce) {
   EXPECT_EQ(sql("SELECT count(*) FROM t"), "20");
 }
 
+TEST_F(SqliteFailures, WithSessionsARollbackRepeatsALimitedNumberOfCommands) {
+  int calls = 0;
+  options_.execute = [&calls, run = test::SqlRunner()](sqlite3* db, const Command& command) mutable {
+    return ++calls, run(db, command);
+  };
+  restart();
+  std::vector<Entry> batch;
+  for (std::uint64_t i = 1; i <= 1024; ++i) {
+    batch.push_back(test::command(
+        Index(i), i % 128 == 0 ? "INSERT OR ROLLBACK INTO t(id) VALUES(1)" : "INSERT INTO t DEFAULT VALUES"));
+  }
+  life_->machine = &life_->sessions;
+  life_->apply(std::move(batch));
+  ASSERT_TRUE(life_->wait());
+  EXPECT_EQ(calls, 1024 + 4 * (127 + 254));
+  EXPECT_EQ(life_->replies.back(), "UNIQUE constraint failed: t.id");
+  restart();
+  EXPECT_EQ(life_->applied, Index(1024));
+  EXPECT_EQ(sql("SELECT count(*) FROM t"), "1016");
+}
+
 TEST_F(SqliteFailures, ErrorsThatSoundLocalButAreTheCommandsOwn) {
   sql("CREATE TABLE full(id INTEGER PRIMARY KEY AUTOINCREMENT)\nINSERT INTO full VALUES(9223372036854775807)\n"
       "CREATE VIRTUAL TABLE words USING fts5(a, content = t)\nINSERT INTO words(rowid, a) VALUES(5, 'gone')");
