@@ -101,14 +101,34 @@ void SpeculativeMachine::compute_digest(Completion<StateDigest> done) {
   redo_early();
 }
 
+// `save` comes first, because older releases use nothing else, and their snapshots must still load.
+Result<std::unique_ptr<SnapshotSource>> SpeculativeMachine::snapshot() {
+  if (auto saved = SimpleMachine::snapshot()) return saved;
+  undo_early();
+  auto source = inner_.snapshot();
+  redo_early();
+  return source;
+}
+
+void SpeculativeMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
+  if (!has_save_.has_value()) has_save_ = inner_.save().has_value();
+  if (*has_save_) return SimpleMachine::restore(std::move(source), index, std::move(done));
+  forget_state();
+  inner_.restore(std::move(source), index, std::move(done));
+}
+
 bool SpeculativeMachine::load(std::string_view state) {
+  forget_state();
+  return inner_.load(state);
+}
+
+void SpeculativeMachine::forget_state() {
   for (Early& early : std::views::reverse(early_)) {
     if (early.reply) inner_.undo();
     early.reply.reset();
   }
   applied_ = Index();
   knows_state_ = false;
-  return inner_.load(state);
 }
 
 }  // namespace keel

@@ -31,7 +31,8 @@ class UndoableMachine : public SimpleMachine {
 //
 // Commands that were in the log when the node started are executed when they are committed, and so are all commands inside a
 // SessionMachine. `execute` gets no context. To take a snapshot or a digest, the commands that are not committed are taken back and
-// executed again. Snapshots are made with the inner machine's `save` and `load`.
+// executed again. Snapshots are made with the inner machine's `save` and `load`; if it has no `save`, with its `snapshot` and
+// `restore`.
 class SpeculativeMachine final : public detail::ForwardedHooks<SimpleMachine> {
  public:
   // `inner` must outlive this object.
@@ -44,6 +45,8 @@ class SpeculativeMachine final : public detail::ForwardedHooks<SimpleMachine> {
   Reply execute(const Command& command) override;
   [[nodiscard]] std::optional<std::string> save() const override;
   bool load(std::string_view state) override;
+  Result<std::unique_ptr<SnapshotSource>> snapshot() override;
+  void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override;
   void compute_digest(Completion<StateDigest> done) override;
 
@@ -60,13 +63,15 @@ class SpeculativeMachine final : public detail::ForwardedHooks<SimpleMachine> {
   void execute_early();
   void undo_early() const;
   void redo_early() const;
+  void forget_state();
 
   UndoableMachine& inner_;
   std::deque<Early> early_;  // the first of them are executed, or all, or none
   Index first_ = Index(1);   // `early_` has all commands of the log from here on
   Index last_;               // of the log, as far as known
   Index applied_;
-  bool knows_state_ = true;  // false after a snapshot, until it is known what that contained
+  bool knows_state_ = true;       // false after a snapshot, until it is known what that contained
+  std::optional<bool> has_save_;  // the inner machine; known from the first restore on
 };
 
 }  // namespace keel

@@ -70,8 +70,8 @@ TEST(Wrappers, SessionsKeepTheirTermsAndCommandsThatAreNotCommitted) {
   EXPECT_EQ(hooks_not_forwarded(wrapper, probe), (HookNames{"appended", "session_terms", "wants_appended"}));
 }
 
-// It turns these into `execute`, `undo`, `confirm`, `save` and `load`.
-TEST(Wrappers, SpeculationKeepsWhatChangesOrCopiesTheState) {
+// It turns these into `execute`, `undo` and `confirm`.
+TEST(Wrappers, SpeculationKeepsWhatChangesTheState) {
   struct UndoableProbe final : RecordedHooks<UndoableMachine> {
     Reply execute(const Command&) override { return {}; }
     void undo() override {}
@@ -81,7 +81,7 @@ TEST(Wrappers, SpeculationKeepsWhatChangesOrCopiesTheState) {
   SpeculativeMachine wrapper(probe);
   SimpleMachine& as_simple = wrapper;  // programs may hold it as one
   EXPECT_EQ(hooks_not_forwarded(as_simple, probe),
-            (HookNames{"appended", "applied", "apply", "restore", "snapshot", "truncated", "wants_appended"}));
+            (HookNames{"appended", "applied", "apply", "truncated", "wants_appended"}));
 }
 
 }  // namespace

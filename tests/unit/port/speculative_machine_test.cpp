@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "keel/port/snapshot_source.hpp"
 #include "undoable_registers.hpp"
 
 namespace keel::test {
@@ -116,6 +117,68 @@ TEST_F(Speculation, ASnapshotReplacesEverything) {
   EXPECT_EQ(commit(5, "y=1"), "OK");
   append(6, "y=2");
   EXPECT_EQ(inner_.get("y"), "2");
+}
+
+// A text to which each command adds itself, with `snapshot` and `restore`.
+struct StreamedText : UndoableMachine {
+  Reply execute(const Command& command) override { return text += command.text(); }
+  void undo() override { text.pop_back(); }
+  void confirm() override {}
+  Result<std::unique_ptr<SnapshotSource>> snapshot() override { return source_of(text); }
+  void restore(std::unique_ptr<SnapshotSource> source, Index, Completion<void> done) override {
+    text = read_all(std::move(source));
+    restored = std::move(done);
+  }
+
+  static std::unique_ptr<SnapshotSource> source_of(std::string state) {
+    return make_snapshot_source([state = std::move(state)]() mutable { return std::exchange(state, {}); });
+  }
+  static std::string read_all(std::unique_ptr<SnapshotSource> source) {
+    std::string all;
+    const auto take = [&all](std::string_view piece) { return all += piece, Result<void>(); };
+    read_snapshot(std::move(source), take, [](const Result<void>& read) { EXPECT_TRUE(read); });
+    return all;
+  }
+
+  std::string text;
+  Completion<void> restored;  // the test calls it
+};
+
+TEST_F(Speculation, AMachineWithoutSaveMakesItsOwnSnapshots) {
+  StreamedText inner;
+  SpeculativeMachine machine(inner);
+  const std::string a = "a";
+  const std::string b = "b";
+  std::vector<Command> commands{command(1, a), command(2, b)};
+  machine.appended(commands, {Index(1), Index(2)});
+  machine.apply(std::span(commands).first(1), Index(1), [](const Result<Replies>&) {});
+  auto source = machine.snapshot();
+  ASSERT_TRUE(source);
+  EXPECT_EQ(StreamedText::read_all(std::move(*source)), "a") << "only what is committed";
+  EXPECT_EQ(inner.text, "ab");
+
+  bool is_restored = false;
+  machine.restore(StreamedText::source_of("xy"), Index(2),
+                  [&is_restored](const Result<void>& done) { is_restored = done.has_value(); });
+  commands = {command(3, a)};
+  machine.appended(commands, {Index(3), Index(3)});
+  EXPECT_EQ(inner.text, "xy") << "nothing is executed during a restore";
+  ASSERT_TRUE(inner.restored);
+  inner.restored({});
+  EXPECT_TRUE(is_restored);
+  machine.apply(commands, Index(3), [](const Result<Replies>&) {});
+  EXPECT_EQ(inner.text, "xya");
+}
+
+TEST_F(Speculation, AMachineWithSaveKeepsTheSnapshotsOfOlderReleases) {
+  struct WithBoth final : StreamedText {
+    [[nodiscard]] std::optional<std::string> save() const override { return "saved " + text; }
+    bool load(std::string_view state) override { return text = state.substr(6), true; }
+  } inner;
+  SpeculativeMachine machine(inner);
+  machine.restore(StreamedText::source_of("saved x"), Index(1), [](const Result<void>& done) { EXPECT_TRUE(done); });
+  EXPECT_EQ(inner.text, "x");
+  EXPECT_EQ(StreamedText::read_all(machine.snapshot().value()), "saved x");
 }
 
 }  // namespace
