@@ -350,5 +350,26 @@ TEST_F(ApplierTest, RaftsOwnEntriesTakeNoReplyOfTheCommandsAfterThem) {
   EXPECT_EQ(sink.replied, Numbers{3});
 }
 
+TEST_F(ApplierTest, AnEntryThatIsLargerThanTheLimitEndsTheTurn) {
+  options.max_apply_bytes = 2;
+  begin(1, {.last = 1, .applied = 1});
+  for (const std::uint64_t index : {2, 3}) {
+    const Entry large = framed({Index(index), Term(2), EntryKind::command, Payload::copy_of(Bytes(3))});
+    hear(AppendRequest{raft().log().last(), Index(index), {large}});
+  }
+  turn();
+  EXPECT_EQ(machine.seen, Numbers{2});
+}
+
+TEST_F(ApplierTest, AReadWithMoreEntriesThanAreLeftEndsTheTurn) {
+  options.max_apply_entries = 4;
+  begin(9);
+  log.reads.back().done(std::vector{entry(2), entry(3)});
+  applier().run(raft(), owner);
+  read_and_turn();
+  EXPECT_EQ(machine.seen.back(), 7u);
+  EXPECT_EQ(log.reads.back().range.first.value(), 4u);
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -133,5 +133,11 @@ TEST_F(CheckResultsTest, AMajorityWithoutDigestsSetsNoStandard) {
   EXPECT_TRUE(results.latest(members()));
 }
 
+TEST_F(CheckResultsTest, ADifferenceWithoutAMajorityIsReportedOnceAllHaveReported) {
+  for (const std::uint64_t member : {1, 2, 3})
+    add(member, 5, member);
+  EXPECT_EQ(results.take_differences(members()).size(), 1u);
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -290,5 +290,57 @@ TEST_F(CheckerTest, AnAppendedCheckPostponesTheRegularOneButNeverHastensIt) {
   EXPECT_FALSE(CheckSchedule(Duration::max(), Instant(1s)).is_due(Instant(1h)));
 }
 
+TEST_F(CheckerTest, AMemberThatDiffersDoesNotDelayACampaignThatHasBegun) {
+  start();
+  commit(1);
+  jobs().state.stop_as_different(Index(1));
+  checker().heard_leader();
+  raft().expire(Timer::election);
+  run(checker());
+  EXPECT_TRUE(raft().next_deadline() < now() + 3s);
+}
+
+TEST_F(CheckerTest, NoCheckIsAppendedAfterTheSendOfAReportHasEndedTheNode) {
+  begin_leading();
+  ask_for_check(3);
+  checker().digest_finished({Index(2), 1, 7});
+  transport.in_send = [this] { fail_node(); };
+  EXPECT_FALSE(appends());
+  EXPECT_FALSE(node->runs());
+}
+
+TEST_F(CheckerTest, ARequestThatAFollowerHasHeardIsServedAsSoonAsItLeads) {
+  start();
+  raise_level();
+  ask_for_check(2);
+  EXPECT_FALSE(appends());
+  lead();
+  EXPECT_TRUE(appends());
+}
+
+TEST_F(CheckerTest, ALeaderWaitsForNoCheckOfAnEarlierTerm) {
+  start();
+  raise_level();
+  const auto leads_again_and_appends = [&] {
+    follow(2, raft().term().value() + 1);
+    win_election();
+    ask_for_check(last());
+    return appends();
+  };
+  ASSERT_TRUE(leads_again_and_appends());
+  EXPECT_TRUE(leads_again_and_appends());
+  checker().digest_finished({Index(last()), 1, 7});
+  EXPECT_TRUE(leads_again_and_appends());
+}
+
+TEST_F(CheckerTest, AnswersTheReportOfANodeThatItDoesNotKnowAsMemberYet) {
+  start();
+  raise_level();
+  quiet();
+  checker().handle_report(NodeId(9), from(9).sender, {.number = 1, .wants_answer = true});
+  run(checker());
+  EXPECT_EQ(receivers_of<MachineReport>().back(), 9u);
+}
+
 }  // namespace
 }  // namespace keel::test

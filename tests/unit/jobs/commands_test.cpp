@@ -62,5 +62,33 @@ TEST_F(CommandsTest, FindsCommandsBetweenOtherEntries) {
   EXPECT_EQ(caller.all.size(), 5u);
 }
 
+TEST_F(CommandsTest, CommandsThatEndTogetherAreAnsweredInTheOrderOfTheLog) {
+  Numbers order;
+  for (const std::uint64_t index : {5, 6, 7})
+    commands.add(
+        {{Term(2), Index(index)}, [&order, index](const Result<Applied>&) { order.push_back(index); }, nullptr, {}});
+  apply_at(3, 5);
+  EXPECT_EQ(order, (Numbers{5, 6, 7}));
+}
+
+TEST_F(CommandsTest, AnOldDeadlineDoesNothingAfterAllCommandsWereRemoved) {
+  add(2, 5, Instant(1min));
+  apply_at(2, 5);
+  for (std::uint64_t index = 6; index < 106; ++index)
+    add(2, index, Instant(1s));
+  expire(1s);
+  EXPECT_EQ(commands.items_held(), 1u);
+  expire(1min);
+  EXPECT_EQ(caller.all.size(), 101u);
+}
+
+TEST_F(CommandsTest, DeadlinesOfAnsweredCommandsDoNotPileUpAfterCommandsWithoutOne) {
+  for (std::uint64_t index = 1; index <= 500; ++index) {
+    add(2, index, index > 100 ? std::optional(Instant(1h)) : std::nullopt);
+    apply_at(2, index);
+  }
+  EXPECT_LT(commands.items_held(), 100u);
+}
+
 }  // namespace
 }  // namespace keel::test

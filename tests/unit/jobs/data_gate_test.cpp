@@ -424,9 +424,41 @@ TEST_F(DataGateTest, ACommandIsToldWhyItsDataDidNotCome) {
 }
 
 TEST_F(DataGateTest, TheCheckSkipsEntriesThatWereCompacted) {
-  start({.last = 9, .base = 4, .has_gate = true});
+  begin(9, 4);
+  apply(7);
+  raft().compact(raft().base_at(Index(7)));
   run(gate());
-  EXPECT_EQ(log.reads.at(0).range.first.value(), 5u);
+  EXPECT_EQ(log.reads.back().range.first.value(), 8u);
+}
+
+TEST_F(DataGateTest, AnEmptyRequestInTheMiddleOfHeldEntriesHidesNoneOfThem) {
+  begin();
+  user_gate.lack(5, 8);
+  send(5, 8);
+  end_fetch(3, failure(ErrorCode::io));
+  pass(1s);
+  send(7, 6);
+  EXPECT_EQ(fetched(), (Numbers{5, 6, 7, 8, 8}));
+}
+
+TEST_F(DataGateTest, NothingIsReleasedAfterTheGateHasEndedTheNode) {
+  begin();
+  user_gate.lack(5, 5);
+  send(5, 6);
+  user_gate.have_all();
+  user_gate.in_has = [this] { fail_node(); };
+  run(gate());
+  EXPECT_EQ(last(), 4u);
+}
+
+TEST_F(DataGateTest, ATurnAsksOnlyForTheFirstOfTheHeldEntries) {
+  begin();
+  user_gate.lack(5, 5);
+  send(5, 20);
+  int questions = 0;
+  user_gate.in_has = [&] { ++questions; };
+  run(gate());
+  EXPECT_EQ(questions, 1);
 }
 
 }  // namespace

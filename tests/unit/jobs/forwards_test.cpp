@@ -76,5 +76,23 @@ TEST_F(ForwardsTest, ManyConfirmationsDoNotLoseTheRepetitionOfAnotherCommand) {
   EXPECT_EQ(forwards.unconfirmed(Instant(1s)).size(), 1u);
 }
 
+TEST_F(ForwardsTest, RepetitionsDoNotPileUpEvenIfCommandsAreConfirmedTwice) {
+  for (int second = 0; second < 300; ++second) {
+    forwards.set_patience(std::chrono::seconds(second));
+    const std::uint64_t tag = add(2, 1h);
+    confirm(tag);
+    confirm(tag);
+  }
+  EXPECT_TRUE(forwards.next_deadline() > Instant(200s));
+}
+
+TEST_F(ForwardsTest, ACommandMayTimeOutBeforeItsFirstRepetition) {
+  add(2, 300ms);
+  forwards.expire(Instant(300ms), completions);
+  EXPECT_TRUE(forwards.next_deadline().value_or(Instant::max()) > Instant(300ms));
+  EXPECT_TRUE(forwards.unconfirmed(Instant(1s)).empty());
+  EXPECT_EQ(answers(), 1u);
+}
+
 }  // namespace
 }  // namespace keel::test

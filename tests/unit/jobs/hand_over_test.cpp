@@ -115,5 +115,23 @@ TEST_F(HandOverTest, AFollowerThatLoadsStaysAFollowerWithoutADeadline) {
   EXPECT_FALSE(hand_over().next_deadline());
 }
 
+TEST_F(HandOverTest, ALeaderThatHasHandedOverNeedsNoTurnForARetry) {
+  begin();
+  tell(2, Fitness::fit);
+  fail_machine();
+  run(hand_over());
+  follow(2, 4);
+  EXPECT_FALSE(hand_over().next_deadline());
+}
+
+TEST_F(HandOverTest, ABrokenLeaderThatHasReportsSendsNoEarlyHeartbeat) {
+  begin();
+  tell(2, Fitness::broken);
+  fail_machine();
+  const std::size_t before = sent<Message>().size();
+  run(hand_over());
+  EXPECT_EQ(sent<Message>().size(), before);
+}
+
 }  // namespace
 }  // namespace keel::test

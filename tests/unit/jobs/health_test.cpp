@@ -113,5 +113,14 @@ TEST_F(HealthTest, WhatANodeDroppedAsFollowerDoesNotStopItAsLeader) {
   EXPECT_EQ(jobs().health.why_not_applying(), nullptr);
 }
 
+TEST_F(HealthTest, AFollowerIsNotReadyFromTheMomentThatItLosesItsLeader) {
+  start();
+  apply(1);
+  jobs().catch_up.leader_committed(Index(1), true, now());
+  jobs().catch_up.update(raft());
+  raft().expire(Timer::election);
+  EXPECT_TRUE(jobs().health.why_not_ready());
+}
+
 }  // namespace
 }  // namespace keel::test

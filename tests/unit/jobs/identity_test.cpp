@@ -252,5 +252,14 @@ TEST_F(IdentityTest, ALeaderWithAnotherDirectoryThanTheNamedOneErasesNoMemory) {
   EXPECT_TRUE(jobs().notebook.notes().peers.contains(NodeId(3)));
 }
 
+TEST_F(IdentityTest, AnElectedLeaderWithTheNamedDirectoryStillShowsThatThisIsAnOlderCopy) {
+  begin_with_other_three();
+  PeerMessage message = knowing(from_three(Heartbeat{}));
+  message.sender.incarnation = Incarnation(31);
+  ++message.sender.peer_run.count;
+  EXPECT_FALSE(admits(message));
+  EXPECT_TRUE(jobs().notebook.notes().outdated);
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -67,5 +67,25 @@ TEST_F(InboxTest, ANodeThatHasFailedCountsNoMessage) {
   EXPECT_EQ(rejected(RejectReason::not_for_us), 0u);
 }
 
+TEST_F(InboxTest, AnIntroductionThatAsksForNothingCausesNoTurn) {
+  node->take_wake();
+  receive(from(2));
+  EXPECT_FALSE(node->take_wake());
+}
+
+TEST_F(InboxTest, WithoutLeasesRaftsTimeStandsStillWithinATurn) {
+  const Instant before = now();
+  executor.advance(10ms);
+  receive(protocol(2, Heartbeat{}));
+  EXPECT_TRUE(raft().now() == before);
+}
+
+TEST_F(InboxTest, AppendsWithoutAReplyPathShareOneWrite) {
+  for (const std::uint64_t index : {7, 8})
+    jobs().inbox.receive(protocol(2, AppendRequest{raft().log().last(), {}, {entry(index)}}), {});
+  settle();
+  EXPECT_EQ(log.writes.back().batch.entries.size(), 2u);
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -87,5 +87,12 @@ TEST_F(LogClockTest, ARepairSetsTheTimeBackOnlyIfItIsFarAhead) {
   EXPECT_TRUE(repairing.stamp(raft().cluster()) == executor.wall_now() + 5s);
 }
 
+TEST_F(LogClockTest, TheLogsTimeIsReportedOnlyIfItIsAhead) {
+  clock.observe(stamped(1min));
+  EXPECT_TRUE(clock.take_changes(raft().cluster()).empty());
+  clock.observe(stamped(5h));
+  EXPECT_EQ(clock.take_changes(raft().cluster()).size(), 1u);
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -371,5 +371,22 @@ TEST_F(LogRepairTest, TheApplierGoesOnWhenTheDamagedEntryHasLeftTheLog) {
   EXPECT_TRUE(jobs().applier.has_more());
 }
 
+TEST_F(LogRepairTest, ARepairBeginsWhenTheLeaderReliesOnEntriesThatAreGone) {
+  begin();
+  commit(20);
+  EXPECT_EQ(told<RepairStarted>(), 1);
+}
+
+TEST_F(LogRepairTest, TheSnapshotMustContainTheLastEntryThatWasGivenUp) {
+  begin();
+  repair().start({Index(3), Index(4)}, error_of(ErrorCode::corrupt));
+  apply(4);
+  for (const std::uint64_t index : {3, 4}) {
+    run(repair());
+    lack(2);
+    EXPECT_TRUE(repair().unreadable_from() == Index(index));
+  }
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -85,5 +85,22 @@ TEST_F(LogSpaceTest, AFollowerIsNotFullBeforeItDropsEntries) {
   EXPECT_FALSE(space().is_full());
 }
 
+TEST_F(LogSpaceTest, ARefusalSaysWhetherTheSpaceIsKeptForASnapshot) {
+  set_free(900);
+  EXPECT_TRUE(space().check_command(EntryKind::session, {}).value().message.contains("min_free_bytes"));
+  set_free(5000);
+  jobs().room.save_begins(now(), 0);
+  (void)jobs().room.did_not_fit(true);
+  EXPECT_TRUE(space().check_command(EntryKind::session, {}).value().message.contains("kept for a snapshot"));
+}
+
+using LogReserveTest = JobTest;
+
+TEST_F(LogReserveTest, AHugeReserveDoesNotOverflowTheMarginToLead) {
+  options.min_free_bytes = std::uint64_t{1} << 63;
+  start();
+  EXPECT_FALSE(jobs().space.has_space_to_lead());
+}
+
 }  // namespace
 }  // namespace keel::test

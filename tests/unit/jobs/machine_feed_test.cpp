@@ -75,5 +75,24 @@ TEST_F(MachineFeedTest, ACommandThatComesAgainAfterItWasAppliedIsAnnouncedWithRu
   EXPECT_FALSE(jobs().state.is_broken());
 }
 
+TEST_F(MachineFeedTest, RaftHearsNothingAfterTheMachineHasEndedTheNode) {
+  start({.applied = 1});
+  append();
+  machine.in("apply", [this] { fail_node(); });
+  apply(2);
+  EXPECT_EQ(machine.seen, Numbers{2});
+  EXPECT_LT(raft().last_applied().value(), 2u);
+}
+
+TEST_F(MachineFeedTest, TheTagOfALaterCommandIsNoFounding) {
+  start({.last = 2});
+  const Entry forwarded =
+      framed({Index(3), Term(2), EntryKind::command, Payload::with_size(0)}, {.origin = NodeId(3), .origin_tag = 5});
+  hear(AppendRequest{raft().log().last(), {}, {forwarded}});
+  apply(3);
+  EXPECT_EQ(machine.seen, (Numbers{2, 3}));
+  EXPECT_EQ(jobs().notebook.notes().founding, 0u);
+}
+
 }  // namespace
 }  // namespace keel::test

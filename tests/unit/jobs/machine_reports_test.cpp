@@ -118,5 +118,23 @@ TEST_F(MachineReportsTest, AFullTableTakesOnlyReportsOfNodesThatItKnows) {
   EXPECT_TRUE(receive({.number = 1}));
 }
 
+TEST_F(MachineReportsTest, NothingIsDueOnceAllHaveConfirmed) {
+  confirm();
+  EXPECT_EQ(due(), 0u);
+  executor.advance(1h);
+  EXPECT_EQ(due(), 0u);
+}
+
+TEST_F(MachineReportsTest, AnAnswerDoesNotCountTowardsAMembersSilence) {
+  confirm();
+  receive({.number = 2, .wants_answer = true});
+  EXPECT_EQ(due(), 1u);
+  reports.publish({.version = 2});
+  repeat(3);
+  EXPECT_FALSE(reports.is_silent(NodeId(2)));
+  repeat(1);
+  EXPECT_TRUE(reports.is_silent(NodeId(2)));
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -57,5 +57,25 @@ TEST_F(MachineStateTest, ASaveCoversOnlyWhatWasAppliedBeforeIt) {
   EXPECT_EQ(jobs().state.log_bytes(), covered);
 }
 
+TEST_F(MachineStateTest, TheReplayAfterAnOlderSnapshotNeedsNoConfigurationThatRaftHasForgotten) {
+  start({.last = 6, .applied = 6});
+  raise_level();
+  apply(7);
+  jobs().applier.hold();
+  jobs().state.restored(snapshot(4).base);
+  apply();
+  EXPECT_EQ(machine.seen, (Numbers{5, 6}));
+}
+
+TEST_F(MachineStateTest, CallersAreToldWhetherTheMachineHasFailedOrDiffers) {
+  start();
+  fail_machine();
+  EXPECT_TRUE(jobs().state.why_stopped().message.contains("has failed"));
+  EXPECT_TRUE(std::string_view(jobs().health.why_not_applying()).contains("has failed"));
+  jobs().state.stop_as_different(Index(1));
+  EXPECT_TRUE(jobs().state.why_stopped().message.contains("differs"));
+  EXPECT_TRUE(std::string_view(jobs().health.why_not_applying()).contains("differs"));
+}
+
 }  // namespace
 }  // namespace keel::test

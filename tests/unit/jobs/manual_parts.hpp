@@ -27,16 +27,20 @@ struct ManualLog final : LogStore {
     Completion<std::vector<Entry>> done;
   };
 
-  Result<Recovered> open() override { return image.recovered(); }
+  Result<Recovered> open() override { return instead.value_or(image.recovered()); }
+  Result<Recovered> open_corrected() override { return corrected; }
+  Result<Recovered> open_damaged() override { return rest; }
   void write(WriteBatch batch, Completion<void> done) override {
     image.apply(batch);
     writes.push_back({std::move(batch), std::move(done)});
+    if (in_write) in_write();
   }
   void read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done) override {
     reads.push_back({range, max_bytes, std::move(done)});
+    if (in_read) in_read();
   }
   [[nodiscard]] LogStats stats() const override { return space; }
-  void close() override {}
+  void close() override { ++closes; }
   [[nodiscard]] bool can_replace() const override { return replaces_entries; }
   void replace(Entry /*entry*/, Completion<void> done) override { replacements.push_back(std::move(done)); }
 
@@ -44,6 +48,12 @@ struct ManualLog final : LogStore {
   void answer(Read& read) const { read.done(image.read(read.range, read.max_bytes)); }
 
   LogImage image;
+  std::optional<Result<Recovered>> instead;  // of the image, for `open`
+  Result<Recovered> corrected = fail(ErrorCode::unsupported, "no correction");
+  Result<Recovered> rest = fail(ErrorCode::unsupported, "no rest");
+  std::function<void()> in_write;
+  std::function<void()> in_read;
+  int closes = 0;
   LogStats space{.first = {}, .last = {}, .free_bytes = 1u << 30, .left = 2u << 30};
   bool replaces_entries = true;
   std::deque<Written> writes;
@@ -68,7 +78,7 @@ struct ManualSnapshots final : SnapshotStore {
     Completion<void> done;
   };
 
-  Result<FoundSnapshots> open() override { return {}; }
+  Result<FoundSnapshots> open() override { return found; }
   void save(LogBase base, std::unique_ptr<SnapshotSource> source, Completion<SnapshotInfo> done) override {
     saves.push_back({std::move(base), std::move(source), std::move(done)});
   }
@@ -79,6 +89,7 @@ struct ManualSnapshots final : SnapshotStore {
   void close() override {}
   void limit_reserve(std::uint64_t bytes) override { reserve = bytes; }
 
+  Result<FoundSnapshots> found;
   std::deque<Save> saves;
   std::deque<Read> reads;
   std::deque<Drop> drops;
@@ -93,7 +104,14 @@ struct ManualMachine final : StateMachine {
     Completion<void> done;
   };
 
-  Index applied() override { return applied_at_start; }
+  Index applied() override {
+    called("applied");
+    return applied_at_start;
+  }
+  [[nodiscard]] std::uint32_t machine_version() const override {
+    called("machine_version");
+    return version;
+  }
   void apply(std::span<Command> commands, Index /*up_to*/, Completion<Replies> done) override {
     for (const Command& command : commands)
       seen.push_back(command.index.value());
@@ -149,6 +167,7 @@ struct ManualMachine final : StateMachine {
   }
 
   Index applied_at_start;
+  std::uint32_t version = 1;
   bool is_slow = false;
   bool has_digest = true;
   bool has_versions = false;
@@ -177,7 +196,9 @@ struct ManualGate final : AppendGate {
     Completion<DataPiece> done;
   };
 
+  Result<void> started(GateHost& /*host*/) override { return start_result; }
   bool has(const Entry& entry) override {
+    if (in_has) in_has();
     return (entry.index < lacks.first || entry.index > lacks.last) && entry.index != also_lacks;
   }
   void fetch(const Entry& entry, NodeId /*from*/, Completion<void> done) override {
@@ -194,6 +215,8 @@ struct ManualGate final : AppendGate {
 
   IndexRange lacks{Index(1), Index(0)};
   Index also_lacks;
+  Result<void> start_result;
+  std::function<void()> in_has;
   std::deque<Fetch> fetches;
   std::deque<Read> reads;
   std::vector<std::uint64_t> starts;
@@ -206,7 +229,10 @@ struct ManualTransport final : Transport {
     sent.push_back(std::move(message));
     if (in_send) in_send();
   }
-  void flush() override { ++flushes; }
+  void flush() override {
+    ++flushes;
+    if (in_flush) in_flush();
+  }
   void members(GroupId /*group*/, std::span<const Member> members) override {
     connected.assign(members.begin(), members.end());
     ++member_updates;
@@ -215,6 +241,7 @@ struct ManualTransport final : Transport {
   std::vector<PeerMessage> sent;
   std::vector<Member> connected;
   std::function<void()> in_send;
+  std::function<void()> in_flush;
   int flushes = 0;
   int member_updates = 0;
 };

@@ -17,6 +17,25 @@ class MemberChangesTest : public JobTest {
   static MemberChange addition(std::uint64_t id, MemberRole role = MemberRole::voter) {
     return {.id = NodeId(id), .role = role, .address = "host:" + std::to_string(id)};
   }
+  void begin_at_level_two() {
+    start();
+    raise_level();
+    lead();
+  }
+  // Node 3 is a learner that has caught up, but has not answered in the last moment.
+  void begin_with_learner() {
+    start();
+    configure([](Configuration& next) { next.members[2].role = MemberRole::learner; });
+    lead();
+    catch_up(3);
+    pass(1ms);
+  }
+  void catch_up(std::uint64_t peer) {
+    acknowledge(peer);
+    raft().expire(Timer::heartbeat);
+    settle();
+  }
+  const Member* member(std::uint64_t id) { return raft().configurations().current()->find(NodeId(id)); }
   void commit_all() {
     for (int step = 0; step < 3; ++step) {
       acknowledge(2);
@@ -170,6 +189,115 @@ TEST_F(MemberChangesTest, AnInvalidChangeWithANewVoterIsRefusedAtOnce) {
   begin();
   change({.id = NodeId(4), .role = MemberRole::voter, .address = std::string(max_name_bytes + 1, 'x')});
   EXPECT_TRUE(caller.failed(ErrorCode::invalid));
+}
+
+TEST_F(MemberChangesTest, AChangeIsNotCompleteWhileItsCommittedConfigurationIsJoint) {
+  begin();
+  change({.id = NodeId(2), .priority = 5});
+  follow(2, 4);
+  commit(last());
+  run(changes());
+  EXPECT_TRUE(caller.none());
+  configure([](Configuration& next) { next = new_half(next); });
+  commit(last());
+  run(changes());
+  EXPECT_TRUE(caller.succeeded());
+}
+
+TEST_F(MemberChangesTest, AJoinAsVoterIsCompleteBeforeTheNodeHasCaughtUp) {
+  begin_at_level_two();
+  change({.id = NodeId(4), .role = MemberRole::voter, .address = "host:4", .directory = Incarnation(40)});
+  commit_all();
+  ASSERT_TRUE(caller.succeeded());
+  EXPECT_TRUE(member(4)->wanted_role == MemberRole::voter);
+}
+
+TEST_F(MemberChangesTest, AChangeWithoutNewVotersWaitsForNobodyAndSendsNoHeartbeat) {
+  begin();
+  pass(1ms);
+  const std::uint64_t round = std::get<Leader>(raft().role_state()).round;
+  change({.id = NodeId(3), .role = MemberRole::voter, .priority = 5});
+  EXPECT_EQ(member(3)->priority, 5);
+  EXPECT_EQ(std::get<Leader>(raft().role_state()).round, round);
+}
+
+TEST_F(MemberChangesTest, ARepeatedJoinStillChangesTheSettingsThatComeWithIt) {
+  begin_at_level_two();
+  const MemberChange join{.id = NodeId(4), .address = "host:4", .directory = Incarnation(40)};
+  change(join);
+  commit_all();
+  ClusterSettings settings;
+  settings.eager_commit = false;
+  change(join, {.cluster = {.settings = settings}});
+  EXPECT_TRUE(raft().configurations().current()->settings == settings);
+}
+
+TEST_F(MemberChangesTest, AJoinOfADirectoryThatTheLeaderHasMetOnlyRecordsIt) {
+  notes.peers[NodeId(3)] = {Incarnation(30), {1, 1}, {}};
+  begin_at_level_two();
+  change({.id = NodeId(3), .directory = Incarnation(30)});
+  commit_all();
+  EXPECT_TRUE(caller.succeeded());
+  EXPECT_TRUE(member(3)->role == MemberRole::voter && member(3)->directory == Incarnation(30));
+}
+
+TEST_F(MemberChangesTest, ALearnerIsPromotedOnlyIfItHasAnsweredSinceTheCall) {
+  begin_with_learner();
+  change({.id = NodeId(3), .role = MemberRole::voter});
+  EXPECT_TRUE(member(3)->role == MemberRole::learner);
+  acknowledge(3);
+  run(changes());
+  EXPECT_TRUE(member(3)->role == MemberRole::voter);
+}
+
+TEST_F(MemberChangesTest, ALearnerMustAlsoAnswerIfTheMembersAreAsExpected) {
+  begin_with_learner();
+  change({.id = NodeId(3), .role = MemberRole::voter}, {.expected = raft().configurations().changed_at()});
+  EXPECT_TRUE(member(3)->role == MemberRole::learner);
+  acknowledge(3);
+  run(changes());
+  EXPECT_TRUE(member(3)->role == MemberRole::voter);
+}
+
+TEST_F(MemberChangesTest, ATimeoutNamesOnlyTheNewVoters) {
+  begin_with_learner();
+  change({.id = NodeId(3), .role = MemberRole::voter}, {.timeout = 0s});
+  const std::string why = caller.all.at(0).error().message;
+  EXPECT_TRUE(why.contains("node 3") && !why.contains("node 2")) << why;
+  change({.id = NodeId(3), .priority = 5}, {.timeout = 0s});
+  EXPECT_FALSE(caller.all.at(1).error().message.contains("new voters"));
+}
+
+TEST_F(MemberChangesTest, AChangeThatFailsLeavesALearnerThatAnotherOneHasPromoted) {
+  begin();
+  changes().change({addition(4), addition(5)}, {.timeout = 300ms}, caller.take());
+  settle();
+  commit_all();
+  catch_up(4);
+  change(addition(4));
+  acknowledge(3);
+  commit_all();
+  acknowledge(3);
+  ASSERT_TRUE(member(4)->role == MemberRole::voter);
+  pass(300ms);
+  run(changes());
+  EXPECT_TRUE(member(4)->role == MemberRole::voter);
+  EXPECT_TRUE(member(5)->role == MemberRole::none);
+}
+
+TEST_F(MemberChangesTest, AChangeThatFailsLeavesALearnerThatHasJoinedMeanwhile) {
+  begin_at_level_two();
+  change(addition(4), {.timeout = 3s});
+  commit_all();
+  pass(2500ms);
+  acknowledge(2);
+  change({.id = NodeId(4), .role = MemberRole::voter, .directory = Incarnation(40)});
+  commit_all();
+  ASSERT_TRUE(caller.succeeded());
+  pass(500ms);
+  commit_all();
+  EXPECT_EQ(caller.all.size(), 2u);
+  EXPECT_TRUE(raft().cluster().is_member(NodeId(4)));
 }
 
 }  // namespace

@@ -87,5 +87,54 @@ TEST_F(MembershipTest, RecordsNothingOfLevelTwoAtLevelOne) {
   EXPECT_EQ(membership().records().directories.size(), 1u);
 }
 
+TEST_F(MembershipTest, TellsTheTransportOfTheEndOfAJoinButNotOfEachTurnBefore) {
+  notes.joining = true;
+  begin();
+  const int before = transport.member_updates;
+  run(membership());
+  EXPECT_EQ(transport.member_updates, before);
+  jobs().notebook.edit().joining = false;
+  run(membership());
+  EXPECT_EQ(transport.member_updates, before + 1);
+}
+
+TEST_F(MembershipTest, ANodeWasNoMemberOfAConfigurationThatItPassedWhileItJoined) {
+  notes.joining = true;
+  begin();
+  commit(1);
+  run(membership());
+  configure([](Configuration& next) { next.members.erase(next.members.begin()); });
+  commit(2);
+  jobs().notebook.edit().joining = false;
+  run(membership());
+  EXPECT_EQ(told<LeftCluster>(), 0);
+}
+
+TEST_F(MembershipTest, ANodeThatLacksEntriesReportsARemovalThatAVoterTellsItOf) {
+  start({.acknowledged = {Term(2), Index(5)}});
+  membership().start();
+  VoteReply refusal;
+  refusal.removed_at = {Term(2), Index(9)};
+  hear(refusal);
+  run(membership());
+  EXPECT_EQ(told<LeftCluster>(), 1);
+}
+
+TEST_F(MembershipTest, AMemberThatLeavesLaterMayBeDisconnectedFirst) {
+  begin();
+  remove_last();
+  configure([](Configuration& next) { next.settings.election_timeout = 500ms; });
+  remove_last();
+  EXPECT_TRUE(works_after(membership(), 2s, [&] { return transport.connected.size() == 4; }));
+}
+
+TEST_F(MembershipTest, ALeaderAtLevelTwoRecordsDirectoriesHoweverItWasStarted) {
+  start();
+  raise_level();
+  lead();
+  run(membership());
+  EXPECT_TRUE(raft().configurations().current()->find(NodeId(1))->directory == jobs().notebook.notes().incarnation);
+}
+
 }  // namespace
 }  // namespace keel::test

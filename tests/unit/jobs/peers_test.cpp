@@ -185,5 +185,16 @@ TEST_F(PeersTest, AFollowerKeepsItsSuccessors) {
   EXPECT_TRUE(peers().is_successor(from(3)));
 }
 
+TEST_F(PeersTest, NotesWhosePeersAreOutOfOrderAreDamaged) {
+  notes.incarnation = Incarnation(1);
+  notes.peers[NodeId(2)] = {};
+  const std::size_t with_one = encode(notes).size();
+  notes.peers[NodeId(3)] = {};
+  Bytes bytes = encode(notes);
+  const auto peer_size = static_cast<std::ptrdiff_t>(bytes.size() - with_one);
+  std::rotate(bytes.end() - 2 * peer_size, bytes.end() - peer_size, bytes.end());
+  EXPECT_FALSE(decode_notes(bytes));
+}
+
 }  // namespace
 }  // namespace keel::test

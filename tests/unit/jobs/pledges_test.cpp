@@ -36,5 +36,28 @@ TEST_F(PledgesTest, TheRecordOfAPromiseDoesNotShrinkWhileItIsBeingWritten) {
   EXPECT_TRUE(pledges_of(raft(), recorded, true).longest_promise == 0s);
 }
 
+TEST_F(PledgesTest, AnOverlongPromiseIsCutAndChangesNoOtherPledge) {
+  LogPosition acknowledged;
+  const Pledges found = unpack(pack({.doubt = {}, .longest_promise = 1h}, 1, acknowledged), 1, acknowledged);
+  EXPECT_TRUE(found == (Pledges{.doubt = {}, .longest_promise = 65'535ms}));
+}
+
+TEST_F(PledgesTest, TheRecordOfAPromiseShrinksOnlyWhenThePromiseHasRunOut) {
+  start();
+  Recovered recovered = log.image.recovered();
+  recovered.longest_promise = 5s;
+  Raft restarted = Raft::make(options.raft, recovered, now()).value();
+  const Pledges recorded{.doubt = {}, .longest_promise = 5s};
+  restarted.advance(now() + 4s);
+  EXPECT_TRUE(pledges_of(restarted, recorded, true).longest_promise == 5s);
+  restarted.advance(now() + 5s);
+  EXPECT_TRUE(pledges_of(restarted, recorded, true).longest_promise == 0s);
+}
+
+TEST_F(PledgesTest, ANodeThatNeverHadLeasesRecordsNoPromise) {
+  start();
+  EXPECT_FALSE(pledges_of(raft(), {}, true).longest_promise);
+}
+
 }  // namespace
 }  // namespace keel::test

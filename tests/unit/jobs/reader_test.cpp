@@ -134,5 +134,32 @@ TEST_F(ReaderTest, AReadThatTimesOutBeforeRaftIsAskedLeavesTheOthers) {
   EXPECT_TRUE(reads.has_new());
 }
 
+TEST_F(ReaderTest, DeadlinesOfAnsweredReadsDoNotPileUpAfterReadsWithoutOne) {
+  Reads reads;
+  CompletionQueue completions;
+  for (int second = 0; second < 400; ++second) {
+    const Instant deadline{std::chrono::seconds(second)};
+    reads.add_confirmed(Index(1), caller.take(), second >= 100 ? std::optional(deadline) : std::nullopt);
+    reads.applied(Index(1), completions);
+  }
+  EXPECT_TRUE(reads.next_deadline().value_or(Instant::max()) > Instant(300s));
+}
+
+TEST_F(ReaderTest, TheEndOfAStallEndsNoRead) {
+  start();
+  holds_writes = true;
+  append();
+  pass(5s);
+  log.space.free_bytes = 0;
+  Message dropped{GroupId(), NodeId(2), NodeId(1), Term(2), AppendRequest{{}, {}, {entry(3)}}};
+  ASSERT_FALSE(jobs().space.admits(dropped));
+  jobs().state.lose();
+  read(ReadLevel::local);
+  holds_writes = false;
+  settle();
+  EXPECT_FALSE(raft().is_stalled());
+  EXPECT_TRUE(caller.none());
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -96,5 +96,42 @@ TEST_F(RepairTest, AMajorityOfOneIsNotAloneWhileItsLogMayBeIncomplete) {
   EXPECT_FALSE(alone());
 }
 
+TEST_F(RepairTest, ANotedDoubtKeepsItsTerm) {
+  notes.pledges.doubt = {LogEnd::torn, Term(2)};
+  found.recovered.hard_state.term = Term(5);
+  ASSERT_TRUE(recall_pledges(found, notes, NodeId(1), {}));
+  EXPECT_TRUE(found.recovered.doubt == notes.pledges.doubt);
+}
+
+TEST_F(RepairTest, AMachineWithinTheLogShowsNoLossWhateverTheStoreCallsAcknowledged) {
+  found.recovered.acknowledged = {};
+  EXPECT_TRUE(doubt(LogEnd::torn, {}, 9) == LogEnd::torn);
+}
+
+TEST_F(RepairTest, MembersThatCannotBeDecodedDoNotShowThatTheNodeWasAlone) {
+  found.recovered.configurations = {entry(1, EntryKind::genesis, 1)};
+  EXPECT_TRUE(doubt(LogEnd::torn) == LogEnd::torn);
+}
+
+TEST_F(RepairTest, ALogIsCorrectedRatherThanGivenUp) {
+  log.instead = failure(ErrorCode::corrupt);
+  log.corrected = found.recovered;
+  log.rest = Recovered{};
+  const FoundLog opened = open_log(log).value();
+  EXPECT_TRUE(opened.corrected && !opened.damage);
+  EXPECT_EQ(opened.recovered.last.value(), 9u);
+}
+
+TEST_F(RepairTest, ALogIsNotGivenUpAfterAnErrorThatIsNoDamage) {
+  log.rest = Recovered{};
+  log.instead = failure(ErrorCode::wrong_version);
+  EXPECT_FALSE(open_log(log));
+  log.instead = failure(ErrorCode::corrupt);
+  log.corrected = failure(ErrorCode::io);
+  EXPECT_FALSE(open_log(log));
+  log.corrected = failure(ErrorCode::corrupt);
+  EXPECT_TRUE(open_log(log).value().damage);
+}
+
 }  // namespace
 }  // namespace keel::test

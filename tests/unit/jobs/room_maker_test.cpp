@@ -200,5 +200,14 @@ TEST_F(RoomMakerTest, OlderSnapshotsHoldThePlaceOfTheNext) {
   EXPECT_EQ(jobs().space.free_bytes_for_commands(), log.space.free_bytes);
 }
 
+TEST_F(RoomMakerTest, SetsSpaceAsideForGrowthBeyondThePlaceOfOlderSnapshots) {
+  begin({3, 4, 6});
+  apply(9);
+  log.space.disk_limits = true;
+  maker().prepare_save();
+  maker().set_space_aside();
+  EXPECT_LT(jobs().space.free_bytes_for_commands(), log.space.free_bytes);
+}
+
 }  // namespace
 }  // namespace keel::test

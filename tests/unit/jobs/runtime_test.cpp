@@ -45,5 +45,14 @@ TEST_F(RuntimeTest, AnIdleNodeNamesNoMomentThatHasPassed) {
   }
 }
 
+TEST_F(RuntimeTest, OnlyANonMemberWithoutALeaderSendsCallersToAnotherNode) {
+  start();
+  EXPECT_FALSE(node->not_leader_error().message.contains("use another node"));
+  VoteReply refusal;
+  refusal.removed_at = {Term(2), Index(9)};
+  hear(refusal);
+  EXPECT_TRUE(node->not_leader_error().message.contains("use another node"));
+}
+
 }  // namespace
 }  // namespace keel::test

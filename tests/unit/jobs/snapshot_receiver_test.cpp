@@ -312,5 +312,14 @@ TEST_F(SnapshotReceiverTest, ALaterReasonDoesNotReplaceTheFirst) {
   EXPECT_TRUE(receiver().transfer()->given_up->code == ErrorCode::not_found);
 }
 
+TEST_F(SnapshotReceiverTest, RejectsAnOfferWithMembersButWithoutAGenesis) {
+  begin();
+  SnapshotOffer offer = offer_at(20);
+  offer.genesis_bytes = 0;
+  offer.members = encode(genesis->configuration);
+  EXPECT_FALSE(takes(offer));
+  EXPECT_EQ(rejected(RejectReason::malformed), 1u);
+}
+
 }  // namespace
 }  // namespace keel::test

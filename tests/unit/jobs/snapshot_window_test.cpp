@@ -71,5 +71,65 @@ TEST_F(SnapshotWindowTest, TinyAnswersCannotSplitItWithoutBound) {
   EXPECT_EQ(requested(5s), piece / 2);
 }
 
+TEST_F(SnapshotWindowTest, ASenderIsNotSilentWhileNothingIsRequested) {
+  window = SnapshotWindow(piece, {.buffered_bytes = 1, .timeout = 1s});
+  requested(0s);
+  receive(0, piece, 1ms);
+  EXPECT_EQ(requested(1ms), 0u);
+  EXPECT_TRUE(window.silence(Instant(1min)) == 0s);
+}
+
+TEST_F(SnapshotWindowTest, GrowsWithAPromptAnswerKeepsItsSizeWithASlowOneAndShrinksWithAQueuedOne) {
+  const auto requested_after = [&](Duration queued) {
+    window = SnapshotWindow(64u << 20, {.buffered_bytes = 8u << 20, .timeout = 1s});
+    requested(0s);
+    receive(0, piece, 0s);
+    for (std::uint64_t number = 1; number < 8; ++number)
+      receive(number * piece, piece, queued);
+    return requested(queued);
+  };
+  EXPECT_EQ(requested_after(249ms), 16 * piece);
+  EXPECT_EQ(requested_after(250ms), 9 * piece);
+  EXPECT_EQ(requested_after(500ms), 9 * piece);
+  EXPECT_EQ(requested_after(501ms), 9 * piece - 7 * piece / 2);
+}
+
+TEST_F(SnapshotWindowTest, ALateAnswerToARequestThatWasGivenUpDoesNotRestoreTheWindow) {
+  requested(0s);
+  requested(1s);
+  receive(7 * piece, piece, 1001ms);
+  EXPECT_EQ(requested(1001ms), 0u);
+}
+
+TEST_F(SnapshotWindowTest, ProbesWithASmallWindowHoweverLargeItWas) {
+  requested(0s);
+  for (std::uint64_t number = 0; number < 8; ++number)
+    receive(number * piece, piece, 1ms);
+  EXPECT_EQ(requested(1ms), 16 * piece);
+  EXPECT_EQ(requested(2s), 4 * piece);
+}
+
+TEST_F(SnapshotWindowTest, DoesNotOutgrowTheBuffer) {
+  window = SnapshotWindow(64u << 20, {.buffered_bytes = 8 * piece, .timeout = 1s});
+  requested(0s);
+  for (std::uint64_t number = 0; number < 8; ++number) {
+    receive(number * piece, piece, 1ms);
+    (void)window.take_bytes(piece);
+  }
+  EXPECT_EQ(window.take_requests(Instant(1ms)).size(), 8u);
+}
+
+TEST_F(SnapshotWindowTest, AnAnswerThatIsFasterThanAllBeforeIsPromptAndSetsTheStandard) {
+  requested(0s);
+  receive(0, piece, 400ms);
+  const std::vector<SnapshotWindow::Request> later = window.take_requests(Instant(400ms));
+  receive(piece, 7 * piece, 400ms);  // measures nothing
+  receive(later.at(0).offset, later.at(0).bytes, 410ms);
+  const std::uint64_t grown = 9 * piece + later.at(0).bytes;
+  EXPECT_GE(SnapshotWindow(window).take_requests(Instant(410ms)).at(0).bytes, grown / 8);
+  receive(later.at(1).offset, later.at(1).bytes, 800ms);
+  EXPECT_EQ(requested(800ms), grown);
+}
+
 }  // namespace
 }  // namespace keel::test

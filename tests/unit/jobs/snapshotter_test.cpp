@@ -390,5 +390,14 @@ TEST_F(SnapshotterTest, ASaveInProgressAnswersItsCallerAlthoughTheMachineHasFail
   EXPECT_TRUE(caller.succeeded());
 }
 
+TEST_F(SnapshotterTest, ACallerWaitsWhileTheMachineIsBehindALogThatWasReplaced) {
+  begin();
+  ASSERT_TRUE(raft().install(snapshot(20).base));
+  jobs().restorer.install(snapshot(20));
+  jobs().applier.skip_to(Index(20));
+  EXPECT_FALSE(saves_for_caller());
+  EXPECT_TRUE(caller.none());
+}
+
 }  // namespace
 }  // namespace keel::test

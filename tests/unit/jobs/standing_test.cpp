@@ -180,5 +180,57 @@ TEST_F(StandingTest, ALongerPromiseIsMadeOnlyWhenItsRecordIsDurable) {
   EXPECT_TRUE(raft().promise_limit() == 2s);
 }
 
+TEST_F(StandingTest, AnEarlierWriteOfTheNotesDoesNotRaiseTheLimitOfPromisesAgain) {
+  notes.pledges = {.doubt = {LogEnd::torn, Term(1)}, .longest_promise = 2s};
+  begin();
+  raft().limit_promises(2s);
+  configure([](Configuration& next) { next.settings.lease = 2s; });
+  holds_writes = true;
+  run(standing());  // the doubt is over
+  configure([](Configuration& next) { next.settings.lease = 0s; });
+  run(standing());
+  log.writes.at(writes_done).done({});
+  EXPECT_TRUE(raft().promise_limit() == 0s);
+}
+
+TEST_F(StandingTest, ARestartDoesNotBeginAJoinAgain) {
+  options.start = Start::existing;
+  notes.joining = true;
+  notes.acknowledged = {Term(1), Index(1)};
+  begin({});
+  EXPECT_TRUE(jobs().notebook.notes().acknowledged == notes.acknowledged);
+}
+
+TEST_F(StandingTest, AnAutomaticStartListensLongerThanAnElectionTakes) {
+  options.start = Start::automatic;
+  begin({});
+  EXPECT_TRUE(raft().next_deadline() >= now() + 2500ms);
+}
+
+TEST_F(StandingTest, AStartAsNewDoesNotListenFirst) {
+  options.start = Start::new_cluster;
+  begin({});
+  EXPECT_TRUE(raft().next_deadline() < now() + 2s);
+}
+
+TEST_F(StandingTest, ANodeThatBeginsToWaitAndAsksToJoinIsNotTakenForReplaced) {
+  options.start = Start::automatic;
+  options.asks_to_join = true;
+  begin({});
+  refuse_as_leader(2);
+  refuse_as_leader(2);
+  EXPECT_TRUE(is_joining());
+  EXPECT_TRUE(node->runs());
+}
+
+TEST_F(StandingTest, ANodeThatWaitsWithoutAskingToJoinFailsWhenAMajorityRefusesIt) {
+  options.start = Start::existing;
+  begin({});
+  refuse(2);
+  EXPECT_TRUE(node->runs());
+  refuse(3);
+  EXPECT_FALSE(node->runs());
+}
+
 }  // namespace
 }  // namespace keel::test

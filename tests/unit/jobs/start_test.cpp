@@ -1,31 +1,22 @@
-#include "job_test.hpp"
+#include "whole_node_test.hpp"
 
 namespace keel::test {
 namespace {
 
-class StartTest : public JobTest {
+class StartTest : public WholeNodeTest {
  protected:
-  // Leaves a log, and no running jobs.
-  void prepare(const AtStart& at, bool has_notes = true) {
-    start(at);
-    if (has_notes) jobs().notebook.write();
-    node.reset();
-  }
-  Result<std::unique_ptr<Node>> open(bool has_store = true) {
-    return Node::start(
-        options, {.transport = transport, .log = log, .machine = machine, .snapshots = has_store ? &store : nullptr},
-        executor);
-  }
-  std::string missing() {
-    Recovered recovered = log.image.recovered();
-    recovered.notes = encode(notes);
-    return explain_missing(recovered, log.image.last_position());
+  // Whether the start fails with this code, and leaves the log closed.
+  bool is_refused(ErrorCode code) {
+    const int before = log.closes;
+    const auto opened = open();
+    return !opened && opened.error().code == code && log.closes == before + 1;
   }
 };
 
 TEST_F(StartTest, ALogWithEntriesButWithoutNotesIsRefused) {
   prepare({.last = 4}, false);
   EXPECT_TRUE(open().error().code == ErrorCode::corrupt);
+  EXPECT_TRUE(open().error().message.contains("WriteBatch::notes"));
 }
 
 TEST_F(StartTest, ALogWithAVoteButWithoutNotesIsRefused) {
@@ -37,46 +28,15 @@ TEST_F(StartTest, ALogWithAVoteButWithoutNotesIsRefused) {
 }
 
 TEST_F(StartTest, ALostStateNeedsAStoreForTheLeadersSnapshot) {
-  prepare({.last = 9, .base = 4});
-  EXPECT_TRUE(open(false).error().code == ErrorCode::compacted);
+  prepare({.last = 9, .base = 4, .has_store = false});
+  EXPECT_TRUE(open().error().code == ErrorCode::compacted);
+  parts.snapshots = &store;
   EXPECT_TRUE(open());
 }
 
 TEST_F(StartTest, ALostStateNeedsAnotherMember) {
   prepare({.last = 9, .base = 4, .members = 1});
   EXPECT_TRUE(open().error().code == ErrorCode::compacted);
-}
-
-TEST_F(StartTest, EveryCallAfterTheStopIsAnsweredOnce) {
-  prepare({.last = 4});
-  const std::unique_ptr<Node> stopped = open().value();
-  stopped->stop();
-  int answers = 0;
-  const auto count = [&](const auto& result) { answers += result.error().code == ErrorCode::stopping ? 1 : 100; };
-  stopped->submit({}, {}, count);
-  stopped->read({}, count);
-  stopped->transfer_leadership(nobody, count);
-  stopped->change_members({}, {}, count);
-  stopped->verify(1s, count);
-  stopped->take_snapshot(count);
-  stopped->read_snapshot(Index(1), 0, 1, count);
-  executor.run_ready();
-  EXPECT_EQ(answers, 7);
-}
-
-TEST_F(StartTest, ADirectoryThatCannotBeTrustedSaysWhy) {
-  prepare({.last = 4});
-  notes.incarnation = Incarnation(1);
-  notes.has_level_two = true;
-  EXPECT_EQ(missing(), "");
-  notes.acknowledged = {Term(2), Index(5)};
-  EXPECT_TRUE(missing().contains("is lost"));
-  notes.joining = true;
-  EXPECT_TRUE(missing().contains("joined"));
-  notes.differs_at = Index(3);
-  EXPECT_TRUE(missing().contains("differ"));
-  notes.outdated = true;
-  EXPECT_TRUE(missing().contains("older copy"));
 }
 
 TEST_F(StartTest, AMachineMayBeAheadOfTheLogOnlyByEntriesThatTheDiskHasLost) {
@@ -116,6 +76,96 @@ TEST_F(StartTest, AStartAsNewDoesNotEndAJoinThatHasBegun) {
   prepare({.last = 4});
   options.start = Start::new_cluster;
   EXPECT_TRUE(open().value()->status().is_joining);
+}
+
+TEST_F(StartTest, AnEmptyLogWithATermOrAVoteIsNotBootstrapped) {
+  const Genesis first = make_genesis("test", {{.id = NodeId(1)}});
+  for (const HardState& state : {HardState{Term(2), nobody}, HardState{Term(1), NodeId(2)}}) {
+    WriteBatch batch;
+    batch.hard_state = state;
+    log.image.apply(batch);
+    const auto opened = Node::bootstrap(first, options, parts, executor);
+    EXPECT_TRUE(!opened && opened.error().code == ErrorCode::exists);
+  }
+}
+
+TEST_F(StartTest, DamagedNotesAreRefusedAlsoWhenAPeerIsToBeForgotten) {
+  prepare({.last = 4});
+  Recovered recovered = log.image.recovered();
+  recovered.notes.pop_back();
+  log.instead = recovered;
+  options.forget = {NodeId(2)};
+  EXPECT_TRUE(is_refused(ErrorCode::corrupt));
+}
+
+TEST_F(StartTest, ALogWithoutAGenesisIsRefused) {
+  prepare({.last = 4});
+  Recovered recovered = log.image.recovered();
+  recovered.configurations.clear();
+  log.instead = recovered;
+  EXPECT_TRUE(is_refused(ErrorCode::corrupt));
+}
+
+TEST_F(StartTest, ADamagedLogThatNothingCanReplaceIsRefusedWithTheStoresReason) {
+  prepare({.last = 4});
+  Recovered rest;
+  rest.notes = log.image.recovered().notes;
+  log.rest = rest;
+  log.instead = failure(ErrorCode::corrupt);
+  ASSERT_TRUE(is_refused(ErrorCode::corrupt));
+  EXPECT_TRUE(open().error().message.contains(log.instead->error().message));
+}
+
+TEST_F(StartTest, ASnapshotStoreThatCannotBeOpenedEndsTheStart) {
+  prepare({.last = 4});
+  store.found = failure(ErrorCode::io);
+  EXPECT_TRUE(is_refused(ErrorCode::io));
+}
+
+TEST_F(StartTest, AMachineThatCannotGiveItsIndexOrVersionEndsTheStart) {
+  prepare({.last = 4});
+  machine.version = 0;
+  EXPECT_TRUE(is_refused(ErrorCode::invalid));
+  for (const char* function : {"applied", "machine_version"}) {
+    machine.throw_in(function);
+    EXPECT_TRUE(is_refused(ErrorCode::failed)) << function;
+  }
+}
+
+TEST_F(StartTest, AGateThatCannotStartEndsTheStart) {
+  prepare({.last = 4, .has_gate = true});
+  user_gate.start_result = failure(ErrorCode::io);
+  EXPECT_TRUE(is_refused(ErrorCode::io));
+}
+
+TEST_F(StartTest, OnlyANodeWithAGateExpectsItsPeersToHoldAppends) {
+  prepare({.last = 4});
+  EXPECT_FALSE(open().value()->raft().options().peers_hold_appends);
+  parts.gate = &user_gate;
+  EXPECT_TRUE(open().value()->raft().options().peers_hold_appends);
+}
+
+TEST_F(StartTest, AMachineMayHaveEntriesThatTheStoreDoesNotCallAcknowledged) {
+  prepare({.last = 4});
+  Recovered recovered = log.image.recovered();
+  recovered.acknowledged = {};
+  log.instead = recovered;
+  machine.applied_at_start = Index(4);
+  EXPECT_TRUE(open());
+}
+
+TEST_F(StartTest, TheNotesOfACompleteLogNameNoLostEntries) {
+  begin();
+  EXPECT_TRUE(decode_notes(log.image.recovered().notes).value().acknowledged == LogPosition{});
+}
+
+TEST_F(StartTest, ASoleMemberRestoresTheSnapshotThatItsLogContinuesAndGivesUpTheOthers) {
+  prepare({.last = 9, .base = 4, .members = 1});
+  store.found->snapshots = {snapshot(4), snapshot(20)};
+  whole = open().value();
+  work();
+  EXPECT_EQ(whole->snapshots().size(), 1u);
+  EXPECT_EQ(machine.restores.at(0).index.value(), 4u);
 }
 
 }  // namespace

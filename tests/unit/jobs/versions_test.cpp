@@ -91,5 +91,13 @@ TEST_F(VersionsTest, AnEntryIsSkippedOnceAndWhenAMajorityWaitsForIt) {
   EXPECT_EQ(versions().entry_to_skip().value(), 0u);
 }
 
+TEST_F(VersionsTest, DoesNotEndAWaitForData) {
+  begin();
+  commit(6);
+  jobs().applier.wait_for_data();
+  run(versions());
+  EXPECT_FALSE(jobs().applier.has_more());
+}
+
 }  // namespace
 }  // namespace keel::test
