@@ -46,6 +46,19 @@ std::vector<ShadowTable> shadow_tables(const std::vector<SchemaObject>& objects)
   return found;
 }
 
+std::vector<ShadowTable> shadow_tables(const std::string& name, const std::string& module, std::string_view sql) {
+  std::vector<SchemaObject> objects{{0, "table", name, name, 0, std::string(sql)}};
+  const auto add = [&](std::initializer_list<const char*> suffixes) {
+    for (const char* const suffix : suffixes)
+      objects.push_back({0, "table", name + suffix, name + suffix, 1, {}});
+  };
+  const auto is = [&module](const char* other) { return is_same_name(module.c_str(), other); };
+  if (is("fts5")) add({"_data", "_idx", "_config", "_docsize", "_content"});
+  if (is("fts3") || is("fts4")) add({"_segments", "_segdir", "_stat", "_docsize", "_content"});
+  if (is("rtree") || is("rtree_i32") || is("geopoly")) add({"_node", "_parent", "_rowid"});
+  return shadow_tables(objects);
+}
+
 TableColumns columns_of(Connection& db, const std::string& table) {
   TableColumns columns;
   std::vector<std::string> rowid_names{"_rowid_", "rowid", "oid"};

@@ -37,6 +37,9 @@ struct ShadowTable {
   bool can_differ = false;  // between correct replicas: it has a layout, not rows of the application
 };
 [[nodiscard]] std::vector<ShadowTable> shadow_tables(const std::vector<SchemaObject>& objects);
+// Those that a virtual table with this definition would have.
+[[nodiscard]] std::vector<ShadowTable> shadow_tables(const std::string& name, const std::string& module,
+                                                     std::string_view sql);
 
 // How to select all that a table stores.
 struct TableColumns {

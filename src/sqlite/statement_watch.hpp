@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -32,10 +33,15 @@ class StatementWatch {
   [[nodiscard]] bool may_have_open_blob() const { return may_have_open_blob_; }
 
  private:
-  void check_tables(std::string_view sql);
+  void note_definition(std::string_view sql);
+  void check_tables(std::string_view sql, std::span<const ShadowTable> tables);
 
   Connection& db_;
+  // Both have what `scan` has found, and then what the command has defined.
   std::vector<ShadowTable> shadow_tables_;
+  std::vector<std::string> definitions_;  // of triggers and views, which may name a table before it exists
+  std::size_t scanned_tables_ = 0;
+  std::size_t scanned_definitions_ = 0;
   bool schema_stores_like_ = false;
   bool command_stores_like_ = false;
   bool refuses_like_ = false;

@@ -231,6 +231,24 @@ TEST_F(SqliteRules, OnlyItsModuleChangesTheTablesOfAVirtualTable) {
   EXPECT_EQ(sql("ALTER TABLE box RENAME TO crate\nALTER TABLE f RENAME TO h\nDROP TABLE g"), "");
 }
 
+TEST_F(SqliteRules, ShadowTablesAreGuardedFromTheStatementThatNamesThem) {
+  ASSERT_EQ(sql("CREATE VIRTUAL TABLE old USING rtree(id, low, high)\n"
+                "CREATE TRIGGER early AFTER DELETE ON t BEGIN DELETE FROM late_node; END"),
+            "");
+  for (const char* const change :
+       {"CREATE VIRTUAL TABLE box USING rtree(id, low, high)\n!DELETE FROM box_node\n!SELECT * FROM box",
+        "CREATE VIRTUAL TABLE IF NOT EXISTS main.\"f\" USING FTS5(a)\nDELETE FROM f_content",
+        "CREATE VIRTUAL TABLE temp.g USING fts4(a)\nDROP TABLE g_segdir",
+        "CREATE VIRTUAL TABLE late USING rtree(id, low, high)",
+        "CREATE TRIGGER spy AFTER INSERT ON t BEGIN DELETE FROM f_data; END\nCREATE VIRTUAL TABLE f USING fts5(a)",
+        "DROP TRIGGER early\nALTER TABLE old RENAME TO fresh\nDELETE FROM fresh_node"})
+    EXPECT_THAT(sql(change), HasSubstr("change that table instead")) << change;
+  EXPECT_THAT(sql("CREATE VIRTUAL TABLE f USING fts5(a)\nSELECT * FROM f_data"), HasSubstr("SqliteStore::reader"));
+  EXPECT_EQ(sql("CREATE TABLE box_node(a)\nCREATE VIRTUAL TABLE f USING fts5(a, content = f_content)\n"
+                "CREATE TABLE f_content(a)\nINSERT INTO f(rowid, a) VALUES(1, 'fox')\nSELECT rowid FROM f('fox')"),
+            "1");
+}
+
 TEST_F(SqliteRules, ATableCannotBeRenamedToAReservedName) {
   options_.schema += "; CREATE TABLE keel_own(a); CREATE VIRTUAL TABLE f USING fts5(a)";
   life_ = open("other.db");
