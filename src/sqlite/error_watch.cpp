@@ -80,8 +80,8 @@ void ErrorWatch::note(int code) {
     case SQLITE_FULL: seen_.explains_rollback = seen_.explains_rollback || code != SQLITE_CONSTRAINT_COMMITHOOK; break;
     case SQLITE_INTERRUPT: is_local = !seen_.is_cut_off; break;
     case SQLITE_CORRUPT:
-      // FTS5 passes on the error of an inner query without its extended code.
-      is_local = !seen_.expects_damage && code != SQLITE_CORRUPT_VTAB &&
+      // FTS5 passes on the error of an inner query without its extended code. After that, each write fails with it.
+      is_local = !seen_.expects_damage && !seen_.is_read_only && code != SQLITE_CORRUPT_VTAB &&
                  (code != SQLITE_CORRUPT || (seen_.last_error & 0xff) != SQLITE_CORRUPT);
       seen_.is_read_only = seen_.is_read_only || code == SQLITE_CORRUPT;
       seen_.explains_rollback = seen_.explains_rollback || !is_local;

@@ -94,6 +94,11 @@ TEST_F(SqliteFailures, RankingAnInconsistentFullTextIndexFailsOnlyTheCommand) {
             "");
   use_level(2);
   EXPECT_EQ(sql("SELECT rank FROM words('fox') ORDER BY rank"), "database disk image is malformed");
+  for (const char* const other : {"SELECT nothing", "SELECT abs(-9223372036854775808)", "DELETE FROM keel_log"}) {
+    EXPECT_EQ(sql(fmt::format("!SELECT rank FROM words('fox') ORDER BY rank\n!{}\nINSERT INTO t(a) VALUES(1)", other)),
+              "database disk image is malformed")
+        << "SQLite refuses all writes now, also after " << other;
+  }
   EXPECT_EQ(sql("INSERT INTO t(a) VALUES(1) RETURNING id"), "1");
 }
 

@@ -231,6 +231,20 @@ TEST_F(SqliteRules, OnlyItsModuleChangesTheTablesOfAVirtualTable) {
   EXPECT_EQ(sql("ALTER TABLE box RENAME TO crate\nALTER TABLE f RENAME TO h\nDROP TABLE g"), "");
 }
 
+TEST_F(SqliteRules, DamageThatARefusedCommandReportsStopsNoNode) {
+  options_.prepare = [](sqlite3* db) -> Result<void> {
+    const auto report = [](sqlite3_context* call, int, sqlite3_value**) {
+      sqlite3_result_error_code(call, SQLITE_CORRUPT);
+    };
+    sqlite3_create_function(db, "find_damage", 0, SQLITE_UTF8, nullptr, report, nullptr, nullptr);
+    return {};
+  };
+  restart();
+  sql("CREATE VIRTUAL TABLE f USING fts5(a)");
+  EXPECT_THAT(sql("DELETE FROM f_data\nSELECT find_damage()"), HasSubstr("change that table instead"));
+  EXPECT_THAT(sql("SELECT find_damage()"), testing::StartsWith("stopped:"));
+}
+
 TEST_F(SqliteRules, ShadowTablesAreGuardedFromTheStatementThatNamesThem) {
   ASSERT_EQ(sql("CREATE VIRTUAL TABLE old USING rtree(id, low, high)\n"
                 "CREATE TRIGGER early AFTER DELETE ON t BEGIN DELETE FROM late_node; END"),
