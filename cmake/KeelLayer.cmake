@@ -73,8 +73,7 @@ endfunction()
 function(keel_own_details)
   target_include_directories(keel_wire PUBLIC $<BUILD_INTERFACE:${KEEL_XXHASH_INCLUDE}>)  # for src/wire/checksum.hpp
   if(KEEL_WITH_ASIO)
-    keel_embed(keel_replica replica/admin/page.hpp keel "${PROJECT_SOURCE_DIR}/src/replica/admin/page"
-               admin_page=admin.html)
+    keel_embed(keel_replica host/page.hpp keel "${PROJECT_SOURCE_DIR}/src/host/page" admin_page=admin.html)
   endif()
   if(NOT KEEL_WITH_SIM)
     return()

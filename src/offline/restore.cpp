@@ -1,9 +1,9 @@
-#include "keel/replica/restore.hpp"
+#include "offline/restore.hpp"
 
+#include "group/genesis.hpp"
 #include "keel/node/restore.hpp"
 #include "keel/raft/random.hpp"
-#include "replica/core.hpp"
-#include "replica/new_directory.hpp"
+#include "offline/new_directory.hpp"
 
 namespace keel {
 namespace {
@@ -18,11 +18,11 @@ std::uint64_t founding_of(const LogBase& base, std::uint64_t checksum) {
 
 }  // namespace
 
-Result<void> restore_replica(const ReplicaOptions& options, const SnapshotFile& from,
-                             std::function<void(std::uint64_t)> progress, const FencingOptions& fencing) {
+Result<void> restore_directory(Platform& platform, const ReplicaOptions& options, const BackupInfo& backup,
+                               std::unique_ptr<SnapshotSource> state, const FencingOptions& fencing) {
   const auto genesis = genesis_of(options);
   if (!genesis) return std::unexpected(genesis.error());
-  LogBase base = from.info().base;
+  LogBase base = backup.snapshot.base;
   const auto position = fenced_position(base.position, fencing);
   if (!position) return std::unexpected(position.error());
   // The members are new, and the first leader records their directories.
@@ -33,12 +33,12 @@ Result<void> restore_replica(const ReplicaOptions& options, const SnapshotFile& 
   base.position = *position;
   base.genesis = std::make_shared<const Genesis>(*genesis);
   base.configuration = std::make_shared<const Configuration>(std::move(members));
-  return make_directory(options, *genesis, from.from().cluster, [&](NewDirectory& made) {
+  return make_directory(platform, options, *genesis, backup.from.cluster, [&](NewDirectory& made) {
     auto written = made.write_log(
-        first_write_of_restored(base, founding_of(base, from.info().checksum), drawn_number()),
+        first_write_of_restored(base, founding_of(base, backup.snapshot.checksum), made.random_number()),
         [] { return std::vector<Entry>(); }, 0);
     if (!written) return written;
-    return made.save_snapshot(base, from.source(std::move(progress)), from.info().checksum);
+    return made.save_snapshot(base, std::move(state), backup.snapshot.checksum);
   });
 }
 

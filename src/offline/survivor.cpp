@@ -4,13 +4,13 @@
 
 #include <fmt/format.h>
 
+#include "group/first_start.hpp"
 #include "keel/node/restore.hpp"
 #include "keel/raft/configurations.hpp"
 #include "keel/raft/log.hpp"
 #include "keel/wire/frame.hpp"
 #include "node/identity/founding_number.hpp"
 #include "node/repair/repair.hpp"
-#include "replica/first_start.hpp"
 #include "storage/log_base.hpp"
 #include "storage/wal/wal_recovery.hpp"
 
@@ -58,7 +58,7 @@ class SurvivorData::Source final : public SnapshotSource {
   std::uint64_t offset_ = 0;
 };
 
-Result<void> SurvivorData::open(const Survivor::Progress& progress) {
+Result<void> SurvivorData::open(const Progress& progress) {
   const auto identity = read_data_directory(disk_);
   if (!identity) return std::unexpected(identity.error());
   info_.cluster = identity->cluster_name;
@@ -239,8 +239,7 @@ Result<std::uint32_t> SurvivorData::level_at_founding() {
   return level_of_founding(wire::envelope_of(entry->front().payload).origin_tag);
 }
 
-Result<void> SurvivorData::copy_to(NewDirectory& made, const Genesis& genesis, const Survivor::Progress& progress,
-                                   Term term) {
+Result<void> SurvivorData::copy_to(NewDirectory& made, const Genesis& genesis, const Progress& progress, Term term) {
   progress_ = progress;
   done_ = 0;
   LogBase base = info_.snapshot ? info_.snapshot->base : LogBase();
@@ -252,9 +251,9 @@ Result<void> SurvivorData::copy_to(NewDirectory& made, const Genesis& genesis, c
   const auto level = level_at_founding();
   if (!level) return std::unexpected(level.error());
   const std::uint64_t founding =
-      std::max<std::uint64_t>(make_founding(drawn_number(), static_cast<std::uint8_t>(*level)), 1);
+      std::max<std::uint64_t>(make_founding(made.random_number(), static_cast<std::uint8_t>(*level)), 1);
   WriteBatch first =
-      first_write_of_restored(base, founding, drawn_number(), std::max(*level, info_.members->format_level));
+      first_write_of_restored(base, founding, made.random_number(), std::max(*level, info_.members->format_level));
   first.hard_state = HardState{std::max(term, info_.term), nobody};
   Index next = base.position.index.next();
   const auto entries = [&]() -> Result<std::vector<Entry>> {

@@ -6,10 +6,10 @@
 #include <string_view>
 #include <vector>
 
-#include "keel/replica/recover.hpp"
+#include "keel/replica/survivor_info.hpp"
 #include "keel/storage/file_snapshot_store.hpp"
 #include "keel/storage/read_only_disk.hpp"
-#include "replica/new_directory.hpp"
+#include "offline/new_directory.hpp"
 #include "storage/wal/wal_salvage.hpp"
 
 namespace keel {
@@ -21,17 +21,18 @@ inline constexpr std::string_view other_store_advice =
 // Reads the data of a stopped replica from any disk, and writes it as that of a new cluster.
 class SurvivorData {
  public:
+  using Progress = std::function<void(std::uint64_t done, std::uint64_t total)>;
   using MakeLog = decltype(ReplicaOptions::make_log);
 
   SurvivorData(Disk& disk, Executor& executor, RunUntil run, MakeLog make_log = {})
       : disk_(disk), executor_(executor), run_(std::move(run)), make_log_(std::move(make_log)) {}
 
   // Errors are those of Survivor::open. Call it once, before the rest.
-  Result<void> open(const Survivor::Progress& progress);
+  Result<void> open(const Progress& progress);
   [[nodiscard]] const SurvivorInfo& info() const { return info_; }
 
   // `genesis` has the only member. It begins in `term`, or in the survivor's if that is higher.
-  Result<void> copy_to(NewDirectory& made, const Genesis& genesis, const Survivor::Progress& progress, Term term = {});
+  Result<void> copy_to(NewDirectory& made, const Genesis& genesis, const Progress& progress, Term term = {});
 
  private:
   class Source;
@@ -60,9 +61,13 @@ class SurvivorData {
   std::shared_ptr<const Configuration> salvaged_members_;  // the newest among those entries
   std::vector<SnapshotInfo> all_;                          // complete ones, oldest first
   SurvivorInfo info_;
-  Survivor::Progress progress_;
+  Progress progress_;
   std::uint64_t done_ = 0;
   std::uint64_t total_ = 0;
 };
+
+// As recover_replica, on any platform.
+Result<void> recover_directory(Platform& platform, const ReplicaOptions& options, SurvivorData& data,
+                               const SurvivorData::Progress& progress, const RecoveryOptions& recovery);
 
 }  // namespace keel

@@ -23,15 +23,16 @@ std::unexpected<Error> backup_abandoned() {
 // The node, as a backup's thread sees it.
 class BackupThreads::Source final : public BackupSource {
  public:
-  Source(Executor& executor, const NodeCalls& node, const BackupOptions& options, std::stop_token stop)
-      : executor_(executor), node_(node), options_(options), stop_(std::move(stop)) {}
+  Source(Executor& executor, GroupCore& group, const BackupOptions& options, std::stop_token stop)
+      : executor_(executor), group_(group), options_(options), stop_(std::move(stop)) {}
 
   Result<BackupInfo> begin() override {
-    return ask<BackupInfo>([&node = node_, options = options_](auto done) { node.save(options, std::move(done)); });
+    return ask<BackupInfo>(
+        [&group = group_, options = options_](auto done) { group.save_for_backup(options, std::move(done)); });
   }
   Result<std::vector<std::byte>> read(Index index, std::uint64_t offset) override {
     return ask<std::vector<std::byte>>(
-        [&node = node_, index, offset](auto done) { node.read(index, offset, std::move(done)); });
+        [&group = group_, index, offset](auto done) { group.read_backup(index, offset, std::move(done)); });
   }
 
  private:
@@ -47,7 +48,7 @@ class BackupThreads::Source final : public BackupSource {
   }
 
   Executor& executor_;
-  const NodeCalls& node_;
+  GroupCore& group_;
   const BackupOptions options_;
   const std::stop_token stop_;
 };
@@ -57,7 +58,7 @@ struct BackupThreads::Job {
   std::jthread thread;
 };
 
-BackupThreads::BackupThreads(Executor& executor, NodeCalls node) : executor_(executor), node_(std::move(node)) {}
+BackupThreads::BackupThreads(Executor& executor, GroupCore& group) : executor_(executor), group_(group) {}
 BackupThreads::~BackupThreads() = default;
 
 void BackupThreads::start(std::filesystem::path path, const BackupOptions& options, Completion<BackupInfo> done) {
@@ -72,7 +73,7 @@ void BackupThreads::start(std::filesystem::path path, const BackupOptions& optio
     job->thread = start_thread<std::jthread>([this, job, path = std::move(path), options](std::stop_token stop) {
       Result<BackupInfo> result;
       try {
-        Source source(executor_, node_, options, std::move(stop));
+        Source source(executor_, group_, options, std::move(stop));
         result = write_backup(source, path);
       } catch (const std::exception& thrown) {
         result = fail(ErrorCode::failed, fmt::format("cannot write {}: {}", path.string(), thrown.what()));

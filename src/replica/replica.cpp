@@ -16,7 +16,6 @@ Result<Replica> Replica::open_on(boost::asio::io_context* loop, ReplicaOptions o
   try {
     auto core = std::make_shared<Core>(loop);
     if (auto opened = core->open(std::move(options), machine); !opened) return std::unexpected(opened.error());
-    if (loop == nullptr) core->start_thread();
     return Replica(std::move(core));
   } catch (const std::exception& thrown) {  // for example, no file descriptor or no thread is available
     return fail(ErrorCode::io, std::string("cannot start a replica: ") + thrown.what());
@@ -38,13 +37,13 @@ Replica::~Replica() {
 }
 
 void Replica::begin_submit(Core& core, std::string command, CallOptions options, Completion<Applied> done) {
-  core.submit(std::move(command), options.timeout, std::move(done));
+  core.calls().submit(std::move(command), options.timeout, std::move(done));
 }
 
-void Replica::begin_wait(Core& core, Completion<void> done) { core.wait_for_room(std::move(done)); }
+void Replica::begin_wait(Core& core, Completion<void> done) { core.calls().wait_for_room(std::move(done)); }
 
 void Replica::begin_read(Core& core, const ReadOptions& options, Completion<ReadPoint> done) {
-  core.read(options, std::move(done));
+  core.calls().read(options, std::move(done));
 }
 
 void Replica::begin_backup(Core& core, std::filesystem::path path, BackupOptions options, Completion<BackupInfo> done) {
@@ -52,13 +51,15 @@ void Replica::begin_backup(Core& core, std::filesystem::path path, BackupOptions
 }
 
 void Replica::begin_submit(OpenSession& session, std::string command, CallOptions options, Completion<Applied> done) {
-  session.core->submit(session.client, std::move(command), options.timeout, std::move(done));
+  session.core->calls().submit(session.client, std::move(command), options.timeout, std::move(done));
 }
 
 void Replica::begin_session(Core& core, CallOptions options, Completion<Session> done) {
-  core.open_session(options.timeout, [done = std::move(done)](Result<std::shared_ptr<OpenSession>> opened) mutable {
-    done(opened ? Result<Session>(Session(std::move(*opened))) : std::unexpected(std::move(opened).error()));
-  });
+  core.calls().open_session(
+      options.timeout, [&core, done = std::move(done)](Result<std::shared_ptr<CallQueue::Session>> opened) mutable {
+        if (!opened) return done(std::unexpected(std::move(opened).error()));
+        done(Session(std::make_shared<OpenSession>(core.shared_from_this(), std::move(*opened))));
+      });
 }
 
 boost::asio::io_context::executor_type Replica::loop_of(const Core& core) { return core.loop().get_executor(); }
@@ -66,30 +67,33 @@ boost::asio::io_context::executor_type Replica::loop_of(const OpenSession& sessi
 
 std::future<Result<Index>> Replica::change_members(std::vector<MemberChange> changes, ChangeOptions options) {
   auto [done, future] = make_future<Index>();
-  core_->change_members(std::move(changes), options, std::move(done));
+  core_->calls().change_members(std::move(changes), options, std::move(done));
   return std::move(future);
 }
 
 std::future<Result<StateCheck>> Replica::verify(CallOptions options) {
   auto [done, future] = make_future<StateCheck>();
-  core_->verify(options.timeout, std::move(done));
+  core_->calls().verify(options.timeout, std::move(done));
   return std::move(future);
 }
 
 std::future<Result<NodeStatus>> Replica::status() const {
   auto [done, future] = make_future<NodeStatus>();
-  core_->status(std::move(done));
+  core_->calls().status(std::move(done));
   return std::move(future);
 }
 
 void Replica::close() { core_->close_and_wait(); }
 void Replica::close(Completion<void> done) { core_->close(std::move(done)); }
 void Replica::post(Task task) { core_->post(std::move(task)); }
-Node& Replica::node() const { return core_->node(); }
+Node& Replica::node() const { return core_->host().group().node(); }
 TcpTransport& Replica::transport() const { return core_->transport(); }
-void Replica::update_observer() { core_->update_observer(); }
-void Replica::set_log_levels(LogLevels levels) { core_->set_log_levels(levels); }
-std::string Replica::admin_address() const { return core_->admin_address(); }
-std::string Replica::client_address() const { return core_->client_address(); }
+void Replica::update_observer() { core_->host().update_observers(); }
+void Replica::set_log_levels(LogLevels levels) {
+  core_->host().log().set_levels(levels);
+  update_observer();
+}
+std::string Replica::admin_address() const { return core_->host().admin_address(); }
+std::string Replica::client_address() const { return core_->host().client_address(); }
 
 }  // namespace keel

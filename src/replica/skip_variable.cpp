@@ -20,12 +20,15 @@ void announce_entry(Index index) {
 
 }  // namespace
 
-Result<void> read_skip_variable(NodeOptions& options) {
+Result<void> read_skip_variable(ReplicaOptions& options) {
   const char* const set = std::getenv("KEEL_SKIP_ENTRY");
   const std::string_view text = set == nullptr ? "" : set;
   if (text.empty()) return {};
   if (text == "find") {
-    options.before_command = announce_entry;
+    options.tune = [own = std::move(options.tune)](ReplicaSettings& settings) {
+      settings.node.before_command = announce_entry;
+      if (own) own(settings);
+    };
     return {};
   }
   std::uint64_t index = 0;

@@ -4,11 +4,11 @@
 #include <string>
 #include <string_view>
 
+#include "admin/backup_offer.hpp"
+#include "admin/command_body.hpp"
+#include "admin/request.hpp"
+#include "group/invitation.hpp"
 #include "replay/accepted.hpp"
-#include "replica/admin/backup_offer.hpp"
-#include "replica/admin/command_body.hpp"
-#include "replica/admin/request.hpp"
-#include "replica/invitation.hpp"
 
 namespace {
 

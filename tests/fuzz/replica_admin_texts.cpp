@@ -3,10 +3,10 @@
 #include <string>
 #include <string_view>
 
+#include "admin/member_changes.hpp"
+#include "admin/settings_text.hpp"
 #include "keel/base/assert.hpp"
 #include "replay/accepted.hpp"
-#include "replica/admin/member_changes.hpp"
-#include "replica/admin/settings_text.hpp"
 
 namespace {
 

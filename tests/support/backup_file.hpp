@@ -7,13 +7,13 @@
 #include <string>
 #include <utility>
 
-#include "keel/asio/executor.hpp"
+#include "group/first_start.hpp"
 #include "keel/conformance/log_store.hpp"
 #include "keel/replica/backup.hpp"
 #include "keel/replica/restore.hpp"
 #include "keel/storage/database_store.hpp"
 #include "keel/storage/file_snapshot_store.hpp"
-#include "replica/first_start.hpp"
+#include "replica/system_platform.hpp"
 #include "snapshot_bytes.hpp"
 #include "temporary_directory.hpp"
 #include "wire/checksum.hpp"
@@ -41,15 +41,14 @@ class SavedSnapshot final : public BackupSource {
 
 // The snapshot that the first start finds in a restored directory. Throws after an error.
 inline SnapshotBytes read_restored_snapshot(const std::filesystem::path& directory) {
-  boost::asio::io_context loop(1);
-  AsioExecutor executor(loop);
-  const auto disk = PosixDisk::open(directory, executor).value();
+  SystemPlatform platform;
+  const auto disk = platform.open_directory(directory).value();
   const DirectoryIdentity owner = read_data_directory(*disk).value();
-  FileSnapshotStore snapshots(*disk, executor, {owner.cluster, owner.group, owner.node});
+  FileSnapshotStore snapshots(*disk, platform.executor(), {owner.cluster, owner.group, owner.node});
   const SnapshotInfo found = snapshots.open().value().snapshots.at(0);
   SnapshotBytes all;
   while (all.size() < found.bytes) {
-    const SnapshotBytes piece = wait_for<SnapshotBytes>(run_on(loop), [&](auto done) {
+    const SnapshotBytes piece = wait_for<SnapshotBytes>(platform.runner(), [&](auto done) {
                                   snapshots.read(found.base.position.index, all.size(), 1u << 20, std::move(done));
                                 }).value();
     all.insert(all.end(), piece.begin(), piece.end());
@@ -74,7 +73,8 @@ inline Result<SnapshotBytes> restore_from_backup(ByteView snapshot, Index index,
   // A StoreLife opens its store as the old owner.
   options.make_log = [&](Executor& executor, const LogIdentity&) { return store.log()(executor, written->from); };
   auto restored = restore_replica(options, *file, {}, {.keep_position = true});
-  if (restored) restored = move_unstarted_log(options);
+  SystemPlatform platform;
+  if (restored) restored = move_unstarted_log(platform, options);
   if (!restored) return std::unexpected(restored.error());
   return read_restored_snapshot(options.directory);
 }

@@ -67,6 +67,8 @@ class TcpTransport final : public Transport {
   [[nodiscard]] TcpStats stats() const;
 
  private:
+  friend TcpHub& hub_of(TcpTransport& transport) { return *transport.hub_; }
+
   std::unique_ptr<net::Network> network_;
   std::shared_ptr<TcpHub> hub_;
 };

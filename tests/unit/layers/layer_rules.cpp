@@ -31,10 +31,16 @@ const std::map<std::string, LayerNames> built_on = {
     {"lmdb", {"storage"}},
     {"conformance", {"storage"}},
     {"asio", {"node", "storage", "transport", "net/system"}},
-    {"client", {"asio", "machine"}},
-    {"replica", {"client", "events"}},
-    {"offline", {"replica"}},
-    {"sim", {"node", "storage", "transport", "events"}},
+    {"client", {"node", "net", "machine"}},
+    {"replica/types", {"node", "storage", "transport"}},
+    {"admin", {"replica/types"}},
+    {"group", {"admin", "machine", "events"}},
+    {"host", {"group", "client"}},
+    {"offline", {"group"}},
+    {"client/thread", {"client", "asio"}},
+    {"replica", {"host", "offline", "client/thread"}},
+    {"sim", {"node", "storage", "transport", "machine", "events"}},
+    {"sim/operator", {"sim", "host", "offline"}},
     {"apps", {"keelkv/server", "sqlite", "rocksdb", "lmdb"}},
     {"common", {"base"}},
     {"keelkv", {}},
@@ -73,8 +79,12 @@ std::vector<Include> includes_of(const fs::path& file) {
 
 // The layer a file lies in, by its path; empty if in none.
 std::string layer_of(const File& file) {
+  // These public headers need no event loop, so that the layers below keel::Replica can use them.
+  static const std::regex types(R"(include/keel/replica/(?!re(store|cover)\.).+)");
+  if (std::regex_match(file, types)) return "replica/types";
+  if (file == "include/keel/client.hpp" || file == "src/client/client.cpp") return "client/thread";
   static const std::regex in_layer(
-      R"(^(?:include/keel|src)/(net/system|[^/]+)/.+|^include/keel/(\w+)\.hpp|^apps/(keelkv/[^/]+|common)/.+|^apps/(keelkv)/.+hpp|^(apps)/.+)");
+      R"(^(?:include/keel|src)/(net/system|sim/operator|[^/]+)/.+|^include/keel/(\w+)\.hpp|^apps/(keelkv/[^/]+|common)/.+|^apps/(keelkv)/.+hpp|^(apps)/.+)");
   std::smatch match;
   if (!std::regex_match(file, match, in_layer)) return {};
   return match.str(1) + match.str(2) + match.str(3) + match.str(4) + match.str(5);
@@ -92,17 +102,10 @@ bool is_asio(const Include& include) {
 // Asio is the event loop, and the public headers take its completion tokens. These files create or run a loop.
 bool may_include_asio(const File& file) {
   static const std::regex with_loop(
-      R"((include/keel|src)/asio/.+|include/keel/(client|replica)\.hpp|src/client/client\.cpp|src/offline/recover\.cpp|)"
-      R"(src/replica/(core|new_directory|replay)\.[ch]pp|apps/keel-bench/.+|apps/keelctl/stopped_node\.hpp|)"
+      R"((include/keel|src)/asio/.+|include/keel/(client|replica)\.hpp|src/client/client\.cpp|)"
+      R"(src/replica/(core|system_platform)\.[ch]pp|apps/keel-bench/.+|apps/keelctl/stopped_node\.hpp|)"
       R"(apps/keelkv/server/kv_process\.hpp)");
   return std::regex_match(file, with_loop);
-}
-
-// Protocols in layers that have an event loop. The simulator must be able to run them on its own network.
-bool is_protocol(const File& file) {
-  static const std::regex protocol(
-      R"(src/client/(?!client\.).+|src/replica/(admin/(?!ask_admin\.).+|(client_port|joiner)\..+))");
-  return std::regex_match(file, protocol);
 }
 
 // Something that only a few files may contain, outside comments.
@@ -173,8 +176,6 @@ class Walk {
       for (const std::string& reached : reach(*included)) {
         if (!may_reach(layer, reached)) {
           broken_.push_back(place + layer + " may not use " + reached + ", reached through " + include.name);
-        } else if ((reached == "asio" || reached == "net/system") && is_protocol(file)) {
-          broken_.push_back(place + "a protocol may not use " + reached + ", reached through " + include.name);
         }
       }
     }

@@ -128,10 +128,22 @@ TEST_F(Layers, ProtocolsSeeOnlyTheInterfacesOfNet) {
   file("src/client/client.cpp", text);
   file("src/client/router.cpp", text);
   file("src/transport/tcp/hub.cpp", text);
-  EXPECT_THAT(broken_layer_rules(root_), ElementsAre(HasSubstr("router.cpp:2: a protocol may not use net/system"),
-                                                     HasSubstr("router.cpp:3: a protocol may not use asio"),
+  EXPECT_THAT(broken_layer_rules(root_), ElementsAre(HasSubstr("router.cpp:2: client may not use net/system"),
+                                                     HasSubstr("router.cpp:3: client may not use asio"),
                                                      HasSubstr("hub.cpp:2: transport may not use net/system"),
                                                      HasSubstr("hub.cpp:3: transport may not use asio")));
+}
+
+TEST_F(Layers, HostAndGroupNeedNoEventLoop) {
+  file("include/keel/replica/options.hpp", "");
+  file("include/keel/replica.hpp", "");
+  file("src/host/ports.hpp", "#include \"keel/replica/options.hpp\"\n");
+  file("src/group/start.cpp", "#include \"host/ports.hpp\"\n");
+  file("src/host/ports.cpp", "#include \"keel/replica.hpp\"\n");
+  file("src/sim/operator/server.cpp", "#include \"host/ports.hpp\"\n#include \"keel/asio/run.hpp\"\n");
+  EXPECT_THAT(broken_layer_rules(root_), ElementsAre(HasSubstr("start.cpp:1: group may not use host"),
+                                                     HasSubstr("ports.cpp:1: host may not use replica"),
+                                                     HasSubstr("server.cpp:2: sim/operator may not use asio")));
 }
 
 TEST_F(Layers, TheLibraryStartsThreadsInOneWay) {

@@ -8,9 +8,9 @@
 #include <gtest/gtest.h>
 
 #include "forwarded_hooks.hpp"
+#include "group/resumed_machine.hpp"
 #include "keel/port/session_machine.hpp"
 #include "keel/port/speculative_machine.hpp"
-#include "replica/resumed_machine.hpp"
 
 namespace keel::test {
 namespace {

@@ -7,10 +7,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "admin/http_server.hpp"
+#include "host/event_record.hpp"
 #include "keel/replica.hpp"
 #include "keel/replica/admin_client.hpp"
-#include "replica/admin/event_record.hpp"
-#include "replica/admin/http_server.hpp"
 #include "reserved_port.hpp"
 #include "small_files.hpp"
 #include "temporary_directory.hpp"

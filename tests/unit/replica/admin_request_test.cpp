@@ -4,9 +4,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "admin/command_body.hpp"
+#include "admin/request.hpp"
 #include "keel/base/secret.hpp"
-#include "replica/admin/command_body.hpp"
-#include "replica/admin/request.hpp"
 #include "temporary_directory.hpp"
 
 namespace keel {

@@ -1,8 +1,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "replica/admin/member_changes.hpp"
-#include "replica/admin/settings_text.hpp"
+#include "admin/member_changes.hpp"
+#include "admin/settings_text.hpp"
 
 namespace keel::test {
 namespace {

@@ -1,4 +1,4 @@
-#include "replica/cluster_watch.hpp"
+#include "group/cluster_watch.hpp"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

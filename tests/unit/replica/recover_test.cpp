@@ -104,7 +104,7 @@ Result<void> recover(SimMedia& from, SimMedia& to) {
   SurvivorData survivor(old.disk, old.executor, old.until);
   if (auto opened = survivor.open({}); !opened) return opened;
   Run fresh(to);
-  NewDirectory made(fresh.disk, fresh.executor, fresh.until, new_owner);
+  NewDirectory made(fresh.disk, fresh.executor, fresh.until, new_owner, 1);
   if (auto locked = made.lock_empty(); !locked) return locked;
   if (auto copied = survivor.copy_to(made, new_genesis, {}); !copied) return copied;
   return made.finish();

@@ -4,10 +4,10 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "admin/admin_call.hpp"
+#include "admin/http_server.hpp"
 #include "client/connector.hpp"
 #include "net/memory_network.hpp"
-#include "replica/admin/admin_call.hpp"
-#include "replica/admin/http_server.hpp"
 #include "test_executor.hpp"
 
 namespace keel {

@@ -1,0 +1,14 @@
+#pragma once
+
+#include <string>
+
+#include "keel/replica/admin_client.hpp"
+
+namespace keel {
+
+// Whether an admin port refused a request with this code.
+[[nodiscard]] bool is_refused_with(const AdminReply& reply, ErrorCode code);
+// Why an admin port refused a request, in words for a person.
+[[nodiscard]] std::string refusal_in(const AdminReply& reply);
+
+}  // namespace keel

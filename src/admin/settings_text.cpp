@@ -1,0 +1,97 @@
+#include "admin/settings_text.hpp"
+
+#include <type_traits>
+
+#include <fmt/format.h>
+
+#include "base/units.hpp"
+#include "base/words.hpp"
+
+namespace keel {
+namespace {
+
+// Of nanoseconds or bytes. Sums of a few such values do not overflow.
+constexpr std::int64_t largest_setting = 1'000'000'000'000'000'000;
+
+bool parse(std::string_view text, std::optional<bool>& value) {
+  if (text == "yes" || text == "no") value = text == "yes";
+  return text == "yes" || text == "no";
+}
+bool parse(std::string_view text, std::optional<std::uint64_t>& value) {
+  value = units::parse_size(text);
+  return value && *value <= largest_setting;
+}
+bool parse(std::string_view text, std::optional<Duration>& value) {
+  value = units::parse_duration(text);
+  return value && value->count() <= largest_setting;
+}
+
+std::string text_of(bool value) { return value ? "yes" : "no"; }
+std::string text_of(std::uint64_t value) { return units::size_text(value, {"mb", "kb"}); }
+std::string text_of(Duration value) { return units::duration_text(value, {"s", "ms", "us"}); }
+
+template <class Value>
+constexpr std::string_view example = "64mb";
+template <>
+constexpr std::string_view example<bool> = "yes or no";
+template <>
+constexpr std::string_view example<Duration> = "500ms or 2s";
+
+Result<void> change_one(ClusterChange& change, std::string_view text) {
+  const std::string_view name = take_until(text, '=');
+  if (name == "format_level") {
+    const auto level = text.find_first_not_of("0123456789") == text.npos ? units::parse_size(text) : std::nullopt;
+    if (!level || *level > 0xffff) return fail(ErrorCode::invalid, "format_level must be a whole number");
+    change.format_level = static_cast<std::uint32_t>(*level);
+    return {};
+  }
+  std::string names = "format_level";
+  std::optional<Result<void>> done;
+  const RaftOptions any{.seed = 0};
+  for_each_setting(*change.settings, any, [&](std::string_view known, auto& field, const auto&) {
+    names += fmt::format(", {}", known);
+    if (known != name) return;
+    using Value = std::remove_reference_t<decltype(*field)>;
+    if (text == "default") {
+      field.reset();
+      done.emplace();
+    } else if (parse(text, field)) {
+      done.emplace();
+    } else {
+      done = fail(ErrorCode::invalid,
+                  fmt::format("'{}' is not a value for {}: expected {}, or default", text, name, example<Value>));
+    }
+  });
+  if (done) return *done;
+  return fail(ErrorCode::invalid, fmt::format("unknown setting '{}': expected one of {}", name, names));
+}
+
+}  // namespace
+
+Result<ClusterChange> change_settings(const ClusterSettings& current, std::string_view text) {
+  ClusterChange next{.settings = current};
+  do {
+    if (auto good = change_one(next, take_until(text, ',')); !good) return std::unexpected(good.error());
+  } while (!text.empty());
+  return next;
+}
+
+std::map<std::string, std::string> texts_of(const ClusterSettings& settings) {
+  std::map<std::string, std::string> texts;
+  const RaftOptions any{.seed = 0};
+  for_each_setting(settings, any, [&](std::string_view name, const auto& field, const auto&) {
+    if (field) texts.emplace(name, text_of(*field));
+  });
+  return texts;
+}
+
+std::map<std::string, std::string> texts_of(const RaftOptions& options) {
+  std::map<std::string, std::string> texts;
+  const ClusterSettings names;
+  for_each_setting(names, options, [&]<class Value>(std::string_view name, const std::optional<Value>&, Value option) {
+    texts.emplace(name, text_of(option));
+  });
+  return texts;
+}
+
+}  // namespace keel

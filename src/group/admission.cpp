@@ -1,0 +1,45 @@
+#include "group/admission.hpp"
+
+#include <utility>
+
+#include <fmt/format.h>
+
+namespace keel {
+
+// A command that is alone may be larger than the limit: the node says what it thinks of it.
+Result<void> Admission::enter(std::size_t bytes) {
+  const std::size_t calls = calls_.fetch_add(1) + 1;
+  const std::size_t held = bytes_.fetch_add(bytes) + bytes;
+  if (calls <= max_calls && (held <= max_bytes || held == bytes)) return {};
+  return fail(ErrorCode::overloaded,
+              fmt::format("{} calls with {} bytes of commands are pending (limits: {} calls, {} bytes); "
+                          "try again later",
+                          calls - 1, held, max_calls, max_bytes));
+}
+
+bool Admission::leave(std::size_t bytes) {
+  --calls_;
+  bytes_ -= bytes;
+  return is_awaited_ && has_room() && is_awaited_.exchange(false);
+}
+
+void Admission::wait(Completion<void> done) {
+  if (waiting_.size() >= max_calls) return done(fail(ErrorCode::overloaded, "too many callers wait for room"));
+  waiting_.push_back(std::move(done));
+  is_awaited_ = true;
+  if (has_room() && is_awaited_.exchange(false)) wake();
+}
+
+// More calls may have been admitted meanwhile; callers may find it full again.
+void Admission::wake() {
+  for (Completion<void>& done : std::exchange(waiting_, {}))
+    done({});
+}
+
+void Admission::end() {
+  is_awaited_ = false;
+  for (Completion<void>& done : std::exchange(waiting_, {}))
+    done(fail(ErrorCode::stopping, "this replica is closed"));
+}
+
+}  // namespace keel

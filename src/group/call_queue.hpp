@@ -1,0 +1,68 @@
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "group/admission.hpp"
+#include "group/retries.hpp"
+#include "keel/replica/options.hpp"
+
+namespace keel {
+
+// The calls of a group's users: accepted from any thread, bounded, repeated on the node while that is safe, and answered on the
+// executor. Tasks on the executor refer to this object, so they must be destroyed before it.
+class CallQueue {
+ public:
+  // Closed when its last reference goes, which must be before the queue is destroyed.
+  class Session;
+
+  explicit CallQueue(Executor& executor) : executor_(executor) {}
+
+  // On the executor, before the first call.
+  void serve(Node& node, bool has_sessions) {
+    node_ = &node;
+    has_sessions_ = has_sessions;
+  }
+  [[nodiscard]] bool has_sessions() const { return has_sessions_; }
+
+  // From any thread. They are described at keel::Replica.
+  void submit(std::string command, Duration timeout, Completion<Applied> done);
+  void submit(std::shared_ptr<Session> session, std::string command, Duration timeout, Completion<Applied> done);
+  void open_session(Duration timeout, Completion<std::shared_ptr<Session>> done);
+  void read(ReadOptions options, Completion<ReadPoint> done);
+  void wait_for_room(Completion<void> done);
+  void change_members(std::vector<MemberChange> changes, ChangeOptions options, Completion<Index> done);
+  void verify(Duration timeout, Completion<StateCheck> done);
+  void status(Completion<NodeStatus> done);
+
+  // On the executor. Refuses further calls.
+  void close() { closed_ = true; }
+  // Also answers the calls that wait here. Those that the node has are answered when it stops.
+  void stop();
+
+ private:
+  class Call;
+  class CommandCall;
+  class SessionCall;
+  class ReadCall;
+  class MembersCall;
+
+  template <class T>
+  bool admit(std::size_t bytes, Completion<T>& done);
+  void leave(std::size_t bytes);
+  [[nodiscard]] Instant deadline_after(Duration timeout) const;
+  void start(std::unique_ptr<Retry> call);
+
+  Executor& executor_;
+  Node* node_ = nullptr;
+  bool has_sessions_ = false;
+  std::atomic<bool> closed_ = false;
+  bool is_stopped_ = false;
+  Admission admission_;
+  Retries retries_{executor_};
+};
+
+}  // namespace keel

@@ -1,0 +1,179 @@
+#include "group/group_core.hpp"
+
+#include <algorithm>
+
+#include "group/first_start.hpp"
+#include "group/genesis.hpp"
+#include "group/invitation.hpp"
+#include "group/replay.hpp"
+#include "machine/has_sessions.hpp"
+#include "storage/wal/wal_recovery.hpp"
+
+namespace keel {
+namespace {
+
+// Shorter problems are elections and restarts, which the watch does not report.
+constexpr int election_timeouts_until_told = 10;
+constexpr Duration start_grace = std::chrono::seconds(10);  // for the other members to start too
+constexpr Duration shortest_watch_interval = std::chrono::milliseconds(100);
+
+Result<BackupInfo> backup_at(const Node& node, Index index) {
+  const RaftOptions& self = node.raft().options();
+  for (const SnapshotInfo& info : node.snapshots()) {
+    if (info.base.position.index == index)
+      return BackupInfo{info, {info.base.genesis->cluster_id(), self.group, self.id}};
+  }
+  return fail(ErrorCode::not_found, "newer snapshots have replaced the one for the backup");
+}
+
+}  // namespace
+
+Result<void> GroupCore::prepare(const ReplicaOptions& options, const ReplicaSettings& settings, StateMachine& machine) {
+  if (auto moved = move_unstarted_log(platform_, options); !moved) return in_directory(options, moved.error());
+  auto resumed = replay_recovered_log(options, settings, machine, platform_, announcer_.log());
+  if (!resumed) return in_directory(options, std::move(resumed).error());
+  resumed_ = std::move(*resumed);
+  return {};
+}
+
+Result<void> GroupCore::start(const ReplicaOptions& options, const ReplicaSettings& settings, Parts parts) {
+  has_gate_ = options.gate != nullptr;
+  const bool with_sessions = has_sessions(parts.machine);
+  Result<void> started = start_node(options, settings, std::move(parts));
+  if (started && options.join_through.empty()) started = check_members(node_->raft(), options.members);
+  if (!started) return in_directory(options, std::move(started).error());
+  calls_.serve(*node_, with_sessions);
+  return {};
+}
+
+// On a member's first start the genesis becomes the first entry of its log; every later start finds it there.
+Result<void> GroupCore::start_node(const ReplicaOptions& options, const ReplicaSettings& settings, Parts parts) {
+  const bool may_found = options.join_through.empty();
+  if (may_found && !options.make_log && !has_log_files(parts.disk).value_or(true)) {  // before an empty log is created
+    if (auto fresh = check_never_had_data(parts.disk); !fresh) return fresh;
+  }
+  auto node = open_node(options, settings, parts, nullptr);
+  if (!node && node.error().code == ErrorCode::not_found) {
+    if (options.make_log && has_log_files(parts.disk).value_or(false)) {
+      return fail(ErrorCode::invalid,
+                  "this directory has a write-ahead log, and the store from `make_log` is empty: start without "
+                  "`make_log`. To change the store, let this node join with an empty directory");
+    }
+    if (auto fresh = may_found ? check_never_had_data(parts.disk) : Result<void>(); !fresh) return fresh;
+    if (!parts.genesis) {  // the first start was interrupted before it wrote a log
+      auto told = ask_for_genesis(platform_, options);
+      if (!told) return std::unexpected(told.error());
+      parts.genesis = std::move(*told);
+    }
+    if (parts.identity.cluster != parts.genesis->cluster_id()) {
+      return fail(ErrorCode::wrong_cluster,
+                  "this directory was created for a cluster with other initial members or addresses, and has no log. "
+                  "If it had another log store, start with that `make_log`. If its first start "
+                  "did not finish, start the replica with those members, or with an empty directory");
+    }
+    node = open_node(options, settings, parts, &*parts.genesis);
+  }
+  if (!node) return std::unexpected(node.error());
+  node_ = std::move(*node);
+  return {};
+}
+
+// `first`: the genesis for an empty log; null if the log should have it.
+Result<std::unique_ptr<Node>> GroupCore::open_node(const ReplicaOptions& options, const ReplicaSettings& settings,
+                                                   const Parts& parts, const Genesis* first) {
+  const LogIdentity owner{
+      .cluster = parts.identity.cluster, .group = parts.identity.group, .node = parts.identity.node};
+  log_.reset();  // a log can be opened only once
+  log_ = options.make_log ? options.make_log(executor_, owner)
+                          : std::make_unique<WriteAheadLog>(parts.disk, executor_, settings.log, owner);
+  snapshots_ = std::make_unique<FileSnapshotStore>(parts.disk, executor_, owner, settings.snapshots);
+  const Pilot pilot{.transport = parts.transport,
+                    .log = *log_,
+                    .machine = resumed_ ? *resumed_ : parts.machine,
+                    .snapshots = snapshots_.get(),
+                    .observer = &announcer_,
+                    .gate = options.gate};
+  if (first == nullptr) return Node::start(settings.node, pilot, executor_);
+  return options.join_through.empty() ? Node::bootstrap(*first, settings.node, pilot, executor_)
+                                      : Node::join(*first, settings.node, pilot, executor_);
+}
+
+Result<void> GroupCore::run(const ReplicaOptions& options, const ReplicaSettings& settings) {
+  if (!options.join_through.empty()) {
+    auto ports = ports_to_join(platform_, options);
+    if (!ports) return std::unexpected(ports.error());
+    auto log = settings.join_log ? settings.join_log : [this](std::string_view line) {
+      announcer_.log().write(LogSubject::membership, LogLevel::info, line);
+    };
+    joiner_ = std::make_unique<Joiner>(std::move(*ports), options.members.at(options.id),
+                                       Joiner::Parts{*node_, platform_.network(), std::move(log)});
+    joiner_->start();
+  } else if (node_->status().is_joining) {
+    announcer_.log().write(
+        LogSubject::membership, LogLevel::warn,
+        "this node founds no cluster, and waits for a leader to send it the data; if it has lost its "
+        "directory, let it join (docs/operating.md); to found a cluster, start it as `new`");
+  }
+  if (!options.log) return {};
+  watch_ = std::make_unique<ClusterWatch>(election_timeouts_until_told * settings.node.raft.election_timeout,
+                                          start_grace, settings.node.min_free_bytes, executor_.now());
+  watch();
+  return {};
+}
+
+// Reports what lasts, and therefore no event shows.
+void GroupCore::watch() {
+  const Duration timeout = node_->raft().options().election_timeout;
+  watch_->set_patience(election_timeouts_until_told * timeout);
+  watch_->look(node_->status(), executor_.now(), [this](LogSubject subject, std::string_view line) {
+    announcer_.log().write(subject, LogLevel::warn, line);
+  });
+  look_again_ = executor_.at(executor_.now() + std::max(timeout, shortest_watch_interval), [this] { watch(); });
+}
+
+std::string GroupCore::first_members() const {
+  // Another new node does not know either.
+  if (node_ == nullptr || node_->raft().commit() <= Index(1)) return {};
+  return list_of(node_->raft().genesis()->configuration.members);
+}
+
+void GroupCore::save_for_backup(const BackupOptions& options, Completion<BackupInfo> done) {
+  if (has_gate_ && !options.without_gate_data) {
+    return done(fail(ErrorCode::unsupported,
+                     "this replica has a gate, and a backup does not contain the data that the gate keeps: save that "
+                     "too (docs/backup-and-recovery.md), and say so with BackupOptions::without_gate_data (keelctl: "
+                     "--without-gate-data)"));
+  }
+  calls_.read({.level = options.local ? ReadLevel::local : ReadLevel::linearizable, .timeout = options.timeout},
+              [this, done = std::move(done)](Result<ReadPoint> point) mutable {
+                // A durable machine is ahead of the commit index until a leader is heard, and the node takes no snapshot there.
+                if (point && (point->applied <= Index(1) ||
+                              point->applied > std::max(node_->raft().commit(), node_->status().snapshot))) {
+                  point = fail(
+                      ErrorCode::no_leader,
+                      "this replica has not learned since its start how far the log is committed: use another one, or "
+                      "recover it (docs/backup-and-recovery.md)");
+                }
+                if (!point) return done(std::unexpected(std::move(point).error()));
+                node_->take_snapshot([this, done = std::move(done)](const Result<Index>& saved) mutable {
+                  done(saved ? backup_at(*node_, *saved) : std::unexpected(saved.error()));
+                });
+              });
+}
+
+void GroupCore::hand_over(Task done) {
+  calls_.close();
+  const NodeId successor = node_->raft().best_successor();
+  if (successor == nobody) return done();
+  node_->transfer_leadership(
+      successor, [this, done = std::move(done)](const Result<void>&) mutable { executor_.post(std::move(done)); });
+}
+
+void GroupCore::stop() {
+  executor_.cancel(std::exchange(look_again_, TimerId()));
+  calls_.stop();
+  if (node_) node_->stop();
+  if (joiner_) joiner_->stop();
+}
+
+}  // namespace keel

@@ -1,0 +1,295 @@
+#include "host/admin_port.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "admin/backup_offer.hpp"
+#include "admin/command_body.hpp"
+#include "admin/member_changes.hpp"
+#include "admin/settings_text.hpp"
+#include "group/invitation.hpp"
+#include "host/guarded_address.hpp"
+#include "host/page.hpp"
+#include "keel/base/json.hpp"
+
+namespace keel {
+namespace {
+
+constexpr PortNames admin_port{.users = "admin requests",
+                               .token_option = "AdminOptions::token_file (keelkv: --admin-token-file)"};
+
+// Anyone may ask for this, so it names nothing.
+constexpr std::string_view has_failed = "this node has failed; its log and its status say why";
+
+constexpr Duration usual_verify_timeout = std::chrono::minutes(1);
+constexpr std::uint64_t longest_timeout_ms = 86'400'000;  // a connection is occupied meanwhile
+
+std::string keel_version() {
+  return fmt::format("{}.{}.{}", KEEL_VERSION_MAJOR, KEEL_VERSION_MINOR, KEEL_VERSION_PATCH);
+}
+
+AdminAnswer yes_or_no(const std::string& why_not) {
+  if (!why_not.empty()) return refuse(503, why_not);
+  return {.body = "{\"ok\":true}\n"};
+}
+
+// The HTTP status for a command that failed.
+unsigned status_of(ErrorCode code) {
+  switch (code) {
+    case ErrorCode::invalid:
+    case ErrorCode::not_found: return 400;
+    case ErrorCode::not_leader:
+    case ErrorCode::no_leader:
+    case ErrorCode::conflict:
+    case ErrorCode::exists:
+    case ErrorCode::no_quorum:
+    case ErrorCode::discarded:
+    case ErrorCode::leadership_lost: return 409;
+    case ErrorCode::timed_out: return 504;
+    default: return 503;
+  }
+}
+
+AdminAnswer answer_to(const Error& error) {
+  JsonObject json;
+  json.add("error", error.message).add("code", to_string(error.code));
+  if (error.leader != 0) json.add("leader", error.leader);
+  return {.status = status_of(error.code), .body = json.text() + "\n"};
+}
+
+Result<Duration> timeout_in(const CommandBody& body, Duration usual) {
+  const auto given = body.number("timeout_ms");
+  if (!given) return std::unexpected(given.error());
+  return *given ? std::chrono::milliseconds(std::min(**given, longest_timeout_ms)) : usual;
+}
+
+// A digest is a text, because JSON readers round large numbers.
+std::string json_of(const StateCheck& check) {
+  std::vector<JsonObject> members;
+  for (const MemberCheck& member : check.members) {
+    JsonObject& json = members.emplace_back();
+    json.add("id", member.id.value()).add("verdict", to_string(member.verdict));
+    if (member.digest) json.add("digest", fmt::format("{}:{:016x}", member.digest->method, member.digest->value));
+    json.add("stopped", member.is_stopped);
+  }
+  JsonObject json;
+  return json.add("index", check.index.value()).add("outcome", to_string(check.outcome)).add("members", members).text();
+}
+
+}  // namespace
+
+// One row for each path. A query answers at once; a command changes something or reveals the state, and may take its time.
+struct Admin::Route {
+  std::string_view path;
+  AdminAnswer (Admin::*query)(const AdminRequest& request) = nullptr;
+  void (Admin::*command)(const AdminRequest& request, Answer answer) = nullptr;
+};
+
+void Admin::handle(const AdminRequest& request, Answer answer) {
+  static constexpr Route routes[] = {
+      {.path = "/", .query = &Admin::page},
+      {.path = "/health", .query = &Admin::health},
+      {.path = "/ready", .query = &Admin::ready},
+      {.path = "/status", .query = &Admin::status},
+      {.path = "/metrics", .query = &Admin::metrics},
+      {.path = "/events", .query = &Admin::events},
+      {.path = "/join", .query = &Admin::join},
+      {.path = "/transfer", .command = &Admin::transfer},
+      {.path = "/members", .command = &Admin::members},
+      {.path = "/verify", .command = &Admin::verify},
+      {.path = "/backup", .command = &Admin::backup},
+      {.path = "/backup/part", .command = &Admin::backup_part},
+  };
+  if (auto refusal = refusal_of(request, policy_)) return answer(std::move(*refusal));
+  const auto route = std::ranges::find(routes, request.path(), &Route::path);
+  if (route == std::end(routes)) return answer(refuse(404, "no such path; docs/admin.md lists them"));
+  if (route->query != nullptr && request.method == AdminRequest::Method::get) {
+    return answer((this->*route->query)(request));
+  }
+  if (route->command != nullptr && request.method == AdminRequest::Method::post) {
+    return (this->*route->command)(request, std::move(answer));
+  }
+  answer(refuse(405, route->command != nullptr ? "use POST" : "use GET"));
+}
+
+AdminAnswer Admin::page(const AdminRequest&) {
+  return {.body = std::string(admin_page), .type = "text/html; charset=utf-8"};
+}
+
+// Whether to restart the process: only if it cannot recover by itself.
+AdminAnswer Admin::health(const AdminRequest&) {
+  return yes_or_no(node_.status().failure ? std::string(has_failed) : "");
+}
+
+AdminAnswer Admin::ready(const AdminRequest&) { return yes_or_no(why_not_ready(node_.status())); }
+
+AdminAnswer Admin::status(const AdminRequest&) { return {.body = to_json(report_of(view())) + "\n"}; }
+
+AdminAnswer Admin::metrics(const AdminRequest&) {
+  MetricsText text;
+  add_metrics(view(), parts_.events, text);
+  if (parts_.clients != nullptr)
+    text.gauge("keel_clients", "Clients that are connected.", static_cast<double>(parts_.clients->clients()));
+  try {
+    if (options_.metrics) options_.metrics(text);
+  } catch (const std::exception& thrown) {
+    return refuse(500, fmt::format("the program's metrics threw an exception: {}", thrown.what()));
+  }
+  return {.body = text.text(), .type = "text/plain; version=0.0.4; charset=utf-8"};
+}
+
+AdminAnswer Admin::events(const AdminRequest& request) {
+  return {.body = parts_.events.json(request.number("run"), request.number("after")) + "\n"};
+}
+
+// What a new node needs to join. With its id, also whether another one that runs has it.
+AdminAnswer Admin::join(const AdminRequest& request) {
+  const Raft& raft = node_.raft();
+  if (raft.commit() <= Index(1) && raft.log().last().index <= Index(2))
+    return refuse(503, "this node is new itself; ask another one, or try again");
+  const Configuration& members = *raft.configurations().current();
+  const NodeId id(request.number("id"));
+  const Member* const known = members.find(id);
+  const TcpStats connections = parts_.connections();
+  const bool runs = id == raft.options().id || std::ranges::any_of(connections.peers, [&](const TcpPeerStats& peer) {
+                      return peer.peer == id && (peer.connected || peer.heard);
+                    });
+  if (known != nullptr && runs) {
+    return refuse(409, fmt::format("node {} is a member and runs at {}: give the new node another id, or stop that one",
+                                   id.value(), known->address));
+  }
+  return {.body = Invitation{*raft.genesis(), members, raft.leader()}.json() + "\n"};
+}
+
+// {"to": 3}; without it, the best successor.
+void Admin::transfer(const AdminRequest& request, Answer answer) {
+  const auto body = CommandBody::parse(request.body, {"to"});
+  if (!body) return answer(answer_to(body.error()));
+  const auto wanted = body->node("to");
+  if (!wanted) return answer(answer_to(wanted.error()));
+  node_.transfer_leadership(
+      wanted->value_or(nobody), [&node = node_, answer = std::move(answer)](const Result<void>& done) mutable {
+        answer(done ? AdminAnswer{.body = JsonObject().add("leader", node.raft().leader().value()).text() + "\n"}
+                    : answer_to(done.error()));
+      });
+}
+
+// {"changes": "4 voter 10.0.0.4:7101, 3 none", "settings": "election_timeout=2s", "expected": 41}
+void Admin::members(const AdminRequest& request, Answer answer) {
+  const auto body = CommandBody::parse(request.body, {"changes", "settings", "expected"});
+  if (!body) return answer(answer_to(body.error()));
+  const auto text = body->text("changes");
+  const auto expected = body->number("expected");
+  if (!text) return answer(answer_to(text.error()));
+  if (!expected) return answer(answer_to(expected.error()));
+  const auto settings = body->text("settings");
+  if (!settings) return answer(answer_to(settings.error()));
+  ChangeOptions options;
+  if (*expected) options.expected = Index(**expected);
+  Result<std::vector<MemberChange>> changes;
+  if (*text || !*settings) changes = parse_member_changes(text->value_or(""));
+  if (!changes) return answer(answer_to(changes.error()));
+  if (*settings) {
+    const Configurations& known = node_.raft().configurations();
+    auto changed = change_settings(known.current()->settings, **settings);
+    if (!changed) return answer(answer_to(changed.error()));
+    options.cluster = *changed;
+    if (changed->format_level && changed->settings == known.current()->settings) options.cluster.settings.reset();
+    if (options.cluster.settings) options.expected = options.expected.value_or(known.changed_at());
+  }
+  parts_.group.calls().change_members(
+      std::move(*changes), options, [answer = std::move(answer)](const Result<Index>& done) mutable {
+        answer(done ? AdminAnswer{.body = JsonObject().add("members_index", done->value()).text() + "\n"}
+                    : answer_to(done.error()));
+      });
+}
+
+// {"timeout_ms": 60000}
+void Admin::verify(const AdminRequest& request, Answer answer) {
+  const auto body = CommandBody::parse(request.body, {"timeout_ms"});
+  if (!body) return answer(answer_to(body.error()));
+  const auto timeout = timeout_in(*body, usual_verify_timeout);
+  if (!timeout) return answer(answer_to(timeout.error()));
+  node_.verify(*timeout, [answer = std::move(answer)](const Result<StateCheck>& check) mutable {
+    answer(check ? AdminAnswer{.body = json_of(*check) + "\n"} : answer_to(check.error()));
+  });
+}
+
+// {"local": false, "without_gate_data": false, "timeout_ms": 10000}
+void Admin::backup(const AdminRequest& request, Answer answer) {
+  const auto body = CommandBody::parse(request.body, {"local", "without_gate_data", "timeout_ms"});
+  if (!body) return answer(answer_to(body.error()));
+  const auto local = body->flag("local");
+  if (!local) return answer(answer_to(local.error()));
+  const auto without_gate_data = body->flag("without_gate_data");
+  if (!without_gate_data) return answer(answer_to(without_gate_data.error()));
+  const auto timeout = timeout_in(*body, BackupOptions().timeout);
+  if (!timeout) return answer(answer_to(timeout.error()));
+  const BackupOptions options{.local = *local, .without_gate_data = *without_gate_data, .timeout = *timeout};
+  parts_.group.save_for_backup(options, [answer = std::move(answer)](const Result<BackupInfo>& saved) mutable {
+    answer(saved ? AdminAnswer{.body = backup_offer_json(*saved) + "\n"} : answer_to(saved.error()));
+  });
+}
+
+// {"index": 7175, "offset": 0}. The node keeps nothing for the client, so an abandoned backup costs nothing.
+void Admin::backup_part(const AdminRequest& request, Answer answer) {
+  const auto body = CommandBody::parse(request.body, {"index", "offset"});
+  if (!body) return answer(answer_to(body.error()));
+  const auto index = body->number("index");
+  if (!index) return answer(answer_to(index.error()));
+  const auto offset = body->number("offset");
+  if (!offset) return answer(answer_to(offset.error()));
+  if (!*index) return answer(answer_to({ErrorCode::invalid, "'index' is required: POST /backup returns it"}));
+  parts_.group.read_backup(Index(**index), offset->value_or(0),
+                           [answer = std::move(answer)](const Result<std::vector<std::byte>>& bytes) mutable {
+                             if (!bytes) return answer(answer_to(bytes.error()));
+                             answer({.body = std::string(reinterpret_cast<const char*>(bytes->data()), bytes->size()),
+                                     .type = "application/octet-stream"});
+                           });
+}
+
+// Whether to send clients here.
+std::string Admin::why_not_ready(const NodeStatus& status) const {
+  if (status.failure) return std::string(has_failed);
+  if (is_closing_ || status.state != NodeState::running) return "this node is stopping";
+  if (!status.not_ready) return "";
+  // What follows a semicolon is advice for a client, and may name the leader's address.
+  return status.not_ready->message.substr(0, status.not_ready->message.find(';'));
+}
+
+NodeView Admin::view() {
+  NodeView view{.cluster = parts_.cluster,
+                .version = options_.version.empty() ? keel_version() : options_.version,
+                .status = node_.status(),
+                .options = node_.raft().options(),
+                .connections = parts_.connections(),
+                .not_ready = {},
+                .now = parts_.platform.executor().now(),
+                .started = started_,
+                .wall_now = parts_.platform.executor().wall_now(),
+                .memory = parts_.platform.resident_memory()};
+  view.not_ready = why_not_ready(view.status);
+  return view;
+}
+
+Admin::Admin(AdminOptions options, Parts parts, AdminPolicy policy)
+    : options_(std::move(options)),
+      parts_(std::move(parts)),
+      policy_(std::move(policy)),
+      started_(parts_.platform.executor().now()),
+      server_(parts_.platform.network(),
+              [this](const AdminRequest& request, Answer answer) { handle(request, std::move(answer)); }) {}
+
+Result<std::unique_ptr<Admin>> Admin::open(AdminOptions options, Parts parts) {
+  auto address = guard_address(parts.platform, options.listen, options.token_file, admin_port);
+  if (!address) return std::unexpected(address.error());
+  AdminPolicy policy{.token = std::move(address->token), .host_names = options.host_names};
+  std::unique_ptr<Admin> admin(new Admin(std::move(options), std::move(parts), std::move(policy)));
+  const auto listening = admin->server_.listen(address->numeric);
+  if (!listening) return cannot_listen(admin->options_.listen, admin_port, listening.error().message);
+  admin->address_ = listening->text();
+  return admin;
+}
+
+}  // namespace keel

@@ -1,0 +1,75 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "admin/http_server.hpp"
+#include "group/group_core.hpp"
+#include "host/client_port.hpp"
+#include "host/event_record.hpp"
+#include "host/node_view.hpp"
+#include "keel/node/node.hpp"
+#include "keel/replica/admin.hpp"
+
+namespace keel {
+
+// Answers the requests to a replica's admin port. Lives on the replica's thread.
+class Admin {
+ public:
+  // The replica's parts, which must outlive it.
+  struct Parts {
+    std::string cluster;
+    GroupCore& group;
+    std::function<TcpStats()> connections;
+    const EventRecord& events;
+    Platform& platform;
+    const ClientPort* clients;  // null without a port for clients
+  };
+  // Error: `invalid`, for the person who chose the address.
+  static Result<std::unique_ptr<Admin>> open(AdminOptions options, Parts parts);
+
+  // The replica hands over and stops soon: from now on it is not ready.
+  void begin_closing() { is_closing_ = true; }
+  // Closes all connections. May be called from inside a request.
+  void stop() { server_.stop(); }
+  [[nodiscard]] const std::string& address() const { return address_; }  // numeric
+
+ private:
+  using Answer = HttpServer::Answer;
+  struct Route;
+
+  Admin(AdminOptions options, Parts parts, AdminPolicy policy);
+  void handle(const AdminRequest& request, Answer answer);
+
+  AdminAnswer page(const AdminRequest& request);
+  AdminAnswer health(const AdminRequest& request);
+  AdminAnswer ready(const AdminRequest& request);
+  AdminAnswer status(const AdminRequest& request);
+  AdminAnswer metrics(const AdminRequest& request);
+  AdminAnswer events(const AdminRequest& request);
+  AdminAnswer join(const AdminRequest& request);
+  void transfer(const AdminRequest& request, Answer answer);
+  void members(const AdminRequest& request, Answer answer);
+  void verify(const AdminRequest& request, Answer answer);
+  void backup(const AdminRequest& request, Answer answer);
+  void backup_part(const AdminRequest& request, Answer answer);
+
+  [[nodiscard]] std::string why_not_ready(const NodeStatus& status) const;
+  [[nodiscard]] NodeView view();
+
+  const AdminOptions options_;
+  const Parts parts_;
+  Node& node_ = parts_.group.node();
+  const AdminPolicy policy_;
+  const Instant started_;
+  bool is_closing_ = false;
+  HttpServer server_;
+  std::string address_;
+};
+
+// The metrics of a replica: everything in GET /metrics but the program's own.
+void add_metrics(const NodeView& view, const EventRecord& events, MetricsText& out);
+
+}  // namespace keel

@@ -1,0 +1,59 @@
+#pragma once
+
+#include <list>
+#include <memory>
+#include <string>
+
+#include "client/service.hpp"
+#include "group/platform.hpp"
+#include "keel/replica/client_port.hpp"
+
+namespace keel {
+
+// Serves clients: their connections, and what each of them may use. Lives on the replica's thread.
+class ClientPort {
+ public:
+  static constexpr std::size_t max_strangers = 64;  // connections that have not introduced themselves yet
+
+  // The replica's parts, which must outlive it.
+  struct Parts {
+    std::string cluster;
+    Node& node;
+    Platform& platform;
+    bool has_sessions;  // the state machine has sessions
+  };
+  // Error: `invalid`, for the person who chose the options.
+  static Result<std::unique_ptr<ClientPort>> open(const ClientPortOptions& options, Parts parts);
+  ~ClientPort() { stop(); }
+  ClientPort(const ClientPort&) = delete;
+  ClientPort& operator=(const ClientPort&) = delete;
+
+  // The replica stops soon: clients send their requests elsewhere.
+  void begin_closing() { is_closing_ = true; }
+  // Closes all connections.
+  void stop();
+  [[nodiscard]] const std::string& address() const { return address_; }  // numeric
+  // The clients that are connected.
+  [[nodiscard]] std::size_t clients() const;
+
+ private:
+  class Connection;
+
+  ClientPort(const ClientPortOptions& options, Parts parts, std::string token);
+  void add(std::unique_ptr<net::Stream> stream);
+  void remove(const Connection& connection);
+  [[nodiscard]] Result<void> admit(const client::Hello& hello) const;
+  void sweep();
+
+  const ClientPortOptions options_;
+  const Parts parts_;
+  const std::string token_;  // empty: none is required
+  client::Service service_;
+  std::unique_ptr<net::Listener> listener_;  // null once stopped
+  std::string address_;
+  std::list<std::shared_ptr<Connection>> connections_;  // the oldest first
+  TimerId sweep_timer_;
+  bool is_closing_ = false;
+};
+
+}  // namespace keel

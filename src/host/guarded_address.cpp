@@ -1,0 +1,31 @@
+#include "host/guarded_address.hpp"
+
+#include <fmt/format.h>
+
+namespace keel {
+
+std::unexpected<Error> cannot_listen(const std::string& listen, const PortNames& names, std::string_view why) {
+  return fail(ErrorCode::invalid, fmt::format("cannot listen for {} on {}: {}", names.users, listen, why));
+}
+
+Result<GuardedAddress> guard_address(Platform& platform, const std::string& listen, const std::string& token_file,
+                                     const PortNames& names) {
+  const auto parsed = net::Address::parse(listen);
+  if (!parsed) return cannot_listen(listen, names, parsed.error().message);
+  const auto found = platform.network().resolver().wait_for(*parsed, net::whole_lookup);
+  if (!found) return cannot_listen(listen, names, found.error().message);
+  GuardedAddress address{found->front(), {}};
+  if (token_file.empty() && !address.numeric.is_loopback()) {
+    return cannot_listen(listen, names,
+                         fmt::format("other machines can reach this address, so a token is required: make one with "
+                                     "'head -c 24 /dev/urandom | base64 > FILE', and name the file in {}",
+                                     names.token_option));
+  }
+  if (token_file.empty()) return address;
+  auto token = platform.read_token(token_file);
+  if (!token) return std::unexpected(token.error());
+  address.token = std::move(*token);
+  return address;
+}
+
+}  // namespace keel

@@ -1,0 +1,28 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "group/platform.hpp"
+
+namespace keel {
+
+// Where a port for operators or clients listens, and the token that they need.
+struct GuardedAddress {
+  net::Address numeric;
+  std::string token;  // empty: none, because only this machine can reach the address
+};
+
+// What the messages call the port and its option.
+struct PortNames {
+  std::string_view users;         // "admin requests"
+  std::string_view token_option;  // "AdminOptions::token_file"
+};
+
+// Error: `invalid`, for the person who chose the address. Waits for a host name to be looked up.
+[[nodiscard]] Result<GuardedAddress> guard_address(Platform& platform, const std::string& listen,
+                                                   const std::string& token_file, const PortNames& names);
+[[nodiscard]] std::unexpected<Error> cannot_listen(const std::string& listen, const PortNames& names,
+                                                   std::string_view why);
+
+}  // namespace keel

@@ -1,0 +1,146 @@
+#include "host/host_core.hpp"
+
+#include <utility>
+
+namespace keel {
+namespace {
+
+constexpr Duration listen_interval = std::chrono::seconds(1);
+
+}  // namespace
+
+Result<void> HostCore::open(ReplicaOptions options, StateMachine& machine) {
+  if (auto valid = check_start(options); !valid) return valid;
+  if (!options.admin.listen.empty()) events_ = std::make_unique<EventRecord>(NodeId(options.id), executor_);
+  std::vector<Observer*> observers{events_.get(), options.observer};
+  std::erase(observers, nullptr);
+  announcer_.start(EventLog(options.log, options.log_levels), std::move(observers));
+
+  ReplicaSettings settings = settings_for(options);
+  if (options.tune) options.tune(settings);
+  if (auto valid = validate(settings.tcp); !valid) return valid;
+  if (auto started = start_group(options, settings, machine); !started) return started;
+
+  Node& node = group_.node();
+  prefer_changed_addresses(options.members);
+  if (settings.tcp.silence_timeout == options.election_timeout)  // not if it was tuned
+    node.add_observer(shared_timeout_.emplace(*peers_.hub, options.election_timeout, *node.status().members));
+  if (auto opened = open_ports(options); !opened) return opened;
+  if (auto running = group_.run(options, settings); !running) return running;
+  return listen(options.listen.empty() ? options.members.at(options.id) : options.listen);
+}
+
+ReplicaSettings HostCore::settings_for(const ReplicaOptions& options) {
+  NodeOptions node{.raft = {.id = NodeId(options.id), .seed = platform_.random_number()}};
+  node.contacts = members_of(options.members);
+  node.asks_to_join = !options.join_through.empty();
+  node.start = node.asks_to_join ? Start::existing : options.start;
+  node.raft.election_timeout = options.election_timeout;
+  node.raft.heartbeat_interval = options.heartbeat_interval;
+  node.check_interval = options.check_interval;
+  node.skip_entry = options.skip_entry;
+  TcpOptions tcp;
+  tcp.self.cluster_name = options.cluster;
+  tcp.self.node = NodeId(options.id);
+  for (const auto& [id, address] : options.members) {
+    tcp.addresses[NodeId(id)] = tcp.fallback_addresses[NodeId(id)] = address;
+    if (id == options.id) tcp.self.address = address;
+  }
+  tcp.silence_timeout = options.election_timeout;
+  tcp.log = [this](LogLevel level, std::string_view line) {
+    announcer_.log().write(LogSubject::transport, level, line);
+  };
+  tcp.how_to_join = [this]() -> std::string {
+    const std::string first = group_.first_members();
+    return first.empty() ? first : "to join, start with an empty directory and the first members " + first;
+  };
+  return {.node = std::move(node), .log = {.salt_seed = platform_.random_number()}, .tcp = std::move(tcp)};
+}
+
+Result<void> HostCore::start_group(ReplicaOptions& options, ReplicaSettings& settings, StateMachine& machine) {
+  if (auto prepared = group_.prepare(options, settings, machine); !prepared) return prepared;
+  auto disk = platform_.open_directory(options.directory);
+  if (!disk) return fail(ErrorCode::invalid, disk.error().message);  // the directory, not the disk
+  disk_ = std::move(*disk);
+  auto genesis = find_genesis(platform_, *disk_, options);
+  if (!genesis) return std::unexpected(genesis.error());
+  const auto identity = open_data_directory(*disk_, {.cluster = *genesis ? (*genesis)->cluster_id() : ClusterId(),
+                                                     .cluster_name = options.cluster,
+                                                     .group = GroupId(),
+                                                     .node = NodeId(options.id)});
+  if (!identity) return in_directory(options, identity.error());
+
+  // The stored id, not that of the genesis: an address may have changed since the first start.
+  settings.tcp.self.cluster = identity->cluster;
+  settings.tcp.self.cluster_name = identity->cluster_name;
+  peers_ = parts_.open_peers(settings.tcp);
+  Transport& transport = settings.wrap ? settings.wrap(*peers_.transport) : *peers_.transport;
+  return group_.start(options, settings, {*disk_, *identity, std::move(*genesis), transport, machine});
+}
+
+// An address that was changed here since the cluster was founded takes precedence over the one in the log. But one that was
+// left as it was must not hide that the member has moved by `change_members`. For members that came later nothing says which
+// of the two is newer, so the one given here is only a fallback.
+void HostCore::prefer_changed_addresses(const MemberAddresses& given) {
+  std::map<NodeId, std::string> changed;
+  for (const auto& [id, address] : given) {
+    const Member* first = group_.node().raft().genesis()->configuration.find(NodeId(id));
+    if (first != nullptr && first->address != address) changed[NodeId(id)] = address;
+  }
+  peers_.hub->set_addresses(std::move(changed));
+}
+
+Result<void> HostCore::open_ports(const ReplicaOptions& options) {
+  if (!options.clients.listen.empty()) {
+    auto clients =
+        ClientPort::open(options.clients, {options.cluster, group_.node(), platform_, group_.calls().has_sessions()});
+    if (!clients) return std::unexpected(clients.error());
+    clients_ = std::move(*clients);
+  }
+  if (options.admin.listen.empty()) return {};
+  auto admin = Admin::open(options.admin, {options.cluster, group_, [this] { return peers_.hub->stats(); }, *events_,
+                                           platform_, clients_.get()});
+  if (!admin) return std::unexpected(admin.error());
+  admin_ = std::move(*admin);
+  return {};
+}
+
+// A container may start before the name service knows it, so a name without an address is tried again.
+Result<void> HostCore::listen(const std::string& address) {
+  const auto listening = peers_.hub->listen(address);
+  if (listening || listening.error().code != ErrorCode::not_found) return listening;
+  const auto tell = [this](const std::string& line) {
+    announcer_.log().write(LogSubject::transport, LogLevel::warn, line);
+  };
+  tell(listening.error().message + "; retrying every second");
+  listen_again_ = executor_.at(executor_.now() + listen_interval, [this, address, tell] {
+    listen_again_ = TimerId();
+    if (const auto later = listen(address); !later) tell(later.error().message);
+  });
+  return {};
+}
+
+void HostCore::close(Completion<void> done) {
+  if (done) closing_.push_back(std::move(done));
+  if (is_stopped_) return stop();
+  if (std::exchange(is_closing_, true)) return;
+  if (admin_) admin_->begin_closing();
+  if (clients_) clients_->begin_closing();
+  group_.hand_over([this] { stop(); });
+}
+
+void HostCore::stop() {
+  if (!std::exchange(is_stopped_, true)) {
+    executor_.cancel(std::exchange(listen_again_, TimerId()));
+    group_.stop();
+    if (admin_) admin_->stop();
+    if (clients_) clients_->stop();
+    if (peers_.hub != nullptr) peers_.hub->stop();
+    if (disk_) disk_->stop();  // the directory can be opened again at once
+    if (parts_.stopped) parts_.stopped();
+  }
+  for (Completion<void>& done : std::exchange(closing_, {}))
+    done({});
+}
+
+}  // namespace keel

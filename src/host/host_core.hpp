@@ -1,0 +1,74 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "group/genesis.hpp"
+#include "group/group_core.hpp"
+#include "host/admin_port.hpp"
+#include "host/client_port.hpp"
+#include "host/shared_timeout.hpp"
+#include "transport/tcp/tcp_hub.hpp"
+
+namespace keel {
+
+// What a process owns for its group: the data directory, the connections to peers, and the ports for operators and clients. It
+// is a whole replica but for the thread, on any platform. Lives on the platform's executor, whose tasks must be destroyed after
+// `stop` and before this object.
+class HostCore {
+ public:
+  // The connections to the other members.
+  struct Peers {
+    std::shared_ptr<Transport> transport;  // what ReplicaSettings::wrap and the node get; owns `hub`
+    TcpHub* hub = nullptr;
+  };
+  struct Parts {
+    Platform& platform;
+    std::function<Peers(TcpOptions)> open_peers;
+    std::function<void()> stopped = {};  // called once, before the callers of `close` are answered
+  };
+
+  explicit HostCore(Parts parts) : parts_(std::move(parts)) {}
+
+  // As Replica::open. It may block, on the platforms from Platform::aside and Platform::borrow.
+  Result<void> open(ReplicaOptions options, StateMachine& machine);
+  // Hands over leadership, and stops. `done` may be empty.
+  void close(Completion<void> done);
+  // At once. May be called from any callback, because it destroys nothing.
+  void stop();
+
+  [[nodiscard]] GroupCore& group() { return group_; }
+  [[nodiscard]] EventLog& log() { return announcer_.log(); }
+  // Asks the log and the observers again which events they want.
+  void update_observers() { group_.node().add_observer(announcer_); }
+  [[nodiscard]] std::string admin_address() const { return admin_ ? admin_->address() : std::string(); }
+  [[nodiscard]] std::string client_address() const { return clients_ ? clients_->address() : std::string(); }
+
+ private:
+  ReplicaSettings settings_for(const ReplicaOptions& options);
+  Result<void> start_group(ReplicaOptions& options, ReplicaSettings& settings, StateMachine& machine);
+  void prefer_changed_addresses(const MemberAddresses& given);
+  Result<void> open_ports(const ReplicaOptions& options);
+  Result<void> listen(const std::string& address);
+
+  const Parts parts_;
+  Platform& platform_ = parts_.platform;
+  Executor& executor_ = platform_.executor();
+  Announcer announcer_;
+  std::unique_ptr<Disk> disk_;
+  Peers peers_;
+  std::unique_ptr<EventRecord> events_;  // for the admin port, from the very start
+  std::optional<SharedTimeout> shared_timeout_;
+  GroupCore group_{platform_, announcer_};
+  std::unique_ptr<ClientPort> clients_;  // null without a port for clients
+  std::unique_ptr<Admin> admin_;         // null without an admin port
+  TimerId listen_again_;
+  std::vector<Completion<void>> closing_;  // of pending calls of `close`
+  bool is_closing_ = false;
+  bool is_stopped_ = false;
+};
+
+}  // namespace keel
