@@ -6,8 +6,10 @@
 namespace keel::sim {
 
 int list_profiles() {
-  for (const Profile& profile : profiles())
-    say(fmt::format("{:<9} {}\n", profile.name, profile.about));
+  for (const std::vector<Profile>* list : {&profiles(), &replica_profiles()}) {
+    for (const Profile& profile : *list)
+      say(fmt::format("{:<9} {}\n", profile.name, profile.about));
+  }
   return 0;
 }
 

@@ -88,8 +88,10 @@ Result<std::optional<Genesis>> find_genesis(Platform& platform, Disk& disk, Repl
   return genesis;
 }
 
-// As long as the members were never changed, a list with other ids most likely belongs to another cluster.
-Result<void> check_members(const Raft& raft, const MemberAddresses& given) {
+// As long as the members were never changed, a list with other ids most likely belongs to another cluster. A log that
+// has just been begun from `first_members` knows only these.
+Result<void> check_members(const Raft& raft, const ReplicaOptions& options) {
+  const MemberAddresses& given = options.first_members.empty() ? options.members : options.first_members;
   const Configurations& configurations = raft.configurations();
   const std::vector<Member>& known = configurations.current()->members;
   const NodeId self = raft.options().id;

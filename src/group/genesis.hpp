@@ -33,6 +33,6 @@ using MemberAddresses = std::map<std::uint64_t, std::string>;
 [[nodiscard]] Result<std::optional<Genesis>> find_genesis(Platform& platform, Disk& disk, ReplicaOptions& options);
 
 // Error: `wrong_cluster` if the log is most likely that of another cluster.
-[[nodiscard]] Result<void> check_members(const Raft& raft, const MemberAddresses& given);
+[[nodiscard]] Result<void> check_members(const Raft& raft, const ReplicaOptions& options);
 
 }  // namespace keel

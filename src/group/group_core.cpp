@@ -40,7 +40,7 @@ Result<void> GroupCore::start(const ReplicaOptions& options, const ReplicaSettin
   has_gate_ = options.gate != nullptr;
   const bool with_sessions = has_sessions(parts.machine);
   Result<void> started = start_node(options, settings, std::move(parts));
-  if (started && options.join_through.empty()) started = check_members(node_->raft(), options.members);
+  if (started && options.join_through.empty()) started = check_members(node_->raft(), options);
   if (!started) return in_directory(options, std::move(started).error());
   calls_.serve(*node_, with_sessions);
   return {};

@@ -151,11 +151,7 @@ AdminAnswer Admin::join(const AdminRequest& request) {
   const Configuration& members = *raft.configurations().current();
   const NodeId id(request.number("id"));
   const Member* const known = members.find(id);
-  const TcpStats connections = parts_.connections();
-  const bool runs = id == raft.options().id || std::ranges::any_of(connections.peers, [&](const TcpPeerStats& peer) {
-                      return peer.peer == id && (peer.connected || peer.heard);
-                    });
-  if (known != nullptr && runs) {
+  if (known != nullptr && (id == raft.options().id || parts_.peers.is_connected(*known))) {
     return refuse(409, fmt::format("node {} is a member and runs at {}: give the new node another id, or stop that one",
                                    id.value(), known->address));
   }
@@ -263,7 +259,7 @@ NodeView Admin::view() {
                 .version = options_.version.empty() ? keel_version() : options_.version,
                 .status = node_.status(),
                 .options = node_.raft().options(),
-                .connections = parts_.connections(),
+                .connections = parts_.peers.stats(),
                 .not_ready = {},
                 .now = parts_.platform.executor().now(),
                 .started = started_,

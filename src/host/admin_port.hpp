@@ -12,6 +12,7 @@
 #include "host/node_view.hpp"
 #include "keel/node/node.hpp"
 #include "keel/replica/admin.hpp"
+#include "transport/tcp/tcp_hub.hpp"
 
 namespace keel {
 
@@ -22,7 +23,7 @@ class Admin {
   struct Parts {
     std::string cluster;
     GroupCore& group;
-    std::function<TcpStats()> connections;
+    const TcpHub& peers;
     const EventRecord& events;
     Platform& platform;
     const ClientPort* clients;  // null without a port for clients

@@ -98,8 +98,7 @@ Result<void> HostCore::open_ports(const ReplicaOptions& options) {
     clients_ = std::move(*clients);
   }
   if (options.admin.listen.empty()) return {};
-  auto admin = Admin::open(options.admin, {options.cluster, group_, [this] { return peers_.hub->stats(); }, *events_,
-                                           platform_, clients_.get()});
+  auto admin = Admin::open(options.admin, {options.cluster, group_, *peers_.hub, *events_, platform_, clients_.get()});
   if (!admin) return std::unexpected(admin.error());
   admin_ = std::move(*admin);
   return {};

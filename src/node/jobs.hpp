@@ -84,7 +84,7 @@ struct Jobs {
 
   // Members and leadership.
   Health health{{node, notebook, outbox, clock, applier, catch_up, founding, state, shelf, space, versions, gate,
-                 repair, restorer}};
+                 repair, restorer, identity}};
   Membership membership{{node, notebook, outbox, identity, founding, versions}};
   ChangeForwarder change_forwarder{{node, notebook, messenger}};
   MemberChanges member_changes{{node, formats, membership, change_forwarder}};

@@ -270,6 +270,7 @@ void SimDisk::leave() {
 
 void SimDisk::crash() {
   if (!alive_) return;
+  ++media_->troubles.power_cuts;
   media_->least_left = Left::all;
   for (Lane* lane : lanes()) {
     for (auto& operation : lane->waiting) {

@@ -46,7 +46,7 @@ struct ReplicaOptions {
   // Where log and snapshots are kept; created if it does not exist. It belongs to this replica alone and is locked while it runs.
   std::filesystem::path directory;
 
-  // The list that `members` was at the cluster's very first start, if addresses have changed since. Needed only when
+  // The list that `members` was at the cluster's very first start, if addresses or members have changed since. Needed only when
   // this replica starts with an empty directory. If empty, `members` is used.
   std::map<std::uint64_t, std::string> first_members = {};
   // Joins an existing cluster instead of founding one: the admin ports ("host:port") of some of its replicas, which are asked

@@ -43,10 +43,16 @@ struct Profile {
   // Each seed draws one to seven nodes, and which of `faults` it uses: all, one, or a random subset.
   bool swarm = false;
   bool all_reads = false;  // clients read at all levels, and have sessions
+  // Runs the code of keel::Replica and keel::Client with their connections, and an operator who changes the cluster. There is no
+  // World, and sizes and faults are its own.
+  bool whole_replicas = false;
 };
 
+// Those that run nodes in a World, and take all RunOptions.
 [[nodiscard]] const std::vector<Profile>& profiles();
-// Null if there is no profile of that name.
+// Those with `whole_replicas`. Empty if Keel was built without KEEL_WITH_ASIO.
+[[nodiscard]] const std::vector<Profile>& replica_profiles();
+// Looks in both lists. Null if there is no profile of that name.
 [[nodiscard]] const Profile* find_profile(std::string_view name);
 inline constexpr std::string_view default_profile = "storm";
 

@@ -30,7 +30,8 @@ struct RunOptions {
 
   // Your state machine, and a function that makes commands for it; set both or neither. Every node must give the same
   // replies and, if the machine is Digestible, end with the same digest. Without them clients use a RegisterMachine,
-  // and their history is checked for linearizability.
+  // and their history is checked for linearizability. If the machine is a SessionMachine, or a ForwardingMachine around one,
+  // the clients of the profiles `clients` and `operator` use sessions.
   MachineFactory machine = {};
   std::function<std::string(Random&)> command = {};
 
@@ -48,6 +49,9 @@ struct RunOptions {
   // Called before the run. Must reset whatever `machine` and `make_log` keep outside the nodes, such as databases that
   // survive a restart: `shrink` runs many schedules with the same options.
   std::function<void()> setup = {};
+  // Like `check`, for the state machine of each member. A profile with `whole_replicas` has no World and several disks for one id,
+  // so it takes only this, `machine` and `command`; the machine must keep nothing outside itself.
+  std::function<std::string(StateMachine&)> check_machine = {};
 };
 
 // How a run ended.

@@ -105,6 +105,35 @@ struct PlannedOperation {
   bool own_term = false;  // only if it is appended in the node's current term
 };
 
+// What an operator does, in a run of whole replicas: procedures, then mistakes. docs/simulator.md describes them.
+enum class StepKind : std::uint8_t {
+  grow,
+  remove,
+  replace,
+  move,
+  change_role,
+  roll,
+  cancel_join,
+  restore,
+  recover,
+  old_machine,
+  empty_directory,
+  second_cluster,
+  old_copy,
+  clone,
+  taken_id,
+  join_twice,
+};
+inline constexpr std::size_t step_kinds = 16;
+[[nodiscard]] std::string_view to_string(StepKind kind);
+
+// One step of the operator. It begins when the one before has ended, and is skipped if the cluster is too small or too large.
+struct PlannedStep {
+  StepKind kind{};
+  bool calm = false;         // no fault is active meanwhile
+  std::uint64_t choice = 0;  // a random number: selects the members, and how it is done
+};
+
 // Everything that happens in a random run, except for the random behaviour of networks and disks, which follows from
 // `seed`. Equal schedules give equal runs.
 struct Schedule {
@@ -116,6 +145,10 @@ struct Schedule {
   std::vector<PlannedFault> faults;          // ordered by time
   std::vector<PlannedOperation> operations;  // ordered by time
   bool automatic_start = false;              // the nodes use Start::automatic, as a Replica does
+  // Profile::whole_replicas. `world.nodes` found the cluster, and the operator takes these steps. There are no `operations`, and
+  // PlannedFault::place selects among the servers that run.
+  bool whole_replicas = false;
+  std::vector<PlannedStep> steps = {};
 };
 
 // The schedule of a seed: the same for the same seed and profile.
@@ -129,5 +162,6 @@ struct Schedule {
 [[nodiscard]] std::string summary(const Schedule& schedule);
 [[nodiscard]] std::string describe(const PlannedFault& fault);
 [[nodiscard]] std::string describe(const PlannedOperation& operation);
+[[nodiscard]] std::string describe(const PlannedStep& step);
 
 }  // namespace keel::sim

@@ -78,6 +78,7 @@ class SimMedia {
     std::uint64_t reordered = 0;     // writes that survived although an earlier one was lost
     std::uint64_t reverted = 0;      // sectors that returned to their old contents after a failed sync
     std::uint64_t short_writes = 0;  // writes that failed after storing some sectors
+    std::uint64_t power_cuts = 0;
   };
   [[nodiscard]] const Troubles& troubles() const;
 

@@ -38,6 +38,10 @@ class Identity : private IdentityNeeds {
   [[nodiscard]] std::optional<Instant> next_deadline() const { return introduction_due_; }
 
   bool admits(const PeerMessage& message, const Route* route);
+  // False while a member has not shown that it knows this start: until then it drops this node's messages.
+  [[nodiscard]] bool is_known_to(NodeId peer) const {
+    return !introduction_due_ || knows_us_.contains(peer) || !raft.cluster().is_member(peer);
+  }
   // The peers whose directory is durable in the notes.
   [[nodiscard]] std::size_t peers_met() const { return notebook.notes().peers.size() - meeting_.size(); }
 

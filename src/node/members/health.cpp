@@ -52,6 +52,7 @@ std::optional<Error> Health::why_not_ready() {
   if (!raft.is_member()) return wait("this node is not a member");
   if (shelf.is_receiving()) return wait("receiving a snapshot");
   if (!catch_up.is_caught_up()) return wait("catching up with the leader");
+  if (!identity.is_known_to(raft.leader())) return wait("the leader has not met this node since its start");
   return std::nullopt;
 }
 

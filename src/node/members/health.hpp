@@ -5,6 +5,7 @@
 #include "node/commands/log_space.hpp"
 #include "node/gate/data_gate.hpp"
 #include "node/identity/founding.hpp"
+#include "node/identity/identity.hpp"
 #include "node/identity/notebook.hpp"
 #include "node/log_clock.hpp"
 #include "node/machine/applier.hpp"
@@ -34,6 +35,7 @@ struct HealthNeeds {
   const DataGate& gate;
   const LogRepair& repair;
   const Restorer& restorer;
+  const Identity& identity;
   const Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };

@@ -5,6 +5,7 @@
 
 #include "keel/sim/random_run.hpp"
 #include "keel/sim/schedule.hpp"
+#include "sim/random/operator_run.hpp"
 
 namespace keel::sim {
 namespace {
@@ -493,6 +494,7 @@ class ClientDrawer {
 }  // namespace
 
 Schedule draw_schedule(std::uint64_t seed, const Profile& profile) {
+  if (profile.whole_replicas) return draw_operator_schedule(seed, profile);
   const Random random(seed ^ 0x73696d);
   Schedule schedule;
   schedule.seed = seed;

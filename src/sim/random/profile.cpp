@@ -54,9 +54,24 @@ const std::vector<Profile>& profiles() {
   return all;
 }
 
+const std::vector<Profile>& replica_profiles() {
+  static const std::vector<Profile> all = {
+#ifdef KEEL_SIM_WITH_REPLICAS
+      {"operator",
+       "whole replicas and their clients; an operator grows, replaces, moves, restarts and restores them, and makes "
+       "mistakes",
+       1, 5, Fault::crashes | Fault::pauses | Fault::partitions | Fault::slow_disks, false, false, true},
+#endif
+  };
+  return all;
+}
+
 const Profile* find_profile(std::string_view name) {
-  const auto found = std::ranges::find(profiles(), name, &Profile::name);
-  return found == profiles().end() ? nullptr : &*found;
+  for (const std::vector<Profile>* list : {&profiles(), &replica_profiles()}) {
+    const auto found = std::ranges::find(*list, name, &Profile::name);
+    if (found != list->end()) return &*found;
+  }
+  return nullptr;
 }
 
 namespace {
@@ -155,10 +170,42 @@ const std::vector<Reach>& reaches() {
   return all;
 }
 
+Names operator_must_reach(std::uint64_t seeds) {
+  if (seeds < 100) return {};
+  Names names = {"commands: acknowledged",
+                 "commands: refused",
+                 "commands: unknown",
+                 "reads: answered",
+                 "sessions: commands acknowledged",
+                 "snapshots: restored",
+                 "event: PeerRefused",
+                 "exit: exists",
+                 "exit: wrong_incarnation",
+                 "faults: power lost during a start",
+                 "operator: grow",
+                 "operator: remove",
+                 "operator: replace",
+                 "operator: move",
+                 "operator: change_role",
+                 "operator: roll",
+                 "operator: cancel_join",
+                 "operator: restore",
+                 "operator: recover",
+                 "operator: old_machine",
+                 "operator: empty_directory",
+                 "operator: old_copy",
+                 "operator: clone",
+                 "operator: taken_id",
+                 "operator: join_twice"};
+  if (seeds >= 2000) names.insert(names.end(), {"operator: second_cluster", "sessions: repetitions in the log"});
+  return names;
+}
+
 }  // namespace
 
 std::vector<std::string_view> must_reach(const Profile& profile, std::uint64_t seeds) {
   Names names;
+  if (profile.whole_replicas) return operator_must_reach(seeds);
   for (const Reach& reach : reaches()) {
     if (reach.when != Fault::none && !has(profile.faults, reach.when)) continue;
     if (seeds >= 100) names.insert(names.end(), reach.soon.begin(), reach.soon.end());

@@ -7,6 +7,7 @@
 #include "keel/sim/history.hpp"
 #include "keel/sim/register_machine.hpp"
 #include "sim/judged.hpp"
+#include "sim/random/operator_run.hpp"
 #include "sim/random/session_registers.hpp"
 #include "sim/random/storm.hpp"
 #include "sim/random/workload.hpp"
@@ -144,11 +145,11 @@ class Run {
     check_identities();
     run_own_check();
     compare_machines();
+    if (const std::string wrong = workload_.broken_promise(); !wrong.empty()) world_.fail("clients", wrong);
     if (options_.command) return;
     if (auto judged = check_linearizable(workload_.history(), search_budget); !judged) {
       world_.fail("linearizability", judged.error().message);
     }
-    if (const std::string wrong = workload_.broken_promise(); !wrong.empty()) world_.fail("clients", wrong);
   }
 
   // A member can refuse another cluster, or a lost directory, only if it knows the right one.
@@ -168,6 +169,11 @@ class Run {
 
   // Before the machines are compared: it can say what is wrong with a state, not only that two states differ.
   void run_own_check() {
+    for (const NodeId id : world_.running()) {
+      if (!options_.check_machine || !world_.raft(world_.leader()).cluster().is_member(id)) continue;
+      if (const std::string wrong = options_.check_machine(world_.machine(id)); !wrong.empty())
+        world_.fail("own check", fmt::format("node {}: {}", id.value(), wrong));
+    }
     if (!options_.check) return;
     if (const std::string wrong = options_.check(world_); !wrong.empty()) world_.fail("own check", wrong);
   }
@@ -198,7 +204,22 @@ class Run {
   Workload workload_;
 };
 
+void run_nodes(const Schedule& schedule, const RunOptions& options, RunReport& report) {
+  std::unique_ptr<Run> run;
+  judge(report, [&] {
+    run = std::make_unique<Run>(schedule, options);
+    run->go();
+  });
+  if (run != nullptr) run->report(report);
+}
+
 }  // namespace
+
+#ifndef KEEL_SIM_WITH_REPLICAS
+void run_operator(const Schedule& /*schedule*/, const RunOptions& /*options*/, RunReport& report) {
+  judge(report, [] { throw Failed("options", "whole replicas need a Keel that is built with KEEL_WITH_ASIO"); });
+}
+#endif
 
 RunReport run_seed(std::uint64_t seed, const Profile& profile, const RunOptions& options) {
   return run_schedule(draw_schedule(seed, profile), options);
@@ -208,13 +229,8 @@ RunReport run_schedule(const Schedule& schedule, const RunOptions& options) {
   RunReport report;
   report.seed = schedule.seed;
   if (options.setup) options.setup();
-  std::unique_ptr<Run> run;
-  judge(report, [&] {
-    run = std::make_unique<Run>(schedule, options);
-    run->go();
-  });
+  (schedule.whole_replicas ? run_operator : run_nodes)(schedule, options, report);
   if (report.failed) report.text += "\ndrawn: " + summary(schedule);
-  if (run != nullptr) run->report(report);
   return report;
 }
 

@@ -24,6 +24,9 @@ constexpr std::array<std::string_view, fault_kinds> kind_names = {
     "fill_disk",    "rot",        "lose_directory", "old_copy",       "lose_writes",
     "clock_rate",   "clock_stop", "clock_jump",     "change_members", "renew_disk",
     "stray_leader", "cut_log",    "lose_entries",   "change_settings"};
+constexpr std::array<std::string_view, step_kinds> step_names = {
+    "grow",    "remove",      "replace",         "move",           "change_role", "roll",  "cancel_join", "restore",
+    "recover", "old_machine", "empty_directory", "second_cluster", "old_copy",    "clone", "taken_id",    "join_twice"};
 constexpr std::array<std::string_view, 4> call_names = {"get", "set", "append", "compare_and_set"};
 constexpr std::array<std::string_view, 4> level_names = {"linearizable", "lease", "bounded", "local"};  // as ReadLevel
 
@@ -218,6 +221,7 @@ class Parser {
     if (parts.empty() || parts[0].starts_with('#')) return;
     if (parts[0] == "fault") return read_fault(parts);
     if (parts[0] == "client") return read_operation(parts);
+    if (parts[0] == "operator") return read_step(parts);
     if (parts.size() != 2) return reject("a setting and its value", line);
     if (parts[0] == "seed") return good(read(parts[1], schedule_.seed), parts[1]);
     if (parts[0] == "profile") {
@@ -271,6 +275,22 @@ class Parser {
       read_field(parts[i], [&](auto f) { each_operation_field(operation, f); });
     good(operation.size <= 1u << 20, "size");
     schedule_.operations.push_back(operation);
+  }
+
+  // operator KIND name=value ...; or `operator found`, which makes it a run of whole replicas
+  void read_step(const std::vector<std::string_view>& parts) {
+    schedule_.whole_replicas = true;
+    if (parts.size() == 2 && parts[1] == "found") return;
+    const auto kind = parts.size() < 2 ? std::nullopt : place_in(step_names, parts[1]);
+    if (!kind) return reject("a step of the operator, such as 'operator grow'", parts.back());
+    PlannedStep step{.kind = static_cast<StepKind>(*kind)};
+    for (std::size_t i = 2; i < parts.size(); ++i) {
+      read_field(parts[i], [&](auto f) {
+        f("calm", step.calm);
+        f("choice", step.choice);
+      });
+    }
+    schedule_.steps.push_back(step);
   }
 
   template <class Each>
@@ -335,6 +355,12 @@ class Parser {
 
 std::string_view to_string(FaultKind kind) { return kind_names[static_cast<std::size_t>(kind)]; }
 
+std::string_view to_string(StepKind kind) { return step_names[static_cast<std::size_t>(kind)]; }
+
+std::string describe(const PlannedStep& step) {
+  return fmt::format("{}{} choice={}", to_string(step.kind), step.calm ? " calm=1" : "", step.choice);
+}
+
 std::string describe(const PlannedFault& fault) {
   std::string text = fmt::format("{} {} {} for {}", text_of(fault.at), to_string(fault.kind),
                                  whom(fault.node, fault.leader), text_of(fault.lasts));
@@ -362,6 +388,9 @@ std::string to_text(const Schedule& schedule) {
     text += "fault " + describe(fault) + "\n";
   for (const PlannedOperation& operation : schedule.operations)
     text += "client " + describe(operation) + "\n";
+  if (schedule.whole_replicas) text += "operator found\n";
+  for (const PlannedStep& step : schedule.steps)
+    text += "operator " + describe(step) + "\n";
   return text;
 }
 
@@ -377,6 +406,12 @@ std::string summary(const Schedule& schedule) {
   text += fmt::format("; {} faults:", schedule.faults.size());
   for (const auto& [kind, count] : kinds)
     text += fmt::format(" {} {}", count, kind);
+  if (schedule.whole_replicas) {
+    text += "; operator: found";
+    for (const PlannedStep& step : schedule.steps)
+      text += fmt::format(" {}", to_string(step.kind));
+    return text;
+  }
   std::map<std::string_view, std::size_t> calls;
   std::uint32_t clients = 0;
   std::uint32_t keys = 0;

@@ -41,6 +41,7 @@ class Shrinker {
     while (!out_of_budget()) {
       const std::size_t before = size();
       drop_what_never_happened();
+      drop_parts(&Schedule::steps);
       drop_kinds();
       drop_parts(&Schedule::faults);
       drop_clients();
@@ -57,7 +58,7 @@ class Shrinker {
  private:
   // A measure that every step reduces. Another round is worthwhile only if the last one reduced it.
   [[nodiscard]] std::size_t size() const {
-    return best_.faults.size() + best_.operations.size() + best_.world.nodes +
+    return best_.faults.size() + best_.operations.size() + best_.steps.size() + best_.world.nodes +
            static_cast<std::size_t>(best_.storm / 1s);
   }
   [[nodiscard]] bool out_of_budget() const {

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "keel/port/session_machine.hpp"
+#include "machine/has_sessions.hpp"
 #include "sim/random/session_registers.hpp"
 
 namespace keel::sim {
@@ -33,7 +34,9 @@ Workload::Workload(World& world, const Schedule& schedule, const RunOptions& opt
   for (const PlannedOperation& plan : schedule.operations)
     clients = std::max(clients, plan.client);
   open_.resize(clients + 1);
-  if (schedule.sessions && !options.command) sessions_.resize(clients + 1);
+  const std::vector<NodeId> running = world.running();
+  if (schedule.sessions && !running.empty() && has_sessions(world.machine(running.front())))
+    sessions_.resize(clients + 1);
 }
 
 void Workload::start() {
@@ -224,6 +227,7 @@ Counters Workload::counters() const {
     const auto applied =
         std::ranges::count_if(record.attempts, [](const auto& each) { return each.applied_at().has_value(); });
     if (applied > 1) counters.add("sessions: repetitions in the log", static_cast<std::uint64_t>(applied - 1));
+    if (record.number != 0 && record.returned != SimTime()) counters.add("sessions: commands acknowledged");
     if (!record.read || record.returned == SimTime()) continue;
     if (record.plan->level == ReadLevel::bounded) counters.add("reads: of bounded age answered");
     if (record.plan->level == ReadLevel::local) counters.add("reads: local ones answered");

@@ -40,6 +40,8 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   void heard_from(NodeId node, const std::string& address);
   void stop();
   [[nodiscard]] TcpStats stats() const;
+  // Whether this member is connected. A machine that it has replaced does not count.
+  [[nodiscard]] bool is_connected(const Member& member) const;
 
   // For peers and connections.
   [[nodiscard]] Executor& executor() { return executor_; }

@@ -33,6 +33,23 @@ bool TcpHub::is_single(const TcpInbound& connection, const std::string& rival_ad
          });
 }
 
+// A connection that has carried no message yet shows only its address.
+bool TcpHub::is_connected(const Member& member) const {
+  if (member.directory == Incarnation()) {
+    const auto peer = peers_.find(member.id);
+    return connection_from(member.id) != nullptr || (peer != peers_.end() && peer->second->stats().connected);
+  }
+  const auto directory_behind = [&](const TcpInbound& connection) {
+    for (const auto& each : inbound_) {
+      if (each->is_from_machine_of(connection) && each->directory() != Incarnation()) return each->directory();
+    }
+    return connection.reached_at() == member.address ? member.directory : Incarnation();
+  };
+  return std::ranges::any_of(inbound_, [&](const auto& each) {
+    return each->peer() == member.id && directory_behind(*each) == member.directory;
+  });
+}
+
 // A cloned machine sends the same Hello as the original. The one that is connected first stays.
 Result<void> TcpHub::check_single(const wire::Hello& theirs, const std::string& from) {
   for (const auto& each : inbound_) {

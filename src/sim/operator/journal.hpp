@@ -1,0 +1,44 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "keel/sim/random_run.hpp"
+
+namespace keel::sim {
+
+// What an operator's run leaves behind: its trace, its counters, and the first rule that was broken. Nothing here throws, because
+// the nodes' callbacks call it.
+class Journal {
+ public:
+  Journal(const Timeline& timeline, const RunOptions& options)
+      : timeline_(timeline), sink_(options.sink), tail_(options.tail), has_tail_(options.tail > 0) {}
+
+  [[nodiscard]] bool is_traced() const { return sink_ != nullptr || has_tail_; }
+  [[nodiscard]] bool wants_states() const { return sink_ != nullptr && sink_->wants_states(); }
+  // Sets the event's time.
+  void trace(TraceEvent event);
+  void note(TraceKind kind, NodeId node, std::string_view name, std::string_view text = {}) {
+    trace({.at = {}, .kind = kind, .node = node, .name = name, .text = text});
+  }
+  void count(std::string_view name) { counters_.add(name); }
+
+  void violate(std::string_view check, std::string text);
+  [[nodiscard]] const std::optional<Violation>& violation() const { return violation_; }
+
+  [[nodiscard]] std::string last_lines() const;
+  void report(RunReport& report) const;
+
+ private:
+  const Timeline& timeline_;
+  TraceSink* const sink_;
+  TailTrace tail_;
+  const bool has_tail_;
+  Counters counters_;
+  std::uint64_t digest_ = 0;
+  std::optional<Violation> violation_;
+};
+
+}  // namespace keel::sim

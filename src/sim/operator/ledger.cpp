@@ -1,0 +1,123 @@
+#include "sim/operator/ledger.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "keel/port/session_machine.hpp"
+#include "sim/watched.hpp"
+
+namespace keel::sim {
+namespace {
+
+// Null if a session has refused the command.
+std::optional<Reply> users_reply(std::uint64_t session, Reply reply) {
+  if (session == 0) return reply;
+  auto inner = session_reply(std::move(reply));
+  return inner ? std::optional(std::move(*inner)) : std::nullopt;
+}
+
+}  // namespace
+
+Ledger Ledger::continued_from(Index index, bool has_higher_indexes) const {
+  Ledger next(journal_);
+  next.lines_.insert(lines_.begin(), lines_.upper_bound(index));
+  next.answered_ = next.command_up_to(index);
+  if (!lines_.empty()) next.given_out_.term = lines_.rbegin()->second.term;
+  if (!lines_.empty() && has_higher_indexes) next.given_out_.index = lines_.rbegin()->first;
+  return next;
+}
+
+void Ledger::applied(std::string_view who, Index after, const Command& command, std::string_view reply) {
+  Line line{command.term, mark_of(command.bytes), command.envelope.session, command.envelope.sequence,
+            std::string(reply)};
+  const auto next = lines_.upper_bound(after);
+  if (next == lines_.end()) return add(command.index, std::move(line));
+  const auto& [index, known] = *next;
+  if (index != command.index || known.term != line.term || known.number != line.number) {
+    journal_.violate(
+        "state machine safety",
+        fmt::format("after entry {}, {} applies command #{} at {} of term {}; others applied #{} at {} of term {}",
+                    after.value(), who, line.number, command.index.value(), line.term.value(), known.number,
+                    index.value(), known.term.value()));
+  } else if (known.reply != reply) {
+    journal_.violate(
+        "state machine safety",
+        fmt::format("different replies to command #{} at {}: {} replies '{}', others replied '{}'. A state "
+                    "machine's replies must depend only on the commands before them",
+                    line.number, index.value(), who, reply, known.reply));
+  }
+}
+
+void Ledger::add(Index index, Line line) {
+  const Line& added = lines_.emplace(index, std::move(line)).first->second;
+  if (added.number == 0 || !users_reply(added.session, added.reply)) return;
+  if (refused_.contains(added.number))
+    journal_.violate("outcomes",
+                     fmt::format("command #{} was refused, but is applied at {}", added.number, index.value()));
+  const auto [first, is_first] = effective_.emplace(added.number, index);
+  if (is_first) return;
+  journal_.count("sessions: repetitions in the log");
+  const Line& earlier = lines_.at(first->second);
+  if (added.session != 0 && added.session == earlier.session && added.sequence >> 16 == earlier.sequence >> 16 &&
+      added.reply == earlier.reply)
+    return;
+  journal_.violate("exactly once", fmt::format("command #{} is applied at {} and again at {}", added.number,
+                                               first->second.value(), index.value()));
+}
+
+void Ledger::reached(std::string_view who, Index index, std::uint64_t digest) {
+  const auto line = lines_.find(command_up_to(index));
+  if (line == lines_.end()) return;
+  std::optional<std::uint64_t>& state = line->second.state;
+  if (state.value_or(digest) != digest) {
+    journal_.violate("equal states",
+                     fmt::format("the state machine of {} has another digest at {} than others after the "
+                                 "same commands",
+                                 who, index.value()));
+  }
+  state = digest;
+}
+
+void Ledger::leads(std::string_view who, Term term) {
+  const auto [leader, is_first] = leaders_.emplace(term, who);
+  if (!is_first)
+    journal_.violate("election safety", fmt::format("{} and {} lead in term {}", leader->second, who, term.value()));
+}
+
+void Ledger::acknowledged(std::uint64_t number, const Applied& applied) {
+  const LogPosition& at = applied.position;
+  const auto line = lines_.find(at.index);
+  if (line == lines_.end() || line->second.number != number || line->second.term != at.term ||
+      users_reply(line->second.session, line->second.reply) != applied.reply) {
+    journal_.violate("durability", fmt::format("command #{} was acknowledged at {} with '{}', but is not applied so",
+                                               number, at.index.value(), applied.reply));
+  }
+  if (at.index <= given_out_.index || at.term <= given_out_.term) {
+    journal_.violate("fencing",
+                     fmt::format("command #{} has index {} and term {}, but the old cluster reached {} and {}", number,
+                                 at.index.value(), at.term.value(), given_out_.index.value(), given_out_.term.value()));
+  }
+  answered_ = std::max(answered_, at.index);
+}
+
+void Ledger::refused(std::uint64_t number, const Error& why) {
+  refused_.insert(number);
+  if (effective_.contains(number))
+    journal_.violate("outcomes", fmt::format("command #{} is applied, but was refused: {}", number, why.message));
+}
+
+void Ledger::read(Index index, Index earlier) {
+  if (index < earlier) {
+    journal_.violate("linearizability", fmt::format("a read saw entry {}, but entry {} was answered before it began",
+                                                    index.value(), earlier.value()));
+  }
+  answered_ = std::max(answered_, command_up_to(index));
+}
+
+Index Ledger::command_up_to(Index index) const {
+  const auto after = lines_.upper_bound(index);
+  return after == lines_.begin() ? Index() : std::prev(after)->first;
+}
+
+}  // namespace keel::sim

@@ -1,0 +1,59 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+
+#include "keel/node/node.hpp"
+#include "sim/operator/journal.hpp"
+
+namespace keel::sim {
+
+// The one history of a cluster, to which it holds every server and every answer. Commands carry their number (see `mark`).
+//
+// All servers apply the same commands, and no read is older than an answer that came before it. Together that is
+// linearizability, for any state machine.
+class Ledger {
+ public:
+  explicit Ledger(Journal& journal) : journal_(journal) {}
+  // Of a cluster that is restored or recovered from the state of this one at `index`.
+  [[nodiscard]] Ledger continued_from(Index index, bool has_higher_indexes) const;
+
+  // What servers do. `who` names one; `after`: the index that its state machine had reached.
+  void applied(std::string_view who, Index after, const Command& command, std::string_view reply);
+  void reached(std::string_view who, Index index, std::uint64_t digest);
+  void leads(std::string_view who, Term term);
+
+  // What users are told. `earlier`: `answered()` when the read began.
+  void acknowledged(std::uint64_t number, const Applied& applied);
+  void refused(std::uint64_t number, const Error& why);
+  void read(Index index, Index earlier);
+
+  // The latest command that some user knows to be applied.
+  [[nodiscard]] Index answered() const { return answered_; }
+
+ private:
+  struct Line {
+    Term term;
+    std::uint64_t number = 0;  // 0: it opens or closes a session
+    std::uint64_t session = 0;
+    std::uint64_t sequence = 0;
+    std::string reply;
+    std::optional<std::uint64_t> state = {};  // the digest after it, if a batch or a snapshot ended there
+  };
+  void add(Index index, Line line);
+  [[nodiscard]] Index command_up_to(Index index) const;
+
+  Journal& journal_;
+  std::map<Index, Line> lines_;
+  std::map<std::uint64_t, Index> effective_;  // by number: where the command took effect
+  std::set<std::uint64_t> refused_;
+  std::map<Term, std::string> leaders_;
+  Index answered_;
+  LogPosition given_out_;  // by the cluster that this one continues
+};
+
+}  // namespace keel::sim

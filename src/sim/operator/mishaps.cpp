@@ -1,0 +1,90 @@
+#include "sim/operator/mishaps.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+namespace keel::sim {
+
+Mishaps::Mishaps(Site& site) : site_(site), random_(site.new_random()) {
+  for (const PlannedFault& fault : site.schedule().faults) {
+    site.later(fault.at, [this, &fault] {
+      if (!is_held_) inject(fault);
+    });
+  }
+}
+
+void Mishaps::hold() {
+  is_held_ = true;
+  for (auto& [number, undo] : std::exchange(undo_, {}))
+    undo();
+  for (Server& server : site_.servers()) {
+    server.computer().media.heal();
+    server.start_soon();
+  }
+}
+
+void Mishaps::trip(Server& server) {
+  if (!is_held_ && random_.chance(0.25)) server.computer().media.crash_at(random_.between(1, 40));
+}
+
+void Mishaps::inject(const PlannedFault& fault) {
+  std::vector<Server*> running;
+  for (Server& server : site_.servers()) {
+    if (server.runs()) running.push_back(&server);
+  }
+  if (running.empty()) return;
+  const auto leader = std::ranges::find_if(running, &Server::leads);
+  Server& server = fault.leader && leader != running.end() ? **leader : *running[fault.place % running.size()];
+  const Server& other = *running[fault.place / running.size() % running.size()];
+  site_.journal().note(TraceKind::fault, server.id(), to_string(fault.kind), server.host() + ": " + describe(fault));
+  site_.journal().count(fmt::format("faults: {}", to_string(fault.kind)));
+  SimMedia& media = server.computer().media;
+  switch (fault.kind) {
+    case FaultKind::crash: return crash(server, fault);
+    case FaultKind::crash_all:
+      for (Server* each : running)
+        each->crash(true, random_.between(Duration(), fault.lasts));
+      return;
+    case FaultKind::pause: server.pause(true); return undo_after(fault.lasts, [&server] { server.pause(false); });
+    case FaultKind::isolate: return isolate(server, fault.lasts);
+    case FaultKind::cut_pair: cut(other.host(), server.host(), fault.lasts); [[fallthrough]];
+    case FaultKind::one_way: return cut(server.host(), other.host(), fault.lasts);
+    case FaultKind::slow_disk:
+      media.slow_down(fault.by);
+      return undo_after(fault.lasts, [&media] { media.slow_down({}); });
+    case FaultKind::hang_disk: media.hang(true); return undo_after(fault.lasts, [&media] { media.hang(false); });
+    default: site_.journal().violate("schedule", "an operator's run has no fault " + describe(fault));
+  }
+}
+
+// A process that is killed closes its connections. A computer without power says nothing.
+void Mishaps::crash(Server& server, const PlannedFault& fault) {
+  if (fault.mid_write) return server.computer().media.crash_at(fault.nth);
+  if (fault.power_cut) {
+    for (const std::string& host : site_.hosts())
+      cut(server.host(), host, fault.lasts);
+  }
+  server.crash(fault.power_cut, fault.lasts);
+}
+
+void Mishaps::isolate(const Server& server, Duration lasts) {
+  for (const Server& other : site_.servers()) {
+    cut(server.host(), other.host(), lasts);
+    cut(other.host(), server.host(), lasts);
+  }
+}
+
+void Mishaps::cut(const std::string& from, const std::string& to, Duration lasts) {
+  site_.cut(from, to);
+  undo_after(lasts, [this, from, to] { site_.heal(from, to); });
+}
+
+void Mishaps::undo_after(Duration lasts, Task undo) {
+  undo_.emplace(++begun_, std::move(undo));
+  site_.later(lasts, [this, number = begun_] {
+    if (auto due = undo_.extract(number)) due.mapped()();
+  });
+}
+
+}  // namespace keel::sim

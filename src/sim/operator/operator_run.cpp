@@ -1,0 +1,92 @@
+#include "sim/random/operator_run.hpp"
+
+#include <array>
+
+#include <fmt/format.h>
+
+#include "sim/judged.hpp"
+#include "sim/operator/steps.hpp"
+
+namespace keel::sim {
+namespace {
+
+// In the order of StepKind.
+constexpr std::array<bool (*)(Crew&), step_kinds> step_functions = {grow,
+                                                                    remove_member,
+                                                                    replace_member,
+                                                                    move_member,
+                                                                    change_role,
+                                                                    roll,
+                                                                    cancel_join,
+                                                                    restore_backup,
+                                                                    recover_survivor,
+                                                                    start_old_machine,
+                                                                    start_empty_directory,
+                                                                    found_second_cluster,
+                                                                    put_back_old_copy,
+                                                                    start_clone,
+                                                                    join_with_taken_id,
+                                                                    join_twice};
+
+class OperatorRun {
+ public:
+  OperatorRun(const Schedule& schedule, const RunOptions& options) : options_(options), site_(schedule, options) {}
+  ~OperatorRun() { site_.switch_off(); }
+  OperatorRun(const OperatorRun&) = delete;
+  OperatorRun& operator=(const OperatorRun&) = delete;
+
+  void go() {
+    if (options_.make_log || options_.make_gate || options_.check || options_.reads != ReadLevel::linearizable) {
+      site_.fail("options",
+                 "an operator's run has no World, so it takes none of `make_log`, `make_gate`, `reads` and `check`; "
+                 "use `check_machine` for a rule of your own");
+    }
+    site_.journal().note(TraceKind::fault, nobody, summary(site_.schedule()));
+    found_cluster(crew_);
+    for (const PlannedStep& step : site_.schedule().steps)
+      take(step);
+    finish();
+  }
+
+  void report(RunReport& report) { site_.journal().report(report); }
+
+ private:
+  void take(const PlannedStep& step) {
+    crew_.begin_step(step.choice, step.calm);
+    site_.journal().note(TraceKind::fault, nobody, "operator", describe(step));
+    if (step_functions.at(static_cast<std::size_t>(step.kind))(crew_))
+      site_.journal().count(fmt::format("operator: {}", to_string(step.kind)));
+  }
+
+  // Strays that were forgotten run on.
+  void finish() {
+    crew_.calm_down();
+    users_.stop();
+    crew_.until("every call is answered", [&] { return users_.are_answered(); });
+    const auto last = users_.submit_at(crew_.any_member(), recovery_bound);
+    if (!last) site_.fail("recovery", "a command fails after all faults have ended: " + last.error().message);
+    (void)crew_.console().post(crew_.any_member(), "/verify", JsonObject());  // a difference is an event
+    for (const Server* member : crew_.members()) {
+      crew_.until(member->name() + " has applied everything",
+                  [&] { return member->reached() >= last->position.index; });
+      const std::string wrong = options_.check_machine ? options_.check_machine(member->machine()) : "";
+      if (!wrong.empty()) site_.fail("own check", member->name() + ": " + wrong);
+    }
+  }
+
+  const RunOptions& options_;
+  Site site_;
+  Mishaps mishaps_{site_};
+  Users users_{site_, options_};
+  Crew crew_{site_, mishaps_, users_};
+};
+
+}  // namespace
+
+void run_operator(const Schedule& schedule, const RunOptions& options, RunReport& report) {
+  OperatorRun run(schedule, options);
+  judge(report, [&] { run.go(); });
+  run.report(report);
+}
+
+}  // namespace keel::sim

@@ -1,0 +1,252 @@
+#include "sim/operator/server.hpp"
+
+#include <fmt/format.h>
+
+#include "host/host_core.hpp"
+#include "keel/sim/register_machine.hpp"
+#include "sim/host.hpp"
+#include "sim/watched.hpp"
+
+namespace keel::sim {
+namespace {
+
+constexpr Duration restart_pause = std::chrono::seconds(1);
+
+bool may_fail_with(Purpose purpose, ErrorCode code) {
+  if (code == ErrorCode::exists || code == ErrorCode::not_found) return purpose != Purpose::member;
+  return purpose == Purpose::stray && (code == ErrorCode::wrong_incarnation || code == ErrorCode::wrong_cluster);
+}
+
+}  // namespace
+
+// The platform goes last, but its tasks go before the host.
+struct Server::Process {
+  Process(Computer& computer, std::unique_ptr<StateMachine> inner, WatchedMachine::Watcher watcher)
+      : platform(computer), machine(std::move(inner), std::move(watcher)) {}
+  ~Process() {
+    host.stop();
+    session.reset();
+    platform.executor().drop();
+    platform.executor().drop();  // what the destructors of those tasks have posted
+  }
+  Process(const Process&) = delete;
+  Process& operator=(const Process&) = delete;
+
+  SimPlatform platform;
+  WatchedMachine machine;
+  HostCore host{{.platform = platform, .open_peers = [this](TcpOptions options) {
+                   const auto hub = std::make_shared<TcpHub>(platform.network(), std::move(options));
+                   return HostCore::Peers{hub, hub.get()};
+                 }}};
+  std::shared_ptr<CallQueue::Session> session;
+  std::optional<Error> failure;
+  bool is_closing = false;
+  bool is_closed = false;
+};
+
+Server::Server(Parts parts, std::string host, Random random, ReplicaOptions options)
+    : parts_(parts),
+      computer_(parts.surroundings, std::move(host), random,
+                {.write_min = parts.schedule.world.sync_latency,
+                 .write_max = parts.schedule.world.sync_latency + parts.schedule.world.sync_jitter}),
+      options_(std::move(options)) {
+  options_.directory = "data";
+}
+
+Server::~Server() = default;
+
+std::string Server::address(std::uint16_t port) const { return fmt::format("{}:{}", host(), port); }
+std::string Server::name() const { return fmt::format("node {} at {}", options_.id, host()); }
+
+void Server::switch_on() {
+  is_on_ = true;
+  last_failure_.reset();
+  start_soon();
+}
+
+void Server::switch_off() {
+  is_on_ = false;
+  crash(true, {});
+}
+
+void Server::close() {
+  if (!runs()) return switch_off();
+  process_->is_closing = true;
+  process_->platform.executor().post(
+      [&process = *process_] { process.host.close([&process](const Result<void>&) { process.is_closed = true; }); });
+}
+
+void Server::move_to(std::string host) {
+  computer_.host = std::move(host);
+  options_.members[options_.id] = address();
+}
+
+void Server::crash(bool loses_power, Duration down) {
+  if (!runs()) return;
+  if (loses_power) process_->platform.cut_power();
+  end(loses_power ? "loses power" : "is killed", down);
+}
+
+void Server::pause(bool on) {
+  if (!runs()) return;
+  SimExecutor& executor = process_->platform.executor();
+  on ? executor.pause() : executor.resume();
+}
+
+void Server::supervise_program() {
+  if (process_ == nullptr) {
+    if (parts_.surroundings.timeline.now() >= start_at_) start();
+  } else if (process_->is_closed) {
+    end("has ended", {});
+  } else if (!process_->platform.has_power()) {
+    parts_.journal.count("faults: power lost during a disk operation");
+    end("loses power", restart_pause);
+  } else if (const std::optional<Error>& failure = process_->failure) {
+    failed(*failure);
+  }
+}
+
+void Server::start() {
+  name_ = name();
+  parts_.journal.note(TraceKind::life, id(), "start", name_);
+  reached_ = Index();
+  process_ = make_process();
+  const std::uint64_t power_cuts = computer_.media.troubles().power_cuts;
+  is_starting_ = true;
+  const auto opened = process_->host.open(all_options(), process_->machine);
+  is_starting_ = false;
+  if (computer_.media.troubles().power_cuts != power_cuts) {
+    parts_.journal.count("faults: power lost during a start");
+    return end("loses power", restart_pause);
+  }
+  if (!opened) return failed(opened.error());
+  trace_state();
+}
+
+std::unique_ptr<Server::Process> Server::make_process() {
+  const auto applied = [this](const Command& command, std::string_view reply) {
+    parts_.ledger.applied(name_, std::exchange(reached_, command.index), command, reply);
+  };
+  const auto reached = [this](Index index, StateMachine& machine) { check_state(index, machine); };
+  return std::make_unique<Process>(computer_, parts_.make_machine(id()), WatchedMachine::Watcher{applied, reached});
+}
+
+void Server::check_state(Index index, StateMachine& machine) {
+  reached_ = index;
+  if (const auto* state = dynamic_cast<const Digestible*>(&machine)) {
+    parts_.ledger.reached(name_, index, state->digest());
+  } else if (const auto digest = machine.quick_digest()) {
+    parts_.ledger.reached(name_, index, digest->value);
+  }
+}
+
+ReplicaOptions Server::all_options() {
+  const WorldOptions& drawn = parts_.schedule.world;
+  ReplicaOptions options = options_;
+  options.election_timeout = drawn.node.raft.election_timeout;
+  options.heartbeat_interval = drawn.node.raft.heartbeat_interval;
+  options.check_interval = drawn.node.check_interval;
+  options.admin = {.listen = address(port_for_admin), .token_file = "token"};
+  if (!options.clients.token_file.empty()) options.clients.listen = address(port_for_clients);
+  options.clients.answer = [this](std::string_view) { return std::to_string(reached_.value()); };
+  options.observer = this;
+  options.log = [this](const LogLine& line) { parts_.journal.note(TraceKind::life, id(), "log", line.text); };
+  options.tune = [&drawn](ReplicaSettings& settings) {
+    settings.node.snapshot_log_bytes = drawn.node.snapshot_log_bytes;
+    settings.log.segment_bytes = drawn.segment_bytes;
+    settings.snapshots.part_bytes = drawn.snapshot_part_bytes;
+  };
+  return options;
+}
+
+void Server::failed(const Error& why) {
+  const std::string what = fmt::format("fails with `{}`: {}", to_string(why.code), why.message);
+  if (!may_fail_with(purpose_, why.code)) parts_.journal.violate("unexpected failure", name_ + " " + what);
+  parts_.journal.count(fmt::format("exit: {}", to_string(why.code)));
+  last_failure_ = why;
+  end(what, restart_pause);
+}
+
+void Server::end(std::string_view how, Duration down) {
+  parts_.journal.note(TraceKind::life, id(), "stop", fmt::format("{} {}", name_, how));
+  if (process_->is_closing) is_on_ = false;
+  process_.reset();
+  Timeline& timeline = parts_.surroundings.timeline;
+  start_at_ = timeline.now() + down;
+  timeline.post(0, start_at_, [] {});  // the supervisor looks after each task
+  trace_state();
+}
+
+bool Server::leads() const { return process_->host.group().node().raft().role() == RoleName::leader; }
+bool Server::has_sessions() const { return process_->host.group().calls().has_sessions(); }
+StateMachine& Server::machine() const { return process_->machine.inner(); }
+
+void Server::submit(std::string command, bool in_session, Duration timeout, Completion<Applied> done) {
+  Process& process = *process_;
+  CallQueue& calls = process.host.group().calls();
+  if (!in_session) return calls.submit(std::move(command), timeout, std::move(done));
+  if (process.session) return calls.submit(process.session, std::move(command), timeout, std::move(done));
+  calls.open_session(timeout, [&process, &calls, command = std::move(command), timeout,
+                               done = std::move(done)](Result<std::shared_ptr<CallQueue::Session>> opened) mutable {
+    if (!opened) return done(fail(ErrorCode::no_leader, "no session: " + opened.error().message));
+    process.session = *opened;
+    calls.submit(std::move(*opened), std::move(command), timeout, std::move(done));
+  });
+}
+
+void Server::read(Duration timeout, Completion<Index> done) {
+  process_->host.group().calls().read(
+      {.timeout = timeout}, [this, done = std::move(done)](Result<ReadPoint> point) mutable {
+        done(point ? Result<Index>(reached_) : std::unexpected(std::move(point).error()));
+      });
+}
+
+EventMask Server::wants() const { return Host::rare(); }
+
+void Server::on_event(const Event& event) {
+  if (process_ == nullptr) return;  // it is being destroyed
+  Journal& journal = parts_.journal;
+  journal.trace({.at = {}, .kind = TraceKind::event, .node = id(), .event = &event, .text = computer_.host});
+  const auto* protocol = std::get_if<RaftEvent>(&event.what);
+  if (const auto* role = std::get_if<RoleChanged>(protocol); role != nullptr && role->role == RoleName::leader)
+    parts_.ledger.leads(name_, role->term);
+  if (const auto* stopped = std::get_if<NodeFailed>(&event.what)) process_->failure = stopped->error;
+  if (std::holds_alternative<SnapshotRestored>(event.what)) journal.count("snapshots: restored");
+  if (std::holds_alternative<PeerRefused>(event.what)) journal.count("event: PeerRefused");
+  const auto* differ = std::get_if<StatesDiffer>(&event.what);
+  if (std::get_if<ProtocolViolation>(protocol) != nullptr || std::holds_alternative<MachineFailed>(event.what) ||
+      differ != nullptr)
+    journal.violate(differ != nullptr ? "equal states" : "unexpected event", name_ + ": " + describe_what(event.what));
+  if (runs()) trace_state();
+}
+
+// A trace has one lane for each id, which shows the member.
+void Server::trace_state() {
+  if (!parts_.journal.wants_states() || purpose_ == Purpose::stray) return;
+  NodeView view;
+  view.id = id();
+  view.up = runs();
+  if (view.up) {
+    const RaftStatus status = process_->host.group().node().raft().status();
+    view.role = status.role;
+    view.ready = status.ready;
+    view.term = status.term;
+    view.leader = status.leader;
+    view.commit = status.commit;
+    view.last = status.last;
+    view.applied = reached_;
+  }
+  parts_.journal.trace({.at = {}, .kind = TraceKind::state, .node = id(), .state = &view});
+}
+
+std::string Server::describe() const {
+  const std::string who = name() + (purpose_ == Purpose::stray ? ", stray" : "");
+  if (!runs()) return fmt::format("{}: down{}", who, last_failure_ ? "; " + last_failure_->message : "");
+  const NodeStatus status = process_->host.group().node().status();
+  return fmt::format("{}: {} in term {}, last {}, commit {}, members {}{}; {}", who, to_string(status.raft.role),
+                     status.raft.term.value(), status.raft.last.value(), status.raft.commit.value(),
+                     list_of(status.members->members), status.members->joint ? " (joint)" : "",
+                     status.not_ready ? status.not_ready->message : "ready");
+}
+
+}  // namespace keel::sim

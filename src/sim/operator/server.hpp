@@ -1,0 +1,112 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "keel/replica/options.hpp"
+#include "sim/operator/ledger.hpp"
+#include "sim/operator/sim_platform.hpp"
+
+namespace keel::sim {
+
+inline constexpr std::uint16_t peer_port = 7101;
+inline constexpr std::uint16_t port_for_clients = 7201;
+inline constexpr std::uint16_t port_for_admin = 9101;
+
+// What a server is to its operator. It decides which failures are faults of Keel.
+enum class Purpose : std::uint8_t {
+  member,  // it never fails
+  joiner,  // the cluster may be out of reach, or still count on its predecessor
+  stray,   // it was replaced or removed, or is a mistake: the cluster may refuse it
+};
+
+// A computer with a data directory and a program that opens a replica there: the code of keel::Replica, without its thread. While
+// it is switched on, a supervisor starts the program again whenever it has ended. Several servers may have one address, as disks
+// that are put into one machine; only one of them may be on.
+class Server final : private Observer {
+ public:
+  struct Parts {
+    Surroundings& surroundings;
+    Journal& journal;
+    Ledger& ledger;
+    const Schedule& schedule;
+    const MachineFactory& make_machine;
+  };
+  // `options`: those that say which cluster it is, and who the members are.
+  Server(Parts parts, std::string host, Random random, ReplicaOptions options);
+  ~Server() override;
+  Server(const Server&) = delete;
+  Server& operator=(const Server&) = delete;
+
+  [[nodiscard]] NodeId id() const { return NodeId(options_.id); }
+  [[nodiscard]] const std::string& host() const { return computer_.host; }
+  [[nodiscard]] std::string address(std::uint16_t port = peer_port) const;
+  [[nodiscard]] std::string name() const;  // "node 3 at 10.0.0.4"
+  [[nodiscard]] Ledger& ledger() const { return parts_.ledger; }
+  [[nodiscard]] Computer& computer() { return computer_; }
+  // For the next start.
+  [[nodiscard]] ReplicaOptions& options() { return options_; }
+  [[nodiscard]] Purpose purpose() const { return purpose_; }
+  void set_purpose(Purpose purpose) { purpose_ = purpose; }
+
+  // What an operator does. Not from a task.
+  void switch_on();
+  void switch_off();  // the power
+  void close();       // the program hands over and ends; see `is_on`
+  void move_to(std::string host);
+
+  // Faults. The supervisor waits for `down`.
+  void crash(bool loses_power, Duration down);
+  void pause(bool on);
+  void start_soon() { start_at_ = parts_.surroundings.timeline.now(); }
+
+  // Between two tasks: starts and ends the program. May block.
+  void supervise() {
+    if (is_on_ && !is_starting_) supervise_program();
+  }
+
+  [[nodiscard]] bool is_on() const { return is_on_; }
+  [[nodiscard]] bool runs() const { return process_ != nullptr && !is_starting_; }
+  [[nodiscard]] const std::optional<Error>& last_failure() const { return last_failure_; }
+  [[nodiscard]] std::string describe() const;
+
+  // The rest only while it runs.
+  [[nodiscard]] bool leads() const;
+  [[nodiscard]] bool has_sessions() const;
+  [[nodiscard]] StateMachine& machine() const;
+  [[nodiscard]] Index reached() const { return reached_; }  // the last command or snapshot of the state machine
+  // The program's own calls, as through keel::Replica. A read returns `reached`.
+  void submit(std::string command, bool in_session, Duration timeout, Completion<Applied> done);
+  void read(Duration timeout, Completion<Index> done);
+
+ private:
+  struct Process;
+
+  void supervise_program();
+  void start();
+  [[nodiscard]] ReplicaOptions all_options();
+  [[nodiscard]] std::unique_ptr<Process> make_process();
+  void check_state(Index index, StateMachine& machine);
+  void failed(const Error& why);
+  void end(std::string_view how, Duration down);
+  void trace_state();
+
+  [[nodiscard]] EventMask wants() const override;
+  void on_event(const Event& event) override;
+
+  const Parts parts_;
+  Computer computer_;
+  ReplicaOptions options_;
+  Purpose purpose_ = Purpose::member;
+  std::unique_ptr<Process> process_;  // null: the program does not run
+  std::string name_;                  // of the process
+  Index reached_;
+  SimTime start_at_{};
+  std::optional<Error> last_failure_;
+  bool is_on_ = false;
+  bool is_starting_ = false;
+};
+
+}  // namespace keel::sim

@@ -1,0 +1,46 @@
+#include "sim/operator/sim_platform.hpp"
+
+#include <algorithm>
+
+namespace keel::sim {
+
+Computer::Computer(Surroundings& around, std::string address, Random drawn, DiskTiming timing)
+    : surroundings(around),
+      host(std::move(address)),
+      random(drawn),
+      clock(around.timeline, Instant(random.between(std::chrono::hours(1), std::chrono::hours(1000))),
+            WallTime(std::chrono::milliseconds(1'700'000'000'000) +
+                     std::chrono::duration_cast<WallTime::duration>(around.timeline.now().time_since_epoch()))),
+      media(random.next(), timing) {}
+
+SimPlatform::SimPlatform(Computer& computer)
+    : computer_(computer),
+      executor_(computer.surroundings.timeline, computer.clock, ++computer.surroundings.last_owner),
+      network_(computer.surroundings.fabric, executor_, computer.host) {}
+
+void SimPlatform::cut_power() {
+  if (disk_ != nullptr) disk_->crash();
+}
+
+Result<std::unique_ptr<Disk>> SimPlatform::open_directory(const std::filesystem::path& /*directory*/) {
+  auto disk = std::make_unique<SimDisk>(executor_, computer_.media);
+  disk_ = disk.get();
+  return disk;
+}
+
+bool SimPlatform::has_file(const std::filesystem::path& file) {
+  return std::ranges::count(computer_.media.files(), file.filename().string()) > 0;
+}
+
+void SimPlatform::empty_directory(const std::filesystem::path& /*directory*/) {
+  for (const std::string& name : computer_.media.files())
+    computer_.media.erase(name);
+}
+
+RunUntil SimPlatform::runner() {
+  return [this](const std::function<bool()>& ended) {
+    computer_.surroundings.run([&] { return !has_power() || ended(); });
+  };
+}
+
+}  // namespace keel::sim

@@ -1,0 +1,66 @@
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "group/platform.hpp"
+#include "keel/sim/executor.hpp"
+#include "keel/sim/sim_disk.hpp"
+#include "net/memory_network.hpp"
+
+namespace keel::sim {
+
+// The token of all admin and client ports.
+inline constexpr std::string_view simulated_token = "token-of-the-simulator";
+
+// What simulated computers share.
+struct Surroundings {
+  Timeline& timeline;
+  net::MemoryFabric& fabric;
+  RunUntil run;          // lets time pass while a process blocks
+  Owner last_owner = 0;  // of the timeline's events: each platform takes the next
+};
+
+// What a simulated computer keeps when its process ends. It has one data directory, whatever its name.
+struct Computer {
+  Computer(Surroundings& around, std::string address, Random drawn, DiskTiming timing = {});
+
+  Surroundings& surroundings;
+  std::string host;  // numeric
+  Random random;
+  Clock clock;
+  SimMedia media;
+};
+
+// One process on a simulated computer. Its tasks end with it.
+class SimPlatform final : public Platform {
+ public:
+  explicit SimPlatform(Computer& computer);
+  ~SimPlatform() override { executor_.drop(); }
+  SimPlatform(const SimPlatform&) = delete;
+  SimPlatform& operator=(const SimPlatform&) = delete;
+
+  // Both only while the Disk from `open_directory` exists, if one was opened.
+  void cut_power();
+  [[nodiscard]] bool has_power() const { return disk_ == nullptr || disk_->alive(); }
+
+  SimExecutor& executor() override { return executor_; }
+  net::Network& network() override { return network_; }
+  Result<std::unique_ptr<Disk>> open_directory(const std::filesystem::path& directory) override;
+  bool has_file(const std::filesystem::path& file) override;
+  void empty_directory(const std::filesystem::path& directory) override;
+  Result<std::string> read_token(const std::string& /*file*/) override { return std::string(simulated_token); }
+  std::uint64_t random_number() override { return computer_.random.next(); }
+  std::uint64_t resident_memory() override { return 0; }
+  std::unique_ptr<Platform> aside() override { return std::make_unique<SimPlatform>(computer_); }
+  std::unique_ptr<Platform> borrow() override { return aside(); }
+  RunUntil runner() override;
+
+ private:
+  Computer& computer_;
+  SimExecutor executor_;
+  net::MemoryNetwork network_;
+  SimDisk* disk_ = nullptr;
+};
+
+}  // namespace keel::sim

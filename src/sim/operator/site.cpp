@@ -1,0 +1,79 @@
+#include "sim/operator/site.hpp"
+
+#include <fmt/format.h>
+
+#include "sim/random/session_registers.hpp"
+
+namespace keel::sim {
+
+Site::Site(const Schedule& schedule, const RunOptions& options)
+    : schedule_(schedule),
+      make_machine_(options.machine ? options.machine : [](NodeId) { return std::make_unique<SessionRegisters>(); }),
+      random_(schedule.seed),
+      journal_(timeline_, options),
+      fabric_(wires_, {.delay = schedule.world.link.min_latency}) {}
+
+Server& Site::add_server(Ledger& ledger, std::string host, ReplicaOptions options) {
+  return servers_.emplace_back(Server::Parts{surroundings_, journal_, ledger, schedule_, make_machine_},
+                               std::move(host), new_random(), std::move(options));
+}
+
+Computer& Site::add_computer() {
+  hosts_.push_back(fmt::format("10.1.0.{}", computers_.size() + 1));
+  return computers_.emplace_back(surroundings_, hosts_.back(), new_random());
+}
+
+std::string Site::new_host() {
+  const std::size_t number = hosts_.size() - computers_.size();
+  return hosts_.emplace_back(fmt::format("10.0.{}.{}", number / 250, number % 250 + 1));
+}
+
+void Site::cut(const std::string& from, const std::string& to) {
+  if (cuts_[{from, to}]++ == 0) fabric_.cut(from, to);
+}
+
+void Site::heal(const std::string& from, const std::string& to) {
+  if (--cuts_[{from, to}] == 0) fabric_.heal(from, to);
+}
+
+// A server that blocks in its start calls this again.
+void Site::run(const std::function<bool()>& ended) {
+  do {
+    for (Server& server : servers_)
+      server.supervise();
+  } while (!journal_.violation() && !ended() && timeline_.step());
+}
+
+void Site::run_until(const std::function<bool()>& ended) {
+  run(ended);
+  throw_if_violated();
+}
+
+void Site::run_for(Duration time) {
+  const SimTime end = now() + time;
+  later(time, [] {});
+  run_until([&] { return now() >= end; });
+}
+
+void Site::fail(std::string_view check, std::string text) {
+  journal_.violate(check, std::move(text));
+  throw_if_violated();
+  std::unreachable();
+}
+
+void Site::throw_if_violated() {
+  const std::optional<Violation>& violation = journal_.violation();
+  if (!violation) return;
+  std::string text = violation->text;
+  for (const Server& server : servers_) {
+    if (server.is_on()) text += "\n  " + server.describe();
+  }
+  throw Failed(violation->check, text + journal_.last_lines());
+}
+
+void Site::switch_off() {
+  for (Server& server : servers_)
+    server.switch_off();
+}
+
+}  // namespace keel::sim

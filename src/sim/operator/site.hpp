@@ -1,0 +1,67 @@
+#pragma once
+
+#include <deque>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "sim/operator/server.hpp"
+
+namespace keel::sim {
+
+// All computers of an operator's run, the network between them, and its time.
+class Site {
+ public:
+  Site(const Schedule& schedule, const RunOptions& options);
+
+  [[nodiscard]] const Schedule& schedule() const { return schedule_; }
+  [[nodiscard]] Duration election_timeout() const { return schedule_.world.node.raft.election_timeout; }
+  [[nodiscard]] Journal& journal() { return journal_; }
+  [[nodiscard]] SimTime now() const { return timeline_.now(); }
+  // A stream of random numbers of its own for each call.
+  [[nodiscard]] Random new_random() { return Random(random_.next()); }
+
+  // These live as long as the site.
+  [[nodiscard]] Ledger& add_ledger(Ledger ledger) { return ledgers_.emplace_back(std::move(ledger)); }
+  [[nodiscard]] Server& add_server(Ledger& ledger, std::string host, ReplicaOptions options);
+  [[nodiscard]] Computer& add_computer();  // for a user or the operator
+  // An address that no server has had.
+  [[nodiscard]] std::string new_host();
+
+  [[nodiscard]] std::deque<Server>& servers() { return servers_; }
+  [[nodiscard]] const std::vector<std::string>& hosts() const { return hosts_; }
+  // In one direction. Each `cut` needs a `heal`.
+  void cut(const std::string& from, const std::string& to);
+  void heal(const std::string& from, const std::string& to);
+
+  void later(Duration pause, Task task) { timeline_.post(0, now() + pause, std::move(task)); }
+  // Not from a task. These throw Failed once a rule is broken.
+  void run_until(const std::function<bool()>& ended);
+  void run_for(Duration time);
+  [[noreturn]] void fail(std::string_view check, std::string text);
+
+  // Ends all programs, which answers their callers.
+  void switch_off();
+
+ private:
+  void run(const std::function<bool()>& ended);
+  void throw_if_violated();
+
+  const Schedule& schedule_;
+  const MachineFactory make_machine_;
+  Random random_;
+  Timeline timeline_;
+  Journal journal_;
+  Clock clock_{timeline_, Instant(), WallTime()};
+  SimExecutor wires_{timeline_, clock_, 0};
+  net::MemoryFabric fabric_;
+  Surroundings surroundings_{timeline_, fabric_, [this](const std::function<bool()>& ended) { run(ended); }};
+  std::vector<std::string> hosts_;
+  std::map<std::pair<std::string, std::string>, int> cuts_;  // how many faults hold each
+  std::deque<Ledger> ledgers_;
+  std::deque<Computer> computers_;
+  std::deque<Server> servers_;
+};
+
+}  // namespace keel::sim

@@ -1,0 +1,30 @@
+// What an operator does: one function for each StepKind. Each begins and ends with a cluster whose members are all voters and
+// ready. It returns false if the cluster does not allow it, being too small or too large.
+#pragma once
+
+#include "sim/operator/crew.hpp"
+
+namespace keel::sim {
+
+// The procedures of docs/operating.md and docs/backup-and-recovery.md.
+void found_cluster(Crew& crew);
+bool grow(Crew& crew);
+bool remove_member(Crew& crew);
+bool replace_member(Crew& crew);
+bool move_member(Crew& crew);
+bool change_role(Crew& crew);
+bool roll(Crew& crew);
+bool cancel_join(Crew& crew);
+bool restore_backup(Crew& crew);
+bool recover_survivor(Crew& crew);
+
+// Mistakes. They are those that docs/guarantees.md promises to survive, so some first wait for the faults to end.
+bool start_old_machine(Crew& crew);
+bool start_empty_directory(Crew& crew);
+bool found_second_cluster(Crew& crew);
+bool put_back_old_copy(Crew& crew);
+bool start_clone(Crew& crew);
+bool join_with_taken_id(Crew& crew);
+bool join_twice(Crew& crew);
+
+}  // namespace keel::sim

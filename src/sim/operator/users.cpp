@@ -1,0 +1,131 @@
+#include "sim/operator/users.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "sim/watched.hpp"
+
+namespace keel::sim {
+namespace {
+
+constexpr Duration call_timeout = std::chrono::seconds(3);
+constexpr Duration longest_pause = std::chrono::milliseconds(600);  // between two calls of a user
+
+}  // namespace
+
+Users::Remote::Remote(Computer& computer, const client::Dispatcher::Options& options, const std::string& cluster)
+    : platform(computer),
+      connector(platform.network(), options, {.cluster = cluster, .token = std::string(simulated_token)}) {}
+
+Users::Users(Site& site, const RunOptions& options)
+    : site_(site), make_command_(options.command), random_(site.new_random()) {
+  for (const bool wants_session : {false, true}) {
+    continue_soon(users_.emplace_back(&site.add_computer(), wants_session));
+    continue_soon(users_.emplace_back(nullptr, wants_session));
+  }
+}
+
+void Users::use(Ledger& ledger, std::string cluster) {
+  ledger_ = &ledger;
+  cluster_ = std::move(cluster);
+}
+
+void Users::continue_soon(User& user) {
+  site_.later(random_.between(Duration(), longest_pause), [this, &user] { act(user); });
+}
+
+void Users::act(User& user) {
+  std::vector<Server*> running;
+  for (Server& server : site_.servers()) {
+    if (server.runs() && &server.ledger() == ledger_) running.push_back(&server);
+  }
+  if (running.empty()) return continue_soon(user);
+  Server& server = *random_.pick(running);
+  const bool has_session = user.wants_session && server.has_sessions();
+  if (user.computer == nullptr) {
+    user.has_session = has_session;
+  } else if (user.connected_to != ledger_ || random_.chance(0.1)) {
+    connect(user, has_session);
+  }
+  random_.chance(0.3) ? read(user, server) : submit(user, server);
+}
+
+// The list has every address that the cluster has had.
+void Users::connect(User& user, bool has_session) {
+  std::vector<std::string> addresses;
+  for (const Server& server : site_.servers()) {
+    const std::string address = server.address(port_for_clients);
+    if (&server.ledger() == ledger_ && std::ranges::count(addresses, address) == 0) addresses.push_back(address);
+  }
+  if (user.remote) user.remote->connector.close();
+  user.remote = std::make_unique<Remote>(
+      *user.computer, client::Dispatcher::Options{std::move(addresses), has_session, random_.next()}, cluster_);
+  user.connected_to = ledger_;
+  user.has_session = has_session;
+}
+
+// An append shows in its reply whether it was applied twice.
+std::string Users::next_command() {
+  const std::string command = make_command_ ? make_command_(random_) : fmt::format("k{}+=x", random_.below(8));
+  const std::vector<std::byte> marked = mark(++commands_, std::as_bytes(std::span(command)));
+  return {reinterpret_cast<const char*>(marked.data()), marked.size()};
+}
+
+Completion<Applied> Users::recorded(Ledger& ledger, bool in_session, Completion<Applied> then) {
+  ++waiting_;
+  return [this, &ledger, in_session, number = commands_, then = std::move(then)](Result<Applied> result) mutable {
+    --waiting_;
+    Journal& journal = site_.journal();
+    const bool is_unknown = !result && outcome_of(result.error().code) == Outcome::unknown;
+    journal.trace({.at = {},
+                   .kind = TraceKind::client,
+                   .node = nobody,
+                   .number = number,
+                   .name = result ? "ok" : to_string(result.error().code),
+                   .text = result ? std::string_view(result->reply) : std::string_view(result.error().message)});
+    journal.count(result ? "commands: acknowledged" : is_unknown ? "commands: unknown" : "commands: refused");
+    if (result && in_session) journal.count("sessions: commands acknowledged");
+    if (result) ledger.acknowledged(number, *result);
+    if (!result && !is_unknown) ledger.refused(number, result.error());
+    then(std::move(result));
+  };
+}
+
+void Users::submit(User& user, Server& server) {
+  std::string command = next_command();
+  auto done = recorded(*ledger_, user.has_session, [this, &user](const Result<Applied>&) { continue_soon(user); });
+  if (user.computer == nullptr)
+    return server.submit(std::move(command), user.has_session, call_timeout, std::move(done));
+  user.remote->connector.call({.kind = client::RequestKind::command, .body = std::move(command)}, call_timeout,
+                              [done = std::move(done)](Result<client::Answer> answer) mutable {
+                                if (!answer) return done(std::unexpected(std::move(answer).error()));
+                                done(Applied{std::move(answer->body), answer->position});
+                              });
+}
+
+void Users::read(User& user, Server& server) {
+  ++waiting_;
+  auto done = [this, &user, &ledger = *ledger_, earlier = ledger_->answered()](const Result<Index>& index) {
+    --waiting_;
+    site_.journal().count(index ? "reads: answered" : "reads: failed");
+    if (index) ledger.read(*index, earlier);
+    continue_soon(user);
+  };
+  if (user.computer == nullptr) return server.read(call_timeout, done);
+  user.remote->connector.call(
+      {.kind = client::RequestKind::read}, call_timeout, [done](const Result<client::Answer>& answer) {
+        done(answer ? Result<Index>(Index(std::stoull(answer->body))) : std::unexpected(answer.error()));
+      });
+}
+
+Result<Applied> Users::submit_at(Server& server, Duration timeout) {
+  std::string command = next_command();
+  return wait_for<Applied>([this](const std::function<bool()>& ended) { site_.run_until(ended); },
+                           [&](Completion<Applied> done) {
+                             server.submit(std::move(command), false, timeout,
+                                           recorded(server.ledger(), false, std::move(done)));
+                           });
+}
+
+}  // namespace keel::sim

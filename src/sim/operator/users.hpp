@@ -1,0 +1,64 @@
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "client/connector.hpp"
+#include "sim/operator/site.hpp"
+
+namespace keel::sim {
+
+// Those who use a cluster while its operator works, one call after the other: programs elsewhere, with the code of keel::Client, and
+// the servers' own programs. They also find the servers that should not be there. Every answer goes to the ledger.
+class Users {
+ public:
+  Users(Site& site, const RunOptions& options);
+
+  // From now on they use this cluster.
+  void use(Ledger& ledger, std::string cluster);
+  // No further calls begin.
+  void stop() { ledger_ = nullptr; }
+  [[nodiscard]] bool are_answered() const { return waiting_ == 0; }
+
+  // One more command, in the program of a server that runs. Waits for the result.
+  [[nodiscard]] Result<Applied> submit_at(Server& server, Duration timeout);
+
+ private:
+  // A client, on a computer of its own.
+  struct Remote {
+    Remote(Computer& computer, const client::Dispatcher::Options& options, const std::string& cluster);
+
+    SimPlatform platform;
+    client::Connector connector;
+  };
+  struct User {
+    Computer* computer;  // null: the user calls in a server's program
+    bool wants_session;
+    std::unique_ptr<Remote> remote = {};
+    Ledger* connected_to = nullptr;
+    bool has_session = false;
+  };
+
+  void continue_soon(User& user);
+  void act(User& user);
+  void connect(User& user, bool has_session);
+  void submit(User& user, Server& server);
+  void read(User& user, Server& server);
+  [[nodiscard]] std::string next_command();
+  // For the last command that was made.
+  [[nodiscard]] Completion<Applied> recorded(Ledger& ledger, bool in_session, Completion<Applied> then);
+
+  Site& site_;
+  const std::function<std::string(Random&)>& make_command_;
+  Random random_;
+  std::deque<User> users_;
+  Ledger* ledger_ = nullptr;
+  std::string cluster_;
+  std::uint64_t commands_ = 0;
+  std::size_t waiting_ = 0;
+};
+
+}  // namespace keel::sim
