@@ -21,31 +21,16 @@ bool fits_into_lines(std::string_view host) {
 }  // namespace
 
 Result<HostPort> parse_host_port(std::string_view text) {
-  const std::size_t colon = text.rfind(':');
-  const auto refuse = [&] {
+  auto address = keel::net::Address::parse(text);
+  if (!address || address->host.find_first_of("[]") != std::string::npos) {
     return fail(ErrorCode::invalid,
                 fmt::format("invalid address '{}': expected HOST:PORT, with a port from 0 to 65535", text));
-  };
-  if (colon == std::string_view::npos || colon == 0) return refuse();
-  const auto port = parse_integer(text.substr(colon + 1));
-  if (!port || *port < 0 || *port > 65535) return refuse();
-  std::string_view host = text.substr(0, colon);
-  const bool bracketed = host.front() == '[';
-  if (bracketed && (host.size() < 3 || host.back() != ']')) return refuse();
-  if (bracketed) host = host.substr(1, host.size() - 2);
-  if (!bracketed && host.contains(':')) return refuse();
-  if (host.find_first_of("[]") != std::string_view::npos) return refuse();
-  if (!fits_into_lines(host)) {
+  }
+  if (!fits_into_lines(address->host)) {
     return fail(ErrorCode::invalid,
                 "expected HOST:PORT; the host must not contain spaces, control characters, ',' or '@'");
   }
-  return HostPort{std::string(host), static_cast<std::uint16_t>(*port)};
-}
-
-std::string to_string(const HostPort& address) {
-  const bool needs_brackets = address.host.contains(':');
-  return needs_brackets ? fmt::format("[{}]:{}", address.host, address.port)
-                        : fmt::format("{}:{}", address.host, address.port);
+  return address;
 }
 
 std::string list_of(std::span<const Member> members) {

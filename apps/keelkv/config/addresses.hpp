@@ -10,16 +10,14 @@
 #include "keel/base/error.hpp"
 #include "keel/raft/configuration.hpp"
 #include "keelkv/namespace.hpp"
+#include "net/address.hpp"
 
 namespace keelkv {
 
-struct HostPort {
-  std::string host;
-  std::uint16_t port = 0;
-};
+using HostPort = keel::net::Address;
 // "127.0.0.1:6401", "example.org:6401", "[::1]:6401". The errors in this file are `invalid`, and say what was expected.
 [[nodiscard]] Result<HostPort> parse_host_port(std::string_view text);
-[[nodiscard]] std::string to_string(const HostPort& address);
+[[nodiscard]] inline std::string to_string(const HostPort& address) { return address.text(); }
 
 [[nodiscard]] Result<NodeId> parse_node_id(std::string_view text);
 

@@ -114,6 +114,8 @@ enum class StepKind : std::uint8_t {
   change_role,
   roll,
   cancel_join,
+  absent_member,
+  found_again,
   restore,
   recover,
   old_machine,
@@ -122,9 +124,10 @@ enum class StepKind : std::uint8_t {
   old_copy,
   clone,
   taken_id,
+  taken_address,
   join_twice,
 };
-inline constexpr std::size_t step_kinds = 16;
+inline constexpr std::size_t step_kinds = 19;
 [[nodiscard]] std::string_view to_string(StepKind kind);
 
 // One step of the operator. It begins when the one before has ended, and is skipped if the cluster is too small or too large.

@@ -53,6 +53,13 @@ std::vector<Server*> Crew::members() const {
   return all;
 }
 
+Server& Crew::any_member() {
+  std::vector<Server*> all = members();
+  if (std::ranges::any_of(all, &Server::is_on))
+    std::erase_if(all, [](const Server* server) { return !server->is_on(); });
+  return *random_.pick(all);
+}
+
 MemberAddresses Crew::addresses() const {
   MemberAddresses all;
   for (const auto& [id, server] : members_)
@@ -107,14 +114,16 @@ void Crew::until(std::string_view what, const std::function<bool()>& holds) {
   }
 }
 
-bool Crew::is_settled(const Server* other, std::string_view role) {
+bool Crew::is_settled() {
   const auto is_expected = [&](const MemberReport& member, const Server* server) {
     return member.id == server->id().value() && member.address == server->address() && !member.wanted_role &&
-           member.role == (server == other ? role : "voter");
+           member.role == (roles_.contains(server->id()) ? roles_.at(server->id()) : "voter");
   };
   const std::vector<Server*> servers = members();
-  if (!std::ranges::all_of(servers, [&](const Server* server) { return server->runs(); })) return false;
+  if (!std::ranges::all_of(servers, [&](const Server* server) { return server->runs() || !server->is_on(); }))
+    return false;
   return std::ranges::all_of(servers, [&](const Server* server) {
+    if (!server->is_on()) return true;
     const auto report = console_.status(*server);
     return report && report->ready && report->commit >= report->members_index &&
            std::ranges::equal(report->members, servers, is_expected);
@@ -122,9 +131,9 @@ bool Crew::is_settled(const Server* other, std::string_view role) {
 }
 
 // `expected` keeps a request that was delayed from undoing a later one.
-void Crew::settle(std::string_view change, const Server* other, std::string_view role) {
+void Crew::settle(std::string_view change) {
   until(fmt::format("all members are ready and agree on the members {}", list_of(members_of(addresses()))), [&] {
-    if (is_settled(other, role)) return true;
+    if (is_settled()) return true;
     if (change.empty()) return false;
     const Server& asked = any_member();
     if (const auto report = console_.status(asked))
@@ -157,12 +166,13 @@ void Crew::expect_never_ready(const Server& stray) {
 }
 
 // The member is off.
-void Crew::replace(Server& member) {
+Server& Crew::replace(Server& member) {
   retire(member);
   Server& successor = new_joiner(member.id().value(), random_.chance(0.5) ? member.host() : site_.new_host());
   adopt(successor);
   switch_on(successor);
   settle();
+  return successor;
 }
 
 // Without faults, a node that is ready has what was acknowledged before its start, and takes a command.

@@ -42,11 +42,12 @@ class Crew {
   [[nodiscard]] const MemberAddresses& founders() const { return founders_; }
   [[nodiscard]] std::vector<Server*> members() const;
   [[nodiscard]] MemberAddresses addresses() const;
-  [[nodiscard]] Server& any_member() { return *random_.pick(members()); }
+  [[nodiscard]] Server& any_member();  // that is switched on, if one is
   [[nodiscard]] std::uint64_t new_id() { return ++last_id_; }
   [[nodiscard]] bool may_shrink() const { return members_.size() - 1 > founders_.size() / 2; }
   // Whether the others could remove or replace a member that is dead.
   [[nodiscard]] bool has_spare() const { return members_.size() >= 3 && may_shrink(); }
+  void forget_retired() { retired_.clear(); }
   // Those that were members, of any cluster.
   [[nodiscard]] const std::vector<Server*>& retired() const { return retired_; }
 
@@ -63,12 +64,14 @@ class Crew {
   // The operator counts on it from now on, or no more.
   void adopt(Server& server);
   void retire(Server& server);
+  // The role that a member should have from now on; at first "voter".
+  void expect_role(NodeId id, std::string_view role) { roles_[id] = role; }
 
   // Waiting. All fail the run by the check "progress" if that takes too long after the last fault.
 
   void until(std::string_view what, const std::function<bool()>& holds);
-  // All members are ready, and have the members that the operator counts on. All are voters, except `other`.
-  void settle(std::string_view change = {}, const Server* other = nullptr, std::string_view role = {});
+  // All members that are switched on are ready, and have the members that the operator counts on. Until then `change` is requested.
+  void settle(std::string_view change = {});
   // The leader says that the cluster can do without this member.
   void wait_until_spare(const Server& server);
   // Fails the run if the stray becomes ready in the next seconds.
@@ -76,11 +79,11 @@ class Crew {
 
   // Procedures that others use.
 
-  void replace(Server& member);
+  Server& replace(Server& member);
   void restart(Server& member);
 
  private:
-  [[nodiscard]] bool is_settled(const Server* other, std::string_view role);
+  [[nodiscard]] bool is_settled();
 
   Site& site_;
   Mishaps& mishaps_;
@@ -92,6 +95,7 @@ class Crew {
   std::string cluster_;
   MemberAddresses founders_;
   std::map<NodeId, Server*> members_;
+  std::map<NodeId, std::string_view> roles_;
   std::vector<Server*> retired_;
   std::uint64_t last_id_ = 0;
 };

@@ -20,6 +20,7 @@ void Mishaps::hold() {
     undo();
   for (Server& server : site_.servers()) {
     server.computer().media.heal();
+    server.computer().media.crash_at(0);
     server.start_soon();
   }
 }
@@ -68,10 +69,13 @@ void Mishaps::crash(Server& server, const PlannedFault& fault) {
   server.crash(fault.power_cut, fault.lasts);
 }
 
-void Mishaps::isolate(const Server& server, Duration lasts) {
+void Mishaps::split(const std::vector<std::string>& side, Duration lasts) {
   for (const Server& other : site_.servers()) {
-    cut(server.host(), other.host(), lasts);
-    cut(other.host(), server.host(), lasts);
+    if (std::ranges::count(side, other.host()) > 0) continue;
+    for (const std::string& host : side) {
+      cut(host, other.host(), lasts);
+      cut(other.host(), host, lasts);
+    }
   }
 }
 

@@ -2,6 +2,8 @@
 
 #include <cstdint>
 #include <map>
+#include <string>
+#include <vector>
 
 #include "sim/operator/site.hpp"
 
@@ -19,7 +21,8 @@ class Mishaps {
   // Sometimes makes a new server lose power in its first disk operations.
   void trip(Server& server);
   // Cuts a server off from all others until `hold`, or for this long.
-  void isolate(const Server& server, Duration lasts);
+  void isolate(const Server& server, Duration lasts) { split({server.host()}, lasts); }
+  void split(const std::vector<std::string>& side, Duration lasts);
 
  private:
   void inject(const PlannedFault& fault);

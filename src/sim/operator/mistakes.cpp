@@ -34,7 +34,7 @@ ReplicaOptions without_data(Crew& crew, const Server& founder, Start start) {
 // After a stray has run in a member's place: the member's disk returns, or is lost.
 void end_mistake(Crew& crew, Server& stray, Server& member, bool may_be_lost) {
   stray.switch_off();
-  if (may_be_lost && crew.random().chance(0.5)) return crew.replace(member);
+  if (may_be_lost && crew.random().chance(0.5)) return (void)crew.replace(member);
   crew.switch_on(member);
   crew.settle();
 }
@@ -147,6 +147,16 @@ bool join_with_taken_id(Crew& crew) {
   crew.switch_on(second);
   crew.until(second.name() + " is refused", [&] { return second.last_failure().has_value(); });
   second.switch_off();
+  crew.settle();
+  return true;
+}
+
+bool move_to_taken_address(Crew& crew) {
+  const std::vector<Server*> members = crew.members();
+  if (members.size() < 2) return false;
+  const std::string change = fmt::format("{} {}", members.back()->id().value(), members.front()->address());
+  if (crew.console().post(crew.any_member(), "/members", JsonObject().add("changes", change)))
+    crew.site().fail("identity", "two members were given one address: " + change);
   crew.settle();
   return true;
 }

@@ -18,6 +18,8 @@ constexpr std::array<bool (*)(Crew&), step_kinds> step_functions = {grow,
                                                                     change_role,
                                                                     roll,
                                                                     cancel_join,
+                                                                    work_without_member,
+                                                                    found_again,
                                                                     restore_backup,
                                                                     recover_survivor,
                                                                     start_old_machine,
@@ -26,6 +28,7 @@ constexpr std::array<bool (*)(Crew&), step_kinds> step_functions = {grow,
                                                                     put_back_old_copy,
                                                                     start_clone,
                                                                     join_with_taken_id,
+                                                                    move_to_taken_address,
                                                                     join_twice};
 
 class OperatorRun {

@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "keel/port/snapshot_source.hpp"
@@ -40,11 +42,9 @@ void succeed_cluster(Crew& crew, Ledger next, std::size_t size) {
   crew.begin_cluster(site.add_ledger(std::move(next)), crew.cluster() + (keeps_name ? "" : "2"), hosts);
 }
 
-}  // namespace
-
-void found_cluster(Crew& crew) {
+void found_at(Crew& crew, std::string name, const std::vector<std::string>& hosts) {
   Site& site = crew.site();
-  crew.begin_cluster(site.add_ledger(Ledger(site.journal())), "shop", new_hosts(site, site.schedule().world.nodes));
+  crew.begin_cluster(site.add_ledger(Ledger(site.journal())), std::move(name), hosts);
   for (Server* server : crew.members())
     server->options().start = site.schedule().automatic_start ? Start::automatic : Start::new_cluster;
   start_all(crew);
@@ -52,6 +52,38 @@ void found_cluster(Crew& crew) {
     if (crew.random().chance(0.5)) server->options().start = Start::existing;
   }
 }
+
+void record_address(Crew& crew, const std::vector<Server*>& moved) {
+  std::string changes;
+  for (const Server* server : moved)
+    changes += fmt::format("{}{} {}", changes.empty() ? "" : ",", server->id().value(), server->address());
+  crew.settle(changes);
+}
+
+void move_cluster(Crew& crew) {
+  for (Server* server : crew.members()) {
+    crew.stop(*server);
+    server->move_to(crew.site().new_host());
+  }
+  for (Server* server : crew.members()) {
+    server->options().members = crew.addresses();
+    crew.switch_on(*server);
+  }
+  record_address(crew, crew.members());
+}
+
+void promote_while_dead(Crew& crew, Server& learner) {
+  crew.calm_down();
+  crew.stop(learner);
+  if (crew.console().post(crew.any_member(), "/members",
+                          JsonObject().add("changes", fmt::format("{} voter", learner.id().value()))))
+    crew.site().fail("membership", learner.name() + " was promoted although it is down");
+  crew.switch_on(learner);
+}
+
+}  // namespace
+
+void found_cluster(Crew& crew) { found_at(crew, "shop", new_hosts(crew.site(), crew.site().schedule().world.nodes)); }
 
 bool grow(Crew& crew) {
   if (crew.members().size() >= Crew::most_members) return false;
@@ -90,6 +122,7 @@ bool replace_member(Crew& crew) {
 
 // If the others are no majority, they must learn the new address from their options.
 bool move_member(Crew& crew) {
+  if (crew.random().chance(0.2)) return move_cluster(crew), true;
   Server& member = crew.any_member();
   const bool by_options = crew.members().size() < 3 || crew.random().chance(0.3);
   if (!by_options) crew.wait_until_spare(member);
@@ -103,7 +136,7 @@ bool move_member(Crew& crew) {
       crew.switch_on(*server);
     }
   }
-  crew.settle(fmt::format("{} {}", member.id().value(), member.address()));
+  record_address(crew, {&member});
   return true;
 }
 
@@ -112,8 +145,18 @@ bool change_role(Crew& crew) {
   Server& member = crew.any_member();
   (void)crew.console().post(crew.any_member(), "/transfer", JsonObject().add("to", member.id().value()));
   const std::string_view role = crew.random().chance(0.5) ? "learner" : "witness";
-  crew.settle(fmt::format("{} {}", member.id().value(), role), &member, role);
-  crew.settle(fmt::format("{} voter", member.id().value()));
+  const NodeId id = member.id();
+  crew.expect_role(id, role);
+  crew.settle(fmt::format("{} {}", id.value(), role));
+  if ((role == "learner" || crew.has_spare()) && crew.random().chance(0.5)) {
+    crew.wait_until_spare(member);
+    crew.stop(member);
+    crew.replace(member);  // keeps the role
+  } else if (role == "learner" && crew.random().chance(0.5)) {
+    promote_while_dead(crew, member);
+  }
+  crew.expect_role(id, "voter");
+  crew.settle(fmt::format("{} voter", id.value()));
   return true;
 }
 
@@ -135,8 +178,63 @@ bool cancel_join(Crew& crew) {
     return report && report->members.size() > members;
   });
   crew.settle(fmt::format("{} none", joiner.id().value()));
+  crew.site().run_for(2 * crew.site().election_timeout());  // it may notice only that its leader is silent
   crew.expect_never_ready(joiner);
   joiner.switch_off();
+  return true;
+}
+
+// While one member is away, another is replaced, or one is added. The absent one returns together with the replaced machine, and
+// at first reaches only that and perhaps one member.
+bool work_without_member(Crew& crew) {
+  if (crew.members().size() < 3) return false;
+  Server& absent = crew.any_member();
+  crew.wait_until_spare(absent);
+  crew.stop(absent);
+  std::vector<std::string> side{absent.host()};
+  if (crew.members().size() == Crew::most_members) {
+    Server& old = crew.any_member();
+    crew.wait_until_spare(old);
+    crew.stop(old);
+    if (crew.replace(old).host() != old.host()) {
+      crew.switch_on(old);
+      side.push_back(old.host());
+    }
+  } else {
+    grow(crew);
+  }
+  if (crew.random().chance(0.7)) side.push_back(crew.any_member().host());
+  const Duration apart = crew.random().between(1, 10) * crew.site().election_timeout();
+  crew.mishaps().split(side, apart);
+  crew.switch_on(absent);
+  crew.site().run_for(apart);
+  crew.settle();
+  return true;
+}
+
+// All data is given up, and a cluster is founded with the same name and addresses. One machine of the old one returns.
+bool found_again(Crew& crew) {
+  if (crew.members().size() < 3) return false;
+  Site& site = crew.site();
+  crew.calm_down();
+  crew.users().stop();  // they could not tell the two clusters apart
+  crew.until("every call is answered", [&] { return crew.users().are_answered(); });
+  Server& stale = crew.any_member();
+  site.switch_off();
+  for (Server* server : crew.members())
+    crew.retire(*server);
+  crew.forget_retired();  // a majority of them would be the first cluster, and stop the second
+  std::vector<std::string> hosts;
+  for (const auto& [id, address] : crew.founders())
+    hosts.push_back(net::Address::parse(address).value().host);
+  found_at(crew, crew.cluster(), hosts);
+  crew.switch_on(stale);
+  crew.expect_never_ready(stale);
+  stale.switch_off();
+  for (Server* server : crew.members()) {
+    if (!server->is_on()) crew.switch_on(*server);
+  }
+  crew.settle();
   return true;
 }
 
@@ -170,7 +268,6 @@ bool recover_survivor(Crew& crew) {
   Site& site = crew.site();
   Server& survivor = crew.any_member();
   survivor.switch_off();
-  survivor.computer().media.heal();
   Computer bench(survivor.computer().surroundings, survivor.host(), site.new_random());  // faults do not reach it
   bench.media = survivor.computer().media.copy(crew.random().next());
   SimPlatform reader(bench);

@@ -153,6 +153,7 @@ ReplicaOptions Server::all_options() {
   options.log = [this](const LogLine& line) { parts_.journal.note(TraceKind::life, id(), "log", line.text); };
   options.tune = [&drawn](ReplicaSettings& settings) {
     settings.node.snapshot_log_bytes = drawn.node.snapshot_log_bytes;
+    settings.node.scrub_interval = drawn.node.scrub_interval;
     settings.log.segment_bytes = drawn.segment_bytes;
     settings.snapshots.part_bytes = drawn.snapshot_part_bytes;
   };

@@ -15,6 +15,8 @@ bool move_member(Crew& crew);
 bool change_role(Crew& crew);
 bool roll(Crew& crew);
 bool cancel_join(Crew& crew);
+bool work_without_member(Crew& crew);
+bool found_again(Crew& crew);
 bool restore_backup(Crew& crew);
 bool recover_survivor(Crew& crew);
 
@@ -25,6 +27,7 @@ bool found_second_cluster(Crew& crew);
 bool put_back_old_copy(Crew& crew);
 bool start_clone(Crew& crew);
 bool join_with_taken_id(Crew& crew);
+bool move_to_taken_address(Crew& crew);
 bool join_twice(Crew& crew);
 
 }  // namespace keel::sim

@@ -18,6 +18,7 @@ WorldOptions draw_site(Random random) {
   world.node.raft.heartbeat_interval = world.node.raft.election_timeout / 4;
   world.node.snapshot_log_bytes = random.pick(std::array<std::uint64_t, 3>{2u << 10, 8u << 10, 64u << 20});
   world.node.check_interval = random.pick(std::array<Duration, 2>{5s, 5min});
+  world.node.scrub_interval = random.pick(std::array<Duration, 2>{20s, 1h});
   world.segment_bytes = random.pick(std::array<std::uint64_t, 2>{16u << 10, 64u << 10});
   world.snapshot_part_bytes = random.pick(std::array<std::uint32_t, 2>{512, 64u << 10});
   world.sync_latency = whole_between(random, 100us, 3ms);
@@ -31,7 +32,7 @@ std::vector<PlannedFault> draw_mishaps(const Schedule& schedule, Random random) 
                              FaultKind::pause,   FaultKind::isolate,   FaultKind::isolate,  FaultKind::cut_pair,
                              FaultKind::one_way, FaultKind::slow_disk, FaultKind::hang_disk};
   const Duration timeout = schedule.world.node.raft.election_timeout;
-  const Duration longest_gap = random.pick(std::array{4, 10, 30}) * timeout;
+  const Duration longest_gap = random.pick(std::array{3, 6, 20}) * timeout;
   std::vector<PlannedFault> faults;
   for (Duration at{}; (at += whole_between(random, 0us, longest_gap)) < schedule.storm;) {
     PlannedFault fault{.at = at, .kind = random.pick(kinds), .node = NodeId(1), .leader = random.chance(0.4)};
@@ -50,8 +51,9 @@ std::vector<PlannedFault> draw_mishaps(const Schedule& schedule, Random random) 
 
 // Most steps need three members or more, and old machines need a replacement before them.
 std::vector<PlannedStep> draw_steps(const Schedule& schedule, Random random) {
-  constexpr std::array frequent{StepKind::grow,        StepKind::replace,     StepKind::replace,
-                                StepKind::old_machine, StepKind::old_machine, StepKind::empty_directory};
+  constexpr std::array frequent{StepKind::grow,         StepKind::replace,     StepKind::replace,
+                                StepKind::old_machine,  StepKind::old_machine, StepKind::empty_directory,
+                                StepKind::absent_member};
   std::vector<PlannedStep> steps(random.between(5, 9));
   for (PlannedStep& step : steps) {
     step.kind = random.chance(0.35) ? random.pick(frequent) : static_cast<StepKind>(random.below(step_kinds));

@@ -1,6 +1,9 @@
 #include "keel/sim/profile.hpp"
 
 #include <algorithm>
+#include <string>
+
+#include "keel/sim/schedule.hpp"
 
 namespace keel::sim {
 namespace {
@@ -172,6 +175,12 @@ const std::vector<Reach>& reaches() {
 
 Names operator_must_reach(std::uint64_t seeds) {
   if (seeds < 100) return {};
+  static const std::vector<std::string> steps = [] {
+    std::vector<std::string> all(step_kinds, "operator: ");
+    for (std::size_t kind = 0; kind < step_kinds; ++kind)
+      all[kind] += to_string(static_cast<StepKind>(kind));
+    return all;
+  }();
   Names names = {"commands: acknowledged",
                  "commands: refused",
                  "commands: unknown",
@@ -181,23 +190,10 @@ Names operator_must_reach(std::uint64_t seeds) {
                  "event: PeerRefused",
                  "exit: exists",
                  "exit: wrong_incarnation",
-                 "faults: power lost during a start",
-                 "operator: grow",
-                 "operator: remove",
-                 "operator: replace",
-                 "operator: move",
-                 "operator: change_role",
-                 "operator: roll",
-                 "operator: cancel_join",
-                 "operator: restore",
-                 "operator: recover",
-                 "operator: old_machine",
-                 "operator: empty_directory",
-                 "operator: old_copy",
-                 "operator: clone",
-                 "operator: taken_id",
-                 "operator: join_twice"};
-  if (seeds >= 2000) names.insert(names.end(), {"operator: second_cluster", "sessions: repetitions in the log"});
+                 "faults: power lost during a start"};
+  if (seeds < 2000) return names;
+  names.emplace_back("sessions: repetitions in the log");
+  names.insert(names.end(), steps.begin(), steps.end());
   return names;
 }
 

@@ -25,8 +25,10 @@ constexpr std::array<std::string_view, fault_kinds> kind_names = {
     "clock_rate",   "clock_stop", "clock_jump",     "change_members", "renew_disk",
     "stray_leader", "cut_log",    "lose_entries",   "change_settings"};
 constexpr std::array<std::string_view, step_kinds> step_names = {
-    "grow",    "remove",      "replace",         "move",           "change_role", "roll",  "cancel_join", "restore",
-    "recover", "old_machine", "empty_directory", "second_cluster", "old_copy",    "clone", "taken_id",    "join_twice"};
+    "grow",    "remove",      "replace",         "move",           "change_role",
+    "roll",    "cancel_join", "absent_member",   "found_again",    "restore",
+    "recover", "old_machine", "empty_directory", "second_cluster", "old_copy",
+    "clone",   "taken_id",    "taken_address",   "join_twice"};
 constexpr std::array<std::string_view, 4> call_names = {"get", "set", "append", "compare_and_set"};
 constexpr std::array<std::string_view, 4> level_names = {"linearizable", "lease", "bounded", "local"};  // as ReadLevel
 

@@ -47,7 +47,7 @@ const std::map<std::string, LayerNames> built_on = {
     {"keelkv/data", {"keelkv", "port"}},
     {"keelkv/resp", {"keelkv/data", "net/system"}},
     {"keelkv/commands", {"keelkv/resp"}},
-    {"keelkv/config", {"keelkv/data", "common"}},
+    {"keelkv/config", {"keelkv/data", "common", "net"}},
     {"keelkv/server", {"keelkv/config", "keelkv/commands", "sim", "replica"}},
 };
 

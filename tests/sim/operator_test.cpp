@@ -1,0 +1,172 @@
+// Whole replicas, their clients and their operator, in the simulator.
+#include <cstdlib>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "keel/port/session_machine.hpp"
+#include "keel/port/simple_machine.hpp"
+#include "keel/sim/random_run.hpp"
+#include "keel/sim/shrink.hpp"
+#include "seeds.hpp"
+
+namespace keel::sim {
+namespace {
+
+const Profile& operator_profile() { return *find_profile("operator"); }
+
+// The settings of a seed, with this many founders, these steps and no faults.
+Schedule with_steps(std::uint64_t seed, std::size_t founders, const std::vector<StepKind>& kinds) {
+  Schedule schedule = draw_schedule(seed, operator_profile());
+  schedule.world.nodes = founders;
+  schedule.faults.clear();
+  schedule.steps.clear();
+  for (const StepKind kind : kinds)
+    schedule.steps.push_back({.kind = kind, .calm = true, .choice = 100 * seed + schedule.steps.size()});
+  return schedule;
+}
+
+// Requires that the last step is taken, and that the runs pass.
+void expect_steps_pass(std::uint64_t seeds, std::size_t founders, const std::vector<StepKind>& kinds) {
+  for (std::uint64_t seed = 1; seed <= seed_count(seeds); ++seed) {
+    const RunReport report = run_schedule(with_steps(seed, founders, kinds));
+    ASSERT_FALSE(report.failed) << report.text;
+    EXPECT_GT(report.counters.of("operator: " + std::string(to_string(kinds.back()))), 0u) << to_string(kinds.back());
+  }
+}
+
+// Counts its commands. `forgets`: its snapshots lack the last one.
+class OperatedTally final : public SimpleMachine {
+ public:
+  explicit OperatedTally(bool forgets = false) : forgets_(forgets) {}
+  Reply execute(const Command& command) override {
+    in_sessions_ += command.envelope.session != 0 ? 1 : 0;
+    return std::to_string(++count_);
+  }
+  [[nodiscard]] std::optional<std::string> save() const override {
+    return std::to_string(count_ - (forgets_ ? 1 : 0)) + " " + std::to_string(in_sessions_);
+  }
+  bool load(std::string_view state) override {
+    count_ = std::stoll(std::string(state));
+    in_sessions_ = std::stoll(std::string(state.substr(state.find(' '))));
+    return true;
+  }
+  [[nodiscard]] long long in_sessions() const { return in_sessions_; }
+
+ private:
+  const bool forgets_;
+  long long count_ = 0;
+  long long in_sessions_ = 0;
+};
+
+struct TallyParts {
+  OperatedTally tally;
+  SessionMachine sessions{tally};
+};
+struct TallyWithSessions final : TallyParts, ForwardingMachine {
+  TallyWithSessions() : ForwardingMachine(sessions) {}
+};
+
+RunOptions tally_options(MachineFactory machine) {
+  return {.machine = std::move(machine), .command = [](Random&) { return std::string("count"); }};
+}
+
+TEST(Operator, FixedSeedsPassAndReachWhatTheProfileRequires) {
+  Counters counters;
+  for (std::uint64_t seed = 1; seed <= seed_count(20); ++seed) {
+    const RunReport report = run_seed(seed, operator_profile());
+    ASSERT_FALSE(report.failed) << "keel-sim --profile operator --seed " << seed << "\n" << report.text;
+    counters.add(report.counters);
+  }
+  for (const std::string_view name : must_reach(operator_profile(), all_seeds ? 100 : 0))
+    EXPECT_GT(counters.of(name), 0u) << name;
+}
+
+TEST(Operator, RotatingSeedsPass) {
+  const char* const base = std::getenv("KEEL_SEED_BASE");
+  const std::uint64_t first = base == nullptr ? 101 : std::stoull(base);
+  for (std::uint64_t seed = first; seed < first + seed_count(5); ++seed) {
+    const RunReport report = run_seed(seed, operator_profile());
+    ASSERT_FALSE(report.failed) << "keel-sim --profile operator --seed " << seed << "\n" << report.text;
+  }
+}
+
+TEST(Operator, TakesEveryStepInAClusterThatOneNodeHasFounded) {
+  for (std::size_t kind = 0; kind < step_kinds; ++kind) {
+    Schedule schedule = with_steps(kind + 1, 1, {StepKind::grow, StepKind::replace});
+    schedule.steps.front().choice = 2;  // two joiners
+    schedule.steps.push_back({.kind = static_cast<StepKind>(kind)});
+    const RunReport report = run_schedule(schedule);
+    ASSERT_FALSE(report.failed) << report.text;
+    EXPECT_GT(report.counters.of("operator: " + std::string(to_string(schedule.steps.back().kind))), 0u) << kind;
+    if (!all_seeds && kind == 1) break;
+  }
+}
+
+TEST(Operator, ASavedScheduleGivesTheSameRunWithAndWithoutATrace) {
+  const Schedule drawn = draw_schedule(3, operator_profile());
+  const auto parsed = parse_schedule(to_text(drawn));
+  ASSERT_TRUE(parsed) << parsed.error().message;
+  TailTrace first(1);
+  TailTrace second(1);
+  const RunReport traced = run_schedule(drawn, {.sink = &first});
+  EXPECT_EQ(run_schedule(*parsed, {.sink = &second}).digest, traced.digest);
+  EXPECT_EQ(first.digest(), second.digest());
+  EXPECT_EQ(run_schedule(drawn).digest, traced.digest);
+  EXPECT_NE(run_seed(4, operator_profile()).digest, traced.digest);
+  EXPECT_THAT(parse_schedule(to_text(drawn) + "operator dance\n").error().message, testing::HasSubstr("at 'dance'"));
+}
+
+TEST(Operator, ANodeThatIsReadyAfterItsRestartTakesACommand) {
+  expect_steps_pass(30, 3, {StepKind::roll, StepKind::roll});
+}
+
+TEST(Operator, AMachineThatWasReplacedDoesNotPreventTheNextReplacement) {
+  expect_steps_pass(
+      10, 3, {StepKind::replace, StepKind::old_machine, StepKind::replace, StepKind::replace, StepKind::replace});
+}
+
+TEST(Operator, AFounderWithoutItsDiskStartsAfterTheMembersHaveChanged) {
+  expect_steps_pass(2, 1, {StepKind::grow, StepKind::grow, StepKind::second_cluster});
+}
+
+TEST(Operator, AUsersMachineGetsItsSessionsHereAndInTheProfileClients) {
+  RunOptions options = tally_options([](NodeId) { return std::make_unique<TallyWithSessions>(); });
+  int checked = 0;
+  options.check_machine = [&](StateMachine& machine) {
+    ++checked;
+    return dynamic_cast<TallyWithSessions&>(machine).tally.in_sessions() > 0 ? "" : "no command had a session";
+  };
+  for (const char* profile : {"operator", "clients"}) {
+    checked = 0;
+    const RunReport report = run_seed(1, *find_profile(profile), options);
+    ASSERT_FALSE(report.failed) << report.text;
+    EXPECT_GT(report.counters.of("sessions: commands acknowledged"), 0u) << profile;
+    EXPECT_GT(checked, 0) << profile;
+  }
+}
+
+TEST(Operator, FindsAUsersBadSnapshotAndShrinksTheSteps) {
+  Schedule schedule = with_steps(1, 3, {StepKind::taken_id, StepKind::change_role, StepKind::roll});
+  schedule.world.node.snapshot_log_bytes = 512;
+  const RunReport sound =
+      run_schedule(schedule, tally_options([](NodeId) { return std::make_unique<OperatedTally>(); }));
+  ASSERT_FALSE(sound.failed) << sound.text;
+  RunOptions options = tally_options([](NodeId) { return std::make_unique<OperatedTally>(true); });
+  const auto shrunk = shrink(schedule, {.run = options, .max_runs = 40});
+  ASSERT_TRUE(shrunk) << shrunk.error().message;
+  EXPECT_EQ(shrunk->failure.check, "state machine safety") << shrunk->failure.text;
+  EXPECT_LT(shrunk->schedule.steps.size(), schedule.steps.size());
+}
+
+TEST(Operator, RefusesOptionsThatNeedAWorld) {
+  const RunReport report = run_seed(1, operator_profile(), {.check = [](World&) { return std::string(); }});
+  EXPECT_EQ(report.check, "options");
+  EXPECT_THAT(report.text, testing::HasSubstr("check_machine"));
+}
+
+}  // namespace
+}  // namespace keel::sim
