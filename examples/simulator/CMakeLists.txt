@@ -1,4 +1,5 @@
-# Tests of your own state machine in the simulator: a scripted one, and random runs that find a planted bug.
+# Tests of your own state machine in the simulator: a scripted one, random runs that find a planted bug, and whole
+# replicas with an operator.
 cmake_minimum_required(VERSION 3.25)
 project(simulator LANGUAGES CXX)
 
@@ -8,8 +9,11 @@ add_executable(counter_test counter_test.cpp)
 target_link_libraries(counter_test PRIVATE keel::sim)
 add_executable(bank_test bank_test.cpp)
 target_link_libraries(bank_test PRIVATE keel::sim)
+add_executable(operator_test operator_test.cpp)
+target_link_libraries(operator_test PRIVATE keel::sim)
 
 enable_testing()
 add_test(NAME counter COMMAND counter_test)
 add_test(NAME bank COMMAND bank_test)
-set_tests_properties(counter bank PROPERTIES TIMEOUT 240)
+add_test(NAME operator COMMAND operator_test)
+set_tests_properties(counter bank operator PROPERTIES TIMEOUT 240)

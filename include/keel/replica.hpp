@@ -135,7 +135,8 @@ class Replica {
 
   // Opens a session. It can be used from any thread, for many commands at once, and copies of it are the same session. When
   // the last copy is destroyed and all its commands are answered, it is closed, without blocking. Use it only while the
-  // replica exists. Errors: as for `submit`, and `unsupported` if the replica was not opened with a SessionMachine.
+  // replica exists. Errors: as for `submit`, and `unsupported` if the replica was not opened with a SessionMachine,
+  // or a ForwardingMachine around one.
   [[nodiscard]] std::future<Result<Session>> open_session(CallOptions options = {}) {
     auto [done, future] = make_future<Session>();
     begin_session(*core_, options, std::move(done));

@@ -54,6 +54,7 @@ class OperatedTally final : public SimpleMachine {
     in_sessions_ = std::stoll(std::string(state.substr(state.find(' '))));
     return true;
   }
+  [[nodiscard]] long long count() const { return count_; }
   [[nodiscard]] long long in_sessions() const { return in_sessions_; }
 
  private:
@@ -147,6 +148,25 @@ TEST(Operator, AUsersMachineGetsItsSessionsHereAndInTheProfileClients) {
     EXPECT_GT(report.counters.of("sessions: commands acknowledged"), 0u) << profile;
     EXPECT_GT(checked, 0) << profile;
   }
+}
+
+TEST(SessionsOfAUser, AreHiddenFromTheCommandsThatItsCheckSees) {
+  RunOptions options = tally_options([](NodeId) { return std::make_unique<TallyWithSessions>(); });
+  options.check = [](World& world) {
+    long long count = 0;
+    for (const AppliedCommand& applied : world.checks().applied_commands()) {
+      if (applied.command != "count" || applied.reply != std::to_string(++count)) return "unexpected: " + applied.reply;
+    }
+    return std::string(
+        dynamic_cast<TallyWithSessions&>(world.machine(world.leader())).tally.count() == count ? "" : "too few");
+  };
+  Counters counters;
+  for (std::uint64_t seed = 1; seed <= seed_count(6); ++seed) {
+    const RunReport report = run_seed(seed, *find_profile("clients"), options);
+    ASSERT_FALSE(report.failed) << report.text;
+    counters.add(report.counters);
+  }
+  EXPECT_TRUE(!all_seeds || counters.of("sessions: repetitions in the log") > 0);
 }
 
 TEST(Operator, FindsAUsersBadSnapshotAndShrinksTheSteps) {

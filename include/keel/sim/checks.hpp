@@ -144,6 +144,9 @@ class SafetyChecks {
   [[nodiscard]] std::optional<Term> durable_term(NodeId node, Index index) const;
   // Every command that was applied on some node, once each, in log order.
   [[nodiscard]] std::vector<AppliedCommand> applied_commands() const;
+  // From now on `applied_commands` has what the machine inside a SessionMachine has seen: no repetitions, no entries that open or
+  // close sessions, and that machine's replies. A random run calls this, because it chooses to use sessions itself.
+  void hide_sessions() { hides_sessions_ = true; }
   [[nodiscard]] const std::map<Term, NodeId>& leaders() const { return leaders_; }
   // How many batches were pending at a crash and not completely there at the next start; and how many were.
   [[nodiscard]] std::uint64_t writes_lost() const { return writes_lost_; }
@@ -209,6 +212,9 @@ class SafetyChecks {
     std::uint64_t digest = 0;                 // of the entry's kind and bytes
     AppliedCommand first;                     // its node is `nobody` until the entry is applied
     std::optional<std::uint64_t> state = {};  // the state machine's digest after the entry, if a batch ended here
+    bool is_of_sessions = false;              // it opens or closes one
+    std::uint64_t session = 0;
+    std::uint64_t sequence = 0;
   };
 
   View& view(NodeId node) { return views_[static_cast<std::size_t>(node.value()) - 1]; }
@@ -249,6 +255,7 @@ class SafetyChecks {
   std::map<Index, std::uint64_t> snapshots_;  // checksums, by the last entry included
   std::uint64_t writes_lost_ = 0;
   std::uint64_t writes_survived_ = 0;
+  bool hides_sessions_ = false;
 };
 
 }  // namespace keel::sim

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "keel/base/json.hpp"
+#include "keel/port/session_machine.hpp"
 #include "sim/check/node_text.hpp"
 #include "sim/digest.hpp"
 #include "sim/watched.hpp"
@@ -43,8 +44,16 @@ std::optional<Term> SafetyChecks::durable_term(NodeId node, Index index) const {
 
 std::vector<AppliedCommand> SafetyChecks::applied_commands() const {
   std::vector<AppliedCommand> commands;
+  std::set<std::pair<std::uint64_t, std::uint64_t>> seen;  // sessions and numbers
   for (const AppliedEntry& entry : applied_) {
-    if (entry.first.node != nobody) commands.push_back(entry.first);
+    if (entry.first.node == nobody || (hides_sessions_ && entry.is_of_sessions)) continue;
+    AppliedCommand command = entry.first;
+    if (hides_sessions_ && entry.session != 0) {
+      auto reply = session_reply(command.reply);
+      if (!reply || !seen.emplace(entry.session, entry.sequence >> 16).second) continue;
+      command.reply = std::move(*reply);
+    }
+    commands.push_back(std::move(command));
   }
   return commands;
 }
@@ -351,6 +360,9 @@ void SafetyChecks::applied(NodeId node, const Command& command, std::string_view
   const std::string_view text = command.text().substr(mark_of(command.bytes) == 0 ? 0 : command_mark_size);
   if (entry.first.node == nobody) {
     entry = {command.term, digest, {node, command.index, std::string(text), std::string(reply)}};
+    entry.is_of_sessions = command.kind == EntryKind::session;
+    entry.session = command.envelope.session;
+    entry.sequence = command.envelope.sequence;
   }
   if (committed_term(command.index) != command.term) {
     violate("state machine safety", node_text(node) + " applies an entry of " + in(command.term) + " at " +

@@ -28,6 +28,7 @@ class Run {
         world_(with(schedule, options)),
         storm_(world_, schedule),
         workload_(world_, schedule, options) {
+    world_.checks().hide_sessions();
     if (options.sink != nullptr) world_.add_sink(*options.sink);
   }
 
