@@ -38,11 +38,11 @@ Result<void> GroupCore::prepare(const ReplicaOptions& options, const ReplicaSett
 
 Result<void> GroupCore::start(const ReplicaOptions& options, const ReplicaSettings& settings, Parts parts) {
   has_gate_ = options.gate != nullptr;
-  const bool with_sessions = has_sessions(parts.machine);
+  const StateMachine& machine = parts.machine;
   Result<void> started = start_node(options, settings, std::move(parts));
   if (started && options.join_through.empty()) started = check_members(node_->raft(), options);
   if (!started) return in_directory(options, std::move(started).error());
-  calls_.serve(*node_, with_sessions);
+  calls_.serve(*node_, has_sessions(machine));
   return {};
 }
 
