@@ -54,6 +54,8 @@ void Node::submit(ByteView command, SubmitOptions options, Completion<Applied> d
   if (!accepts_call(*impl_, done)) return;
   options.deadline = earliest_end(options, impl_->executor());
   impl_->jobs().submitter.submit(command, std::move(options), std::move(done));
+  // The state machine or the gate has stopped the node while it looked at the command, so no turn answers the caller.
+  if (impl_->state() == NodeState::stopped) impl_->executor().post([impl = impl_] { impl->completions().run_all(); });
 }
 
 void Node::read(ReadOptions options, Completion<Index> done) {

@@ -118,6 +118,7 @@ TEST(Operator, ASavedScheduleGivesTheSameRunWithAndWithoutATrace) {
   EXPECT_EQ(first.digest(), second.digest());
   EXPECT_EQ(run_schedule(drawn).digest, traced.digest);
   EXPECT_NE(run_seed(4, operator_profile()).digest, traced.digest);
+  EXPECT_EQ(parse_schedule(to_text(drawn) + "storm 2.5s\n").value().storm, std::chrono::milliseconds(2500));
   EXPECT_THAT(parse_schedule(to_text(drawn) + "operator dance\n").error().message, testing::HasSubstr("at 'dance'"));
 }
 
@@ -180,6 +181,29 @@ TEST(Operator, FindsAUsersBadSnapshotAndShrinksTheSteps) {
   ASSERT_TRUE(shrunk) << shrunk.error().message;
   EXPECT_EQ(shrunk->failure.check, "state machine safety") << shrunk->failure.text;
   EXPECT_LT(shrunk->schedule.steps.size(), schedule.steps.size());
+}
+
+TEST(Operator, AClonesAddressIsNotPreferredBecauseAReplacedMachineIsConnected) {
+  expect_steps_pass(12, 5, {StepKind::absent_member, StepKind::clone, StepKind::clone, StepKind::clone});
+}
+
+TEST(Operator, FindsStaleReads) {
+  bool is_found = false;
+  for (std::uint64_t seed = 1; seed <= 10 && !is_found; ++seed)
+    is_found = run_seed(seed, operator_profile(), {.reads = ReadLevel::local}).check == "linearizability";
+  EXPECT_TRUE(is_found);
+}
+
+TEST(Operator, RefusesAMachineThatStartsWithAState) {
+  struct Parts {
+    OperatedTally tally;
+  };
+  struct Durable final : Parts, ForwardingMachine {
+    Durable() : ForwardingMachine(tally) {}
+    Index applied() override { return Index(5); }
+  };
+  EXPECT_EQ(run_seed(1, operator_profile(), tally_options([](NodeId) { return std::make_unique<Durable>(); })).check,
+            "options");
 }
 
 TEST(Operator, RefusesOptionsThatNeedAWorld) {

@@ -28,6 +28,7 @@ void Submitter::submit(ByteView bytes, SubmitOptions submitted, Completion<Appli
     });
   }
   if (!refused && raft.leader() != nobody) refused = versions.check_command(submitted.kind, bytes);
+  if (!refused && !node.runs()) refused = check(bytes, submitted);  // the state machine has stopped the node
   if (!refused && raft.role() != RoleName::leader) {
     const bool passes = submitted.forward && raft.leader() != nobody;
     refused = passes ? check_forwarded_bytes(bytes.size()) : node.not_leader_error();
@@ -36,12 +37,13 @@ void Submitter::submit(ByteView bytes, SubmitOptions submitted, Completion<Appli
   if (refused) return node.refuse(std::move(done), std::move(*refused));
   bool must_fetch = false;
   node.guard([&] { must_fetch = gate.must_fetch_for(submitted.kind, bytes); });
-  if (must_fetch) return node.guard([&] { submit_with_data(bytes, std::move(submitted), std::move(done)); });
+  if (must_fetch && node.runs())
+    return node.guard([&] { submit_with_data(bytes, std::move(submitted), std::move(done)); });
   Result<LogPosition> position = fail(ErrorCode::stopping, "this node failed before the command was appended");
   node.feed([&] {
     if (auto no_space = space.check_command(submitted.kind, bytes)) {
       position = std::unexpected(std::move(*no_space));
-    } else {
+    } else if (node.runs()) {
       position =
           proposer.propose(submitted.kind, wire::copy_command(bytes),
                            {.session = submitted.session, .sequence = submitted.sequence}, submitted.expected_term);

@@ -139,8 +139,10 @@ void DataGate::run() {
   for (const auto& [position, each] : missing_) {
     if (!each.asked && now >= each.next_try) due.push_back(position);
   }
-  for (const LogPosition position : due)
+  for (const LogPosition position : due) {
     fetch_data(position);
+    if (!node.runs()) return;
+  }
   end_late_calls(now);
   if (checking_ || next_to_check_ <= node.last_index_at_start() || log_start_ == raft.log().first()) return;
   log_start_ = raft.log().first();

@@ -8,6 +8,7 @@ Notebook::Notebook(const NotebookNeeds& needs, Notes notes)
     : NotebookNeeds(needs), peers_(node.cluster(), std::move(notes), options.raft.seed.drawn, options.forget) {}
 
 void Notebook::write(Task then) {
+  if (!node.runs()) return;  // a part that the caller has called may have stopped the node
   WriteBatch batch;
   batch.notes = encode(peers_.notes());
   log.write(std::move(batch), node.completion([this, then = std::move(then)](Result<void> result) mutable {

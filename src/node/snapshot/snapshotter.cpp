@@ -89,6 +89,7 @@ void Snapshotter::save_snapshot() {
     machine.use_format_level(base.configuration->format_level);
     return machine.snapshot();
   });
+  if (!node.runs()) return;
   if (!source) {
     if (source.error().code == ErrorCode::unsupported) shelf.set_unsupported();
     return snapshot_failed(source.error());

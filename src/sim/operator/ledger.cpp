@@ -1,6 +1,7 @@
 #include "sim/operator/ledger.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -66,17 +67,16 @@ void Ledger::add(Index index, Line line) {
                                                first->second.value(), index.value()));
 }
 
-void Ledger::reached(std::string_view who, Index index, std::uint64_t digest) {
+void Ledger::reached(std::string_view who, Index index, StateDigest digest) {
   const auto line = lines_.find(command_up_to(index));
   if (line == lines_.end()) return;
-  std::optional<std::uint64_t>& state = line->second.state;
-  if (state.value_or(digest) != digest) {
+  const StateDigest known = std::exchange(line->second.state, digest).value_or(digest);
+  if (known.method == digest.method && known.value != digest.value) {
     journal_.violate("equal states",
-                     fmt::format("the state machine of {} has another digest at {} than others after the "
-                                 "same commands",
+                     fmt::format("the state machine of {} has another digest at {} than others after the same "
+                                 "commands: a command is not deterministic, or a snapshot lacks part of the state",
                                  who, index.value()));
   }
-  state = digest;
 }
 
 void Ledger::leads(std::string_view who, Term term) {

@@ -24,7 +24,7 @@ class Ledger {
 
   // What servers do. `who` names one; `after`: the index that its state machine had reached.
   void applied(std::string_view who, Index after, const Command& command, std::string_view reply);
-  void reached(std::string_view who, Index index, std::uint64_t digest);
+  void reached(std::string_view who, Index index, StateDigest digest);
   void leads(std::string_view who, Term term);
 
   // What users are told. `earlier`: `answered()` when the read began.
@@ -42,7 +42,7 @@ class Ledger {
     std::uint64_t session = 0;
     std::uint64_t sequence = 0;
     std::string reply;
-    std::optional<std::uint64_t> state = {};  // the digest after it, if a batch or a snapshot ended there
+    std::optional<StateDigest> state = {};  // the digest after it, if a batch or a snapshot ended there
   };
   void add(Index index, Line line);
   [[nodiscard]] Index command_up_to(Index index) const;

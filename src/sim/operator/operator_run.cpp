@@ -39,12 +39,12 @@ class OperatorRun {
   OperatorRun& operator=(const OperatorRun&) = delete;
 
   void go() {
-    if (options_.make_log || options_.make_gate || options_.check || options_.reads != ReadLevel::linearizable) {
+    if (options_.make_log || options_.make_gate || options_.check) {
       site_.fail("options",
-                 "an operator's run has no World, so it takes none of `make_log`, `make_gate`, `reads` and `check`; "
-                 "use `check_machine` for a rule of your own");
+                 "an operator's run has no World, so it takes none of `make_log`, `make_gate` and `check`; use "
+                 "`check_machine` for a rule of your own");
     }
-    site_.journal().note(TraceKind::fault, nobody, summary(site_.schedule()));
+    site_.journal().note(TraceKind::fault, nobody, {}, summary(site_.schedule()));
     found_cluster(crew_);
     for (const PlannedStep& step : site_.schedule().steps)
       take(step);

@@ -5,6 +5,7 @@
 #include "host/host_core.hpp"
 #include "keel/sim/register_machine.hpp"
 #include "sim/host.hpp"
+#include "sim/slow_machine.hpp"
 #include "sim/watched.hpp"
 
 namespace keel::sim {
@@ -17,12 +18,34 @@ bool may_fail_with(Purpose purpose, ErrorCode code) {
   return purpose == Purpose::stray && (code == ErrorCode::wrong_incarnation || code == ErrorCode::wrong_cluster);
 }
 
+// Nothing could swap or erase what a machine keeps outside the simulated disk.
+class InMemoryOnly final : public ForwardingMachine {
+ public:
+  InMemoryOnly(StateMachine& inner, Journal& journal) : ForwardingMachine(inner), journal_(journal) {}
+
+  Index applied() override {
+    const Index index = inner().applied();
+    if (index == Index()) return index;
+    journal_.violate("options",
+                     "the state machine starts with a state of its own, but in an operator's run one id has several "
+                     "disks: make every machine begin empty, or use another profile");
+    return index;
+  }
+
+ private:
+  Journal& journal_;
+};
+
 }  // namespace
 
 // The platform goes last, but its tasks go before the host.
 struct Server::Process {
-  Process(Computer& computer, std::unique_ptr<StateMachine> inner, WatchedMachine::Watcher watcher)
-      : platform(computer), machine(std::move(inner), std::move(watcher)) {}
+  Process(Computer& computer, const Parts& parts, NodeId id, WatchedMachine::Watcher watcher)
+      : platform(computer),
+        machine(parts.make_machine(id), std::move(watcher)),
+        slow(machine, nullptr, parts.surroundings.timeline, platform.executor().owner(),
+             parts.schedule.world.machine_latency, Random(computer.random.next()), counts),
+        outermost(slow, parts.journal) {}
   ~Process() {
     host.stop();
     session.reset();
@@ -34,6 +57,9 @@ struct Server::Process {
 
   SimPlatform platform;
   WatchedMachine machine;
+  MachineCounts counts;
+  SlowMachine slow;
+  InMemoryOnly outermost;
   HostCore host{{.platform = platform, .open_peers = [this](TcpOptions options) {
                    const auto hub = std::make_shared<TcpHub>(platform.network(), std::move(options));
                    return HostCore::Peers{hub, hub.get()};
@@ -113,7 +139,7 @@ void Server::start() {
   process_ = make_process();
   const std::uint64_t power_cuts = computer_.media.troubles().power_cuts;
   is_starting_ = true;
-  const auto opened = process_->host.open(all_options(), process_->machine);
+  const auto opened = process_->host.open(all_options(), process_->outermost);
   is_starting_ = false;
   if (computer_.media.troubles().power_cuts != power_cuts) {
     parts_.journal.count("faults: power lost during a start");
@@ -128,15 +154,15 @@ std::unique_ptr<Server::Process> Server::make_process() {
     parts_.ledger.applied(name_, std::exchange(reached_, command.index), command, reply);
   };
   const auto reached = [this](Index index, StateMachine& machine) { check_state(index, machine); };
-  return std::make_unique<Process>(computer_, parts_.make_machine(id()), WatchedMachine::Watcher{applied, reached});
+  return std::make_unique<Process>(computer_, parts_, id(), WatchedMachine::Watcher{applied, reached});
 }
 
 void Server::check_state(Index index, StateMachine& machine) {
   reached_ = index;
   if (const auto* state = dynamic_cast<const Digestible*>(&machine)) {
-    parts_.ledger.reached(name_, index, state->digest());
+    parts_.ledger.reached(name_, index, {.method = 0, .value = state->digest()});
   } else if (const auto digest = machine.quick_digest()) {
-    parts_.ledger.reached(name_, index, digest->value);
+    parts_.ledger.reached(name_, index, *digest);
   }
 }
 
@@ -195,9 +221,9 @@ void Server::submit(std::string command, bool in_session, Duration timeout, Comp
   });
 }
 
-void Server::read(Duration timeout, Completion<Index> done) {
+void Server::read(ReadLevel level, Duration timeout, Completion<Index> done) {
   process_->host.group().calls().read(
-      {.timeout = timeout}, [this, done = std::move(done)](Result<ReadPoint> point) mutable {
+      {.level = level, .timeout = timeout}, [this, done = std::move(done)](Result<ReadPoint> point) mutable {
         done(point ? Result<Index>(reached_) : std::unexpected(std::move(point).error()));
       });
 }
@@ -214,10 +240,20 @@ void Server::on_event(const Event& event) {
   if (const auto* stopped = std::get_if<NodeFailed>(&event.what)) process_->failure = stopped->error;
   if (std::holds_alternative<SnapshotRestored>(event.what)) journal.count("snapshots: restored");
   if (std::holds_alternative<PeerRefused>(event.what)) journal.count("event: PeerRefused");
-  const auto* differ = std::get_if<StatesDiffer>(&event.what);
+  if (const auto* differ = std::get_if<StatesDiffer>(&event.what)) {
+    journal.violate("equal states",
+                    fmt::format("{} finds that the members' states differ at {}{}", name_, differ->index.value(),
+                                differ->stops ? ""
+                                              : "; a machine without a digest is compared by its snapshots, "
+                                                "so equal states must give equal bytes"));
+  }
+  // A transfer may be interrupted, and any operation may lose power.
+  const auto* snapshot = std::get_if<SnapshotFailed>(&event.what);
+  const bool is_machines_fault =
+      snapshot != nullptr && (snapshot->error.code == ErrorCode::failed || snapshot->error.code == ErrorCode::invalid);
   if (std::get_if<ProtocolViolation>(protocol) != nullptr || std::holds_alternative<MachineFailed>(event.what) ||
-      differ != nullptr)
-    journal.violate(differ != nullptr ? "equal states" : "unexpected event", name_ + ": " + describe_what(event.what));
+      is_machines_fault)
+    journal.violate("unexpected event", name_ + ": " + describe_what(event.what));
   if (runs()) trace_state();
 }
 

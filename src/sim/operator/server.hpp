@@ -79,7 +79,7 @@ class Server final : private Observer {
   [[nodiscard]] Index reached() const { return reached_; }  // the last command or snapshot of the state machine
   // The program's own calls, as through keel::Replica. A read returns `reached`.
   void submit(std::string command, bool in_session, Duration timeout, Completion<Applied> done);
-  void read(Duration timeout, Completion<Index> done);
+  void read(ReadLevel level, Duration timeout, Completion<Index> done);
 
  private:
   struct Process;

@@ -44,6 +44,13 @@ void Site::run(const std::function<bool()>& ended) {
   } while (!journal_.violation() && !ended() && timeline_.step());
 }
 
+void Site::block(const std::function<bool()>& ended) {
+  const SimTime limit = now() + std::chrono::minutes(10);
+  run([&] { return ended() || now() > limit; });
+  if (now() > limit)
+    journal_.violate("progress", "a start or a tool has blocked for ten minutes: does the state machine reply?");
+}
+
 void Site::run_until(const std::function<bool()>& ended) {
   run(ended);
   throw_if_violated();

@@ -46,6 +46,7 @@ class Site {
 
  private:
   void run(const std::function<bool()>& ended);
+  void block(const std::function<bool()>& ended);
   void throw_if_violated();
 
   const Schedule& schedule_;
@@ -56,7 +57,7 @@ class Site {
   Clock clock_{timeline_, Instant(), WallTime()};
   SimExecutor wires_{timeline_, clock_, 0};
   net::MemoryFabric fabric_;
-  Surroundings surroundings_{timeline_, fabric_, [this](const std::function<bool()>& ended) { run(ended); }};
+  Surroundings surroundings_{timeline_, fabric_, [this](const std::function<bool()>& ended) { block(ended); }};
   std::vector<std::string> hosts_;
   std::map<std::pair<std::string, std::string>, int> cuts_;  // how many faults hold each
   std::deque<Ledger> ledgers_;

@@ -19,7 +19,7 @@ Users::Remote::Remote(Computer& computer, const client::Dispatcher::Options& opt
       connector(platform.network(), options, {.cluster = cluster, .token = std::string(simulated_token)}) {}
 
 Users::Users(Site& site, const RunOptions& options)
-    : site_(site), make_command_(options.command), random_(site.new_random()) {
+    : site_(site), make_command_(options.command), read_level_(options.reads), random_(site.new_random()) {
   for (const bool wants_session : {false, true}) {
     continue_soon(users_.emplace_back(&site.add_computer(), wants_session));
     continue_soon(users_.emplace_back(nullptr, wants_session));
@@ -112,9 +112,10 @@ void Users::read(User& user, Server& server) {
     if (index) ledger.read(*index, earlier);
     continue_soon(user);
   };
-  if (user.computer == nullptr) return server.read(call_timeout, done);
+  if (user.computer == nullptr) return server.read(read_level_, call_timeout, done);
   user.remote->connector.call(
-      {.kind = client::RequestKind::read}, call_timeout, [done](const Result<client::Answer>& answer) {
+      {.kind = client::RequestKind::read, .level = read_level_}, call_timeout,
+      [done](const Result<client::Answer>& answer) {
         done(answer ? Result<Index>(Index(std::stoull(answer->body))) : std::unexpected(answer.error()));
       });
 }

@@ -53,6 +53,7 @@ class Users {
 
   Site& site_;
   const std::function<std::string(Random&)>& make_command_;
+  const ReadLevel read_level_;
   Random random_;
   std::deque<User> users_;
   Ledger* ledger_ = nullptr;

@@ -24,6 +24,7 @@ WorldOptions draw_site(Random random) {
   world.sync_latency = whole_between(random, 100us, 3ms);
   world.sync_jitter = whole_between(random, 0us, 5ms);
   world.link.min_latency = world.link.max_latency = whole_between(random, 50us, 10ms);
+  if (random.chance(0.3)) world.machine_latency = whole_between(random, 1ms, 20ms);
   return world;
 }
 

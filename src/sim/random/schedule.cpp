@@ -164,11 +164,15 @@ bool read(std::string_view text, DiskOp& value) {
   return false;
 }
 bool read(std::string_view text, Duration& value) {
-  const std::size_t dot = text.find('.');
+  if (!text.ends_with('s')) return false;
+  text.remove_suffix(1);
+  const std::size_t dot = std::min(text.find('.'), text.size());
+  std::string fraction(text.substr(std::min(dot + 1, text.size())));
+  if (fraction.size() > 6) return false;
+  fraction.resize(6, '0');
   std::uint64_t seconds = 0;
   std::uint64_t us = 0;
-  if (dot == std::string_view::npos || text.size() != dot + 8 || text.back() != 's') return false;
-  if (!read(text.substr(0, dot), seconds) || !read(text.substr(dot + 1, 6), us)) return false;
+  if (!read(text.substr(0, dot), seconds) || !read(fraction, us)) return false;
   if (seconds > static_cast<std::uint64_t>(longest / 1s)) return false;
   value = std::chrono::seconds(seconds) + std::chrono::microseconds(us);
   return true;

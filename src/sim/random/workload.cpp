@@ -171,6 +171,9 @@ void Workload::take_session_reply(Record& record) {
   auto reply = session_reply(record.attempts.back().reply());
   if (reply) {
     record.what.result = std::move(*reply);
+  } else if (options_.command && reply.error().code == ErrorCode::session_expired) {  // the user's limits allow that
+    Session& session = sessions_[record.plan->client] = {};
+    open_session(session);
   } else if (wrong_.empty()) {
     wrong_ =
         fmt::format("command {} of client {}'s session: {}", record.number, record.plan->client, reply.error().message);

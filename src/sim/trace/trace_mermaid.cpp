@@ -128,8 +128,9 @@ void MermaidTrace::on_trace(const TraceEvent& event) {
           "{}{}{}{}", event.node == nobody ? over_all() : fmt::format("Note over n{}: ", event.node.value()),
           plain(event.name), event.name.empty() || event.text.empty() ? "" : " ", plain(event.text)));
     case TraceKind::client:
-      return add(fmt::format("Note right of n{}: #35;{} {} {}", event.node.value(), event.number, event.name,
-                             plain(event.text)));
+      return add(fmt::format("{}#35;{} {} {}",
+                             event.node == nobody ? over_all() : fmt::format("Note right of n{}: ", event.node.value()),
+                             event.number, event.name, plain(event.text)));
     default: return;  // visible as a message or a state
   }
 }

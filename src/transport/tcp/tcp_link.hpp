@@ -28,8 +28,8 @@ class TcpLink {
 
   // Called when the peer's address has changed.
   void redial();
-  void leave_other_than(const std::string& address) {
-    if (dialled_ != address) redial();
+  void leave(const std::string& address) {
+    if (dialled_ == address) redial();
   }
   void restart_keepalives();
   void send(const PeerMessage& message);

@@ -37,20 +37,26 @@ void TcpPeer::set_address(const std::string& address) {
   bulk_.redial();
 }
 
-void TcpPeer::pin(const std::string& address) {
-  if (std::exchange(pinned_, address) == address || address.empty()) return;
-  urgent_.leave_other_than(address);
-  bulk_.leave_other_than(address);
+void TcpPeer::avoid(std::vector<std::string> addresses, std::string instead) {
+  avoided_ = std::move(addresses);
+  instead_ = std::move(instead);
+  for (const std::string& address : avoided_) {
+    urgent_.leave(address);
+    bulk_.leave(address);
+  }
 }
 
 std::vector<std::string> TcpPeer::addresses() const {
-  if (!pinned_.empty()) return {pinned_};
-  std::vector<std::string> all{address()};
+  std::vector<std::string> all;
   const auto add = [&](const std::string& other) {
-    if (!other.empty() && std::ranges::find(all, other) == all.end()) all.push_back(other);
+    if (!other.empty() && std::ranges::count(all, other) == 0 && std::ranges::count(avoided_, other) == 0)
+      all.push_back(other);
   };
+  add(address());
   add(own_address_);
   std::ranges::for_each(fallbacks_, add);
+  add(instead_);
+  if (all.empty()) all.push_back(address());
   return all;
 }
 

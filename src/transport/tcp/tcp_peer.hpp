@@ -24,8 +24,8 @@ class TcpPeer {
   void heard_from(const std::string& address) { own_address_ = address; }
   // More addresses to try after those two. Empty ones are ignored.
   void set_fallbacks(std::vector<std::string> addresses) { fallbacks_ = std::move(addresses); }
-  // Reconnects to this address, and tries no other, until it is called with an empty one.
-  void pin(const std::string& address);
+  // Leaves these addresses and does not try them again, until the next call. `instead` is tried after all others.
+  void avoid(std::vector<std::string> addresses, std::string instead);
   [[nodiscard]] std::vector<std::string> addresses() const;
   // Queues the message, or drops it and reports the peer as unreachable.
   void send(const PeerMessage& message);
@@ -44,7 +44,8 @@ class TcpPeer {
   TcpPeerStats counters_;
   std::string own_address_;
   std::vector<std::string> fallbacks_;
-  std::string pinned_;
+  std::vector<std::string> avoided_;
+  std::string instead_;
   TcpLink urgent_;
   TcpLink bulk_;
 };

@@ -78,7 +78,8 @@ void TcpHub::admitted(TcpInbound& connection) {
 void TcpHub::identified(const TcpInbound& connection) { choose_machine(connection.peer()); }
 
 // A machine that was replaced accepts connections like the member, so a link that has reached it would stay there. While two
-// directories with one id are connected, the links go to the one that was added last.
+// directories with one id are connected, the links avoid all but the one that was added last. That one's address still comes after
+// the configured one: the connection may be from a clone, and a clone that is taken for the member shuts the original out.
 void TcpHub::choose_machine(NodeId node) {
   const auto peer = peers_.find(node);
   const Member* member = find_member(node);
@@ -87,14 +88,19 @@ void TcpHub::choose_machine(NodeId node) {
     return std::tuple(std::max(connection.added(), member->added), connection.directory() == member->directory);
   };
   const TcpInbound* best = nullptr;
-  bool has_rival = false;
+  const auto is_identified = [&](const TcpInbound& each) {
+    return each.peer() == node && each.directory() != Incarnation();
+  };
   for (const auto& each : inbound_) {
-    if (each->peer() != node || each->directory() == Incarnation()) continue;
-    has_rival =
-        has_rival || (best != nullptr && rank(*best) != rank(*each) && best->reached_at() != each->reached_at());
-    if (best == nullptr || rank(*best) < rank(*each)) best = each.get();
+    if (is_identified(*each) && (best == nullptr || rank(*best) < rank(*each))) best = each.get();
   }
-  peer->second->pin(has_rival ? best->reached_at() : std::string());
+  std::vector<std::string> replaced;
+  for (const auto& each : inbound_) {
+    if (is_identified(*each) && rank(*each) < rank(*best) && each->reached_at() != best->reached_at())
+      replaced.push_back(each->reached_at());
+  }
+  std::string instead = replaced.empty() ? std::string() : best->reached_at();
+  peer->second->avoid(std::move(replaced), std::move(instead));
 }
 
 }  // namespace keel
