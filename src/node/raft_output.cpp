@@ -42,11 +42,13 @@ void RaftOutput::handle(Output& out, const Route* route) {
   if (out.write) machine_feed.announce(out.write->batch.entries);
   for (Message& message : out.send) {
     const NodeId to = message.to;
+    if (has_uncommitted_join(to)) continue;
     add_own_report(message);
     messenger.send(to, std::move(message), route);
   }
   for (HeldMessage& held : out.send_after_write) {
     const NodeId to = held.message.to;
+    if (has_uncommitted_join(to)) continue;
     add_own_report(held.message);
     messenger.send_after(held.after, to, std::move(held.message), route);
   }
@@ -63,6 +65,16 @@ void RaftOutput::handle(Output& out, const Route* route) {
   for (const ReadReady& ready : out.reads_ready)
     reader.handle_ready(ready);
   if (!out.apply.empty()) applier.extend(out.apply);
+}
+
+// A joiner that has heard from a leader asks no more, so that a restart cannot undo a cancelled join. So it must hear nothing while
+// its join can still be lost. A learner is in no majority, and the leader probes it again with each heartbeat.
+bool RaftOutput::has_uncommitted_join(NodeId peer) const {
+  const Configuration& members = *raft.configurations().current();
+  if (!members.joint || raft.role() != RoleName::leader) return false;
+  const Member* member = members.find(peer);
+  return member != nullptr && member->role == MemberRole::learner && member->directory != Incarnation() &&
+         member->added > raft.commit();
 }
 
 void RaftOutput::handle_event(const RaftEvent& event) {

@@ -72,6 +72,7 @@ class RaftOutput : private RaftOutputNeeds {
 
  private:
   void handle(Output& out, const Route* route);
+  [[nodiscard]] bool has_uncommitted_join(NodeId peer) const;
   void handle_event(const RaftEvent& event);
   void add_own_report(Message& message);
   void prepare_entries(std::vector<Entry>& entries);

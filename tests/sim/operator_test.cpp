@@ -187,6 +187,12 @@ TEST(Operator, AClonesAddressIsNotPreferredBecauseAReplacedMachineIsConnected) {
   expect_steps_pass(12, 5, {StepKind::absent_member, StepKind::clone, StepKind::clone, StepKind::clone});
 }
 
+TEST(Operator, AReplacedMachineDoesNotKeepTheLeaderFromANodeThatKnowsOnlyTheGenesis) {
+  expect_steps_pass(20, 1,
+                    {StepKind::grow, StepKind::grow, StepKind::grow, StepKind::grow, StepKind::absent_member,
+                     StepKind::absent_member, StepKind::second_cluster});
+}
+
 TEST(Operator, FindsStaleReads) {
   bool is_found = false;
   for (std::uint64_t seed = 1; seed <= 10 && !is_found; ++seed)

@@ -160,7 +160,10 @@ void Crew::wait_until_spare(const Server& server) {
 void Crew::expect_never_ready(const Server& stray) {
   const SimTime end = site_.now() + std::chrono::seconds(2) + random_.between(2, 8) * site_.election_timeout();
   until("some seconds have passed", [&] {
-    if (console_.is_ready(stray)) site_.fail("identity", stray.name() + " is ready, but is not that member");
+    // One that does not know yet that its removal is committed may lead until it does.
+    const auto completes_removal = [&] { return !members_.contains(stray.id()) && stray.runs() && stray.leads(); };
+    if (!completes_removal() && console_.is_ready(stray) && !completes_removal())
+      site_.fail("identity", stray.name() + " is ready, but is not that member");
     return site_.now() >= end;
   });
 }
@@ -175,17 +178,12 @@ Server& Crew::replace(Server& member) {
   return successor;
 }
 
-// Without faults, a node that is ready has what was acknowledged before its start, and takes a command.
+// Without faults, a node that is ready applies a command soon, and so everything before it.
 void Crew::restart(Server& member) {
   stop(member);
-  const Index answered = ledger_->answered();
   switch_on(member);
   until(member.name() + " is ready", [&] { return console_.is_ready(member); });
   if (!is_calm_) return;
-  if (member.reached() < answered) {
-    site_.fail("readiness", fmt::format("{} is ready at entry {}, but entry {} was answered before its start",
-                                        member.name(), member.reached().value(), answered.value()));
-  }
   if (const auto applied = users_.submit_at(member, site_.election_timeout()); !applied)
     site_.fail("readiness",
                fmt::format("{} is ready, but a command fails: {}", member.name(), applied.error().message));

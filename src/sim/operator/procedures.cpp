@@ -60,13 +60,18 @@ void record_address(Crew& crew, const std::vector<Server*>& moved) {
   crew.settle(changes);
 }
 
+void list_all_members(Crew& crew, Server& server) {
+  server.options().members = crew.addresses();
+  server.options().first_members = crew.founders();
+}
+
 void move_cluster(Crew& crew) {
   for (Server* server : crew.members()) {
     crew.stop(*server);
     server->move_to(crew.site().new_host());
   }
   for (Server* server : crew.members()) {
-    server->options().members = crew.addresses();
+    list_all_members(crew, *server);
     crew.switch_on(*server);
   }
   record_address(crew, crew.members());
@@ -132,7 +137,7 @@ bool move_member(Crew& crew) {
   if (by_options) {
     for (Server* server : crew.members()) {
       crew.stop(*server);
-      server->options().members = crew.addresses();
+      list_all_members(crew, *server);
       crew.switch_on(*server);
     }
   }

@@ -18,6 +18,17 @@ bool may_fail_with(Purpose purpose, ErrorCode code) {
   return purpose == Purpose::stray && (code == ErrorCode::wrong_incarnation || code == ErrorCode::wrong_cluster);
 }
 
+// As with the futures and tokens of a Replica: a call that ends with the loop has an unknown outcome.
+template <class T>
+Completion<T> failed_if_dropped(Completion<T> done) {
+  const auto refuse = [](Completion<T>* left) {
+    const std::unique_ptr<Completion<T>> owned(left);
+    if (*owned) (*owned)(fail(ErrorCode::failed, "no result: the process has ended"));
+  };
+  std::unique_ptr<Completion<T>, decltype(refuse)> held(new Completion<T>(std::move(done)), refuse);
+  return [held = std::move(held)](Result<T> result) { std::exchange(*held, nullptr)(std::move(result)); };
+}
+
 // Nothing could swap or erase what a machine keeps outside the simulated disk.
 class InMemoryOnly final : public ForwardingMachine {
  public:
@@ -209,6 +220,7 @@ bool Server::has_sessions() const { return process_->host.group().calls().has_se
 StateMachine& Server::machine() const { return process_->machine.inner(); }
 
 void Server::submit(std::string command, bool in_session, Duration timeout, Completion<Applied> done) {
+  done = failed_if_dropped(std::move(done));
   Process& process = *process_;
   CallQueue& calls = process.host.group().calls();
   if (!in_session) return calls.submit(std::move(command), timeout, std::move(done));
@@ -222,6 +234,7 @@ void Server::submit(std::string command, bool in_session, Duration timeout, Comp
 }
 
 void Server::read(ReadLevel level, Duration timeout, Completion<Index> done) {
+  done = failed_if_dropped(std::move(done));
   process_->host.group().calls().read(
       {.level = level, .timeout = timeout}, [this, done = std::move(done)](Result<ReadPoint> point) mutable {
         done(point ? Result<Index>(reached_) : std::unexpected(std::move(point).error()));

@@ -94,6 +94,12 @@ Completion<Applied> Users::recorded(Ledger& ledger, bool in_session, Completion<
 
 void Users::submit(User& user, Server& server) {
   std::string command = next_command();
+  site_.journal().trace({.at = {},
+                         .kind = TraceKind::client,
+                         .node = user.computer == nullptr ? server.id() : nobody,
+                         .number = commands_,
+                         .name = "submits",
+                         .text = user.has_session ? "in a session" : ""});
   auto done = recorded(*ledger_, user.has_session, [this, &user](const Result<Applied>&) { continue_soon(user); });
   if (user.computer == nullptr)
     return server.submit(std::move(command), user.has_session, call_timeout, std::move(done));

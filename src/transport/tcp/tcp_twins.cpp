@@ -24,13 +24,14 @@ const Member* TcpHub::find_member(NodeId node) const {
 }
 
 // Whether the connection leaves no room for one from a machine that says it is reached at `rival_address`. If it may be from a
-// machine that was replaced, it must not: this node's own configuration can be older than the replacement.
+// machine that was replaced, it must not: this node's own configuration can be older than the replacement, or be only the genesis.
 bool TcpHub::is_single(const TcpInbound& connection, const std::string& rival_address) const {
   const Member* member = find_member(connection.peer());
+  if (connection.reached_at() != rival_address) return false;
   if (member == nullptr || member->directory == Incarnation()) return true;
-  return connection.reached_at() == rival_address && std::ranges::any_of(inbound_, [&](const auto& each) {
-           return each->is_from_machine_of(connection) && each->directory() == member->directory;
-         });
+  return std::ranges::any_of(inbound_, [&](const auto& each) {
+    return each->is_from_machine_of(connection) && each->directory() == member->directory;
+  });
 }
 
 // A connection that has carried no message yet shows only its address.
@@ -83,8 +84,9 @@ void TcpHub::identified(const TcpInbound& connection) { choose_machine(connectio
 void TcpHub::choose_machine(NodeId node) {
   const auto peer = peers_.find(node);
   const Member* member = find_member(node);
-  if (peer == peers_.end() || member == nullptr) return;
+  if (peer == peers_.end()) return;
   const auto rank = [&](const TcpInbound& connection) {
+    if (member == nullptr) return std::tuple(connection.added(), false);
     return std::tuple(std::max(connection.added(), member->added), connection.directory() == member->directory);
   };
   const TcpInbound* best = nullptr;

@@ -186,7 +186,7 @@ TEST(Join, NewDirectoryDoesNotAcknowledgeForTheOldOne) {
   const auto replaced = cluster.change(1, {join_of(cluster, 3)});
   cluster.executor.advance(500ms);
   const Raft& leader = cluster.node(1).raft();
-  ASSERT_EQ(cluster.node(3).raft().log().last(), leader.log().last());
+  EXPECT_EQ(cluster.node(3).raft().log().last().index, Index(1)) << "a log would tell it that it was accepted";
   EXPECT_TRUE(leader.cluster().joint());
   EXPECT_FALSE(leader.cluster().is_quorum([](NodeId id) { return id == NodeId(1) || id == NodeId(3); }));
   EXPECT_FALSE(leader.cluster().is_voter(NodeId(3)));
