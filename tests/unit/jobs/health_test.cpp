@@ -58,6 +58,13 @@ TEST_F(HealthTest, AFollowerThatHasCaughtUpIsNotReadyWhileAnythingElseIsMissing)
   jobs().catch_up.leader_committed(Index(1), true, now());
   jobs().catch_up.update(raft());
   const auto is_ready = [&] { return !jobs().health.why_not_ready(); };
+  EXPECT_FALSE(is_ready()) << "the leader has not shown that it knows this start";
+  PeerMessage knowing = from(raft().leader().value());
+  const Sender own = jobs().notebook.peers().sender_to(knowing.from);
+  knowing.sender.peer = own.incarnation;
+  knowing.sender.peer_run = own.run;
+  jobs().notebook.edit().peers[knowing.from] = {knowing.sender.incarnation, knowing.sender.run, {}};
+  ASSERT_TRUE(jobs().identity.admits(knowing, nullptr));
   EXPECT_TRUE(is_ready());
   jobs().outbox.pause();
   EXPECT_FALSE(is_ready());
