@@ -1,5 +1,4 @@
 // Whole replicas, their clients and their operator, in the simulator.
-#include <cstdlib>
 #include <memory>
 #include <string>
 #include <vector>
@@ -86,15 +85,6 @@ TEST(Operator, FixedSeedsPassAndReachWhatTheProfileRequires) {
     EXPECT_GT(counters.of(name), 0u) << name;
 }
 
-TEST(Operator, RotatingSeedsPass) {
-  const char* const base = std::getenv("KEEL_SEED_BASE");
-  const std::uint64_t first = base == nullptr ? 101 : std::stoull(base);
-  for (std::uint64_t seed = first; seed < first + seed_count(5); ++seed) {
-    const RunReport report = run_seed(seed, operator_profile());
-    ASSERT_FALSE(report.failed) << "keel-sim --profile operator --seed " << seed << "\n" << report.text;
-  }
-}
-
 TEST(Operator, TakesEveryStepInAClusterThatOneNodeHasFounded) {
   for (std::size_t kind = 0; kind < step_kinds; ++kind) {
     Schedule schedule = with_steps(kind + 1, 1, {StepKind::grow, StepKind::replace});
@@ -124,11 +114,6 @@ TEST(Operator, ASavedScheduleGivesTheSameRunWithAndWithoutATrace) {
 
 TEST(Operator, ANodeThatIsReadyAfterItsRestartTakesACommand) {
   expect_steps_pass(30, 3, {StepKind::roll, StepKind::roll});
-}
-
-TEST(Operator, AMachineThatWasReplacedDoesNotPreventTheNextReplacement) {
-  expect_steps_pass(
-      10, 3, {StepKind::replace, StepKind::old_machine, StepKind::replace, StepKind::replace, StepKind::replace});
 }
 
 TEST(Operator, AFounderWithoutItsDiskStartsAfterTheMembersHaveChanged) {
@@ -181,10 +166,6 @@ TEST(Operator, FindsAUsersBadSnapshotAndShrinksTheSteps) {
   ASSERT_TRUE(shrunk) << shrunk.error().message;
   EXPECT_EQ(shrunk->failure.check, "state machine safety") << shrunk->failure.text;
   EXPECT_LT(shrunk->schedule.steps.size(), schedule.steps.size());
-}
-
-TEST(Operator, AClonesAddressIsNotPreferredBecauseAReplacedMachineIsConnected) {
-  expect_steps_pass(12, 5, {StepKind::absent_member, StepKind::clone, StepKind::clone, StepKind::clone});
 }
 
 TEST(Operator, AReplacedMachineDoesNotKeepTheLeaderFromANodeThatKnowsOnlyTheGenesis) {

@@ -49,7 +49,9 @@ void found_at(Crew& crew, std::string name, const std::vector<std::string>& host
     server->options().start = site.schedule().automatic_start ? Start::automatic : Start::new_cluster;
   start_all(crew);
   for (Server* server : crew.members()) {
-    if (crew.random().chance(0.5)) server->options().start = Start::existing;
+    // A founder whose disk has not stored anything yet would not vote after a restart as `existing`.
+    const bool has_data = server->reached() > Index(1);
+    if (crew.random().chance(0.5) && has_data) server->options().start = Start::existing;
   }
 }
 
