@@ -27,8 +27,9 @@ class TcpHub;
 // encoded by wire::encode. Everything sent since the last flush leaves in one write. Both sides send
 // keepalives. A connection that breaks or falls silent is redialled, with backoff and jitter, at most a quarter of the
 // silence timeout later, and at most 500 ms. Malformed data closes its connection and has no other effect. A second machine
-// that claims the id of a connected peer (a clone) is refused. But where the configuration names the member's directory, a
-// machine that was replaced cannot keep its successor out: both may connect, and messages go to the member.
+// that claims the id and the address of a connected peer (a clone) is refused. But a machine that was replaced must not keep its
+// successor out: with another address, or if the connected one is not the directory that the configuration names, both may connect.
+// Messages then go to the member, and the node decides whose it accepts.
 //
 // Create, use and destroy it on the executor's thread. Do not destroy it from inside a receiver's call; `stop` is
 // allowed there.

@@ -50,7 +50,7 @@ struct RunOptions {
   // survive a restart: `shrink` runs many schedules with the same options.
   std::function<void()> setup = {};
   // Like `check`, for the state machine of each member. A profile with `whole_replicas` has no World and several disks for one id,
-  // so it takes only this, `machine` and `command`; the machine must keep nothing outside itself.
+  // so it refuses `check`, `make_log` and `make_gate`, and the machine must keep nothing outside itself.
   std::function<std::string(StateMachine&)> check_machine = {};
 };
 
