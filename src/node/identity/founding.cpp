@@ -44,4 +44,11 @@ bool Founding::is_in_progress() const {
   return level_to_record() != 0;
 }
 
+bool Founding::is_ahead_of_machine() const {
+  if (!options.start) return false;
+  const std::uint32_t founded = level_of_founding(notebook.notes().founding);
+  if (raft.base_at(applier.position()).configuration->format_level >= founded) return false;
+  return is_in_progress() || raft.configurations().current()->format_level >= founded;
+}
+
 }  // namespace keel

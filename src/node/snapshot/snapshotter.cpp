@@ -32,7 +32,10 @@ void Snapshotter::run() {
   if (restorer.has_state() && !state.is_broken()) shelf.remove_obsolete(applier.applied());
   answer_callers();
   if (!callers_.empty()) commit_applied();
-  if (needs_snapshot()) save_snapshot();
+  if (!needs_snapshot()) return;
+  // A snapshot does not contain the founding. A cluster that is restored from an earlier one would stay at level 1.
+  if (!founding.is_ahead_of_machine()) return save_snapshot();
+  if (raft.leader() == nobody) end_all({ErrorCode::no_leader, "the cluster is being founded; try again"});
 }
 
 std::optional<Instant> Snapshotter::next_deadline() const {

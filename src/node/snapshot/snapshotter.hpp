@@ -4,6 +4,7 @@
 #include <optional>
 #include <vector>
 
+#include "node/identity/founding.hpp"
 #include "node/machine/applier.hpp"
 #include "node/machine/digester.hpp"
 #include "node/machine/machine_state.hpp"
@@ -31,6 +32,7 @@ struct SnapshotterNeeds {
   LogRepair& repair;
   const Restorer& restorer;
   RoomMaker& room_maker;
+  const Founding& founding;
   Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };

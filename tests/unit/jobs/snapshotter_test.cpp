@@ -1,4 +1,5 @@
 #include "job_test.hpp"
+#include "node/identity/founding_number.hpp"
 
 namespace keel::test {
 namespace {
@@ -53,6 +54,30 @@ TEST_F(SnapshotterTest, ACallerWaitsForAllThatTheMachineHas) {
   EXPECT_FALSE(saves());
   ASSERT_TRUE(caller.succeeded());
   EXPECT_EQ(caller.all[0]->value(), 6u);
+}
+
+TEST_F(SnapshotterTest, TheFirstSnapshotHasTheLevelThatTheClusterWasFoundedWith) {
+  options.start = Start::new_cluster;
+  notes.founding = make_founding(1, format_with_directories);
+  start({.last = 2});
+  apply(2);
+  EXPECT_FALSE(saves_for_caller());
+  raise_level();
+  EXPECT_FALSE(saves());
+  EXPECT_TRUE(caller.none());
+  apply(3);
+  ASSERT_TRUE(saves());
+  EXPECT_EQ(store.saves[0].base.configuration->format_level, format_with_directories);
+}
+
+TEST_F(SnapshotterTest, ACallerDoesNotWaitForAFoundingThatHasLostItsLeader) {
+  options.start = Start::new_cluster;
+  notes.founding = make_founding(1, format_with_directories);
+  start({.last = 2});
+  apply(2);
+  raft().expire(Timer::election);
+  EXPECT_FALSE(saves_for_caller());
+  EXPECT_TRUE(caller.failed(ErrorCode::no_leader));
 }
 
 TEST_F(SnapshotterTest, WithoutACallerTheMachineCommitsNothing) {
