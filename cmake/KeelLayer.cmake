@@ -74,6 +74,12 @@ function(keel_own_details)
   target_include_directories(keel_wire PUBLIC $<BUILD_INTERFACE:${KEEL_XXHASH_INCLUDE}>)  # for src/wire/checksum.hpp
   if(KEEL_WITH_ASIO)
     keel_embed(keel_replica host/page.hpp keel "${PROJECT_SOURCE_DIR}/src/host/page" admin_page=admin.html)
+    set_source_files_properties("${PROJECT_SOURCE_DIR}/src/admin/json_value.cpp" PROPERTIES
+                                SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
+    math(EXPR KEEL_BOOST_VERSION "${Boost_VERSION_MAJOR} * 100000 + ${Boost_VERSION_MINOR} * 100 + ${Boost_VERSION_PATCH}")
+    set(generated "${PROJECT_BINARY_DIR}/generated/include")
+    configure_file("${PROJECT_SOURCE_DIR}/cmake/boost_version.hpp.in" "${generated}/keel/asio/boost_version.hpp" @ONLY)
+    target_sources(keel_asio PUBLIC FILE_SET HEADERS BASE_DIRS "${generated}" FILES "${generated}/keel/asio/boost_version.hpp")
   endif()
   if(NOT KEEL_WITH_SIM)
     return()

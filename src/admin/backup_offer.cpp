@@ -21,7 +21,7 @@ std::string backup_offer_json(const BackupInfo& info) {
 Result<BackupInfo> parse_backup_offer(std::string_view json) {
   const auto object = parse_object(json);
   if (!object) return std::unexpected(object.error());
-  const boost::json::value* const field = object->if_contains("description");
+  const JsonValue* const field = find_field(*object, "description");
   std::string hex;
   const auto bytes = field != nullptr && read_json(*field, hex) ? bytes_of_hex(hex) : std::nullopt;
   if (!bytes) return fail(ErrorCode::invalid, "expected the field 'description', in hex");

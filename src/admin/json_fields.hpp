@@ -9,9 +9,9 @@
 #include <string_view>
 #include <vector>
 
-#include <boost/json/object.hpp>
 #include <fmt/format.h>
 
+#include "admin/json_value.hpp"
 #include "keel/base/error.hpp"
 #include "keel/base/json.hpp"
 
@@ -74,57 +74,55 @@ JsonObject object_of(const T& value) {
 }
 
 // Each returns whether `json` is of that kind.
-inline bool read_json(const boost::json::value& json, bool& value) {
+inline bool read_json(const JsonValue& json, bool& value) {
   if (json.is_bool()) value = json.get_bool();
   return json.is_bool();
 }
 template <std::unsigned_integral T>
-bool read_json(const boost::json::value& json, T& value) {
-  boost::json::error_code error;
-  const auto number = json.to_number<std::uint64_t>(error);
-  if (error || json.is_double() || number > std::numeric_limits<T>::max()) return false;
-  value = static_cast<T>(number);
+bool read_json(const JsonValue& json, T& value) {
+  if (!json.is_unsigned() || json.get_unsigned() > std::numeric_limits<T>::max()) return false;
+  value = static_cast<T>(json.get_unsigned());
   return true;
 }
-inline bool read_json(const boost::json::value& json, std::string& value) {
-  if (json.is_string()) value = std::string(json.get_string());
+inline bool read_json(const JsonValue& json, std::string& value) {
+  if (json.is_string()) value = json.get_string();
   return json.is_string();
 }
-inline bool read_json(const boost::json::value& json, Texts& texts) {
+inline bool read_json(const JsonValue& json, Texts& texts) {
   if (!json.is_object()) return false;
-  for (const auto& [key, value] : json.get_object()) {
-    if (!read_json(value, texts[std::string(key)])) return false;
+  for (const JsonField& field : json.get_object()) {
+    if (!read_json(field.value(), texts[field.key()])) return false;
   }
   return true;
 }
 template <HasFields T>
-bool read_json(const boost::json::value& json, T& value);
+bool read_json(const JsonValue& json, T& value);
 template <class T>
-bool read_json(const boost::json::value& json, std::vector<T>& values) {
+bool read_json(const JsonValue& json, std::vector<T>& values) {
   if (!json.is_array()) return false;
-  for (const boost::json::value& item : json.get_array()) {
+  for (const JsonValue& item : json.get_array()) {
     if (!read_json(item, values.emplace_back())) return false;
   }
   return true;
 }
 template <class T>
-bool read_json(const boost::json::value& json, std::optional<T>& value) {
+bool read_json(const JsonValue& json, std::optional<T>& value) {
   return read_json(json, value.emplace());
 }
 
 struct JsonFieldReader {
-  const boost::json::object& object;
+  const JsonValue::Object& object;
   std::string& wrong;  // the first field that has another kind
 
   template <class T>
   void operator()(std::string_view name, T& value) const {
-    const boost::json::value* const found = object.if_contains(name);
+    const JsonValue* const found = find_field(object, name);
     if (found != nullptr && wrong.empty() && !read_json(*found, value)) wrong = name;
   }
 };
 
 template <HasFields T>
-bool read_json(const boost::json::value& json, T& value) {
+bool read_json(const JsonValue& json, T& value) {
   std::string wrong;
   if (json.is_object()) for_each_field(value, JsonFieldReader{json.get_object(), wrong});
   return json.is_object() && wrong.empty();
@@ -134,7 +132,7 @@ bool read_json(const boost::json::value& json, T& value) {
 [[nodiscard]] bool is_json_text(std::string_view bytes);
 
 // Errors are `invalid`.
-[[nodiscard]] Result<boost::json::object> parse_object(std::string_view text);
+[[nodiscard]] Result<JsonValue::Object> parse_object(std::string_view text);
 
 template <HasFields T>
 [[nodiscard]] Result<T> parse_fields(std::string_view text) {
