@@ -40,7 +40,7 @@ struct ReplicaOptions {
   // This replica's id, one of `members`. A member is one data directory; another one takes its id only by `join_through`.
   std::uint64_t id = 0;
   // All members, each with the address "host:port" at which the others reach it. On the first start the list must be
-  // the same on every member. After that the log knows the members (`change_members`), and an address here is tried
+  // the same on every member; a mistyped address can be corrected until the cluster has committed its first entry. After that the log knows the members (`change_members`), and an address here is tried
   // if the member does not answer at the log's. It is tried first if it is not the one that a first member had then.
   std::map<std::uint64_t, std::string> members;
   // Where log and snapshots are kept; created if it does not exist. It belongs to this replica alone and is locked while it runs.
@@ -76,11 +76,12 @@ struct ReplicaOptions {
   // Serves programs outside the cluster, which use a keel::Client: `{.listen = "127.0.0.1:7201"}`. Off by default.
   ClientPortOptions clients = {};
   // Receives the replica's log, line by line: changes of leader, lost connections, a member that lags, a full disk. Called
-  // on the replica's thread, so it must not block. A healthy cluster has nothing above `info`.
+  // on the replica's thread, so it must not block. A healthy cluster has nothing above `info`. Without this,
+  // warnings and errors go to standard error, from another thread and at most 100 per minute.
   //
   //   .log = [](const keel::LogLine& line) { std::clog << to_string(line.subject) << ": " << line.text << "\n"; }
   LogSink log = {};
-  // Which lines, for each subject.
+  // Which lines, for each subject. `LogLevel::off` also silences standard error.
   LogLevels log_levels = LogLevel::info;
   // Receives every event; must outlive the replica.
   Observer* observer = nullptr;
