@@ -13,6 +13,12 @@ std::string shown(Duration duration) {
   return fmt::format("{:.3g} s", std::chrono::duration<double>(duration).count());
 }
 
+// They follow the first semicolon of the reason.
+std::string causes_in(const NodeStatus& status) {
+  const std::size_t end = status.not_ready ? status.not_ready->message.find("; ") : std::string::npos;
+  return end == std::string::npos ? "check the other nodes and the network" : status.not_ready->message.substr(end + 2);
+}
+
 }  // namespace
 
 ClusterWatch::ClusterWatch(Duration patience, Duration grace, std::uint64_t min_free_bytes, Instant now)
@@ -44,8 +50,8 @@ void ClusterWatch::look_at_leader(const NodeStatus& status, Instant now, const S
     say(LogSubject::election,
         fmt::format(
             "no leader for {}: this node cannot reach a majority of the cluster and serves neither commands nor "
-            "linearizable reads; check the other nodes and the network",
-            shown(patience_)));
+            "linearizable reads; {}",
+            shown(patience_), causes_in(status)));
   }
 }
 

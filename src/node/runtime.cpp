@@ -31,18 +31,34 @@ void Runtime::reject(NodeId from, std::string_view type, RejectReason reason) {
 Error Runtime::not_leader_error() const {
   const NodeId leader = raft_.leader();
   if (!raft_.is_member() && leader == nobody) {
-    return Error{ErrorCode::no_leader,
-                 fmt::format("node {} was removed from the cluster, or has not been added yet; use another node",
-                             options_.raft.id.value())};
+    return with_cause({ErrorCode::no_leader,
+                       fmt::format("node {} was removed from the cluster, or has not been added yet; use another node",
+                                   options_.raft.id.value())});
   }
   if (leader == nobody || leader == options_.raft.id) {
-    return Error{ErrorCode::no_leader, fmt::format("node {} knows no leader; an election may be in progress, try again",
-                                                   options_.raft.id.value())};
+    return with_cause(
+        {ErrorCode::no_leader,
+         fmt::format("node {} knows no leader; an election may be in progress, try again", options_.raft.id.value())});
   }
   const Member* member = raft_.configurations().current()->find(leader);
   const std::string address = member != nullptr && !member->address.empty() ? " at " + member->address : "";
   return {ErrorCode::not_leader, fmt::format("node {} leads{}; send the request there", leader.value(), address),
           leader.value()};
+}
+
+Error Runtime::with_cause(Error error) const {
+  if (error.code != ErrorCode::no_leader || raft_.leader() != nobody) return error;
+  const auto add = [&error](std::string_view cause) {
+    if (!cause.empty()) error.message.append("; ").append(cause);
+  };
+  add(refusal_.second);
+  if (options_.why_unreachable) add(options_.why_unreachable());
+  if (raft_.lacks_entries()) {
+    add(raft_.log().last().index <= Index(1)
+            ? "this node has no data, and waits for a leader to send it"
+            : "this node lacks entries that it may have acknowledged, and cannot lead");
+  }
+  return error;
 }
 
 Error Runtime::failed_error() const {

@@ -62,6 +62,13 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
   // Errors for a caller who needs the leader, and for one who calls a node that has failed.
   [[nodiscard]] Error not_leader_error() const;
   [[nodiscard]] Error failed_error() const;
+  // Adds what is known of the cause, if this is a `no_leader` error and no leader is known.
+  [[nodiscard]] Error with_cause(Error error) const;
+  // The latest refusal of or by a peer is such a cause, until that peer is accepted.
+  void note_refusal(NodeId peer, const Error& why) { refusal_ = {peer, why.message}; }
+  void forget_refusal(NodeId peer) {
+    if (refusal_.first == peer) refusal_ = {};
+  }
 
   // There is work to do: runs a turn soon.
   virtual void wake() = 0;
@@ -120,6 +127,7 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
   Events events_;
   NodeState state_ = NodeState::running;
   std::optional<Error> failure_;
+  std::pair<NodeId, std::string> refusal_;
   bool is_time_known_ = false;  // Raft has been given the time of this turn
 };
 

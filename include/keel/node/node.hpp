@@ -193,6 +193,9 @@ struct NodeOptions {
   Index skip_entry = {};
   // To find that index: if set, commands are applied one at a time, and this is called before each.
   std::function<void(Index)> before_command = {};
+  // Says why the transport does not reach some members, or returns nothing. The text is added to `no_leader` errors. Must not call
+  // the node.
+  std::function<std::string()> why_unreachable = {};
 };
 
 // Takes the replies to one received message, for transports that reply in place (RPC) instead of through
@@ -299,7 +302,8 @@ class Node final : private TransportReceiver {
 
   // Takes a snapshot now, in addition to those that the node takes by itself. `done` gets the index of the last entry in
   // it once it is durable. It includes everything that this node had applied before the call. Errors: `unsupported` (no
-  // snapshot store, or the state machine has no snapshots), those of SnapshotStore::save, `stopping`, `failed`.
+  // snapshot store, or the state machine has no snapshots), `no_leader` (the cluster is being founded), those of
+  // SnapshotStore::save, `stopping`, `failed`.
   void take_snapshot(Completion<Index> done);
   // The snapshots that this node has, oldest first.
   [[nodiscard]] std::vector<SnapshotInfo> snapshots() const;

@@ -43,15 +43,15 @@ std::optional<Index> Reader::known_index(const ReadOptions& wanted) const {
 void Reader::ask_raft() {
   if (!reads_.has_new()) return;
   const ReadId id = reads_.start_batch(node.now());
-  if (const auto asked = raft.read(id); !asked) reads_.refused(id, asked.error(), node.completions());
+  if (const auto asked = raft.read(id); !asked) reads_.refused(id, node.with_cause(asked.error()), node.completions());
 }
 
 void Reader::handle_ready(const ReadReady& ready) {
   if (ready.index) return reads_.confirmed(ready.id, *ready.index);
   const bool leaderless = raft.leader() == nobody;
   reads_.refused(ready.id,
-                 {leaderless ? ErrorCode::no_leader : ErrorCode::leadership_lost,
-                  "leadership changed while the read was being confirmed; try again"},
+                 node.with_cause({leaderless ? ErrorCode::no_leader : ErrorCode::leadership_lost,
+                                  "leadership changed while the read was being confirmed; try again"}),
                  node.completions());
 }
 

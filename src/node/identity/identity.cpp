@@ -104,6 +104,7 @@ bool Identity::admits(const PeerMessage& message, const Route* route) {
   }
   if (raft.cluster().is_member(from)) formats.heard(from, message.sender.newest_format);
   standing.accepted_by(from);
+  node.forget_refusal(from);
   if (meeting_.contains(from)) return false;
   if (introduction_due_ && peers.knows_us(message.sender)) knows_us_.insert(from);
   if (asks) answer(message, route);
@@ -186,7 +187,9 @@ void Identity::refuse(Peers::Verdict verdict, const PeerMessage& message, const 
   if (told != refused_.end() && node.now() < told->second + a_while) return;
   if (told == refused_.end() && refused_.size() == Peers::max_peers) return;
   refused_.insert_or_assign(from, node.now());
-  node.record(PeerRefused{from, peers.explain(verdict, message)});
+  const Error why = peers.explain(verdict, message);
+  if (raft.cluster().is_voter(from)) node.note_refusal(from, why);
+  node.record(PeerRefused{from, why});
   node.wake();
 }
 

@@ -105,6 +105,7 @@ void Standing::refused_by(Peers::Verdict verdict, const PeerMessage& message) {
   }
   if (refusing_.size() == Peers::max_peers || !refusing_.insert(from).second) return;
   const Error why = peers.explain(verdict, message);
+  node.note_refusal(from, why);
   node.record(RefusedByPeer{from, why});
   if (verdict == Peers::Verdict::outdates_us) {
     notebook.edit().outdated = true;

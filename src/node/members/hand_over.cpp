@@ -17,8 +17,8 @@ void HandOver::transfer(NodeId target, Completion<void> done) {
   Result<void> begun = std::unexpected(Error{ErrorCode::stopping, "this node has failed"});
   node.feed([&] { begun = begin_transfer(target); });
   if (!begun)
-    return node.refuse(std::move(done),
-                       begun.error().code == ErrorCode::not_leader ? node.not_leader_error() : begun.error());
+    return node.refuse(std::move(done), begun.error().code == ErrorCode::not_leader ? node.not_leader_error()
+                                                                                    : node.with_cause(begun.error()));
   transfers_.add(target, std::move(done));
 }
 

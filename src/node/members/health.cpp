@@ -37,7 +37,7 @@ const char* Health::why_not_applying() const {
 std::optional<Error> Health::why_not_ready() {
   const auto wait = [](const char* why) { return Error{ErrorCode::no_leader, why}; };
   if (!restorer.has_state()) return wait("restoring the state from a snapshot");
-  if (raft.leader() == nobody) return wait("no leader known");
+  if (raft.leader() == nobody) return node.with_cause(wait("no leader known"));
   if (outbox.is_paused()) return wait("this node waits for its disk");
   if (const auto* leader = std::get_if<Leader>(&raft.role_state())) {
     if (!leader->ready || !clock.known() || founding.is_in_progress())

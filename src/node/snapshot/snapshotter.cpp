@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "node/machine/call_machine.hpp"
 
 namespace keel {
@@ -32,6 +34,7 @@ void Snapshotter::run() {
   if (restorer.has_state() && !state.is_broken()) shelf.remove_obsolete(applier.applied());
   answer_callers();
   if (!callers_.empty()) commit_applied();
+  if (!shelf.is_supported()) warn_of_growth();
   if (!needs_snapshot()) return;
   // A snapshot does not contain the founding. A cluster that is restored from an earlier one would stay at level 1.
   if (!founding.is_ahead_of_machine()) return save_snapshot();
@@ -50,6 +53,18 @@ void Snapshotter::commit_applied() {
   LogBase proof;
   proof.position = {raft.log().term_at(index).value(), index};
   (void)raft.install(proof);
+}
+
+// First when a snapshot would have been due, and then whenever the log has doubled.
+void Snapshotter::warn_of_growth() {
+  const LogStats stats = log.stats();
+  const bool is_due = state.log_bytes() >= options.snapshot_log_bytes || is_half_full(stats);
+  if (!is_due || (warned_at_bytes_ && stats.bytes <= 2 * *warned_at_bytes_)) return;
+  warned_at_bytes_ = stats.bytes;
+  node.record(OptionsWarning{fmt::format(
+      "the state machine takes no snapshots, so the log ({} MiB) grows until it is full, and each start "
+      "replays all of it: implement `save` and `load`, or `snapshot` and `restore` (docs/state-machines.md)",
+      stats.bytes >> 20)});
 }
 
 bool Snapshotter::needs_snapshot() {

@@ -65,6 +65,7 @@ class Snapshotter : private SnapshotterNeeds {
   };
 
   void commit_applied();
+  void warn_of_growth();
   bool needs_snapshot();
   void save_snapshot();
   void snapshot_saved(const SnapshotInfo& saved);
@@ -77,6 +78,7 @@ class Snapshotter : private SnapshotterNeeds {
   std::optional<Index> skipped_in_log_;  // the latest skipped command, until a snapshot has replaced it
   Instant next_try_{};                   // after a failure
   Instant next_space_report_{};
+  std::optional<std::uint64_t> warned_at_bytes_;
 };
 
 }  // namespace keel

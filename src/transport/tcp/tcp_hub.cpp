@@ -162,6 +162,23 @@ TcpPeerStats& TcpHub::counters(NodeId peer) {
   return found == peers_.end() ? others_ : found->second->counters();
 }
 
+std::string TcpHub::why_unreachable() const {
+  constexpr std::size_t enough_bytes = 600;
+  std::string causes;
+  for (const auto& [id, peer] : peers_) {
+    const std::optional<Error>& trouble = peer->trouble();
+    if (trouble && causes.size() < enough_bytes) causes.append(causes.empty() ? "" : "; ").append(trouble->message);
+  }
+  return causes;
+}
+
+bool TcpHub::is_of_other_cluster(NodeId peer) const {
+  const auto found = peers_.find(peer);
+  if (found == peers_.end()) return false;
+  const std::optional<Error>& trouble = found->second->trouble();
+  return trouble && trouble->code == ErrorCode::wrong_cluster;
+}
+
 TcpStats TcpHub::stats() const {
   TcpStats stats = totals_;
   stats.connections = inbound_.size();

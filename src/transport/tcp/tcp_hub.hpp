@@ -40,6 +40,10 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   void heard_from(NodeId node, const std::string& address);
   void stop();
   [[nodiscard]] TcpStats stats() const;
+  // Why the first few of the peers that are not connected are not; empty if there is none.
+  [[nodiscard]] std::string why_unreachable() const;
+  // Whether the last attempt to connect to this peer was refused for that reason.
+  [[nodiscard]] bool is_of_other_cluster(NodeId peer) const;
   // Whether this member is connected. A machine that it has replaced does not count.
   [[nodiscard]] bool is_connected(const Member& member) const;
 

@@ -89,18 +89,21 @@ void TcpLink::written() {
   flush();
 }
 
-void TcpLink::refused(std::string line) {
+void TcpLink::refused(ErrorCode code, std::string line) {
   ++peer_.counters().refused;
+  peer_.note_trouble({code, line});
   hub_.log(LogLevel::warn, fmt::format("refusal {}", peer_.id().value()), std::move(line));
 }
 
 void TcpLink::unreadable(const Error& error) {
   ++peer_.counters().undecodable;
+  peer_.note_trouble({error.code, fmt::format("{}: {}", peer_.name(), error.message)});
   hub_.log(LogLevel::warn, fmt::format("unreadable {}", peer_.id().value()),
            fmt::format("closed the connection to {}: {}", peer_.name(), error.message));
 }
 
 void TcpLink::lost(const std::string& why) {
+  peer_.note_trouble({ErrorCode::io, fmt::format("cannot reach {}: {}", peer_.name(), why)});
   const char* const what = up_ ? "lost the connection to {}: {}; reconnecting" : "cannot reach {}: {}; retrying";
   hub_.log(LogLevel::info, fmt::format("{} {}", up_ ? "ended" : "unreached", peer_.id().value()),
            fmt::format(fmt::runtime(what), peer_.name(), why));

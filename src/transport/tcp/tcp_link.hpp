@@ -42,7 +42,7 @@ class TcpLink {
   // False if a write is already in progress.
   [[nodiscard]] bool begin_writing();
   void written();
-  void refused(std::string line);
+  void refused(ErrorCode code, std::string line);
   void unreadable(const Error& error);
   void lost(const std::string& why);
   void down();

@@ -24,7 +24,7 @@ void TcpOutbound::on_welcome(ByteView bytes) {
   const auto welcome = wire::decode_welcome(bytes);
   if (!welcome) return unreadable(welcome.error());
   if (!welcome->reason.empty()) {
-    link_.refused(fmt::format("{} refuses this node: {}", link_.peer().name(), welcome->reason));
+    link_.refused(welcome->refusal, fmt::format("{} refuses this node: {}", link_.peer().name(), welcome->reason));
     return end();
   }
   read_greeting([this](ByteView hello) { on_hello(hello); });
@@ -34,7 +34,7 @@ void TcpOutbound::on_hello(ByteView bytes) {
   const auto hello = wire::decode_hello(bytes);
   if (!hello) return unreadable(hello.error());
   if (const auto fits = hub_.check(*hello, link_.peer().id()); !fits) {
-    link_.refused(fmt::format("refused {}: {}", link_.peer().name(), fits.error().message));
+    link_.refused(fits.error().code, fmt::format("refused {}: {}", link_.peer().name(), fits.error().message));
     return refuse(fits.error());
   }
   write_greeting(wire::encode(wire::Welcome{}), [this, theirs = hello->silence_timeout] { up(theirs); });

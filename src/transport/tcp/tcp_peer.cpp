@@ -75,6 +75,7 @@ void TcpPeer::restart_keepalives() {
 void TcpPeer::up() {
   if (!connected()) return;
   ++counters_.connects;
+  trouble_.reset();
   hub_.log(LogLevel::info, fmt::format("up {}", id().value()), fmt::format("connected to {}", name()));
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -34,6 +35,10 @@ class TcpPeer {
 
   // Called by a link that has come up.
   void up();
+  // Called by a link that has failed.
+  void note_trouble(Error why) { trouble_ = std::move(why); }
+  // Why the peer is not connected; empty if it is, or no attempt has ended yet.
+  [[nodiscard]] const std::optional<Error>& trouble() const { return trouble_; }
   [[nodiscard]] TcpPeerStats& counters() { return counters_; }
   [[nodiscard]] TcpPeerStats stats() const;
 
@@ -46,6 +51,7 @@ class TcpPeer {
   std::vector<std::string> fallbacks_;
   std::vector<std::string> avoided_;
   std::string instead_;
+  std::optional<Error> trouble_;
   TcpLink urgent_;
   TcpLink bulk_;
 };

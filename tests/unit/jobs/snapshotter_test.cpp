@@ -80,6 +80,19 @@ TEST_F(SnapshotterTest, ACallerDoesNotWaitForAFoundingThatHasLostItsLeader) {
   EXPECT_TRUE(caller.failed(ErrorCode::no_leader));
 }
 
+TEST_F(SnapshotterTest, WarnsOnceOfAMachineWithoutSnapshotsWhenTheFirstIsDue) {
+  options.snapshot_log_bytes = 400;
+  start({.last = 20});
+  jobs().shelf.set_unsupported();
+  apply(2);
+  run(snapshotter());
+  EXPECT_EQ(told<OptionsWarning>(), 0);
+  apply(20);
+  run(snapshotter());
+  run(snapshotter());
+  EXPECT_EQ(told<OptionsWarning>(), 1);
+}
+
 TEST_F(SnapshotterTest, WithoutACallerTheMachineCommitsNothing) {
   start({.last = 9, .applied = 6});
   EXPECT_FALSE(saves());
