@@ -114,11 +114,23 @@ Result<void> GroupCore::run(const ReplicaOptions& options, const ReplicaSettings
         "this node founds no cluster, and waits for a leader to send it the data; if it has lost its "
         "directory, let it join (docs/operating.md); to found a cluster, start it as `new`");
   }
+  if (options.make_log && options.join_through.empty()) warn_of_other_members(options);
   if (!options.log) return {};
   watch_ = std::make_unique<ClusterWatch>(election_timeouts_until_told * settings.node.raft.election_timeout,
                                           start_grace, settings.node.min_free_bytes, executor_.now());
   watch();
   return {};
+}
+
+// Keel cannot empty a store from `make_log`, so it cannot correct the first members there.
+void GroupCore::warn_of_other_members(const ReplicaOptions& options) {
+  const Raft& raft = node_->raft();
+  const auto given = genesis_of(options);
+  if (raft.log().last().index > Index(1) || !given || given->cluster_id() == raft.genesis()->cluster_id()) return;
+  announcer_.log().write(LogSubject::membership, LogLevel::warn,
+                         "this node has no data yet, and keeps its first members " +
+                             list_of(raft.genesis()->configuration.members) +
+                             "; if they were mistyped, start it with an empty directory and an empty log store");
 }
 
 // Reports what lasts, and therefore no event shows.

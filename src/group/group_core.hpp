@@ -67,6 +67,7 @@ class GroupCore {
   Result<std::unique_ptr<Node>> open_node(const ReplicaOptions& options, const ReplicaSettings& settings,
                                           const Parts& parts, const Genesis* first);
   Result<void> start_node(const ReplicaOptions& options, const ReplicaSettings& settings, Parts parts);
+  void warn_of_other_members(const ReplicaOptions& options);
   void watch();
 
   Platform& platform_;

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "host/correction.hpp"
+
 namespace keel {
 namespace {
 
@@ -39,6 +41,7 @@ ReplicaSettings HostCore::settings_for(const ReplicaOptions& options) {
   node.raft.heartbeat_interval = options.heartbeat_interval;
   node.check_interval = options.check_interval;
   node.skip_entry = options.skip_entry;
+  node.why_unreachable = [this] { return peers_.hub == nullptr ? std::string() : peers_.hub->why_unreachable(); };
   TcpOptions tcp;
   tcp.self.cluster_name = options.cluster;
   tcp.self.node = NodeId(options.id);
@@ -58,6 +61,8 @@ ReplicaSettings HostCore::settings_for(const ReplicaOptions& options) {
 }
 
 Result<void> HostCore::start_group(ReplicaOptions& options, ReplicaSettings& settings, StateMachine& machine) {
+  if (auto corrected = correct_first_members(platform_, options, settings.tcp, announcer_.log()); !corrected)
+    return in_directory(options, corrected.error());
   if (auto prepared = group_.prepare(options, settings, machine); !prepared) return prepared;
   auto disk = platform_.open_directory(options.directory);
   if (!disk) return fail(ErrorCode::invalid, disk.error().message);  // the directory, not the disk

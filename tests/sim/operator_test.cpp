@@ -1,4 +1,5 @@
 // Whole replicas, their clients and their operator, in the simulator.
+#include <cstdlib>
 #include <memory>
 #include <string>
 #include <vector>
@@ -83,6 +84,15 @@ TEST(Operator, FixedSeedsPassAndReachWhatTheProfileRequires) {
   }
   for (const std::string_view name : must_reach(operator_profile(), all_seeds ? 100 : 0))
     EXPECT_GT(counters.of(name), 0u) << name;
+}
+
+TEST(Operator, RotatingSeedsPass) {
+  const char* const base = std::getenv("KEEL_SEED_BASE");
+  const std::uint64_t first = base == nullptr ? 21 : std::stoull(base);
+  for (std::uint64_t seed = first; seed < first + seed_count(5); ++seed) {
+    const RunReport report = run_seed(seed, operator_profile());
+    ASSERT_FALSE(report.failed) << "keel-sim --profile operator --seed " << seed << "\n" << report.text;
+  }
 }
 
 TEST(Operator, TakesEveryStepInAClusterThatOneNodeHasFounded) {

@@ -42,11 +42,29 @@ void succeed_cluster(Crew& crew, Ledger next, std::size_t size) {
   crew.begin_cluster(site.add_ledger(std::move(next)), crew.cluster() + (keeps_name ? "" : "2"), hosts);
 }
 
+// Each founder first runs with another address wrong. It reads the corrected list at its next start.
+void mistype_addresses(Crew& crew) {
+  const std::vector<Server*> founders = crew.members();
+  for (Server* server : founders) {
+    std::string& address = server->options().members.at(crew.random().pick(founders)->id().value());
+    address = fmt::format("{}:{}", crew.site().new_host(), peer_port);
+    server->options().listen = server->address();
+    crew.switch_on(*server);
+  }
+  crew.site().run_for(crew.random().between(Duration(), 6 * crew.site().election_timeout()));
+  for (Server* server : founders) {
+    server->options().members = crew.addresses();
+    server->options().listen.clear();
+  }
+  crew.site().journal().count("operator: addresses corrected");
+}
+
 void found_at(Crew& crew, std::string name, const std::vector<std::string>& hosts) {
   Site& site = crew.site();
   crew.begin_cluster(site.add_ledger(Ledger(site.journal())), std::move(name), hosts);
   for (Server* server : crew.members())
     server->options().start = site.schedule().automatic_start ? Start::automatic : Start::new_cluster;
+  if (hosts.size() > 1 && crew.random().chance(0.2)) mistype_addresses(crew);
   start_all(crew);
   for (Server* server : crew.members()) {
     // A founder whose disk has not stored anything yet would not vote after a restart as `existing`.

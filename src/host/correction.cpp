@@ -1,0 +1,136 @@
+#include "host/correction.hpp"
+
+#include <algorithm>
+
+#include "group/first_start.hpp"
+#include "group/genesis.hpp"
+#include "keel/storage/read_only_disk.hpp"
+#include "node/identity/peers.hpp"
+#include "storage/wal/wal_format.hpp"
+#include "transport/tcp/tcp_hub.hpp"
+
+namespace keel {
+namespace {
+
+constexpr Duration longest_asking = std::chrono::seconds(1);
+constexpr Duration asking_interval = std::chrono::milliseconds(10);
+// A log that has nothing but the genesis has its first segment, and those that are prepared after it.
+constexpr std::uint64_t last_unused_segment = 4;
+
+struct UnusedLog {
+  Genesis genesis;
+  Notes notes;
+};
+
+// Empty if the log is more than the genesis, or if there is any doubt. The start itself then reports what is wrong.
+std::optional<UnusedLog> read_unused_log(StartingDirectory& directory) {
+  const auto names = directory.disk().list();
+  const auto shows_use = [](const std::string& name) {
+    return segment_sequence(name) > last_unused_segment || is_set_aside(name);
+  };
+  if (!names || std::ranges::any_of(*names, shows_use) || !check_never_had_data(directory.disk())) return std::nullopt;
+  ReadOnlyDisk disk(directory.disk());
+  WriteAheadLog log(disk, directory.executor(), {.salt_seed = 1}, directory.owner());
+  const auto found = log.open();
+  if (!found) return std::nullopt;
+  log.close();
+  const NodeId vote = found->hard_state.vote;
+  if (found->last != Index(1) || found->configurations.empty() || found->acknowledged.index > Index(1) ||
+      found->doubt || !found->untrusted.empty() || (vote != nobody && vote != directory.owner().node))
+    return std::nullopt;
+  auto genesis = decode_genesis(found->configurations.front().payload.bytes());
+  auto notes = found->notes.empty() ? Notes() : decode_notes(found->notes);
+  if (!genesis || !notes || notes->founding != 0 || notes->outdated) return std::nullopt;
+  if (!notes->joining && notes->acknowledged.index > Index(1)) return std::nullopt;
+  return UnusedLog{std::move(*genesis), std::move(*notes)};
+}
+
+// A node that waits to be added belongs to a cluster that exists, unless it has met nobody and was only told to wait.
+bool may_begin_again(const UnusedLog& log, const Genesis& corrected, Start start) {
+  if (log.notes.joining && (start == Start::automatic || !log.notes.peers.empty())) return false;
+  return std::ranges::equal(log.genesis.configuration.members, corrected.configuration.members, {}, &Member::id,
+                            &Member::id);
+}
+
+// Connects to the other members at their corrected addresses, as a member of the earlier list.
+EarlierList ask_members(Platform& waiting, const TcpOptions& tcp, const UnusedLog& log, const Genesis& corrected) {
+  TcpOptions options{.self = tcp.self, .addresses = tcp.addresses};
+  options.self.cluster = log.genesis.cluster_id();
+  const auto hub = std::make_shared<TcpHub>(waiting.network(), std::move(options));
+  hub->members(GroupId(), corrected.configuration.members);
+  Executor& executor = waiting.executor();
+  for (const Instant end = executor.now() + longest_asking;;) {
+    EarlierList list{.members = corrected.configuration.members.size(), .has_met_peer = !log.notes.peers.empty()};
+    for (const TcpPeerStats& peer : hub->stats().peers) {
+      if (peer.connects > 0) {
+        ++list.accepting;
+      } else if (hub->is_of_other_cluster(peer.peer)) {
+        ++list.refusing;
+      }
+    }
+    if (list.accepting + list.refusing + 1 == list.members || executor.now() >= end) return list;
+    const auto paused = wait_for<void>(waiting.runner(), [&](Completion<void> done) {
+      executor.at(executor.now() + asking_interval, [done = std::move(done)]() mutable { done({}); });
+    });
+    if (!paused) return list;
+  }
+}
+
+// Without an identity, no version starts on what is left of the log.
+Result<void> begin_again(Disk& disk, const RunUntil& run, const DirectoryIdentity& identity) {
+  const auto remove = [&](std::string_view name) {
+    return wait_for<void>(run, [&](Completion<void> done) { disk.remove(std::string(name), std::move(done)); });
+  };
+  const auto names = disk.list();
+  if (!names) return std::unexpected(names.error());
+  if (auto noted = disk.replace_now(correcting_file, {}); !noted) return noted;
+  if (std::ranges::count(*names, "identity") > 0) {
+    if (auto removed = remove("identity"); !removed) return removed;
+  }
+  for (const std::string& name : *names) {
+    if (name != vote_file_name && name != notes_file_name && !segment_sequence(name)) continue;
+    if (auto removed = remove(name); !removed) return removed;
+  }
+  if (auto assigned = assign_data_directory(disk, identity); !assigned) return assigned;
+  return remove(correcting_file);
+}
+
+// A directory that has an identity has not begun to be removed, or is done.
+Result<void> finish_interrupted(Platform& waiting, const ReplicaOptions& options, const DirectoryIdentity& identity) {
+  const auto disk = waiting.open_directory(options.directory);
+  if (!disk) return std::unexpected(disk.error());
+  const auto found = read_data_directory(**disk);
+  if (!found && found.error().code != ErrorCode::not_found) return std::unexpected(found.error());
+  if (!found) return begin_again(**disk, waiting.runner(), identity);
+  return wait_for<void>(waiting.runner(),
+                        [&](Completion<void> done) { (*disk)->remove(std::string(correcting_file), std::move(done)); });
+}
+
+}  // namespace
+
+Result<void> correct_first_members(Platform& platform, const ReplicaOptions& options, const TcpOptions& tcp,
+                                   const EventLog& log) {
+  if (!options.join_through.empty() || options.make_log) return {};
+  const auto corrected = genesis_of(options);
+  if (!corrected) return std::unexpected(corrected.error());
+  const DirectoryIdentity identity{.cluster = corrected->cluster_id(),
+                                   .cluster_name = options.cluster,
+                                   .group = GroupId(),
+                                   .node = NodeId(options.id)};
+  if (platform.has_file(options.directory / correcting_file)) {
+    if (auto finished = finish_interrupted(*platform.aside(), options, identity); !finished) return finished;
+  }
+  if (!platform.has_file(options.directory / "identity")) return {};
+  const auto waiting = platform.aside();
+  const auto opened = StartingDirectory::open(*waiting, options, waiting->runner());
+  if (!opened || *opened == nullptr || (*opened)->owner().cluster == identity.cluster) return {};
+  const auto unused = read_unused_log(**opened);
+  if (!unused || !may_begin_again(*unused, *corrected, options.start)) return {};
+  if (ask_members(*waiting, tcp, *unused, *corrected).may_be_in_use()) return {};
+  log.write(LogSubject::membership, LogLevel::info,
+            "this node has never had data, so it begins again with the corrected members " +
+                list_of(corrected->configuration.members));
+  return begin_again((*opened)->disk(), (*opened)->run(), identity);
+}
+
+}  // namespace keel
