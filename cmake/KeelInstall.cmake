@@ -4,7 +4,7 @@ include(CMakePackageConfigHelpers)
 
 get_property(layers GLOBAL PROPERTY KEEL_LAYERS)
 set(config_folder "${CMAKE_INSTALL_LIBDIR}/cmake/keel")
-install(TARGETS ${layers} keel_conformance EXPORT keelTargets
+install(TARGETS ${layers} keel_conformance ${keel_old_targets} EXPORT keelTargets
         ARCHIVE COMPONENT dev
         LIBRARY COMPONENT dev
         FILE_SET HEADERS COMPONENT dev)

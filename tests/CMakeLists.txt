@@ -6,6 +6,7 @@
 # tests/fuzz/<name>.cpp       -> fuzz_<name>      replays the committed corpus; with KEEL_FUZZ also finds new inputs
 # examples/<name>/            -> example_<name>   built from an install tree
 # tests/install/              -> other_project    Keel as a part of another project
+# tests/releases/<version>/   -> release_<version>_<name>  programs of earlier releases, built from an install tree
 # tests/lint/ and tests/upgrade/ are run by ./dev lint and ./dev upgrade-check.
 option(KEEL_FUZZ "Link fuzz targets with libFuzzer, which needs Clang, instead of the corpus replayer" OFF)
 find_package(GTest REQUIRED)
@@ -302,6 +303,7 @@ if(examples AND NOT KEEL_SANITIZE)
     set_tests_properties(example_${name} PROPERTIES FIXTURES_REQUIRED install_tree FIXTURES_SETUP example_${name}
                                                     TIMEOUT 300 COST 8)
   endforeach()
+  include(releases/programs.cmake)
   add_test(NAME package_version COMMAND ${CMAKE_COMMAND} "-DBUILD=${PROJECT_BINARY_DIR}" -DVERSION=${PROJECT_VERSION}
                                         -P "${CMAKE_CURRENT_SOURCE_DIR}/install/version.cmake")
   add_test(NAME other_project COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/install/check" "${PROJECT_SOURCE_DIR}"

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "commands.hpp"
-#include "merge.hpp"
+#include "keel/sim/trace_merge.hpp"
 #include "output.hpp"
 
 namespace keel::sim {

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "compat/node/old_log_store.hpp"
 #include "keel/wire/frame.hpp"
 #include "node/impl.hpp"
 #include "node/repair/repair.hpp"
@@ -73,7 +74,12 @@ Result<void> check_bootstrap(bool first, const FoundLog& found) {
 
 // Reads the node's notes about itself and its peers. They may only be missing if its very first start ended before they
 // were written.
-Result<Notes> read_notes(const NodeOptions& options, const Recovered& recovered) {
+Result<Notes> read_notes(const NodeOptions& options, const Recovered& recovered, const LogStore& log) {
+  if (recovered.notes.empty() && recovered.last > Index() && is_store_of_first_release(stats_of(log))) {
+    Notes notes;
+    notes.incarnation = directory_without_notes;
+    return notes;
+  }
   const bool first_start = recovered.last <= Index(1) && recovered.hard_state.vote == nobody;
   if (recovered.notes.empty() && first_start) return Notes{};
   if (recovered.notes.empty()) {
@@ -90,6 +96,8 @@ Result<Notes> read_notes(const NodeOptions& options, const Recovered& recovered)
   }
   if (notes) {
     for (const NodeId peer : options.forget)
+      notes->peers.erase(peer);
+    for (const NodeId peer : recovered.forget)
       notes->peers.erase(peer);
   }
   return notes;
@@ -192,7 +200,7 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
     return std::unexpected(why);
   };
   if (auto good = check_bootstrap(first.genesis != nullptr, *found); !good) return refuse(good.error());
-  auto notes = read_notes(options, found->recovered);
+  auto notes = read_notes(options, found->recovered, pilot.log);
   if (!notes) return refuse(notes.error());
   if (options.start == Start::new_cluster && notes->acknowledged == unknown_end) {  // the operator overrules the wait
     notes->joining = false;
@@ -211,6 +219,8 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
 
   NodeOptions own = options;
   if (pilot.gate != nullptr) own.raft.peers_hold_appends = true;
+  own.forget.insert(own.forget.end(), found->recovered.forget.begin(), found->recovered.forget.end());
+  if (options.min_room != NodeOptions{.raft = {.seed = 0}}.min_room) own.min_free_bytes = options.min_room;
   own.raft.seed = seed_of_start(options.raft, *notes, executor);
   auto raft = make_raft(own.raft, first.genesis, first.joins, *found, executor.now());
   if (!raft) return refuse(raft.error());
@@ -267,6 +277,8 @@ void Node::Impl::begin() {
   raft().want_events(events().wanted() | handled_events);
   const Log& log = raft().log();
   record(NodeStarted{raft().term(), log.last().index});
+  if (jobs_.notebook.notes().incarnation == directory_without_notes)
+    record(OptionsWarning{std::string(without_notes_advice)});
   jobs_.state.start();
   jobs_.output.follow_settings();
   jobs_.standing.start();

@@ -1,3 +1,4 @@
+#include "compat/node/old_log_store.hpp"
 #include "node/impl.hpp"
 #include "node/members/redundancy.hpp"
 
@@ -45,7 +46,7 @@ NodeStatus Node::Impl::status() {
   status.raft = raft().status();
   add_members(status, raft());
   add_snapshots(status, jobs_);
-  status.log = runs() || state() == NodeState::failed ? jobs_.pilot.log.stats() : stats_at_stop_;
+  status.log = runs() || state() == NodeState::failed ? stats_of(jobs_.pilot.log) : stats_at_stop_;
   status.peers_met = jobs_.identity.peers_met();
   if (raft().role() == RoleName::leader) status.peer_fitness = jobs_.hand_over.peer_fitness();
   status.commit_times = jobs_.output.commit_times();

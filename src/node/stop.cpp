@@ -1,4 +1,5 @@
 // How a node ends: it fails, or it is stopped.
+#include "compat/node/old_log_store.hpp"
 #include "node/impl.hpp"
 
 namespace keel {
@@ -31,7 +32,7 @@ void Node::Impl::stop() {
   jobs_.halt();
   cancel_timer();
   attempt([&] { pilot.transport.detach(options().raft.group); });
-  attempt([&] { stats_at_stop_ = pilot.log.stats(); });
+  attempt([&] { stats_at_stop_ = stats_of(pilot.log); });
   attempt([&] { pilot.log.close(); });
   if (pilot.snapshots != nullptr) attempt([&] { pilot.snapshots->close(); });
 

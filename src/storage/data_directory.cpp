@@ -29,6 +29,7 @@ std::vector<std::byte> encode(const DirectoryIdentity& identity) {
   out.put(identity.group);
   out.put(identity.node);
   out.bytes(std::as_bytes(std::span(identity.cluster_name)));
+  out.put(identity.incarnation);
   bytes.resize(copy_bytes - 8);
   out.checksum(identity_magic);
   bytes.resize(2 * copy_bytes);
@@ -52,6 +53,7 @@ Result<std::optional<DirectoryIdentity>> decode_copy(ByteView bytes) {
   identity.group = in.id<GroupId>();
   identity.node = in.id<NodeId>();
   const ByteView name = in.bytes(name_size);
+  identity.incarnation = in.id<Incarnation>();
   if (!in.ok()) return std::nullopt;
   identity.cluster_name.assign(reinterpret_cast<const char*>(name.data()), name.size());
   return identity;

@@ -129,13 +129,16 @@ void MemoryLogStore::read(IndexRange range, std::size_t max_bytes, Completion<st
 }
 
 LogStats MemoryLogStore::stats() const {
+  constexpr auto unlimited = std::numeric_limits<std::uint64_t>::max();
   return {.first = written_.first(),
           .last = written_.last(),
           .bytes = written_.bytes(),
-          .free_bytes = std::numeric_limits<std::uint64_t>::max(),
-          .left = std::numeric_limits<std::uint64_t>::max(),
+          .free_bytes = unlimited,
+          .left = unlimited,
+          .room = unlimited,
           .syncs = syncs_,
-          .bytes_written = bytes_written_};
+          .bytes_written = bytes_written_,
+          .room_from_keel = unlimited};
 }
 
 void MemoryLogStore::close() {

@@ -30,12 +30,27 @@ void fields(auto& io, Of<Hello> auto& hello) {
 }
 void fields(auto& io, Of<Welcome> auto& welcome) { io(welcome.refusal, welcome.reason); }
 
+// Hello::incarnation follows the other fields if it is not 0.
+void write_rest(Writer& writer, const Hello& hello) {
+  if (hello.incarnation != Incarnation()) writer(Incarnation(hello.incarnation));
+}
+void write_rest(Writer&, const Welcome&) {}
+bool read_rest(Reader& reader, Hello& hello) {
+  if (reader.left() == 0) return true;
+  Incarnation incarnation;
+  reader(incarnation);
+  hello.incarnation = incarnation;
+  return incarnation != Incarnation();
+}
+bool read_rest(Reader&, Welcome&) { return true; }
+
 template <class Handshake>
 std::vector<std::byte> encode_any(const Handshake& handshake) {
   std::vector<std::byte> bytes(max_hello_bytes);
   Writer writer(bytes.data());
   writer(magic, static_cast<std::uint8_t>(what_of(handshake)), version, std::uint16_t{0});
   fields(writer, handshake);
+  write_rest(writer, handshake);
   const ByteView checked(bytes.data(), writer.at());
   store(bytes.data() + at_size, static_cast<std::uint16_t>(checked.size() + checksum_size));
   writer(checksum_of(checked));
@@ -74,7 +89,7 @@ Result<Handshake> decode_any(ByteView bytes) {
   }
   if (what != static_cast<std::uint8_t>(what_of(handshake))) return corrupt("unexpected message type");
   fields(reader, handshake);
-  if (!reader.ok() || reader.left() != 0) return corrupt("field out of range");
+  if (!read_rest(reader, handshake) || !reader.ok() || reader.left() != 0) return corrupt("field out of range");
   return handshake;
 }
 

@@ -17,6 +17,7 @@ function(expect wanted installed)
 endfunction()
 
 foreach(installed ${VERSION} 0.99.0 1.0.0 2.1.3)
+  expect(1 ${installed} 0.1)
   expect(1 ${installed} 0.2)
   expect(1 ${installed} 0.2.0)
   expect(1 ${installed} ${installed} EXACT)

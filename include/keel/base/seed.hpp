@@ -1,15 +1,26 @@
 #pragma once
 
+#include <concepts>
 #include <cstdint>
 
 namespace keel {
 
-// A number that the caller draws at random, a different one at each start of a process, for example with
-// std::random_device. It has no default, because a constant would be unsafe: an omitted option does not compile.
+// A number that is drawn at random, a different one at each start of a process. Only a test should use a constant.
 struct Seed {
   constexpr Seed(std::uint64_t number) : drawn(number) {}  // not explicit, so that options can be set to a plain number
+  // From the system's source of random numbers.
+  [[nodiscard]] static Seed draw();
+
   std::uint64_t drawn;
   bool operator==(const Seed&) const = default;
+
+  // For programs of 0.1, in which RaftOptions::seed was a plain number.
+  constexpr operator std::uint64_t() const { return drawn; }
+  constexpr bool operator==(std::integral auto number) const { return drawn == static_cast<std::uint64_t>(number); }
+  constexpr Seed& operator+=(std::uint64_t number) { return *this = drawn + number; }
+  constexpr Seed& operator^=(std::uint64_t number) { return *this = drawn ^ number; }
+  constexpr Seed& operator++() { return *this += 1; }
+  constexpr Seed operator++(int) { return drawn++; }
 };
 
 }  // namespace keel

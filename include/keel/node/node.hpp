@@ -196,6 +196,9 @@ struct NodeOptions {
   // Says why the transport does not reach some members, or returns nothing. The text is added to `no_leader` errors. Must not call
   // the node.
   std::function<std::string()> why_unreachable = {};
+
+  // For programs of 0.1.
+  std::uint64_t min_room = 4u << 20;  // deprecated: replaces `min_free_bytes` if it is changed
 };
 
 // Takes the replies to one received message, for transports that reply in place (RPC) instead of through
@@ -338,6 +341,12 @@ class Node final : private TransportReceiver {
   // (unknown). Afterwards neither their completions nor the pilot's parts are called. Calls made later end with
   // `stopping`, in a separate task on the executor.
   void stop();
+
+  // For programs of 0.1.
+  [[deprecated("pass ReadOptions")]] void read(ReadLevel level, std::optional<Instant> deadline,
+                                               Completion<Index> done) {
+    read({.level = level, .deadline = deadline}, std::move(done));
+  }
 
  private:
   struct Impl;

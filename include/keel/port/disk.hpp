@@ -84,8 +84,8 @@ class Disk {
   // Creates a file with these contents. The file and its directory entry are synced. For bulk data: it takes as long as
   // the device needs, without delaying the other lanes. `exists` if there already is one; `overloaded` if there is no
   // space, and then no file is left. A crash before completion may leave no file, or one with any part of the contents.
-  virtual void create_with(std::string name, std::vector<DiskBuffer> contents,
-                           Completion<std::unique_ptr<File>> done) = 0;
+  // Only snapshot files and a ContentStore need this and `read_file`; by default both fail with `unsupported`.
+  virtual void create_with(std::string name, std::vector<DiskBuffer> contents, Completion<std::unique_ptr<File>> done);
   // Renames an open file atomically and syncs the directory. Fails with `exists` instead of replacing a file.
   virtual void rename(File& file, std::string to, Completion<void> done) = 0;
   virtual void remove(std::string name, Completion<void> done) = 0;
@@ -99,12 +99,25 @@ class Disk {
   // wanted.
   virtual void read(File& file, std::uint64_t offset, std::size_t size, Completion<BlockPtr> done) = 0;
   // Reads the first `size` bytes of a file that is not open: for files that are too many to be kept open.
-  virtual void read_file(std::string name, std::size_t size, Completion<BlockPtr> done) = 0;
+  virtual void read_file(std::string name, std::size_t size, Completion<BlockPtr> done);
 
   // Bytes that can still be allocated.
   virtual void free_bytes(Completion<std::uint64_t> done) = 0;
   // After it returns, no completion runs. Operations in progress may or may not reach the disk.
   virtual void stop() = 0;
 };
+
+// For disks of 0.1, which lack these two. Asking for the free space first makes the completion run in a later task.
+inline void Disk::create_with(std::string /*name*/, std::vector<DiskBuffer> /*contents*/,
+                              Completion<std::unique_ptr<File>> done) {
+  free_bytes([done = std::move(done)](const Result<std::uint64_t>&) mutable {
+    done(fail(ErrorCode::unsupported, "this Disk does not implement create_with"));
+  });
+}
+inline void Disk::read_file(std::string /*name*/, std::size_t /*size*/, Completion<BlockPtr> done) {
+  free_bytes([done = std::move(done)](const Result<std::uint64_t>&) mutable {
+    done(fail(ErrorCode::unsupported, "this Disk does not implement read_file"));
+  });
+}
 
 }  // namespace keel

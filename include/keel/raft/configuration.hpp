@@ -125,7 +125,13 @@ struct Genesis {
   std::uint32_t min_election_voters = 0;  // no election and no configuration with fewer voters
 
   [[nodiscard]] ClusterId cluster_id() const;
-  bool operator==(const Genesis&) const = default;
+  bool operator==(const Genesis& other) const {
+    return cluster_name == other.cluster_name && configuration == other.configuration &&
+           min_election_voters == other.min_election_voters;
+  }
+
+  // For programs of 0.1.
+  Duration max_promise{};  // deprecated: neither stored nor used. See ClusterSettings::lease
 };
 
 // A genesis whose min_election_voters is a majority of its voters.
@@ -154,5 +160,10 @@ inline constexpr std::size_t max_name_bytes = 255;  // for a cluster name, an ad
 [[nodiscard]] Payload encode(const Genesis& genesis);
 [[nodiscard]] Result<Configuration> decode_configuration(ByteView bytes);
 [[nodiscard]] Result<Genesis> decode_genesis(ByteView bytes);
+
+// For programs of 0.1.
+[[deprecated("leave out max_promise")]] [[nodiscard]] Genesis make_genesis(std::string cluster_name,
+                                                                           std::vector<Member> members,
+                                                                           Duration max_promise);
 
 }  // namespace keel

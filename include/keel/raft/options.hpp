@@ -18,8 +18,8 @@ struct RaftOptions {
   NodeId id{};
   GroupId group{};
   // Seeds all randomness in the protocol, mainly the election timeouts. The node id is mixed in, so nodes that are given
-  // the same seed by mistake still get different timeouts.
-  Seed seed;
+  // the same seed by mistake still get different timeouts. Set it to repeat a test exactly.
+  Seed seed = Seed::draw();
 
   // A follower campaigns if it hears no leader for a random time in [election_timeout, 2 × election_timeout).
   Duration election_timeout = std::chrono::milliseconds(1000);

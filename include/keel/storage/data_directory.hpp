@@ -4,6 +4,7 @@
 
 #include "keel/base/ids.hpp"
 #include "keel/port/disk.hpp"
+#include "keel/storage/peer_book.hpp"  // programs of 0.1 expect it here
 
 namespace keel {
 
@@ -15,6 +16,9 @@ struct DirectoryIdentity {
   GroupId group;
   NodeId node;
   bool operator==(const DirectoryIdentity&) const = default;
+
+  // For programs of 0.1.
+  Incarnation incarnation = {};  // deprecated: only stored and returned. See NodeStatus::directory
 };
 
 // Locks the directory and checks that it belongs to the expected node. An empty directory becomes that node's. An

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "compat/node/old_log_store.hpp"
 #include "keel/wire/frame.hpp"
 #include "node/machine/call_machine.hpp"
 
@@ -12,7 +13,7 @@ namespace keel {
 
 // The store is asked once per turn; what the turn accepts is subtracted.
 std::uint64_t LogSpace::free_bytes() {
-  if (!free_bytes_left_) free_bytes_left_ = log.stats().free_bytes;
+  if (!free_bytes_left_) free_bytes_left_ = stats_of(log).free_bytes;
   return *free_bytes_left_;
 }
 

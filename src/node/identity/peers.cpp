@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "compat/node/old_log_store.hpp"
 #include "keel/raft/write.hpp"
 #include "wire/fields.hpp"
 
@@ -107,7 +108,8 @@ void Peers::follow(const std::shared_ptr<const Configuration>& configuration, No
   if (configuration == configuration_) return;
   configuration_ = configuration;
   const Member* member = configuration->find(self);
-  is_recorded_ = member != nullptr && member->directory == notes_.incarnation;
+  const bool has_no_notes = notes_.incarnation == directory_without_notes;
+  is_recorded_ = member != nullptr && (member->directory == notes_.incarnation || has_no_notes);
   added_ = is_recorded_ || (member != nullptr && member->directory == Incarnation()) ? member->added : Index();
   std::erase_if(successors_, [this](const auto& successor) {
     const Incarnation directory = named(successor.first);
@@ -117,6 +119,9 @@ void Peers::follow(const std::shared_ptr<const Configuration>& configuration, No
 
 Incarnation Peers::named(NodeId peer) const {
   const Member* member = configuration_ == nullptr ? nullptr : configuration_->find(peer);
+  const auto met = notes_.peers.find(peer);
+  const bool has_no_notes = met != notes_.peers.end() && met->second.incarnation == directory_without_notes;
+  if (member != nullptr && has_no_notes) return directory_without_notes;
   return member == nullptr || std::ranges::count(forgotten_, peer) > 0 ? Incarnation() : member->directory;
 }
 
@@ -171,8 +176,13 @@ Peers::Verdict Peers::judge(const PeerMessage& message) const {
   if (is_impossible(sender.run.count, known_starts) || is_impossible(sender.peer_run.count, run_.count)) {
     return Verdict::impossible;
   }
-  if (sender.peer != Incarnation() && sender.peer != notes_.incarnation) return Verdict::refuses_us;
-  if (const Verdict us = judge_memory(sender.peer_run); us != Verdict::known) return us;
+  if (notes_.incarnation != directory_without_notes) {
+    if (sender.peer != Incarnation() && sender.peer != notes_.incarnation) return Verdict::refuses_us;
+    if (const Verdict us = judge_memory(sender.peer_run); us != Verdict::known) return us;
+  }
+  if (sender.incarnation == directory_without_notes) {
+    return known != notes_.peers.end() && known->second.run == sender.run ? Verdict::known : Verdict::unknown;
+  }
   const Incarnation directory = named(message.from);
   if (directory != Incarnation() && directory != sender.incarnation) return Verdict::lost_disk;
   if (known == notes_.peers.end()) return Verdict::unknown;

@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "compat/node/old_log_store.hpp"
+
 namespace keel {
 namespace {
 
@@ -107,7 +109,7 @@ void SnapshotShelf::drop(Index index) {
 // Keeps the newest two, and those that are in use unless space is short. The log keeps everything after the oldest
 // that stays, so a peer that has received any of them can continue from the log.
 void SnapshotShelf::drop_old() {
-  const bool is_short = is_half_full(log.stats());
+  const bool is_short = is_half_full(stats_of(log));
   while (!is_short && stored_.size() > kept_snapshots && !unreadable_.empty())
     drop(*unreadable_.begin());  // rather than an older one that can be read
   std::vector<Index> useless;

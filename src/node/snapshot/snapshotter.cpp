@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "compat/node/old_log_store.hpp"
 #include "node/machine/call_machine.hpp"
 
 namespace keel {
@@ -57,7 +58,7 @@ void Snapshotter::commit_applied() {
 
 // First when a snapshot would have been due, and then whenever the log has doubled.
 void Snapshotter::warn_of_growth() {
-  const LogStats stats = log.stats();
+  const LogStats stats = stats_of(log);
   const bool is_due = state.log_bytes() >= options.snapshot_log_bytes || is_half_full(stats);
   if (!is_due || (warned_at_bytes_ && stats.bytes <= 2 * *warned_at_bytes_)) return;
   warned_at_bytes_ = stats.bytes;
@@ -88,7 +89,7 @@ bool Snapshotter::needs_snapshot() {
   const SnapshotSituation now{.log_bytes = state.log_bytes(),
                               .snapshot_bytes = is_first ? 0 : shelf.stored().back().bytes,
                               .age = std::max<Duration>(state.log_time() - last_taken, Duration()),
-                              .log = log.stats()};
+                              .log = stats_of(log)};
   if (!options.snapshot_policy) return is_worth_a_snapshot(now, shelf.stored().size(), options);
   try {
     return options.snapshot_policy(now);

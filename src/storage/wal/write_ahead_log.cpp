@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "compat/storage/forgotten_peers.hpp"
 #include "keel/base/assert.hpp"
 #include "storage/fields.hpp"
 #include "storage/log_base.hpp"
@@ -121,6 +122,7 @@ Result<Recovered> WriteAheadLog::Log::start_with(Result<RecoveredLog> found) {
   pool_->adopt(std::move(found->next), std::move(found->spares), std::move(found->orphan_files), live);
   // Nothing is created next to a damaged log before it is replaced: the node may decide not to start.
   if (damaged_.empty()) pool_->prepare(next_sequence(), options_.segment_bytes, false);
+  found->report.forget = forgotten_peers(disk_);
   return std::move(found->report);
 }
 
@@ -517,7 +519,11 @@ void WriteAheadLog::read(IndexRange range, std::size_t max_bytes, Completion<std
   log_->read(range, max_bytes, std::move(done));
 }
 void WriteAheadLog::replace(Entry entry, Completion<void> done) { log_->replace(std::move(entry), std::move(done)); }
-LogStats WriteAheadLog::stats() const { return log_->stats(); }
+LogStats WriteAheadLog::stats() const {
+  LogStats stats = log_->stats();
+  stats.room = stats.room_from_keel = stats.free_bytes;
+  return stats;
+}
 void WriteAheadLog::close() { log_->close(); }
 
 }  // namespace keel

@@ -122,6 +122,7 @@ Result<void> TcpHub::check(const wire::Hello& theirs, NodeId expected) const {
                 fmt::format("node {} supports formats {} to {}, but node {} formats {} to {}: upgrade the older node",
                             they, theirs.min_format, theirs.max_format, we, ours.min_format, ours.max_format));
   }
+  if (auto admitted = options_.admit ? options_.admit(theirs) : Result<void>(); !admitted) return admitted;
   if (options_.on_hello) options_.on_hello(theirs);
   return {};
 }

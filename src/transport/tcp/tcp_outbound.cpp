@@ -25,6 +25,7 @@ void TcpOutbound::on_welcome(ByteView bytes) {
   if (!welcome) return unreadable(welcome.error());
   if (!welcome->reason.empty()) {
     link_.refused(welcome->refusal, fmt::format("{} refuses this node: {}", link_.peer().name(), welcome->reason));
+    if (const auto& tell = hub_.options().refused_by) tell(link_.peer().id(), {welcome->refusal, welcome->reason});
     return end();
   }
   read_greeting([this](ByteView hello) { on_hello(hello); });

@@ -13,8 +13,9 @@ constexpr const char* options_page = "docs/options-and-limits.md";
 
 std::string code_of(const Path& file) {
   std::string code;
-  for (const std::string& line : split(text_of(file), '\n'))
-    code += line.substr(0, line.find("//")) + "\n";
+  for (const std::string& line : split(text_of(file), '\n')) {
+    if (!line.contains("// deprecated")) code += line.substr(0, line.find("//")) + "\n";
+  }
   return code;
 }
 

@@ -1,4 +1,4 @@
-#include "merge.hpp"
+#include "keel/sim/trace_merge.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -10,56 +10,31 @@
 #include <map>
 #include <optional>
 
-#include <boost/json.hpp>
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
-#include "keel/base/json.hpp"
+#include "sim/merge/trace_line.hpp"
 
 namespace keel::sim {
 namespace {
 
-namespace json = boost::json;
+constexpr std::int64_t one_second = 1'000'000'000;
+constexpr std::int64_t longest_flight = 5 * one_second;  // older messages are considered lost
+constexpr std::int64_t longest_silence = 10 * one_second;
+constexpr std::int64_t most_skew = one_second;  // the largest difference between two clocks
 
-constexpr std::int64_t second = 1'000'000'000;
-constexpr std::int64_t longest_flight = 5 * second;  // older messages are considered lost
-constexpr std::int64_t silence = 10 * second;
-constexpr std::int64_t most_skew = second;  // the largest difference between two clocks
-
-struct Line {
+struct TimedLine {
   std::int64_t at;  // in nanoseconds; for servers since the Unix epoch
-  json::object fields;
+  TraceLine fields;
 };
 
-// A field of type text; empty if there is none.
-std::string_view text_in(const json::object& fields, std::string_view name) {
-  const json::value* value = fields.if_contains(name);
-  return value != nullptr && value->is_string() ? std::string_view(value->get_string()) : std::string_view();
-}
-
-// A field that is a whole number; 0 if there is none.
-std::int64_t number_in(const json::object& fields, std::string_view name) {
-  const json::value* value = fields.if_contains(name);
-  return value != nullptr && value->is_int64() ? value->get_int64() : 0;
-}
-
-// No field of a trace is an array or an object; such fields are left out.
-void write_fields(std::FILE* out, const json::object& fields) {
-  JsonObject line;
-  for (const auto& [name, value] : fields) {
-    const std::string_view key(name);
-    if (const auto* text = value.if_string()) line.add(key, std::string_view(*text));
-    if (const auto* number = value.if_int64()) line.add(key, *number);
-    if (const auto* number = value.if_uint64()) line.add(key, *number);
-    if (const auto* number = value.if_double()) line.add(key, *number);
-    if (const auto* flag = value.if_bool()) line.add(key, *flag);
-  }
-  std::fputs((line.text() + '\n').c_str(), out);  // the caller checks the file for errors
+void write_fields(std::FILE* out, const TraceLine& fields) {
+  std::fputs((fields.json() + '\n').c_str(), out);  // the caller checks the file for errors
 }
 
 // One input file.
-struct Source {
-  std::deque<Line> lines;
+struct TraceFile {
+  std::deque<TimedLine> lines;
   std::string title;
   std::string failure;
   bool on_the_wall = false;
@@ -67,19 +42,21 @@ struct Source {
 };
 
 // Adds the crash that a killed process could not record.
-void break_off(Source& source) {
+void break_off(TraceFile& source) {
   const std::int64_t at = source.lines.back().at;
-  const std::int64_t node = number_in(source.lines.back().fields, "node");
-  source.lines.push_back(
-      {at, {{"at", 0}, {"kind", "life"}, {"node", node}, {"type", "crash"}, {"text", "its trace breaks off here"}}});
-  source.lines.push_back({at, {{"at", 0}, {"kind", "state"}, {"node", node}, {"role", "down"}}});
+  const std::int64_t node = source.lines.back().fields.number("node");
+  const auto add = [&](const char* kind) -> TraceLine& {
+    return source.lines.emplace_back(TimedLine{at, {}}).fields.set("at", 0).set("kind", kind).set("node", node);
+  };
+  add("life").set("type", "crash").set("text", "its trace breaks off here");
+  add("state").set("role", "down");
 }
 
-class Reader {
+class TraceFileReader {
  public:
-  explicit Reader(MergedTrace& report) : report_(report) {}
+  explicit TraceFileReader(MergedTrace& report) : report_(report) {}
 
-  Result<Source> read(const std::string& path) {
+  Result<TraceFile> read(const std::string& path) {
     std::ifstream file(path, std::ios::binary);
     if (!file) return fail(ErrorCode::io, fmt::format("{}: cannot be read: {}", path, std::strerror(errno)));
     source_ = {};
@@ -100,33 +77,27 @@ class Reader {
 
  private:
   void take(std::string_view text) {
-    boost::system::error_code malformed;
-    json::value line = json::parse(text, malformed);
-    if (malformed || !line.is_object()) {
-      ++report_.unreadable;
-      return;
-    }
-    json::object& fields = line.get_object();
-    const std::string_view kind = text_in(fields, "kind");
+    TraceLine fields = TraceLine::parse(text).value_or(TraceLine());
+    const std::string_view kind = fields.text("kind");
     if (kind.empty() || (!begun_ && kind != "begin")) {
       ++report_.unreadable;
     } else if (kind == "begin") {
       if (begun_ && !ended_ && !source_.lines.empty()) break_off(source_);
       begun_ = true;
       ended_ = false;
-      base_ = number_in(fields, "wall");
+      base_ = fields.number("wall");
       source_.on_the_wall = base_ != 0;
-      source_.title = text_in(fields, "title");
+      source_.title = fields.text("title");
     } else if (kind == "end") {
       ended_ = true;
-      source_.failure = text_in(fields, "failure");
+      source_.failure = fields.text("failure");
     } else {
-      source_.lines.push_back({base_ + number_in(fields, "at"), std::move(fields)});
+      source_.lines.push_back({base_ + fields.number("at"), std::move(fields)});
     }
   }
 
   MergedTrace& report_;
-  Source source_;
+  TraceFile source_;
   std::uint64_t bytes_ = 0;
   std::int64_t base_ = 0;
   bool begun_ = false;
@@ -135,19 +106,19 @@ class Reader {
 
 class Merger {
  public:
-  Merger(std::vector<Source> sources, std::FILE* out, MergedTrace& report)
+  Merger(std::vector<TraceFile> sources, std::FILE* out, MergedTrace& report)
       : sources_(std::move(sources)), out_(out), report_(report) {
     begin_ = std::numeric_limits<std::int64_t>::max();
-    for (const Source& source : sources_) {
+    for (const TraceFile& source : sources_) {
       if (!source.lines.empty()) begin_ = std::min(begin_, source.lines.front().at);
-      for (const Line& line : source.lines) {
-        if (text_in(line.fields, "kind") == "sent") to_come_[key(line)].push_back(line.at);
+      for (const TimedLine& line : source.lines) {
+        if (line.fields.text("kind") == "sent") to_come_[key(line)].push_back(line.at);
       }
     }
   }
 
   void run() {
-    while (Source* source = next()) {
+    while (TraceFile* source = next()) {
       emit(source->lines.front());
       source->lines.pop_front();
     }
@@ -162,11 +133,11 @@ class Merger {
 
   // The text contains type, sender, receiver, term, and what distinguishes messages of one type. Equal ones are matched
   // in order.
-  static std::string key(const Line& line) { return std::string(text_in(line.fields, "message")); }
+  static std::string key(const TimedLine& line) { return std::string(line.fields.text("message")); }
 
   // Whether the message's sending comes later in the traces, because the sender's clock is ahead.
-  bool waits(const Line& line) {
-    if (text_in(line.fields, "kind") != "delivered") return false;
+  bool waits(const TimedLine& line) {
+    if (line.fields.text("kind") != "delivered") return false;
     const std::string message = key(line);
     const auto sent = sent_.find(message);
     if (sent != sent_.end() && !sent->second.empty()) return false;
@@ -174,10 +145,10 @@ class Merger {
     return coming != to_come_.end() && !coming->second.empty() && coming->second.front() - line.at < most_skew;
   }
 
-  Source* next() {
-    Source* first = nullptr;
+  TraceFile* next() {
+    TraceFile* first = nullptr;
     bool first_waits = true;
-    for (Source& source : sources_) {
+    for (TraceFile& source : sources_) {
       if (source.lines.empty()) continue;
       const bool waiting = waits(source.lines.front());
       const bool earlier = first == nullptr || source.lines.front().at < first->lines.front().at;
@@ -189,24 +160,24 @@ class Merger {
     return first;
   }
 
-  void emit(Line& line) {
+  void emit(TimedLine& line) {
     last_ = std::max(last_, line.at - begin_);
-    line.fields["at"] = last_;
-    if (const std::string_view kind = text_in(line.fields, "kind"); kind == "sent" || kind == "delivered") {
-      line.fields["id"] = kind == "sent" ? send(line) : arrive(line);
+    line.fields.set("at", last_);
+    if (const std::string_view kind = line.fields.text("kind"); kind == "sent" || kind == "delivered") {
+      line.fields.set("id", kind == "sent" ? send(line) : arrive(line));
     }
     write_fields(out_, line.fields);
     ++report_.events;
   }
 
-  std::int64_t send(const Line& line) {
+  std::int64_t send(const TimedLine& line) {
     const std::string message = key(line);
     to_come_[message].pop_front();
     sent_[message].push_back({++ids_, line.at});
     return ids_;
   }
 
-  std::int64_t arrive(const Line& line) {
+  std::int64_t arrive(const TimedLine& line) {
     auto& sent = sent_[key(line)];
     while (!sent.empty() && line.at - sent.front().at > longest_flight)
       sent.pop_front();
@@ -216,7 +187,7 @@ class Merger {
     return id;
   }
 
-  std::vector<Source> sources_;
+  std::vector<TraceFile> sources_;
   std::FILE* out_;
   MergedTrace& report_;
   std::int64_t begin_;
@@ -229,25 +200,26 @@ class Merger {
 
 // A running server records events at every heartbeat. One without events for a long time, while others have some, was
 // killed.
-void break_off_the_silent(std::vector<Source>& sources) {
+void break_off_the_silent(std::vector<TraceFile>& sources) {
   std::int64_t newest = 0;
-  for (const Source& source : sources)
+  for (const TraceFile& source : sources)
     newest = std::max(newest, source.lines.empty() ? 0 : source.lines.back().at);
-  for (Source& source : sources) {
-    if (source.on_the_wall && !source.ended && !source.lines.empty() && newest - source.lines.back().at > silence) {
+  for (TraceFile& source : sources) {
+    if (source.on_the_wall && !source.ended && !source.lines.empty() &&
+        newest - source.lines.back().at > longest_silence) {
       break_off(source);
     }
   }
 }
 
 std::string wall_text(std::int64_t at) {
-  return fmt::format("{:%Y-%m-%dT%H:%M:%S}.{:03}Z", fmt::gmtime(static_cast<std::time_t>(at / second)),
-                     at % second / 1'000'000);
+  return fmt::format("{:%Y-%m-%dT%H:%M:%S}.{:03}Z", fmt::gmtime(static_cast<std::time_t>(at / one_second)),
+                     at % one_second / 1'000'000);
 }
 
 // Copies a single trace unchanged.
-void copy(Source& source, std::FILE* out, MergedTrace& report) {
-  for (const Line& line : source.lines)
+void copy_trace(TraceFile& source, std::FILE* out, MergedTrace& report) {
+  for (const TimedLine& line : source.lines)
     write_fields(out, line.fields);
   report.events += source.lines.size();
 }
@@ -259,8 +231,8 @@ Result<MergedTrace> merge_traces(std::span<const std::string> files, std::FILE* 
     return fail(ErrorCode::invalid, "traces that were read are written as json or html only");
   }
   MergedTrace report;
-  Reader reader(report);
-  std::vector<Source> sources;
+  TraceFileReader reader(report);
+  std::vector<TraceFile> sources;
   std::string title;
   std::string failure;
   bool walls = false;
@@ -274,7 +246,7 @@ Result<MergedTrace> merge_traces(std::span<const std::string> files, std::FILE* 
   }
   if (sources.size() == 1 && !walls) {
     const auto writer = make_trace_writer(out, format, title);
-    copy(sources.front(), out, report);
+    copy_trace(sources.front(), out, report);
     writer->finish(failure);
     return report;
   }

@@ -1,0 +1,11 @@
+# For programs of 0.1, which had the targets keel::machine and keel::client in every build. Both only brought keel::port.
+set(keel_old_targets)
+foreach(name machine client)
+  if(NOT TARGET keel_${name})
+    add_library(keel_${name} INTERFACE)
+    add_library(keel::${name} ALIAS keel_${name})
+    set_target_properties(keel_${name} PROPERTIES EXPORT_NAME ${name})
+    target_link_libraries(keel_${name} INTERFACE keel_port)
+    list(APPEND keel_old_targets keel_${name})
+  endif()
+endforeach()

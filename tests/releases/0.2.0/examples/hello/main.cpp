@@ -1,0 +1,21 @@
+#include <iostream>
+#include <keel/replica.hpp>
+
+struct Counter : keel::SimpleMachine {  // gets the same commands in the same order on every replica
+  std::string execute(const keel::Command& command) override {
+    return std::to_string(sum += std::atoi(std::string(command.text()).c_str()));
+  }
+  int sum = 0;
+};
+
+int main(int, char** argv) {  // counter ID DIRECTORY
+  Counter counter;
+  const std::map<std::uint64_t, std::string> all{{1, "127.0.0.1:7101"}, {2, "127.0.0.1:7102"}, {3, "127.0.0.1:7103"}};
+  auto replica = keel::Replica::open(
+      {.cluster = "counter", .id = std::stoull(argv[1]), .members = all, .directory = argv[2]}, counter);
+  if (!replica) return std::cerr << replica.error().message << "\n", 1;
+  for (std::string number; std::cin >> number;) {
+    const auto answer = replica->submit(number).get();
+    std::cout << (answer ? answer->reply : answer.error().message) << std::endl;
+  }
+}

@@ -1,0 +1,33 @@
+# Programs of each release, built against the installed tree and run. <release>/examples/ is that release's folder, byte for
+# byte; <release>/programs/ uses what has changed since.
+#
+# The examples take minutes to compile and differ little from today's. So a run has the first example of 0.1.0 and one other,
+# which KEEL_SEED_BASE selects. KEEL_ALL_EXAMPLES=1 in the environment runs them all.
+set(releases "${CMAKE_CURRENT_LIST_DIR}")
+file(GLOB always RELATIVE "${releases}" CONFIGURE_DEPENDS "${releases}/*/programs/CMakeLists.txt")
+file(GLOB in_turn RELATIVE "${releases}" CONFIGURE_DEPENDS "${releases}/*/examples/*/CMakeLists.txt")
+list(APPEND always 0.1.0/examples/hello/CMakeLists.txt)
+list(REMOVE_ITEM in_turn ${always})
+if(NOT KEEL_WITH_SQLITE)
+  list(FILTER in_turn EXCLUDE REGEX "/bank/")
+endif()
+
+list(LENGTH in_turn turns)
+foreach(project IN LISTS always in_turn)
+  list(FIND in_turn ${project} turn)
+  cmake_path(GET project PARENT_PATH folder)
+  string(REGEX REPLACE "/(examples/)?" "_" name "release_${folder}")
+  add_test(NAME ${name}
+           COMMAND "${releases}/in-turn" ${turn} ${turns}
+                   ${CMAKE_CTEST_COMMAND} --build-and-test "${releases}/${folder}" "${PROJECT_BINARY_DIR}/releases/${folder}"
+                   --build-generator ${CMAKE_GENERATOR} --build-options
+                   -DCMAKE_PREFIX_PATH=${prefix} -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER} -DCMAKE_BUILD_TYPE=None
+                   -DCMAKE_CXX_FLAGS=-Werror
+                   --test-command ${CMAKE_CTEST_COMMAND} --output-on-failure --no-tests=error)
+  set_tests_properties(${name} PROPERTIES FIXTURES_REQUIRED install_tree FIXTURES_SETUP ${name} SKIP_RETURN_CODE 77
+                                          ENVIRONMENT PYTHONDONTWRITEBYTECODE=1 TIMEOUT 300 COST 8)
+endforeach()
+
+add_test(NAME release_0.1.0_lost_disk COMMAND python3 -B "${releases}/0.1.0/lost_disk_test.py"
+                                              "${PROJECT_BINARY_DIR}/releases/0.1.0/examples/hello/server")
+set_tests_properties(release_0.1.0_lost_disk PROPERTIES FIXTURES_REQUIRED release_0.1.0_hello TIMEOUT 300)
