@@ -8,40 +8,16 @@
 
 #include <fmt/format.h>
 
-#include "compat/storage/forgotten_peers.hpp"
+#include "compat/storage/peer_files.hpp"
 #include "storage/fields.hpp"
 
 namespace keel {
 namespace {
 
-using PeerIncarnations = std::map<NodeId, Incarnation>;
-
 constexpr std::string_view known_peers_file = "peers";
 constexpr std::string_view forgotten_peers_file = "peers-forgotten";
-constexpr std::uint64_t peer_file_magic = 0x31524550'4c45454bULL;  // "KEELPER1"
 constexpr std::uint32_t peer_file_format = 1;
 constexpr std::size_t max_peer_file_bytes = 24 + 16 * PeerBook::max_peers;
-
-Result<PeerIncarnations> decode_peer_file(std::string_view name, ByteView bytes) {
-  FieldReader in(bytes);
-  in.require(checks_out(bytes, peer_file_magic) && in.take<std::uint64_t>() == peer_file_magic);
-  if (const auto format = in.take<std::uint32_t>(); in.ok() && format != peer_file_format) {
-    return fail(ErrorCode::wrong_version,
-                fmt::format("the file '{}' has format {}, this build reads format {}: use a build that reads it", name,
-                            format, peer_file_format));
-  }
-  const auto count = in.take<std::uint32_t>();
-  PeerIncarnations peers;
-  for (std::uint32_t i = 0; i < count && in.ok(); ++i) {
-    const auto peer = in.id<NodeId>();
-    peers[peer] = in.id<Incarnation>();
-  }
-  if (in.ok() && in.left() == sizeof(std::uint64_t) && peers.size() == count) return peers;
-  return fail(ErrorCode::corrupt,
-              fmt::format("the file '{}' of the data directory is damaged: remove it; the node keeps its own record of "
-                          "its peers",
-                          name));
-}
 
 Result<PeerIncarnations> read_peer_file(Disk& disk, std::string_view name) {
   const auto names = disk.list();
@@ -80,6 +56,27 @@ Result<void> change_peer_file(Disk& disk, std::string_view name, PeerIncarnation
 }
 
 }  // namespace
+
+Result<PeerIncarnations> decode_peer_file(std::string_view name, ByteView bytes) {
+  FieldReader in(bytes);
+  in.require(checks_out(bytes, peer_file_magic) && in.take<std::uint64_t>() == peer_file_magic);
+  if (const auto format = in.take<std::uint32_t>(); in.ok() && format != peer_file_format) {
+    return fail(ErrorCode::wrong_version,
+                fmt::format("the file '{}' has format {}, this build reads format {}: use a build that reads it", name,
+                            format, peer_file_format));
+  }
+  const auto count = in.take<std::uint32_t>();
+  PeerIncarnations peers;
+  for (std::uint32_t i = 0; i < count && in.ok(); ++i) {
+    const auto peer = in.id<NodeId>();
+    peers[peer] = in.id<Incarnation>();
+  }
+  if (in.ok() && in.left() == sizeof(std::uint64_t) && peers.size() == count) return peers;
+  return fail(ErrorCode::corrupt,
+              fmt::format("the file '{}' of the data directory is damaged: remove it; the node keeps its own record of "
+                          "its peers",
+                          name));
+}
 
 Result<PeerBook> PeerBook::open(Disk& disk) {
   auto peers = read_peer_file(disk, known_peers_file);

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "compat/storage/forgotten_peers.hpp"
+#include "compat/storage/peer_files.hpp"
 #include "keel/base/assert.hpp"
 #include "storage/fields.hpp"
 #include "storage/log_base.hpp"

@@ -164,5 +164,23 @@ TEST_F(TraceMerge, LinesAreWrittenAsTheyWereRead) {
   EXPECT_EQ(unreadable_, 3u);
 }
 
+// Such as jq or Python.
+TEST_F(TraceMerge, ReadsJsonAsOtherProgramsWriteIt) {
+  file(
+      "1",
+      "{\"kind\": \"begin\", \"title\": \"run\"}\r\n"
+      R"( { "kind" : "event", "no": null, "list": ["]"], "text": "\u00e4\u2192\ud83d\ude00\t\/" , "n": 18446744073709551615 })"
+      "\n"
+      R"({"kind":"event","text":"\q"})"
+      "\n"
+      R"({"kind":"event","n":nan})"
+      "\n"
+      R"({"kind":"event",})"
+      "\n");
+  EXPECT_THAT(merged(),
+              ElementsAre(R"({"kind":"event","text":"ä→😀\u0009/","n":18446744073709551615})", R"({"kind":"end"})"));
+  EXPECT_EQ(unreadable_, 3u);
+}
+
 }  // namespace
 }  // namespace keel::sim
