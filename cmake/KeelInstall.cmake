@@ -36,6 +36,10 @@ keel_store_package(sqlite SQLite sqlite3)
 keel_store_package(rocksdb RocksDB rocksdb)
 keel_store_package(lmdb LMDB lmdb)
 
+if(KEEL_BUILD_APPS)
+  install(FILES packaging/prometheus/keel.rules.yml DESTINATION "${CMAKE_INSTALL_DATADIR}/keel" COMPONENT apps)
+endif()
+
 # Debian packages, built by ./dev package.
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGING_INSTALL_PREFIX /usr)

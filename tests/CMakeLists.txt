@@ -3,6 +3,7 @@
 # tests/sim/                  -> sim_tests        random runs in the simulator
 # tests/process/              -> process_tests    real processes, two tests at a time
 # tests/page/                 -> trace_page, admin_page  pages in a headless Chromium
+# tests/monitoring/           -> monitoring_<name>  HAProxy and promtool
 # tests/fuzz/<name>.cpp       -> fuzz_<name>      replays the committed corpus; with KEEL_FUZZ also finds new inputs
 # examples/<name>/            -> example_<name>   built from an install tree
 # tests/install/              -> other_project    Keel as a part of another project
@@ -226,12 +227,26 @@ if(TARGET keelkv AND NOT KEEL_SANITIZE)
   set_tests_properties(admin_page PROPERTIES TIMEOUT 120 COST 8)
 endif()
 
-# libFuzzer follows what these do with an input. The simulator has no parsers. Those of the two lowest layers are followed
-# only in long runs, because the random tests would be slower.
+# The admin port with the real HAProxy, and the metrics and alert rules with the real promtool.
+if(TARGET keelkv AND NOT KEEL_SANITIZE)
+  find_program(KEEL_HAPROXY haproxy PATHS /usr/sbin REQUIRED)
+  find_program(KEEL_PROMTOOL promtool REQUIRED)
+  set(monitoring "${CMAKE_CURRENT_SOURCE_DIR}/monitoring")
+  add_test(NAME monitoring_rules COMMAND "${KEEL_PROMTOOL}" test rules "${monitoring}/rules_test.yml")
+  add_test(NAME monitoring_odd_metrics
+           COMMAND sh -c "\"$0\" check metrics <\"$1\"" "${KEEL_PROMTOOL}" "${monitoring}/odd_metrics.txt")
+  add_test(NAME monitoring_cluster
+           COMMAND python3 -B "${monitoring}/check.py" "$<TARGET_FILE:keelkv>" "${KEEL_HAPROXY}" "${KEEL_PROMTOOL}"
+                   "${PROJECT_SOURCE_DIR}/packaging/prometheus/keel.rules.yml")
+  set_tests_properties(monitoring_rules monitoring_odd_metrics monitoring_cluster PROPERTIES TIMEOUT 120)
+endif()
+
+# libFuzzer follows what these do with an input. The two lowest layers and the simulator are followed only in long runs,
+# because the random tests would be slower.
 if(KEEL_FUZZ)
   set(lowest)
   if(NOT KEEL_QUICK_BUILD)
-    set(lowest keel_base keel_raft)
+    set(lowest keel_base keel_raft keel_sim)
   endif()
   foreach(target ${lowest} keel_wire keel_port keel_storage keel_sqlite keel_node keel_transport keel_asio keel_client
                  keel_replica app_keelkv)

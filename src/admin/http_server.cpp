@@ -7,9 +7,10 @@
 #include <utility>
 
 #include <boost/beast/http/status.hpp>
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 
-#include "admin/http_reader.hpp"
+#include "admin/http_request_reader.hpp"
 #include "net/connection.hpp"
 
 namespace keel {
@@ -17,37 +18,30 @@ namespace {
 
 namespace http = boost::beast::http;
 
-AdminRequest request_of(http::request<http::string_body>&& message) {
-  const auto text = [&](auto name) { return std::string(message[name]); };
-  AdminRequest request;
-  using Method = AdminRequest::Method;
-  const http::verb method = message.method();
-  request.method = method == http::verb::get || method == http::verb::head ? Method::get
-                   : method == http::verb::post                            ? Method::post
-                                                                           : Method::other;
-  request.target = std::string(message.target());
-  request.host = text(http::field::host);
-  request.origin = text(http::field::origin);
-  request.fetch_site = text("Sec-Fetch-Site");
-  request.content_type = text(http::field::content_type);
-  request.authorization = text(http::field::authorization);
-  request.has_keel_header = message.count("Keel-Request") > 0;
-  request.body = std::move(message.body());
-  return request;
-}
-
 // The page needs its own script and style, and nothing from elsewhere. No other site may show it in a frame.
 constexpr std::string_view page_policy =
     "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'; img-src data:; connect-src 'self'; "
     "base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-std::string header_of(const AdminAnswer& answer, bool keep_alive) {
-  return fmt::format(
-      "HTTP/1.1 {} {}\r\nContent-Type: {}\r\nCache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n"
-      "Content-Security-Policy: {}\r\n{}{}Content-Length: {}\r\n\r\n",
-      answer.status, std::string(http::obsolete_reason(http::int_to_status(answer.status))), answer.type, page_policy,
-      answer.status == 401 ? "WWW-Authenticate: Bearer\r\n" : "", keep_alive ? "" : "Connection: close\r\n",
-      answer.body.size());
+constexpr std::string_view continue_line = "HTTP/1.1 100 Continue\r\n\r\n";
+
+std::string header_of(const AdminAnswer& answer, const RequestReader& request, WallTime now) {
+  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(now.time_since_epoch()).count();
+  std::string header = fmt::format("HTTP/1.1 {} {}\r\nDate: {:%a, %d %b %Y %H:%M:%S} GMT\r\n", answer.status,
+                                   std::string(http::obsolete_reason(http::int_to_status(answer.status))),
+                                   fmt::gmtime(static_cast<std::time_t>(seconds)));
+  const auto add = [&](std::string_view name, std::string_view value) {
+    if (!value.empty()) header += fmt::format("{}: {}\r\n", name, value);
+  };
+  add("Content-Type", answer.type);
+  add("Cache-Control", "no-store");
+  add("X-Content-Type-Options", "nosniff");
+  add("Content-Security-Policy", page_policy);
+  add("Allow", answer.allow);
+  add("WWW-Authenticate", answer.challenge);
+  add("Connection", !request.keeps_alive() ? "close" : request.is_http_1_0() ? "keep-alive" : "");
+  add("Content-Length", std::to_string(answer.body.size()));
+  return header + "\r\n";
 }
 
 }  // namespace
@@ -63,19 +57,19 @@ class HttpServer::Connection final : public net::Connection {
  private:
   void wait_for_client();
   void parse();
-  void handle();
-  void respond(AdminAnswer answer, bool keep_alive);
+  void read_more();
+  void handle(const AdminRequest& request);
+  void respond(AdminAnswer answer);
   void await_end();
   void on_lost(const Error&) override { end(); }
   void end();
 
   HttpServer& server_;  // may be gone once this connection is closed
   net::Framer input_;
-  std::optional<http::request_parser<http::string_body>> parser_;
+  std::optional<RequestReader> reader_;
   std::string header_;
   std::string body_;
   std::array<ByteView, 2> response_;
-  bool is_head_ = false;
   bool waits_for_client_ = true;
 };
 
@@ -86,43 +80,39 @@ void HttpServer::Connection::wait_for_client() {
 
 void HttpServer::Connection::await_request() {
   wait_for_client();
-  is_head_ = false;
-  parser_.emplace();
-  parser_->header_limit(max_header_bytes);
-  parser_->body_limit(max_body_bytes);
+  reader_.emplace(RequestReader::Limits{max_header_bytes, max_body_bytes});
   parse();
 }
 
 void HttpServer::Connection::parse() {
-  const auto error = parse_arrived(*parser_, input_, max_header_bytes + max_body_bytes);
-  if (error == http::error::body_limit) return respond(refuse(413, "the request is too large"), false);
-  if (error == http::error::header_limit) return respond(refuse(431, "the request's header is too large"), false);
-  if (error) return respond(refuse(400, "malformed request: " + error.message()), false);
-  if (parser_->is_done()) return handle();
+  RequestReader::Step step = reader_->read(input_);
+  if (const auto* request = std::get_if<AdminRequest>(&step)) return handle(*request);
+  if (auto* refusal = std::get_if<AdminAnswer>(&step)) return respond(std::move(*refusal));
+  if (!std::get<RequestReader::Incomplete>(step).wants_continue) return read_more();
+  write_all(std::as_bytes(std::span(continue_line)), [this] { read_more(); });
+}
+
+void HttpServer::Connection::read_more() {
   read_some(input_.writable(), [this](std::size_t bytes) {
     input_.commit(bytes);
     parse();
   });
 }
 
-void HttpServer::Connection::handle() {
+void HttpServer::Connection::handle(const AdminRequest& request) {
   waits_for_client_ = false;
   cancel_timer();
-  auto message = parser_->release();
-  is_head_ = message.method() == http::verb::head;
-  const bool keep_alive = message.keep_alive();
-  server_.handle_(request_of(std::move(message)), [this, self = shared_from_this(), keep_alive](AdminAnswer answer) {
-    respond(std::move(answer), keep_alive);
-  });
+  server_.handle_(request, [this, self = shared_from_this()](AdminAnswer answer) { respond(std::move(answer)); });
 }
 
-void HttpServer::Connection::respond(AdminAnswer answer, bool keep_alive) {
+void HttpServer::Connection::respond(AdminAnswer answer) {
+  if (is_closed()) return;
   wait_for_client();
-  header_ = header_of(answer, keep_alive);
-  body_ = is_head_ ? std::string() : std::move(answer.body);
+  header_ = header_of(answer, *reader_, server_.network_.executor().wall_now());
+  body_ = reader_->is_head() ? std::string() : std::move(answer.body);
   response_ = {std::as_bytes(std::span(header_)), std::as_bytes(std::span(body_))};
-  write_all(response_, [this, keep_alive] {
-    if (keep_alive) return await_request();
+  write_all(response_, [this] {
+    if (reader_->keeps_alive()) return await_request();
     stream().end_writing();
     await_end();
   });

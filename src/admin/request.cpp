@@ -43,18 +43,31 @@ bool is_from_this_server(const AdminRequest& request) {
   return origin == "http://" + request.host || origin == "https://" + request.host;  // https: a proxy in between
 }
 
+constexpr std::string_view bearer = "Bearer ";
+
 bool has_token(const AdminRequest& request, const std::string& token) {
-  constexpr std::string_view scheme = "Bearer ";
   const std::string_view given = request.authorization;
-  if (token.empty() || given.size() <= scheme.size()) return false;
-  return same_word(given.substr(0, scheme.size()), scheme) && is_secret(token, given.substr(scheme.size()));
+  if (token.empty() || given.size() <= bearer.size()) return false;
+  return same_word(given.substr(0, bearer.size()), bearer) && is_secret(token, given.substr(bearer.size()));
 }
 
 // What load balancers ask for, and the page, which holds nothing: it asks for the token itself.
-bool is_open(std::string_view path) { return path == "/" || path == "/health" || path == "/ready"; }
+bool is_open(const AdminRequest& request) {
+  return request.is_health_check() || request.path() == "/" || request.path() == "*";
+}
+
+// RFC 6750, section 3.
+AdminAnswer demand_token(const AdminRequest& request) {
+  const bool has_tried = same_word(std::string_view(request.authorization).substr(0, bearer.size()), bearer);
+  AdminAnswer answer = refuse(401, has_tried ? "the token is wrong: send the one in this node's token file"
+                                             : "a token is required: set the header Authorization: Bearer TOKEN");
+  answer.challenge = has_tried ? R"(Bearer realm="keel", error="invalid_token")" : R"(Bearer realm="keel")";
+  return answer;
+}
 
 std::optional<AdminAnswer> refusal_of_change(const AdminRequest& request) {
-  const std::string_view type = std::string_view(request.content_type).substr(0, request.content_type.find(';'));
+  const std::string_view type =
+      std::string_view(request.content_type).substr(0, request.content_type.find_first_of("; \t"));
   if (!same_word(type, "application/json")) {
     return refuse(415, "a change must be JSON: set the header Content-Type: application/json");
   }
@@ -82,7 +95,7 @@ AdminAnswer refuse(unsigned status, std::string_view why) {
   return {.status = status, .body = JsonObject().add("error", why).text() + "\n"};
 }
 
-std::optional<AdminAnswer> refusal_of(const AdminRequest& request, const AdminPolicy& policy) {
+std::optional<AdminAnswer> refusal_of_sender(const AdminRequest& request, const AdminPolicy& policy) {
   const bool is_known = has_token(request, policy.token);
   // Browsers always send Host; health checkers need not.
   if (!is_known && !request.host.empty() && !names_this_server(request.host, policy.host_names)) {
@@ -97,11 +110,13 @@ std::optional<AdminAnswer> refusal_of(const AdminRequest& request, const AdminPo
   if (!site.empty() && site != "same-origin" && site != "none" && !is_link) {
     return refuse(403, "requests from web pages of other sites are refused");
   }
-  if (!is_known && !policy.token.empty() && !is_open(request.path())) {
-    return refuse(401, "a token is required: set the header Authorization: Bearer TOKEN");
-  }
-  if (request.method == AdminRequest::Method::post) return refusal_of_change(request);
+  if (!is_known && !policy.token.empty() && !is_open(request)) return demand_token(request);
   return std::nullopt;
+}
+
+std::optional<AdminAnswer> refusal_of(const AdminRequest& request, const AdminPolicy& policy) {
+  if (auto refusal = refusal_of_sender(request, policy)) return refusal;
+  return request.method == AdminRequest::Method::post ? refusal_of_change(request) : std::nullopt;
 }
 
 }  // namespace keel

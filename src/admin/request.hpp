@@ -12,7 +12,7 @@ namespace keel {
 
 // A request to the admin port: the parts of HTTP that matter to it. Absent header fields are empty.
 struct AdminRequest {
-  enum class Method : std::uint8_t { get, post, other };
+  enum class Method : std::uint8_t { get, post, options, other };  // HEAD counts as `get`
   Method method = Method::get;
   std::string target = {};  // "/events?after=5"
   std::string host = {};
@@ -25,6 +25,7 @@ struct AdminRequest {
 
   // "/events"
   [[nodiscard]] std::string_view path() const { return std::string_view(target).substr(0, target.find('?')); }
+  [[nodiscard]] bool is_health_check() const { return path() == "/health" || path() == "/ready"; }
   // The value of `after` in "/events?after=5&run=7"; 0 if it is absent or not a number.
   [[nodiscard]] std::uint64_t number(std::string_view name) const;
 };
@@ -32,7 +33,9 @@ struct AdminRequest {
 struct AdminAnswer {
   unsigned status = 200;
   std::string body = {};
-  std::string_view type = "application/json";
+  std::string_view type = "application/json";  // empty if there is no content
+  std::string_view allow = {};                 // the methods of this path, for OPTIONS and status 405
+  std::string_view challenge = {};             // WWW-Authenticate, for status 401
 };
 // {"error":"..."}
 [[nodiscard]] AdminAnswer refuse(unsigned status, std::string_view why);
@@ -48,5 +51,7 @@ struct AdminPolicy {
 //   * its name is not one of this server's (Host, if there is no token), or it comes from elsewhere (Origin);
 //   * a change must be JSON and have a header of our own, which browsers send for no other site without asking it first.
 [[nodiscard]] std::optional<AdminAnswer> refusal_of(const AdminRequest& request, const AdminPolicy& policy);
+// The same without the rule for changes: for a request that no command will get.
+[[nodiscard]] std::optional<AdminAnswer> refusal_of_sender(const AdminRequest& request, const AdminPolicy& policy);
 
 }  // namespace keel

@@ -101,16 +101,22 @@ void Admin::handle(const AdminRequest& request, Answer answer) {
       {.path = "/backup", .command = &Admin::backup},
       {.path = "/backup/part", .command = &Admin::backup_part},
   };
-  if (auto refusal = refusal_of(request, policy_)) return answer(std::move(*refusal));
+  using Method = AdminRequest::Method;
   const auto route = std::ranges::find(routes, request.path(), &Route::path);
+  const bool is_command = route != std::end(routes) && route->command != nullptr;
+  if (auto refusal = is_command ? refusal_of(request, policy_) : refusal_of_sender(request, policy_))
+    return answer(std::move(*refusal));
+  if (request.path() == "*") return answer({.type = {}, .allow = "GET, HEAD, OPTIONS, POST"});
   if (route == std::end(routes)) return answer(refuse(404, "no such path; docs/admin.md lists them"));
-  if (route->query != nullptr && request.method == AdminRequest::Method::get) {
-    return answer((this->*route->query)(request));
-  }
-  if (route->command != nullptr && request.method == AdminRequest::Method::post) {
-    return (this->*route->command)(request, std::move(answer));
-  }
-  answer(refuse(405, route->command != nullptr ? "use POST" : "use GET"));
+  if (is_command && request.method == Method::post) return (this->*route->command)(request, std::move(answer));
+  if (!is_command && request.method == Method::get) return answer((this->*route->query)(request));
+
+  AdminAnswer other = refuse(405, is_command ? "use POST" : "use GET");
+  // HAProxy checks with OPTIONS by default, and looks only at the status.
+  if (request.method == Method::options)
+    other = request.is_health_check() ? (this->*route->query)(request) : AdminAnswer{.type = {}};
+  other.allow = is_command ? "OPTIONS, POST" : "GET, HEAD, OPTIONS";
+  answer(std::move(other));
 }
 
 AdminAnswer Admin::page(const AdminRequest&) {
@@ -135,6 +141,8 @@ AdminAnswer Admin::metrics(const AdminRequest&) {
     if (options_.metrics) options_.metrics(text);
   } catch (const std::exception& thrown) {
     return refuse(500, fmt::format("the program's metrics threw an exception: {}", thrown.what()));
+  } catch (...) {
+    return refuse(500, "the program's metrics threw an exception");
   }
   return {.body = text.text(), .type = "text/plain; version=0.0.4; charset=utf-8"};
 }

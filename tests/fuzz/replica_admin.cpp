@@ -38,7 +38,7 @@ void check_host(std::string_view host) {
 void check_served(const AdminRequest& request, const keel::AdminPolicy& policy) {
   const bool has_token = !policy.token.empty() && request.authorization.ends_with(policy.token);
   const std::string_view path = request.path();
-  check(policy.token.empty() || has_token || path == "/" || path == "/health" || path == "/ready");
+  check(policy.token.empty() || has_token || path == "/" || path == "*" || path == "/health" || path == "/ready");
   if (!has_token) check_host(request.host);
   check(request.origin.empty() || request.origin.ends_with("://" + request.host));
   check(request.method != AdminRequest::Method::post || request.has_keel_header);

@@ -121,6 +121,25 @@ TEST_F(AdminPort, AnswersWrongRequestsWithAReason) {
   EXPECT_THAT(exchange("POST /transfer HTTP/1.1\r\nContent-Length: 1000000\r\n\r\n"), StartsWith("HTTP/1.1 413 "));
 }
 
+TEST_F(AdminPort, NamesTheMethodsOfEachPath) {
+  start();
+  const auto reply = [&](const std::string& request) { return exchange(request + " HTTP/1.0\r\n\r\n"); };
+  const auto is = [](const std::string& status, const std::string& methods) {
+    return AllOf(StartsWith("HTTP/1.1 " + status), HasSubstr("\r\nAllow: " + methods + "\r\n"));
+  };
+  const auto is_empty = AllOf(testing::EndsWith("Content-Length: 0\r\n\r\n"), testing::Not(HasSubstr("Content-Type:")));
+  EXPECT_THAT(reply("OPTIONS *"), AllOf(is("200", "GET, HEAD, OPTIONS, POST"), is_empty));
+  EXPECT_THAT(reply("OPTIONS /"), AllOf(is("200", "GET, HEAD, OPTIONS"), is_empty));
+  EXPECT_THAT(reply("OPTIONS /members"), AllOf(is("200", "OPTIONS, POST"), is_empty));
+  EXPECT_THAT(reply("OPTIONS /ready"), is("200", "GET, HEAD, OPTIONS"));
+  for (const char* request : {"POST /ready", "PUT /status", "DELETE /metrics", "TRACE /"})
+    EXPECT_THAT(reply(request), is("405", "GET, HEAD, OPTIONS")) << request;
+  for (const char* request : {"GET /transfer", "HEAD /members", "PATCH /members"})
+    EXPECT_THAT(reply(request), is("405", "OPTIONS, POST")) << request;
+  for (const char* request : {"OPTIONS /nowhere", "POST /nowhere"})
+    EXPECT_THAT(reply(request), StartsWith("HTTP/1.1 404 ")) << request;
+}
+
 TEST_F(AdminPort, AnswersHeadAndSeveralRequestsOnOneConnection) {
   start();
   const std::string replies =

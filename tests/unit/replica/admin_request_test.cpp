@@ -82,6 +82,8 @@ TEST(AdminRequest, AChangeMustBeWhatNoFormCanSend) {
   request = change("/transfer");
   request.content_type = "Application/JSON; charset=utf-8";
   EXPECT_EQ(status_of(request), served);
+  request.content_type = "application/json ; charset=utf-8";
+  EXPECT_EQ(status_of(request), served);
   for (const char* type : {"", "text/plain", "application/x-www-form-urlencoded", "application/jsonp"}) {
     request.content_type = type;
     EXPECT_EQ(status_of(request), 415u) << type;
@@ -109,6 +111,17 @@ TEST(AdminRequest, ATokenIsNeededForAllButHealthAndThePage) {
   EXPECT_EQ(status_of(request, policy), served);
   request.origin = "http://evil.example";
   EXPECT_EQ(status_of(request, policy), 403u);
+}
+
+TEST(AdminRequest, TellsAWrongTokenFromAMissingOne) {
+  const AdminPolicy policy{.token = secret, .host_names = {}};
+  AdminRequest request = get("/status");
+  EXPECT_EQ(refusal_of(request, policy)->challenge, R"(Bearer realm="keel")");
+  request.authorization = "Bearer another";
+  EXPECT_EQ(refusal_of(request, policy)->challenge, R"(Bearer realm="keel", error="invalid_token")");
+  EXPECT_THAT(refusal_of(request, policy)->body, HasSubstr("the token is wrong"));
+  request.authorization = "bEARER " + secret;
+  EXPECT_EQ(status_of(request, policy), served);
 }
 
 TEST(AdminRequest, ReadsNumbersOfTheQuery) {
