@@ -26,6 +26,13 @@ Result<BackupInfo> backup_at(const Node& node, Index index) {
   return fail(ErrorCode::not_found, "newer snapshots have replaced the one for the backup");
 }
 
+std::unexpected<Error> other_genesis() {
+  return fail(ErrorCode::wrong_cluster,
+              "this directory was created for a cluster with other initial members or addresses, and has no log. "
+              "If it had another log store, start with that `make_log`. If its first start "
+              "did not finish, start the replica with those members, or with an empty directory");
+}
+
 }  // namespace
 
 Result<void> GroupCore::prepare(const ReplicaOptions& options, const ReplicaSettings& settings, StateMachine& machine) {
@@ -51,6 +58,7 @@ Result<void> GroupCore::start_node(const ReplicaOptions& options, const ReplicaS
   const bool may_found = options.join_through.empty();
   if (may_found && !options.make_log && !has_log_files(parts.disk).value_or(true)) {  // before an empty log is created
     if (auto fresh = check_never_had_data(parts.disk); !fresh) return fresh;
+    if (parts.genesis && parts.identity.cluster != parts.genesis->cluster_id()) return other_genesis();
   }
   auto node = open_node(options, settings, parts, nullptr);
   if (!node && node.error().code == ErrorCode::not_found) {
@@ -65,12 +73,7 @@ Result<void> GroupCore::start_node(const ReplicaOptions& options, const ReplicaS
       if (!told) return std::unexpected(told.error());
       parts.genesis = std::move(*told);
     }
-    if (parts.identity.cluster != parts.genesis->cluster_id()) {
-      return fail(ErrorCode::wrong_cluster,
-                  "this directory was created for a cluster with other initial members or addresses, and has no log. "
-                  "If it had another log store, start with that `make_log`. If its first start "
-                  "did not finish, start the replica with those members, or with an empty directory");
-    }
+    if (parts.identity.cluster != parts.genesis->cluster_id()) return other_genesis();
     node = open_node(options, settings, parts, &*parts.genesis);
   }
   if (!node) return std::unexpected(node.error());

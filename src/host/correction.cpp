@@ -7,6 +7,7 @@
 #include "keel/storage/read_only_disk.hpp"
 #include "node/identity/peers.hpp"
 #include "storage/wal/wal_format.hpp"
+#include "storage/wal/wal_recovery.hpp"
 #include "transport/tcp/tcp_hub.hpp"
 
 namespace keel {
@@ -18,7 +19,7 @@ constexpr Duration asking_interval = std::chrono::milliseconds(10);
 constexpr std::uint64_t last_unused_segment = 4;
 
 struct UnusedLog {
-  Genesis genesis;
+  std::optional<Genesis> genesis;  // empty if the first start ended before it was written
   Notes notes;
 };
 
@@ -29,38 +30,42 @@ std::optional<UnusedLog> read_unused_log(StartingDirectory& directory) {
     return segment_sequence(name) > last_unused_segment || is_set_aside(name);
   };
   if (!names || std::ranges::any_of(*names, shows_use) || !check_never_had_data(directory.disk())) return std::nullopt;
+  if (!has_log_files(directory.disk()).value_or(false)) return std::nullopt;  // the log may be in another store
   ReadOnlyDisk disk(directory.disk());
   WriteAheadLog log(disk, directory.executor(), {.salt_seed = 1}, directory.owner());
   const auto found = log.open();
   if (!found) return std::nullopt;
   log.close();
   const NodeId vote = found->hard_state.vote;
-  if (found->last != Index(1) || found->configurations.empty() || found->acknowledged.index > Index(1) ||
-      found->doubt || !found->untrusted.empty() || (vote != nobody && vote != directory.owner().node))
+  if (found->last > Index(1) || found->acknowledged.index > Index(1) || found->doubt || !found->untrusted.empty() ||
+      (vote != nobody && vote != directory.owner().node))
     return std::nullopt;
-  auto genesis = decode_genesis(found->configurations.front().payload.bytes());
   auto notes = found->notes.empty() ? Notes() : decode_notes(found->notes);
-  if (!genesis || !notes || notes->founding != 0 || notes->outdated) return std::nullopt;
+  if (!notes || notes->founding != 0 || notes->outdated) return std::nullopt;
   if (!notes->joining && notes->acknowledged.index > Index(1)) return std::nullopt;
+  if (found->configurations.empty()) return UnusedLog{std::nullopt, std::move(*notes)};
+  auto genesis = decode_genesis(found->configurations.front().payload.bytes());
+  if (!genesis) return std::nullopt;
   return UnusedLog{std::move(*genesis), std::move(*notes)};
 }
 
 // A node that waits to be added belongs to a cluster that exists, unless it has met nobody and was only told to wait.
 bool may_begin_again(const UnusedLog& log, const Genesis& corrected, Start start) {
   if (log.notes.joining && (start == Start::automatic || !log.notes.peers.empty())) return false;
-  return std::ranges::equal(log.genesis.configuration.members, corrected.configuration.members, {}, &Member::id,
+  if (!log.genesis) return log.notes.peers.empty();
+  return std::ranges::equal(log.genesis->configuration.members, corrected.configuration.members, {}, &Member::id,
                             &Member::id);
 }
 
 // Connects to the other members at their corrected addresses, as a member of the earlier list.
-EarlierList ask_members(Platform& waiting, const TcpOptions& tcp, const UnusedLog& log, const Genesis& corrected) {
+EarlierList ask_members(Platform& waiting, const TcpOptions& tcp, ClusterId earlier, const Genesis& corrected) {
   TcpOptions options{.self = tcp.self, .addresses = tcp.addresses};
-  options.self.cluster = log.genesis.cluster_id();
+  options.self.cluster = earlier;
   const auto hub = std::make_shared<TcpHub>(waiting.network(), std::move(options));
   hub->members(GroupId(), corrected.configuration.members);
   Executor& executor = waiting.executor();
   for (const Instant end = executor.now() + longest_asking;;) {
-    EarlierList list{.members = corrected.configuration.members.size(), .has_met_peer = !log.notes.peers.empty()};
+    EarlierList list{.members = corrected.configuration.members.size()};
     for (const TcpPeerStats& peer : hub->stats().peers) {
       if (peer.connects > 0) {
         ++list.accepting;
@@ -126,7 +131,9 @@ Result<void> correct_first_members(Platform& platform, const ReplicaOptions& opt
   if (!opened || *opened == nullptr || (*opened)->owner().cluster == identity.cluster) return {};
   const auto unused = read_unused_log(**opened);
   if (!unused || !may_begin_again(*unused, *corrected, options.start)) return {};
-  if (ask_members(*waiting, tcp, *unused, *corrected).may_be_in_use()) return {};
+  EarlierList earlier = ask_members(*waiting, tcp, (*opened)->owner().cluster, *corrected);
+  earlier.has_met_peer = !unused->notes.peers.empty();
+  if (unused->genesis && earlier.may_be_in_use()) return {};
   log.write(LogSubject::membership, LogLevel::info,
             "this node has never had data, so it begins again with the corrected members " +
                 list_of(corrected->configuration.members));

@@ -6,6 +6,7 @@
 #include "offline/restore.hpp"
 #include "offline/survivor.hpp"
 #include "sim/operator/steps.hpp"
+#include "storage/wal/wal_format.hpp"
 
 namespace keel::sim {
 namespace {
@@ -51,6 +52,12 @@ void mistype_addresses(Crew& crew) {
     server->options().listen = server->address();
     crew.switch_on(*server);
   }
+  // Without a file of the log, a directory may be that of another store, and is refused.
+  crew.until("every founder has a log", [&] {
+    return std::ranges::all_of(founders, [](Server* server) {
+      return server->runs() && std::ranges::count(server->computer().media.files(), vote_file_name) > 0;
+    });
+  });
   crew.site().run_for(crew.random().between(Duration(), 6 * crew.site().election_timeout()));
   for (Server* server : founders) {
     server->options().members = crew.addresses();

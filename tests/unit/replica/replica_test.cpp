@@ -206,6 +206,26 @@ TEST_F(LoneReplica, DoesNotBeginAnewBecauseItsLogStoreWasChanged) {
   EXPECT_EQ(sum(1), 40);
 }
 
+TEST_F(LoneReplica, StartsWithACorrectedAddressAfterItCouldNotListen) {
+  Sum unused;
+  ReplicaOptions mistyped = options(1);
+  mistyped.members[1] = "192.0.2.1:7101";  // no address of this machine
+  ASSERT_FALSE(Replica::open(mistyped, unused));
+  ASSERT_NO_FATAL_FAILURE(start(1));
+  EXPECT_EQ(replica(1).submit("4", patient).get().value().reply, "4");
+}
+
+TEST_F(LoneReplica, KeepsTheIdOfADirectoryWhoseLogIsInAnotherStore) {
+  Sum unused;
+  ReplicaOptions first = options(1);
+  first.make_log = [](Executor& executor, const LogIdentity&) { return std::make_unique<MemoryLogStore>(executor); };
+  ASSERT_TRUE(Replica::open(first, unused));
+  ReplicaOptions moved = options(1);
+  moved.members[1] = "localhost:" + std::to_string(ports_[0].number());
+  for (int attempt = 0; attempt < 2; ++attempt)
+    EXPECT_EQ(Replica::open(moved, unused).error().code, ErrorCode::wrong_cluster);
+}
+
 TEST_F(LoneReplica, CallbacksAndTokensAnswerToo) {
   start(1);
   std::promise<std::string> called;
