@@ -37,11 +37,13 @@ std::optional<UnusedLog> read_unused_log(StartingDirectory& directory) {
   if (!found) return std::nullopt;
   log.close();
   const NodeId vote = found->hard_state.vote;
-  if (found->last > Index(1) || found->acknowledged.index > Index(1) || found->doubt || !found->untrusted.empty() ||
+  if (found->last > Index(1) || found->acknowledged.index > Index(1) || !found->untrusted.empty() ||
       (vote != nobody && vote != directory.owner().node))
     return std::nullopt;
   auto notes = found->notes.empty() ? Notes() : decode_notes(found->notes);
   if (!notes || notes->founding != 0 || notes->outdated) return std::nullopt;
+  // A write that a power cut has torn cannot have been acknowledged to a peer that was never met.
+  if (found->doubt && !notes->peers.empty()) return std::nullopt;
   if (!notes->joining && notes->acknowledged.index > Index(1)) return std::nullopt;
   if (found->configurations.empty()) return UnusedLog{std::nullopt, std::move(*notes)};
   auto genesis = decode_genesis(found->configurations.front().payload.bytes());
