@@ -35,9 +35,9 @@ if(KEEL_WITH_SQLITE)
   endif()
 endif()
 if(KEEL_WITH_ROCKSDB)
-  find_package(RocksDB 7 CONFIG)
-  if(NOT RocksDB_FOUND)
-    message(FATAL_ERROR "keel::rocksdb requires RocksDB 7 (Debian: librocksdb-dev). Install it, or build without: "
+  find_package(RocksDB CONFIG)  # with a version, it would accept only that major one
+  if(NOT RocksDB_FOUND OR RocksDB_VERSION VERSION_LESS 7)
+    message(FATAL_ERROR "keel::rocksdb requires RocksDB 7 or later (Debian: librocksdb-dev). Install it, or build without: "
                         "-DKEEL_WITH_ROCKSDB=OFF")
   endif()
 endif()

@@ -9,6 +9,14 @@ if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release)
 endif()
 
+# Inside another project Keel is built once and never edited. One translation unit per library then takes half the time, and a
+# precompiled header would be used only once.
+if(NOT PROJECT_IS_TOP_LEVEL AND NOT DEFINED CMAKE_UNITY_BUILD)
+  set(CMAKE_UNITY_BUILD ON)
+  set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)
+  set(CMAKE_DISABLE_PRECOMPILE_HEADERS ON)
+endif()
+
 # -fPIC also for static libraries, which users may link into a shared library. The second option avoids the cost of
 # -fPIC.
 add_compile_options(-fPIC -fno-semantic-interposition)
