@@ -30,16 +30,13 @@ foreach(main IN LISTS mains)
   if(NOT name STREQUAL "keel-bench")
     list(REMOVE_ITEM links keel_sqlite keel_rocksdb keel_lmdb)
   endif()
-  list(APPEND links spdlog::spdlog CLI11::CLI11)
+  list(APPEND links spdlog::spdlog app_common)
   if(name MATCHES "^keel(-sim|-bench|ctl)$")
     list(APPEND links Boost::json)  # to read JSON; everything writes it with keel/base/json.hpp
   endif()
   if(name STREQUAL "keel-bench")
     add_subdirectory(keel-bench/etcd)
     list(APPEND links bench_etcd app_keel-demo)  # it starts servers as the demo does
-  endif()
-  if(name MATCHES "^(keelkv|keel-check)$")
-    list(APPEND links app_common)
   endif()
   if(name MATCHES "^(keelctl|keel-demo)$")
     list(APPEND links app_keelkv)  # both are clients of keelkv; keelctl also reads its log and takes its flags

@@ -8,6 +8,9 @@
 #include <vector>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "common/command_line.hpp"
 
 namespace keel::apps {
 namespace {
@@ -48,13 +51,6 @@ std::vector<const CLI::Option*> options_of(const CLI::App& command, bool positio
   return command.get_options([=](const CLI::Option* option) { return flags_of(*option).empty() == positional; });
 }
 
-// What --help shows for the value: "FILE", "yes|no". Empty if the flag takes none.
-std::string value_of(const CLI::Option& option) {
-  if (option.get_items_expected_max() == 0) return "";
-  if (flags_of(option).empty()) return option.get_name();
-  return option.get_option_text().empty() ? option.get_type_name() : option.get_option_text();
-}
-
 enum class ValueKind { other, choice, file, directory };
 ValueKind kind_of(std::string_view value) {
   if (value.contains('|')) return ValueKind::choice;
@@ -88,11 +84,11 @@ std::string bash_words(const CLI::App& command) {
   std::string words = fmt::format("flags={}", shell_quoted(fmt::format("{}", fmt::join(flags, " "))));
   const auto arguments = options_of(command, true);
   const auto first =
-      std::ranges::find_if(arguments, [](const auto* each) { return kind_of(value_of(*each)) == ValueKind::file; });
+      std::ranges::find_if(arguments, [](const auto* each) { return kind_of(label_of(*each)) == ValueKind::file; });
   if (!commands.empty()) {
     words += fmt::format(" how=(-W {})", shell_quoted(fmt::format("{}", fmt::join(commands, " "))));
   } else if (!arguments.empty()) {
-    words += fmt::format(" how=({})", compgen_for(value_of(first == arguments.end() ? *arguments.front() : **first)));
+    words += fmt::format(" how=({})", compgen_for(label_of(first == arguments.end() ? *arguments.front() : **first)));
   }
   return words;
 }
@@ -146,14 +142,14 @@ std::string zsh_function(const CLI::App& command) {
   std::string text = function + "() {\n  local context state state_descr line\n  typeset -A opt_args\n  _arguments -C";
   const auto add = [&](const std::string& spec) { text += " \\\n    " + shell_quoted(spec); };
   for (const CLI::Option* option : options_of(command, false)) {
-    const std::string value = value_of(*option);
+    const std::string value = label_of(*option);
     for (const std::string& flag : flags_of(*option)) {
       add(fmt::format("{}{}[{}]{}", flag, value.empty() ? "" : "=", zsh_text(option->get_description()),
                       value.empty() ? "" : fmt::format(":{}:{}", zsh_text(value), zsh_action(value))));
     }
   }
   for (const CLI::Option* option : options_of(command, true))
-    add(fmt::format(":{}:{}", zsh_text(value_of(*option)), zsh_action(value_of(*option))));
+    add(fmt::format(":{}:{}", zsh_text(label_of(*option)), zsh_action(label_of(*option))));
   const auto commands = commands_in(command);
   if (commands.empty()) return text + "\n}\n";
   text +=
@@ -178,7 +174,7 @@ std::string roff(const std::string& text) {
 std::string usage_of(const CLI::App& command) {
   std::string usage = "\\fB" + roff(path_of(command)) + "\\fR [\\fIOPTIONS\\fR]";
   for (const CLI::Option* option : options_of(command, true)) {
-    const std::string value = "\\fI" + roff(value_of(*option)) + "\\fR";
+    const std::string value = "\\fI" + roff(label_of(*option)) + "\\fR";
     usage += option->get_required() ? " " + value : " [" + value + "]";
   }
   return usage + (commands_in(command).empty() ? "" : " \\fICOMMAND\\fR");
@@ -189,7 +185,7 @@ std::string options_text(const CLI::App& command) {
   for (const bool positional : {true, false}) {
     for (const CLI::Option* option : options_of(command, positional)) {
       if (option == command.get_help_ptr() && command.get_parent() != nullptr) continue;  // the same for all
-      const std::string value = value_of(*option);
+      const std::string value = label_of(*option);
       const std::string flags = fmt::format("{}", fmt::join(flags_of(*option), ", "));
       text += fmt::format(".TP\n{}{}{}\n{}\n", positional ? "" : "\\fB" + roff(flags) + "\\fR",
                           positional || value.empty() ? "" : " ", value.empty() ? "" : "\\fI" + roff(value) + "\\fR",
@@ -210,9 +206,9 @@ std::string bash_completion(const CLI::App& app) {
     if (&command != &app) commands.push_back(shell_quoted(path));
     words.push_back(fmt::format("    {}) {} ;;", shell_quoted(path), bash_words(command)));
     for (const CLI::Option* option : options_of(command, false)) {
-      if (value_of(*option).empty()) continue;
+      if (label_of(*option).empty()) continue;
       for (const std::string& flag : flags_of(*option))
-        values[compgen_for(value_of(*option))].push_back(shell_quoted(path + " " + flag));
+        values[compgen_for(label_of(*option))].push_back(shell_quoted(path + " " + flag));
     }
   });
   const std::string known =
@@ -262,6 +258,7 @@ void add_generate_flag(CLI::App& app) {
   };
   app.add_option_function<std::string>("--generate", generate,
                                        "Print a completion script for this shell, or the manual page, and exit")
+      ->transform(any_spelling())
       ->check(CLI::IsMember({"bash", "zsh", "man"}))
       ->option_text("bash|zsh|man");
 }

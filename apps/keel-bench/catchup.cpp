@@ -129,7 +129,8 @@ void add_catchup_bench(CLI::App& app) {
   bench->add_option("--runs", options->runs, "Number of runs; the median is reported")
       ->check(CLI::Range(1, 1000))
       ->capture_default_str();
-  bench->add_option("--folder", options->folder, "Directory for the data, on a disk; default: a temporary directory");
+  bench->add_option("--folder", options->folder, "Directory for the data, on a disk; default: a temporary directory")
+      ->type_name("DIR");
   bench->add_flag("--json", options->json, "Print one JSON object per line");
   bench->callback([options] {
     bench::end_on_signals();

@@ -90,7 +90,8 @@ void add_check_bench(CLI::App& app) {
   check->add_option("--runs", options->runs, "Number of checks; the median is reported")
       ->check(CLI::Range(1, 1000))
       ->capture_default_str();
-  check->add_option("--folder", options->folder, "Directory for the data, on a disk; default: a temporary directory");
+  check->add_option("--folder", options->folder, "Directory for the data, on a disk; default: a temporary directory")
+      ->type_name("DIR");
   check->add_flag("--json", options->json, "Print one JSON object per line");
   check->callback([options] {
     bench::end_on_signals();

@@ -4,10 +4,11 @@
 
 #include <fmt/format.h>
 
+#include "common/command_line.hpp"
 #include "keel-bench/bench.hpp"
 
 int main(int argc, char** argv) {
-  CLI::App app{"Benchmarks Keel. Reports medians of several runs; a busy machine distorts them."};
+  CLI::App app{"Benchmarks Keel. Reports medians of several runs; a busy machine distorts them.", "keel-bench"};
   app.require_subcommand(1);
   add_core_bench(app);
   add_node_bench(app);
@@ -16,8 +17,10 @@ int main(int argc, char** argv) {
   add_sim_bench(app);
   add_peer_benches(app);
   try {
-    CLI11_PARSE(app, argc, argv);
+    keel::apps::parse_command_line(app, argc, argv);
     return 0;
+  } catch (const CLI::ParseError& error) {
+    return app.exit(error);
   } catch (const std::exception& error) {
     fmt::print(stderr, "keel-bench: {}\n", error.what());
     return 1;

@@ -114,7 +114,8 @@ void add_node_bench(CLI::App& app) {
   node->add_option("--restart-after", options->restart_after,
                    "Also measure how long a member takes to start with so many entries; 0: do not")
       ->capture_default_str();
-  node->add_option("--folder", options->folder, "Directory for the data, on a disk; default: a temporary directory");
+  node->add_option("--folder", options->folder, "Directory for the data, on a disk; default: a temporary directory")
+      ->type_name("DIR");
   node->add_flag("--json", options->json, "Print one JSON object per line");
   node->callback([options] {
     bench::end_on_signals();

@@ -204,8 +204,9 @@ void add(CLI::App& app, Which which, const char* name, const char* help) {
     option("--keys", options->load.keys, "Number of different keys, written in random order")
         ->check(CLI::PositiveNumber);
   }
-  option("--folder", options->folder, "Directory for the data, on a disk; default: a temporary directory");
-  option("--out", options->out, "Directory for bench.json and bench.svg");
+  option("--folder", options->folder, "Directory for the data, on a disk; default: a temporary directory")
+      ->type_name("DIR");
+  option("--out", options->out, "Directory for bench.json and bench.svg")->type_name("DIR");
   command->add_flag("--json", options->json, "Print JSON instead of a table");
   if (which == Which::kv || which == Which::aims || which == Which::all) {
     command

@@ -1,5 +1,6 @@
 #include "bounds.hpp"
 
+#include "base/text.hpp"
 #include "common/units.hpp"
 
 namespace keel::check {
@@ -40,7 +41,7 @@ Result<void> validate(const Bounds& bounds) {
 Result<std::uint64_t> parse_memory(std::string_view text) {
   const auto bytes = apps::parse_size(text);
   if (!bytes || *bytes > std::uint64_t{1} << 50) {
-    return fail(ErrorCode::invalid, "invalid --memory '" + std::string(text) +
+    return fail(ErrorCode::invalid, "invalid --memory '" + excerpt(text) +
                                         "': expected a number of bytes with an optional suffix K, M or G, as in 4G");
   }
   return *bytes;

@@ -5,6 +5,7 @@
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
+#include "common/command_line.hpp"
 #include "keel/base/assert.hpp"
 #include "scenario.hpp"
 
@@ -94,6 +95,7 @@ void add_bounds(CLI::App& app, Bounds& bounds) {
   app.add_option_function<std::string>(
          "--planted", [&bounds](const std::string& name) { bounds.planted = plants().at(name); },
          "Plant a bug in the environment of the nodes, to test the checker")
+      ->transform(keel::apps::any_spelling())
       ->check(CLI::IsMember(plants_by_name()));
   app.add_option("--seconds", bounds.seconds, "Stop after this many seconds; 0: no limit")->capture_default_str();
 }
@@ -151,11 +153,14 @@ int main(int argc, char** argv) {
   CLI::App app{
       "Explores every order of events in a small Raft cluster within bounds, breadth first.\n"
       "Exit status: 0 finished without violation, 1 violation found, 2 invalid flags;\n"
-      "not finished: 3 memory full, 4 time limit reached, 5 internal error."};
+      "not finished: 3 memory full, 4 time limit reached, 5 internal error.",
+      "keel-check"};
   add_bounds(app, bounds);
-  app.add_option("--memory", memory, "Maximum memory in bytes, or with suffix K, M or G")->capture_default_str();
+  app.add_option("--memory", memory, "Maximum memory in bytes, or with suffix K, M or G")
+      ->type_name("SIZE")
+      ->capture_default_str();
   try {
-    app.parse(argc, argv);
+    keel::apps::parse_command_line(app, argc, argv);
   } catch (const CLI::ParseError& error) {
     return app.exit(error) == 0 ? 0 : usage_error;
   }

@@ -1,14 +1,13 @@
 #include "flags.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <filesystem>
-#include <limits>
 #include <thread>
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
+#include "common/command_line.hpp"
 #include "output.hpp"
 
 namespace keel::sim {
@@ -16,19 +15,6 @@ namespace {
 
 constexpr std::string_view stale_reads = "stale-reads";
 constexpr const char* no_value = " ";  // replaces CLI11's list of the flag's needs and excludes
-
-// Stricter than CLI11, which turns '-1' and numbers that are too large into the largest number.
-CLI::Validator number(std::uint64_t from = 0, std::uint64_t to = std::numeric_limits<std::uint64_t>::max()) {
-  return CLI::Validator(
-      [from, to](const std::string& text) {
-        std::uint64_t value = 0;
-        const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-        const bool good = error == std::errc() && end == text.data() + text.size() && value >= from && value <= to;
-        return good ? std::string()
-                    : fmt::format("invalid value '{}': expected a whole number from {} to {}", text, from, to);
-      },
-      "");
-}
 
 const CLI::Validator file([](const std::string& text) { return text.empty() ? "missing file name" : std::string(); },
                           "");
@@ -45,19 +31,19 @@ CLI::Validator name(Known known, const std::string& complaint) {
 void add_what_to_run(CLI::App& app, Flags& flags) {
   const std::string group = "What to run";
   app.add_option("--seeds", flags.seeds, "Run this many seeds")
-      ->check(number(1, 1'000'000'000))
+      ->check(apps::whole_number(1, 1'000'000'000))
       ->option_text(fmt::format("N ({})", flags.seeds))
       ->group(group);
   app.add_option("--from", flags.from, "First seed")
-      ->check(number())
+      ->check(apps::whole_number())
       ->option_text(fmt::format("SEED ({})", flags.from))
       ->group(group);
   app.add_option("--jobs", flags.jobs, "Number of threads; default: one per core")
-      ->check(number(1, 256))
+      ->check(apps::whole_number(1, 256))
       ->option_text("N")
       ->group(group);
   app.add_option("--seed", flags.seed, "Run only this seed")
-      ->check(number())
+      ->check(apps::whole_number())
       ->option_text("SEED")
       ->excludes("--seeds", "--from", "--jobs")
       ->group(group);
@@ -67,6 +53,7 @@ void add_what_to_run(CLI::App& app, Flags& flags) {
       ->excludes("--seeds", "--from", "--jobs", "--seed")
       ->group(group);
   app.add_option("--profile", flags.profile, "Profile: which faults to inject; see --list-profiles")
+      ->transform(apps::any_spelling())
       ->check(name(&find_profile, "see --list-profiles"))
       ->option_text(fmt::format("NAME ({})", flags.profile))
       ->excludes("--schedule")
@@ -76,6 +63,7 @@ void add_what_to_run(CLI::App& app, Flags& flags) {
       ->group(group);
   app.add_option("--planted", flags.planted,
                  "Plant a bug, to test the checks: 'stale-reads' makes nodes answer reads from local state")
+      ->transform(apps::any_spelling())
       ->check(name([](const std::string& text) { return text == stale_reads; }, "expected 'stale-reads'"))
       ->option_text("NAME")
       ->group(group);
@@ -90,6 +78,7 @@ void add_what_to_do_with_one(CLI::App& app, Flags& flags) {
       ->group(group);
   app.add_option("--trace-format", flags.trace_format,
                  fmt::format("Trace format: {}; default: by file extension, else text", trace_format_names))
+      ->transform(apps::any_spelling())
       ->check(name(&trace_format, fmt::format("expected one of {}", trace_format_names)))
       ->option_text("FORMAT")
       ->needs("--trace")
@@ -103,12 +92,12 @@ void add_what_to_do_with_one(CLI::App& app, Flags& flags) {
       ->excludes("--twice")
       ->group(group);
   app.add_option("--shrink-runs", flags.shrink_runs, "Stop shrinking after this many runs")
-      ->check(number(1, 1'000'000'000))
+      ->check(apps::whole_number(1, 1'000'000'000))
       ->option_text(fmt::format("N ({})", flags.shrink_runs))
       ->needs("--shrink")
       ->group(group);
   app.add_option("--shrink-seconds", flags.shrink_seconds, "Stop shrinking after this many seconds")
-      ->check(number(1, 1'000'000))
+      ->check(apps::whole_number(1, 1'000'000))
       ->option_text(fmt::format("N ({})", flags.shrink_seconds))
       ->needs("--shrink")
       ->group(group);
@@ -132,7 +121,7 @@ void add_what_else(CLI::App& app, Flags& flags) {
       ->excludes("--profile", "--twice", "--planted", "--trace", "--save", "--shrink")
       ->group(group);
   app.add_option("--tla-lines", flags.tla_lines, "Length of the TLA+ trace in lines")
-      ->check(number(10, 1'000'000))
+      ->check(apps::whole_number(10, 1'000'000))
       ->option_text(fmt::format("N ({})", flags.tla_lines))
       ->needs("--tla-trace")
       ->group(group);
@@ -155,11 +144,8 @@ std::optional<int> parse(int argc, char** argv, Flags& flags) {
   app.footer(
       "Exit status: 0 no failure; 1 a run failed, or the seeds never reached something that the profile requires;\n"
       "2 invalid flags, or a file cannot be read or written.");
-  app.failure_message([](const CLI::App*, const CLI::Error& error) {
-    return fmt::format("keel-sim: {}\nRun keel-sim --help for the list of flags.\n", error.what());
-  });
   try {
-    app.parse(argc, argv);
+    apps::parse_command_line(app, argc, argv);
   } catch (const CLI::ParseError& error) {
     return app.exit(error) == 0 ? 0 : usage_error;
   }

@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "base/text.hpp"
+
 namespace keel::sim {
 namespace {
 
@@ -23,7 +25,7 @@ void tell(std::string_view text) {
 }
 
 int print_error(std::string_view message) {
-  tell(fmt::format("keel-sim: {}\n", message));
+  tell(fmt::format("keel-sim: {}\n", escape_controls(message)));
   return usage_error;
 }
 

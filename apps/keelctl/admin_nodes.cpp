@@ -1,11 +1,11 @@
 #include "keelctl/admin_nodes.hpp"
 
 #include <algorithm>
-#include <future>
 
 #include <boost/json/parse.hpp>
 #include <fmt/format.h>
 
+#include "admin/refusal.hpp"
 #include "base/token_file.hpp"
 #include "base/words.hpp"
 #include "keelkv/config/addresses.hpp"
@@ -19,21 +19,14 @@ namespace {
 
 constexpr auto query_patience = std::chrono::seconds(3);
 constexpr auto change_patience = std::chrono::minutes(3);  // three of the longest election timeouts
-
-// The node's own words for its refusal.
-std::string refusal_in(const keel::AdminReply& reply) {
-  boost::json::error_code error;
-  const auto value = boost::json::parse(reply.body, error);
-  const std::string_view why = !error && value.is_object() ? word_in(value.get_object(), "error") : "";
-  if (why.empty()) return fmt::format("HTTP status {}: is this the admin port of a Keel node?", reply.status);
-  return fmt::format("{}{}", why, reply.status == 401 ? " (--token-file)" : "");
-}
+constexpr std::size_t max_admin_ports = 256;               // each is asked by a thread
 
 }  // namespace
 
 CLI::Option* add_admin_ports(CLI::App& command, AdminFlags& flags, const std::string& help) {
   CLI::Option* const ports =
       command.add_option("--admin", flags.addresses, help)->envname("KEELCTL_ADMIN")->option_text("HOST:PORT,...");
+  ports->join();  // with line ends, which separate items too
   command
       .add_option("--token-file", flags.token_file,
                   "File with the admin token; default: the environment variable KEELCTL_TOKEN_FILE")
@@ -51,7 +44,7 @@ void add_admin_flags(CLI::App& command, AdminFlags& flags) {
 
 std::uint64_t number_in(const boost::json::object& fields, std::string_view name) {
   const auto* const value = fields.if_contains(name);
-  boost::json::error_code not_a_number;
+  boost::system::error_code not_a_number;
   return value == nullptr ? 0 : value->to_number<std::uint64_t>(not_a_number);
 }
 
@@ -62,6 +55,12 @@ std::string_view word_in(const boost::json::object& fields, std::string_view nam
 
 std::uint64_t AdminAnswer::number(std::string_view name) const { return number_in(fields, name); }
 
+std::string AdminAnswer::done_text(std::string_view changes) const {
+  const auto* const changed = fields.if_contains("changed");
+  const bool was_in_force = changed != nullptr && *changed == false;
+  return fmt::format("done: {}{}", changes, was_in_force ? " (already so; nothing was changed)" : "");
+}
+
 Result<AdminNodes> AdminNodes::of(const AdminFlags& flags) {
   AdminNodes nodes;
   std::string token;
@@ -70,13 +69,16 @@ Result<AdminNodes> AdminNodes::of(const AdminFlags& flags) {
     if (!line) return std::unexpected(line.error());
     token = std::move(*line);
   }
-  std::string_view list = flags.addresses;
-  while (!list.empty()) {
-    const std::string_view item = keel::take_item(list);
-    const auto address = keelkv::parse_host_port(item);
+  nodes.token_file_ = flags.token_file;
+  const auto items = keel::typed::items_of(flags.addresses);
+  if (items.size() > max_admin_ports)
+    return keel::fail(ErrorCode::invalid, fmt::format("--admin names more than {} nodes", max_admin_ports));
+  for (const std::string_view item : items) {
+    const auto address = keelkv::parse_host_port(item, "http");
     if (!address) return std::unexpected(address.error());
+    if (std::ranges::count(nodes.nodes_, address->text(), &Node::name) > 0) continue;
     nodes.nodes_.push_back(
-        {.name = std::string(item),
+        {.name = address->text(),
          .address = {.host = address->host, .port = fmt::format("{}", address->port), .token = token}});
   }
   if (nodes.nodes_.empty()) return keel::fail(ErrorCode::invalid, "--admin names no node");
@@ -93,21 +95,33 @@ AdminAnswer AdminNodes::ask(std::size_t node, std::string_view target, std::opti
   };
   auto reply =
       keel::ask_admin(asked.address, target, change, timeout.value_or(change ? change_patience : query_patience));
+  // Not `corrupt`, which would end keelctl with the status for damaged data.
+  if (!reply && reply.error().code == ErrorCode::corrupt) return refused(ErrorCode::failed, reply.error().message);
   if (!reply) return refused(reply.error().code, reply.error().message);
-  if (reply->status != 200) return refused(ErrorCode::failed, refusal_in(*reply));
-  boost::json::error_code error;
+  if (reply->status == 401) return refused(ErrorCode::failed, why_unauthorized());
+  if (reply->status != 200) return refused(ErrorCode::failed, keel::refusal_in(*reply));
+  boost::system::error_code error;
   boost::json::value value = boost::json::parse(reply->body, error);
   if (error || !value.is_object()) return refused(ErrorCode::failed, "unexpected reply: is this a Keel node?");
   answer.fields = std::move(value.get_object());
-  answer.text = reply->body.substr(0, reply->body.find('\n'));
+  answer.text = std::string(keel::typed::trimmed(reply->body));
   return answer;
+}
+
+std::string AdminNodes::why_unauthorized() const {
+  if (token_file_.empty()) return "a token is required: name its file in --token-file or KEELCTL_TOKEN_FILE";
+  return fmt::format("wrong token: this node has another one than that in {} (--token-file)", token_file_);
+}
+
+std::future<AdminAnswer> AdminNodes::begin_asking(std::size_t node, std::string target) const {
+  return std::async(std::launch::async, [this, node, target = std::move(target)] { return ask(node, target); });
 }
 
 std::vector<AdminAnswer> AdminNodes::ask_all(std::string_view target) const {
   std::vector<std::future<AdminAnswer>> asked;
   asked.reserve(nodes_.size());
   for (std::size_t node = 0; node < nodes_.size(); ++node)
-    asked.push_back(std::async(std::launch::async, [this, node, target] { return ask(node, target); }));
+    asked.push_back(begin_asking(node, std::string(target)));
   std::vector<AdminAnswer> answers;
   answers.reserve(asked.size());
   for (std::future<AdminAnswer>& answer : asked)

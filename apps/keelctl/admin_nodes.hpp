@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <future>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -27,12 +28,14 @@ CLI::Option* add_admin_ports(CLI::App& command, AdminFlags& flags, const std::st
 
 // What one node answered.
 struct AdminAnswer {
-  std::string from;  // its admin port, as given
+  std::string from;  // its admin port
   keel::Result<std::string> text;
   boost::json::object fields;  // of `text`; empty after an error
 
   // A field; 0 if it is absent or no number.
   [[nodiscard]] std::uint64_t number(std::string_view name) const;
+  // What to print after these changes of members or settings were done.
+  [[nodiscard]] std::string done_text(std::string_view changes) const;
 };
 [[nodiscard]] std::uint64_t number_in(const boost::json::object& fields, std::string_view name);
 [[nodiscard]] std::string_view word_in(const boost::json::object& fields, std::string_view name);
@@ -47,6 +50,8 @@ class AdminNodes {
   [[nodiscard]] AdminAnswer ask(std::size_t node, std::string_view target, std::optional<std::string_view> change = {},
                                 std::optional<keel::Duration> timeout = {}) const;
   [[nodiscard]] std::vector<AdminAnswer> ask_all(std::string_view target) const;
+  // Asks on another thread. This object must outlive the future.
+  [[nodiscard]] std::future<AdminAnswer> begin_asking(std::size_t node, std::string target) const;
   // The status of one node, or of all. Errors name the address.
   [[nodiscard]] keel::Result<keel::NodeReport> report(std::size_t node) const;
   [[nodiscard]] std::vector<keel::Result<keel::NodeReport>> reports() const;
@@ -61,7 +66,10 @@ class AdminNodes {
     std::string name;
     keel::AdminAddress address;
   };
+  [[nodiscard]] std::string why_unauthorized() const;
+
   std::vector<Node> nodes_;
+  std::string token_file_;
 };
 
 // The position of the leader of the highest term; none if no node leads.

@@ -3,13 +3,12 @@
 #include <algorithm>
 #include <charconv>
 #include <cstdlib>
-#include <fstream>
-#include <iterator>
 #include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "base/token_file.hpp"
 #include "keel/raft/configuration.hpp"
 #include "keel/replica/backup.hpp"
 #include "keelctl/admin_nodes.hpp"
@@ -31,6 +30,8 @@ using keelkv::RespAnswer;
 constexpr auto usual_patience = 30s;
 constexpr auto save_patience = std::chrono::hours(6);  // a large state on a slow disk
 constexpr std::string_view local_advice = "; --local backs up what this node has, without asking the others";
+constexpr std::string_view other_port_advice =
+    "--from takes the port for Redis clients (keelkv --listen); for an admin port, use --admin";
 constexpr const char* password_variable = "KEELCTL_PASSWORD";
 
 struct BackupFlags {
@@ -41,19 +42,10 @@ struct BackupFlags {
   keel::BackupOptions backup;
 };
 
-// Without the line end that editors add.
-Result<std::string> read_password(const std::string& file) {
-  std::ifstream in(file, std::ios::binary);
-  std::string text((std::istreambuf_iterator<char>(in)), {});
-  if (!in) return keel::fail(ErrorCode::io, fmt::format("cannot read the password from {}", file));
-  text.resize(std::min(text.find_first_of("\r\n"), text.size()));
-  return text;
-}
-
-Result<std::string> password_of(const BackupFlags& options) {
-  if (!options.password_file.empty()) return read_password(options.password_file);
+Result<keel::SecretLine> password_of(const BackupFlags& options) {
+  if (!options.password_file.empty()) return keel::read_secret(options.password_file, "password");
   const char* const set = std::getenv(password_variable);
-  return set == nullptr ? std::string() : std::string(set);
+  return set == nullptr ? keel::SecretLine() : keel::SecretLine{.tidy = set, .exact = set};
 }
 
 // Reads the reply to KEEL BACKUP.
@@ -124,20 +116,33 @@ class KeelkvSource final : public keel::BackupSource {
 
  private:
   Result<void> connect() {
-    const auto address = keelkv::parse_host_port(options_.from);
+    const auto address = keelkv::parse_host_port(options_.from, "redis");
+    if (!address && keelkv::parse_host_port(options_.from, "http"))
+      return keel::fail(ErrorCode::invalid, at_node(other_port_advice));
     if (!address) return std::unexpected(address.error());
     const auto password = password_of(options_);
     if (!password) return std::unexpected(password.error());
     if (auto connected = client_.connect(address->host, address->port, usual_patience); !connected)
       return keel::fail(ErrorCode::io, at_node(connected.error().message));
-    if (password->empty()) return {};
-    const auto known = call({"AUTH", *password}, usual_patience);
+    // Blanks around the password are mostly an editor's, but they may belong to it.
+    const auto known = authenticate(password->tidy);
+    const bool is_refused = !known || password->tidy.empty();
+    return is_refused && client_.connected() && password->exact != password->tidy ? authenticate(password->exact)
+                                                                                  : known;
+  }
+
+  Result<void> authenticate(const std::string& password) {
+    if (password.empty()) return {};
+    const auto known = call({"AUTH", password}, usual_patience);
     return known ? Result<void>() : std::unexpected(known.error());
   }
 
   Result<RespAnswer> call(const std::vector<std::string>& command, std::chrono::milliseconds patience) {
     auto answer = client_.call(command, patience);
+    if (!answer && !has_answered_)
+      return keel::fail(ErrorCode::io, at_node(fmt::format("{}; {}", answer.error().message, other_port_advice)));
     if (!answer) return keel::fail(ErrorCode::io, at_node(answer.error().message));
+    has_answered_ = true;
     if (answer->kind != RespAnswer::Kind::error) return answer;
     const std::string& text = answer->text;
     if (text.starts_with("NOSNAPSHOT")) return keel::fail(ErrorCode::not_found, at_node(text));
@@ -158,6 +163,7 @@ class KeelkvSource final : public keel::BackupSource {
   const BackupFlags& options_;
   keelkv::RespClient client_;
   bool is_connected_ = false;
+  bool has_answered_ = false;
 };
 
 bool was_outvoted(const keel::NodeReport& node) {
@@ -167,14 +173,15 @@ bool was_outvoted(const keel::NodeReport& node) {
 
 // Best a follower that is ready, which spares the leader. For a local backup, the node that has applied most. Above all one whose
 // state is not in doubt.
-std::size_t choose_node(const AdminNodes& nodes, bool local) {
+Result<std::size_t> choose_node(const AdminNodes& nodes, bool local) {
   const auto reports = nodes.reports();
   const auto best = std::ranges::max_element(reports, {}, [local](const Result<keel::NodeReport>& node) {
     if (!node) return std::tuple(false, false, std::uint64_t{0}, false, false);
     return std::tuple(true, !was_outvoted(*node), local ? node->applied : 0, node->ready, node->role != "leader");
   });
+  if (!*best && best->error().code != ErrorCode::timed_out) return std::unexpected(best->error());
   if (*best && was_outvoted(**best)) {
-    say(fmt::format(
+    say_line(fmt::format(
         "warning: the state of node {} differed from the majority's at the latest check; back up another node",
         (*best)->id));
   }
@@ -192,8 +199,9 @@ Result<BackupInfo> copy(const BackupFlags& flags) {
     return keel::fail(ErrorCode::invalid, "name a node: --admin for any program, or --from for keelkv's client port");
   const auto nodes = AdminNodes::of(flags.admin);
   if (!nodes) return std::unexpected(nodes.error());
-  auto copied = keel::back_up_through(nodes->address(choose_node(*nodes, flags.backup.local)), flags.file, flags.backup,
-                                      progress);
+  const auto node = choose_node(*nodes, flags.backup.local);
+  if (!node) return std::unexpected(node.error());
+  auto copied = keel::back_up_through(nodes->address(*node), flags.file, flags.backup, progress);
   if (!copied && !flags.backup.local &&
       (copied.error().code == ErrorCode::no_leader || copied.error().code == ErrorCode::timed_out))
     copied.error().message += local_advice;
@@ -204,9 +212,9 @@ int backup(const BackupFlags& flags) {
   const auto copied = copy(flags);
   if (!copied) return print_error(copied.error());
   const keel::SnapshotInfo& info = copied->snapshot;
-  say(fmt::format("{}: backup of cluster \"{}\" up to entry {} of term {}, {}", flags.file,
-                  info.base.genesis->cluster_name, info.base.position.index.value(), info.base.position.term.value(),
-                  size_text(info.bytes)));
+  say_line(fmt::format("{}: backup of cluster \"{}\" up to entry {} of term {}, {}", flags.file,
+                       info.base.genesis->cluster_name, info.base.position.index.value(),
+                       info.base.position.term.value(), size_text(info.bytes)));
   return 0;
 }
 

@@ -31,9 +31,17 @@ struct ShownEvent {
 // Reads one node's events, each once.
 class EventReader {
  public:
-  // Appends what is new. False if the node does not answer; the reason is printed once.
-  bool read(const AdminNodes& nodes, std::size_t node, std::vector<ShownEvent>& events) {
-    const AdminAnswer answer = nodes.ask(node, fmt::format("/events?run={}&after={}", run_, last_));
+  // Asks for what is new, unless the last question is still open.
+  void ask(const AdminNodes& nodes, std::size_t node) {
+    if (!asked_.valid()) asked_ = nodes.begin_asking(node, fmt::format("/events?run={}&after={}", run_, last_));
+  }
+  [[nodiscard]] bool has_answer_by(std::chrono::steady_clock::time_point time) const {
+    return asked_.wait_until(time) == std::future_status::ready;
+  }
+
+  // Waits for the answer and appends its events. False if the node does not answer; the reason is printed once.
+  bool read(std::vector<ShownEvent>& events) {
+    const AdminAnswer answer = asked_.get();
     if (!answer.text) {
       if (!std::exchange(is_silent_, true)) print_error(answer.text.error());
       return false;
@@ -60,6 +68,7 @@ class EventReader {
   }
 
  private:
+  std::future<AdminAnswer> asked_;
   std::uint64_t run_ = 0;  // of the node's process; its events are numbered from 1 after each start
   std::uint64_t last_ = 0;
   bool is_silent_ = false;
@@ -67,15 +76,15 @@ class EventReader {
 
 void print(const ShownEvent& event, bool json) {
   if (json) {
-    say(keel::JsonObject()
-            .add("time_ms", event.time_ms)
-            .add("node", event.node)
-            .add("error", event.is_error)
-            .add("text", event.text)
-            .text());
+    say_line(keel::JsonObject()
+                 .add("time_ms", event.time_ms)
+                 .add("node", event.node)
+                 .add("error", event.is_error)
+                 .add("text", event.text)
+                 .text());
   } else {
-    say(fmt::format("{}  node {}  {}{}", time_text(keel::WallTime(std::chrono::milliseconds(event.time_ms))),
-                    event.node, event.is_error ? "ERROR " : "", event.text));
+    say_line(fmt::format("{}  node {}  {}{}", time_text(keel::WallTime(std::chrono::milliseconds(event.time_ms))),
+                         event.node, event.is_error ? "ERROR " : "", event.text));
   }
 }
 
@@ -86,15 +95,20 @@ int events(const EventFlags& flags) {
   while (true) {
     std::vector<ShownEvent> found;
     bool all_answered = true;
+    const auto next_round = std::chrono::steady_clock::now() + follow_interval;
     for (std::size_t node = 0; node < readers.size(); ++node)
-      all_answered = readers[node].read(*nodes, node, found) && all_answered;
+      readers[node].ask(*nodes, node);
+    for (EventReader& reader : readers) {
+      // A silent node does not hold up the events of the others.
+      if (!flags.follow || reader.has_answer_by(next_round)) all_answered = reader.read(found) && all_answered;
+    }
     std::ranges::sort(found, {},
                       [](const ShownEvent& event) { return std::tuple(event.time_ms, event.node, event.number); });
     for (const ShownEvent& event : found)
       print(event, flags.admin.json);
     if (!flags.follow) return all_answered ? 0 : not_done;
     if (std::fflush(stdout) != 0) return not_done;
-    std::this_thread::sleep_for(follow_interval);
+    std::this_thread::sleep_until(next_round);
   }
 }
 

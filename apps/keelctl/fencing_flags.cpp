@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "common/command_line.hpp"
 #include "keelctl/output.hpp"
 
 namespace keelctl {
@@ -14,14 +15,14 @@ void add_fencing_flags(CLI::App& command, keel::FencingOptions& fencing) {
       .add_option_function<std::uint64_t>(
           "--above", [&fencing](std::uint64_t index) { fencing.above = keel::Index(index); },
           "If another cluster was restored or recovered since this data was saved: any index of that cluster")
-      ->check(CLI::Range(std::int64_t{1}, std::numeric_limits<std::int64_t>::max()))
+      ->check(keel::apps::whole_number(1, std::numeric_limits<std::int64_t>::max()))
       ->option_text("INDEX");
   command.add_flag("--keep-position", fencing.keep_position,
                    "Continue with the old index and term, so that fencing tokens are given out again");
 }
 
 void explain_fencing(keel::LogPosition source, const keel::FencingOptions& fencing) {
-  if (fencing.keep_position) return say("The new cluster gives out the old one's indexes and terms again.");
+  if (fencing.keep_position) return say_line("The new cluster gives out the old one's indexes and terms again.");
   const auto fenced = keel::fenced_position(source, fencing);
   if (!fenced) return;
   say(

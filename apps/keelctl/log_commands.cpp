@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "common/command_line.hpp"
 #include "keel/asio/run.hpp"
 #include "keel/storage/log_check.hpp"
 #include "keelctl/commands.hpp"
@@ -49,7 +50,7 @@ class Dump {
     const IndexRange wanted{
         std::max(Index(static_cast<std::uint64_t>(options_.from)), found->base.position.index.next()),
         std::min(Index(static_cast<std::uint64_t>(options_.to)), found->last)};
-    if (!options_.json) say(entry_titles());
+    if (!options_.json) say_line(entry_titles());
     for (Index next = wanted.first; next <= wanted.last;) {
       const auto entries = keel::run_until_done<std::vector<Entry>>(
           node_.loop(), [&](auto done) { log.read({next, wanted.last}, read_bytes, std::move(done)); });
@@ -71,7 +72,7 @@ class Dump {
     end_unreadable();
     const std::size_t width = options_.full ? std::numeric_limits<std::size_t>::max() : usual_width;
     for (const Entry& entry : entries)
-      say(options_.json ? entry_json(entry) : entry_text(entry, width));
+      say_line(options_.json ? entry_json(entry) : entry_text(entry, width));
   }
 
   // One damaged place may hide many entries.
@@ -105,15 +106,16 @@ int verify(const std::string& directory) {
   }();
   if (!checked) return print_error((*node)->in_directory(checked.error()));
   for (const keel::LogDamage& damage : checked->damage) {
-    say(fmt::format("{}/{} at byte {}: {}{}", directory, damage.file, damage.offset, damage.what,
-                    damage.entries.empty() ? "" : ": " + range_text(damage.entries)));
+    say_line(fmt::format("{}/{} at byte {}: {}{}", directory, damage.file, damage.offset, damage.what,
+                         damage.entries.empty() ? "" : ": " + range_text(damage.entries)));
   }
   if (const auto& torn = checked->found.torn_tail) {
-    say(fmt::format("{}/{} at byte {}: an unfinished write of {} bytes; nothing acknowledged was in it", directory,
-                    torn->file, torn->offset, torn->bytes));
+    say_line(fmt::format("{}/{} at byte {}: an unfinished write of {} bytes; nothing acknowledged was in it", directory,
+                         torn->file, torn->offset, torn->bytes));
   }
   const IndexRange entries{checked->found.base.position.index.next(), checked->found.last};
-  say(fmt::format("log of {}: {}, {} in {} files: {}", (*node)->name(),
+  say_line(
+      fmt::format("log of {}: {}, {} in {} files: {}", (*node)->name(),
                   entries.empty() ? fmt::format("no entries after {}", entries.last.value()) : range_text(entries),
                   size_text(checked->bytes), checked->files,
                   checked->damage.empty() ? "no damage" : fmt::format("damaged places: {}", checked->damage.size())));
@@ -134,7 +136,7 @@ void add_log_commands(CLI::App& app, Chosen& chosen) {
   const auto options = std::make_shared<DumpOptions>();
   CLI::App* const show = log->add_subcommand("dump", "Print the entries of the log");
   add_directory(*show, options->directory);
-  const auto index = CLI::Range(std::int64_t{1}, std::numeric_limits<std::int64_t>::max());
+  const auto index = keel::apps::whole_number(1, std::numeric_limits<std::int64_t>::max());
   show->add_option("--from", options->from, "First entry; default: the first in the log")
       ->check(index)
       ->option_text("N");

@@ -2,8 +2,7 @@
 #include <cstdio>
 #include <exception>
 
-#include <fmt/format.h>
-
+#include "common/command_line.hpp"
 #include "common/shell_support.hpp"
 #include "keelctl/commands.hpp"
 #include "keelctl/output.hpp"
@@ -17,9 +16,6 @@ int main(int argc, char** argv) {
   app.footer(
       "keelctl COMMAND --help lists the flags of a command.\n"
       "Exit status: 0 done; 1 a problem was found; 2 invalid flags, or the command could not be carried out.");
-  app.failure_message([](const CLI::App*, const CLI::Error& error) {
-    return fmt::format("keelctl: {}\nRun keelctl --help for the list of commands.\n", error.what());
-  });
   keelctl::Chosen chosen;
   keelctl::add_status_command(app, chosen);
   keelctl::add_verify_command(app, chosen);
@@ -33,7 +29,7 @@ int main(int argc, char** argv) {
   keelctl::add_restore_command(app, chosen);
   keelctl::add_recover_command(app, chosen);
   try {
-    app.parse(argc, argv);
+    keel::apps::parse_command_line(app, argc, argv);
   } catch (const CLI::ParseError& error) {
     return app.exit(error) == 0 ? 0 : keelctl::not_done;
   }

@@ -2,10 +2,12 @@
 // keelkv --join.
 #include <fmt/format.h>
 
+#include "common/command_line.hpp"
 #include "keel/base/json.hpp"
 #include "keelctl/admin_nodes.hpp"
 #include "keelctl/commands.hpp"
 #include "keelctl/output.hpp"
+#include "net/address.hpp"
 
 namespace keelctl {
 namespace {
@@ -29,12 +31,12 @@ int show(const AdminFlags& flags) {
   const auto report = nodes->report(*member);
   if (!report) return print_error(report.error());
   constexpr std::string_view row = "{:>5}  {:<8} {:>8}  {:<28} {}";
-  if (!flags.json) say(fmt::format(row, "node", "role", "priority", "address", "state"));
+  if (!flags.json) say_line(fmt::format(row, "node", "role", "priority", "address", "state"));
   for (const keel::MemberReport& each : report->members) {
     const bool is_connected = each.id == report->id || each.connected.value_or(false);
     std::string state = each.id == report->leader ? "leads" : is_connected ? "connected" : "not connected";
     if (each.wanted_role) state += fmt::format(", joins as a {}", *each.wanted_role);
-    say(flags.json ? to_json(each) : fmt::format(row, each.id, each.role, each.priority, each.address, state));
+    say_line(flags.json ? to_json(each) : fmt::format(row, each.id, each.role, each.priority, each.address, state));
   }
   return 0;
 }
@@ -47,8 +49,15 @@ int change(const AdminFlags& flags, const std::string& changes) {
   if (!member) return print_error(member.error());
   const AdminAnswer done = nodes->ask(*member, "/members", JsonObject().add("changes", changes).text());
   if (!done.text) return print_error(done.text.error());
-  say(flags.json ? *done.text : fmt::format("done: {}", changes));
+  say_line(flags.json ? *done.text : done.done_text(changes));
   return 0;
+}
+
+// It becomes part of a list of changes, so it must be one word.
+std::string check_new_address(const std::string& text) {
+  const auto address = keel::net::Address::parse_typed(text);
+  if (!address) return address.error().message;
+  return address->port == 0 ? "the port must not be 0" : "";
 }
 
 struct MembersCommand {
@@ -62,7 +71,7 @@ MembersCommand add_command(CLI::App& app, Chosen& chosen, const char* name, cons
   auto flags = std::make_shared<MembersFlags>();
   CLI::App* const command = app.add_subcommand(name, help);
   add_admin_flags(*command, flags->admin);
-  command->add_option("ID", flags->id, "The node")->required()->check(CLI::PositiveNumber)->option_text(" ");
+  command->add_option("ID", flags->id, "The node")->required()->check(keel::apps::whole_number(1))->option_text(" ");
   command->callback([flags, &chosen, text] { chosen = [flags, text] { return change(flags->admin, text(*flags)); }; });
   return {*command, std::move(flags)};
 }
@@ -86,13 +95,16 @@ void add_members_commands(CLI::App& app, Chosen& chosen) {
                       "Make it a witness instead: it votes, but leads only for a moment");
   const auto move = add_command(app, chosen, "move", "Change the address at which the others reach a node",
                                 [](const MembersFlags& of) { return fmt::format("{} {}", of.id, of.address); });
-  move.app.add_option("HOST:PORT", move.flags->address, "The new address")->required()->option_text(" ");
+  move.app.add_option("HOST:PORT", move.flags->address, "The new address")
+      ->required()
+      ->check(check_new_address)
+      ->option_text(" ");
   const auto priority =
       add_command(app, chosen, "priority", "Prefer a node as leader, or avoid it",
                   [](const MembersFlags& of) { return fmt::format("{} priority={}", of.id, of.priority); });
   priority.app.add_option("PRIORITY", priority.flags->priority, "From 0 to 255; it is 100 unless changed")
       ->required()
-      ->check(CLI::Range(0, 255))
+      ->check(keel::apps::whole_number(0, 255))
       ->option_text(" ");
   priority.app.footer(
       "The leader hands over to the node with the highest priority, once that is up to date. If only nodes with a low\n"

@@ -9,16 +9,24 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
+#include "base/text.hpp"
+#include "base/words.hpp"
+
 namespace keelctl {
 
-void say(std::string_view line) {
-  std::fwrite(line.data(), 1, line.size(), stdout);
-  std::fputc('\n', stdout);
+void say_line(std::string_view line) {
+  const std::string text = keel::escape_controls(line) + '\n';
+  std::fwrite(text.data(), 1, text.size(), stdout);
+}
+
+void say(std::string_view lines) {
+  for (auto left = std::ranges::count(lines, '\n'); left >= 0; --left)
+    say_line(keel::take_item(lines, '\n'));
 }
 
 int print_error(const keel::Error& error) {
   std::fflush(stdout);
-  fmt::print(stderr, "keelctl: {}\n", error.message);
+  fmt::print(stderr, "keelctl: {}\n", keel::escape_controls(error.message));
   return error.code == keel::ErrorCode::corrupt ? found_problem : not_done;
 }
 
@@ -44,8 +52,8 @@ void give_to_owner_of(const std::filesystem::path& like, const std::filesystem::
   if (::stat(like.c_str(), &status) != 0 || status.st_uid == ::geteuid()) return;
   const auto give = [&](const std::filesystem::path& path) {
     if (::lchown(path.c_str(), status.st_uid, status.st_gid) != 0)
-      say(fmt::format("{} does not belong to the owner of {}: change that before the node starts", path.string(),
-                      like.string()));
+      say_line(fmt::format("{} does not belong to the owner of {}: change that before the node starts", path.string(),
+                           like.string()));
   };
   give(directory);
   for (const auto& entry : std::filesystem::directory_iterator(directory))

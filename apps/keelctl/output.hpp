@@ -15,8 +15,11 @@ namespace keelctl {
 inline constexpr int found_problem = 1;  // damaged data, members that differ, or a node that is not ready
 inline constexpr int not_done = 2;       // also: invalid flags
 
-// Prints to standard output. `main` checks for errors at the end.
-void say(std::string_view line);
+// Prints one line to standard output; `main` checks for errors at the end. A name or a reply in it can neither steer the
+// terminal nor begin another line.
+void say_line(std::string_view line);
+// The same for several lines. Text from outside must have passed `escape_controls`.
+void say(std::string_view lines);
 // Prints "keelctl: <message>" to standard error and returns `not_done`, or `found_problem` if damaged data is the reason.
 int print_error(const keel::Error& error);
 

@@ -49,9 +49,9 @@ int restore(const RestoreOptions& options) {
     if (!restored) return print_error(restored.error());
   }
   give_to_owner_of(options.directory, options.directory);
-  say(fmt::format("{}: node {} of the new cluster \"{}\", with the data of \"{}\" up to entry {}, {}",
-                  options.directory, replica->id, replica->cluster, info.base.genesis->cluster_name,
-                  info.base.position.index.value(), size_text(info.bytes)));
+  say_line(fmt::format("{}: node {} of the new cluster \"{}\", with the data of \"{}\" up to entry {}, {}",
+                       options.directory, replica->id, replica->cluster, info.base.genesis->cluster_name,
+                       info.base.position.index.value(), size_text(info.bytes)));
   explain_fencing(info.base.position, options.fencing);
   return 0;
 }

@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/words.hpp"
 #include "keel/base/json.hpp"
 #include "keelctl/admin_nodes.hpp"
 #include "keelctl/commands.hpp"
@@ -21,13 +22,24 @@ int show(const AdminNodes& nodes, std::size_t member, bool json) {
   keel::JsonObject shared;
   for (const auto& [name, value] : report->shared_settings)
     shared.add(name, value);
-  if (json) return say(shared.text()), 0;
+  if (json) return say_line(shared.text()), 0;
   for (const auto& [name, value] : report->settings) {
     const bool is_shared = report->shared_settings.contains(name);
-    say(fmt::format("{:<22} {:<8} {}", name, value, is_shared ? "shared" : "each node's own"));
+    say_line(fmt::format("{:<22} {:<8} {}", name, value, is_shared ? "shared" : "each node's own"));
   }
-  say(fmt::format("{:<22} {:<8} shared", "format_level", report->format_level));
+  say_line(fmt::format("{:<22} {:<8} shared", "format_level", report->format_level));
   return 0;
+}
+
+// The shell splits "election_timeout = 500 ms" into several words.
+std::string changes_in(const std::vector<std::string>& words) {
+  std::string text;
+  for (std::size_t i = 0; i < words.size(); ++i) {
+    const bool is_name = i + 1 < words.size() && words[i + 1].starts_with('=');
+    const bool begins_change = is_name || (words[i].contains('=') && !words[i].starts_with('='));
+    text += (begins_change ? "," : " ") + words[i];
+  }
+  return fmt::format("{}", fmt::join(keel::typed::items_of(text), ", "));
 }
 
 int settings(const SettingsFlags& flags) {
@@ -36,10 +48,10 @@ int settings(const SettingsFlags& flags) {
   const auto member = nodes->find_member();
   if (!member) return print_error(member.error());
   if (flags.changes.empty()) return show(*nodes, *member, flags.admin.json);
-  const std::string changes = fmt::format("{}", fmt::join(flags.changes, ", "));
+  const std::string changes = changes_in(flags.changes);
   const AdminAnswer done = nodes->ask(*member, "/members", keel::JsonObject().add("settings", changes).text());
   if (!done.text) return print_error(done.text.error());
-  say(flags.admin.json ? *done.text : fmt::format("done: {}", changes));
+  say_line(flags.admin.json ? *done.text : done.done_text(changes));
   return 0;
 }
 

@@ -48,9 +48,10 @@ int verify_file(const std::string& name) {
       size = piece->size();
     }
   }
-  say(fmt::format("backup of cluster \"{}\" up to entry {} of term {}, time {}, {}, checksum {:016x}: no damage",
-                  info.base.genesis->cluster_name, info.base.position.index.value(), info.base.position.term.value(),
-                  time_text(info.base.time), size_text(info.bytes), info.checksum));
+  say_line(fmt::format("backup of cluster \"{}\" up to entry {} of term {}, time {}, {}, checksum {:016x}: no damage",
+                       info.base.genesis->cluster_name, info.base.position.index.value(),
+                       info.base.position.term.value(), time_text(info.base.time), size_text(info.bytes),
+                       info.checksum));
   return 0;
 }
 
@@ -62,18 +63,18 @@ int look_at_snapshots(const std::string& directory, bool verify) {
   keel::FileSnapshotStore store(node.disk(), node.executor(), node.owner());
   auto found = store.open();
   if (!found) return print_error(node.in_directory(found.error()));
-  if (found->snapshots.empty() && found->damaged.empty()) say(fmt::format("{} has no snapshots", node.name()));
+  if (found->snapshots.empty() && found->damaged.empty()) say_line(fmt::format("{} has no snapshots", node.name()));
   for (const SnapshotInfo& info : found->snapshots) {
     Result<void> good;
     if (verify) good = read_through(node, store, info);
     if (!good && good.error().code != ErrorCode::corrupt) return print_error(node.in_directory(good.error()));
     if (!good) found->damaged.push_back(good.error().message);
-    say(fmt::format("snapshot at entry {} of term {}, time {}, {}, checksum {:016x}{}",
-                    info.base.position.index.value(), info.base.position.term.value(), time_text(info.base.time),
-                    size_text(info.bytes), info.checksum,
-                    !verify ? ""
-                    : good  ? ": no damage"
-                            : ": damaged"));
+    say_line(fmt::format("snapshot at entry {} of term {}, time {}, {}, checksum {:016x}{}",
+                         info.base.position.index.value(), info.base.position.term.value(), time_text(info.base.time),
+                         size_text(info.bytes), info.checksum,
+                         !verify ? ""
+                         : good  ? ": no damage"
+                                 : ": damaged"));
   }
   for (const std::string& what : found->damaged)
     print_error(node.in_directory({ErrorCode::corrupt, what}));

@@ -6,6 +6,7 @@
 
 #include <fmt/ranges.h>
 
+#include "common/command_line.hpp"
 #include "keel/base/json.hpp"
 #include "keelctl/admin_nodes.hpp"
 #include "keelctl/commands.hpp"
@@ -53,18 +54,18 @@ const NodeReport& best_informed(const Nodes& nodes) {
 // One row for each node that answered, for each that did not, and for each that was not asked but is a member.
 void print_table(const Nodes& nodes) {
   const NodeReport& leader = best_informed(nodes);
-  say(line("node", "role", "term", "commit", "lag", "disk", "free", "version", "state"));
+  say_line(line("node", "role", "term", "commit", "lag", "disk", "free", "version", "state"));
   for (const auto& node : nodes) {
-    if (node) say(line_of(*node, leader));
+    if (node) say_line(line_of(*node, leader));
   }
   for (const MemberReport& member : leader.members) {
     const auto is_shown = [&](const auto& node) { return node && node->id == member.id; };
     if (std::ranges::any_of(nodes, is_shown)) continue;
-    say(line(fmt::format("{}", member.id), "-", "-", "-", lag_of(member), "-", "-", "-",
-             "no answer from its admin port"));
+    say_line(line(fmt::format("{}", member.id), "-", "-", "-", lag_of(member), "-", "-", "-",
+                  "no answer from its admin port"));
   }
   for (const auto& node : nodes) {
-    if (!node) say(node.error().message);
+    if (!node) say_line(node.error().message);
   }
 }
 
@@ -78,8 +79,8 @@ void print_redundancy(const NodeReport& leader) {
     if (member.can_stop.value_or(false)) spare.push_back(member.id);
   }
   say(fmt::format("\nfailures tolerated: {}", *leader.failures_tolerated));
-  say(spare.empty() ? "can be stopped now: no node"
-                    : fmt::format("can be stopped now, one at a time: {}", fmt::join(spare, ", ")));
+  say_line(spare.empty() ? "can be stopped now: no node"
+                         : fmt::format("can be stopped now, one at a time: {}", fmt::join(spare, ", ")));
 }
 
 bool states_differ(const NodeReport& node) { return node.check_outcome == keel::to_string(keel::CheckOutcome::differ); }
@@ -88,11 +89,11 @@ bool states_differ(const NodeReport& node) { return node.check_outcome == keel::
 void print_machines(const Nodes& nodes) {
   const NodeReport& leader = best_informed(nodes);
   if (states_differ(leader))
-    say(fmt::format("states differ at entry {}: run keelctl verify", leader.check_index.value_or(0)));
+    say_line(fmt::format("states differ at entry {}: run keelctl verify", leader.check_index.value_or(0)));
   for (const auto& node : nodes) {
     if (!node || node->machine_version == leader.cluster_machine_version) continue;
-    say(fmt::format("node {} has version {} of the state machine; the cluster uses version {}", node->id,
-                    node->machine_version, leader.cluster_machine_version));
+    say_line(fmt::format("node {} has version {} of the state machine; the cluster uses version {}", node->id,
+                         node->machine_version, leader.cluster_machine_version));
   }
 }
 
@@ -105,7 +106,7 @@ void print_json(const Nodes& nodes) {
       if (known != leader.members.end()) node->can_stop = known->can_stop;
       node->failures_tolerated = leader.failures_tolerated;
     }
-    say(node ? to_json(*node) : keel::JsonObject().add("error", node.error().message).text());
+    say_line(node ? to_json(*node) : keel::JsonObject().add("error", node.error().message).text());
   }
 }
 
@@ -120,8 +121,8 @@ int say_if_can_stop(const NodeReport& leader, std::uint64_t id, bool json) {
   if (member->can_stop)
     why = can_stop ? "a majority remains without it"
                    : "too few of the other voters are up to date and have space to spare";
-  say(json ? keel::JsonObject().add("id", id).add("can_stop", can_stop).add("why", why).text()
-           : fmt::format("node {} {} be stopped now: {}", id, can_stop ? "can" : "must not", why));
+  say_line(json ? keel::JsonObject().add("id", id).add("can_stop", can_stop).add("why", why).text()
+                : fmt::format("node {} {} be stopped now: {}", id, can_stop ? "can" : "must not", why));
   return can_stop ? 0 : found_problem;
 }
 
@@ -166,7 +167,7 @@ void add_status_command(CLI::App& app, Chosen& chosen) {
   add_admin_flags(*command, flags->admin);
   command->add_flag("--watch", flags->watch, "Show it again every second");
   command->add_option("--can-stop", flags->can_stop, "Only say whether the cluster can do without this node now")
-      ->check(CLI::PositiveNumber)
+      ->check(keel::apps::whole_number(1))
       ->option_text("ID");
   command->footer(
       "Exit status: 0 if all nodes answered and are ready, 1 if not, 2 if none answered.\n"

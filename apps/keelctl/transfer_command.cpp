@@ -1,6 +1,7 @@
 // keelctl transfer: makes another node the leader.
 #include <fmt/format.h>
 
+#include "common/command_line.hpp"
 #include "keel/base/json.hpp"
 #include "keelctl/admin_nodes.hpp"
 #include "keelctl/commands.hpp"
@@ -17,7 +18,7 @@ struct TransferFlags {
 };
 
 int leads(std::uint64_t node, bool json, std::string_view when) {
-  say(json ? JsonObject().add("leader", node).text() : fmt::format("node {} {}", node, when));
+  say_line(json ? JsonObject().add("leader", node).text() : fmt::format("node {} {}", node, when));
   return 0;
 }
 
@@ -42,7 +43,7 @@ void add_transfer_command(CLI::App& app, Chosen& chosen) {
   CLI::App* const command = app.add_subcommand("transfer", "Make another node the leader");
   add_admin_flags(*command, flags->admin);
   command->add_option("--to", flags->to, "The node that shall lead; default: the one with the most complete log")
-      ->check(CLI::PositiveNumber)
+      ->check(keel::apps::whole_number(1))
       ->option_text("ID");
   command->footer("Returns once the node leads.");
   command->callback([flags, &chosen] { chosen = [flags] { return transfer(*flags); }; });

@@ -6,6 +6,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/text.hpp"
+#include "base/units.hpp"
 #include "keel/base/json.hpp"
 #include "keelctl/admin_nodes.hpp"
 #include "keelctl/commands.hpp"
@@ -18,7 +20,7 @@ constexpr auto verify_margin = std::chrono::seconds(30);  // for the node to ans
 
 struct VerifyFlags {
   AdminFlags admin;
-  std::uint64_t timeout_seconds = 60;
+  double timeout_seconds = 60;
 };
 
 struct Verdict {
@@ -44,9 +46,9 @@ std::vector<Verdict> verdicts_in(const boost::json::object& check) {
 
 void show_verdicts(const std::vector<Verdict>& verdicts) {
   constexpr std::string_view row = "{:>5}  {:<8} {}";
-  say(fmt::format(row, "node", "verdict", "digest"));
+  say_line(fmt::format(row, "node", "verdict", "digest"));
   for (const Verdict& each : verdicts)
-    say(fmt::format(row, each.id, each.verdict, each.digest.empty() ? "-" : each.digest));
+    say_line(fmt::format(row, each.id, each.verdict, each.digest.empty() ? "-" : each.digest));
 }
 
 void explain_difference(const std::vector<Verdict>& verdicts, std::uint64_t index) {
@@ -54,13 +56,13 @@ void explain_difference(const std::vector<Verdict>& verdicts, std::uint64_t inde
   for (const Verdict& each : verdicts) {
     if (each.verdict != "differs") continue;
     is_named = true;
-    say(fmt::format("node {} differs from the majority at entry {}{}", each.id, index,
-                    each.is_stopped ? ", and has stopped serving" : ""));
-    say(fmt::format(
+    say_line(fmt::format("node {} differs from the majority at entry {}{}", each.id, index,
+                         each.is_stopped ? ", and has stopped serving" : ""));
+    say_line(fmt::format(
         "to rebuild node {}: stop it, move its data directory and its database aside, and let it join again", each.id));
   }
   if (is_named) return;
-  say(fmt::format(
+  say_line(fmt::format(
       "the states differ at entry {}, and none has a majority: choose the one to keep, back up that node, and restore "
       "the cluster from it (docs/state-machines.md)",
       index));
@@ -79,22 +81,29 @@ keel::Error incomplete_check(const std::vector<Verdict>& verdicts) {
           fmt::join(unknown, ", "))};
 }
 
+std::string check_verify_timeout(const std::string& text) {
+  const auto time = keel::units::parse_seconds(text);
+  if (time && *time >= std::chrono::milliseconds(1) && *time <= std::chrono::hours(24)) return {};
+  return fmt::format("invalid value '{}': expected a time from 1ms to 24h, such as 90 or 5m", keel::excerpt(text));
+}
+
 int verify_states(const VerifyFlags& flags) {
   const auto nodes = AdminNodes::of(flags.admin);
   if (!nodes) return print_error(nodes.error());
   const auto member = nodes->find_member();
   if (!member) return print_error(member.error());
-  const std::string request = keel::JsonObject().add("timeout_ms", 1000 * flags.timeout_seconds).text();
-  const AdminAnswer check =
-      nodes->ask(*member, "/verify", request, std::chrono::seconds(flags.timeout_seconds) + verify_margin);
+  const auto timeout =
+      std::chrono::round<std::chrono::milliseconds>(std::chrono::duration<double>(flags.timeout_seconds));
+  const std::string request = keel::JsonObject().add("timeout_ms", timeout.count()).text();
+  const AdminAnswer check = nodes->ask(*member, "/verify", request, timeout + verify_margin);
   if (!check.text) return print_error(check.text.error());
   const std::vector<Verdict> verdicts = verdicts_in(check.fields);
   const std::string_view outcome = word_in(check.fields, "outcome");
   if (flags.admin.json) {
-    say(*check.text);
+    say_line(*check.text);
   } else {
     show_verdicts(verdicts);
-    if (outcome == "equal") say(fmt::format("all members have the same state at entry {}", check.number("index")));
+    if (outcome == "equal") say_line(fmt::format("all members have the same state at entry {}", check.number("index")));
     if (outcome == "differ") explain_difference(verdicts, check.number("index"));
   }
   if (outcome == "equal") return 0;
@@ -108,7 +117,7 @@ void add_verify_command(CLI::App& app, Chosen& chosen) {
   CLI::App* const command = app.add_subcommand("verify", "Check that all members have the same state");
   add_admin_flags(*command, flags->admin);
   command->add_option("--timeout", flags->timeout_seconds, "How long to wait for the members' digests; default: 60")
-      ->check(CLI::Range(1, 86'400))
+      ->check(check_verify_timeout)
       ->option_text("SECONDS");
   command->footer("Exit status: 0 all are equal; 1 some differ; 2 some could not be compared.");
   command->callback([flags, &chosen] { chosen = [flags] { return verify_states(*flags); }; });

@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "base/text.hpp"
 #include "keelkv/server/kv_process.hpp"
 
 namespace {
@@ -25,7 +26,7 @@ int run(keelkv::KvSettings settings, keelkv::LineWriter& errors) {
   if (const auto started = process.start(); !started) {
     const keel::ErrorCode why = started.error().code;
     if (why == keel::ErrorCode::stopping) return keelkv::exit_status::stopped;
-    errors.write_always(fmt::format("keelkv: {}", started.error().message));
+    errors.write_always(fmt::format("keelkv: {}", keel::escape_controls(started.error().message)));
     const bool disk = why == keel::ErrorCode::storage_failed || why == keel::ErrorCode::corrupt;
     return disk ? keelkv::exit_status::disk_error : keelkv::exit_status::cannot_start;
   }
@@ -56,7 +57,7 @@ int main(int argc, char** argv) {
   try {
     return run(std::move(*settings), errors);
   } catch (const std::exception& error) {
-    errors.write_always(fmt::format("keelkv: {}", error.what()));
+    errors.write_always(fmt::format("keelkv: {}", keel::escape_controls(error.what())));
     return keelkv::exit_status::broken;
   }
 }

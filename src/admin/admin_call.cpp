@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "admin/http_reader.hpp"
+#include "base/words.hpp"
 #include "net/connection.hpp"
 
 namespace keel {
@@ -22,10 +23,25 @@ std::string host_and_port(const AdminAddress& admin) {
 std::string request_text(const AdminAddress& admin, std::string_view target, std::optional<std::string_view> change) {
   std::string text =
       fmt::format("{} {} HTTP/1.1\r\nHost: {}\r\n", change ? "POST" : "GET", target, host_and_port(admin));
-  if (!admin.token.empty()) text += "Authorization: Bearer " + admin.token + "\r\n";
+  const std::string_view token = typed::trimmed(admin.token);
+  if (!token.empty()) text += fmt::format("Authorization: Bearer {}\r\n", token);
   if (change) text += "Content-Type: application/json\r\nKeel-Request: 1\r\n";
   text += "Connection: close\r\n";
   return text + (change ? fmt::format("Content-Length: {}\r\n\r\n{}", change->size(), *change) : "\r\n");
+}
+
+// A line end in any of these would begin another header.
+Result<net::Address> checked_address(const AdminAddress& admin, std::string_view target) {
+  const std::string texts = fmt::format("{} {} {}", host_and_port(admin), target, typed::trimmed(admin.token));
+  if (texts.find_first_of("\r\n") == std::string::npos) return address_of(admin);
+  return fail(ErrorCode::invalid, "the address, the path and the token must not contain a line end");
+}
+
+// What answered instead of an admin port, judged by its first byte.
+std::string other_kind_of_port(std::optional<char> first) {
+  if (first == '-') return "not an admin port: it answers like a port for Redis clients";
+  if (first) return "not an admin port: its reply is not HTTP";
+  return "the connection was closed without a reply: is this an admin port, and not a port for peers or clients?";
 }
 
 }  // namespace
@@ -41,20 +57,28 @@ class AdminCall::Exchange final : public net::Connection {
   }
 
   void start() {
-    write_all(std::as_bytes(std::span(call_.request_)), [this] { receive(); });
+    write_all(std::as_bytes(std::span(call_.request_)), [this] {
+      is_sent_ = true;
+      receive();
+    });
   }
 
  private:
   void receive() {
     read_some(input_.writable(), [this](std::size_t bytes) {
       input_.commit(bytes);
+      if (!first_byte_) first_byte_ = static_cast<char>(input_.arrived().front());
+      if (first_byte_ != 'H') return call_.finish(fail(ErrorCode::corrupt, other_kind_of_port(first_byte_)));
       const auto error = parse_arrived(parser_, input_, max_reply_bytes);
       error || parser_.is_done() ? finish(error) : receive();
     });
   }
   // A reply without a length ends with its stream.
   void on_lost(const Error& why) override {
-    if (!net::is_end_of_stream(why)) return call_.finish(fail(ErrorCode::io, why.message));
+    const bool has_ended = net::is_end_of_stream(why);
+    if (is_sent_ && !first_byte_)
+      return call_.finish(fail(has_ended ? ErrorCode::corrupt : ErrorCode::io, other_kind_of_port(first_byte_)));
+    if (!has_ended) return call_.finish(fail(ErrorCode::io, why.message));
     if (!parser_.got_some()) return finish(boost::beast::http::error::end_of_stream);
     boost::beast::error_code error;
     parser_.put_eof(error);
@@ -66,6 +90,8 @@ class AdminCall::Exchange final : public net::Connection {
   }
 
   AdminCall& call_;
+  bool is_sent_ = false;
+  std::optional<char> first_byte_;  // of the reply
   net::Framer input_;
   boost::beast::http::response_parser<boost::beast::http::string_body> parser_;
 };
@@ -73,7 +99,7 @@ class AdminCall::Exchange final : public net::Connection {
 AdminCall::AdminCall(net::Network& network, const AdminAddress& address, std::string_view target,
                      std::optional<std::string_view> change, Duration timeout, Completion<AdminReply> done)
     : network_(network),
-      address_(address_of(address)),
+      address_(checked_address(address, target)),
       request_(request_text(address, target, change)),
       done_(std::move(done)) {
   connect_after(Duration());

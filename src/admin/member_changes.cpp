@@ -1,72 +1,90 @@
 #include "admin/member_changes.hpp"
 
 #include <algorithm>
-#include <charconv>
+#include <span>
 
 #include <fmt/format.h>
 
 #include "admin/directory_text.hpp"
 #include "admin/role_names.hpp"
+#include "base/text.hpp"
+#include "base/units.hpp"
 #include "base/words.hpp"
 #include "net/address.hpp"
 
 namespace keel {
 namespace {
 
+// The 5 of "name=5".
+std::optional<std::string_view> value_named(std::string_view name, std::string_view word) {
+  return typed::same_name(take_item(word, '='), name) ? std::optional(word) : std::nullopt;
+}
+
 std::optional<std::uint8_t> priority_in(std::string_view word) {
-  constexpr std::string_view begin = "priority=";
-  std::uint8_t priority = 0;
-  if (!word.starts_with(begin)) return std::nullopt;
-  const auto [end, error] = std::from_chars(word.data() + begin.size(), word.data() + word.size(), priority);
-  if (error != std::errc() || end != word.data() + word.size()) return std::nullopt;
-  return priority;
+  const auto priority = units::parse_number(value_named("priority", word).value_or(""));
+  if (!priority || *priority > 255) return std::nullopt;
+  return static_cast<std::uint8_t>(*priority);
 }
 
 std::optional<Incarnation> directory_in(std::string_view word) {
-  constexpr std::string_view begin = "directory=";
-  return word.starts_with(begin) ? parse_directory(word.substr(begin.size())) : std::nullopt;
+  return parse_directory(value_named("directory", word).value_or(""));
 }
 
 Result<MemberChange> parse_one(std::string_view text) {
-  const auto wrong = [whole = text] {
+  const auto wrong = [text](std::string_view advice = {}) {
     return fail(ErrorCode::invalid, fmt::format("'{}' is not a change: expected ID ROLE ADDRESS, such as '4 voter "
                                                 "10.0.0.4:7101'; the role is voter, learner, witness or none; or "
-                                                "ID priority=N, with N from 0 to 255",
-                                                whole));
+                                                "ID priority=N, with N from 0 to 255{}",
+                                                excerpt(text), advice));
   };
-  const std::string_view id = take_until(text, ' ');
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(id.data(), id.data() + id.size(), number);
-  if (error != std::errc() || end != id.data() + id.size() || number == 0) return wrong();
-  MemberChange change{.id = NodeId(number)};
-  while (!text.empty()) {
-    const std::string_view word = take_until(text, ' ');
-    if (const auto role = role_named(word); role && !change.role && !change.address) {
+  const std::vector<std::string_view> words = typed::items_of(text, typed::blanks);
+  const auto id = words.size() < 2 ? std::nullopt : units::parse_number(words.front());
+  if (id.value_or(0) == 0) return wrong();
+  MemberChange change{.id = NodeId(*id)};
+  for (const std::string_view word : std::span(words).subspan(1)) {
+    if (const auto role = role_named(typed::plain_name(word)); role && !change.role) {
       change.role = role;
     } else if (const auto priority = priority_in(word); priority && !change.priority) {
       change.priority = priority;
     } else if (const auto directory = directory_in(word); directory && !change.directory) {
       change.directory = directory;
-    } else if (!change.address && net::Address::parse(word)) {
+    } else if (!change.address && word.contains(':')) {
+      if (const auto address = net::Address::parse_typed(word); !address) return std::unexpected(address.error());
       change.address = std::string(word);
     } else {
-      return wrong();
+      return wrong(role ? "" : typed::suggestion(word, role_names));
     }
   }
-  if (!change.role && !change.address && !change.priority && !change.directory) return wrong();
   return change;
 }
 
 }  // namespace
 
 Result<std::vector<MemberChange>> parse_member_changes(std::string_view text) {
+  std::vector<std::string_view> items = typed::items_of(text);
+  if (items.empty()) items.emplace_back();  // refused, with the form of a change
   std::vector<MemberChange> changes;
-  do {
-    auto change = parse_one(take_until(text, ','));
+  for (const std::string_view item : items) {
+    auto change = parse_one(item);
     if (!change) return std::unexpected(change.error());
     changes.push_back(std::move(*change));
-  } while (!text.empty());
+  }
   return changes;
+}
+
+bool is_in_force(const MemberChange& change, const Configuration& configuration) {
+  if (configuration.joint || change.directory) return false;
+  const Member* const member = configuration.find(change.id);
+  if (member == nullptr) return change.role == MemberRole::none;
+  const bool has_role = !change.role || (change.role == member->role && member->wanted_role == MemberRole::none);
+  return has_role && change.address.value_or(member->address) == member->address &&
+         change.data.value_or(member->data) == member->data &&
+         change.priority.value_or(member->priority) == member->priority;
+}
+
+bool is_in_force(const ClusterChange& change, const Configuration& configuration) {
+  return !configuration.joint && change.settings.value_or(configuration.settings) == configuration.settings &&
+         change.format_level.value_or(configuration.format_level) == configuration.format_level;
 }
 
 }  // namespace keel

@@ -2,13 +2,26 @@
 
 #include <fmt/format.h>
 
-#include "admin/command_body.hpp"
+#include "admin/json_fields.hpp"
+#include "base/text.hpp"
 
 namespace keel {
+namespace {
+
+constexpr std::size_t longest_refusal = 2048;
+
+// Empty if the body is no JSON object with such a text.
+std::string refusal_field(const AdminReply& reply, std::string_view name) {
+  std::string text;
+  const auto object = parse_object(reply.body);
+  if (const auto* const value = object ? find_field(*object, name) : nullptr) read_json(*value, text);
+  return text;
+}
+
+}  // namespace
 
 bool is_refused_with(const AdminReply& reply, ErrorCode code) {
-  const auto body = CommandBody::parse(reply.body, {"error", "code", "leader"});
-  return body && body->text("code").value_or(std::nullopt) == to_string(code);
+  return refusal_field(reply, "code") == to_string(code);
 }
 
 std::string refusal_in(const AdminReply& reply) {
@@ -16,9 +29,9 @@ std::string refusal_in(const AdminReply& reply) {
     return "it requires another token: name the file with its token in AdminOptions::token_file (keelkv: "
            "--admin-token-file)";
   }
-  const auto body = CommandBody::parse(reply.body, {"error", "code", "leader"});
-  const auto why = body ? body->text("error").value_or(std::nullopt) : std::nullopt;
-  return why.value_or(fmt::format("HTTP status {}: is this the admin port of a Keel node?", reply.status));
+  const std::string why = refusal_field(reply, "error");
+  if (why.empty()) return fmt::format("HTTP status {}: is this the admin port of a Keel node?", reply.status);
+  return escape_controls(why.substr(0, longest_refusal));
 }
 
 }  // namespace keel

@@ -1,9 +1,12 @@
 #include "admin/settings_text.hpp"
 
 #include <type_traits>
+#include <vector>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
+#include "base/text.hpp"
 #include "base/units.hpp"
 #include "base/words.hpp"
 
@@ -14,8 +17,8 @@ namespace {
 constexpr std::int64_t largest_setting = 1'000'000'000'000'000'000;
 
 bool parse(std::string_view text, std::optional<bool>& value) {
-  if (text == "yes" || text == "no") value = text == "yes";
-  return text == "yes" || text == "no";
+  value = typed::parse_boolean(text);
+  return value.has_value();
 }
 bool parse(std::string_view text, std::optional<std::uint64_t>& value) {
   value = units::parse_size(text);
@@ -39,40 +42,43 @@ constexpr std::string_view example<Duration> = "500ms or 2s";
 
 Result<void> change_one(ClusterChange& change, std::string_view text) {
   const std::string_view name = take_until(text, '=');
-  if (name == "format_level") {
-    const auto level = text.find_first_not_of("0123456789") == text.npos ? units::parse_size(text) : std::nullopt;
+  if (typed::same_name(name, "format_level")) {
+    const auto level = units::parse_number(text);
     if (!level || *level > 0xffff) return fail(ErrorCode::invalid, "format_level must be a whole number");
     change.format_level = static_cast<std::uint32_t>(*level);
     return {};
   }
-  std::string names = "format_level";
+  std::vector<std::string_view> names{"format_level"};
   std::optional<Result<void>> done;
   const RaftOptions any{.seed = 0};
   for_each_setting(*change.settings, any, [&](std::string_view known, auto& field, const auto&) {
-    names += fmt::format(", {}", known);
-    if (known != name) return;
+    names.push_back(known);
+    if (!typed::same_name(known, name)) return;
     using Value = std::remove_reference_t<decltype(*field)>;
-    if (text == "default") {
+    if (typed::same_name(text, "default")) {
       field.reset();
       done.emplace();
     } else if (parse(text, field)) {
       done.emplace();
     } else {
-      done = fail(ErrorCode::invalid,
-                  fmt::format("'{}' is not a value for {}: expected {}, or default", text, name, example<Value>));
+      done = fail(ErrorCode::invalid, fmt::format("'{}' is not a value for {}: expected {}, or default", excerpt(text),
+                                                  known, example<Value>));
     }
   });
   if (done) return *done;
-  return fail(ErrorCode::invalid, fmt::format("unknown setting '{}': expected one of {}", name, names));
+  return fail(ErrorCode::invalid, fmt::format("unknown setting '{}': expected one of {}{}", excerpt(name),
+                                              fmt::join(names, ", "), typed::suggestion(name, names)));
 }
 
 }  // namespace
 
 Result<ClusterChange> change_settings(const ClusterSettings& current, std::string_view text) {
   ClusterChange next{.settings = current};
-  do {
-    if (auto good = change_one(next, take_until(text, ',')); !good) return std::unexpected(good.error());
-  } while (!text.empty());
+  std::vector<std::string_view> items = typed::items_of(text);
+  if (items.empty()) items.emplace_back();  // refused, with the names of all settings
+  for (const std::string_view item : items) {
+    if (auto good = change_one(next, item); !good) return std::unexpected(good.error());
+  }
   return next;
 }
 

@@ -5,31 +5,12 @@
 #include <charconv>
 #include <cmath>
 
+#include "base/text.hpp"
+
 namespace keel {
 namespace {
 
 bool is_plain(char c) { return c >= 0x20 && c < 0x7f && c != '"' && c != '\\' && c != '<'; }
-
-// Bytes of a UTF-8 character that begins here; 0 if none does. Replies and commands may contain any bytes.
-std::size_t utf8_length(std::string_view text) {
-  const auto byte = [text](std::size_t i) {
-    return i < text.size() ? static_cast<unsigned>(static_cast<unsigned char>(text[i])) : 0u;
-  };
-  const auto follows = [&](std::size_t i) { return (byte(i) & 0xc0u) == 0x80u; };
-  const unsigned first = byte(0);
-  if (first < 0x80) return 1;
-  if (first >= 0xc2 && first < 0xe0 && follows(1)) return 2;
-  if (first >= 0xe0 && first < 0xf0 && follows(1) && follows(2)) {
-    const bool overlong = first == 0xe0 && byte(1) < 0xa0;
-    const bool surrogate = first == 0xed && byte(1) >= 0xa0;
-    return overlong || surrogate ? 0 : 3;
-  }
-  if (first >= 0xf0 && first < 0xf5 && follows(1) && follows(2) && follows(3)) {
-    const bool outside = (first == 0xf0 && byte(1) < 0x90) || (first == 0xf4 && byte(1) >= 0x90);
-    return outside ? 0 : 4;
-  }
-  return 0;
-}
 
 // Adds the first character of `text`, which is not plain, and returns its length.
 std::size_t add_special(std::string& out, std::string_view text) {

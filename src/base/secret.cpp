@@ -2,31 +2,21 @@
 
 #include <algorithm>
 #include <cstddef>
-#include <cstdio>
 
+#include "base/text.hpp"
 #include "base/token_file.hpp"
+#include "base/words.hpp"
 
 namespace keel {
 namespace {
 
 constexpr std::size_t shortest_token = 16;
 constexpr std::size_t longest_token = 512;
+constexpr std::string_view line_ends = "\r\n";
 
-Error unreadable(const std::string& file) { return {ErrorCode::invalid, "cannot read the token from " + file}; }
-
-// Enough of the file for the longest token and a line end.
-Result<std::string> beginning_of(const std::string& file) {
-  std::FILE* const in = std::fopen(file.c_str(), "rbe");  // "e": close-on-exec
-  if (in == nullptr) return std::unexpected(unreadable(file));
-  std::string text(longest_token + 2, '\0');
-  text.resize(std::fread(text.data(), 1, text.size(), in));
-  const bool has_failed = std::ferror(in) != 0;
-  std::fclose(in);
-  if (has_failed) return std::unexpected(unreadable(file));
-  return text;
+std::unexpected<Error> unreadable(std::string_view what, const std::string& file, const std::string& why) {
+  return fail(ErrorCode::invalid, "cannot read the " + std::string(what) + " from " + excerpt(file) + ": " + why);
 }
-
-std::string first_line(const std::string& text) { return text.substr(0, text.find_first_of("\r\n")); }
 
 }  // namespace
 
@@ -39,21 +29,46 @@ bool is_secret(std::string_view secret, std::string_view given) {
   return difference == 0;
 }
 
+std::optional<SecretLine> secret_in(std::string_view bytes) {
+  const bool is_whole = bytes.size() <= max_secret_file_bytes;
+  bytes = bytes.substr(0, max_secret_file_bytes);
+  const std::string decoded = decode_text(bytes);
+  const std::string_view text = decoded;
+  const std::size_t end = text.find_first_of(line_ends, text.find_first_not_of(typed::blanks));
+  if (end == std::string_view::npos && !is_whole) return std::nullopt;
+  const std::string_view line = text.substr(0, end);
+  return SecretLine{.tidy = std::string(typed::trimmed(line)),
+                    .exact = std::string(bytes.substr(0, bytes.find_first_of(line_ends))),
+                    .is_alone = is_whole && typed::trimmed(text.substr(line.size())).empty(),
+                    .is_empty_file = bytes.empty()};
+}
+
+Result<SecretLine> read_secret(const std::string& file, std::string_view what) {
+  const auto bytes = read_beginning(file, max_secret_file_bytes + 1);
+  if (!bytes) return unreadable(what, file, bytes.error().message);
+  if (auto line = secret_in(*bytes)) return std::move(*line);
+  return unreadable(
+      what, file,
+      "the file is too large: expected one line within " + std::to_string(max_secret_file_bytes) + " bytes");
+}
+
 Result<std::string> read_presented_token(const std::string& file) {
-  const auto text = beginning_of(file);
-  if (!text || text->empty()) return std::unexpected(unreadable(file));
-  return first_line(*text);
+  auto line = read_secret(file, "token");
+  if (!line) return std::unexpected(line.error());
+  if (line->is_empty_file) return unreadable("token", file, "the file is empty");
+  if (escape_controls(line->tidy) != line->tidy) return unreadable("token", file, "the file is not text");
+  return std::move(line->tidy);
 }
 
 Result<std::string> read_token(const std::string& file) {
-  const auto text = beginning_of(file);
-  if (!text) return std::unexpected(text.error());
-  std::string token = first_line(*text);
-  const bool is_one_line = text->find_first_not_of("\r\n", token.size()) == std::string::npos;
-  const bool is_printable = std::ranges::all_of(token, [](char c) { return c > ' ' && c < '\x7f'; });
-  if (is_one_line && token.size() >= shortest_token && token.size() <= longest_token && is_printable) return token;
-  return fail(ErrorCode::invalid, "the token in " + file + " must be one line of " + std::to_string(shortest_token) +
-                                      " to " + std::to_string(longest_token) +
+  const auto bytes = read_beginning(file, max_secret_file_bytes + 1);
+  if (!bytes) return unreadable("token", file, bytes.error().message);
+  SecretLine line = secret_in(*bytes).value_or(SecretLine());
+  const bool fits = line.tidy.size() >= shortest_token && line.tidy.size() <= longest_token;
+  const bool is_printable = std::ranges::all_of(line.tidy, [](char c) { return c > ' ' && c < '\x7f'; });
+  if (line.is_alone && fits && is_printable) return std::move(line.tidy);
+  return fail(ErrorCode::invalid, "the token in " + excerpt(file) + " must be one line of " +
+                                      std::to_string(shortest_token) + " to " + std::to_string(longest_token) +
                                       " printable characters without spaces; make one with: head -c 24 /dev/urandom | "
                                       "base64");
 }

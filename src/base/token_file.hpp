@@ -1,13 +1,32 @@
+// Files with a token or a password.
 #pragma once
 
+#include <cstddef>
+#include <optional>
 #include <string>
+#include <string_view>
 
 #include "keel/base/error.hpp"
 
 namespace keel {
 
-// The first line of a file, as a token to present. Unlike `read_token` it takes any line, because the server judges it.
-// Error: `invalid`: the file cannot be read or is empty.
+inline constexpr std::size_t max_secret_file_bytes = 4096;  // no more of such a file is used
+
+struct SecretLine {
+  // The first line that is not blank, without what editors add: a byte order mark, blanks around it, any kind of line end.
+  std::string tidy;
+  std::string exact;      // all bytes before the first line end: a password may begin or end with a blank
+  bool is_alone = false;  // the file has nothing else but blanks
+  bool is_empty_file = false;
+};
+
+// The secret in the contents of a file. Nothing if its line does not end within the limit.
+[[nodiscard]] std::optional<SecretLine> secret_in(std::string_view bytes);
+// The same from a file; `what` is "token" or "password". Error: `invalid`: it cannot be read, or is too large.
+[[nodiscard]] Result<SecretLine> read_secret(const std::string& file, std::string_view what);
+
+// A token to present. Unlike `read_token` it takes any line of text, because the server judges it.
+// Error: `invalid`: as `read_secret`, or the file is empty.
 [[nodiscard]] Result<std::string> read_presented_token(const std::string& file);
 
 }  // namespace keel

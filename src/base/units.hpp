@@ -1,4 +1,4 @@
-// Times and sizes as operators write them, in flags, in files and at the admin port.
+// Numbers, times and sizes as people type them, in flags, in files and at the admin port. docs/options-and-limits.md has the forms.
 #pragma once
 
 #include <cstdint>
@@ -11,9 +11,15 @@
 
 namespace keel::units {
 
-// A whole number and one of ns, us, ms, s and m, in any letter case. Nothing for other text, or if the value does not fit.
+// Each returns nothing for other text, for more than 100 bytes, or if the value does not fit.
+
+// A whole number without a minus sign: "10", "010", "1_000", "0x10". Never octal.
+[[nodiscard]] std::optional<std::uint64_t> parse_number(std::string_view text);
+// "250ms", "1.5 s", "1m30s". Only 0 needs no unit.
 [[nodiscard]] std::optional<Duration> parse_duration(std::string_view text);
-// Likewise bytes, with no unit or with k, kb, m, mb, g or gb, which are powers of 1024.
+// The same, but a number without a unit is seconds.
+[[nodiscard]] std::optional<Duration> parse_seconds(std::string_view text);
+// Bytes: "4096", "64mb", "1.5 GiB". All units are powers of 1024.
 [[nodiscard]] std::optional<std::uint64_t> parse_size(std::string_view text);
 
 // The value in the first of `preferred` that leaves a whole number; otherwise in nanoseconds or bytes.

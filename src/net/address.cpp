@@ -10,6 +10,9 @@
 
 #include <fmt/format.h>
 
+#include "base/text.hpp"
+#include "base/words.hpp"
+
 namespace keel::net {
 namespace {
 
@@ -27,9 +30,25 @@ std::optional<Ipv6> as_ipv6(const std::string& host) {
   return std::nullopt;
 }
 
+constexpr std::size_t longest_host = 255;
+
+std::unexpected<Error> invalid_address(std::string_view text, std::string_view why) {
+  return fail(ErrorCode::invalid, fmt::format("invalid address '{}': {}", excerpt(text), why));
+}
+
+// getaddrinfo takes 10.0.0.010 for 10.0.0.8. Below 8, octal and decimal agree.
+bool has_octal_part(std::string_view host) {
+  if (host.find_first_not_of("0123456789.") != std::string_view::npos) return false;
+  return std::ranges::any_of(typed::items_of(host, "."), [](std::string_view part) {
+    const std::string_view digits = part.substr(std::min(part.find_first_not_of('0'), part.size()));
+    return part.starts_with('0') && (digits.size() > 1 || digits >= "8");
+  });
+}
+
 }  // namespace
 
 Result<Address> Address::parse(std::string_view text) {
+  text = typed::trimmed(text);
   const std::size_t colon = text.rfind(':');
   std::string_view host = text.substr(0, colon);
   const std::string_view digits = colon == std::string_view::npos ? std::string_view() : text.substr(colon + 1);
@@ -39,12 +58,37 @@ Result<Address> Address::parse(std::string_view text) {
   std::uint16_t port = 0;
   const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), port);
   if (host.empty() || is_ambiguous || error != std::errc() || end != digits.data() + digits.size()) {
-    return fail(ErrorCode::invalid,
-                fmt::format("invalid address '{}': expected host:port, or [address]:port for IPv6, with a port from 0 "
-                            "to 65535",
-                            text));
+    return invalid_address(text, "expected HOST:PORT, or [ADDRESS]:PORT for IPv6, with a port from 0 to 65535");
   }
   return Address{std::string(host), port};
+}
+
+Result<Address> Address::parse_typed(std::string_view text, std::string_view scheme) {
+  std::string_view rest = typed::trimmed(text);
+  if (const std::size_t end = rest.find("://"); end != std::string_view::npos) {
+    const std::string_view given = rest.substr(0, end);
+    if (scheme.empty()) return invalid_address(text, fmt::format("expected HOST:PORT, without {}://", excerpt(given)));
+    if (!typed::same_name(given, scheme)) {
+      const bool wants_tls = typed::same_name(given, fmt::format("{}s", scheme));
+      return invalid_address(
+          text, fmt::format("{}expected HOST:PORT or {}://HOST:PORT", wants_tls ? "Keel has no TLS; " : "", scheme));
+    }
+    rest.remove_prefix(end + 3);
+  }
+  if (!scheme.empty() && rest.ends_with('/')) rest.remove_suffix(1);
+  if (rest.contains('/')) return invalid_address(text, "expected HOST:PORT, without a path");
+  auto address = parse(rest);
+  if (!address) return address;
+  const std::string& host = address->host;
+  if (host.size() > longest_host)
+    return invalid_address(text, fmt::format("the host must have at most {} bytes", longest_host));
+  if (host.find_first_of(" ,[]") != std::string::npos || escape_controls(typed::trimmed(host)) != host) {
+    return invalid_address(
+        text, "the host must not contain spaces, control characters, brackets or ','; in a list, separate with commas");
+  }
+  if (has_octal_part(host))
+    return invalid_address(text, "a number with a leading 0 would be read as octal; leave out the 0");
+  return address;
 }
 
 std::string Address::text() const {

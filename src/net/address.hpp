@@ -13,8 +13,11 @@ struct Address {
   std::string host;  // a name or a numeric address, without brackets
   std::uint16_t port = 0;
 
-  // "host:port" or "[IPv6]:port". Error: `invalid`.
+  // "host:port" or "[IPv6]:port"; blanks around it are ignored. Error: `invalid`.
   [[nodiscard]] static Result<Address> parse(std::string_view text);
+  // The same for what a person has just typed, and stricter: the host has no blanks or control characters, and is no number
+  // that the system would read as octal. With the `scheme` "http", it also takes "http://host:port/".
+  [[nodiscard]] static Result<Address> parse_typed(std::string_view text, std::string_view scheme = {});
   // The form that `parse` accepts.
   [[nodiscard]] std::string text() const;
 

@@ -46,7 +46,10 @@ class AdminBackupSource final : public BackupSource {
       return at_node(reply.error().code == ErrorCode::timed_out ? ErrorCode::timed_out : ErrorCode::io,
                      reply.error().message);
     if (reply->status == 200) return std::move(reply->body);
-    if (reply->status == 401) return at_node(ErrorCode::failed, "this port requires its token (keelctl: --token-file)");
+    if (reply->status == 401) {
+      return at_node(ErrorCode::failed, address_.token.empty() ? "this port requires its token, and none was given"
+                                                               : "wrong token: this port requires another one");
+    }
     if (reply->status == 404)
       return at_node(ErrorCode::unsupported,
                      "this port makes no backups: check the address; for keelkv 0.2, use keelctl backup --from");

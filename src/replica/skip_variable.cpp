@@ -2,12 +2,15 @@
 
 #include <unistd.h>
 
-#include <charconv>
 #include <cstdlib>
 #include <string>
 #include <string_view>
 
 #include <fmt/format.h>
+
+#include "base/text.hpp"
+#include "base/units.hpp"
+#include "base/words.hpp"
 
 namespace keel {
 namespace {
@@ -22,24 +25,23 @@ void announce_entry(Index index) {
 
 Result<void> read_skip_variable(ReplicaOptions& options) {
   const char* const set = std::getenv("KEEL_SKIP_ENTRY");
-  const std::string_view text = set == nullptr ? "" : set;
+  const std::string_view text = typed::trimmed(set == nullptr ? "" : set);
   if (text.empty()) return {};
-  if (text == "find") {
+  if (typed::same_name(text, "find")) {
     options.tune = [own = std::move(options.tune)](ReplicaSettings& settings) {
       settings.node.before_command = announce_entry;
       if (own) own(settings);
     };
     return {};
   }
-  std::uint64_t index = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), index);
-  if (error != std::errc() || end != text.data() + text.size()) {
+  const auto index = units::parse_number(text);
+  if (!index) {
     return fail(
         ErrorCode::invalid,
         fmt::format("invalid environment variable KEEL_SKIP_ENTRY '{}': expected the index of an entry, or 'find'",
-                    text));
+                    excerpt(text)));
   }
-  options.skip_entry = Index(index);
+  options.skip_entry = Index(*index);
   return {};
 }
 

@@ -53,7 +53,7 @@ TEST(KeelCheck, NamesAWrongFlagAndWhatIsAllowed) {
   };
   complains({"--nodes", "9"}, "keel-check: invalid --nodes 9: expected 1 to 5");
   complains({"--reads", "9"}, "keel-check: invalid --reads 9: expected 0 to 4");
-  complains({"--memory", "4T"}, "keel-check: invalid --memory '4T': expected a number of bytes");
+  complains({"--memory", "4X"}, "keel-check: invalid --memory '4X': expected a number of bytes");
   complains({"--nodes", "two"}, "--nodes");
   complains({"--crashs", "1"}, "--crashs");
   complains({"--planted", "nonsense"}, "--planted: nonsense not in {");

@@ -104,7 +104,7 @@ TEST_F(KeelSim, RunsEachSeedTwiceAndComparesTheTraces) {
 }
 
 TEST_F(KeelSim, NamesAWrongFlagAndWhatIsAllowed) {
-  refuses({"--sedes"}, "The following argument was not expected: --sedes\n");
+  refuses({"--sedes"}, "unknown flag '--sedes'; did you mean '--seeds'?\n");
   const auto number = [](const std::string& flag, const std::string& value, const std::string& range) {
     return "--" + flag + ": invalid value '" + value + "': expected a whole number from " + range;
   };

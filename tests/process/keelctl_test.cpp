@@ -341,7 +341,7 @@ TEST(Keelctl, SaysWhatIsWrongWithItsArguments) {
   EXPECT_THAT(complaint({}), HasSubstr("keelctl: A subcommand is required\n"));
   EXPECT_THAT(complaint({"log", "dump"}), HasSubstr("keelctl: DIR is required\n"));
   EXPECT_THAT(complaint({"log", "dump", empty, "--from", "0"}),
-              HasSubstr("keelctl: --from: Value 0 not in range 1 to "));
+              HasSubstr("keelctl: --from: invalid value '0': expected a whole number from 1 to "));
   EXPECT_TRUE(fs::is_empty(empty));
 }
 

@@ -15,8 +15,8 @@
 namespace keelkv {
 
 using HostPort = keel::net::Address;
-// "127.0.0.1:6401", "example.org:6401", "[::1]:6401". The errors in this file are `invalid`, and say what was expected.
-[[nodiscard]] Result<HostPort> parse_host_port(std::string_view text);
+// "127.0.0.1:6401", "example.org:6401", "[::1]:6401"; see Address::parse_typed. The errors in this file are `invalid`, and say what was expected.
+[[nodiscard]] Result<HostPort> parse_host_port(std::string_view text, std::string_view scheme = {});
 [[nodiscard]] inline std::string to_string(const HostPort& address) { return address.text(); }
 
 [[nodiscard]] Result<NodeId> parse_node_id(std::string_view text);

@@ -1,8 +1,5 @@
 // The configuration file. toml++ parses the TOML; the settings table says what each setting means and allows.
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
-#include <fstream>
 
 #define TOML_EXCEPTIONS 0
 #define TOML_ENABLE_FORMATTERS 0
@@ -17,47 +14,74 @@
 #pragma pop_macro("TOML_UNREACHABLE")
 #include <toml++/toml.h>
 
+#include "base/text.hpp"
+#include "base/words.hpp"
 #include "keelkv/config/settings.hpp"
+#include "keelkv/config/toml_text.hpp"
 
 namespace keelkv {
 
 namespace {
 
 constexpr std::size_t max_file_bytes = 1u << 20;
+constexpr std::size_t max_array_items = 256;
 
-// The value as text, in the form that the flag takes. None if no setting has a value of this type.
-std::optional<std::string> text_of(const toml::node& node) {
+// The value as text, in the form that the flag takes. Errors continue a sentence that begins with the key.
+Result<std::string> text_of(const toml::node& node, const Setting& setting, std::string_view toml) {
   if (const auto* text = node.as_string()) return text->get();
-  if (const auto* number = node.as_integer()) return fmt::format("{}", number->get());
-  return std::nullopt;
+  if (!node.is_value()) {
+    return fail(
+        ErrorCode::invalid,
+        fmt::format("has an invalid value: expected a string (such as \"{}\"), a number, a boolean, or an array "
+                    "of these",
+                    setting.value));
+  }
+  std::string number = node.is_integer() ? fmt::format("{}", node.as_integer()->get()) : "";
+  if (node.is_integer() && !setting.is_text()) return number;
+  // As it was written: TOML's value of the password 1234_5678 or 1.50 is another password.
+  const std::string_view rest = line_from(toml, node.source().begin.line, node.source().begin.column);
+  const std::string_view before_end = rest.substr(0, rest.find_first_of("#,]"));
+  const std::string_view written = typed::trimmed(before_end);
+  if (setting.is_text() && rest.substr(written.size()).starts_with('#'))
+    return fail(ErrorCode::invalid, "is ambiguous, because '#' begins a comment: put the value in quotes");
+  // Version 0.2 took the number, so a node's data may be under that name.
+  if (setting.is_path() && node.is_integer() && written != number)
+    return fail(ErrorCode::invalid, fmt::format("is ambiguous: write \"{}\" or \"{}\"", excerpt(written), number));
+  return std::string(written);
 }
 
-std::optional<std::string> value_of(const toml::node& node) {
+Result<std::string> value_of(const toml::node& node, const Setting& setting, std::string_view toml) {
   const auto* const list = node.as_array();
-  if (list == nullptr) return text_of(node);
+  if (list == nullptr) return text_of(node, setting, toml);
+  if (list->size() > max_array_items)
+    return fail(ErrorCode::invalid, fmt::format("has more than {} items", max_array_items));
   std::string joined;
   for (const toml::node& item : *list) {
-    const auto text = text_of(item);
-    if (!text) return std::nullopt;
+    auto text = text_of(item, setting, toml);
+    if (!text) return text;
     joined += (joined.empty() ? "" : ",") + *text;
   }
   return joined;
 }
 
-Result<ConfigEntry> read_entry(std::string_view key, const toml::node& node, std::string_view path) {
+std::string advice_for_key(std::string_view key) {
+  std::vector<std::string_view> names(settings_table().size());
+  std::ranges::transform(settings_table(), names.begin(), &Setting::name);
+  return typed::suggestion(key, names);
+}
+
+Result<ConfigEntry> read_entry(std::string_view key, const toml::node& node, std::string_view toml,
+                               std::string_view path) {
   const std::size_t line = node.source().begin.line;
   const auto refuse = [&](std::string_view why) {
-    return fail(ErrorCode::invalid, fmt::format("{}:{}: {} {}", path, line, key, why));
+    return fail(ErrorCode::invalid, fmt::format("{}:{}: {} {}", path, line, excerpt(key), why));
   };
   const Setting* const setting = find_setting(key);
   if (node.is_table()) return refuse("is a table: expected name = value, with all settings at the top level");
-  if (setting == nullptr || setting->name != key) return refuse("is not a setting; keelkv --help lists all settings");
+  if (setting == nullptr) return refuse("is not a setting" + advice_for_key(key));
   if (setting->kind == SettingKind::one_start) return refuse("applies to a single start: pass it as a flag");
-  auto value = value_of(node);
-  if (!value) {
-    return refuse(fmt::format(
-        "has an invalid value: expected a string (such as \"{}\"), an integer, or an array of these", setting->value));
-  }
+  auto value = value_of(node, *setting, toml);
+  if (!value) return refuse(value.error().message);
   return ConfigEntry{setting, std::move(*value), line};
 }
 
@@ -78,22 +102,39 @@ std::string literal(std::string_view text) {
       out.push_back(c);
     }
   }
-  return out + '"';
+  return escape_controls(out) + '"';
 }
 
 }  // namespace
 
 Result<std::vector<ConfigEntry>> parse_config(std::string_view text, std::string_view path) {
-  const toml::parse_result parsed = toml::parse(text, path);
+  const std::string toml = decode_text(text);
+  // toml++ would skip it, and then count other columns.
+  if (toml.starts_with("\ufeff")) return fail(ErrorCode::invalid, fmt::format("{}:1: a second byte order mark", path));
+  if (const auto line = line_of_excess_nesting(toml)) {
+    return fail(
+        ErrorCode::invalid,
+        fmt::format("{}:{}: more than {} dots and opening brackets outside of quotes: expected name = \"value\", "
+                    "with all settings at the top level",
+                    path, *line, max_toml_nestings));
+  }
+  const toml::parse_result parsed = toml::parse(toml, path);
   if (!parsed) {
     const auto& at = parsed.error().source().begin;
+    const std::string_view why = parsed.error().description();
     return fail(ErrorCode::invalid,
-                fmt::format("{}:{}:{}: invalid TOML: {}", path, at.line, at.column, parsed.error().description()));
+                fmt::format("{}:{}:{}: invalid TOML: {}{}", path, at.line, at.column, excerpt(why),
+                            why.contains("redefine") ? "" : advice_for_line(line_from(toml, at.line))));
   }
   std::vector<ConfigEntry> entries;
   for (const auto& [key, node] : parsed.table()) {
-    auto entry = read_entry(key.str(), node, path);
+    auto entry = read_entry(key.str(), node, toml, path);
     if (!entry) return std::unexpected(entry.error());
+    if (const auto twin = std::ranges::find(entries, entry->setting, &ConfigEntry::setting); twin != entries.end()) {
+      const auto [first, second] = std::minmax(twin->line, entry->line);
+      return fail(ErrorCode::invalid,
+                  fmt::format("{}:{}: {} is already set in line {}", path, second, entry->setting->name, first));
+    }
     entries.push_back(std::move(*entry));
   }
   std::ranges::sort(entries, {}, &ConfigEntry::line);
@@ -101,18 +142,14 @@ Result<std::vector<ConfigEntry>> parse_config(std::string_view text, std::string
 }
 
 Result<std::vector<ConfigEntry>> read_config(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
-  std::string text(max_file_bytes + 1, '\0');
-  file.read(text.data(), static_cast<std::streamsize>(text.size()));
-  if (file.bad() || (!file.eof() && file.gcount() == 0)) {
-    return fail(ErrorCode::io, fmt::format("{}: cannot read the configuration file: {}", path, std::strerror(errno)));
-  }
-  text.resize(static_cast<std::size_t>(file.gcount()));
-  if (text.size() > max_file_bytes) {
+  const auto text = read_beginning(path, max_file_bytes + 1);
+  if (!text)
+    return fail(ErrorCode::io, fmt::format("{}: cannot read the configuration file: {}", path, text.error().message));
+  if (text->size() > max_file_bytes) {
     return fail(ErrorCode::invalid,
                 fmt::format("{}: the configuration file is larger than {} bytes", path, max_file_bytes));
   }
-  return parse_config(text, path);
+  return parse_config(*text, path);
 }
 
 std::string show_config(const KvSettings& settings) {

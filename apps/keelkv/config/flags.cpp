@@ -3,9 +3,13 @@
 
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
+#include "base/text.hpp"
+#include "common/command_line.hpp"
 #include "common/shell_support.hpp"
 #include "keelkv/config/settings.hpp"
+#include "keelkv/config/token_credential.hpp"
 
 namespace keelkv {
 
@@ -17,10 +21,8 @@ struct CommandLine {
   bool print_config = false;
 };
 
-std::string first_line(std::string_view text) { return std::string(text.substr(0, text.find('\n'))); }
-
 EarlyExit refusal(std::string_view text) {
-  return {2, fmt::format("keelkv: {} (keelkv --help shows all settings)", first_line(text))};
+  return {2, fmt::format("keelkv: {} (keelkv --help shows all settings)", escape_controls(text))};
 }
 
 std::expected<CommandLine, EarlyExit> read_command_line(int argc, const char* const* argv) {
@@ -40,10 +42,12 @@ std::expected<CommandLine, EarlyExit> read_command_line(int argc, const char* co
     if (!required && !setting.get(defaults).empty()) help += fmt::format(" ({})", setting.get(defaults));
     CLI::Option* const option = app.add_option(fmt::format("--{}", setting.name), line.given[setting.name], help);
     option->type_name(std::string(setting.value))->expected(1);
-    if (setting.name == "log-level") option->take_all();
+    // With further words allowed, CLI11 would also take the brackets off the password "[abc]".
+    option->allow_extra_args(setting.is_list());
+    if (setting.is_list()) option->take_all();
   }
   try {
-    app.parse(argc, argv);
+    apps::parse_command_line(app, argc, argv);
   } catch (const CLI::CallForHelp&) {
     return std::unexpected(EarlyExit{0, app.help()});
   } catch (const CLI::CallForVersion& text) {  // --version or --generate
@@ -96,6 +100,10 @@ Result<void> check(const CommandLine& line, const KvSettings& settings, const Or
     const std::string& why = fits.error().message;  // begins with the name of the setting at fault
     const auto origin = origins.find(std::string_view(why).substr(0, why.find_first_of(" :")));
     return fail(ErrorCode::invalid, (origin == origins.end() ? "" : origin->second) + why);
+  }
+  if (const auto token = check_token_file(settings); !token) {
+    return fail(ErrorCode::invalid,
+                fmt::format("{}admin-token-file: {}", origins.at("admin-token-file"), token.error().message));
   }
   return {};
 }

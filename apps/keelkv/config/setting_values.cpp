@@ -6,8 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/words.hpp"
-#include "keelkv/data/letter_case.hpp"
-#include "keelkv/data/numbers.hpp"
+#include "common/paths.hpp"
 
 namespace keelkv::setting_values {
 
@@ -38,12 +37,11 @@ Apply size_between(std::uint64_t KvSettings::* field, std::uint64_t least, std::
 
 Apply number_between(std::uint64_t KvSettings::* field, std::uint64_t least, std::uint64_t most) {
   return [=](KvSettings& settings, std::string_view text) -> Result<void> {
-    const auto value = parse_integer(text);
-    if (!value || *value < 0 || static_cast<std::uint64_t>(*value) < least ||
-        static_cast<std::uint64_t>(*value) > most) {
+    const auto value = units::parse_number(text);
+    if (!value || *value < least || *value > most) {
       return fail(ErrorCode::invalid, fmt::format("expected an integer from {} to {}", least, most));
     }
-    settings.*field = static_cast<std::uint64_t>(*value);
+    settings.*field = *value;
     return {};
   };
 }
@@ -79,7 +77,7 @@ constexpr std::array<std::pair<std::string_view, Start>, 3> start_names{
 
 Result<void> set_start(KvSettings& settings, std::string_view text) {
   const auto named =
-      std::ranges::find_if(start_names, [&](const auto& each) { return equal_ignoring_case(each.first, text); });
+      std::ranges::find_if(start_names, [&](const auto& each) { return typed::same_name(each.first, text); });
   if (named == start_names.end()) return fail(ErrorCode::invalid, "expected new, existing or auto");
   settings.start = named->second;
   return {};
@@ -92,12 +90,13 @@ std::string show_start(const KvSettings& settings) {
 
 Result<void> set_forget(KvSettings& settings, std::string_view list) {
   std::vector<NodeId> peers;
-  while (!list.empty()) {
-    const std::string_view item = take_item(list);
+  for (const std::string_view item : typed::items_of(list)) {
     const auto id = parse_node_id(item);
     if (!id) return std::unexpected(id.error());
     peers.push_back(*id);
   }
+  if (peers.size() > max_members)
+    return fail(ErrorCode::invalid, fmt::format("too many ids: at most {} are allowed", max_members));
   settings.forget = std::move(peers);
   return {};
 }
@@ -110,7 +109,7 @@ std::string show_forget(const KvSettings& settings) {
 }
 
 Result<void> set_listen(KvSettings& settings, std::string_view text) {
-  auto address = parse_host_port(text);
+  auto address = parse_host_port(text, "redis");
   if (!address) return std::unexpected(address.error());
   settings.listen = std::move(*address);
   return {};
@@ -131,11 +130,11 @@ Result<void> set_bind(KvSettings& settings, std::string_view text) {
 Result<void> set_advertise(KvSettings& settings, std::string_view text) {
   settings.advertise.reset();
   if (text.empty()) return {};
-  auto address = parse_host_port(text);
+  auto address = parse_host_port(text, "redis");
   if (!address) return std::unexpected(address.error());
   if (address->port == 0)
     return fail(ErrorCode::invalid, "expected HOST:PORT as clients reach it; the port must not be 0");
-  if (text.size() > max_name_bytes)
+  if (address->text().size() > max_name_bytes)
     return fail(ErrorCode::invalid, fmt::format("too long: at most {} bytes", max_name_bytes));
   settings.advertise = std::move(*address);
   return {};
@@ -144,7 +143,7 @@ Result<void> set_advertise(KvSettings& settings, std::string_view text) {
 Result<void> set_admin(KvSettings& settings, std::string_view text) {
   settings.admin.reset();
   if (text.empty()) return {};
-  auto address = parse_host_port(text);
+  auto address = parse_host_port(text, "http");
   if (!address) return std::unexpected(address.error());
   settings.admin = std::move(*address);
   return {};
@@ -152,9 +151,8 @@ Result<void> set_admin(KvSettings& settings, std::string_view text) {
 
 Result<void> set_join(KvSettings& settings, std::string_view list) {
   std::vector<HostPort> ports;
-  while (!list.empty()) {
-    const std::string_view item = take_item(list);
-    auto address = parse_host_port(item);
+  for (const std::string_view item : typed::items_of(list)) {
+    auto address = parse_host_port(item, "http");
     if (!address) return std::unexpected(address.error());
     ports.push_back(std::move(*address));
   }
@@ -172,15 +170,17 @@ std::string show_join(const KvSettings& settings) {
 }
 
 Result<void> set_on_follower(KvSettings& settings, std::string_view text) {
-  if (text != "forward" && text != "moved") return fail(ErrorCode::invalid, "expected forward or moved");
-  settings.on_follower = text == "moved" ? OnFollower::moved : OnFollower::forward;
+  const bool is_moved = typed::same_name(text, "moved");
+  if (!is_moved && !typed::same_name(text, "forward")) return fail(ErrorCode::invalid, "expected forward or moved");
+  settings.on_follower = is_moved ? OnFollower::moved : OnFollower::forward;
   return {};
 }
 
 Apply yes_or_no(bool KvSettings::* field) {
   return [field](KvSettings& settings, std::string_view text) -> Result<void> {
-    if (text != "yes" && text != "no") return fail(ErrorCode::invalid, "expected yes or no");
-    settings.*field = text == "yes";
+    const auto value = typed::parse_boolean(text);
+    if (!value) return fail(ErrorCode::invalid, "expected yes or no");
+    settings.*field = *value;
     return {};
   };
 }
@@ -197,11 +197,27 @@ Result<void> set_password(KvSettings& settings, std::string_view text) {
 
 Apply file_name(std::string KvSettings::* field) {
   return [=](KvSettings& settings, std::string_view text) -> Result<void> {
-    constexpr std::size_t most = 4096;
-    if (text.size() > most) return fail(ErrorCode::invalid, fmt::format("too long: at most {} bytes", most));
-    settings.*field = text;
+    auto path = apps::parse_path(text);
+    if (!path) return std::unexpected(path.error());
+    settings.*field = std::move(*path);
     return {};
   };
+}
+
+Result<void> set_data(KvSettings& settings, std::string_view text) {
+  if (text.empty()) return fail(ErrorCode::invalid, "expected the name of a directory");
+  return file_name(&KvSettings::data)(settings, text);
+}
+
+Result<void> set_timeout(KvSettings& settings, std::string_view text) {
+  constexpr std::chrono::seconds second(1);
+  constexpr auto most = 31'536'000 * second;
+  const auto time = units::parse_seconds(text);
+  if (!time || *time % second != Duration() || *time > most)
+    return fail(ErrorCode::invalid,
+                fmt::format("expected whole seconds from 0 to {}, such as 300 or 5m", most.count()));
+  settings.timeout = static_cast<std::uint64_t>(*time / second);
+  return {};
 }
 
 Apply text_up_to(std::string KvSettings::* field, std::size_t most) {
@@ -215,8 +231,8 @@ Apply text_up_to(std::string KvSettings::* field, std::size_t most) {
 }
 
 Result<void> set_maxmemory(KvSettings& settings, std::string_view text) {
-  settings.maxmemory = equal_ignoring_case(text, "auto") ? std::nullopt : parse_size(text);
-  if (settings.maxmemory || equal_ignoring_case(text, "auto")) return {};
+  settings.maxmemory = typed::same_name(text, "auto") ? std::nullopt : parse_size(text);
+  if (settings.maxmemory || typed::same_name(text, "auto")) return {};
   return fail(ErrorCode::invalid, "expected auto, 0 for no limit, or a size in bytes or with the unit kb, mb or gb");
 }
 

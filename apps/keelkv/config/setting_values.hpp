@@ -29,6 +29,8 @@ Apply text_up_to(std::string KvSettings::* field, std::size_t most);
 
 // Single settings.
 Result<void> set_id(KvSettings& settings, std::string_view text);
+Result<void> set_data(KvSettings& settings, std::string_view text);
+Result<void> set_timeout(KvSettings& settings, std::string_view text);
 Result<void> set_start(KvSettings& settings, std::string_view text);
 std::string show_start(const KvSettings& settings);
 Result<void> set_forget(KvSettings& settings, std::string_view list);

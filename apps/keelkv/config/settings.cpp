@@ -5,20 +5,21 @@
 
 #include <fmt/format.h>
 
-#include "keelkv/data/letter_case.hpp"
+#include "base/text.hpp"
+#include "base/words.hpp"
 
 namespace keelkv {
 
 const Setting* find_setting(std::string_view name) {
   const auto table = settings_table();
-  const auto found = std::ranges::find_if(table, [&](const Setting& s) { return equal_ignoring_case(s.name, name); });
+  const auto found = std::ranges::find_if(table, [&](const Setting& s) { return typed::same_name(s.name, name); });
   return found == table.end() ? nullptr : &*found;
 }
 
 Result<void> apply_setting(const Setting& setting, KvSettings& settings, std::string_view value) {
   if (auto set = setting.set(settings, value); !set) {
     return fail(ErrorCode::invalid,
-                fmt::format("{} '{}': {}", setting.name, setting.secret ? "***" : value, set.error().message));
+                fmt::format("{} '{}': {}", setting.name, setting.secret ? "***" : excerpt(value), set.error().message));
   }
   return {};
 }

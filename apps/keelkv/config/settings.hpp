@@ -100,8 +100,16 @@ struct Setting {
   std::function<Result<void>(KvSettings&, std::string_view)> set;
   std::function<std::string(const KvSettings&)> get;
   bool secret = false;  // shown only by CONFIG GET
+
+  [[nodiscard]] bool is_path() const { return value == "FILE" || value == "DIR"; }
+  // Every character of its value counts, also if it looks like a number.
+  [[nodiscard]] bool is_text() const { return is_path() || value == "NAME" || value == "PASSWORD"; }
+  [[nodiscard]] bool is_list() const {
+    return value == "LIST" || value == "IDS" || value == "LEVELS" || value.ends_with(",...");
+  }
 };
 [[nodiscard]] std::span<const Setting> settings_table();
+// In any letter case, and with '_' for '-'.
 [[nodiscard]] const Setting* find_setting(std::string_view name);
 // The error names the setting, the value, and what is allowed.
 [[nodiscard]] Result<void> apply_setting(const Setting& setting, KvSettings& settings, std::string_view value);
@@ -110,7 +118,7 @@ struct Setting {
 [[nodiscard]] Result<void> validate(const KvSettings& settings);
 
 // One line of the configuration file, which is TOML: `name = value`, with the flags' names. A value is a string in the
-// flag's format, an integer, or, for a list, an array of those.
+// flag's format, a number, a boolean, or, for a list, an array of those.
 struct ConfigEntry {
   const Setting* setting;
   std::string value;

@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "base/text.hpp"
 #include "keel/base/json.hpp"
 #include "keelkv/commands/command.hpp"
 #include "keelkv/server/kv_connection.hpp"
@@ -32,7 +33,7 @@ void server_section(const KvServer& server, Text out) {
   fmt::format_to(out, "arch_bits:{}\r\nmultiplexing_api:epoll\r\nprocess_id:{}\r\n", 8 * sizeof(void*), ::getpid());
   fmt::format_to(out, "tcp_port:{}\r\nuptime_in_seconds:{}\r\nuptime_in_days:{}\r\n", server.address().port,
                  uptime.count(), uptime.count() / 86400);
-  fmt::format_to(out, "config_file:{}\r\n", server.settings().config_file);
+  fmt::format_to(out, "config_file:{}\r\n", escape_controls(server.settings().config_file));
 }
 
 void clients_section(const KvServer& server, Text out) {

@@ -6,7 +6,9 @@
 
 #include <fmt/format.h>
 
+#include "base/text.hpp"
 #include "keel/asio/run.hpp"
+#include "keelkv/config/token_credential.hpp"
 #include "keelkv/server/descriptors.hpp"
 #include "keelkv/server/kv_metrics.hpp"
 #include "net/system/system_resolver.hpp"
@@ -204,7 +206,7 @@ ReplicaOptions KvProcess::replica_options() {
     parts.log.max_log_bytes = settings_.max_log_bytes;
     // Whatever the log level is: somebody has asked for this, and waits.
     parts.join_log = [this](std::string_view line) {
-      errors_.write(fmt::format("keelkv {}: {}", settings_.id.value(), line));
+      errors_.write(fmt::format("keelkv {}: {}", settings_.id.value(), escape_controls(line)));
     };
     if (!trace_) return;
     parts.wrap = [this](Transport& tcp) -> Transport& {
@@ -215,9 +217,9 @@ ReplicaOptions KvProcess::replica_options() {
 }
 
 AdminOptions KvProcess::admin_options() {
-  if (!admin_at_) return {.token_file = settings_.admin_token_file};
+  if (!admin_at_) return {.token_file = readable_token_file(settings_)};
   return {.listen = to_string(*admin_at_),
-          .token_file = settings_.admin_token_file,
+          .token_file = readable_token_file(settings_),
           .host_names = {settings_.admin->host},
           .version = KEEL_VERSION,
           .metrics = [this](MetricsText& metrics) {
@@ -284,7 +286,7 @@ std::string KvProcess::ready_line() const {
   const std::string admin = replica_->admin_address();
   return fmt::format("keelkv {} ready: clients {}, peers {}, {}{}{}data {}", settings_.id.value(),
                      to_string(server_->address()), replica_->transport().listening_at(), admin.empty() ? "" : "admin ",
-                     admin, admin.empty() ? "" : ", ", settings_.data);
+                     admin, admin.empty() ? "" : ", ", escape_controls(settings_.data));
 }
 
 int KvProcess::run() {
@@ -340,7 +342,7 @@ void KvProcess::end(int status, const std::string& why) {
   if (std::exchange(ending_, true)) return;
   status_ = status;
   failure_ = why;
-  errors_.write_always(fmt::format("keelkv: {}", why));
+  errors_.write_always(fmt::format("keelkv: {}", escape_controls(why)));
   executor_.post([this, latest = executor_.now() + longest_farewell] { stop_when_sent(latest); });
 }
 

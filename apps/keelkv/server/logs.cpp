@@ -6,6 +6,7 @@
 #include <spdlog/details/null_mutex.h>
 #include <spdlog/sinks/base_sink.h>
 
+#include "base/text.hpp"
 #include "keelkv/server/repeat_limit.hpp"
 
 namespace keelkv {
@@ -28,8 +29,9 @@ class LineSink final : public spdlog::sinks::base_sink<spdlog::details::null_mut
     }
     spdlog::memory_buf_t formatted;
     formatter_->format(message, formatted);
-    std::string line(formatted.data(), formatted.size());
-    if (line.ends_with('\n')) line.pop_back();
+    std::string_view whole(formatted.data(), formatted.size());
+    if (whole.ends_with('\n')) whole.remove_suffix(1);
+    std::string line = escape_controls(whole);  // it may have a name or a reason from a peer
     if (omitted > 0) line += fmt::format(" ({} similar lines suppressed before this one)", omitted);
     writer_.write(line);
   }

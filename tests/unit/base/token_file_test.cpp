@@ -40,5 +40,29 @@ TEST(TokenFile, MustExistAndNotBeEmpty) {
   EXPECT_FALSE(read_presented_token(directory.path() / "none"));
 }
 
+TEST(TokenFile, MayHaveWhatEditorsAdd) {
+  const std::string token = "0123456789abcdef";
+  std::string utf16 = "\xff\xfe";
+  for (const char c : token + "\r\n")
+    utf16.append(1, c).append(1, '\0');
+  for (const std::string& contents :
+       {"\xef\xbb\xbf" + token + "\r\n", token + " \t\r\n \r\n", "\n  " + token, token + "\r", utf16})
+    EXPECT_EQ(tokens_in(contents), token + "/" + token);
+}
+
+TEST(TokenFile, IsReadOnlyUpToTheLimit) {
+  EXPECT_EQ(read_secret("/dev/zero", "password").error().message,
+            "cannot read the password from /dev/zero: the file is too large: expected one line within 4096 bytes");
+  EXPECT_FALSE(read_token("/dev/zero"));
+  EXPECT_EQ(tokens_in("0123456789abcdef\n" + std::string(5000, '\n') + "more"), "-/0123456789abcdef");
+  EXPECT_EQ(tokens_in("0123456789\x1b[2Jabcdef"), "-/-");
+}
+
+TEST(TokenFile, APasswordIsAlsoKnownWithItsBlanks) {
+  const SecretLine line = secret_in(" open sesame \r\nnote").value();
+  EXPECT_EQ(line.tidy, "open sesame");
+  EXPECT_EQ(line.exact, " open sesame ");
+}
+
 }  // namespace
 }  // namespace keel

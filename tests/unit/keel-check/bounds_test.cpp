@@ -40,7 +40,7 @@ TEST(Bounds, MemoryHasUnits) {
   EXPECT_EQ(parse_memory("512M"), std::uint64_t{512} << 20);
   EXPECT_EQ(parse_memory("2048K"), std::uint64_t{2} << 20);
   EXPECT_EQ(parse_memory("1048576"), std::uint64_t{1} << 20);
-  for (const char* wrong : {"", "G", "four", "4T", "4 G", "-1", "99999999999999999999", "18446744073709551615G"}) {
+  for (const char* wrong : {"", "G", "four", "4X", "4,5G", "-1", "99999999999999999999", "18446744073709551615G"}) {
     const Result<std::uint64_t> bytes = parse_memory(wrong);
     ASSERT_FALSE(bytes) << wrong;
     EXPECT_THAT(bytes.error().message, HasSubstr("invalid --memory '" + std::string(wrong) + "'")) << wrong;

@@ -1,6 +1,7 @@
 #include "keelkv/config/settings.hpp"
 
 #include <algorithm>
+#include <cstdlib>
 #include <fstream>
 #include <string>
 
@@ -91,15 +92,12 @@ TEST(Settings, ARefusalIsOneLineThatNamesFlagValueAndWhatIsAllowed) {
   EXPECT_THAT(refusal({"--id", "0", "--cluster", "1=a:1", "--listen", "a:1", "--data", "d"}),
               HasSubstr("invalid node id"));
   EXPECT_THAT(refusal(usual({"--bind", "0.0.0.0:0"})), HasSubstr("the port must not be 0"));
-  EXPECT_THAT(
-      refusal(usual({"--advertise", "a b:1"})),
-      HasSubstr(
-          "keelkv: --advertise 'a b:1': expected HOST:PORT; the host must not contain spaces, control characters, ',' "
-          "or '@'"));
+  EXPECT_THAT(refusal(usual({"--advertise", "a b:1"})),
+              HasSubstr("keelkv: --advertise 'a b:1': invalid address 'a b:1': the host must not contain spaces"));
   EXPECT_THAT(refusal({"--id", "1", "--cluster", "1=a:1", "--listen", "a@b:1", "--data", "d"}),
               HasSubstr("--listen 'a@b:1': expected HOST:PORT; the host must not"));
   EXPECT_THAT(refusal({"--id", "1", "--cluster", "1=a b:1", "--listen", "a:1", "--data", "d"}),
-              HasSubstr("--cluster '1=a b:1': expected HOST:PORT; the host must not contain spaces"));
+              HasSubstr("--cluster '1=a b:1': invalid address 'a b:1': the host must not contain spaces"));
 }
 
 // A configuration file that is removed with the object.
@@ -150,11 +148,10 @@ TEST(Settings, AFilesRefusalNamesFileLineKeyValueAndWhatIsAllowed) {
   EXPECT_THAT(file_refusal("\nmax-clients = 0"),
               StartsWith(":6: max-clients '0': expected an integer from 1 to 1000000"));
   EXPECT_THAT(file_refusal("colour = \"red\""), StartsWith(":5: colour is not a setting"));
-  EXPECT_THAT(file_refusal("Heartbeat = \"1ms\""), StartsWith(":5: Heartbeat is not a setting"));
+  EXPECT_THAT(file_refusal("hartbeat = \"1ms\""),
+              StartsWith(":5: hartbeat is not a setting; did you mean 'heartbeat'?"));
   EXPECT_THAT(file_refusal("forget = \"1\""), StartsWith(":5: forget applies to a single start: pass it as a flag"));
-  EXPECT_THAT(
-      file_refusal("max-clients = 1.5"),
-      StartsWith(":5: max-clients has an invalid value: expected a string (such as \"N\"), an integer, or an array"));
+  EXPECT_THAT(file_refusal("max-clients = 1.5"), StartsWith(":5: max-clients '1.5': expected an integer"));
   EXPECT_THAT(file_refusal("name = [[1]]"), StartsWith(":5: name has an invalid value"));
   EXPECT_THAT(file_refusal("[limits]\nmax-clients = 7"), StartsWith(":5: limits is a table"));
   EXPECT_THAT(file_refusal("max-clients 7"), StartsWith(":5:13: invalid TOML: "));
@@ -246,11 +243,88 @@ TEST(Settings, EveryDefaultReadsBack) {
 
 TEST(Settings, Addresses) {
   EXPECT_EQ(to_string(*parse_host_port("[::1]:80")), "[::1]:80");
-  for (const std::string_view no : {"",       "host",   ":80",     "host:",  "host:x",    "host:65536", "host:-1",
-                                    "::1:80", "[]:80",  "[::1:80", "a[b:80", "[[::1]:80", "a b:80",     " a:80",
-                                    "a\t:80", "a\n:80", "a,b:80",  "a@b:80", "[::1 ]:80", "a\x7f:80"}) {
+  for (const std::string_view no :
+       {"", "host", ":80", "host:", "host:x", "host:65536", "host:-1", "::1:80", "[]:80", "[::1:80", "a[b:80",
+        "[[::1]:80", "a b:80", "a\t:80", "a\n:80", "a,b:80", "a@b:80", "[::1 ]:80", "a\x7f:80"}) {
     EXPECT_FALSE(parse_host_port(no)) << no;
   }
+}
+
+TEST(Settings, AreTakenAsPeopleTypeThem) {
+  ::setenv("HOME", "/home/ada", 1);
+  // clang-format off
+  const auto settings = parse({
+      "--id", "010", "--cluster", "010 = a:1,", "2=b:2", "--listen", "redis://a:3", "--data", "~/kv", "--trace=~/trace",
+      "--election_timeout", "1.5s", "--heartbeat", "50", "ms", "--log-cache=1.5 GiB", "--max-bulk", "2", "MiB",
+      "--protected-mode", "NO", "--on-follower", "Moved", "--timeout", "5m", "--max-clients", "010", "--requirepass=",
+      "--admin", "http://a:4/", "--join", "http://b:4, c:4", "--forget", "1, 02", "--name", "[shop]"});
+  const std::pair<const char*, const char*> expected[] = {
+      {"id", "10"}, {"cluster", "2=b:2,10=a:1"}, {"listen", "a:3"}, {"data", "/home/ada/kv"}, {"trace", "/home/ada/trace"},
+      {"election-timeout", "1500ms"}, {"heartbeat", "50ms"}, {"log-cache", "1536mb"}, {"max-bulk", "2mb"},
+      {"protected-mode", "no"}, {"on-follower", "moved"}, {"timeout", "300"}, {"max-clients", "10"}, {"requirepass", ""},
+      {"admin", "a:4"}, {"join", "b:4,c:4"}, {"forget", "1,2"}, {"name", "[shop]"}};
+  // clang-format on
+  ASSERT_TRUE(settings) << settings.error().text;
+  for (const auto& [name, value] : expected)
+    EXPECT_EQ(find_setting(name)->get(*settings), value) << name;
+  EXPECT_THAT(refusal(usual({"--hartbeat", "1s"})),
+              HasSubstr("unknown flag '--hartbeat'; did you mean '--heartbeat'?"));
+  EXPECT_THAT(refusal(usual({"--heartbeat", "a\n\x1b[2J"})), HasSubstr(R"(--heartbeat 'a\n\x1b[2J': expected a time)"));
+}
+
+// The cluster's id is a hash of these addresses, so even the case of a letter must stay.
+TEST(Settings, EverySpellingOfTheMembersFoundsTheSameCluster) {
+  const std::vector<Member> members{{.id = NodeId(1), .address = "Node-1:7101"},
+                                    {.id = NodeId(2), .address = "[::1]:7102"}};
+  for (const char* list :
+       {"1=Node-1:7101,2=[::1]:7102", "2=[::1]:07102,1=[Node-1]:7101,", " 01 = Node-1:7101 ,\n 2=[::1]:7102\n"})
+    EXPECT_EQ(parse_members(list).value(), members) << list;
+}
+
+// The value of the last line of this configuration file.
+std::string last_value_in(const std::string& text) {
+  const auto entries = parse_config(text, "f");
+  return entries ? entries->back().value : entries.error().message;
+}
+
+TEST(Settings, TextWithoutQuotesKeepsEveryCharacter) {
+  for (const std::string bare : {"1234_5678", "0x1F", "0o17", "+12", "-0", "1.50", "1e5", "true", "inf", "2024-01-01",
+                                 "1979-05-27 07:32:00", "12345678"}) {
+    EXPECT_EQ(last_value_in("requirepass = " + bare), bare);
+    EXPECT_EQ(last_value_in("\xef\xbb\xbf\"name\"\t=\t" + bare + "  # ü\r\n"), bare);
+    EXPECT_EQ(last_value_in("# ü\r\ntrace = '''\r\n'''\r\nname = ['ü', " + bare + "]\r\n"), "ü," + bare);
+  }
+  EXPECT_THAT(last_value_in("requirepass = 1234#5678"), HasSubstr("'#' begins a comment: put the value in quotes"));
+  EXPECT_THAT(last_value_in("data = 1_000"), HasSubstr(R"(write "1_000" or "1000")"));
+  EXPECT_EQ(last_value_in("max_clients = 0o20"), "16");
+  EXPECT_EQ(last_value_in("Protected_Mode = false"), "false");
+}
+
+TEST(Settings, AFileThatIsNotTomlGetsAdvice) {
+  for (const char* line : {"heartbeat = 100ms", "heartbeat: 100ms", "heartbeat 100ms"})
+    EXPECT_THAT(file_refusal(line), HasSubstr(R"(; write heartbeat = "TIME", with the value in quotes)")) << line;
+  EXPECT_THAT(file_refusal("max_clients = 1\nmax-clients = 2"), StartsWith(":6: max-clients is already set in line 5"));
+}
+
+TEST(Settings, AFileCannotNestDeeply) {
+  std::string key;
+  for (int i = 0; i < 400'000; ++i)
+    key += "a.";
+  for (const std::string& text :
+       {key + "a = 1", "[" + key + "a]", "name = {" + key + "a = 1}", "name = " + std::string(400'000, '['),
+        R"(x = ["\\", '\', """"#"""", {)" + key + "a = 1}]"})
+    EXPECT_THAT(file_refusal(text), StartsWith(":5: more than 128 dots and opening brackets")) << text.substr(0, 40);
+  const std::string dots(500, '.');
+  EXPECT_EQ(file_refusal("# " + key + "\nrequirepass = \"\\\"" + dots + "\"\ntrace = '''\n'" + dots + "'''"),
+            "accepted");
+}
+
+// Status 2, so that a service is not restarted in vain.
+TEST(Settings, ATokenFileThatIsNeededMustBeValid) {
+  EXPECT_THAT(refusal(usual({"--admin", "a:1", "--admin-token-file", "/nowhere"})),
+              HasSubstr("--admin-token-file: cannot read the token from /nowhere: No such file or directory"));
+  EXPECT_THAT(refusal(usual({"--join", "a:1", "--admin-token-file", "/dev/zero"})), HasSubstr("must be one line"));
+  EXPECT_EQ(refusal(usual({"--admin-token-file", "/nowhere"})), "accepted");
 }
 
 }  // namespace

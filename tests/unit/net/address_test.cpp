@@ -30,5 +30,23 @@ TEST(Address, KnowsNumericAndLoopbackHosts) {
     EXPECT_FALSE(Address{host}.is_numeric() || Address{host}.is_loopback()) << host;
 }
 
+TEST(Address, MayBeTypedAsAUrlWhereThePortSpeaksThatProtocol) {
+  for (const char* text : {"node-1:9101", " node-1:09101\r", "http://node-1:9101", "HTTP://node-1:9101/"})
+    EXPECT_EQ(Address::parse_typed(text, "http"), (Address{"node-1", 9101})) << text;
+  EXPECT_EQ(Address::parse_typed("http://[::1]:9101", "http"), (Address{"::1", 9101}));
+  EXPECT_EQ(Address::parse_typed("http://a:1").error().message,
+            "invalid address 'http://a:1': expected HOST:PORT, without http://");
+  for (const char* text : {"https://a:1", "redis://a:1", "http://a", "http://a:1/status", "a:1 b:2", "a\x1b:1", "a :1"})
+    EXPECT_FALSE(Address::parse_typed(text, "http")) << text;
+  EXPECT_FALSE(Address::parse_typed(std::string(256, 'a') + ":1"));
+}
+
+TEST(Address, ATypedOneIsNeverReadAsOctal) {
+  for (const char* text : {"10.0.0.010:1", "010.0.0.1:1", "10.0.0.08:1"})
+    EXPECT_FALSE(Address::parse_typed(text)) << text;
+  for (const char* text : {"10.0.0.100:1", "127.000.000.001:1", "0.0.0.0:1", "010.example:1"})
+    EXPECT_EQ(Address::parse_typed(text).value().text(), text);
+}
+
 }  // namespace
 }  // namespace keel::net

@@ -162,10 +162,14 @@ TEST(CommandBody, IsAnObjectWithKnownFields) {
     EXPECT_EQ(node(without).value(), std::optional<NodeId>()) << without;
   EXPECT_EQ(node("\n{ \"at\" : \"\" ,\t\"to\" : 3 }\r\n").value(), std::optional(NodeId(3)));
   for (const char* bad : {"[]", "3", "{", "{} {}", R"({"to": 3,})", R"({"to" 3})", R"({"to": 03})", R"({"to": 0})",
-                          R"({"to": -1})", R"({"to": "3"})", R"({"to": 1.5})", R"({"to": null})", R"({"to": {}})",
+                          R"({"to": -1})", R"({"to": "x"})", R"({"to": 1.5})", R"({"to": null})", R"({"to": {}})",
                           R"({"to": 18446744073709551616})", R"({to: 3})", R"({"to": 3)"})
     EXPECT_FALSE(node(bad)) << bad;
-  EXPECT_EQ(node(R"({"too": 3})").error().message, "unknown field 'too': expected to, at");
+  EXPECT_EQ(node(R"({"too": 3})").error().message, "unknown field 'too': expected to, at; did you mean 'to'?");
+  for (const char* typed : {R"({"to": "010"})", R"({"To": 10.0})", "\xef\xbb\xbf{\"to\": 10}\r\n"})
+    EXPECT_EQ(node(typed).value(), std::optional(NodeId(10))) << typed;
+  EXPECT_EQ(node(R"({"to": 1, "TO": 2})").error().message, "duplicate field 'to'");
+  EXPECT_FALSE(node(std::string(16'000, '[')));
 }
 
 TEST(CommandBody, ReadsTexts) {

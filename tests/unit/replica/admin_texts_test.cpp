@@ -48,7 +48,7 @@ TEST(AdminTexts, RefuseWhatIsNotASetting) {
             "write_stall_timeout, pre_vote, "
             "eager_commit, max_uncommitted_bytes, lease");
   EXPECT_EQ(refusal("pre_vote"), "'' is not a value for pre_vote: expected yes or no, or default");
-  EXPECT_EQ(refusal("pre_vote=1"), "'1' is not a value for pre_vote: expected yes or no, or default");
+  EXPECT_EQ(refusal("pre_vote=2"), "'2' is not a value for pre_vote: expected yes or no, or default");
   for (const char* text : {"election_timeout=2", "election_timeout=-2s", "election_timeout=99999999999999999999s",
                            "election_timeout=99999999999999s", "max_uncommitted_bytes=5s"})
     EXPECT_NE(refusal(text), "accepted") << text;
@@ -61,6 +61,44 @@ TEST(AdminTexts, ChangePriorities) {
   EXPECT_EQ((*changes)[1], (MemberChange{.id = NodeId(2), .priority = 255}));
   for (const char* text : {"2 priority=256", "2 priority=", "2 priority=1 priority=2", "2 priority=-1"})
     EXPECT_FALSE(parse_member_changes(text)) << text;
+}
+
+TEST(AdminTexts, TakeSettingsAsPeopleTypeThem) {
+  const auto next = change_settings({.heartbeat_interval = 50ms},
+                                    " Election-Timeout = 1.5 s ,\nPRE_VOTE=False, max-uncommitted-bytes=64 MiB, "
+                                    "heartbeat_interval=Default, format-level=02,");
+  ASSERT_TRUE(next) << next.error().message;
+  EXPECT_EQ(
+      *next,
+      (ClusterChange{ClusterSettings{.election_timeout = 1500ms, .pre_vote = false, .max_uncommitted_bytes = 64u << 20},
+                     2}));
+  EXPECT_THAT(refusal("heartbeat=50ms"), testing::EndsWith("; did you mean 'heartbeat_interval'?"));
+}
+
+TEST(AdminTexts, TakeChangesAsPeopleTypeThem) {
+  EXPECT_THAT(parse_member_changes(" 010  Voter\t10.0.0.4:7101 ,\n3 NONE, 2 Priority=010,").value(),
+              ElementsAre(MemberChange{.id = NodeId(10), .role = MemberRole::voter, .address = "10.0.0.4:7101"},
+                          MemberChange{.id = NodeId(3), .role = MemberRole::none},
+                          MemberChange{.id = NodeId(2), .priority = 10}));
+  EXPECT_THAT(parse_member_changes("3 leaner").error().message, testing::EndsWith("; did you mean 'learner'?"));
+  for (const char* text : {"", " , ", "3", "0 none", "-3 none", "3 voter none", "3 a\x1b:1", "3 10.0.0.010:1"})
+    EXPECT_FALSE(parse_member_changes(text)) << text;
+}
+
+TEST(AdminTexts, KnowWhichChangesAreInForce) {
+  Configuration now{.members = {{.id = NodeId(1), .address = "a:1"},
+                                {.id = NodeId(2), .role = MemberRole::learner, .wanted_role = MemberRole::voter}}};
+  const auto holds = [&](const char* text) { return is_in_force(parse_member_changes(text).value().front(), now); };
+  for (const char* text : {"1 voter", "1 a:1 priority=100", "3 none"})
+    EXPECT_TRUE(holds(text)) << text;
+  for (const char* text :
+       {"1 none", "1 voter b:1", "1 priority=1", "2 learner", "2 voter", "3 voter", "3 priority=100"})
+    EXPECT_FALSE(holds(text)) << text;
+  EXPECT_TRUE(is_in_force(ClusterChange{ClusterSettings{}, 1}, now));
+  EXPECT_FALSE(is_in_force(ClusterChange{.format_level = 2}, now));
+  EXPECT_FALSE(is_in_force(ClusterChange{ClusterSettings{.pre_vote = true}}, now));
+  now.joint = true;
+  EXPECT_FALSE(holds("1 voter")) << "the change may still be undone";
 }
 
 }  // namespace

@@ -1,0 +1,48 @@
+#include "keelkv/config/token_credential.hpp"
+
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdlib>
+#include <filesystem>
+#include <system_error>
+
+#include "keel/base/secret.hpp"
+
+namespace keelkv {
+namespace {
+
+constexpr const char* credentials_variable = "CREDENTIALS_DIRECTORY";
+
+bool is_denied(const std::string& file) { return ::access(file.c_str(), R_OK) != 0 && errno == EACCES; }
+
+// A node that has joined, and has no admin port, has no use for the token any more.
+bool needs_token(const KvSettings& settings) {
+  std::error_code absent;
+  const bool has_data = !std::filesystem::is_empty(settings.data, absent) && !absent;
+  return settings.admin || (!settings.join.empty() && !has_data);
+}
+
+}  // namespace
+
+std::string readable_token_file(const KvSettings& settings) {
+  const std::filesystem::path file = std::filesystem::path(settings.admin_token_file).lexically_normal();
+  const char* const credentials = std::getenv(credentials_variable);
+  if (credentials == nullptr || file.parent_path() != "/etc" || !is_denied(file)) return settings.admin_token_file;
+  const std::string passed = credentials / file.filename();
+  return ::access(passed.c_str(), R_OK) == 0 ? passed : settings.admin_token_file;
+}
+
+Result<void> check_token_file(const KvSettings& settings) {
+  if (settings.admin_token_file.empty() || !needs_token(settings)) return {};
+  const std::string file = readable_token_file(settings);
+  std::error_code absent;
+  if (std::filesystem::is_fifo(file, absent)) return {};  // it can be read only once
+  auto token = read_token(file);
+  if (token) return {};
+  if (std::getenv(credentials_variable) != nullptr && is_denied(file))
+    token.error().message += "; the service can read /etc/keelkv.token, whatever its mode";
+  return std::unexpected(token.error());
+}
+
+}  // namespace keelkv

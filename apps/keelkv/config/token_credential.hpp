@@ -1,0 +1,16 @@
+#pragma once
+
+#include <string>
+
+#include "keelkv/config/settings.hpp"
+
+namespace keelkv {
+
+// Where to read the token that the settings name. The service runs as a user of its own, who cannot read a file in /etc that is
+// only for root. systemd can, and passes /etc/NAME on as the credential NAME (keelkv.service.in).
+[[nodiscard]] std::string readable_token_file(const KvSettings& settings);
+
+// Whether a start would find a valid token, if it needs one. Error: `invalid`.
+[[nodiscard]] Result<void> check_token_file(const KvSettings& settings);
+
+}  // namespace keelkv
