@@ -19,6 +19,8 @@ boost::beast::error_code parse_arrived(Parser& parser, net::Framer& input, std::
   boost::beast::error_code error;
   while (!error && !parser.is_done() && !input.arrived().empty()) {
     const ByteView bytes = input.arrived();
+    // Beast 1.81 fails an assertion if an empty chunked body, "0" CRLF CRLF, arrives in parts.
+    if (parser.is_header_done() && parser.chunked() && bytes.size() < 5 && bytes.front() == std::byte{'0'}) return {};
     input.take(parser.put(boost::beast::net::const_buffer(bytes.data(), bytes.size()), error));
   }
   if (error != http::error::need_more) return error;

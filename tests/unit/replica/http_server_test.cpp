@@ -142,6 +142,12 @@ TEST_F(Http, ReadsABodyByItsLengthOrItsChunks) {
   expect_read_as(post_ + "Transfer-Encoding: chunked\r\n\r\n1\r\na\r\n0\r\nAuthorization: trailer\r\n\r\n", "h /a  a");
 }
 
+TEST_F(Http, ReadsAnEmptyChunkedBodyThatArrivesInParts) {
+  EXPECT_EQ(ask(post_ + "Transfer-Encoding: chunked\r\n\r\n0\r\n"), "");
+  EXPECT_EQ(send("\r"), "");
+  EXPECT_THAT(send("\n"), AllOf(StartsWith("HTTP/1.1 200 OK\r\n"), EndsWith("h /a  ")));
+}
+
 TEST_F(Http, RefusesABodyWhoseEndIsInDoubt) {
   for (const char* fields :
        {"Content-Length: 1\r\nContent-Length: 2", "Content-Length: -1", "Content-Length: +1", "Content-Length: 0x1",
