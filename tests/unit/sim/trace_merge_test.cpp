@@ -43,7 +43,7 @@ class TraceMerge : public testing::Test {
     const auto result = merge_traces(files_, out.get(), format);
     EXPECT_TRUE(result) << result.error().message;
     if (result) unreadable_ = result->unreadable;
-    std::rewind(out.get());
+    EXPECT_EQ(std::fseek(out.get(), 0, SEEK_SET), 0);
     std::string text;
     std::array<char, 4096> buffer{};
     for (std::size_t got = 0; (got = std::fread(buffer.data(), 1, buffer.size(), out.get())) > 0;)

@@ -192,7 +192,7 @@ void tcp() {
                       .refused_by = [&](NodeId peer, const Error& why) { refusal = peer == NodeId(2) ? why : Error(); },
                       .log =
                           [&](TcpLogLevel level, std::string_view) {
-                            switch (level) {
+                            switch (level) {  // NOLINT(bugprone-switch-missing-default-case)
                               case TcpLogLevel::info: levels.insert("info"); break;
                               case TcpLogLevel::warning: levels.insert(level == TcpLogLevel::warning ? "warning" : "");
                             }
