@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "base/text.hpp"
+
 namespace keel {
 namespace {
 
@@ -42,7 +44,7 @@ std::string escaped_for_metrics(std::string_view text, std::string_view special)
   std::string out;
   while (true) {
     const std::string_view line = text.substr(0, text.find('\n'));
-    for (const char c : line) {
+    for (const char c : escape_controls(line)) {
       if (special.contains(c)) out += '\\';
       out += c;
     }
