@@ -64,6 +64,8 @@ Result<void> SurvivorData::open(const Progress& progress) {
   info_.cluster = identity->cluster_name;
   info_.owner = {identity->cluster, identity->group, identity->node};
   if (auto opened = open_log(); !opened) return opened;
+  if (const auto notes = decode_notes(recovered_.notes); !notes && notes.error().code == ErrorCode::wrong_version)
+    return std::unexpected(notes.error());
   if (auto opened = open_snapshots(); !opened) return opened;
   progress_ = progress;
   total_ = log_bytes_ + (all_.empty() ? 0 : all_.back().bytes);
@@ -167,6 +169,7 @@ Result<void> SurvivorData::read_entries() {
   while (info_.last.index < recovered_.last) {
     const Index next = info_.last.index.next();
     const auto entries = read({next, recovered_.last});
+    if (!entries && entries.error().code == ErrorCode::wrong_version) return std::unexpected(entries.error());
     if (!entries) {
       info_.problems.push_back(fmt::format("{} cannot be used, because entry {} is damaged",
                                            range_text(next, recovered_.last), next.value()));

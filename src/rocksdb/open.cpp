@@ -3,6 +3,7 @@
 #include <rocksdb/convenience.h>
 #include <rocksdb/table.h>
 #include <rocksdb/utilities/options_util.h>
+#include <rocksdb/version.h>
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -186,6 +187,14 @@ Error error_of(const rocksdb::Status& status, const std::filesystem::path& path)
     return {
         ErrorCode::overloaded,
         fmt::format("{}: the database has reached the limit of its sst_file_manager: raise it and start again", file)};
+  }
+  // RocksDB reports the files of its later versions as corruption, too. Only the words tell.
+  for (const std::string_view sign :
+       {"unknown tag", "newer version of RocksDB", "unsupported format_version", "unsupported checksum type"}) {
+    if (!message.contains(sign)) continue;
+    return {ErrorCode::wrong_version,
+            fmt::format("{}: RocksDB {} cannot read these files; use the version that wrote them (it says: {})", file,
+                        rocksdb::GetRocksVersionAsString(), message)};
   }
   if (status.IsCorruption()) {
     return {ErrorCode::corrupt,

@@ -10,6 +10,14 @@ namespace {
 constexpr std::chrono::seconds usual_patience(5);
 
 Error error_of(int code, std::string_view file, std::string_view message) {
+  // To SQLite, a schema with the syntax of a later version is corruption.
+  const bool is_later_schema = (code & 0xff) == SQLITE_CORRUPT && message.starts_with("malformed database schema") &&
+                               (message.contains("syntax error") || message.contains("unknown table option"));
+  if (is_later_schema || message == "unsupported file format") {
+    return {ErrorCode::wrong_version,
+            fmt::format("{}: SQLite {} cannot read this database; use the version that wrote it (it says: {})", file,
+                        sqlite3_libversion(), message)};
+  }
   // Commands can make an index of FTS disagree with its content, alike on all replicas.
   switch (code == SQLITE_CORRUPT_VTAB ? SQLITE_ERROR : code & 0xff) {
     case SQLITE_FULL:

@@ -7,12 +7,12 @@
 #include "keel/base/assert.hpp"
 #include "keel/raft/configuration.hpp"
 #include "storage/fields.hpp"
+#include "storage/other_formats.hpp"
+#include "storage/wal/wal_errors.hpp"
 
 namespace keel {
 namespace {
 
-constexpr std::string_view identity_name = "identity";
-constexpr std::uint64_t identity_magic = 0x31444944'4c45454bULL;  // "KEELDID1"
 constexpr std::uint32_t directory_format = 1;
 // The file has two equal copies, each with a checksum at its end.
 constexpr std::size_t copy_bytes = 512;
@@ -61,11 +61,12 @@ Result<std::optional<DirectoryIdentity>> decode_copy(ByteView bytes) {
 
 // Nothing if there is no such file. A damaged copy is repaired from the other. Errors: `io`, `corrupt`, `wrong_version`.
 Result<std::optional<DirectoryIdentity>> read_identity(Disk& disk) {
-  auto file = disk.open(identity_name);
+  auto file = disk.open(identity_file_name);
   if (!file && file.error().code == ErrorCode::not_found) return std::nullopt;
   if (!file) return std::unexpected(std::move(file.error()));
   const auto bytes = disk.read_now(**file, 0, 2 * copy_bytes);
   if (!bytes) return std::unexpected(bytes.error());
+  if (is_identity_of_0_1(*bytes)) return needs_upgrade();
   std::optional<DirectoryIdentity> found;
   std::size_t intact = 0;
   for (std::size_t at = 0; at < bytes->size(); at += copy_bytes) {
@@ -76,13 +77,16 @@ Result<std::optional<DirectoryIdentity>> read_identity(Disk& disk) {
     found = std::move(*copy);
   }
   if (!found) {
+    const ByteView second = ByteView(*bytes).subspan(std::min(copy_bytes, bytes->size()));
+    if (auto known = check_claimed_format(*bytes, second, identity_magic); !known)
+      return wrong(identity_file_name, known.error());
     return fail(ErrorCode::corrupt,
                 fmt::format("both copies in the file '{}' of the data directory are damaged: treat this node's data as "
                             "lost (docs/operating.md)",
-                            identity_name));
+                            identity_file_name));
   }
   if (intact == 2) return found;
-  if (auto repaired = disk.replace_now(identity_name, encode(*found)); !repaired)
+  if (auto repaired = disk.replace_now(identity_file_name, encode(*found)); !repaired)
     return std::unexpected(std::move(repaired.error()));
   return found;
 }
@@ -115,8 +119,9 @@ Result<DirectoryIdentity> read_data_directory(Disk& disk) {
   if (auto locked = disk.lock(); !locked) return std::unexpected(std::move(locked.error()));
   auto found = read_identity(disk);
   if (!found) return std::unexpected(std::move(found.error()));
-  if (!*found) return fail(ErrorCode::not_found, "not a data directory of Keel: it has no file 'identity'");
-  return std::move(**found);
+  if (*found) return std::move(**found);
+  if (auto known = check_log_format(disk); !known) return std::unexpected(std::move(known.error()));
+  return fail(ErrorCode::not_found, "not a data directory of Keel: it has no file 'identity'");
 }
 
 Result<DirectoryIdentity> open_data_directory(Disk& disk, const DirectoryIdentity& expected) {
@@ -130,6 +135,7 @@ Result<DirectoryIdentity> open_data_directory(Disk& disk, const DirectoryIdentit
   auto names = disk.list();
   if (!names) return std::unexpected(std::move(names.error()));
   if (!names->empty()) {
+    if (auto known = check_log_format(disk); !known) return std::unexpected(std::move(known.error()));
     return fail(
         ErrorCode::corrupt,
         fmt::format("the data directory has files ({}, ...) but no file 'identity': it is not a Keel data directory, "
@@ -141,7 +147,7 @@ Result<DirectoryIdentity> open_data_directory(Disk& disk, const DirectoryIdentit
 }
 
 Result<void> assign_data_directory(Disk& disk, const DirectoryIdentity& identity) {
-  return disk.replace_now(identity_name, encode(identity));
+  return disk.replace_now(identity_file_name, encode(identity));
 }
 
 }  // namespace keel

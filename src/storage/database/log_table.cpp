@@ -108,6 +108,7 @@ Result<void> LogTable::load_state() {
 // An entry whose header is intact is known to have existed, even if its payload is damaged.
 Result<void> LogTable::take_entry(Index index, ByteView frame, Recovered& found) {
   const auto header = wire::decode_header(frame);
+  if (!header && header.error().code == ErrorCode::wrong_version) return wrong(db_.path().string(), header.error());
   if (!header || header->index != index || header->frame_size() != frame.size())
     return damage(fmt::format("entry {} is damaged", index.value()));
   if (index != last_.next()) return damage(fmt::format("entry {} is missing", last_.next().value()));
@@ -174,7 +175,7 @@ Result<std::vector<Entry>> LogTable::read(IndexRange range, std::size_t max_byte
     return true;
   });
   if (!decoded && found.empty()) {  // else the next read reports it
-    return fail(ErrorCode::corrupt,
+    return fail(decoded.error().code,
                 fmt::format("{}: entry {}: {}", db_.path().string(), range.first.value(), decoded.error().message));
   }
   return found;

@@ -12,6 +12,7 @@
 
 #include "storage/disk/posix_io.hpp"
 #include "storage/fields.hpp"
+#include "storage/other_formats.hpp"
 #include "storage/snapshot/snapshot_format.hpp"
 
 namespace keel {
@@ -239,7 +240,10 @@ Result<SnapshotFile> SnapshotFile::open(const std::filesystem::path& path) {
   if (size < trailer_size) return no_backup(path, "it is too short");
   const auto trailer = state->read(size - trailer_size, trailer_size);
   if (!trailer) return std::unexpected(trailer.error());
-  if (trailer->size() != trailer_size || wire::load<std::uint64_t>(trailer->data() + 8) != backup_magic)
+  if (trailer->size() != trailer_size) return no_backup(path, "it is too short");
+  if (const std::uint32_t format = claimed_format(ByteView(*trailer).subspan(8), backup_magic); format > 1)
+    return fail(ErrorCode::wrong_version, fmt::format("{}: {}", path.string(), other_format(format).error().message));
+  if (wire::load<std::uint64_t>(trailer->data() + 8) != backup_magic)
     return no_backup(path, "wrong magic number at its end");
   const auto head_size = wire::load<std::uint64_t>(trailer->data());
   if (head_size > max_snapshot_head || head_size > size - trailer_size) return no_backup(path, "damaged end");

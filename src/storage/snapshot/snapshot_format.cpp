@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "storage/fields.hpp"
+#include "storage/other_formats.hpp"
 
 namespace keel {
 namespace {
@@ -38,6 +39,17 @@ bool take_snapshot_base(FieldReader& in, LogBase& base) {
     base.configuration = std::make_shared<const Configuration>(std::move(*decoded));
   }
   return in.ok();
+}
+
+// Another format may keep its checksum elsewhere. It is damage if only the magic or the format's number has changed.
+bool has_other_layout(ByteView head) {
+  if (claimed_format(head, snapshot_magic) <= snapshot_format) return false;
+  std::vector<std::byte> mended;
+  FieldWriter out(mended);
+  out.put(snapshot_magic);
+  out.put(snapshot_format);
+  out.bytes(head.subspan(std::min(mended.size(), head.size())));
+  return !checks_out(mended, snapshot_magic);
 }
 
 }  // namespace
@@ -74,13 +86,11 @@ std::vector<std::byte> encode(const SnapshotHead& head) {
 }
 
 Result<SnapshotHead> decode_snapshot_head(ByteView bytes) {
+  if (has_other_layout(bytes)) return other_format(claimed_format(bytes, snapshot_magic));
   if (!checks_out(bytes, snapshot_magic)) return fail(ErrorCode::corrupt, "checksum mismatch");
   FieldReader in(bytes.first(bytes.size() - wire::checksum_size));
   if (in.take<std::uint64_t>() != snapshot_magic) return fail(ErrorCode::corrupt, "wrong magic number");
-  if (const auto format = in.take<std::uint32_t>(); format != snapshot_format) {
-    return fail(ErrorCode::wrong_version,
-                fmt::format("format {}, this build reads format {}", format, snapshot_format));
-  }
+  if (const auto format = in.take<std::uint32_t>(); format != snapshot_format) return other_format(format);
   SnapshotHead head;
   head.part_bytes = in.take<std::uint32_t>();
   head.identity.cluster = in.id<ClusterId>();
@@ -92,10 +102,7 @@ Result<SnapshotHead> decode_snapshot_head(ByteView bytes) {
   head.info.checksum = in.take<std::uint64_t>();
   const bool valid = take_snapshot_base(in, head.info.base) && head.part_bytes > 0 && head.part_bytes <= max_part_bytes;
   const std::uint64_t parts = valid ? head.info.bytes / head.part_bytes + (head.info.bytes % head.part_bytes > 0) : 0;
-  if (!valid || parts > max_snapshot_parts || in.left() != 8 * parts) {
-    return fail(ErrorCode::wrong_version,
-                "the checksum is good, but this build cannot read the contents: start the release that wrote them");
-  }
+  if (!valid || parts > max_snapshot_parts || in.left() != 8 * parts) return unknown_contents();
   for (std::uint64_t part = 0; part < parts; ++part) {
     head.parts.push_back(in.take<std::uint64_t>());
   }

@@ -9,14 +9,13 @@
 #include "keel/base/assert.hpp"
 #include "keel/wire/frame.hpp"
 #include "storage/fields.hpp"
+#include "storage/other_formats.hpp"
 
 namespace keel {
 namespace {
 
 constexpr std::uint64_t segment_magic = 0x31474553'4c45454bULL;  // "KEELSEG1"
 constexpr std::uint64_t footer_magic = 0x31544f46'4c45454bULL;   // "KEELFOT1"
-constexpr std::uint64_t vote_magic = 0x31544f56'4c45454bULL;     // "KEELVOT1"
-constexpr std::uint64_t notes_magic = 0x31544f4e'4c45454bULL;    // "KEELNOT1"
 
 constexpr std::uint32_t flag_hard_state = 1;
 constexpr std::uint32_t flag_base = 2;
@@ -170,9 +169,7 @@ Result<SegmentHeader> decode_segment_header(ByteView bytes) {
     if (!checks_out(bytes.subspan(at, header_size), segment_magic)) continue;
     FieldReader in(bytes.subspan(at, header_size));
     if (in.take<std::uint64_t>() != segment_magic) continue;
-    if (const auto format = in.take<std::uint32_t>(); format != wal_format) {
-      return fail(ErrorCode::wrong_version, fmt::format("format {}, this build reads format {}", format, wal_format));
-    }
+    if (const auto format = in.take<std::uint32_t>(); format != wal_format) return other_format(format);
     SegmentHeader header;
     header.recycled = (in.take<std::uint32_t>() & header_is_recycled) != 0;
     header.identity = take_identity(in);
@@ -180,6 +177,10 @@ Result<SegmentHeader> decode_segment_header(ByteView bytes) {
     header.salt = in.take<std::uint64_t>();
     header.size = in.take<std::uint64_t>();
     return header;
+  }
+  if (bytes.size() >= segment_prefix) {
+    if (auto known = check_claimed_format(bytes, bytes.subspan(sector_bytes), segment_magic); !known)
+      return std::unexpected(std::move(known.error()));
   }
   return fail(ErrorCode::corrupt, "both copies of the header are damaged");
 }
@@ -349,8 +350,10 @@ std::optional<std::size_t> footer_size(ByteView bytes) {
   return static_cast<std::size_t>(size);
 }
 
+bool is_intact_footer(ByteView bytes) { return checks_out(bytes, footer_magic); }
+
 std::optional<SegmentFooter> decode_footer(ByteView bytes) {
-  if (!checks_out(bytes, footer_magic)) return std::nullopt;
+  if (!is_intact_footer(bytes)) return std::nullopt;
   FieldReader in(bytes.first(bytes.size() - footer_trailer));
   SegmentFooter footer;
   footer.header.identity = take_identity(in);
@@ -394,7 +397,7 @@ std::optional<SegmentFooter> decode_footer(ByteView bytes) {
 std::vector<std::byte> encode(const VoteSlot& slot) {
   std::vector<std::byte> bytes;
   FieldWriter out(bytes);
-  out.put(vote_magic);
+  out.put(vote_slot_magic);
   out.put(wal_format);
   out.put(std::uint32_t{0});
   put(out, slot.identity);
@@ -404,19 +407,18 @@ std::vector<std::byte> encode(const VoteSlot& slot) {
   out.put(slot.offset);
   out.put(slot.last);
   out.pad_to(sector_bytes - 8);
-  out.checksum(vote_magic);
+  out.checksum(vote_slot_magic);
   return bytes;
 }
 
 Result<VoteSlot> decode_vote_slot(ByteView bytes) {
-  if (bytes.size() < sector_bytes || !checks_out(bytes.first(sector_bytes), vote_magic)) {
+  if (bytes.size() < sector_bytes || !checks_out(bytes.first(sector_bytes), vote_slot_magic)) {
     return fail(ErrorCode::corrupt, "checksum mismatch");
   }
   FieldReader in(bytes);
-  if (in.take<std::uint64_t>() != vote_magic) return fail(ErrorCode::corrupt, "wrong magic number");
-  if (const auto format = in.take<std::uint32_t>(); format != wal_format) {
-    return fail(ErrorCode::wrong_version, fmt::format("format {}, this build reads format {}", format, wal_format));
-  }
+  if (in.take<std::uint64_t>() != vote_slot_magic) return fail(ErrorCode::corrupt, "wrong magic number");
+  if (const auto format = in.take<std::uint32_t>(); format != wal_format)
+    return format == upgrading_format ? unfinished_upgrade() : other_format(format);
   (void)in.take<std::uint32_t>();
   VoteSlot slot;
   slot.identity = take_identity(in);
@@ -431,13 +433,13 @@ Result<VoteSlot> decode_vote_slot(ByteView bytes) {
 std::vector<std::byte> encode(const NotesCopy& copy) {
   std::vector<std::byte> bytes;
   FieldWriter out(bytes);
-  out.put(notes_magic);
+  out.put(notes_copy_magic);
   out.put(wal_format);
   out.put(static_cast<std::uint32_t>(copy.notes.size()));
   put(out, copy.identity);
   out.put(copy.counter);
   out.bytes(copy.notes);
-  out.checksum(notes_magic);
+  out.checksum(notes_copy_magic);
   return bytes;
 }
 
@@ -447,13 +449,11 @@ Result<NotesCopy> decode_notes_copy(ByteView bytes) {
   const auto magic = in.take<std::uint64_t>();
   const auto format = in.take<std::uint32_t>();
   const auto size = in.take<std::uint32_t>();
-  if (!in.ok() || magic != notes_magic || size > max_notes_bytes || bytes.size() < fixed + size + 8 ||
-      !checks_out(bytes.first(fixed + size + 8), notes_magic)) {
+  if (!in.ok() || magic != notes_copy_magic || size > max_notes_bytes || bytes.size() < fixed + size + 8 ||
+      !checks_out(bytes.first(fixed + size + 8), notes_copy_magic)) {
     return fail(ErrorCode::corrupt, "checksum mismatch");
   }
-  if (format != wal_format) {
-    return fail(ErrorCode::wrong_version, fmt::format("format {}, this build reads format {}", format, wal_format));
-  }
+  if (format != wal_format) return other_format(format);
   NotesCopy copy;
   copy.identity = take_identity(in);
   copy.counter = in.take<std::uint64_t>();

@@ -132,6 +132,8 @@ struct SegmentFooter {
 // The size stated by the footer at the end of `bytes`, which end where the segment ends. Not verified.
 [[nodiscard]] std::optional<std::size_t> footer_size(ByteView bytes);
 [[nodiscard]] std::optional<SegmentFooter> decode_footer(ByteView bytes);
+// Whether the checksum is good. If `decode_footer` still refuses the bytes, they have another format.
+[[nodiscard]] bool is_intact_footer(ByteView bytes);
 
 // An upper bound for a footer's size, tracked while a segment fills.
 [[nodiscard]] std::size_t footer_bound(std::size_t terms, std::size_t configurations, std::size_t points,
@@ -140,6 +142,7 @@ struct SegmentFooter {
 
 // One of two slots in the file `vote`.
 inline constexpr std::string_view vote_file_name = "vote";
+inline constexpr std::uint64_t vote_slot_magic = 0x31544f56'4c45454bULL;  // "KEELVOT1"
 inline constexpr std::size_t vote_slot_distance = 4096;
 inline constexpr std::size_t vote_file_size = 2 * vote_slot_distance;
 struct VoteSlot {
@@ -156,6 +159,7 @@ struct VoteSlot {
 
 // One of two equal copies in the file `notes`. Both are written, one after the other, before notes count as durable.
 inline constexpr std::string_view notes_file_name = "notes";
+inline constexpr std::uint64_t notes_copy_magic = 0x31544f4e'4c45454bULL;  // "KEELNOT1"
 inline constexpr std::size_t notes_copy_distance = max_notes_bytes + 4096;
 inline constexpr std::size_t notes_file_size = 2 * notes_copy_distance;
 struct NotesCopy {

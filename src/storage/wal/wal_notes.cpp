@@ -1,5 +1,8 @@
 #include "storage/wal/wal_notes.hpp"
 
+#include <array>
+
+#include "storage/other_formats.hpp"
 #include "storage/wal/wal_errors.hpp"
 
 namespace keel {
@@ -28,10 +31,12 @@ Result<RecoveredNotes> recover_notes(Disk& disk, const LogIdentity& identity, bo
   if (auto synced = disk.sync_now(**file); !synced) return std::unexpected(std::move(synced.error()));
   NotesCopy newest;
   std::size_t place = 0;
+  std::array<std::vector<std::byte>, 2> copies;
   for (std::size_t copy = 0; copy < 2; ++copy) {
     auto bytes = disk.read_now(**file, copy * notes_copy_distance, notes_copy_distance);
     if (!bytes) return std::unexpected(std::move(bytes.error()));
-    auto found = decode_notes_copy(*bytes);
+    copies.at(copy) = std::move(*bytes);
+    auto found = decode_notes_copy(copies.at(copy));
     if (!found && found.error().code != ErrorCode::corrupt) return wrong(notes_file_name, found.error());
     if (!found) continue;
     if (auto good = check_owner(notes_file_name, found->identity, identity); !good) {
@@ -41,7 +46,11 @@ Result<RecoveredNotes> recover_notes(Disk& disk, const LogIdentity& identity, bo
     newest = std::move(*found);
     place = copy;
   }
-  if (newest.counter == 0) return corrupt(notes_file_name, 0, "both copies of this node's notes are damaged");
+  if (newest.counter == 0) {
+    if (auto known = check_claimed_format(copies[0], copies[1], notes_copy_magic); !known)
+      return wrong(notes_file_name, known.error());
+    return corrupt(notes_file_name, 0, "both copies of this node's notes are damaged");
+  }
   // The newest copy first: after a failed write it may be readable but not durable, and then only the other copy is
   // safe.
   const std::vector<std::byte> bytes = encode(newest);

@@ -143,6 +143,11 @@ class WriteAheadLog::Log::Reading : public std::enable_shared_from_this<Reading>
   bool take_entry() {
     if (!have(std::min<std::size_t>(at_.frames_end - at_.offset, wire::frame_header_max))) return false;
     const auto header = wire::decode_header(rest());
+    if (!header && header.error().code == ErrorCode::wrong_version) {
+      end(keel::fail(ErrorCode::wrong_version, fmt::format("{}: entry {}: {}", segment_name(at_.segment),
+                                                           at_.index.value(), header.error().message)));
+      return false;
+    }
     if (place_ != nullptr && at_.index == sought_.index) return stop_at(header);
     if (!header && at_.index < range_.first) {
       obstacle_ = at_;

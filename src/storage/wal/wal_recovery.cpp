@@ -9,6 +9,7 @@
 #include "keel/wire/frame.hpp"
 #include "storage/fields.hpp"
 #include "storage/log_base.hpp"
+#include "storage/other_formats.hpp"
 #include "storage/wal/wal_end.hpp"
 #include "storage/wal/wal_errors.hpp"
 #include "storage/wal/wal_notes.hpp"
@@ -143,7 +144,12 @@ class Recovery {
       if (!bytes) return std::unexpected(std::move(bytes.error()));
       const auto claimed = footer_size(*bytes);
       if (!claimed || *claimed > found.file_size - segment_prefix) return std::nullopt;
-      if (*claimed <= size) return decode_footer(ByteView(*bytes).last(*claimed));
+      if (*claimed <= size) {
+        const ByteView stored = ByteView(*bytes).last(*claimed);
+        auto footer = decode_footer(stored);
+        if (!footer && is_intact_footer(stored)) return wrong(found.name(), unknown_contents().error());
+        return footer;
+      }
       size = *claimed;
     }
     return std::nullopt;
@@ -535,7 +541,13 @@ class Recovery {
 
 }  // namespace
 
-Result<RecoveredLog> recover_log(Disk& disk, const LogIdentity& identity) { return Recovery(disk, identity).run(); }
+// A log of 0.1 never opens, because it has no notes. But it may fail for any reason before that.
+Result<RecoveredLog> recover_log(Disk& disk, const LogIdentity& identity) {
+  auto log = Recovery(disk, identity).run();
+  if (log || log.error().code == ErrorCode::io) return log;
+  if (auto known = check_log_format(disk); !known) return std::unexpected(std::move(known.error()));
+  return log;
+}
 
 Result<bool> has_log_files(Disk& disk) {
   const auto names = disk.list();

@@ -102,6 +102,7 @@ Result<std::vector<Entry>> LogSalvage::read(IndexRange range, std::size_t max_by
     const BlockPtr block(Block::make(bytes->size()));
     std::ranges::copy(*bytes, block->data());
     auto entry = wire::decode_frame(*block, 0, bytes->size());
+    if (!entry && entry.error().code == ErrorCode::wrong_version) return std::unexpected(std::move(entry.error()));
     if (!entry || LogPosition{entry->term, entry->index} != place->entry) break;
     entries.push_back(std::move(*entry));
   }

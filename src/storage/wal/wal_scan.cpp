@@ -4,6 +4,8 @@
 
 #include "keel/wire/frame.hpp"
 #include "storage/fields.hpp"
+#include "storage/other_formats.hpp"
+#include "storage/wal/wal_errors.hpp"
 #include "wire/bytes.hpp"
 
 namespace keel {
@@ -11,7 +13,8 @@ namespace {
 
 class Scanner {
  public:
-  Scanner(Disk& disk, File& file, const SegmentHeader& header) : reader_(disk, file, header.size), header_(header) {}
+  Scanner(Disk& disk, File& file, const SegmentHeader& header)
+      : reader_(disk, file, header.size), name_(file.name()), header_(header) {}
 
   Result<Scan> run(std::optional<std::uint64_t> chain) {
     Scan scan;
@@ -40,7 +43,9 @@ class Scanner {
     if (!extent || extent->size() > reader_.size() - offset) return std::nullopt;
     bytes = reader_.at(offset, extent->head_size);
     if (!bytes) return std::unexpected(std::move(bytes.error()));
-    return decode_record_head(*bytes, header_.salt);
+    auto head = decode_record_head(*bytes, header_.salt);
+    if (!head && checks_out(*bytes, header_.salt)) return wrong(name_, unknown_contents().error());
+    return head;
   }
 
   Result<void> check_frames(ScannedRecord& record) {
@@ -49,17 +54,19 @@ class Scanner {
       const std::uint32_t size = record.head.frames[i].size;
       const auto bytes = reader_.at(at, size);
       if (!bytes) return std::unexpected(bytes.error());
-      if (!is_whole(*bytes, record.head, i)) record.damaged.push_back(i);
+      const auto frame = wire::decode_header(*bytes);
+      if (!frame && frame.error().code == ErrorCode::wrong_version) return wrong(name_, frame.error());
+      if (!frame || !is_whole(*frame, *bytes, record.head, i)) record.damaged.push_back(i);
       at += size;
     }
     return {};
   }
 
-  [[nodiscard]] bool is_whole(ByteView bytes, const RecordHead& head, std::uint32_t entry) const {
-    const auto frame = wire::decode_header(bytes);
-    return frame && frame->frame_size() == head.frames[entry].size && frame->cluster == header_.identity.cluster &&
-           frame->group == header_.identity.group && frame->index == head.first + entry &&
-           frame->term == head.term_of(entry) && wire::payload_intact(*frame, bytes);
+  [[nodiscard]] bool is_whole(const wire::FrameHeader& frame, ByteView bytes, const RecordHead& head,
+                              std::uint32_t entry) const {
+    return frame.frame_size() == head.frames[entry].size && frame.cluster == header_.identity.cluster &&
+           frame.group == header_.identity.group && frame.index == head.first + entry &&
+           frame.term == head.term_of(entry) && wire::payload_intact(frame, bytes);
   }
 
   // Looks for parts of a torn write after the last record. Records start at multiples of 8 with the salt. A torn record
@@ -153,6 +160,7 @@ class Scanner {
   }
 
   FileReader reader_;
+  const std::string name_;
   const SegmentHeader& header_;
 };
 
