@@ -15,6 +15,7 @@ void add_snapshot_commands(CLI::App& app, Chosen& chosen);
 void add_backup_command(CLI::App& app, Chosen& chosen);
 void add_restore_command(CLI::App& app, Chosen& chosen);
 void add_recover_command(CLI::App& app, Chosen& chosen);
+void add_upgrade_command(CLI::App& app, Chosen& chosen);
 void add_status_command(CLI::App& app, Chosen& chosen);
 void add_verify_command(CLI::App& app, Chosen& chosen);
 void add_settings_command(CLI::App& app, Chosen& chosen);
