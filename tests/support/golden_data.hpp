@@ -1,0 +1,34 @@
+// Data that earlier releases have written: see tests/golden/writers/write.py.
+#pragma once
+
+#include <array>
+#include <chrono>
+#include <filesystem>
+#include <fstream>
+#include <iterator>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+
+#include "child_process.hpp"
+
+namespace keel::test {
+
+// Those whose data opens as it is. That of 0.1.0 is converted first.
+inline constexpr std::array<std::string_view, 1> releases{"0.2.0"};
+
+// `archive`: "keelkv" or "library".
+inline void unpack_golden(std::string_view release, const std::string& archive, const std::filesystem::path& into) {
+  const auto file = std::filesystem::path(KEEL_SOURCE_DIR) / "tests/golden" / release / (archive + ".tar.gz");
+  const Ended tar = run_to_end({"tar", "--extract", "--no-same-owner", "--file", file, "--directory", into},
+                               std::chrono::steady_clock::now() + std::chrono::minutes(1));
+  if (tar.status != 0) throw std::runtime_error(tar.err);
+}
+
+inline std::string whole_file(const std::filesystem::path& path) {
+  std::ifstream in(path, std::ios::binary);
+  if (!in) throw std::runtime_error("cannot read " + path.string());
+  return {std::istreambuf_iterator<char>(in), {}};
+}
+
+}  // namespace keel::test
