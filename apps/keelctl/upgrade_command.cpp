@@ -33,23 +33,24 @@ int upgrade(const UpgradeFlags& flags) {
   const auto report = convert_directory(flags);
   if (!report) return print_error(report.error());
   if (!report->converted) {
-    say(fmt::format("{} has the current format: nothing to do.", flags.directory));
+    say_line(fmt::format("{} has the current format: nothing to do.", flags.directory));
     return 0;
   }
   if (report->last == keel::Index()) {
-    say(fmt::format("{} is converted. It had no entries.", flags.directory));
+    say_line(fmt::format("{} is converted. It had no entries.", flags.directory));
     return 0;
   }
-  say(fmt::format("{} is converted: node {} of cluster \"{}\", term {}, entries up to {}.", flags.directory,
-                  report->node.value(), report->cluster, report->term.value(), report->last.value()));
+  say_line(fmt::format("{} is converted: node {} of cluster \"{}\", term {}, entries up to {}.", flags.directory,
+                       report->node.value(), report->cluster, report->term.value(), report->last.value()));
   std::vector<keel::Member> members;
   for (const auto& [id, address] : report->first_members)
     members.push_back({.id = keel::NodeId(id), .address = address});
   if (members.size() < 2) return 0;
-  say(fmt::format(
-      "First members: {}\nConvert the other members too, then start all as before. If one shows other first members, "
-      "convert it again with --first-cluster and this list.",
-      keelkv::list_of(members)));
+  say_line("First members: " + keelkv::list_of(members));
+  say_line(
+      "Convert the other members too, then start all as before. If one shows other first members, convert it again "
+      "with "
+      "--first-cluster and this list.");
   return 0;
 }
 
