@@ -3,6 +3,7 @@
 #include <iterator>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "keel-bench/stats.hpp"
 #include "keel/base/json.hpp"

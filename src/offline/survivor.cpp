@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "group/first_start.hpp"
 #include "keel/node/restore.hpp"

@@ -13,6 +13,7 @@
 
 #include "port/thread.hpp"
 #include "rocksdb/keys.hpp"
+#include "rocksdb/opened_into.hpp"
 #include "rocksdb/options.hpp"
 
 namespace keel {
@@ -52,11 +53,9 @@ Result<void> check_unused(const std::filesystem::path& directory) {
 Result<void> check_empty(const std::filesystem::path& directory, const rocksdb::Options& options) {
   OpenRocksdb open;
   open.path = directory;
-  rocksdb::DB* db = nullptr;
-  const auto opened = rocksdb::DB::OpenForReadOnly(options, directory.string(), &db);
-  open.db.reset(db);
+  const auto opened = rocksdb::DB::OpenForReadOnly(options, directory.string(), OpenedInto(open.db));
   if (!opened.ok()) return std::unexpected(error_of(opened, directory));
-  const auto has_keys = open.has_keys({db->DefaultColumnFamily(), {}});
+  const auto has_keys = open.has_keys({open.db->DefaultColumnFamily(), {}});
   if (!has_keys) return std::unexpected(has_keys.error());
   return *has_keys ? not_ours(directory) : Result<void>();
 }
@@ -135,10 +134,8 @@ Result<std::shared_ptr<OpenRocksdb>> connect(const std::filesystem::path& direct
     families.emplace_back(name, options);
   auto open = std::make_shared<OpenRocksdb>();
   open->path = directory;
-  rocksdb::DB* db = nullptr;
   const BlockedSignals blocked;  // for the threads that RocksDB starts
-  const auto opened = rocksdb::DB::Open(options, directory.string(), families, &open->handles, &db);
-  open->db.reset(db);
+  const auto opened = rocksdb::DB::Open(options, directory.string(), families, &open->handles, OpenedInto(open->db));
   if (opened.ToString().contains("/LOCK")) {
     return fail(ErrorCode::locked, fmt::format("{}: the database is still open, in this or another program: close it",
                                                directory.string()));

@@ -14,7 +14,7 @@ struct Lagging : Group {
   explicit Lagging(int commands, const std::function<void(RaftOptions&)>& adjust = {}) : Group(3, adjust) {
     elect(1);
     for (int i = 0; i < commands; ++i)
-      propose(1, std::to_string(i));
+      EXPECT_TRUE(propose(1, std::to_string(i)));
     settle([](const Message& message) { return message.to == NodeId(3); });
     run(1s, [](const Message& message) { return message.to == NodeId(3); });
   }
@@ -30,7 +30,7 @@ TEST(Snapshot, CompactionDropsEntriesFromLogAndStore) {
   EXPECT_EQ(group.node(1).disk.base.position, group.raft(1).log().last());
   EXPECT_TRUE(group.node(1).disk.entries.empty());
   group.compact(1, last);  // nothing is left to drop
-  group.propose(1, "next");
+  EXPECT_TRUE(group.propose(1, "next"));
   group.settle([](const Message& message) { return message.to == NodeId(3); });
   EXPECT_EQ(group.applied(2), last.next());
   group.crash(1);
@@ -47,14 +47,14 @@ TEST(Snapshot, PeerThatNeedsCompactedEntriesIsAskedForUntilItHasThem) {
   EXPECT_EQ(group.node(1).wants_snapshot, std::vector{NodeId(3)});
   EXPECT_EQ(group.state_of_3(), ReplicationState::snapshot);
   // Heartbeats and probes go on, and a later compaction does not disturb them.
-  group.propose(1, "more");
+  EXPECT_TRUE(group.propose(1, "more"));
   group.compact(1, group.applied(1));
   group.run(3s);
   EXPECT_EQ(group.state_of_3(), ReplicationState::snapshot);
   EXPECT_EQ(group.raft(3).leader(), NodeId(1));
 
   group.install(3, group.node(1).disk.base);
-  group.propose(1, "last");
+  EXPECT_TRUE(group.propose(1, "last"));
   group.run(1s);
   EXPECT_EQ(group.state_of_3(), ReplicationState::pipeline);
   EXPECT_EQ(group.applied(3), group.applied(1));
@@ -66,7 +66,7 @@ TEST(Snapshot, PeerWhoseRepliesWereLostNeedsNone) {
   group.elect(1);
   group.settle();
   for (int i = 0; i < 10; ++i)
-    group.propose(1, std::to_string(i));
+    EXPECT_TRUE(group.propose(1, std::to_string(i)));
   group.settle([](const Message& message) { return message.from == NodeId(3); });
   group.compact(1, group.raft(1).status().applied);
   group.raft(1).unreachable(NodeId(3));
@@ -81,7 +81,7 @@ TEST(Snapshot, OlderOneThatConnectsIsEnough) {
   group.compact(1, group.applied(1));
   const LogBase older = group.node(1).disk.base;
   for (int i = 0; i < 5; ++i)
-    group.propose(1, "more");
+    EXPECT_TRUE(group.propose(1, "more"));
   group.settle();
   group.install(3, older);
   group.run(1s);
@@ -116,7 +116,7 @@ TEST(Snapshot, LateWriteOfTheOldLogDoesNotCount) {
   group.elect(1);
   group.node(3).instant_disk = false;
   for (int i = 0; i < 10; ++i)
-    group.propose(1, "old");
+    EXPECT_TRUE(group.propose(1, "old"));
   group.settle();
   const Index end = group.raft(3).log().last().index;
   const LogBase base{{group.raft(3).term(), end - 3},

@@ -9,6 +9,7 @@
 
 #include "crash_files.hpp"
 #include "option_samples.hpp"
+#include "rocksdb/opened_into.hpp"
 #include "temporary_directory.hpp"
 
 namespace keel {
@@ -75,11 +76,10 @@ class RocksdbOptionsTest : public testing::Test {
     options.env = test::UnsyncedFiles::env();
     configure(options);
     options.table_factory.reset(rocksdb::NewAdaptiveTableFactory(options.table_factory, blocks));
-    rocksdb::DB* db = nullptr;
+    std::unique_ptr<rocksdb::DB> db;
     std::vector<rocksdb::ColumnFamilyHandle*> handles;
-    const auto opened = rocksdb::DB::Open(options, path() / "db",
-                                          {{"default", options}, {"keel", options}, {"a", options}}, &handles, &db);
-    const std::unique_ptr<rocksdb::DB> owned(db);
+    const auto opened = rocksdb::DB::Open(
+        options, path() / "db", {{"default", options}, {"keel", options}, {"a", options}}, &handles, OpenedInto(db));
     ASSERT_TRUE(opened.ok()) << opened.ToString();
     rocksdb::CompactRangeOptions all;
     all.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForce;

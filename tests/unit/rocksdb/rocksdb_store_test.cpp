@@ -7,6 +7,7 @@
 #include <gmock/gmock.h>
 
 #include "bank.hpp"
+#include "rocksdb/opened_into.hpp"
 #include "temporary_directory.hpp"
 
 namespace keel {
@@ -33,9 +34,8 @@ class RocksdbStoreTest : public testing::Test {
       for (const std::string& name : names)
         families.emplace_back(name, rocksdb::ColumnFamilyOptions());
       std::vector<rocksdb::ColumnFamilyHandle*> handles;
-      rocksdb::DB* db = nullptr;
-      ASSERT_TRUE(rocksdb::DB::Open({}, path, families, &handles, &db).ok());
-      const std::unique_ptr<rocksdb::DB> owned(db);
+      std::unique_ptr<rocksdb::DB> db;
+      ASSERT_TRUE(rocksdb::DB::Open({}, path, families, &handles, OpenedInto(db)).ok());
       for (rocksdb::ColumnFamilyHandle* const handle : handles) {
         if (handle->GetName() == "keel") act(*db, handle);
       }
@@ -130,13 +130,13 @@ TEST_F(RocksdbStoreTest, RefusesTheDirectoryOfAnotherNodeOrProgram) {
   const test::TemporaryDirectory other;
   rocksdb::Options options;
   options.create_if_missing = true;
-  rocksdb::DB* db = nullptr;
-  ASSERT_TRUE(rocksdb::DB::Open(options, other.path() / "db", &db).ok());
+  std::unique_ptr<rocksdb::DB> db;
+  ASSERT_TRUE(rocksdb::DB::Open(options, other.path() / "db", OpenedInto(db)).ok());
   ASSERT_TRUE(db->Put({}, "mine", "1").ok());
-  delete db;
+  db.reset();
   EXPECT_THAT(error_in(other.path()).message, HasSubstr("without a log of Keel: use another directory"));
-  ASSERT_TRUE(rocksdb::DB::Open(options, other.path() / "db", &db).ok()) << "it was left as it was";
-  delete db;
+  ASSERT_TRUE(rocksdb::DB::Open(options, other.path() / "db", OpenedInto(db)).ok()) << "it was left as it was";
+  db.reset();
 
   const test::TemporaryDirectory files;
   std::filesystem::create_directory(files.path() / "db");
