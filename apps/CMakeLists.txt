@@ -31,7 +31,7 @@ foreach(main IN LISTS mains)
     list(REMOVE_ITEM links keel_sqlite keel_rocksdb keel_lmdb)
   endif()
   list(APPEND links spdlog::spdlog app_common)
-  if(name MATCHES "^keel(-sim|-bench|ctl)$")
+  if(name MATCHES "^keel(-bench|ctl)$")
     list(APPEND links Boost::json)  # to read JSON; everything writes it with keel/base/json.hpp
   endif()
   if(name STREQUAL "keel-bench")

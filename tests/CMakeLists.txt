@@ -249,7 +249,7 @@ if(KEEL_FUZZ)
     set(lowest keel_base keel_raft keel_sim)
   endif()
   foreach(target ${lowest} keel_wire keel_port keel_storage keel_sqlite keel_node keel_transport keel_asio keel_client
-                 keel_replica app_keelkv)
+                 keel_replica app_common app_keelkv)
     if(TARGET ${target})
       target_compile_options(${target} PRIVATE -fsanitize-coverage=inline-8bit-counters,pc-table
                              $<$<NOT:$<BOOL:${KEEL_QUICK_BUILD}>>:-fsanitize-coverage=trace-cmp>)

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "base/text.hpp"
 #include "keel/replica/recover.hpp"
 #include "keelctl/commands.hpp"
 #include "keelctl/fencing_flags.hpp"
@@ -36,7 +37,9 @@ std::string members_text(const keel::Configuration& configuration) {
 }
 
 void show(const SurvivorInfo& info) {
-  const auto line = [](std::string_view title, const std::string& text) { say(fmt::format("{:<12}{}", title, text)); };
+  const auto line = [](std::string_view title, const std::string& text) {
+    say_line(fmt::format("{:<12}{}", title, text));
+  };
   line("node", fmt::format("{} of cluster \"{}\"", info.owner.node.value(), info.cluster));
   line("members", members_text(*info.members));
   line("term", fmt::format("{}", info.term.value()));
@@ -99,8 +102,8 @@ Result<keel::ReplicaOptions> replica_options(const SurvivorInfo& info, const Rec
 void name_other_directories(const RecoverOptions& options) {
   for (const auto& entry : std::filesystem::directory_iterator(options.old)) {
     if (!entry.is_directory() || entry.path().filename() == "lost+found") continue;
-    say(fmt::format("{} was not copied. If a gate keeps its files there, copy it to {} before the first start.",
-                    entry.path().string(), options.made));
+    say_line(fmt::format("{} was not copied. If a gate keeps its files there, copy it to {} before the first start.",
+                         entry.path().string(), options.made));
   }
 }
 
@@ -133,8 +136,8 @@ int recover(const RecoverOptions& options) {
       fmt::format("\n{} has the new cluster \"{}\", with all data up to entry {}. Its only member is node {}:\n"
                   "start it with the members {}={} and no others, and add new nodes then.\n"
                   "{} is unchanged. Never start a node on it again. Delete it when the new cluster has all its nodes.",
-                  options.made, replica->cluster, info.last.index.value(), replica->id, replica->id,
-                  replica->members.at(replica->id), options.old));
+                  options.made, keel::escape_controls(replica->cluster), info.last.index.value(), replica->id,
+                  replica->id, keel::escape_controls(replica->members.at(replica->id)), options.old));
   explain_fencing({info.term, info.last.index}, options.recovery.fencing);
   name_other_directories(options);
   return 0;

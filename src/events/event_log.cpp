@@ -1,5 +1,6 @@
 #include "keel/port/event_log.hpp"
 
+#include "base/text.hpp"
 #include "events/event_table.hpp"
 
 namespace keel {
@@ -22,7 +23,8 @@ void EventLog::on_event(const Event& event) {
 void EventLog::write(const LogLine& line) const {
   if (!sink_ || !levels_.include(line.subject, line.level)) return;
   try {
-    sink_(line);
+    const std::string text = escape_controls(line.text);  // it may have a name or a reason from a peer
+    sink_({line.subject, line.level, text, line.event});
   } catch (...) {
     return;  // there is nowhere left to report it
   }

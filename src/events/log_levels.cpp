@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/text.hpp"
 #include "base/words.hpp"
 #include "keel/port/event_log.hpp"
 
@@ -15,12 +16,13 @@ constexpr std::array<std::string_view, log_subjects> subject_names = {
 constexpr std::array<std::string_view, 6> level_names = {"trace", "debug", "info", "warn", "error", "off"};
 
 Result<LogLevel> parse_level(std::string_view name) {
-  const auto found = std::ranges::find(level_names, name);
-  if (found == level_names.end()) {
+  if (typed::same_name(name, "warning")) return LogLevel::warn;
+  const auto found = typed::find_name(name, level_names);
+  if (!found) {
     return fail(ErrorCode::invalid,
-                fmt::format("unknown level '{}': expected trace, debug, info, warn, error or off", name));
+                fmt::format("unknown level '{}': expected trace, debug, info, warn, error or off", excerpt(name)));
   }
-  return static_cast<LogLevel>(found - level_names.begin());
+  return static_cast<LogLevel>(*found);
 }
 
 }  // namespace
@@ -30,8 +32,7 @@ std::string_view to_string(LogLevel level) { return level_names[static_cast<std:
 
 Result<LogLevels> LogLevels::parse(std::string_view list) {
   LogLevels levels;
-  while (!list.empty()) {
-    const std::string_view item = take_item(list);
+  for (const std::string_view item : typed::items_of(list)) {
     const std::size_t equals = item.find('=');
     const auto level = parse_level(equals == std::string_view::npos ? item : item.substr(equals + 1));
     if (!level) return std::unexpected(level.error());
@@ -39,12 +40,12 @@ Result<LogLevels> LogLevels::parse(std::string_view list) {
       levels.levels_.fill(*level);
       continue;
     }
-    const auto subject = std::ranges::find(subject_names, item.substr(0, equals));
-    if (subject == subject_names.end()) {
-      return fail(ErrorCode::invalid, fmt::format("unknown subject '{}': expected one of {}", item.substr(0, equals),
-                                                  fmt::join(subject_names, ", ")));
+    const auto subject = typed::find_name(item.substr(0, equals), subject_names);
+    if (!subject) {
+      return fail(ErrorCode::invalid, fmt::format("unknown subject '{}': expected one of {}",
+                                                  excerpt(item.substr(0, equals)), fmt::join(subject_names, ", ")));
     }
-    levels.set(static_cast<LogSubject>(subject - subject_names.begin()), *level);
+    levels.set(static_cast<LogSubject>(*subject), *level);
   }
   return levels;
 }

@@ -53,7 +53,7 @@ Result<std::vector<AdminAddress>> ports_to_join(Platform& platform, const Replic
   }
   std::vector<AdminAddress> ports;
   for (const std::string& text : options.join_through) {
-    auto address = net::Address::parse(text);
+    auto address = net::Address::parse_typed(text, "http");
     if (!address) return std::unexpected(address.error());
     ports.push_back({.host = std::move(address->host), .port = std::to_string(address->port), .token = token});
   }

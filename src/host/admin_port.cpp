@@ -11,13 +11,13 @@
 #include "group/invitation.hpp"
 #include "host/guarded_address.hpp"
 #include "host/page.hpp"
+#include "host/repeated_change.hpp"
 #include "keel/base/json.hpp"
 
 namespace keel {
 namespace {
 
-constexpr PortNames admin_port{.users = "admin requests",
-                               .token_option = "AdminOptions::token_file (keelkv: --admin-token-file)"};
+constexpr PortNames admin_port{.users = "admin requests", .token_option = "AdminOptions::token_file", .scheme = "http"};
 
 // Anyone may ask for this, so it names nothing.
 constexpr std::string_view has_failed = "this node has failed; its log and its status say why";
@@ -172,11 +172,14 @@ void Admin::transfer(const AdminRequest& request, Answer answer) {
   if (!body) return answer(answer_to(body.error()));
   const auto wanted = body->node("to");
   if (!wanted) return answer(answer_to(wanted.error()));
-  node_.transfer_leadership(
-      wanted->value_or(nobody), [&node = node_, answer = std::move(answer)](const Result<void>& done) mutable {
-        answer(done ? AdminAnswer{.body = JsonObject().add("leader", node.raft().leader().value()).text() + "\n"}
-                    : answer_to(done.error()));
-      });
+  const NodeId to = wanted->value_or(nobody);
+  node_.transfer_leadership(to, [&node = node_, to, answer = std::move(answer)](const Result<void>& done) mutable {
+    // The leader refuses a transfer to itself as `invalid`.
+    const bool leads_already =
+        !done && done.error().code == ErrorCode::invalid && to != nobody && node.raft().leader() == to;
+    if (!done && !leads_already) return answer(answer_to(done.error()));
+    answer({.body = JsonObject().add("leader", node.raft().leader().value()).text() + "\n"});
+  });
 }
 
 // {"changes": "4 voter 10.0.0.4:7101, 3 none", "settings": "election_timeout=2s", "expected": 41}
@@ -202,10 +205,13 @@ void Admin::members(const AdminRequest& request, Answer answer) {
     if (changed->format_level && changed->settings == known.current()->settings) options.cluster.settings.reset();
     if (options.cluster.settings) options.expected = options.expected.value_or(known.changed_at());
   }
-  parts_.group.calls().change_members(
-      std::move(*changes), options, [answer = std::move(answer)](const Result<Index>& done) mutable {
-        answer(done ? AdminAnswer{.body = JsonObject().add("members_index", done->value()).text() + "\n"}
-                    : answer_to(done.error()));
+  change_unless_in_force(
+      parts_.group, std::move(*changes), options, [answer = std::move(answer)](const Result<ChangeDone>& done) mutable {
+        if (!done) return answer(answer_to(done.error()));
+        JsonObject json;
+        answer(
+            {.body = json.add("members_index", done->members_index.value()).add("changed", !done->was_in_force).text() +
+                     "\n"});
       });
 }
 

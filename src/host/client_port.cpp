@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/text.hpp"
 #include "client/frame_connection.hpp"
 #include "host/guarded_address.hpp"
 #include "keel/base/secret.hpp"
@@ -158,7 +159,8 @@ Result<void> ClientPort::admit(const client::Hello& hello) const {
   }
   if (hello.cluster != parts_.cluster) {
     return fail(ErrorCode::wrong_cluster,
-                fmt::format("this is cluster \"{}\": correct ClientOptions::cluster, or the address", parts_.cluster));
+                fmt::format("this is cluster \"{}\": correct ClientOptions::cluster, or the address",
+                            escape_controls(parts_.cluster)));
   }
   if (clients() < options_.max_connections) return {};
   return fail(ErrorCode::overloaded,

@@ -10,7 +10,7 @@ std::unexpected<Error> cannot_listen(const std::string& listen, const PortNames&
 
 Result<GuardedAddress> guard_address(Platform& platform, const std::string& listen, const std::string& token_file,
                                      const PortNames& names) {
-  const auto parsed = net::Address::parse(listen);
+  const auto parsed = net::Address::parse_typed(listen, names.scheme);
   if (!parsed) return cannot_listen(listen, names, parsed.error().message);
   const auto found = platform.network().resolver().wait_for(*parsed, net::whole_lookup);
   if (!found) return cannot_listen(listen, names, found.error().message);

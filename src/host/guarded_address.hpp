@@ -17,6 +17,7 @@ struct GuardedAddress {
 struct PortNames {
   std::string_view users;         // "admin requests"
   std::string_view token_option;  // "AdminOptions::token_file"
+  std::string_view scheme = {};   // "http", if its address may be written as a URL
 };
 
 // Error: `invalid`, for the person who chose the address. Waits for a host name to be looked up.

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/text.hpp"
 #include "group/first_start.hpp"
 #include "group/replay.hpp"
 #include "keel/storage/file_snapshot_store.hpp"
@@ -88,7 +89,7 @@ Result<void> make_directory(Platform& platform, const ReplicaOptions& options, c
     return fail(ErrorCode::exists,
                 fmt::format("the old cluster began with the same name (\"{}\"), members and addresses, so its nodes "
                             "could join the new one: give the new cluster another name",
-                            options.cluster));
+                            escape_controls(options.cluster)));
   }
   const auto waiting = platform.aside();
   Executor& executor = waiting->executor();

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/text.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/raft/configuration.hpp"
 #include "storage/fields.hpp"
@@ -97,7 +98,7 @@ Result<void> check(const DirectoryIdentity& found, const DirectoryIdentity& expe
         ErrorCode::wrong_cluster,
         fmt::format("the data directory belongs to cluster \"{}\", not to \"{}\": use another directory, or start "
                     "the node for the cluster it belongs to",
-                    found.cluster_name, expected.cluster_name));
+                    escape_controls(found.cluster_name), escape_controls(expected.cluster_name)));
   }
   if (found.node != expected.node) {
     return fail(ErrorCode::wrong_node,

@@ -65,7 +65,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   (void)request.number("after");
 
   const auto body = keel::CommandBody::parse(request.body, {"to", "at"});
-  if (body) check(!body->node("to").value_or(std::nullopt) || request.body.find("\"to\"") != std::string::npos);
+  if (body) check(body->node("to").value_or(std::nullopt) != keel::nobody);
   if (body) (void)body->text("at");
   if (body) (void)body->flag("at");
   const auto offer = keel::parse_backup_offer(request.body);

@@ -136,6 +136,32 @@ TEST_F(AdminCluster, KeelctlChangesSettingsAndPriorities) {
     ASSERT_LT(std::chrono::steady_clock::now(), deadline) << "the preferred node never leads";
 }
 
+// Through each node, because a follower may learn of a change later than the one who asked for it.
+TEST_F(AdminCluster, RepeatingAChangeSucceeds) {
+  const std::string id = std::to_string((leader_ + 1) % 3 + 1);
+  const auto post = [&](std::size_t node, std::string_view target, const std::string& body) {
+    return ask_admin({.host = "127.0.0.1", .port = std::to_string(ports_[node].number())}, target, body, patience)
+        .value();
+  };
+  for (const std::vector<std::string>& change : std::vector<std::vector<std::string>>{
+           {"demote", id}, {"promote", id}, {"priority", id, "7"}, {"settings", "pre_vote=yes"}}) {
+    EXPECT_THAT(keelctl(change).out, AllOf(HasSubstr("done: "), testing::Not(HasSubstr("already")))) << change[0];
+    EXPECT_THAT(keelctl(change).out, HasSubstr("already so; nothing was changed")) << change[0];
+  }
+  for (std::size_t node = 0; node < 3; ++node) {
+    EXPECT_THAT(
+        post(node, "/members", R"({"changes":"9 none, )" + id + R"( priority=7","settings":"format_level=2"})").body,
+        HasSubstr(R"("changed":false)"));
+    EXPECT_EQ(post(node, "/members", R"({"changes":"9 priority=7"})").status, 400u) << "no such member";
+    EXPECT_EQ(post(node, "/transfer", "{\"to\":" + std::to_string(leader_ + 1) + "}").status, 200u);
+  }
+  EXPECT_THAT(post(leader_, "/members", R"({"changes":"9 none, )" + id + R"( none"})").body,
+              HasSubstr(R"("changed":true)"));
+  const Ended again = keelctl({"remove", id});
+  EXPECT_EQ(again.status, 0) << again.err;
+  EXPECT_EQ(again.out, "done: " + id + " none (already so; nothing was changed)\n");
+}
+
 TEST(KeelkvAdmin, NeedsATokenOutsideThisMachine) {
   const ReservedPort port;
   KeelkvCluster cluster(1);

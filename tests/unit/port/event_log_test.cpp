@@ -74,6 +74,7 @@ TEST(LogLevels, AreWrittenAsTheyAreParsed) {
   EXPECT_TRUE(levels->include(LogSubject::election, LogLevel::debug));
   EXPECT_FALSE(levels->include(LogSubject::transport, LogLevel::error));
   EXPECT_THAT(LogLevels::parse("x=info").error().message, HasSubstr("unknown subject 'x': expected one of election,"));
+  EXPECT_EQ(LogLevels::parse("INFO, Election = Debug, log=WARNING,").value().text(), "info,election=debug,log=warn");
   EXPECT_THAT(LogLevels::parse("loud").error().message, HasSubstr("unknown level 'loud'"));
 }
 
