@@ -11,6 +11,7 @@
 
 #include "base/text.hpp"
 #include "base/words.hpp"
+#include "common/option_names.hpp"
 
 namespace keelctl {
 
@@ -26,7 +27,7 @@ void say(std::string_view lines) {
 
 int print_error(const keel::Error& error) {
   std::fflush(stdout);
-  fmt::print(stderr, "keelctl: {}\n", keel::escape_controls(error.message));
+  fmt::print(stderr, "keelctl: {}\n", keel::escape_controls(keel::apps::with_keelctl_flags(error.message)));
   return error.code == keel::ErrorCode::corrupt ? found_problem : not_done;
 }
 

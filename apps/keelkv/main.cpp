@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "base/text.hpp"
+#include "common/option_names.hpp"
 #include "keelkv/server/kv_process.hpp"
 
 namespace {
@@ -26,7 +27,8 @@ int run(keelkv::KvSettings settings, keelkv::LineWriter& errors) {
   if (const auto started = process.start(); !started) {
     const keel::ErrorCode why = started.error().code;
     if (why == keel::ErrorCode::stopping) return keelkv::exit_status::stopped;
-    errors.write_always(fmt::format("keelkv: {}", keel::escape_controls(started.error().message)));
+    errors.write_always(
+        fmt::format("keelkv: {}", keel::escape_controls(keel::apps::with_keelkv_flags(started.error().message))));
     const bool disk = why == keel::ErrorCode::storage_failed || why == keel::ErrorCode::corrupt;
     return disk ? keelkv::exit_status::disk_error : keelkv::exit_status::cannot_start;
   }

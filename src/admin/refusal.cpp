@@ -26,8 +26,7 @@ bool is_refused_with(const AdminReply& reply, ErrorCode code) {
 
 std::string refusal_in(const AdminReply& reply) {
   if (reply.status == 401) {
-    return "it requires another token: name the file with its token in AdminOptions::token_file (keelkv: "
-           "--admin-token-file)";
+    return "it requires another token: name the file with its token in AdminOptions::token_file";
   }
   const std::string why = refusal_field(reply, "error");
   if (why.empty()) return fmt::format("HTTP status {}: is this the admin port of a Keel node?", reply.status);

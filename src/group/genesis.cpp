@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/text.hpp"
 #include "group/invitation.hpp"
 #include "keel/storage/data_directory.hpp"
 
@@ -61,8 +62,8 @@ Result<Genesis> ask_for_genesis(Platform& platform, const ReplicaOptions& option
     return std::unexpected(free.error());
   const std::string& name = invitation->genesis.cluster_name;
   if (options.cluster.empty() || options.cluster == name) return std::move(invitation->genesis);
-  return fail(ErrorCode::wrong_cluster,
-              fmt::format("cannot join: this is cluster \"{}\", not \"{}\"", name, options.cluster));
+  return fail(ErrorCode::wrong_cluster, fmt::format("cannot join: this is cluster \"{}\", not \"{}\"",
+                                                    escape_controls(name), escape_controls(options.cluster)));
 }
 
 Result<std::optional<Genesis>> find_genesis(Platform& platform, Disk& disk, ReplicaOptions& options) {
@@ -73,10 +74,10 @@ Result<std::optional<Genesis>> find_genesis(Platform& platform, Disk& disk, Repl
   if (!owner && owner.error().code != ErrorCode::not_found) return in_directory(options, owner.error());
   if (needs_data && owner) return genesis_of(options);
   if (needs_data) {
-    return in_directory(options,
-                        {ErrorCode::not_found,
-                         "no data here, and a start as `existing` founds no cluster: mount the disk; or, if the "
-                         "data is lost, join the cluster through another node; or start as `new` to found one"});
+    return in_directory(
+        options, {ErrorCode::not_found,
+                  "no data here, and Start::existing founds no cluster: mount the disk; or, if the "
+                  "data is lost, join the cluster through another node; or use Start::new_cluster to found one"});
   }
   std::optional<Genesis> genesis;
   if (!owner) {

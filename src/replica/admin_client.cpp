@@ -52,7 +52,7 @@ class AdminBackupSource final : public BackupSource {
     }
     if (reply->status == 404)
       return at_node(ErrorCode::unsupported,
-                     "this port makes no backups: check the address; for keelkv 0.2, use keelctl backup --from");
+                     "this port makes no backups: check the address, and that the node runs Keel 0.3 or later");
     for (const ErrorCode code : {ErrorCode::not_found, ErrorCode::no_leader, ErrorCode::timed_out,
                                  ErrorCode::unsupported, ErrorCode::overloaded, ErrorCode::corrupt}) {
       if (is_refused_with(*reply, code)) return at_node(code, refusal_in(*reply));

@@ -79,7 +79,7 @@ TEST_F(KeelkvMachines, FounderWithoutItsDiskStartsNoSecondCluster) {
 
   const Ended existing = run_node(0, {"--start", "existing"});
   EXPECT_EQ(existing.status, 1);
-  EXPECT_THAT(existing.err, HasSubstr("a start as `existing` founds no cluster"));
+  EXPECT_THAT(existing.err, HasSubstr("--start existing founds no cluster"));
   // It listens for as long as a busy machine may need.
   const Ended automatic = run_node(0, {"--election-timeout", "20s"});
   EXPECT_EQ(automatic.status, 1);

@@ -93,7 +93,8 @@ TEST(KeelkvElection, WithoutAMajorityTheyFailAfterCommandTimeout) {
   KeelkvCluster cluster(3, {"--command-timeout", "300ms"});
   ASSERT_TRUE(cluster.start(0));
   const Ended ended = run({"redis-cli", "-p", std::to_string(cluster.port(0)), "SET", "k", "v"});
-  EXPECT_THAT(ended.out, HasSubstr("CLUSTERDOWN no leader known; nothing was written, try again"));
+  EXPECT_THAT(ended.out,
+              HasSubstr("CLUSTERDOWN no leader known; nothing was written, try again (cannot reach node 2 at"));
 }
 
 // A key that is set through one node can be read through the other, and expires on both.

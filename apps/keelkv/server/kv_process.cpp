@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/text.hpp"
+#include "common/option_names.hpp"
 #include "keel/asio/run.hpp"
 #include "keelkv/config/token_credential.hpp"
 #include "keelkv/server/descriptors.hpp"
@@ -342,7 +343,7 @@ void KvProcess::end(int status, const std::string& why) {
   if (std::exchange(ending_, true)) return;
   status_ = status;
   failure_ = why;
-  errors_.write_always(fmt::format("keelkv: {}", escape_controls(why)));
+  errors_.write_always(fmt::format("keelkv: {}", escape_controls(keel::apps::with_keelkv_flags(why))));
   executor_.post([this, latest = executor_.now() + longest_farewell] { stop_when_sent(latest); });
 }
 

@@ -4,8 +4,8 @@ namespace keelkv {
 
 namespace {
 
-std::unexpected<Error> no_leader() {
-  return std::unexpected(Error{ErrorCode::no_leader, "no leader was found within command-timeout"});
+std::unexpected<Error> no_leader(const Node& node) {
+  return fail(ErrorCode::no_leader, node.status().not_ready.value_or(Error()).message);
 }
 
 }  // namespace
@@ -22,7 +22,7 @@ void NodeReplica::submit(ByteView command, std::shared_ptr<ReplyTarget> target, 
   }
   line_.wait(deadline, [this, bytes = std::vector(command.begin(), command.end()), target = std::move(target), deadline,
                         done = std::move(done)](bool leader_known) mutable {
-    if (!leader_known) return done(no_leader());
+    if (!leader_known) return done(no_leader(node_));
     node_.submit(bytes, {.context = std::move(target), .deadline = deadline}, std::move(done));
   });
 }
@@ -31,7 +31,7 @@ void NodeReplica::read(const ReadOptions& options, Completion<Index> done) {
   const bool needs_leader = options.level == ReadLevel::linearizable || options.level == ReadLevel::lease;
   if (!needs_leader || !options.deadline || !must_wait()) return node_.read(options, std::move(done));
   line_.wait(*options.deadline, [this, options, done = std::move(done)](bool leader_known) mutable {
-    if (!leader_known) return done(no_leader());
+    if (!leader_known) return done(no_leader(node_));
     node_.read(options, std::move(done));
   });
 }

@@ -7,6 +7,7 @@
 #include <spdlog/sinks/base_sink.h>
 
 #include "base/text.hpp"
+#include "common/option_names.hpp"
 #include "keelkv/server/repeat_limit.hpp"
 
 namespace keelkv {
@@ -65,7 +66,9 @@ Logs::Logs(NodeId node, const LogLevels& levels, LineWriter& writer) {
   set_levels(levels);
 }
 
-void Logs::write(const LogLine& line) { of(line.subject).log(level_of(line.level), "{}", line.text); }
+void Logs::write(const LogLine& line) {
+  of(line.subject).log(level_of(line.level), "{}", keel::apps::with_keelkv_flags(std::string(line.text)));
+}
 
 void Logs::set_levels(const LogLevels& levels) {
   for (std::size_t i = 0; i < log_subjects; ++i)

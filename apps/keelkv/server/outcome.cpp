@@ -2,13 +2,26 @@
 
 #include <fmt/format.h>
 
+#include "base/text.hpp"
+
 namespace keelkv {
 
 namespace {
 
+// What the node knows of the cause follows these words in its message.
+std::string cause_in(const Error& error) {
+  for (const std::string_view words : {"try again; ", "no leader known; "}) {
+    const std::size_t at = error.message.find(words);
+    if (at == std::string::npos) continue;
+    const std::string cause = error.message.substr(at + words.size());
+    return cause == "try again" ? "" : fmt::format(" ({})", escape_controls(cause));
+  }
+  return {};
+}
+
 std::string not_appended(const Error& error) {
   switch (error.code) {
-    case ErrorCode::no_leader: return "CLUSTERDOWN no leader known; nothing was written, try again";
+    case ErrorCode::no_leader: return "CLUSTERDOWN no leader known; nothing was written, try again" + cause_in(error);
     case ErrorCode::stopping: return "CLUSTERDOWN this node is stopping; nothing was written, use another node";
     case ErrorCode::overloaded: return fmt::format("BUSY {}; nothing was written, try again later", error.message);
     case ErrorCode::too_large:
@@ -33,7 +46,7 @@ std::string write_failure(const Error& error) {
 
 std::string read_failure(const Error& error) {
   switch (error.code) {
-    case ErrorCode::no_leader: return "CLUSTERDOWN no leader known; try again";
+    case ErrorCode::no_leader: return "CLUSTERDOWN no leader known; try again" + cause_in(error);
     case ErrorCode::stopping: return "CLUSTERDOWN this node is stopping; use another node";
     case ErrorCode::overloaded: return fmt::format("BUSY {}; try again later", error.message);
     case ErrorCode::failed:

@@ -205,7 +205,7 @@ Error Peers::explain(Verdict verdict, const PeerMessage& message) const {
       return {ErrorCode::wrong_cluster,
               fmt::format("node {} belongs to another cluster that began with the same name, members and addresses: an "
                           "address leads to the wrong cluster, most nodes were once started with empty directories, or "
-                          "they were restored from other backups or with another --above",
+                          "they were restored from other backups or with another FencingOptions::above",
                           from)};
     case Verdict::lost_disk:
       return {
