@@ -57,6 +57,8 @@ class Dump {
       if (entries) {
         show(*entries);
         next = entries->back().index.next();
+      } else if (entries.error().code == ErrorCode::wrong_version) {
+        return print_error(node_.in_directory(entries.error()));
       } else {
         if (unreadable_.empty()) why_ = entries.error().message;
         unreadable_ = {unreadable_.empty() ? next : unreadable_.first, next};

@@ -28,6 +28,7 @@ int main(int argc, char** argv) {
   keelctl::add_backup_command(app, chosen);
   keelctl::add_restore_command(app, chosen);
   keelctl::add_recover_command(app, chosen);
+  keelctl::add_upgrade_command(app, chosen);
   try {
     keel::apps::parse_command_line(app, argc, argv);
   } catch (const CLI::ParseError& error) {

@@ -166,7 +166,6 @@ void add_recover_command(CLI::App& app, Chosen& chosen) {
   add_fencing_flags(*command, options->recovery.fencing);
   command->footer("Without NEW_DIR, it shows what the node has and what would be lost.");
   command->callback([options, &chosen] { chosen = [options] { return recover(*options); }; });
-  add_upgrade_command(app, chosen);
 }
 
 }  // namespace keelctl

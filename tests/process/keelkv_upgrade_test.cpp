@@ -56,6 +56,7 @@ TEST_F(KeelkvUpgrade, ContinuesAClusterOfTheFirstRelease) {
     ASSERT_TRUE(keelctl_says({"upgrade", cluster_.data(node)}, 0, "First members: 1=127.0.0.1:27101,"));
   EXPECT_TRUE(keelctl_says({"upgrade", cluster_.data(0)}, 0, "nothing to do"));
   ASSERT_NO_FATAL_FAILURE(start_and_expect_answers());
+  expect_answers(0, "rule-answers", "rule-queries");
 
   ASSERT_TRUE(keelctl_says({"settings", "--admin", admin(0), "format_level=2"}, 0, ""));
   for (const std::size_t node : {0, 1})

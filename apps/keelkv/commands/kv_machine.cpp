@@ -10,6 +10,7 @@
 #include "keelkv/commands/cost.hpp"
 #include "keelkv/data/kv_view.hpp"
 #include "keelkv/resp/resp_writer.hpp"
+#include "keelkv/resp/rules_of_0_1.hpp"
 
 namespace keelkv {
 
@@ -117,6 +118,7 @@ Result<void> KvMachine::apply_one(const Command& command, const Decoded& decoded
   const DecodedEntry& entry = decoded.entry;
   if (auto resolved = resolve(command.index, entry); !resolved) return resolved;
   store_.begin(command.index, command.time().time_since_epoch().count());
+  store_.use_rules_of_0_1(has_rules_of_0_1(command.envelope));
   auto* const target = static_cast<ReplyTarget*>(command.context.get());
   RespWriter writer(reply, target == nullptr ? RespVersion::resp3 : target->version(),
                     target == nullptr ? 0 : target->free_bytes());
@@ -170,12 +172,13 @@ void KvMachine::run_transaction(const DecodedEntry& entry, RespWriter& reply) {
   for (const WatchedKey& watched : entry.watched()) {
     if (store_.changed_since(watched.key, watched.unchanged_since)) return reply.null_array();
   }
-  if (const auto wrong = wrong_with_transaction(entry); !wrong.empty()) return reply.error(wrong);
+  const bool is_limited = !store_.uses_rules_of_0_1();
+  if (const auto wrong = is_limited ? wrong_with_transaction(entry) : ""; !wrong.empty()) return reply.error(wrong);
   reply.array(specs_.size());
   KvView view(store_, store_.now(), applied_.value(), GlobSteps::for_transaction());
   std::uint64_t steps = 0;
   for (std::size_t i = 0; i < specs_.size(); ++i) {
-    if (steps > max_transaction_steps) {  // its own commands have enlarged what later ones read
+    if (is_limited && steps > max_transaction_steps) {  // its own commands have enlarged what later ones read
       reply.error(too_much_work);
       continue;
     }

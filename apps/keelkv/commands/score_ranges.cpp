@@ -79,6 +79,10 @@ Slice ranks_between(const SortedSetValue& set, const MemberBound& min, const Mem
   constexpr std::size_t small = 128;  // for larger sets Redis's result depends on chance
   const bool in_order = set.empty() || set.at(0).first == set.at(set.size() - 1).first;
   if (!in_order && set.size() <= small) return ranks_in_disorder(set, min, max, downwards);
+  return ranks_in_order(set, min, max);
+}
+
+Slice ranks_in_order(const SortedSetValue& set, const MemberBound& min, const MemberBound& max) {
   return between(count_before(set, min, min.excluded), count_before(set, max, !max.excluded));
 }
 

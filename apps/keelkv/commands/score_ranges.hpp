@@ -31,6 +31,8 @@ struct MemberBound {
 // `downwards`.
 [[nodiscard]] Slice ranks_between(const SortedSetValue& set, const MemberBound& min, const MemberBound& max,
                                   bool downwards);
+// The same, as if all members had the same score.
+[[nodiscard]] Slice ranks_in_order(const SortedSetValue& set, const MemberBound& min, const MemberBound& max);
 
 // A range of any kind, parsed before the set is looked up.
 struct SortedRange {

@@ -130,7 +130,8 @@ void zremrange(KvStore& store, Args args, RespWriter& reply) {
   if (!found) return;
   if (found.entry == nullptr) return reply.integer(0);
   Edit<SortedSetValue> set(store, *found.entry);
-  const Slice ranks = range.in(*set);
+  const bool is_of_0_1 = by == RangeBy::member && store.uses_rules_of_0_1();
+  const Slice ranks = is_of_0_1 ? ranks_in_order(*set, range.min_member, range.max_member) : range.in(*set);
   for (std::size_t i = 0; i < ranks.count; ++i)
     set->remove(set->at(ranks.first).second);
   if (ranks.count > 0) set.changed();

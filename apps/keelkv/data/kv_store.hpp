@@ -30,6 +30,9 @@ class KvStore {
   // Call this before each entry is applied, with its index and the log's time. Removes a few expired keys, so that no
   // command is delayed for long; the others stay until later, but count as expired.
   void begin(Index index, std::int64_t now);
+  // For the entry that is being applied: see resp/rules_of_0_1.hpp. Not a part of the state.
+  void use_rules_of_0_1(bool uses) { uses_rules_of_0_1_ = uses; }
+  [[nodiscard]] bool uses_rules_of_0_1() const { return uses_rules_of_0_1_; }
   static constexpr std::size_t dead_removed_at_once = 64;
   // Removes more expired keys to free memory. False if there are none, or if this entry has reached its limit.
   bool remove_more_dead();
@@ -110,6 +113,7 @@ class KvStore {
   static constexpr std::size_t times_kept = 4096;
   std::uint64_t random_ = 0;
   std::size_t may_remove_ = 0;  // expired keys that may still be removed for the current entry
+  bool uses_rules_of_0_1_ = false;
   std::unique_ptr<Remains> remains_;
   std::uint64_t hash_ = 0;
   std::uint64_t contents_ = 0;  // bytes of keys and values in memory
