@@ -60,6 +60,9 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   [[nodiscard]] wire::Hello hello_to(NodeId peer, bool bulk) const;
   // Whether to accept the node that sent this Hello. `expected`: the node that we dialled, or `nobody`.
   [[nodiscard]] Result<void> check(const wire::Hello& theirs, NodeId expected) const;
+  // Whether the machine that has answered at `dialled`, and says that it is reached at `claimed`, is known not to be this member.
+  [[nodiscard]] bool is_other_machine(const TcpPeer& peer, const std::string& dialled,
+                                      const std::string& claimed) const;
   // The counters of a peer. All nodes that no configuration names share one set.
   [[nodiscard]] TcpPeerStats& counters(NodeId peer);
   // Receivers are notified later, not from inside this call.

@@ -45,6 +45,8 @@ void TcpLink::redial() {
   dial();
 }
 
+bool TcpLink::is_at_other_machine() const { return hub_.is_other_machine(peer_, dialled_, claimed_); }
+
 void TcpLink::restart_keepalives() {
   if (connection_ != nullptr) connection_->restart_keepalives();
 }
@@ -162,6 +164,7 @@ void TcpLink::drop_connection() {
   writing_bytes_ = 0;
   writing_ = false;
   up_ = false;
+  claimed_.clear();
 }
 
 void TcpLink::add_queued(TcpPeerStats& stats) const {

@@ -31,6 +31,7 @@ class TcpLink {
   void leave(const std::string& address) {
     if (dialled_ == address) redial();
   }
+  [[nodiscard]] bool is_at_other_machine() const;
   void restart_keepalives();
   void send(const PeerMessage& message);
   void flush();
@@ -38,6 +39,7 @@ class TcpLink {
   void add_queued(TcpPeerStats& stats) const;
 
   // Called by the connection.
+  void greeted(std::string claimed) { claimed_ = std::move(claimed); }
   void up();
   // False if a write is already in progress.
   [[nodiscard]] bool begin_writing();
@@ -58,6 +60,7 @@ class TcpLink {
   bool bulk_;
   std::shared_ptr<TcpOutbound> connection_;  // null while waiting to dial, or without an address
   std::string dialled_;                      // the address of the last attempt
+  std::string claimed_;  // where the machine there says that it is reached; empty without a connection
   bool up_ = false;
   Instant up_since_{};
   bool writing_ = false;

@@ -38,6 +38,8 @@ void TcpOutbound::on_hello(ByteView bytes) {
     link_.refused(fits.error().code, fmt::format("refused {}: {}", link_.peer().name(), fits.error().message));
     return refuse(fits.error());
   }
+  link_.greeted(hello->address);
+  if (link_.is_at_other_machine()) return lost("another machine with its id answers at " + hello->address);
   write_greeting(wire::encode(wire::Welcome{}), [this, theirs = hello->silence_timeout] { up(theirs); });
 }
 

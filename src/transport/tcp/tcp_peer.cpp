@@ -44,6 +44,9 @@ void TcpPeer::avoid(std::vector<std::string> addresses, std::string instead) {
     urgent_.leave(address);
     bulk_.leave(address);
   }
+  for (TcpLink* link : {&urgent_, &bulk_}) {
+    if (link->is_at_other_machine()) link->redial();
+  }
 }
 
 std::vector<std::string> TcpPeer::addresses() const {

@@ -25,7 +25,8 @@ class TcpPeer {
   void heard_from(const std::string& address) { own_address_ = address; }
   // More addresses to try after those two. Empty ones are ignored.
   void set_fallbacks(std::vector<std::string> addresses) { fallbacks_ = std::move(addresses); }
-  // Leaves these addresses and does not try them again, until the next call. `instead` is tried after all others.
+  // Leaves these addresses and does not try them again, until the next call. `instead` is tried after all others. Also leaves
+  // a machine that is known not to be the member.
   void avoid(std::vector<std::string> addresses, std::string instead);
   [[nodiscard]] std::vector<std::string> addresses() const;
   // Queues the message, or drops it and reports the peer as unreachable.

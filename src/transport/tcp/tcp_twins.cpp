@@ -76,6 +76,17 @@ void TcpHub::admitted(TcpInbound& connection) {
   }
 }
 
+// A machine that was replaced may answer at a second address of the member, and never connect to this node. It differs from the
+// member in the address that it claims.
+bool TcpHub::is_other_machine(const TcpPeer& peer, const std::string& dialled, const std::string& claimed) const {
+  const Member* member = find_member(peer.id());
+  if (member == nullptr || member->directory == Incarnation()) return false;
+  if (dialled == peer.address() || claimed == peer.address() || claimed.empty()) return false;
+  return std::ranges::any_of(inbound_, [&](const auto& each) {
+    return each->peer() == peer.id() && each->directory() == member->directory && each->reached_at() == peer.address();
+  });
+}
+
 void TcpHub::identified(const TcpInbound& connection) { choose_machine(connection.peer()); }
 
 // A machine that was replaced accepts connections like the member, so a link that has reached it would stay there. While two

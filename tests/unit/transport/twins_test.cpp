@@ -77,6 +77,21 @@ TEST_F(Twins, AMachineThatWasReplacedDoesNotCountAsTheMember) {
   EXPECT_TRUE(first_.hub().is_connected(twins_members()[1]));
 }
 
+TEST_F(Twins, ALinkLeavesAReplacedMachineThatSendsNothing) {
+  wait();
+  first_.send(Incarnation(11), Index());
+  wait();
+  ASSERT_EQ(replaced_.received(), 1);
+  TwinMachine member(fabric_, time_, 2, "10.0.0.2");
+  wait();
+  member.send(Incarnation(22), Index(5));
+  wait();
+  first_.send(Incarnation(11), Index());
+  wait();
+  EXPECT_EQ(member.received(), 1);
+  EXPECT_EQ(replaced_.received(), 1);
+}
+
 TEST_F(Twins, MessagesGoToTheConfiguredAddressAndNotToAClone) {
   const TwinMachine member(fabric_, time_, 2, "10.0.0.2");
   TwinMachine clone(fabric_, time_, 2, "10.0.0.4");
