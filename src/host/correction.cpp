@@ -51,12 +51,26 @@ std::optional<UnusedLog> read_unused_log(StartingDirectory& directory) {
   return UnusedLog{std::move(*genesis), std::move(*notes)};
 }
 
+std::string ids_of(const Genesis& genesis) {
+  std::string ids;
+  for (const Member& member : genesis.configuration.members)
+    ids += std::to_string(member.id.value()) + "\n";
+  return ids;
+}
+
+bool has_same_ids(Disk& disk, const UnusedLog& log, const Genesis& corrected) {
+  const std::string ids = ids_of(corrected);
+  if (log.genesis) return ids_of(*log.genesis) == ids;
+  const auto file = disk.open(first_ids_file);
+  if (!file) return false;
+  const auto recorded = disk.read_now(**file, 0, ids.size() + 1);
+  return recorded && std::ranges::equal(*recorded, std::as_bytes(std::span(ids)));
+}
+
 // A node that waits to be added belongs to a cluster that exists, unless it has met nobody and was only told to wait.
-bool may_begin_again(const UnusedLog& log, const Genesis& corrected, Start start) {
-  if (log.notes.joining && (start == Start::automatic || !log.notes.peers.empty())) return false;
-  if (!log.genesis) return log.notes.peers.empty();
-  return std::ranges::equal(log.genesis->configuration.members, corrected.configuration.members, {}, &Member::id,
-                            &Member::id);
+bool may_begin_again(const UnusedLog& log, Start start) {
+  if (log.notes.joining && start == Start::automatic) return false;
+  return log.notes.peers.empty() || (log.genesis && !log.notes.joining);
 }
 
 // Connects to the other members at their corrected addresses, as a member of the earlier list.
@@ -115,6 +129,11 @@ Result<void> finish_interrupted(Platform& waiting, const ReplicaOptions& options
 
 }  // namespace
 
+Result<void> record_first_ids(Disk& disk, const Genesis& genesis) {
+  const std::string ids = ids_of(genesis);
+  return disk.replace_now(first_ids_file, std::as_bytes(std::span(ids)));
+}
+
 Result<void> correct_first_members(Platform& platform, const ReplicaOptions& options, const TcpOptions& tcp,
                                    const EventLog& log) {
   if (!options.join_through.empty() || options.make_log) return {};
@@ -132,7 +151,8 @@ Result<void> correct_first_members(Platform& platform, const ReplicaOptions& opt
   const auto opened = StartingDirectory::open(*waiting, options, waiting->runner());
   if (!opened || *opened == nullptr || (*opened)->owner().cluster == identity.cluster) return {};
   const auto unused = read_unused_log(**opened);
-  if (!unused || !may_begin_again(*unused, *corrected, options.start)) return {};
+  if (!unused || !may_begin_again(*unused, options.start) || !has_same_ids((*opened)->disk(), *unused, *corrected))
+    return {};
   EarlierList earlier = ask_members(*waiting, tcp, (*opened)->owner().cluster, *corrected);
   earlier.has_met_peer = !unused->notes.peers.empty();
   if (unused->genesis && earlier.may_be_in_use()) return {};

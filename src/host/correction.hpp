@@ -18,6 +18,9 @@ namespace keel {
 // Exists while the directory begins again. With it and without an identity, the log is being removed.
 inline constexpr std::string_view correcting_file = "correcting";
 
+// Has the ids of the first members, because a first start may end before its genesis is written.
+inline constexpr std::string_view first_ids_file = "first-ids";
+
 // What is known of the cluster with the earlier list.
 struct EarlierList {
   std::size_t members = 0;    // with this node
@@ -30,6 +33,9 @@ struct EarlierList {
     return (accepting > 0 || has_met_peer) && members - 1 - refusing > members / 2;
   }
 };
+
+// Call this at a founder's first start with a write-ahead log, before the log is created.
+Result<void> record_first_ids(Disk& disk, const Genesis& genesis);
 
 // Lets such a directory begin again if `options` has the same ids at other addresses; does nothing for all others. Blocks, for
 // at most a second if it asks. After a crash at any point, the next call completes it.

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "host/correction.hpp"
+#include "storage/wal/wal_recovery.hpp"
 
 namespace keel {
 namespace {
@@ -74,6 +75,11 @@ Result<void> HostCore::start_group(ReplicaOptions& options, ReplicaSettings& set
                                                      .group = GroupId(),
                                                      .node = NodeId(options.id)});
   if (!identity) return in_directory(options, identity.error());
+
+  const bool founds = *genesis && options.join_through.empty() && identity->cluster == (*genesis)->cluster_id();
+  if (founds && !options.make_log && !has_log_files(*disk_).value_or(true)) {
+    if (auto recorded = record_first_ids(*disk_, **genesis); !recorded) return in_directory(options, recorded.error());
+  }
 
   // The stored id, not that of the genesis: an address may have changed since the first start.
   settings.tcp.self.cluster = identity->cluster;

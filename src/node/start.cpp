@@ -75,7 +75,7 @@ Result<void> check_bootstrap(bool first, const FoundLog& found) {
 // Reads the node's notes about itself and its peers. They may only be missing if its very first start ended before they
 // were written.
 Result<Notes> read_notes(const NodeOptions& options, const Recovered& recovered, const LogStore& log) {
-  if (recovered.notes.empty() && recovered.last > Index() && is_store_of_first_release(stats_of(log))) {
+  if (recovered.notes.empty() && recovered.last > Index() && is_store_of_first_release(log)) {
     Notes notes;
     notes.incarnation = directory_without_notes;
     return notes;

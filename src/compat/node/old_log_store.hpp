@@ -18,8 +18,11 @@ inline LogStats stats_of(const LogStore& store) {
 // The directory of a node that has found its log, but no notes. It says only that: all such nodes have the same.
 inline constexpr Incarnation directory_without_notes{~std::uint64_t{0}};
 
-// Later stores report `free_bytes` as a part of `left`, which 0.1 did not have.
-inline bool is_store_of_first_release(const LogStats& stats) { return stats.left == 0 && stats.free_bytes > 0; }
+// Only those set `room` alone. Any other store without notes has lost them.
+inline bool is_store_of_first_release(const LogStore& store) {
+  const LogStats stats = store.stats();
+  return stats.room > 0 && stats.free_bytes == 0 && stats.room_from_keel == 0;
+}
 
 inline constexpr std::string_view without_notes_advice =
     "the log store does not keep WriteBatch::notes, so the members may not notice that one of them has lost its disk: "

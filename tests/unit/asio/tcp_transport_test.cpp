@@ -49,7 +49,7 @@ TEST_F(Tcp, WhatIsNoAddressIsNamed) {
     const auto listening = node.transport.listen(address);
     ASSERT_FALSE(listening) << address;
     EXPECT_EQ(listening.error().code, ErrorCode::invalid) << address;
-    EXPECT_NE(listening.error().message.find("expected host:port"), std::string::npos) << address;
+    EXPECT_NE(listening.error().message.find("expected HOST:PORT"), std::string::npos) << address;
   }
   const auto elsewhere = node.transport.listen("192.0.2.1:0");  // TEST-NET-1: assigned to no machine
   ASSERT_FALSE(elsewhere);

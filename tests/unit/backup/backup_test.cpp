@@ -82,7 +82,7 @@ TEST_F(Backup, ThroughTheAdminPortIsGuardedLikeACommand) {
   EXPECT_EQ(ask_admin(known, "/backup/part")->status, 405u);
   for (const char* bad : {"{}", R"({"index": 1})", R"({"index": "x"})"})
     EXPECT_EQ(ask_admin(known, "/backup/part", bad)->status, 400u) << bad;
-  EXPECT_EQ(ask_admin(known, "/backup", R"({"local": 1})")->status, 400u);
+  EXPECT_EQ(ask_admin(known, "/backup", R"({"local": 7})")->status, 400u);
 }
 
 // Offers the state "abc", one byte at a time. Its first snapshots are replaced after one byte.

@@ -175,7 +175,7 @@ TEST_F(AdminPort, NeedsATokenOutsideThisMachine) {
   EXPECT_EQ(refused.error().code, ErrorCode::invalid);
   EXPECT_THAT(refused.error().message,
               AllOf(HasSubstr("cannot listen for admin requests on 0.0.0.0:0: other machines can reach this address"),
-                    HasSubstr("--admin-token-file")));
+                    HasSubstr("AdminOptions::token_file")));
   EXPECT_THAT(open({.listen = "127.0.0.1:" + std::to_string(port_.number()), .token_file = "/nowhere"}).error().message,
               HasSubstr("cannot read the token from /nowhere"));
   EXPECT_THAT(open({.listen = "here"}).error().message, HasSubstr("invalid address 'here'"));
