@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstring>
 
+#include "compat/node/old_log_store.hpp"
+
 namespace keel::sim {
 namespace {
 
@@ -47,6 +49,7 @@ Result<Recovered> WatchedLog::open_damaged() {
 }
 
 void WatchedLog::write(WriteBatch batch, Completion<void> done) {
+  if (batch.notes && is_store_of_first_release(*inner_)) batch.notes.reset();  // it would not keep them
   watcher_.writes(batch);
   inner_->write(std::move(batch), [this, done = std::move(done)](Result<void> result) mutable {
     if (result) watcher_.wrote();

@@ -170,7 +170,7 @@ void SafetyChecks::stopped(NodeId node) {
 
 bool SafetyChecks::agrees(const Durable& model, const Recovered& recovered) {
   if (model.hard_state != recovered.hard_state || model.last() != recovered.last) return false;
-  if (model.notes != recovered.notes && !recovered.notes.empty()) return false;  // a store of 0.1 keeps none
+  if (model.notes != recovered.notes) return false;
   const auto run_at = [&](Index index) {
     return std::prev(std::ranges::upper_bound(recovered.terms, index, {}, &TermRun::first))->term;
   };

@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "compat/node/old_log_store.hpp"
 #include "keel/sim/history.hpp"
 #include "keel/sim/register_machine.hpp"
 #include "sim/judged.hpp"
@@ -160,7 +159,7 @@ class Run {
     std::vector<NodeId> members = world_.running();
     std::erase_if(members, [&](NodeId id) { return !cluster.is_member(id); });
     for (const NodeId id : members) {
-      if (world_.node(id).status().directory == directory_without_notes) continue;
+      if (world_.checks().durable(id).notes.empty() && options_.make_log) continue;  // a store of 0.1
       const Notes notes = decode_notes(world_.checks().durable(id).notes).value_or(Notes());
       if (notes.founding == 0) world_.fail("identity", fmt::format("node {} does not know the founding", id.value()));
       for (const NodeId other : members) {
