@@ -1,5 +1,7 @@
 // keelctl members shows the members of a running cluster; remove, promote, demote, move and priority change them. New ones add themselves:
 // keelkv --join.
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "common/command_line.hpp"
@@ -20,6 +22,7 @@ struct MembersFlags {
   std::string address;
   std::uint64_t priority = 0;
   bool witness = false;
+  bool gives_role = false;  // set by the command
 };
 
 // As the leader sees them. Any node knows them, so one admin port is enough.
@@ -41,12 +44,21 @@ int show(const AdminFlags& flags) {
   return 0;
 }
 
-// Returns when the changes are in force.
-int change(const AdminFlags& flags, const std::string& changes) {
+// Returns when the changes are in force. A role for an unknown id would add a member without an address.
+int change(const MembersFlags& asked, const std::string& changes) {
+  const AdminFlags& flags = asked.admin;
   const auto nodes = AdminNodes::of(flags);
   if (!nodes) return print_error(nodes.error());
   const auto member = nodes->find_member();
   if (!member) return print_error(member.error());
+  if (asked.gives_role) {
+    const auto report = nodes->report(*member);
+    if (!report) return print_error(report.error());
+    if (std::ranges::count(report->members, asked.id, &keel::MemberReport::id) == 0) {
+      return print_error(
+          {keel::ErrorCode::not_found, fmt::format("member {} does not exist: keelctl members lists them", asked.id)});
+    }
+  }
   const AdminAnswer done = nodes->ask(*member, "/members", JsonObject().add("changes", changes).text());
   if (!done.text) return print_error(done.text.error());
   say_line(flags.json ? *done.text : done.done_text(changes));
@@ -72,7 +84,7 @@ MembersCommand add_command(CLI::App& app, Chosen& chosen, const char* name, cons
   CLI::App* const command = app.add_subcommand(name, help);
   add_admin_flags(*command, flags->admin);
   command->add_option("ID", flags->id, "The node")->required()->check(keel::apps::whole_number(1))->option_text(" ");
-  command->callback([flags, &chosen, text] { chosen = [flags, text] { return change(flags->admin, text(*flags)); }; });
+  command->callback([flags, &chosen, text] { chosen = [flags, text] { return change(*flags, text(*flags)); }; });
   return {*command, std::move(flags)};
 }
 
@@ -86,11 +98,12 @@ void add_members_commands(CLI::App& app, Chosen& chosen) {
   members->callback([asked, &chosen] { chosen = [asked] { return show(*asked); }; });
   add_command(app, chosen, "remove", "Remove a node, dead or alive, or cancel its join",
               [](const MembersFlags& of) { return fmt::format("{} none", of.id); });
-  add_command(app, chosen, "promote", "Make a learner or witness a voter",
-              [](const MembersFlags& of) { return fmt::format("{} voter", of.id); });
+  const auto promote = add_command(app, chosen, "promote", "Make a learner or witness a voter",
+                                   [](const MembersFlags& of) { return fmt::format("{} voter", of.id); });
   const auto demote = add_command(
       app, chosen, "demote", "Make a voter a learner, which has all data but no vote",
       [](const MembersFlags& of) { return fmt::format("{} {}", of.id, of.witness ? "witness" : "learner"); });
+  promote.flags->gives_role = demote.flags->gives_role = true;
   demote.app.add_flag("--witness", demote.flags->witness,
                       "Make it a witness instead: it votes, but leads only for a moment");
   const auto move = add_command(app, chosen, "move", "Change the address at which the others reach a node",

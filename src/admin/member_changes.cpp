@@ -49,8 +49,9 @@ Result<MemberChange> parse_one(std::string_view text) {
     } else if (const auto directory = directory_in(word); directory && !change.directory) {
       change.directory = directory;
     } else if (!change.address && word.contains(':')) {
-      if (const auto address = net::Address::parse_typed(word); !address) return std::unexpected(address.error());
-      change.address = std::string(word);
+      const auto address = net::Address::parse_typed(word);
+      if (!address) return std::unexpected(address.error());
+      change.address = fmt::format("{}:{}", word.substr(0, word.rfind(':')), address->port);  // no leading 0
     } else {
       return wrong(role ? "" : typed::suggestion(word, role_names));
     }

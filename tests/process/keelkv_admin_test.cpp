@@ -157,6 +157,7 @@ TEST_F(AdminCluster, RepeatingAChangeSucceeds) {
   }
   EXPECT_THAT(post(leader_, "/members", R"({"changes":"9 none, )" + id + R"( none"})").body,
               HasSubstr(R"("changed":true)"));
+  EXPECT_THAT(keelctl({"demote", "8"}).err, HasSubstr("member 8 does not exist"));
   const Ended again = keelctl({"remove", id});
   EXPECT_EQ(again.status, 0) << again.err;
   EXPECT_EQ(again.out, "done: " + id + " none (already so; nothing was changed)\n");

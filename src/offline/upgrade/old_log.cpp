@@ -54,6 +54,7 @@ Incarnation usable(Incarnation old) { return old == Incarnation() ? Incarnation(
 // The members go on refusing a directory that is not the one that they knew.
 Notes notes_for(Incarnation own, const v01::KnownPeers& peers) {
   Notes notes;
+  notes.has_level_two = true;  // so that 0.2.0 refuses the directory: it would apply marked commands by its own rules
   notes.incarnation = usable(own);
   for (const auto& [id, incarnation] : peers) {
     if (id != nobody && notes.peers.size() < Peers::max_peers) notes.peers[id].incarnation = usable(incarnation);

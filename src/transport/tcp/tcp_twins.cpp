@@ -82,6 +82,10 @@ bool TcpHub::is_other_machine(const TcpPeer& peer, const std::string& dialled, c
   const Member* member = find_member(peer.id());
   if (member == nullptr || member->directory == Incarnation()) return false;
   if (dialled == peer.address() || claimed == peer.address() || claimed.empty()) return false;
+  const auto is_successor = [&](const auto& each) {  // this node may have missed the replacement
+    return each->peer() == peer.id() && each->reached_at() == claimed && each->added() > member->added;
+  };
+  if (std::ranges::any_of(inbound_, is_successor)) return false;
   return std::ranges::any_of(inbound_, [&](const auto& each) {
     return each->peer() == peer.id() && each->directory() == member->directory && each->reached_at() == peer.address();
   });
