@@ -209,6 +209,7 @@ class BenchMember {
     for (const int port : options_.ports)
       options.members[options.members.size() + 1] = "127.0.0.1:" + std::to_string(port);
     options.observer = &announcer_;
+    options.log_levels = LogLevel::error;  // the machine takes no snapshots on purpose
     StateMachine& machine = choose_store(options);
     auto replica = Replica::open(std::move(options), machine, loop_);
     if (!replica) return std::unexpected(replica.error());

@@ -19,7 +19,7 @@ namespace keel {
 inline constexpr std::string_view correcting_file = "correcting";
 
 // Has the ids of the first members, because a first start may end before its genesis is written.
-inline constexpr std::string_view first_ids_file = "first-ids";
+inline constexpr std::string_view first_ids_file = "member-ids";
 
 // What is known of the cluster with the earlier list.
 struct EarlierList {
