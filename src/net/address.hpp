@@ -15,7 +15,7 @@ struct Address {
 
   // "host:port" or "[IPv6]:port"; blanks around it are ignored. Error: `invalid`.
   [[nodiscard]] static Result<Address> parse(std::string_view text);
-  // The same for what a person has just typed, and stricter: the host has no blanks or control characters, and is no number
+  // The same for what a person has just typed, and stricter: the host has no blanks or control characters, and is not a number
   // that the system would read as octal. With the `scheme` "http", it also takes "http://host:port/".
   [[nodiscard]] static Result<Address> parse_typed(std::string_view text, std::string_view scheme = {});
   // The form that `parse` accepts.
