@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cctype>
 #include <optional>
+#include <set>
 #include <string_view>
 
 #include <fmt/format.h>
@@ -96,6 +97,10 @@ std::optional<std::string> take_flag(const CLI::Option& option, std::span<const 
   return value;
 }
 
+bool takes_one_value(const CLI::Option& option) {
+  return option.get_items_expected_max() == 1 && option.get_multi_option_policy() == CLI::MultiOptionPolicy::Throw;
+}
+
 struct Verbs {
   Commands commands;                // the program, its command, and that one's
   std::vector<std::string> others;  // all other words
@@ -136,6 +141,7 @@ Result<std::vector<std::string>> arrange_words(const CLI::App& app, std::span<co
   // Without its command, a flag of that command is not what is wrong.
   const bool lacks_command = commands.back()->get_require_subcommand_min() > 0;
   std::vector<std::vector<std::string>> levels(commands.size());
+  std::set<const CLI::Option*> given;
   for (words = verbs->others; !words.empty() && words.front() != "--";) {
     const auto flag = find_flag(words.front(), commands);
     if (is_flag(words.front()) && !flag && !lacks_command) return std::unexpected(flag.error());
@@ -145,6 +151,8 @@ Result<std::vector<std::string>> arrange_words(const CLI::App& app, std::span<co
       continue;
     }
     std::vector<std::string>& level = levels[flag->level];
+    if (takes_one_value(*flag->option) && !given.insert(flag->option).second)
+      return fail(ErrorCode::invalid, fmt::format("{} is given twice: leave out one of the two", flag->name));
     level.push_back(flag->name);
     const auto value = take_flag(*flag->option, words);
     // A word of its own, because CLI11 takes the next word as the value of "--name=".

@@ -41,6 +41,10 @@ template <>
 constexpr std::string_view example<Duration> = "500ms or 2s";
 
 Result<void> change_one(ClusterChange& change, std::string_view text) {
+  if (const auto words = typed::items_of(text, " \t:"); !text.contains('=') && words.size() > 1) {
+    return fail(ErrorCode::invalid, fmt::format("'{}' is not a change: expected NAME=VALUE, as in {}={}", excerpt(text),
+                                                excerpt(words[0]), excerpt(words[1])));
+  }
   const std::string_view name = take_until(text, '=');
   if (typed::same_name(name, "format_level")) {
     const auto level = units::parse_number(text);

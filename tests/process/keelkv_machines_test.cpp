@@ -84,7 +84,7 @@ TEST_F(KeelkvMachines, FounderWithoutItsDiskStartsNoSecondCluster) {
   const Ended automatic = run_node(0, {"--election-timeout", "20s"});
   EXPECT_EQ(automatic.status, 1);
   EXPECT_THAT(automatic.err, HasSubstr("so none was founded"));
-  EXPECT_THAT(run_node(0, {"--start", "new", "--join", admin(1)}).err, HasSubstr("cannot both found"));
+  EXPECT_THAT(run_node(0, {"--start", "new", "--join", admin(1)}).err, HasSubstr("leave out one of the two"));
 
   ASSERT_TRUE(start(0, {"--join", admin(1)}));
   EXPECT_TRUE(says(cluster().process(0), "node 1 has joined the cluster and has a vote"));

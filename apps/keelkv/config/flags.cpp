@@ -108,6 +108,18 @@ Result<void> check(const CommandLine& line, const KvSettings& settings, const Or
   return {};
 }
 
+EarlyExit printed(const KvSettings& settings) {
+  for (const Setting& setting : settings_table()) {
+    const std::string value = setting.get(settings);
+    for (std::string_view rest = value; !rest.empty(); rest.remove_prefix(utf8_length(rest))) {
+      if (utf8_length(rest) > 0) continue;
+      return refusal(
+          fmt::format("--{} is not UTF-8, so a configuration file cannot hold it: keep it as a flag", setting.name));
+    }
+  }
+  return {0, show_config(settings)};
+}
+
 }  // namespace
 
 std::expected<KvSettings, EarlyExit> parse_flags(int argc, const char* const* argv) {
@@ -120,7 +132,7 @@ std::expected<KvSettings, EarlyExit> parse_flags(int argc, const char* const* ar
   if (const auto done = apply_flags(*line, settings, origins); !done)
     return std::unexpected(refusal(done.error().message));
   if (const auto good = check(*line, settings, origins); !good) return std::unexpected(refusal(good.error().message));
-  if (line->print_config) return std::unexpected(EarlyExit{0, show_config(settings)});
+  if (line->print_config) return std::unexpected(printed(settings));
   return settings;
 }
 

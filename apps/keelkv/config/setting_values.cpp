@@ -78,7 +78,10 @@ constexpr std::array<std::pair<std::string_view, Start>, 3> start_names{
 Result<void> set_start(KvSettings& settings, std::string_view text) {
   const auto named =
       std::ranges::find_if(start_names, [&](const auto& each) { return typed::same_name(each.first, text); });
-  if (named == start_names.end()) return fail(ErrorCode::invalid, "expected new, existing or auto");
+  if (named == start_names.end()) {
+    const std::array names{start_names[0].first, start_names[1].first, start_names[2].first};
+    return fail(ErrorCode::invalid, "expected new, existing or auto" + typed::suggestion(text, names));
+  }
   settings.start = named->second;
   return {};
 }
@@ -171,7 +174,9 @@ std::string show_join(const KvSettings& settings) {
 
 Result<void> set_on_follower(KvSettings& settings, std::string_view text) {
   const bool is_moved = typed::same_name(text, "moved");
-  if (!is_moved && !typed::same_name(text, "forward")) return fail(ErrorCode::invalid, "expected forward or moved");
+  constexpr std::array<std::string_view, 2> names{"forward", "moved"};
+  if (!typed::find_name(text, names))
+    return fail(ErrorCode::invalid, "expected forward or moved" + typed::suggestion(text, names));
   settings.on_follower = is_moved ? OnFollower::moved : OnFollower::forward;
   return {};
 }

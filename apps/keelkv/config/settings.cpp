@@ -9,6 +9,34 @@
 #include "base/words.hpp"
 
 namespace keelkv {
+namespace {
+
+bool is_same_port(const HostPort& one, const HostPort& other) {
+  const auto covers = [](const HostPort& wide, const HostPort& narrow) {
+    return wide.host == narrow.host || (wide.host == "0.0.0.0" && narrow.is_numeric() && !narrow.host.contains(':'));
+  };
+  return one.port != 0 && one.port == other.port && (covers(one, other) || covers(other, one));
+}
+
+// `settings.id` is in the cluster.
+Result<void> check_own_ports(const KvSettings& settings) {
+  const auto in_cluster = parse_host_port(std::ranges::find(settings.cluster, settings.id, &Member::id)->address);
+  std::vector<std::pair<std::string_view, HostPort>> ports{
+      {settings.bind ? "bind" : "this node in cluster", settings.bind.value_or(in_cluster.value_or(HostPort()))},
+      {"listen", settings.listen}};
+  if (settings.admin) ports.emplace_back("admin", *settings.admin);
+  for (std::size_t later = 1; later < ports.size(); ++later) {
+    for (const auto& [name, address] : std::span(ports).first(later)) {
+      if (!is_same_port(address, ports[later].second)) continue;
+      return fail(ErrorCode::invalid,
+                  fmt::format("{} {} has the same port as {}: peers, clients and operators each need their own",
+                              ports[later].first, to_string(ports[later].second), name));
+    }
+  }
+  return {};
+}
+
+}  // namespace
 
 const Setting* find_setting(std::string_view name) {
   const auto table = settings_table();
@@ -35,6 +63,9 @@ Result<void> validate(const KvSettings& settings) {
     return invalid(fmt::format("first-cluster {} has different ids than cluster {}", list_of(settings.first_cluster),
                                list_of(settings.cluster)));
   }
+  if (auto apart = check_own_ports(settings); !apart) return apart;
+  if (settings.start == Start::new_cluster && !settings.join.empty())
+    return invalid("start new founds a cluster, and join enters one that exists: leave out one of the two");
   if (settings.heartbeat * 3 > settings.election_timeout) {
     return invalid(fmt::format("heartbeat {} is too long for election-timeout {}: it must be at most a third of it",
                                show_duration(settings.heartbeat), show_duration(settings.election_timeout)));

@@ -124,6 +124,21 @@ std::string file_refusal(std::string_view more, Flags flags = {}) {
   return at == std::string::npos ? text : text.substr(at + path.size());
 }
 
+TEST(Settings, ThatCannotStartAreNotPrinted) {
+  const auto printing = [](Flags more) {
+    more.push_back("--print-config");
+    return refusal(usual(std::move(more)));
+  };
+  EXPECT_THAT(printing({"--start", "new", "--join", "a:1"}), HasSubstr("--start new founds a cluster, and join"));
+  EXPECT_THAT(printing({"--admin", "b:7102"}), HasSubstr("--admin b:7102 has the same port as this node in cluster"));
+  EXPECT_THAT(printing({"--bind", "0.0.0.0:7", "--admin", "127.0.0.1:7"}), HasSubstr("has the same port as bind"));
+  EXPECT_TRUE(parse(usual({"--bind", "127.0.0.2:7", "--admin", "127.0.0.1:7"})));
+  EXPECT_THAT(printing({"--name", "caf\xe9"}), HasSubstr("--name is not UTF-8"));
+  EXPECT_THAT(printing({"--start", "exisiting"}), HasSubstr("did you mean 'existing'?"));
+  EXPECT_THAT(printing({"--on-follower", "move"}), HasSubstr("did you mean 'moved'?"));
+  EXPECT_THAT(printing({"--data", "e"}), HasSubstr("--data is given twice"));
+}
+
 TEST(Settings, AFileHasTheSameAndAFlagStandsAboveIt) {
   const ConfigFile file(std::string(usual_file) +
                         "# a comment\nmax-clients = 5\nsegment-size = 65536\nheartbeat = \"20ms\"\n"

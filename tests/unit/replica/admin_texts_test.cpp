@@ -48,6 +48,7 @@ TEST(AdminTexts, RefuseWhatIsNotASetting) {
             "write_stall_timeout, pre_vote, "
             "eager_commit, max_uncommitted_bytes, lease");
   EXPECT_EQ(refusal("pre_vote"), "'' is not a value for pre_vote: expected yes or no, or default");
+  EXPECT_EQ(refusal("lease 2s"), "'lease 2s' is not a change: expected NAME=VALUE, as in lease=2s");
   EXPECT_EQ(refusal("pre_vote=2"), "'2' is not a value for pre_vote: expected yes or no, or default");
   for (const char* text : {"election_timeout=2", "election_timeout=-2s", "election_timeout=99999999999999999999s",
                            "election_timeout=99999999999999s", "max_uncommitted_bytes=5s"})
@@ -80,6 +81,7 @@ TEST(AdminTexts, TakeChangesAsPeopleTypeThem) {
               ElementsAre(MemberChange{.id = NodeId(10), .role = MemberRole::voter, .address = "10.0.0.4:7101"},
                           MemberChange{.id = NodeId(3), .role = MemberRole::none},
                           MemberChange{.id = NodeId(2), .priority = 10}));
+  EXPECT_EQ(parse_member_changes("4 voter a:07101").value().front().address, "a:7101");
   EXPECT_THAT(parse_member_changes("3 leaner").error().message, testing::EndsWith("; did you mean 'learner'?"));
   for (const char* text : {"", " , ", "3", "0 none", "-3 none", "3 voter none", "3 a\x1b:1", "3 10.0.0.010:1"})
     EXPECT_FALSE(parse_member_changes(text)) << text;

@@ -10,6 +10,7 @@
 #include "samples.hpp"
 #include "wire/checksum.hpp"
 #include "wire/error_code.hpp"
+#include "wire/fields.hpp"
 
 // scenario
 namespace keel::wire::test {
@@ -101,6 +102,18 @@ TEST(Handshake, AnotherVersionIsRefusedAsThat) {
   const Bytes other = with_byte(encode(sample_hellos().front().value), 5, 2);
   ASSERT_FALSE(decode_hello(other));
   EXPECT_EQ(decode_hello(other).error().code, ErrorCode::wrong_version);
+}
+
+TEST(Handshake, AHelloOfTheFirstReleaseIsRefusedWithTheWayOut) {
+  Bytes old(max_hello_bytes);
+  Writer writer(old.data());
+  writer(std::uint32_t{0x4c45454b}, std::uint8_t{1}, std::uint8_t{1}, std::uint16_t{0});
+  writer(ClusterId(7), std::string("shop"), NodeId(1), NodeId(2), Incarnation(0x1122334455667788), std::uint32_t{1},
+         std::uint32_t{1}, std::string());
+  old.resize(static_cast<std::size_t>(writer.at() - old.data()) + 8);
+  const Error why = decode_hello(with_byte(old, 6, static_cast<std::uint8_t>(old.size()))).error();
+  EXPECT_EQ(why.code, ErrorCode::wrong_version);
+  EXPECT_TRUE(why.message.contains("keelctl upgrade")) << why.message;
 }
 
 TEST(Handshake, HelloIsNoWelcome) {
