@@ -5,8 +5,20 @@ set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 
+# Inlines small functions and little else. With -O1, this compiles as fast as -O0, which has many more functions to emit.
+set(keel_light_options)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  set(keel_light_options -fno-inline-functions-called-once -fno-ipa-modref -fno-tree-pta -fno-tree-fre -fno-tree-dse
+                         -fno-tree-dominator-opts -fno-tree-loop-optimize -fno-dse -fno-forward-propagate
+                         -Wno-maybe-uninitialized)
+endif()
+
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release)
+  # A project that has not asked for optimization is being tried out, and should not wait for it.
+  if(NOT PROJECT_IS_TOP_LEVEL AND NOT CMAKE_CONFIGURATION_TYPES AND NOT CMAKE_CXX_FLAGS MATCHES "-O")
+    add_compile_options(-O1 ${keel_light_options})
+  endif()
 endif()
 
 # Inside another project Keel is built once and never edited. One translation unit per library then takes half the time, and a
@@ -52,10 +64,7 @@ endif()
 # docs/testing.md says what each group of options saves.
 set(KEEL_COLD_OPTIONS)
 if(KEEL_QUICK_BUILD AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  # Inlines small functions and little else. This compiles as fast as -O0, which has many more functions to emit.
-  set(KEEL_COLD_OPTIONS -fno-inline-functions-called-once -fno-ipa-modref -fno-tree-pta -fno-tree-fre -fno-tree-dse
-                        -fno-tree-dominator-opts -fno-tree-loop-optimize -fno-dse -fno-forward-propagate
-                        -Wno-maybe-uninitialized)
+  set(KEEL_COLD_OPTIONS ${keel_light_options})
 elseif(KEEL_QUICK_BUILD AND KEEL_SANITIZE)
   set(KEEL_COLD_OPTIONS -O0)
   add_compile_options(-g0)  # reports name functions; for lines, repeat the test without KEEL_QUICK_BUILD
