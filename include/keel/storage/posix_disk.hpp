@@ -8,7 +8,9 @@
 
 namespace keel {
 
-// A directory of a real file system. Three threads, one per lane, run the calls that may block. The lock is held on the
+class DiskThreads;
+
+// A directory of a real file system. Up to three threads, one per busy lane, run the calls that may block. The lock is held on the
 // file LOCK, which `list` omits. Destruction stops the disk: it waits for running system calls and for all writes
 // already requested, but abandons a file that is still being created.
 //
@@ -53,6 +55,7 @@ class PosixDisk final : public Disk {
   explicit PosixDisk(std::shared_ptr<Directory> directory, Executor& executor);
 
   std::shared_ptr<Directory> directory_;
+  std::unique_ptr<DiskThreads> threads_;
   std::unique_ptr<Writes> writes_;
   std::unique_ptr<Lane> reads_;
   std::unique_ptr<Lane> files_;

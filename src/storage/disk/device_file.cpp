@@ -29,6 +29,13 @@ int write_blocks(const DeviceFile& file, const Staging& from, std::size_t size, 
   });
 }
 
+std::size_t size_of(std::span<const DiskBuffer> buffers) {
+  std::size_t size = 0;
+  for (const DiskBuffer& buffer : buffers)
+    size += buffer.bytes.size();
+  return size;
+}
+
 // Copies buffers into `staging`, which already has `filled` bytes, and calls `put(size)` each time it is full. `filled`
 // is then what is left in it.
 template <class Put>
@@ -106,14 +113,14 @@ void DeviceFile::wait_until_unmarked() const {
   if (lock_file(number(), F_OFD_SETLKW, F_WRLCK) == 0) remove_mark();
 }
 
-int read_bytes(const DeviceFile& file, const Staging& staging, std::span<std::byte> into, std::uint64_t offset,
+int read_bytes(const DeviceFile& file, Staging& staging, std::span<std::byte> into, std::uint64_t offset,
                std::size_t& got) {
   got = 0;
   while (got < into.size()) {
     const std::size_t skip = (offset + got) % block_bytes;
     const std::size_t wanted = std::min(Staging::size, up(skip + into.size() - got));
     std::size_t found = 0;
-    if (const int reason = read_blocks(file, {staging.data(), wanted}, offset + got - skip, found); reason != 0) {
+    if (const int reason = read_blocks(file, {staging.hold(wanted), wanted}, offset + got - skip, found); reason != 0) {
       return reason;
     }
     const std::size_t step = std::min(found - std::min(found, skip), into.size() - got);
@@ -128,8 +135,8 @@ int write_zeros(const DeviceFile& file, std::uint64_t size, const std::atomic<bo
   KEEL_ASSERT(size % block_bytes == 0, "a file's size is a multiple of the block size");
   const auto reserve = [&] { return ::fallocate(file.number(), 0, 0, static_cast<off_t>(size)); };
   if (const int reason = until_done(reserve); reason != 0 && reason != EOPNOTSUPP) return reason;
-  const Staging zeros;
-  std::fill_n(zeros.data(), Staging::size, std::byte{});
+  Staging zeros;
+  std::fill_n(zeros.hold(size), std::min<std::uint64_t>(size, Staging::size), std::byte{});
   for (std::uint64_t at = 0; at < size; at += Staging::size) {
     if (stopping.load(std::memory_order_relaxed)) return ECANCELED;
     const auto step = static_cast<std::size_t>(std::min<std::uint64_t>(size - at, Staging::size));
@@ -145,8 +152,9 @@ int reserve_zeros(const DeviceFile& file, std::uint64_t size, const std::atomic<
   return reason != 0 ? reason : until_done([&] { return ::fsync(file.number()); });
 }
 
-int write_contents(const DeviceFile& file, std::span<const DiskBuffer> contents, const Staging& staging,
+int write_contents(const DeviceFile& file, std::span<const DiskBuffer> contents, Staging& staging,
                    const std::atomic<bool>& stopping) {
+  staging.hold(size_of(contents));
   std::uint64_t at = 0;
   const auto put = [&](std::size_t size) {
     if (stopping.load(std::memory_order_relaxed)) return ECANCELED;
@@ -170,6 +178,7 @@ int BlockWriter::write(const std::shared_ptr<DeviceFile>& file, std::span<const 
                        std::uint64_t offset) {
   std::uint64_t at = offset / block_bytes * block_bytes;
   auto filled = static_cast<std::size_t>(offset - at);
+  staging_.hold(filled + size_of(buffers));
   if (const int reason = filled == 0 ? 0 : load(file, at); reason != 0) return reason;
   last_file_.reset();  // until the write has succeeded
   const auto put_full = [&](std::size_t size) {
@@ -188,12 +197,10 @@ std::optional<BlockWriter::Blocks> BlockWriter::stage(const std::shared_ptr<Devi
                                                       std::span<const DiskBuffer> buffers, std::uint64_t offset,
                                                       std::size_t max_bytes) {
   const std::size_t kept = offset % block_bytes;
-  std::size_t size = kept;
-  for (const DiskBuffer& buffer : buffers)
-    size += buffer.bytes.size();
+  const std::size_t size = kept + size_of(buffers);
   if (size > std::min(max_bytes, Staging::size) || (kept > 0 && !remembers(file, offset - kept))) return std::nullopt;
   last_file_.reset();
-  std::byte* end = std::copy_n(last_.data(), kept, staging_.data());
+  std::byte* end = std::copy_n(last_.data(), kept, staging_.hold(size));
   for (const DiskBuffer& buffer : buffers)
     end = std::copy_n(buffer.bytes.data(), buffer.bytes.size(), end);
   std::fill_n(end, up(size) - size, std::byte{});

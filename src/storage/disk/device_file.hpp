@@ -55,14 +55,24 @@ class Staging {
  public:
   static constexpr std::size_t size = 1u << 20;
 
-  [[nodiscard]] std::byte* data() const { return bytes_.get(); }
+  // Holds at least `bytes`, or `size` if that is less. If it must grow for that, its contents are lost.
+  std::byte* hold(std::size_t bytes) {
+    if (bytes > sizeof(Small) && large_ == nullptr) large_ = map_huge_page();
+    return data();
+  }
+  [[nodiscard]] std::byte* data() const { return large_ != nullptr ? large_.get() : small_->bytes; }
 
  private:
-  HugePage bytes_ = map_huge_page();  // one piece for the device instead of up to 256
+  struct alignas(block_bytes) Small {
+    std::byte bytes[4 * block_bytes];
+  };
+
+  std::unique_ptr<Small> small_ = std::make_unique_for_overwrite<Small>();  // all that a quiet node needs
+  HugePage large_;  // one piece for the device instead of up to 256
 };
 
 // Fills `into` up to the end of the file; `got` is the number of bytes read.
-int read_bytes(const DeviceFile& file, const Staging& staging, std::span<std::byte> into, std::uint64_t offset,
+int read_bytes(const DeviceFile& file, Staging& staging, std::span<std::byte> into, std::uint64_t offset,
                std::size_t& got);
 // Creates the file's contents: `size` zero bytes, whole blocks. They are really written, because the first write to a
 // block that is only reserved costs a journal commit. They are synced piece by piece, so that a large file does not
@@ -71,7 +81,7 @@ int write_zeros(const DeviceFile& file, std::uint64_t size, const std::atomic<bo
 // Only allocates them, if the file system can.
 int reserve_zeros(const DeviceFile& file, std::uint64_t size, const std::atomic<bool>& stopping);
 // Writes and syncs the whole contents of a new file. One sync at the end: callers create large data as several files.
-int write_contents(const DeviceFile& file, std::span<const DiskBuffer> contents, const Staging& staging,
+int write_contents(const DeviceFile& file, std::span<const DiskBuffer> contents, Staging& staging,
                    const std::atomic<bool>& stopping);
 
 // Writes buffers of any size at any offset. Keeps the bytes before them in their first block and fills the rest of the

@@ -8,17 +8,14 @@
 #include <unistd.h>
 
 #include <atomic>
-#include <condition_variable>
 #include <deque>
-#include <mutex>
 #include <system_error>
-#include <thread>
 
 #include <fmt/format.h>
 
 #include "keel/base/assert.hpp"
-#include "port/thread.hpp"
 #include "storage/disk/device_file.hpp"
+#include "storage/disk/disk_threads.hpp"
 #include "storage/disk/posix_io.hpp"
 #include "storage/disk/write_ring.hpp"
 
@@ -66,7 +63,7 @@ int write_bytes(int descriptor, ByteView bytes, std::uint64_t offset) {
   });
 }
 
-Result<BlockPtr> read_block(const DeviceFile& file, const Staging& staging, std::string_view name, std::uint64_t offset,
+Result<BlockPtr> read_block(const DeviceFile& file, Staging& staging, std::string_view name, std::uint64_t offset,
                             std::size_t size) {
   BlockPtr block(Block::make(size));
   std::size_t got = 0;
@@ -143,23 +140,16 @@ struct PosixDisk::Directory {
   std::atomic<bool> stopping{false};  // read by the lanes
 };
 
-// One thread that runs operations in order and posts their results to the executor.
+// Runs operations in order, and posts their results to the executor.
 class PosixDisk::Lane {
  public:
-  // Runs on the lane's thread; the task it returns runs on the executor.
-  using Work = std::move_only_function<Task()>;
+  Lane(DiskThreads& threads, DiskThreads::Lane lane, std::shared_ptr<Directory> directory)
+      : threads_(threads), lane_(lane), directory_(std::move(directory)) {}
 
-  // `finishes`: `stop` first completes the operations already submitted.
-  Lane(Executor& executor, std::shared_ptr<Directory> directory, bool finishes = false)
-      : executor_(executor),
-        directory_(std::move(directory)),
-        finishes_(finishes),
-        thread_(start_thread([this] { run(); })) {}
-
-  // `act` runs on the lane's thread; `done` gets its result on the executor.
+  // `act` runs on another thread; `done` gets its result on the executor.
   template <class T, class Act>
   void submit(Completion<T> done, Act act) {
-    push([this, done = std::move(done), act = std::move(act)]() mutable -> Task {
+    threads_.add(lane_, [this, done = std::move(done), act = std::move(act)]() mutable -> Task {
       auto result = act();
       return [directory = directory_, done = std::move(done), result = std::move(result)]() mutable {
         if (!directory->stopped) done(std::move(result));
@@ -167,48 +157,10 @@ class PosixDisk::Lane {
     });
   }
 
-  void stop() {
-    {
-      const std::scoped_lock lock(mutex_);
-      stopping_ = true;
-    }
-    arrived_.notify_one();
-    if (thread_.joinable()) thread_.join();
-    queue_.clear();
-  }
-
  private:
-  void push(Work work) {
-    {
-      const std::scoped_lock lock(mutex_);
-      if (stopping_) return;
-      queue_.push_back(std::move(work));
-    }
-    arrived_.notify_one();
-  }
-
-  void run() {
-    std::unique_lock lock(mutex_);
-    while (true) {
-      arrived_.wait(lock, [this] { return stopping_ || !queue_.empty(); });
-      if (stopping_ && (!finishes_ || queue_.empty())) return;
-      Work work = std::move(queue_.front());
-      queue_.pop_front();
-      lock.unlock();
-      executor_.post(work());
-      work = nullptr;
-      lock.lock();
-    }
-  }
-
-  Executor& executor_;
-  std::shared_ptr<Directory> directory_;
-  const bool finishes_;
-  std::mutex mutex_;
-  std::condition_variable arrived_;
-  std::deque<Work> queue_;  // guarded by mutex_, like stopping_
-  bool stopping_ = false;
-  std::thread thread_;
+  DiskThreads& threads_;
+  const DiskThreads::Lane lane_;
+  const std::shared_ptr<Directory> directory_;
 };
 
 // The lane of durable writes. One is in progress at a time, in the ring or on the thread, and has `writer_` to itself.
@@ -222,7 +174,8 @@ class PosixDisk::Writes {
     Completion<void> done;
   };
 
-  Writes(Executor& executor, std::shared_ptr<Directory> directory) : thread_(executor, std::move(directory), true) {
+  Writes(Executor& executor, DiskThreads& threads, std::shared_ptr<Directory> directory)
+      : thread_(threads, DiskThreads::Lane::writes, std::move(directory)) {
     if (ring_ != nullptr) watch_ = executor.watch(ring_->descriptor());
     if (watch_ == nullptr) ring_.reset();
   }
@@ -241,7 +194,6 @@ class PosixDisk::Writes {
     }
     close_ring();
     start_queued();
-    thread_.stop();
   }
 
  private:
@@ -327,9 +279,10 @@ class PosixDisk::Writes {
 
 PosixDisk::PosixDisk(std::shared_ptr<Directory> directory, Executor& executor)
     : directory_(std::move(directory)),
-      writes_(std::make_unique<Writes>(executor, directory_)),
-      reads_(std::make_unique<Lane>(executor, directory_)),
-      files_(std::make_unique<Lane>(executor, directory_)) {}
+      threads_(std::make_unique<DiskThreads>(executor)),
+      writes_(std::make_unique<Writes>(executor, *threads_, directory_)),
+      reads_(std::make_unique<Lane>(*threads_, DiskThreads::Lane::reads, directory_)),
+      files_(std::make_unique<Lane>(*threads_, DiskThreads::Lane::files, directory_)) {}
 
 PosixDisk::~PosixDisk() { stop(); }
 
@@ -510,8 +463,7 @@ void PosixDisk::stop() {
   directory_->stopped = true;
   directory_->stopping = true;
   writes_->stop();
-  reads_->stop();
-  files_->stop();
+  threads_->stop();
   directory_->lock.reset();  // now, not when the last posted completion is destroyed
 }
 

@@ -375,7 +375,7 @@ TEST_F(PosixDiskTest, GoesThroughTheCacheWhereItMust) {
   auto file = create("a", 8'192).value();
   const DeviceFile device(::open(path.c_str(), O_RDWR | O_CLOEXEC));
   Staging staging;
-  std::fill_n(staging.data(), Staging::size, std::byte{'x'});
+  std::fill_n(staging.hold(Staging::size), Staging::size, std::byte{'x'});
   EXPECT_EQ(device.write_durably(staging.data() + 1, 4'096, 0), 4'096) << "of memory that no device takes";
   EXPECT_EQ(::fcntl(device.number(), F_GETFL) & O_DIRECT, 0);
   EXPECT_EQ(device.write_durably(staging.data(), 4'096, 4'096), 4'096);
