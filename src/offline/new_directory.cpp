@@ -48,8 +48,9 @@ Result<void> NewDirectory::lock_empty() {
 }
 
 Result<void> NewDirectory::write_log(WriteBatch first, const NextEntries& next, std::uint64_t bytes) {
-  WriteAheadLog log(disk_, executor_, {.segment_bytes = segment_bytes_for(bytes), .salt_seed = random_number()},
-                    owner());
+  const std::uint64_t size = segment_bytes_for(bytes);
+  WriteAheadLog log(disk_, executor_,
+                    {.segment_bytes = size, .salt_seed = random_number(), .first_segment_bytes = size}, owner());
   if (auto opened = log.open(); !opened) return std::unexpected(std::move(opened.error()));
   for (WriteBatch batch = std::move(first); !batch.empty();) {
     auto written = wait_for<void>(run_, [&](Completion<void> done) { log.write(std::move(batch), std::move(done)); });

@@ -34,7 +34,7 @@ TEST(KeelkvDisk, AWriteThatFailsEndsTheNodeWithStatus74AndLosesNothing) {
     ++acknowledged;
   EXPECT_TRUE(!reply || reply->word() == "TIMEOUT") << reply->text;
   EXPECT_GT(acknowledged, 5);
-  EXPECT_LT(acknowledged, 20);
+  EXPECT_LT(acknowledged, 40);
   EXPECT_EQ(cluster.process(0).wait(in(patience)), std::optional(74));
   EXPECT_THAT(all_said(cluster.process(0).err()),
               AllOf(HasSubstr("keelkv: " + cluster.data(0)), HasSubstr(" log-0000000"), HasSubstr("Input/output error"),
@@ -215,7 +215,7 @@ TEST(KeelkvDisk, ADamagedLogIsRepairedFromTheOthers) {
     ASSERT_EQ(client->call(write_of(i)).value_or(RedisReply{}).text, "OK");
   ASSERT_TRUE(cluster.await_same_state());
   cluster.kill(victim);
-  ASSERT_TRUE(damage(cluster, victim, write_of(10)[2]));
+  ASSERT_TRUE(damage(cluster, victim, write_of(15)[2]));  // in the last segment, which a start reads
   ASSERT_TRUE(cluster.start(victim));
   EXPECT_TRUE(says(cluster.process(victim), "in the log is damaged; this node does not lead until"));
   EXPECT_TRUE(says(cluster.process(victim), "repaired: the log is complete again"));

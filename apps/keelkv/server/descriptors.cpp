@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::uint64_t for_peers = 384;  // TcpOptions::max_connections, and two to each of max_members
 constexpr std::uint64_t for_admin = 32;
-constexpr std::uint64_t for_the_rest = 32;
+constexpr std::uint64_t for_the_rest = 32;  // also for the small files that a log begins with
 
 struct LogFiles {
   std::uint64_t count = 0;

@@ -31,6 +31,8 @@ struct WriteAheadLogOptions {
   // Source of the salts that mark the records of a segment. It must be secret, or a client could write a payload that
   // looks like a record.
   Seed salt_seed;
+  // A new log starts with a file of this size, and doubles it from file to file, up to `segment_bytes`. A multiple of 4 KiB.
+  std::uint64_t first_segment_bytes = 256u << 10;
 };
 
 // A log store over a Disk. It has preallocated segment files, to which batches of unchanged frames are appended, the
@@ -39,7 +41,7 @@ struct WriteAheadLogOptions {
 // Group commit: one write is outstanding; the batches that arrive meanwhile form the next one, as a single record. A
 // record is in the log completely or not at all, so a prefix of the batches survives a crash.
 //
-// Segments. The next segment is prepared ahead of time, if possible by recycling one that compaction freed. The old
+// Segments. They start small. The next segment is prepared ahead of time, if possible by recycling one that compaction freed. The old
 // records in a recycled file still have valid checksums. A random salt in the header and in each record, and a checksum
 // chained from record to record, distinguish new records from old ones. A full segment ends in a footer with everything
 // that `open` needs, so only the last segment is read completely.

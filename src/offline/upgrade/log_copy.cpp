@@ -82,8 +82,10 @@ WriteBatch LogCopy::first_write() const {
 }
 
 Result<void> LogCopy::write() {
-  WriteAheadLog log(staged_, needs_.executor, {.segment_bytes = segment_bytes(), .salt_seed = needs_.salt_seed},
-                    {owner_.cluster, owner_.group, owner_.node});
+  WriteAheadLog log(
+      staged_, needs_.executor,
+      {.segment_bytes = segment_bytes(), .salt_seed = needs_.salt_seed, .first_segment_bytes = segment_bytes()},
+      {owner_.cluster, owner_.group, owner_.node});
   auto written = write_entries(log);
   log.close();
   needs_.run([this] { return staged_.is_idle(); });

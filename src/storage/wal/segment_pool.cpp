@@ -47,7 +47,8 @@ auto SegmentPool::guarded(F f) {
 }
 
 void SegmentPool::adopt(std::optional<Segment> ready, std::vector<Segment> spares,
-                        std::vector<std::string> orphan_files, std::uint64_t live_bytes) {
+                        std::vector<std::string> orphan_files, std::uint64_t live_bytes, std::uint64_t last_size) {
+  last_size_ = last_size;
   ready_ = std::move(ready);
   spares_ = std::move(spares);
   orphan_files_ = std::move(orphan_files);
@@ -74,6 +75,7 @@ Segment SegmentPool::take() {
   wanted_.reset();
   Segment taken = std::move(*ready_);
   ready_.reset();
+  last_size_ = taken.header.size;
   return taken;
 }
 
@@ -239,13 +241,30 @@ std::uint64_t SegmentPool::budget() const {
   return options_.max_log_bytes > allocated_ ? options_.max_log_bytes - allocated_ : 0;
 }
 
-bool SegmentPool::disk_limits() const { return starved_ ? budget() >= options_.segment_bytes : free_ < budget(); }
+bool SegmentPool::disk_limits() const { return starved_ ? budget() >= next_size() : free_ < budget(); }
+
+std::uint64_t SegmentPool::size_after(std::uint64_t size) const {
+  return std::min(std::max(2 * size, options_.first_segment_bytes), options_.segment_bytes);
+}
+
+std::uint64_t SegmentPool::usable_in_new_segments() const {
+  std::uint64_t space = std::min(budget(), free_);
+  std::uint64_t sum = 0;
+  for (std::uint64_t size = size_after(ready_ ? ready_->header.size : last_size_); size < options_.segment_bytes;
+       size = size_after(size)) {
+    if (size > space) return sum;
+    space -= size;
+    sum += usable(size);
+  }
+  return sum + space / options_.segment_bytes * usable(options_.segment_bytes);
+}
 
 std::uint64_t SegmentPool::free_bytes() const {
-  const std::uint64_t ready = ready_ ? usable(ready_->header.size) : 0;
-  std::uint64_t more = spares_.size();
-  if (!starved_) more += std::min(budget(), free_) / options_.segment_bytes;
-  return ready + more * usable(options_.segment_bytes);
+  std::uint64_t sum = ready_ ? usable(ready_->header.size) : 0;
+  for (const Segment& spare : spares_) {
+    if (spare.header.size >= options_.segment_bytes) sum += usable(options_.segment_bytes);
+  }
+  return starved_ ? sum : sum + usable_in_new_segments();
 }
 
 }  // namespace keel

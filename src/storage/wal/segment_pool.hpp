@@ -21,10 +21,13 @@ class SegmentPool : public std::enable_shared_from_this<SegmentPool> {
   SegmentPool(Disk& disk, Executor& executor, const WriteAheadLogOptions& options, const LogIdentity& identity,
               Told told);
 
+  // `last_size`: of the log's last segment; 0 if it has none.
   void adopt(std::optional<Segment> ready, std::vector<Segment> spares, std::vector<std::string> orphan_files,
-             std::uint64_t live_bytes);
+             std::uint64_t live_bytes, std::uint64_t last_size);
   void close();
 
+  // The size of the next segment, unless one batch needs more.
+  [[nodiscard]] std::uint64_t next_size() const { return size_after(last_size_); }
   // Requests a segment with this sequence number, of at least `size` bytes. `needed`: the log cannot continue without
   // it, so limits are ignored and a failure is reported; otherwise it is created once there is space.
   void prepare(std::uint64_t sequence, std::uint64_t size, bool needed);
@@ -45,6 +48,8 @@ class SegmentPool : public std::enable_shared_from_this<SegmentPool> {
 
  private:
   [[nodiscard]] std::uint64_t budget() const;  // what max_log_bytes leaves for new segments
+  [[nodiscard]] std::uint64_t size_after(std::uint64_t size) const;
+  [[nodiscard]] std::uint64_t usable_in_new_segments() const;
   struct Wanted {
     std::uint64_t sequence;
     std::uint64_t size;
@@ -79,6 +84,7 @@ class SegmentPool : public std::enable_shared_from_this<SegmentPool> {
   TimerId retry_;
   std::uint64_t allocated_ = 0;
   std::uint64_t free_ = 0;
+  std::uint64_t last_size_ = 0;     // of the segment that the log writes to
   std::uint64_t usual_record_ = 0;  // a moving average
 };
 

@@ -66,6 +66,8 @@ Result<void> WriteAheadLog::Log::check_options() const {
       options_.segment_bytes % page != 0) {
     return bad("segment_bytes", options_.segment_bytes, "4096 to 1073741824, a multiple of 4096");
   }
+  if (options_.first_segment_bytes < min_segment_bytes || options_.first_segment_bytes % page != 0)
+    return bad("first_segment_bytes", options_.first_segment_bytes, "4096 and above, a multiple of 4096");
   if (options_.max_log_bytes / 3 < options_.segment_bytes) {
     return bad("max_log_bytes", options_.max_log_bytes,
                fmt::format("{}, three segments, and above", 3 * options_.segment_bytes));
@@ -119,9 +121,10 @@ Result<Recovered> WriteAheadLog::Log::start_with(Result<RecoveredLog> found) {
                                           if (!made) return log.fail_log(made.error());
                                           log.pump();
                                         }));
-  pool_->adopt(std::move(found->next), std::move(found->spares), std::move(found->orphan_files), live);
+  pool_->adopt(std::move(found->next), std::move(found->spares), std::move(found->orphan_files), live,
+               segments_.empty() ? 0 : segments_.back().header.size);
   // Nothing is created next to a damaged log before it is replaced: the node may decide not to start.
-  if (damaged_.empty()) pool_->prepare(next_sequence(), options_.segment_bytes, false);
+  if (damaged_.empty()) pool_->prepare(next_sequence(), pool_->next_size(), false);
   found->report.forget = forgotten_peers(disk_);
   return std::move(found->report);
 }
@@ -251,14 +254,14 @@ void WriteAheadLog::Log::rotate(const WriteGroup& group) {
   plan(group, nullptr);
   const Segment fresh;
   const std::uint64_t needed = segment_prefix + head_.size() + fresh.footer_bytes_with(head_);
-  const std::uint64_t size = std::max(options_.segment_bytes, rounded_up(needed));
+  const std::uint64_t size = std::max(pool_->next_size(), rounded_up(needed));
   if (!pool_->has_ready(size)) return pool_->prepare(next_sequence(), size, true);
   if (active() != nullptr && !active()->sealed) return seal();
   segments_.push_back(pool_->take());
   Segment& begun = segments_.back();
   last_sequence_ = begun.sequence();
   if (segments_.size() > 1) begun.chain_before = begun.chain_after = segments_[segments_.size() - 2].chain_after;
-  pool_->prepare(next_sequence(), options_.segment_bytes, false);
+  pool_->prepare(next_sequence(), pool_->next_size(), false);
   pump();
 }
 

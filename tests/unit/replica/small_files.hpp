@@ -4,7 +4,7 @@
 
 namespace keel::test {
 
-// For ReplicaOptions::tune. Otherwise each new replica writes 128 MiB of zeros, which takes longer than most tests.
+// For ReplicaOptions::tune. Snapshots then free segments soon.
 inline void use_small_files(ReplicaSettings& settings) { settings.log.segment_bytes = 1u << 20; }
 
 }  // namespace keel::test
