@@ -221,8 +221,8 @@ void MemoryFabric::heal(const std::string& from, const std::string& to) {
 void MemoryFabric::dial(const std::shared_ptr<Link>& link) {
   auto& [dialler, acceptor] = link->sides;
   if (link->untried.empty()) {
-    dialler.failure =
-        Error{ErrorCode::io, acceptor.machine.empty() ? "no address to connect to" : "Connection refused"};
+    dialler.failure = acceptor.machine.empty() ? Error{ErrorCode::io, "no address to connect to"}
+                                               : Error{ErrorCode::not_found, "Connection refused"};
     return;
   }
   acceptor.address = link->untried.front();

@@ -22,7 +22,8 @@ inline constexpr std::size_t max_gathered = 64;
 // Bytes in both directions, in order. No call blocks. Use and destroy it on its network's executor, which must outlive it.
 // Destroying it closes it; that is allowed inside its tasks, and no task runs afterwards.
 //
-// Errors of `read` and `write`: `io`; `overloaded` if a limit of this machine has ended the stream.
+// Errors of `read` and `write`: `io`; `not_found` if the other machine says that nobody listens there; `overloaded` if a limit
+// of this machine has ended the stream.
 class Stream {
  public:
   virtual ~Stream() = default;

@@ -126,6 +126,10 @@ void Node::on_unreachable(NodeId peer) {
   check_thread(impl_->executor());
   impl_->feed([&] { impl_->raft().unreachable(peer); });
 }
+void Node::on_stopped(NodeId peer) {
+  check_thread(impl_->executor());
+  impl_->feed([&] { impl_->raft().peer_stopped(peer); });
+}
 
 void Node::add_observer(Observer& observer) {
   check_thread(impl_->executor());

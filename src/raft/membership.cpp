@@ -34,6 +34,7 @@ Result<LogPosition> Raft::record(const Records& records) {
 }
 
 void Raft::delay_campaign(Instant until) {
+  delayed_until_ = until;
   election_due_ = std::max(election_due_, until + random_.below(options_.election_timeout / 2));
 }
 

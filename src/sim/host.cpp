@@ -64,7 +64,9 @@ void Host::renew_disk() {
 std::unique_ptr<LogStore> Host::make_log() {
   if (world_.options_.make_log) return world_.options_.make_log(id_, *disk_, executor_);
   if (world_.options_.log == LogKind::write_ahead) {
-    const WriteAheadLogOptions options{.segment_bytes = world_.options_.segment_bytes, .salt_seed = random_.next()};
+    const WriteAheadLogOptions options{.segment_bytes = world_.options_.segment_bytes,
+                                       .salt_seed = random_.next(),
+                                       .first_segment_bytes = world_.options_.first_segment_bytes};
     return std::make_unique<WriteAheadLog>(*disk_, executor_, options,
                                            LogIdentity{world_.genesis_.cluster_id(), options_.raft.group, id_});
   }

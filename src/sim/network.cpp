@@ -65,6 +65,10 @@ class Network::Port final : public Transport {
   void unreachable(GroupId group, NodeId peer) {
     if (TransportReceiver* receiver = receiver_of(group)) receiver->on_unreachable(peer);
   }
+  void stopped(NodeId peer) {
+    for (std::size_t i = 0; i < receivers_.size(); ++i)  // a receiver may detach
+      receivers_[i].second->on_stopped(peer);
+  }
 
   bool up = false;
   bool paused = false;
@@ -115,6 +119,11 @@ void Network::resume(NodeArg node) {
       hand_over(std::move(waiting), number);
     });
   }
+}
+
+void Network::report_stopped(NodeArg node, NodeArg peer) {
+  Port& port = *ports_[at(node)];
+  if (port.up) timeline_.post(port.owner, timeline_.now(), [&port, id = peer.id] { port.stopped(id); });
 }
 
 // Messages still in transit over a slow old link do not delay those sent over the new one.

@@ -55,6 +55,18 @@ class GrowingCluster : public testing::Test {
   std::vector<ReservedPort> admin_ = std::vector<ReservedPort>(5);
 };
 
+TEST_F(GrowingCluster, AKilledLeaderIsReplacedWithoutWaitingForTheElectionTimeout) {
+  ASSERT_TRUE(start(0));
+  KeelkvLoad load(cluster_, 2);
+  ASSERT_TRUE(join(1, 0));
+  ASSERT_TRUE(join(2, 1));
+  const Ended set = run({KEEL_APP_KEELCTL, "settings", "election_timeout=10m", "--admin", admin(0)});
+  ASSERT_EQ(set.status, 0) << set.err;
+  ASSERT_TRUE(load.await_acknowledged(100));
+  cluster_.kill(cluster_.await_leader().value());
+  EXPECT_TRUE(load.await_acknowledged(100));
+}
+
 // scenario: M-01 M-03 M-05
 TEST_F(GrowingCluster, OneNodeBecomesThreeAndDeadOnesAreReplacedWithOneCommandEach) {
   ASSERT_TRUE(start(0));

@@ -103,6 +103,7 @@ class TracedTransport::Receiver final : public TransportReceiver {
     trace_.unreachable(peer);
     above_.on_unreachable(peer);
   }
+  void on_stopped(NodeId peer) override { above_.on_stopped(peer); }
 
  private:
   TransportReceiver& above_;

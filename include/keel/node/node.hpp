@@ -359,6 +359,7 @@ class Node final : private TransportReceiver {
                                             Executor& executor);
   void on_message(PeerMessage message) override;
   void on_unreachable(NodeId peer) override;
+  void on_stopped(NodeId peer) override;
   std::shared_ptr<Impl> impl_;  // shared with posted tasks, so that a callback may destroy the node
 };
 

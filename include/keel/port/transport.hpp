@@ -16,6 +16,9 @@ class TransportReceiver {
   // A message to `peer` was dropped on this side (its queue was full, its connection broke): Raft should probe the
   // peer, because it may be missing entries. Only a hint: it may come late, repeatedly or never.
   virtual void on_unreachable(NodeId peer) = 0;
+  // The process of `peer` seems to have ended: no connection from it is left, and its machine refuses a new one. If it led, an
+  // election begins without waiting for the timeout. Only a hint: it may come repeatedly or never, and a wrong one is safe.
+  virtual void on_stopped(NodeId /*peer*/) {}
 };
 
 // Carries messages between nodes. It may lose, delay, reorder and duplicate them; it never alters one and never blocks.

@@ -153,6 +153,9 @@ class Raft {
   void step_down();
   // Messages to this peer may have been lost: a leader probes it again.
   void unreachable(NodeId id);
+  // This peer's process seems to have ended. If it is this follower's leader, the follower forgets it, and soon asks for
+  // pre-votes. Safe if it is wrong: members that hear the leader refuse, and every promise for a lease is kept.
+  void peer_stopped(NodeId id);
   // From now on this node makes no longer promise for a lease. The caller has recorded the time durably, and passes it to
   // the next start as Recovered::longest_promise, so that the promise outlasts whatever happens to the log. Record at
   // least `longest_promise`. Without this call there is no limit.
@@ -283,6 +286,12 @@ class Raft {
   [[nodiscard]] bool lost_quorum(const Leader& leader, Instant at) const;
   [[nodiscard]] std::optional<Instant> quorum_deadline(const Leader& leader) const;
 
+  // haste.cpp
+  [[nodiscard]] bool is_in_haste() const { return hasty_campaigns_ > 0 && hasty_term_ == hard_state_.term; }
+  [[nodiscard]] Duration haste_step() const;
+  [[nodiscard]] int rank_without(NodeId leader) const;
+  void campaign_in_haste();
+
   // doubt.cpp
   void begin_doubt(const Recovered& recovered);
   void end_doubt();
@@ -395,9 +404,12 @@ class Raft {
   Duration write_time_{};               // what a write usually takes
   Fallback fallback_;
   std::vector<std::string> warnings_;
-  LogPosition removed_at_;  // see VoteReply
-  Instant election_due_{};  // follower, candidate: when the next campaign starts
-  Term behind_since_;       // the first term since the last leader in which a voter found this log too short; 0: none
+  LogPosition removed_at_;   // see VoteReply
+  Instant election_due_{};   // follower, candidate: when the next campaign starts
+  Term behind_since_;        // the first term since the last leader in which a voter found this log too short; 0: none
+  Instant delayed_until_{};  // see delay_campaign
+  int hasty_campaigns_ = 0;  // still to come in `hasty_term_`, whose leader has stopped
+  Term hasty_term_;
   // This node votes for nobody but `promised_to_` before this time.
   Instant promised_until_{};
   NodeId promised_to_{};

@@ -97,6 +97,8 @@ class Network {
   // Messages to a paused process are delivered when it resumes, and lost if it dies first.
   void pause(NodeArg node);
   void resume(NodeArg node);
+  // Tells `node` that the process of `peer` has ended (TransportReceiver::on_stopped), whether that is true or not.
+  void report_stopped(NodeArg node, NodeArg peer);
   // Messages arrive only at multiples of `grain`. 0: at any time.
   void set_grain(Duration grain) { grain_ = grain; }
 

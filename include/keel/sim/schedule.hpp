@@ -84,6 +84,8 @@ struct PlannedFault {
   // during the transfer or soon after it.
   Duration by{};
   std::uint64_t place = 0;  // a random number. rot: selects the bit; cut_log: the damage; change_settings: the settings
+  // Any fault of one node: these others are told that its process has ended, whether it has or not. Bit n-1 is node n.
+  std::uint64_t alarmed = 0;
 };
 
 // One request of a client. Skipped if the client still waits for its previous one.

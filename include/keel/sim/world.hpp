@@ -88,6 +88,7 @@ struct WorldOptions {
   bool durable_machine = false;
   bool keep_events = true;  // record events for World::events; turn off in long runs
   std::size_t tail = 40;    // how many of the last trace lines a failure shows; 0 makes long runs faster
+  std::uint64_t first_segment_bytes = 256u << 10;  // of the write-ahead log, if that is less than `segment_bytes`
 };
 
 // A point in a message's life.

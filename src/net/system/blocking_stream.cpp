@@ -25,7 +25,7 @@ Result<BlockingStream> BlockingStream::connect(const Address& address, Deadline 
     if (connected) return stream;
     last = connected.error();
   }
-  return std::unexpected(last);
+  return fail(last.code == ErrorCode::not_found ? ErrorCode::io : last.code, last.message);
 }
 
 Result<void> BlockingStream::finish_connecting(Deadline deadline) {

@@ -28,7 +28,8 @@ struct RawAddress {
 };
 
 std::unexpected<Error> socket_error(int reason, const char* advice = "") {
-  return fail(ErrorCode::io, std::generic_category().message(reason) + advice);
+  return fail(reason == ECONNREFUSED ? ErrorCode::not_found : ErrorCode::io,
+              std::generic_category().message(reason) + advice);
 }
 
 Result<RawAddress> to_raw(const Address& address) {

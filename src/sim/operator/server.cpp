@@ -192,6 +192,7 @@ ReplicaOptions Server::all_options() {
     settings.node.snapshot_log_bytes = drawn.node.snapshot_log_bytes;
     settings.node.scrub_interval = drawn.node.scrub_interval;
     settings.log.segment_bytes = drawn.segment_bytes;
+    settings.log.first_segment_bytes = drawn.first_segment_bytes;
     settings.snapshots.part_bytes = drawn.snapshot_part_bytes;
   };
   return options;

@@ -87,6 +87,7 @@ WorldOptions draw_world(const Profile& profile, Random random) {
   const Duration lease = micros(random, 50ms, raft.election_timeout);
   if (has(profile.faults, Fault::leases)) options.lease = lease;
   if (random.chance(0.4)) raft.max_append_delay = micros(random, 100us, 10ms);
+  if (random.chance(0.3)) options.first_segment_bytes = 4096;
   return options;
 }
 
@@ -411,6 +412,14 @@ class StormDrawer {
   std::vector<PlannedFault> faults_;
 };
 
+void draw_alarms(Schedule& schedule, Random random) {
+  const std::uint64_t everyone = (std::uint64_t{1} << schedule.world.nodes) - 1;
+  for (PlannedFault& fault : schedule.faults) {
+    if (fault.node == nobody || !random.chance(fault.kind == FaultKind::crash ? 0.5 : 0.2)) continue;
+    fault.alarmed = random.chance(0.7) ? everyone : random.between(1, everyone);
+  }
+}
+
 // The behaviour of all clients in one run.
 struct ClientHabits {
   ClientHabits(const Profile& profile, Random& random)
@@ -504,6 +513,7 @@ Schedule draw_schedule(std::uint64_t seed, const Profile& profile) {
   schedule.sessions = profile.all_reads;
   schedule.automatic_start = random.fork(4).chance(0.5);
   schedule.faults = StormDrawer(schedule, profile, random.fork(2)).draw();
+  draw_alarms(schedule, random.fork(5));
   Random clients = random.fork(3);
   const ClientHabits habits(profile, clients);
   for (std::uint32_t i = 1; i <= habits.clients; ++i) {

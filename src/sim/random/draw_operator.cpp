@@ -25,6 +25,7 @@ WorldOptions draw_site(Random random) {
   world.sync_jitter = whole_between(random, 0us, 5ms);
   world.link.min_latency = world.link.max_latency = whole_between(random, 50us, 10ms);
   if (random.chance(0.3)) world.machine_latency = whole_between(random, 1ms, 20ms);
+  if (random.chance(0.5)) world.first_segment_bytes = 4096;
   return world;
 }
 

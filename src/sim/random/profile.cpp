@@ -168,7 +168,10 @@ const std::vector<Reach>& reaches() {
        {"changes: leadership_lost", "stepped down: removed", "faults: members replaced by a join",
         "faults: replaced machines that returned", "faults: founders started without their disk"}},
       {Fault::clocks, {"faults: clock rates", "faults: stopped clocks", "faults: clock jumps"}, {}},
-      {Fault::leases, {"faults: clock rates", "reads: under a lease"}, {}},
+      {Fault::leases,
+       {"faults: clock rates", "reads: under a lease", "faults: false alarms about a leader",
+        "faults: alarms about a dead leader"},
+       {}},
   };
   return all;
 }

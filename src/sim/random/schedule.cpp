@@ -46,6 +46,7 @@ void each_setting(S& schedule, F f) {
   f("encode", world.encode);
   f("log", world.log);
   f("segment_bytes", world.segment_bytes);
+  f("first_segment_bytes", world.first_segment_bytes);
   f("sync_latency", world.sync_latency);
   f("sync_jitter", world.sync_jitter);
   f("grain", world.grain);
@@ -104,6 +105,7 @@ void each_parameter(P& fault, F f) {
   f("rate", fault.rate);
   f("by", fault.by);
   f("place", fault.place);
+  f("alarmed", fault.alarmed);
 }
 template <class P, class F>
 void each_operation_field(P& operation, F f) {

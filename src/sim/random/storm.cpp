@@ -57,6 +57,7 @@ void Storm::next() {
     const NodeId leader = fault.leader ? world_.leader() : nobody;
     const NodeId node = leader == nobody ? fault.node : leader;
     (this->*beginnings()[static_cast<std::size_t>(fault.kind)])(fault, node);
+    raise_alarms(fault, node);
     next();
   });
 }
@@ -102,6 +103,18 @@ void Storm::each_in(std::uint64_t bits, Each each) {
   for (const NodeId node : world_.all()) {
     if ((bits >> (node.value() - 1) & 1) != 0) each(node);
   }
+}
+
+// One after the other, as each notices.
+void Storm::raise_alarms(const PlannedFault& fault, NodeId node) {
+  Random random(static_cast<std::uint64_t>(fault.at.count()));
+  each_in(fault.alarmed, [&](NodeId other) {
+    later(random.between(Duration(), world_.election_timeout() / 10), [this, node, other] {
+      if (other == node || !world_.is_up(other) || world_.raft(other).leader() != node) return;
+      count(world_.is_up(node) ? "false alarms about a leader" : "alarms about a dead leader", other);
+      world_.network().report_stopped(other, node);
+    });
+  });
 }
 
 void Storm::weather(const PlannedFault& fault, NodeId) {

@@ -91,6 +91,7 @@ class Storm {
   void crash_in_write(const PlannedFault& fault, NodeId node, SimTime latest);
   void crash_now(const PlannedFault& fault, NodeId node);
   void crash_in_transfer(const PlannedFault& fault, NodeId node, SimTime latest);
+  void raise_alarms(const PlannedFault& fault, NodeId node);
   void heal_later(const PlannedFault& fault);
   [[nodiscard]] bool has_failed(NodeId node) const;
   // Whether a majority remains without this node and all damaged ones.

@@ -22,6 +22,7 @@ class TcpConnection : public net::Connection {
   TcpConnection(TcpHub& hub, std::unique_ptr<net::Stream> stream)
       : Connection(hub.executor(), std::move(stream)), hub_(hub) {}
 
+  void on_lost(const Error& why) override { lost(why.message); }
   // The connection was ended by the peer, the system, the deadline or silence: logs the reason and closes.
   virtual void lost(const std::string& why) = 0;
   // The peer sent something that is not part of the protocol.
@@ -53,7 +54,6 @@ class TcpConnection : public net::Connection {
  private:
   static constexpr int ticks_of_silence = 4;
 
-  void on_lost(const Error& why) override { lost(why.message); }
   void tick();
 
   std::vector<std::byte> heard_;   // the greeting being read

@@ -131,16 +131,26 @@ void TcpHub::flush() {
 void TcpHub::report_unreachable(NodeId peer) {
   if (stopped_ || !unreachable_.insert(peer).second || unreachable_.size() > 1) return;
   executor_.post([weak = weak_from_this()] {
-    if (const auto self = weak.lock()) self->report_unreachable();
+    const auto self = weak.lock();
+    if (self == nullptr) return;
+    for (const NodeId each : std::exchange(self->unreachable_, {}))
+      self->tell_receivers(&TransportReceiver::on_unreachable, each);
   });
 }
 
-void TcpHub::report_unreachable() {
+// A peer that is still connected runs, at an address that this node does not know or cannot use.
+void TcpHub::nobody_listens(NodeId peer) {
+  executor_.post([weak = weak_from_this(), peer] {
+    const auto self = weak.lock();
+    if (self != nullptr && self->connection_from(peer) == nullptr)
+      self->tell_receivers(&TransportReceiver::on_stopped, peer);
+  });
+}
+
+void TcpHub::tell_receivers(void (TransportReceiver::*hint)(NodeId), NodeId peer) {
   const auto attached = receivers_;  // a copy, because a receiver may attach, detach and stop
-  for (const NodeId peer : std::exchange(unreachable_, {})) {
-    for (const auto& [group, was] : attached) {
-      if (const auto now = receivers_.find(group); now != receivers_.end()) now->second->on_unreachable(peer);
-    }
+  for (const auto& [group, was] : attached) {
+    if (const auto now = receivers_.find(group); now != receivers_.end()) (now->second->*hint)(peer);
   }
 }
 

@@ -67,6 +67,8 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   [[nodiscard]] TcpPeerStats& counters(NodeId peer);
   // Receivers are notified later, not from inside this call.
   void report_unreachable(NodeId peer);
+  // The peer's machine has refused a connection.
+  void nobody_listens(NodeId peer);
 
   // For accepted connections.
 
@@ -91,7 +93,7 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   void choose_machine(NodeId node);
   void add_guest(NodeId node);
   void update_peers();
-  void report_unreachable();
+  void tell_receivers(void (TransportReceiver::*hint)(NodeId), NodeId peer);
 
   net::Network& network_;
   Executor& executor_;

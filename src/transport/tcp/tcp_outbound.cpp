@@ -76,6 +76,11 @@ void TcpOutbound::unreadable(const Error& error) {
   end();
 }
 
+void TcpOutbound::on_lost(const Error& why) {
+  if (why.code == ErrorCode::not_found && !link_.bulk()) hub_.nobody_listens(link_.peer().id());
+  lost(why.message);
+}
+
 void TcpOutbound::lost(const std::string& why) {
   link_.lost(why);
   end();

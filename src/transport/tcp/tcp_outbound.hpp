@@ -22,6 +22,7 @@ class TcpOutbound final : public TcpConnection {
   void send(wire::Encoded& out);
 
  private:
+  void on_lost(const Error& why) override;
   void lost(const std::string& why) override;
   void unreadable(const Error& error) override;
   void end() override;

@@ -61,7 +61,8 @@ TEST_P(Streams, WakeBothTasksIfNoAddressAnswers) {
     stream->when_writable([&] { ++woken; });
     EXPECT_EQ(woken, 0);
     ASSERT_TRUE(run_until([&] { return woken == 2; }));
-    const Error refusal{ErrorCode::io, addresses.empty() ? "no address to connect to" : "Connection refused"};
+    const Error refusal = addresses.empty() ? Error{ErrorCode::io, "no address to connect to"}
+                                            : Error{ErrorCode::not_found, "Connection refused"};
     EXPECT_EQ(write(*stream, "x"), std::unexpected(refusal));
     EXPECT_EQ(read(*stream), std::unexpected(refusal));
   }
