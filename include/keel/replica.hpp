@@ -91,6 +91,25 @@ class Replica {
         std::forward<Token>(token));
   }
 
+  // Submits many commands with one call, which is faster, and returns the result of each when all have one. They are separate
+  // commands: others may come between them, and one that fails or is retried does not hold back the next. An error in place of the
+  // list means that none was submitted: `overloaded`, `stopping`, or `too_large` (more than may ever be pending).
+  using Results = std::vector<Result<Applied>>;
+  [[nodiscard]] std::future<Result<Results>> submit_all(std::vector<std::string> commands, CallOptions options = {}) {
+    auto [done, future] = make_future<Results>();
+    begin_submit_all(*core_, std::move(commands), options, std::move(done));
+    return std::move(future);
+  }
+  template <class Token>
+  auto submit_all(std::vector<std::string> commands, CallOptions options, Token&& token) {
+    return start_call<Results>(
+        loop_of(*core_), core_,
+        [commands = std::move(commands), options](Core& core, Completion<Results> done) mutable {
+          begin_submit_all(core, std::move(commands), options, std::move(done));
+        },
+        std::forward<Token>(token));
+  }
+
   // For callers that can be faster than the cluster: completes as soon as at most half of the limits on pending calls and
   // their bytes are used, perhaps at once. Others may fill them again first. Every pending call has a timeout, so this ends too.
   // Errors: `stopping`, `overloaded` (65,536 callers wait).
@@ -235,6 +254,8 @@ class Replica {
 
   static void begin_submit(Core& core, std::string command, CallOptions options, Completion<Applied> done);
   static void begin_submit(OpenSession& session, std::string command, CallOptions options, Completion<Applied> done);
+  static void begin_submit_all(Core& core, std::vector<std::string> commands, CallOptions options,
+                               Completion<Results> done);
   static void begin_wait(Core& core, Completion<void> done);
   static void begin_session(Core& core, CallOptions options, Completion<Session> done);
   static void begin_read(Core& core, const ReadOptions& options, Completion<ReadPoint> done);

@@ -11,6 +11,7 @@
 #include "keel/asio/executor.hpp"
 #include "keel/base/secret.hpp"
 #include "net/system/system_network.hpp"
+#include "port/intake.hpp"
 #include "port/thread.hpp"
 
 namespace keel {
@@ -48,10 +49,13 @@ class Client::Core final : public std::enable_shared_from_this<Core> {
     });
   }
   void call(client::Request request, Duration timeout, Completion<client::Answer> done) {
-    executor_.post([this, request = std::move(request), timeout, done = std::move(done)]() mutable {
+    const bool is_command = request.kind == client::RequestKind::command;
+    Task task = [this, request = std::move(request), timeout, done = std::move(done)]() mutable {
       connector_.call(std::move(request), timeout, std::move(done));
-    });
+    };
+    is_command ? intake_->add_commands(std::move(task)) : intake_->add_urgent(std::move(task));
   }
+  void answered() { intake_->answered(); }
   // Gives up the caller's reference.
   static void end(std::shared_ptr<Core> core);
 
@@ -74,9 +78,12 @@ class Client::Core final : public std::enable_shared_from_this<Core> {
   const ClientOptions options_;
   net::SystemNetwork network_{executor_};
   client::Connector connector_;
+  const std::shared_ptr<Intake> intake_ = std::make_shared<Intake>(executor_);
 };
 
 void Client::Core::close() {
+  intake_->close();
+  intake_->visit();
   connector_.close();
   executor_.close();
   if (own_loop_) loop_.stop();
@@ -128,7 +135,8 @@ void Client::close() {
 
 void Client::begin_submit(Core& core, std::string command, CallOptions options, Completion<Applied> done) {
   core.call({.kind = client::RequestKind::command, .body = std::move(command)}, options.timeout,
-            [done = std::move(done)](Result<client::Answer> answer) mutable {
+            [&core, done = std::move(done)](Result<client::Answer> answer) mutable {
+              core.answered();
               done(answer ? Result<Applied>(Applied{std::move(answer->body), answer->position})
                           : std::unexpected(std::move(answer).error()));
             });

@@ -76,7 +76,10 @@ void Connector::connect(std::size_t server) {
 void Connector::send(std::size_t server, const Request& request) { lines_[server]->send(request); }
 
 void Connector::close(std::size_t server) {
-  if (const auto line = std::exchange(lines_[server], nullptr)) line->close();
+  const auto line = std::exchange(lines_[server], nullptr);
+  if (line == nullptr) return;
+  line->flush();
+  line->close();
 }
 
 }  // namespace keel::client

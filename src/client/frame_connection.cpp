@@ -35,7 +35,15 @@ void FrameConnection::read_more() {
 void FrameConnection::send_bytes(std::vector<std::byte> bytes) {
   if (is_closed()) return;
   next_.insert(next_.end(), bytes.begin(), bytes.end());
-  if (writing_.empty()) write_next();
+  if (!writing_.empty() || std::exchange(is_flush_posted_, true)) return;
+  executor().post([weak = weak_from_this()] {
+    if (const auto self = weak.lock()) static_cast<FrameConnection&>(*self).flush();
+  });
+}
+
+void FrameConnection::flush() {
+  is_flush_posted_ = false;
+  if (writing_.empty() && !is_closed()) write_next();
 }
 
 // What is sent meanwhile leaves together in the next write.

@@ -11,10 +11,13 @@ namespace keel::client {
 // A connection between a client and a replica, on either side. After `close` the owner may be gone.
 class FrameConnection : public net::Connection {
  public:
+  // All that is sent in one turn of the loop leaves in one write.
   template <class Message>
   void send(const Message& message) {
     send_bytes(encode(message));
   }
+  // Begins that write now, for a caller that is about to close.
+  void flush();
 
  protected:
   using Connection::Connection;
@@ -45,7 +48,8 @@ class FrameConnection : public net::Connection {
   std::vector<std::byte> writing_;
   std::size_t sent_ = 0;         // of these bytes
   std::vector<std::byte> next_;  // to be written after that
-  bool is_receiving_ = false;    // reads, or handles what has arrived
+  bool is_flush_posted_ = false;
+  bool is_receiving_ = false;  // reads, or handles what has arrived
 };
 
 }  // namespace keel::client

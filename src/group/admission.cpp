@@ -7,18 +7,24 @@
 namespace keel {
 
 // A command that is alone may be larger than the limit: the node says what it thinks of it.
-Result<void> Admission::enter(std::size_t bytes) {
-  const std::size_t calls = calls_.fetch_add(1) + 1;
+Result<void> Admission::enter(std::size_t bytes, std::size_t calls) {
+  const std::size_t pending = calls_.fetch_add(calls) + calls;
   const std::size_t held = bytes_.fetch_add(bytes) + bytes;
-  if (calls <= max_calls && (held <= max_bytes || held == bytes)) return {};
+  if (pending <= max_calls && (held <= max_bytes || (held == bytes && calls == 1))) return {};
+  if (calls > max_calls || (calls > 1 && bytes > max_bytes)) {
+    return fail(ErrorCode::too_large,
+                fmt::format("{} commands with {} bytes are too many for one call (limits: {} commands, {} bytes); "
+                            "submit them in parts",
+                            calls, bytes, max_calls, max_bytes));
+  }
   return fail(ErrorCode::overloaded,
               fmt::format("{} calls with {} bytes of commands are pending (limits: {} calls, {} bytes); "
                           "try again later",
-                          calls - 1, held, max_calls, max_bytes));
+                          pending - calls, held, max_calls, max_bytes));
 }
 
-bool Admission::leave(std::size_t bytes) {
-  --calls_;
+bool Admission::leave(std::size_t bytes, std::size_t calls) {
+  calls_ -= calls;
   bytes_ -= bytes;
   return is_awaited_ && has_room() && is_awaited_.exchange(false);
 }

@@ -15,9 +15,9 @@ class Admission {
   static constexpr std::size_t max_bytes = 128u << 20;
 
   // From any thread. Error: `overloaded`. Each `enter` needs a `leave`, also after an error.
-  Result<void> enter(std::size_t bytes);
+  Result<void> enter(std::size_t bytes, std::size_t calls = 1);
   // Whether `wake` is to be called, on the thread of those who wait.
-  [[nodiscard]] bool leave(std::size_t bytes);
+  [[nodiscard]] bool leave(std::size_t bytes, std::size_t calls = 1);
 
   // Always on the same thread. Completes when at most half of each limit is used, at once if that is so.
   void wait(Completion<void> done);

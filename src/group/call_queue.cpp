@@ -39,12 +39,17 @@ class CallQueue::Call : public Retry {
   }
   void refused(std::unique_ptr<Retry> self, Error why) {
     refusal_ = std::move(why);
-    queue_.retries_.add(std::move(self), refusal_.code == ErrorCode::overloaded);
+    queue_.retries_.add(std::move(self), refusal_->code == ErrorCode::overloaded);
   }
   [[nodiscard]] Error last_refusal() {
     if (queue_.closed_) return {ErrorCode::stopping, "this replica is closing"};
-    refusal_.message = "timed out; last error: " + refusal_.message;
-    return std::move(refusal_);
+    Error why = refusal_.value_or(Error{ErrorCode::overloaded, "this replica was too busy to start the call"});
+    why.message = "timed out; last error: " + why.message;
+    return why;
+  }
+  void answer_command(Completion<Applied>& done, Result<Applied> result) {
+    queue_.intake_->answered();
+    answer(done, std::move(result));
   }
   // Completes the call exactly once. A call that is destroyed without a result never reached the node.
   template <class T>
@@ -57,7 +62,7 @@ class CallQueue::Call : public Retry {
   CallQueue& queue_;
   const std::size_t bytes_;
   const Instant deadline_;
-  Error refusal_{ErrorCode::overloaded, "this replica was too busy to start the call"};
+  std::optional<Error> refusal_;
 };
 
 class CallQueue::CommandCall final : public Call {
@@ -72,10 +77,10 @@ class CallQueue::CommandCall final : public Call {
       if (!result && (is_retryable(result.error().code) || has_expired(result.error().code))) {
         return refused(std::move(self), result.error());
       }
-      answer(done_, std::move(result));
+      answer_command(done_, std::move(result));
     });
   }
-  void give_up(std::unique_ptr<Retry>) override { answer<Applied>(done_, std::unexpected(last_refusal())); }
+  void give_up(std::unique_ptr<Retry>) override { answer_command(done_, std::unexpected(last_refusal())); }
 
  private:
   std::string command_;
@@ -149,7 +154,7 @@ class CallQueue::SessionCall final : public Call {
     if (!result && is_uncertain_ && outcome_of(result.error().code) != Outcome::unknown) {
       result = fail(ErrorCode::leadership_lost, "an earlier attempt may have been applied; " + result.error().message);
     }
-    answer(done_, std::move(result));
+    answer_command(done_, std::move(result));
   }
 
   const std::shared_ptr<Session> session_;
@@ -210,21 +215,21 @@ class CallQueue::MembersCall final : public Call {
 // A refusal is delivered on the replica's thread like every other result, except when the replica is closed: it may
 // have no thread any more.
 template <class T>
-bool CallQueue::admit(std::size_t bytes, Completion<T>& done) {
+bool CallQueue::admit(std::size_t bytes, Completion<T>& done, std::size_t calls) {
   if (closed_) {
     executor_.post([done = std::move(done)]() mutable { done(fail(ErrorCode::stopping, "this replica is closed")); });
     return false;
   }
-  Result<void> admitted = admission_.enter(bytes);
+  Result<void> admitted = admission_.enter(bytes, calls);
   if (admitted) return true;
-  leave(bytes);
+  leave(bytes, calls);
   executor_.post(
       [done = std::move(done), why = std::move(admitted).error()]() mutable { done(std::unexpected(std::move(why))); });
   return false;
 }
 
-void CallQueue::leave(std::size_t bytes) {
-  if (admission_.leave(bytes)) executor_.post([this] { admission_.wake(); });
+void CallQueue::leave(std::size_t bytes, std::size_t calls) {
+  if (admission_.leave(bytes, calls)) executor_.post([this] { admission_.wake(); });
 }
 
 void CallQueue::wait_for_room(Completion<void> done) {
@@ -240,14 +245,42 @@ Instant CallQueue::deadline_after(Duration timeout) const {
 
 void CallQueue::submit(std::string command, Duration timeout, Completion<Applied> done) {
   if (!admit(command.size(), done)) return;
-  start(std::make_unique<CommandCall>(*this, std::move(command), deadline_after(timeout), std::move(done)));
+  intake_->add_commands(
+      starter(std::make_unique<CommandCall>(*this, std::move(command), deadline_after(timeout), std::move(done))));
+}
+
+void CallQueue::submit_all(std::vector<std::string> commands, Duration timeout, Completion<Results> done) {
+  // Complete when the last call has let go of it.
+  struct All {
+    Results results;
+    Completion<Results> done;
+    ~All() { done(std::move(results)); }
+  };
+  std::size_t bytes = 0;
+  for (const std::string& command : commands)
+    bytes += command.size();
+  const std::size_t count = commands.size();
+  if (!admit(bytes, done, count)) return;
+  auto all = std::make_shared<All>(Results(count), std::move(done));
+  const Instant deadline = deadline_after(timeout);
+  std::vector<std::unique_ptr<Retry>> calls(count);
+  for (std::size_t i = 0; i < count; ++i) {
+    calls[i] = std::make_unique<CommandCall>(*this, std::move(commands[i]), deadline,
+                                             [all, i](Result<Applied> result) { all->results[i] = std::move(result); });
+  }
+  intake_->add_commands(
+      [this, all = std::move(all), calls = std::move(calls)]() mutable {
+        for (std::unique_ptr<Retry>& call : calls)
+          start(std::move(call));
+      },
+      count);
 }
 
 void CallQueue::submit(std::shared_ptr<Session> session, std::string command, Duration timeout,
                        Completion<Applied> done) {
   if (!admit(command.size(), done)) return;
-  start(std::make_unique<SessionCall>(*this, std::move(session), std::move(command), deadline_after(timeout),
-                                      std::move(done)));
+  intake_->add_commands(starter(std::make_unique<SessionCall>(*this, std::move(session), std::move(command),
+                                                              deadline_after(timeout), std::move(done))));
 }
 
 void CallQueue::open_session(Duration timeout, Completion<std::shared_ptr<Session>> done) {
@@ -270,36 +303,39 @@ void CallQueue::read(ReadOptions options, Completion<ReadPoint> done) {
   const Instant end = deadline_after(options.timeout.value_or(CallOptions().timeout));
   options.deadline = std::min(options.deadline.value_or(end), end);
   options.timeout.reset();
-  start(std::make_unique<ReadCall>(*this, options, std::move(done)));
+  post(starter(std::make_unique<ReadCall>(*this, options, std::move(done))));
 }
 
 void CallQueue::change_members(std::vector<MemberChange> changes, ChangeOptions options, Completion<Index> done) {
   if (!admit(0, done)) return;
-  start(std::make_unique<MembersCall>(*this, std::move(changes), options, deadline_after(options.timeout),
-                                      std::move(done)));
+  post(starter(std::make_unique<MembersCall>(*this, std::move(changes), options, deadline_after(options.timeout),
+                                             std::move(done))));
 }
 
 void CallQueue::verify(Duration timeout, Completion<StateCheck> done) {
-  executor_.post([this, timeout, done = std::move(done)]() mutable {
+  post([this, timeout, done = std::move(done)]() mutable {
     node_->verify(std::clamp(timeout, Duration(), longest_timeout), std::move(done));
   });
 }
 
 void CallQueue::status(Completion<NodeStatus> done) {
-  executor_.post([this, done = std::move(done)]() mutable { done(node_->status()); });
+  post([this, done = std::move(done)]() mutable { done(node_->status()); });
+}
+
+Task CallQueue::starter(std::unique_ptr<Retry> call) {
+  return [this, call = std::move(call)]() mutable { start(std::move(call)); };
 }
 
 void CallQueue::start(std::unique_ptr<Retry> call) {
-  executor_.post([this, call = std::move(call)]() mutable {
-    Retry& each = *call;
-    if (is_stopped_ || executor_.now() >= each.deadline()) return each.give_up(std::move(call));
-    each.again(std::move(call));
-  });
+  Retry& each = *call;
+  if (is_stopped_ || executor_.now() >= each.deadline()) return each.give_up(std::move(call));
+  each.again(std::move(call));
 }
 
 void CallQueue::stop() {
   closed_ = true;
   is_stopped_ = true;
+  intake_->close();
   retries_.end();
   admission_.end();
 }

@@ -9,6 +9,7 @@
 #include "group/admission.hpp"
 #include "group/retries.hpp"
 #include "keel/replica/options.hpp"
+#include "port/intake.hpp"
 
 namespace keel {
 
@@ -31,12 +32,16 @@ class CallQueue {
   // From any thread. They are described at keel::Replica.
   void submit(std::string command, Duration timeout, Completion<Applied> done);
   void submit(std::shared_ptr<Session> session, std::string command, Duration timeout, Completion<Applied> done);
+  using Results = std::vector<Result<Applied>>;
+  void submit_all(std::vector<std::string> commands, Duration timeout, Completion<Results> done);
   void open_session(Duration timeout, Completion<std::shared_ptr<Session>> done);
   void read(ReadOptions options, Completion<ReadPoint> done);
   void wait_for_room(Completion<void> done);
   void change_members(std::vector<MemberChange> changes, ChangeOptions options, Completion<Index> done);
   void verify(Duration timeout, Completion<StateCheck> done);
   void status(Completion<NodeStatus> done);
+  // Runs `task` on the executor, after the calls before it have begun.
+  void post(Task task) { intake_->add_urgent(std::move(task)); }
 
   // On the executor. Refuses further calls.
   void close() { closed_ = true; }
@@ -51,9 +56,10 @@ class CallQueue {
   class MembersCall;
 
   template <class T>
-  bool admit(std::size_t bytes, Completion<T>& done);
-  void leave(std::size_t bytes);
+  bool admit(std::size_t bytes, Completion<T>& done, std::size_t calls = 1);
+  void leave(std::size_t bytes, std::size_t calls = 1);
   [[nodiscard]] Instant deadline_after(Duration timeout) const;
+  [[nodiscard]] Task starter(std::unique_ptr<Retry> call);
   void start(std::unique_ptr<Retry> call);
 
   Executor& executor_;
@@ -63,6 +69,7 @@ class CallQueue {
   bool is_stopped_ = false;
   Admission admission_;
   Retries retries_{executor_};
+  const std::shared_ptr<Intake> intake_ = std::make_shared<Intake>(executor_);
 };
 
 }  // namespace keel

@@ -1,5 +1,6 @@
 #include "group/retries.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace keel {
@@ -16,7 +17,10 @@ void Retries::add(std::unique_ptr<Retry> call, bool overloaded) {
 
 void Retries::arm() {
   if (timer_ != TimerId() || waiting_.empty()) return;
-  timer_ = executor_.at(executor_.now() + interval, [this] {
+  const Instant now = executor_.now();
+  pause_ = now < due_ + interval ? std::min(2 * pause_, interval) : first_pause;
+  due_ = now + pause_;
+  timer_ = executor_.at(due_, [this] {
     timer_ = TimerId();
     round();
   });

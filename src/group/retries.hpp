@@ -23,6 +23,8 @@ class Retry {
 // deadline.
 class Retries {
  public:
+  // The pause between two rounds doubles from the first to the second of these.
+  static constexpr Duration first_pause = std::chrono::milliseconds(2);
   static constexpr Duration interval = std::chrono::milliseconds(20);
   // Calls retried per round after the node has reported that it is overloaded, so that thousands are not retried in
   // vain.
@@ -43,6 +45,8 @@ class Retries {
 
   Executor& executor_;
   TimerId timer_;
+  Instant due_ = Instant::min();                 // of the last round
+  Duration pause_ = first_pause;                 // before it
   std::vector<std::unique_ptr<Retry>> waiting_;  // in the order in which they were refused
   bool overloaded_ = false;                      // the node reported it since the last round
   bool ended_ = false;

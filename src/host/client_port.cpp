@@ -132,8 +132,10 @@ Result<std::unique_ptr<ClientPort>> ClientPort::open(const ClientPortOptions& op
 void ClientPort::stop() {
   listener_.reset();
   parts_.platform.executor().cancel(std::exchange(sweep_timer_, TimerId()));
-  for (const auto& connection : std::exchange(connections_, {}))
+  for (const auto& connection : std::exchange(connections_, {})) {
+    connection->flush();
     connection->close();
+  }
 }
 
 // Strangers cannot keep others out: the oldest of them makes room for the next.

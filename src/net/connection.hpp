@@ -48,6 +48,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
 
   // Only while the connection is open.
   [[nodiscard]] Stream& stream() { return *stream_; }
+  [[nodiscard]] Executor& executor() { return executor_; }
 
  private:
   void await_bytes();

@@ -15,7 +15,7 @@ class Framer {
   // Where to put the next bytes of the stream; never empty. Invalidates what `arrived` and `take` have returned.
   [[nodiscard]] std::span<std::byte> writable();
   // Reports how many bytes were put there.
-  void commit(std::size_t bytes) { filled_ += bytes; }
+  void commit(std::size_t bytes);
 
   // The bytes that were not taken yet.
   [[nodiscard]] ByteView arrived() const { return ByteView(buffer_).first(filled_).subspan(taken_); }
@@ -26,6 +26,7 @@ class Framer {
   std::vector<std::byte> buffer_;
   std::size_t taken_ = 0;
   std::size_t filled_ = 0;
+  std::size_t read_ahead_ = 16u << 10;  // grows until what the other side sends at once fits into one read
 };
 
 }  // namespace keel::net

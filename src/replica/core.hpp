@@ -27,7 +27,7 @@ class Replica::Core : public std::enable_shared_from_this<Core> {
   // From any thread.
   [[nodiscard]] CallQueue& calls() { return host_.group().calls(); }
   [[nodiscard]] boost::asio::io_context& loop() const { return platform_.loop(); }
-  void post(Task task) { platform_.executor().post(std::move(task)); }
+  void post(Task task) { calls().post(std::move(task)); }
   void backup(std::filesystem::path path, const BackupOptions& options, Completion<BackupInfo> done);
   void close(Completion<void> done);
   // The same, and waits for it. On the replica's own thread, which cannot wait for itself, it stops at once.

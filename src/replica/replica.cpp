@@ -40,6 +40,11 @@ void Replica::begin_submit(Core& core, std::string command, CallOptions options,
   core.calls().submit(std::move(command), options.timeout, std::move(done));
 }
 
+void Replica::begin_submit_all(Core& core, std::vector<std::string> commands, CallOptions options,
+                               Completion<Results> done) {
+  core.calls().submit_all(std::move(commands), options.timeout, std::move(done));
+}
+
 void Replica::begin_wait(Core& core, Completion<void> done) { core.calls().wait_for_room(std::move(done)); }
 
 void Replica::begin_read(Core& core, const ReadOptions& options, Completion<ReadPoint> done) {

@@ -39,16 +39,18 @@ void Submitter::submit(ByteView bytes, SubmitOptions submitted, Completion<Appli
   node.guard([&] { must_fetch = gate.must_fetch_for(submitted.kind, bytes); });
   if (must_fetch && node.runs())
     return node.guard([&] { submit_with_data(bytes, std::move(submitted), std::move(done)); });
-  Result<LogPosition> position = fail(ErrorCode::stopping, "this node failed before the command was appended");
+  std::optional<Result<LogPosition>> proposed;
   node.feed([&] {
     if (auto no_space = space.check_command(submitted.kind, bytes)) {
-      position = std::unexpected(std::move(*no_space));
+      proposed = std::unexpected(std::move(*no_space));
     } else if (node.runs()) {
-      position =
+      proposed =
           proposer.propose(submitted.kind, wire::copy_command(bytes),
                            {.session = submitted.session, .sequence = submitted.sequence}, submitted.expected_term);
     }
   });
+  if (!proposed) proposed = fail(ErrorCode::stopping, "this node failed before the command was appended");
+  Result<LogPosition>& position = *proposed;
   if (!position) return node.completions().add<Applied>(std::move(done), std::unexpected(std::move(position).error()));
   if (submitted.appended) node.completions().add(std::move(submitted.appended), *position);
   commands_.add({*position, std::move(done), std::move(submitted.context), submitted.deadline});
