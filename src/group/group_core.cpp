@@ -46,10 +46,12 @@ Result<void> GroupCore::prepare(const ReplicaOptions& options, const ReplicaSett
 Result<void> GroupCore::start(const ReplicaOptions& options, const ReplicaSettings& settings, Parts parts) {
   has_gate_ = options.gate != nullptr;
   const StateMachine& machine = parts.machine;
+  Disk& disk = parts.disk;
   Result<void> started = start_node(options, settings, std::move(parts));
   if (started && options.join_through.empty()) started = check_members(node_->raft(), options);
   if (!started) return in_directory(options, std::move(started).error());
   calls_.serve(*node_, has_sessions(machine));
+  mark_ = std::make_unique<SoleVoterMark>(platform_, disk, options.directory, *node_);
   return {};
 }
 

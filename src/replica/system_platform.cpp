@@ -1,5 +1,7 @@
 #include "replica/system_platform.hpp"
 
+#include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cstdio>
@@ -7,7 +9,9 @@
 #include <system_error>
 
 #include <boost/asio/executor_work_guard.hpp>
+#include <fmt/format.h>
 
+#include "base/text.hpp"
 #include "keel/base/secret.hpp"
 #include "keel/storage/posix_disk.hpp"
 
@@ -51,6 +55,16 @@ Result<std::unique_ptr<Disk>> SystemPlatform::open_directory(const std::filesyst
 bool SystemPlatform::has_file(const std::filesystem::path& file) {
   std::error_code unreadable;
   return std::filesystem::exists(file, unreadable);
+}
+
+// The boot id is for copies of a whole disk, in which files keep their numbers and times.
+std::optional<std::string> SystemPlatform::origin_of(const std::filesystem::path& file) {
+  static const Result<std::string> boot = read_beginning("/proc/sys/kernel/random/boot_id", 64);
+  struct statx status{};
+  if (!boot || ::statx(AT_FDCWD, file.c_str(), AT_STATX_DONT_SYNC, STATX_INO | STATX_BTIME, &status) != 0 ||
+      (status.stx_mask & STATX_BTIME) == 0)
+    return std::nullopt;
+  return fmt::format("{} {}.{:09} {}", status.stx_ino, status.stx_btime.tv_sec, status.stx_btime.tv_nsec, *boot);
 }
 
 void SystemPlatform::empty_directory(const std::filesystem::path& directory) {

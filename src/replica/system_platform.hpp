@@ -23,6 +23,7 @@ class SystemPlatform : public Platform {
   net::Network& network() override { return network_; }
   Result<std::unique_ptr<Disk>> open_directory(const std::filesystem::path& directory) override;
   bool has_file(const std::filesystem::path& file) override;
+  std::optional<std::string> origin_of(const std::filesystem::path& file) override;
   void empty_directory(const std::filesystem::path& directory) override;
   Result<std::string> read_token(const std::string& file) override;
   std::uint64_t random_number() override;

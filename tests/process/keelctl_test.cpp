@@ -316,7 +316,7 @@ TEST(KeelctlRestore, RefusesWhatCouldMixOrDestroyData) {
   };
   const std::string data = folder.path() / "data";
   EXPECT_THAT(complaint(data, "keelkv", refused), HasSubstr("give the new cluster another name\n"));
-  EXPECT_THAT(complaint(cluster.data(0), "new", refused), HasSubstr(": this directory is not empty (identity, ...)"));
+  EXPECT_THAT(complaint(cluster.data(0), "new", refused), HasSubstr(": this directory is not empty ("));
   EXPECT_THAT(complaint(folder.path(), "new", refused), HasSubstr(": this directory is not empty (backup, ...)"));
   EXPECT_EQ(std::distance(fs::directory_iterator(folder.path()), {}), 1) << "nothing was created there";
   damage(folder.path(), "backup", "needle");

@@ -20,6 +20,7 @@ SimPlatform::SimPlatform(Computer& computer)
 
 void SimPlatform::cut_power() {
   if (disk_ != nullptr) disk_->crash();
+  computer_.boot = ++computer_.surroundings.boots;
 }
 
 Result<std::unique_ptr<Disk>> SimPlatform::open_directory(const std::filesystem::path& /*directory*/) {

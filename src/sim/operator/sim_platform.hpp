@@ -17,8 +17,9 @@ inline constexpr std::string_view simulated_token = "token-of-the-simulator";
 struct Surroundings {
   Timeline& timeline;
   net::MemoryFabric& fabric;
-  RunUntil run;          // lets time pass while a process blocks
-  Owner last_owner = 0;  // of the timeline's events: each platform takes the next
+  RunUntil run;             // lets time pass while a process blocks
+  Owner last_owner = 0;     // of the timeline's events: each platform takes the next
+  std::uint64_t boots = 0;  // of all computers
 };
 
 // What a simulated computer keeps when its process ends. It has one data directory, whatever its name.
@@ -30,6 +31,7 @@ struct Computer {
   Random random;
   Clock clock;
   SimMedia media;
+  std::uint64_t boot = ++surroundings.boots;
 };
 
 // One process on a simulated computer. Its tasks end with it.
@@ -48,6 +50,9 @@ class SimPlatform final : public Platform {
   net::Network& network() override { return network_; }
   Result<std::unique_ptr<Disk>> open_directory(const std::filesystem::path& directory) override;
   bool has_file(const std::filesystem::path& file) override;
+  std::optional<std::string> origin_of(const std::filesystem::path& /*file*/) override {
+    return std::to_string(computer_.boot) + "\n";
+  }
   void empty_directory(const std::filesystem::path& directory) override;
   Result<std::string> read_token(const std::string& /*file*/) override { return std::string(simulated_token); }
   std::uint64_t random_number() override { return computer_.random.next(); }

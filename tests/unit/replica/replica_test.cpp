@@ -3,6 +3,7 @@
 
 #include <charconv>
 #include <condition_variable>
+#include <fstream>
 #include <list>
 #include <mutex>
 #include <thread>
@@ -107,6 +108,40 @@ class LoneReplica : public ReplicaTest {
  protected:
   LoneReplica() : ReplicaTest(1) {}
 };
+
+TEST_F(LoneReplica, SubmitsManyCommandsWithOneCall) {
+  start(1);
+  ASSERT_TRUE(replica(1).submit("0", patient).get());
+  const auto results = replica(1).submit_all({"1", "20", std::string(64u << 20, '3'), "400"}, patient).get().value();
+  ASSERT_EQ(results.size(), 4u);
+  EXPECT_EQ(results[0].value().reply, "1");
+  EXPECT_EQ(results[1].value().reply, "21");
+  EXPECT_EQ(results[2].error().code, ErrorCode::too_large);
+  EXPECT_EQ(results[3].value().reply, "421");
+  EXPECT_TRUE(replica(1).submit_all({}, patient, boost::asio::use_future).get().value().empty());
+  EXPECT_EQ(replica(1).submit_all(std::vector<std::string>(65'537, "1")).get().error().code, ErrorCode::too_large);
+  EXPECT_EQ(sum(1), 421);
+  replica(1).close();
+  EXPECT_EQ(replica(1).submit_all({"1"}).get().error().code, ErrorCode::stopping);
+}
+
+TEST_F(LoneReplica, ServesAtOnceAfterARestartButNotInACopy) {
+  start(1);
+  ReplicaOptions slow = options(1);
+  const auto is_marked = [&] { return std::ifstream(slow.directory / "alone").get() > 0; };
+  for (int i = 0; i < 100'000 && !is_marked(); ++i)
+    ASSERT_TRUE(replica(1).submit("0", patient).get());
+  members_[0].replica.reset();
+  const std::filesystem::path copy = folder_.path() / "copy";
+  std::filesystem::copy(slow.directory, copy);
+
+  slow.election_timeout = 10min;
+  Sum machine;
+  EXPECT_EQ(Replica::open(slow, machine).value().submit("5", patient).get().value().reply, "5");
+  slow.directory = copy;
+  for (int start = 0; start < 2; ++start)
+    EXPECT_EQ(Replica::open(slow, machine).value().status().get().value().raft.role, RoleName::follower);
+}
 
 class ChangingObserver final : public Observer {
  public:
