@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <fstream>
 #include <istream>
 #include <optional>
 #include <sstream>
@@ -18,6 +17,7 @@
 #include <boost/asio/streambuf.hpp>
 #include <fmt/format.h>
 
+#include "keel-bench/member_load.hpp"
 #include "keel/asio/run.hpp"
 #include "keel/lmdb/lmdb_log_store.hpp"
 #include "keel/raft/random.hpp"
@@ -99,16 +99,6 @@ RocksdbOptions counter_database_in(const std::string& folder) {
           }};
 }
 
-// What this process has written to disks.
-std::uint64_t written_bytes() {
-  std::ifstream numbers("/proc/self/io");
-  std::string name;
-  std::uint64_t value = 0;
-  while (numbers >> name >> value && name != "write_bytes:") {
-  }
-  return value;
-}
-
 double cpu_seconds() {
   rusage usage{};
   getrusage(RUSAGE_SELF, &usage);
@@ -123,71 +113,6 @@ long peak_memory() {
   getrusage(RUSAGE_SELF, &usage);
   return usage.ru_maxrss;
 }
-
-// Keeps a number of commands in flight for a given time, then prints the results.
-class Run {
- public:
-  Run(Node& node, Executor& executor, std::size_t in_flight, double seconds, std::size_t payload)
-      : node_(node),
-        executor_(executor),
-        bytes_(payload, std::byte{'x'}),
-        began_(executor.now()),
-        until_(began_ + std::chrono::duration_cast<Duration>(std::chrono::duration<double>(seconds))),
-        syncs_(node.status().log.syncs) {
-    latencies_.reserve(1 << 20);
-    for (std::size_t i = 0; i < in_flight; ++i)
-      submit();
-  }
-
-  [[nodiscard]] bool over() const { return waiting_ == 0; }
-  void end() { until_ = executor_.now(); }  // early
-
-  void report() {
-    const double seconds = std::chrono::duration<double>(ended_ - began_).count();
-    std::ranges::sort(latencies_);
-    const auto at = [&](double share) {
-      if (latencies_.empty()) return 0.0;
-      return static_cast<double>(
-                 latencies_[static_cast<std::size_t>(share * static_cast<double>(latencies_.size() - 1))]) /
-             1000;
-    };
-    fmt::print("figures {:.3f} {:.0f} {:.1f} {:.1f} {} {} {}\n", seconds,
-               static_cast<double>(latencies_.size()) / seconds, at(0.5), at(0.99), node_.status().log.syncs - syncs_,
-               written_bytes() - written_, failures_);
-    std::fflush(stdout);
-  }
-
- private:
-  static std::int64_t clock_ns() {
-    return std::chrono::duration_cast<std::chrono::nanoseconds>(std::chrono::steady_clock::now().time_since_epoch())
-        .count();
-  }
-  void submit() {
-    ++waiting_;
-    node_.submit(bytes_, {}, [this, sent = clock_ns()](const Result<Applied>& result) {
-      --waiting_;
-      ended_ = executor_.now();
-      if (!result) {
-        ++failures_;
-        return;
-      }
-      latencies_.push_back(clock_ns() - sent);
-      if (ended_ < until_) submit();
-    });
-  }
-
-  Node& node_;
-  Executor& executor_;
-  std::vector<std::byte> bytes_;
-  Instant began_;
-  Instant until_;
-  Instant ended_{};
-  std::uint64_t syncs_;
-  std::uint64_t written_ = written_bytes();
-  std::size_t waiting_ = 0;
-  std::uint64_t failures_ = 0;
-  std::vector<std::int64_t> latencies_;
-};
 
 class Announcer final : public Observer {
  public:
@@ -209,6 +134,7 @@ class BenchMember {
     for (const int port : options_.ports)
       options.members[options.members.size() + 1] = "127.0.0.1:" + std::to_string(port);
     options.observer = &announcer_;
+    options.clients.listen = "127.0.0.1:0";
     options.log_levels = LogLevel::error;  // the machine takes no snapshots on purpose
     StateMachine& machine = choose_store(options);
     auto replica = Replica::open(std::move(options), machine, loop_);
@@ -220,6 +146,7 @@ class BenchMember {
   void serve() {
     listen();
     keel::run(loop_, std::chrono::microseconds(options_.spin_us));
+    if (run_ && !run_->is_over()) std::_Exit(0);  // interrupted: its threads wait for this loop
     replica_.reset();
   }
 
@@ -230,6 +157,7 @@ class BenchMember {
         return std::make_unique<LmdbLogStore>(LmdbOptions{.file = options_.data + "/log.mdb"}, executor, owner);
       };
     }
+    if (options_.store == "sessions") return sessions_;
     if (options_.store != "sqlite" && options_.store != "rocksdb") return nothing_;
     DatabaseStore& store = options_.store == "sqlite" ? static_cast<DatabaseStore&>(sqlite_) : rocksdb_;
     options.make_log = store.log();
@@ -251,12 +179,13 @@ class BenchMember {
     std::size_t in_flight = 0;
     double seconds = 0;
     std::size_t payload = 0;
-    words >> verb >> in_flight >> seconds >> payload;
+    int way = 0;
+    words >> verb >> in_flight >> seconds >> payload >> way;
     if (verb == "run") {
-      run_ = std::make_unique<Run>(replica_->node(), executor_, in_flight, seconds, payload);
+      run_ = std::make_unique<bench::MemberLoad>(*replica_, static_cast<bench::Way>(way), in_flight, seconds, payload);
       return finish();
     }
-    if (verb == "end" && run_) run_->end();
+    if (verb == "end" && run_) run_->end_early();
     if (verb == "grow") {
       replica_->node().submit(std::as_bytes(std::span(grow_command)), {},
                               [](const Result<Applied>& done) { report("grow", done && done->reply.empty()); });
@@ -277,8 +206,9 @@ class BenchMember {
   }
   void finish() {
     executor_.at(executor_.now() + std::chrono::milliseconds(50), [this] {
-      if (!run_->over()) return finish();
-      run_->report();
+      if (!run_->is_over()) return finish();
+      fmt::print("{}\n", run_->figures());
+      std::fflush(stdout);
     });
   }
 
@@ -288,11 +218,12 @@ class BenchMember {
       loop_.get_executor()};  // the disk thread posts completions to the event loop
   AsioExecutor executor_{loop_};
   Nothing nothing_;
+  SessionMachine sessions_{nothing_};
   SqliteStore sqlite_{counter_in(options_.data)};
   RocksdbStore rocksdb_{counter_database_in(options_.data)};
   Announcer announcer_;
   std::optional<Replica> replica_;
-  std::unique_ptr<Run> run_;
+  std::unique_ptr<bench::MemberLoad> run_;
   asio::posix::stream_descriptor input_{loop_, dup(STDIN_FILENO)};
   asio::streambuf buffer_;
 };

@@ -170,10 +170,11 @@ bool ThreeMembers::warm_up(std::size_t payload, double seconds) {
   return applied(leader_) > cached;
 }
 
-Figures ThreeMembers::run(std::size_t in_flight, double seconds, std::size_t payload) {
+Figures ThreeMembers::run(std::size_t in_flight, double seconds, std::size_t payload, bench::Way way) {
   const double cpu = cpu_of_all();
-  member(leader_).say(fmt::format("run {} {} {}\n", in_flight, seconds, payload));
-  return hear_figures(cpu, static_cast<int>(seconds * 1000) + 60000);
+  const int id = way == bench::Way::follower ? leader_ % 3 + 1 : leader_;
+  member(id).say(fmt::format("run {} {} {} {}\n", in_flight, seconds, payload, static_cast<int>(way)));
+  return hear_figures(id, cpu, static_cast<int>(seconds * 1000) + 60000);
 }
 
 Figures ThreeMembers::run_during(std::size_t in_flight, std::size_t payload, const std::function<void()>& meanwhile) {
@@ -182,11 +183,11 @@ Figures ThreeMembers::run_during(std::size_t in_flight, std::size_t payload, con
   member(leader_).say(fmt::format("run {} {} {}\n", in_flight, no_limit, payload));
   meanwhile();
   member(leader_).say("end\n");
-  return hear_figures(cpu, 60000);
+  return hear_figures(leader_, cpu, 60000);
 }
 
-Figures ThreeMembers::hear_figures(double cpu_before, int milliseconds) {
-  const std::string line = member(leader_).hear("figures", milliseconds);
+Figures ThreeMembers::hear_figures(int id, double cpu_before, int milliseconds) {
+  const std::string line = member(id).hear("figures", milliseconds);
   Figures f;
   double seconds = 0;
   if (std::sscanf(line.c_str(), "figures %lf %lf %lf %lf %lf %lf %llu", &seconds, &f.per_second, &f.median_us,

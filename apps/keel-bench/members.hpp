@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "keel-bench/servers.hpp"
+#include "keel-bench/way.hpp"
 #include "keel-demo/held_ports.hpp"
 
 // Results of one run of the node benchmark.
@@ -33,8 +34,9 @@ class ThreeMembers {
 
   // Runs a load until the caches of log entries are full, but for at most `seconds`. Returns whether they are.
   bool warm_up(std::size_t payload, double seconds);
-  // Runs a load for `seconds`, generated inside the leader's process.
-  Figures run(std::size_t in_flight, double seconds, std::size_t payload);
+  // Runs a load for `seconds`, generated inside the process of the leader, or of a follower. Way::session needs the store
+  // "sessions".
+  Figures run(std::size_t in_flight, double seconds, std::size_t payload, bench::Way way = bench::Way::node);
   // Runs it until `meanwhile` returns, which may use the other members.
   Figures run_during(std::size_t in_flight, std::size_t payload, const std::function<void()>& meanwhile);
 
@@ -57,7 +59,7 @@ class ThreeMembers {
   class Process;
 
   void find_leader();
-  Figures hear_figures(double cpu_before, int milliseconds);
+  Figures hear_figures(int id, double cpu_before, int milliseconds);
   Process& member(int id) { return *members_[static_cast<std::size_t>(id) - 1]; }
   double cpu_of_all();
 

@@ -21,6 +21,7 @@ struct NodeBenchOptions {
   int runs = 5;
   unsigned spin_us = 0;
   std::vector<std::string> stores = {"wal"};
+  std::vector<std::string> ways = {"node"};
   std::uint64_t restart_after = 0;
   std::string folder;
   bool json = false;
@@ -49,17 +50,12 @@ void measure_restart(const NodeBenchOptions& options, ThreeMembers& members, std
   }
 }
 
-void measure(const NodeBenchOptions& options, const std::string& store) {
-  ThreeMembers members(options.folder, options.spin_us, store);
-  const std::string who = store == "wal" ? "node" : "node with " + store;
-  if (options.restart_after > 0) measure_restart(options, members, who);
-  const bool is_warm = members.warm_up(options.payload, 5 * options.seconds);
-  fmt::print(stderr, "{}: {}\n", who, is_warm ? "warm: the log's cache is full" : "fresh: the log's cache still grows");
+void measure_way(const NodeBenchOptions& options, ThreeMembers& members, const std::string& who, bench::Way way) {
   for (const std::size_t in_flight : options.in_flight) {
     std::vector<Figures> all;
     all.reserve(static_cast<std::size_t>(options.runs));
     for (int run = 0; run < options.runs; ++run)
-      all.push_back(members.run(in_flight, options.seconds, options.payload));
+      all.push_back(members.run(in_flight, options.seconds, options.payload, way));
     std::ranges::sort(all, {}, &Figures::per_second);
     const Figures& median = all[all.size() / 2];
     if (options.json) {
@@ -91,6 +87,19 @@ void measure(const NodeBenchOptions& options, const std::string& store) {
   }
 }
 
+void measure(const NodeBenchOptions& options, const std::string& store) {
+  ThreeMembers members(options.folder, options.spin_us, store);
+  const std::string with = store == "wal" ? "" : " with " + store;
+  if (options.restart_after > 0) measure_restart(options, members, "node" + with);
+  const bool is_warm = members.warm_up(options.payload, 5 * options.seconds);
+  fmt::print(stderr, "node{}: {}\n", with,
+             is_warm ? "warm: the log's cache is full" : "fresh: the log's cache still grows");
+  for (const std::string& name : options.ways) {
+    const auto way = static_cast<bench::Way>(std::ranges::find(bench::way_names, name) - bench::way_names.begin());
+    measure_way(options, members, name + with, way);
+  }
+}
+
 }  // namespace
 
 void add_node_bench(CLI::App& app) {
@@ -109,7 +118,12 @@ void add_node_bench(CLI::App& app) {
   node->add_option("--store", options->stores,
                    "Log stores, one run for each. With sqlite and rocksdb, each command also updates the state there")
       ->delimiter(',')
-      ->check(CLI::IsMember({"wal", "sqlite", "rocksdb", "lmdb"}))
+      ->check(CLI::IsMember({"wal", "sqlite", "rocksdb", "lmdb", "sessions"}))
+      ->capture_default_str();
+  node->add_option("--way", options->ways,
+                   "How commands are submitted, one run for each; session needs --store sessions")
+      ->delimiter(',')
+      ->check(CLI::IsMember(std::vector<std::string>(bench::way_names.begin(), bench::way_names.end())))
       ->capture_default_str();
   node->add_option("--restart-after", options->restart_after,
                    "Also measure how long a member takes to start with so many entries; 0: do not")

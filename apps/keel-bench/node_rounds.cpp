@@ -1,6 +1,7 @@
 #include "keel-bench/node_rounds.hpp"
 
 #include <algorithm>
+#include <array>
 #include <stdexcept>
 
 #include <fmt/format.h>
@@ -12,6 +13,21 @@
 
 namespace bench {
 namespace {
+
+struct Comparison {
+  const char* who;
+  Way way;
+  std::size_t in_flight;
+  const char* wanted;
+};
+constexpr std::array comparisons{Comparison{"Replica", Way::replica, 1, ""},
+                                 Comparison{"Replica", Way::replica, 256, "aim: at least 0.9"},
+                                 Comparison{"Replica", Way::replica, 64, "aim: at least 0.9"},
+                                 Comparison{"Replica::submit_all", Way::all, 64, ""},
+                                 Comparison{"Replica on a follower", Way::follower, 64, "aim: at least 0.75"},
+                                 Comparison{"Client", Way::client, 64, "aim: at least 0.75"},
+                                 Comparison{"Replica, a thread each", Way::futures, 64, "aim: at least 0.6"},
+                                 Comparison{"Replica in a session", Way::session, 64, "aim: at least 0.85"}};
 
 class NodeRounds {
  public:
@@ -34,6 +50,24 @@ class NodeRounds {
       add(who, fmt::format("{} in flight", in_flight), members.run(in_flight, seconds, load_.value));
   }
 
+  // What users call. Each way is compared with a run of Node::submit in the same cluster, a few seconds away.
+  void ways(const std::filesystem::path& folder) {
+    const auto run = [&](ThreeMembers& members, const std::string& who, std::size_t in_flight, Way way) {
+      add(who, fmt::format("{} in flight", in_flight), members.run(in_flight, load_.seconds, load_.value, way));
+    };
+    {
+      ThreeMembers members(folder);
+      members.warm_up(load_.value, 5 * load_.seconds);
+      for (const Comparison& each : comparisons) {
+        if (each.way == Way::replica) run(members, "Node::submit", each.in_flight, Way::node);
+        if (each.way != Way::session) run(members, each.who, each.in_flight, each.way);
+      }
+    }
+    ThreeMembers members(folder, 0, "sessions");
+    members.warm_up(load_.value, 5 * load_.seconds);
+    run(members, "Replica in a session", 64, Way::session);
+  }
+
   void machine(const std::filesystem::path& folder) {
     Sample sample;
     for (const std::size_t in_flight : {64u, 256u, 1u}) {
@@ -49,7 +83,12 @@ class NodeRounds {
     ratio("node", "256 in flight", "node, data in memory", "256 in flight", "aim: at least 0.6");
     ratio("node", "64 in flight, fresh", "node", "64 in flight", "aim: at least 0.95");
     for (const char* load : {"1 in flight", "64 in flight", "256 in flight"})
-      ratio("node", load, "bare durable writes", load, "");
+      ratio("node", load, "bare durable writes", load,
+            load == std::string_view("64 in flight") ? "aim: at least 0.65" : "");
+    for (const Comparison& each : comparisons) {
+      const std::string load = fmt::format("{} in flight", each.in_flight);
+      ratio(each.who, load.c_str(), "Node::submit", load.c_str(), each.wanted);
+    }
     ratio("keelkv", "64 clients", "bare durable writes", "64 in flight", "");
   }
 
@@ -96,6 +135,7 @@ void run_node_rounds(const Load& load, int rounds, const std::filesystem::path& 
     if (!other.empty()) measured.core(of_other_build("core"), other / "keel-bench");
     measured.nodes("node", own, folder);
     if (!other.empty()) measured.nodes(of_other_build("node"), other / "keel-bench", folder);
+    measured.ways(folder);
     if (has_memory) measured.nodes("node, data in memory", own, memory);
     measured.machine(folder);
   }

@@ -16,6 +16,7 @@
 #include "keel-bench/report.hpp"
 #include "keel-bench/rounds.hpp"
 #include "keel-bench/snapshot.hpp"
+#include "keel-bench/start.hpp"
 
 namespace {
 
@@ -89,7 +90,7 @@ bool show(const Report& report, const Machine& machine, const PeerOptions& optio
   return true;
 }
 
-enum class Which { kv, redis, etcd, reads, failover, snapshot, aims, all };
+enum class Which { kv, redis, etcd, reads, failover, snapshot, start, aims, all };
 
 keel::Result<void> fail_over(const fs::path& parent, const PeerOptions& options, Report& report) {
   for (const bool ours : {true, false}) {
@@ -143,10 +144,14 @@ keel::Result<void> measure_all(Which which, const PeerOptions& options, Report& 
   const fs::path folder = data_folder(options.folder);
   if (in_memory(folder))
     report.notes.push_back(folder.string() + " is an in-memory file system, so syncs cost nothing");
+  const bool has_aims = all || which == Which::aims;
+  const auto start = has_aims || which == Which::start ? measure_start(folder, options.runs) : std::vector<Ratio>();
+  if (!start) return std::unexpected(start.error());
   if (auto ran = run_rounds(plans, options.runs, folder, report); !ran) return ran;
   if (auto counted = run_counted(plans, folder, report); !counted) return counted;
   report.ratios = ratios_of(report);
-  if (all || which == Which::aims) run_node_rounds(options.load, options.runs, folder, options.against, report);
+  if (has_aims) run_node_rounds(options.load, options.runs, folder, options.against, report);
+  report.ratios.insert(report.ratios.end(), start->begin(), start->end());
   compare_builds(report);
   for (const std::string part : {"node --in-flight 1 --spin 300", "node --in-flight 64 --store sqlite", "catchup"}) {
     if (!all) break;
@@ -159,7 +164,7 @@ keel::Result<void> measure_all(Which which, const PeerOptions& options, Report& 
   if (all || which == Which::reads) {
     if (auto measured = measure_reads(folder, options, report); !measured) return measured;
   }
-  if (all || which == Which::failover) {
+  if (has_aims || which == Which::failover) {
     if (auto failed_over = fail_over(folder, options, report); !failed_over) return failed_over;
   }
   if (all || which == Which::snapshot) {
@@ -238,7 +243,8 @@ void add_peer_benches(CLI::App& app) {
       "Time without acknowledged writes after the leader is killed, for keelkv and etcd");
   add(app, Which::snapshot, "snapshot",
       "Latency while a snapshot is taken, sent and installed; restarts with a large state and after many commands");
-  add(app, Which::aims, "aims", "keelkv beside etcd and redis-server, and nodes beside the limits of the machine");
+  add(app, Which::start, "start", "Disk, memory and threads of a new replica, and the restart of a sole voter");
+  add(app, Which::aims, "aims", "keelkv beside etcd and redis-server, the ways to submit, starts, and failover");
   add(app, Which::all, "all",
       "All benchmarks: keelkv, etcd and redis-server in turn, parts of Keel, snapshots, and failover");
 }

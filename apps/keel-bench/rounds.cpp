@@ -105,7 +105,7 @@ std::vector<Ratio> ratios_of(const Report& report) {
   const Row* const piped = find(report, "keelkv", "64 clients, -P 16");
   if (const Row* const etcd = best_of(report, "etcd"); etcd != nullptr && !has_failed(report, "etcd")) {
     const std::string with = " (" + etcd->load + ")";
-    add_ratio(ratios, "keelkv 64 clients / etcd" + with, ours, etcd, rate, "floor: at least 5; aim: 8");
+    add_ratio(ratios, "keelkv 64 clients / etcd" + with, ours, etcd, rate, "floor: at least 5; aim: 10");
     add_ratio(ratios, "keelkv -P 16 / etcd" + with, piped, etcd, rate, "floor: at least 15");
     add_ratio(ratios, "p99: keelkv 64 clients / etcd" + with, ours, etcd, p99, "floor: at most 0.33; aim: 0.25");
     add_ratio(ratios, "CPU time: keelkv 64 clients / etcd" + with, ours, etcd, cpu, "");
@@ -114,9 +114,9 @@ std::vector<Ratio> ratios_of(const Report& report) {
     if (has_failed(report, redis)) continue;
     const bool syncs = redis.ends_with("always");
     add_ratio(ratios, "keelkv / " + redis + ", 64 clients", ours, find(report, redis, "64 clients"), rate,
-              syncs ? "aim: at least 1" : "");
+              syncs ? "aim: at least 1.2" : "");
     add_ratio(ratios, "keelkv / " + redis + ", -P 16", piped, find(report, redis, "64 clients, -P 16"), rate,
-              syncs ? "aim: at least 1.3" : "");
+              syncs ? "aim: at least 1.5" : "");
   }
   return ratios;
 }

@@ -81,6 +81,22 @@ TEST_F(KeelBench, MeasuresSnapshotsOfKeelkv) {
   EXPECT_TRUE(std::filesystem::is_empty(data()));
 }
 
+TEST_F(KeelBench, MeasuresEveryWayToSubmit) {
+  ChildProcess bench({KEEL_APP_KEEL_BENCH, "node", "--runs", "1", "--seconds", "0.05", "--in-flight", "4", "--store",
+                      "sessions", "--way", "replica,follower,session,client,futures,all", "--folder", data().string()});
+  EXPECT_EQ(bench.wait(soon()), std::optional(0)) << bench.err().text();
+  const std::string lines = all_of(bench.out());
+  for (const std::string way : {"replica", "follower", "session", "client", "futures", "all"})
+    EXPECT_THAT(lines, ContainsRegex(way + " with sessions, +4 in flight, spin 0 µs: +[1-9][^\n]* 0 failures"));
+}
+
+TEST_F(KeelBench, MeasuresANewReplica) {
+  ChildProcess bench(command("start"));
+  EXPECT_EQ(bench.wait(soon()), std::optional(0)) << bench.err().text();
+  EXPECT_THAT(all_of(bench.out()), ContainsRegex("a new replica: MiB on disk +[01]\\.[0-9]"));
+  EXPECT_TRUE(std::filesystem::is_empty(data()));
+}
+
 TEST_F(KeelBench, APeerThatIsNotInstalledIsLeftOut) {
   for (const auto& [peer, line] :
        {std::pair("redis", "note: skipped redis-server: "), std::pair("etcd", "note: skipped etcd: ")}) {

@@ -1,0 +1,128 @@
+#include "keel-bench/member_load.hpp"
+
+#include <algorithm>
+#include <condition_variable>
+#include <fstream>
+
+#include <fmt/format.h>
+
+#include "keel/client.hpp"
+
+namespace bench {
+
+using keel::Applied;
+using keel::Result;
+
+std::uint64_t written_bytes() {
+  std::ifstream numbers("/proc/self/io");
+  std::string name;
+  std::uint64_t value = 0;
+  while (numbers >> name >> value && name != "write_bytes:") {
+  }
+  return value;
+}
+
+MemberLoad::MemberLoad(keel::Replica& replica, Way way, std::size_t in_flight, double seconds, std::size_t payload)
+    : replica_(replica),
+      in_flight_(in_flight),
+      command_(payload, 'x'),
+      syncs_before_(replica.node().status().log.syncs),
+      written_before_(written_bytes()),
+      until_(began_ + std::chrono::duration_cast<Clock::duration>(std::chrono::duration<double>(seconds))),
+      callers_(way == Way::node || way == Way::futures ? in_flight : 1) {
+  latencies_.reserve(1 << 20);
+  for (std::size_t left = callers_; left > 0; --left) {
+    if (way == Way::node) {
+      submit_to_node();
+      continue;
+    }
+    threads_.emplace_back([this, way] {
+      call(way);
+      --callers_;
+    });
+  }
+}
+
+bool MemberLoad::record(Clock::time_point sent, bool has_succeeded) {
+  const std::scoped_lock lock(mutex_);
+  ended_ = Clock::now();
+  if (has_succeeded) latencies_.push_back(ended_ - sent);
+  if (!has_succeeded) ++failures_;
+  return has_succeeded && ended_ < until_ && !is_ending_;
+}
+
+void MemberLoad::submit_to_node() {
+  replica_.node().submit(std::as_bytes(std::span(command_)), {},
+                         [this, sent = Clock::now()](const Result<Applied>& result) {
+                           if (record(sent, result.has_value())) return submit_to_node();
+                           --callers_;
+                         });
+}
+
+void MemberLoad::call(Way way) {
+  if (way == Way::futures) return call_with_futures();
+  if (way == Way::all) return call_all_at_once();
+  const auto call_if_open = [this](auto opened) { opened ? call_with_callbacks(*opened) : void(record({}, false)); };
+  if (way == Way::session) return call_if_open(replica_.open_session().get());
+  if (way == Way::client)
+    return call_if_open(keel::Client::open({.servers = {replica_.client_address()}, .cluster = "bench"}));
+  call_with_callbacks(replica_);
+}
+
+// Each callback makes room for one more command.
+template <class Target>
+void MemberLoad::call_with_callbacks(Target& target) {
+  struct Window {
+    std::mutex mutex;
+    std::condition_variable changed;
+    std::size_t room = 0;
+    std::size_t ended = 0;
+  };
+  const auto window = std::make_shared<Window>();
+  for (std::size_t count = in_flight_; count > 0;) {
+    for (; count > 0; --count) {
+      target.submit(command_, {}, [this, window, sent = Clock::now()](const Result<Applied>& result) {
+        const bool goes_on = record(sent, result.has_value());
+        std::unique_lock lock(window->mutex);
+        ++(goes_on ? window->room : window->ended);
+        lock.unlock();
+        window->changed.notify_one();
+      });
+    }
+    std::unique_lock lock(window->mutex);
+    window->changed.wait(lock, [&] { return window->room > 0 || window->ended == in_flight_; });
+    count = std::exchange(window->room, 0);
+  }
+}
+
+void MemberLoad::call_with_futures() {
+  for (bool goes_on = true; goes_on;) {
+    const auto sent = Clock::now();
+    goes_on = record(sent, replica_.submit(command_).get().has_value());
+  }
+}
+
+void MemberLoad::call_all_at_once() {
+  for (bool goes_on = true; goes_on;) {
+    const auto sent = Clock::now();
+    const auto results = replica_.submit_all(std::vector(in_flight_, command_)).get();
+    for (std::size_t i = 0; i < in_flight_; ++i)
+      goes_on = record(sent, results && (*results)[i]);
+  }
+}
+
+std::string MemberLoad::figures() {
+  const std::scoped_lock lock(mutex_);
+  const double seconds = std::chrono::duration<double>(ended_ - began_).count();
+  std::ranges::sort(latencies_);
+  const auto microseconds_at = [&](double share) {
+    if (latencies_.empty()) return 0.0;
+    const auto at = static_cast<std::size_t>(share * static_cast<double>(latencies_.size() - 1));
+    return std::chrono::duration<double, std::micro>(latencies_[at]).count();
+  };
+  return fmt::format("figures {:.3f} {:.0f} {:.1f} {:.1f} {} {} {}", seconds,
+                     static_cast<double>(latencies_.size()) / seconds, microseconds_at(0.5), microseconds_at(0.99),
+                     replica_.node().status().log.syncs - syncs_before_, written_bytes() - written_before_, failures_);
+}
+
+}  // namespace bench
