@@ -68,10 +68,11 @@ void RaftOutput::handle(Output& out, const Route* route) {
 }
 
 // A joiner that has heard from a leader asks no more, so that a restart cannot undo a cancelled join. So it must hear nothing while
-// its join can still be lost. A learner is in no majority, and the leader probes it again with each heartbeat.
+// its join can still be lost. A learner is in no majority, and the leader probes it again with each heartbeat. A voter that is
+// being demoted still counts, and may look like a joiner to a leader that has restarted, whose commit index is low.
 bool RaftOutput::has_uncommitted_join(NodeId peer) const {
   const Configuration& members = *raft.configurations().current();
-  if (!members.joint || raft.role() != RoleName::leader) return false;
+  if (!members.joint || raft.role() != RoleName::leader || raft.cluster().is_voter(peer)) return false;
   const Member* member = members.find(peer);
   return member != nullptr && member->role == MemberRole::learner && member->directory != Incarnation() &&
          member->added > raft.commit();

@@ -32,6 +32,15 @@ class Seeds : public testing::TestWithParam<Profile> {
   }
 };
 
+// 335: a durable state machine is ahead of a log that is being repaired. 523: a restarted leader needs a voter that is being demoted.
+TEST(RareSeeds, OfMembersPass) {
+  const auto members = std::ranges::find(profiles(), "members", &Profile::name);
+  for (const std::uint64_t seed : {335u, 523u}) {
+    const RunReport report = run_seed(seed, *members);
+    EXPECT_FALSE(report.failed) << report.text;
+  }
+}
+
 // Safety after every step; at the end linearizable histories, correct outcomes, and recovery in time.
 // mission: 1.1, 4y.4, R6, 3
 // hazard: H1, H2, H3, H4, H5, H6, H7, H9, H12, H13, H14, H15, H16, H17, H18, H19, H33, H34, H43, H44, H53, H57, H58
