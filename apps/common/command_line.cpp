@@ -97,7 +97,7 @@ void add_readers(CLI::App& command) {
                        is_time ? "a time, such as 1.5 or 5m" : "a number");
     } else if (label.ends_with("FILE") || label.ends_with("FILE...") || label.ends_with("DIR")) {
       read_as_path(*option, command);
-    } else if (label == "HOST:PORT") {
+    } else if (label == "HOST:PORT" || label == "ADDRESS") {
       option->transform([](const std::string& text) { return std::string(typed::trimmed(text)); });
     }
   }

@@ -108,7 +108,7 @@ void add_members_commands(CLI::App& app, Chosen& chosen) {
                       "Make it a witness instead: it votes, but leads only for a moment");
   const auto move = add_command(app, chosen, "move", "Change the address at which the others reach a node",
                                 [](const MembersFlags& of) { return fmt::format("{} {}", of.id, of.address); });
-  move.app.add_option("HOST:PORT", move.flags->address, "The new address")
+  move.app.add_option("ADDRESS", move.flags->address, "The new address, as HOST:PORT")
       ->required()
       ->check(check_new_address)
       ->option_text(" ");

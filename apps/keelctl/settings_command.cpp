@@ -61,7 +61,7 @@ void add_settings_command(CLI::App& app, Chosen& chosen) {
   const auto flags = std::make_shared<SettingsFlags>();
   CLI::App* const command = app.add_subcommand("settings", "Show or change the settings that all nodes share");
   add_admin_flags(*command, flags->admin);
-  command->add_option("NAME=VALUE", flags->changes, "Changes a setting on all nodes, without a restart")
+  command->add_option("CHANGE", flags->changes, "NAME=VALUE: changes a setting on all nodes, without a restart")
       ->option_text("...");
   command->footer(
       "Example: keelctl settings --admin 127.0.0.1:9101 election_timeout=2s pre_vote=yes\n"

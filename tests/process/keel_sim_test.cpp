@@ -351,7 +351,7 @@ TEST_F(KeelSim, HasTheFlagsAndProfilesThatAreDocumented) {
   const std::string documented = text_of(std::string(KEEL_SOURCE_DIR) + "/docs/simulator.md");
   const Ended help = run({"--help"});
   EXPECT_EQ(help.status, std::optional(0)) << help.err;
-  const auto flags = flags_in(help.out, "  ");
+  const auto flags = flags_in(help.out, "(?:  | {10})");
   EXPECT_GT(flags.size(), 15u);
   EXPECT_EQ(flags, flags_in(documented, "\\| `"));
 

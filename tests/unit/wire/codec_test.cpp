@@ -31,7 +31,8 @@ TEST(Codec, SamplesHaveEveryType) {
   std::vector<bool> seen(types);
   for (const auto& [name, message] : sample_messages()) {
     const auto* raft = std::get_if<Message>(&message.body);
-    seen[raft != nullptr ? raft->body.index() : types - 3 + message.body.index()] = true;
+    const std::size_t type = raft != nullptr ? raft->body.index() : types - 3 + message.body.index();
+    if (type < types) seen[type] = true;
   }
   EXPECT_TRUE(std::ranges::all_of(seen, std::identity()));
 }
