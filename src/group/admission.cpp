@@ -17,10 +17,11 @@ Result<void> Admission::enter(std::size_t bytes, std::size_t calls) {
                             "submit them in parts",
                             calls, bytes, max_calls, max_bytes));
   }
-  return fail(ErrorCode::overloaded,
-              fmt::format("{} calls with {} bytes of commands are pending (limits: {} calls, {} bytes); "
-                          "try again later",
-                          pending - calls, held, max_calls, max_bytes));
+  return fail(
+      ErrorCode::overloaded,
+      fmt::format("{} calls with {} bytes of commands are pending, which leaves no room for {} more with {} bytes "
+                  "(limits: {} calls, {} bytes); try again later",
+                  pending - calls, held - bytes, calls, bytes, max_calls, max_bytes));
 }
 
 bool Admission::leave(std::size_t bytes, std::size_t calls) {

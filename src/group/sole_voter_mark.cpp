@@ -15,7 +15,8 @@ constexpr std::uint64_t mark_bytes = 4096;
 SoleVoterMark::SoleVoterMark(Platform& platform, Disk& disk, const std::filesystem::path& directory, Node& node)
     : platform_(platform), disk_(disk), path_(directory / file_name), node_(node) {
   node_.add_observer(*this);
-  if (state_ == State::valid && is_alone()) node_.expire(Timer::election);
+  const bool has_data = node_.raft().log().last().index > Index(1);  // an emptied log store must not found a cluster
+  if (state_ == State::valid && is_alone() && has_data) node_.expire(Timer::election);
   update();
 }
 
@@ -39,30 +40,40 @@ SoleVoterMark::State SoleVoterMark::read() {
 
 bool SoleVoterMark::is_alone() const {
   const Raft& raft = node_.raft();
-  return raft.log().last().index > Index(1) &&
-         raft.cluster().is_quorum([&](NodeId id) { return id == raft.options().id; });
+  return raft.cluster().is_quorum([&](NodeId id) { return id == raft.options().id; });
 }
 
-// Only a node that has led by itself gets a mark, so restarting a copy twice does not help it.
+// Only a node that has led by itself gets a mark, so restarting a copy twice does not help it. The file is created before, so that
+// it is filled by the time that the first command is acknowledged.
 void SoleVoterMark::update() {
-  if (state_ == State::invalid || (state_ == State::valid && !is_alone())) {
+  const bool exists = state_ == State::blank || state_ == State::valid;
+  if (state_ == State::invalid || (exists && !is_alone())) {
     state_ = State::changing;
+    blank_.reset();
     disk_.remove(std::string(file_name),
                  [this](const Result<void>& removed) { changed(removed.has_value(), State::absent); });
-  } else if (state_ == State::absent && is_alone() && node_.raft().role() == RoleName::leader) {
-    state_ = State::changing;
+  } else if (state_ == State::absent && is_alone()) {
     create();
+  } else if (state_ == State::blank && node_.raft().role() == RoleName::leader) {
+    fill();
   }
 }
 
 void SoleVoterMark::create() {
+  state_ = State::changing;
   disk_.create(std::string(file_name), mark_bytes, [this](Result<std::unique_ptr<File>> created) {
-    if (!created || state_ == State::given_up) return;
-    const std::string origin = platform_.origin_of(path_).value_or("unknown");
-    const Payload bytes = Payload::copy_of(std::as_bytes(std::span(origin)));
-    const std::shared_ptr<File> file = std::move(*created);
-    disk_.write_sync(*file, 0, {{bytes.bytes(), bytes}},
-                     [this, file](const Result<void>& written) { changed(written.has_value(), State::valid); });
+    if (created) blank_ = std::move(*created);
+    changed(created.has_value(), State::blank);
+  });
+}
+
+void SoleVoterMark::fill() {
+  state_ = State::changing;
+  const std::string origin = platform_.origin_of(path_).value_or("unknown");
+  const Payload bytes = Payload::copy_of(std::as_bytes(std::span(origin)));
+  disk_.write_sync(*blank_, 0, {{bytes.bytes(), bytes}}, [this](const Result<void>& written) {
+    blank_.reset();
+    changed(written.has_value(), State::valid);
   });
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <memory>
 #include <string_view>
 
 #include "group/platform.hpp"
@@ -21,14 +22,15 @@ class SoleVoterMark final : private Observer {
   SoleVoterMark(Platform& platform, Disk& disk, const std::filesystem::path& directory, Node& node);
 
  private:
-  enum class State : std::uint8_t { absent, invalid, valid, changing, given_up };
+  enum class State : std::uint8_t { absent, invalid, blank, valid, changing, given_up };
 
-  [[nodiscard]] EventMask wants() const override { return bit_of<LeaderReady>() | bit_of<ConfigurationInForce>(); }
+  [[nodiscard]] EventMask wants() const override { return bit_of<RoleChanged>() | bit_of<ConfigurationInForce>(); }
   void on_event(const Event& event) override;
   [[nodiscard]] State read();
   [[nodiscard]] bool is_alone() const;
   void update();
   void create();
+  void fill();
   void changed(bool has_succeeded, State state);
 
   Platform& platform_;
@@ -36,6 +38,7 @@ class SoleVoterMark final : private Observer {
   const std::filesystem::path path_;
   Node& node_;
   State state_ = read();
+  std::unique_ptr<File> blank_;
 };
 
 }  // namespace keel

@@ -49,7 +49,8 @@ bool Raft::may_lead() const {
 void Raft::campaign(bool for_transfer) {
   stop_waiting_if_due();
   if (!for_transfer && has_promised_other_than(options_.id)) {
-    election_due_ = promised_until_ + random_.below(options_.election_timeout);
+    const bool is_alone = cluster().is_quorum([this](NodeId id) { return id == options_.id; });
+    election_due_ = promised_until_ + (is_alone ? Duration() : random_.below(options_.election_timeout));
     return;
   }
   const bool waits = (is_reluctant() || has_given_way()) && leader() != nobody && !for_transfer;

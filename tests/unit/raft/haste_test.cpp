@@ -112,5 +112,18 @@ TEST_F(Haste, NeverShortensALease) {
   EXPECT_EQ(new_leader_after(15ms, of_leader), 2u);
 }
 
+TEST_F(Haste, ASoleVoterWaitsOnlyForItsPromise) {
+  Genesis genesis = make_genesis("test", {{.id = NodeId(1)}});
+  genesis.configuration.settings.lease = 200ms;
+  begin(std::move(genesis));
+  group_->crash(1);
+  group_->restart(1);
+  group_->fire(1, Timer::election);
+  group_->advance(199ms);
+  EXPECT_EQ(group_->raft(1).role(), RoleName::follower);
+  group_->advance(1ms);
+  EXPECT_EQ(group_->raft(1).role(), RoleName::leader);
+}
+
 }  // namespace
 }  // namespace keel::test

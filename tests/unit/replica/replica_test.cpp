@@ -129,7 +129,7 @@ TEST_F(LoneReplica, ServesAtOnceAfterARestartButNotInACopy) {
   start(1);
   ReplicaOptions slow = options(1);
   const auto is_marked = [&] { return std::ifstream(slow.directory / "alone").get() > 0; };
-  for (int i = 0; i < 100'000 && !is_marked(); ++i)
+  for (int i = 0; i < 100'000 && (i == 0 || !is_marked()); ++i)
     ASSERT_TRUE(replica(1).submit("0", patient).get());
   members_[0].replica.reset();
   const std::filesystem::path copy = folder_.path() / "copy";
