@@ -125,9 +125,7 @@ Result<std::uint32_t> version_of(const StateMachine& machine) {
 // Whether the last entry that the state machine has applied fits the log.
 Result<void> check_applied(Index applied, const Recovered& log) {
   const Index end = std::max(log.last, log.acknowledged.index);
-  // A leader may not have heard all that this node had acknowledged before it lost it.
-  const bool is_being_repaired = log.doubt || log.acknowledged.index > log.last;
-  if (applied > end && !is_being_repaired) {
+  if (applied > end && !log.doubt) {
     return fail(ErrorCode::invalid,
                 fmt::format("the state machine has applied entry {} but the log ends at entry {}: they do not belong "
                             "together, or the log was lost; start with the log that this state was built from, or with "

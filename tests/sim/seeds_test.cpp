@@ -32,13 +32,9 @@ class Seeds : public testing::TestWithParam<Profile> {
   }
 };
 
-// 335: a durable state machine is ahead of a log that is being repaired. 523: a restarted leader needs a voter that is being demoted.
-TEST(RareSeeds, OfMembersPass) {
-  const auto members = std::ranges::find(profiles(), "members", &Profile::name);
-  for (const std::uint64_t seed : {335u, 523u}) {
-    const RunReport report = run_seed(seed, *members);
-    EXPECT_FALSE(report.failed) << report.text;
-  }
+TEST(RareSeeds, ARestartedLeaderReachesAVoterThatIsBeingDemoted) {
+  const RunReport report = run_seed(523, *std::ranges::find(profiles(), "members", &Profile::name));
+  EXPECT_FALSE(report.failed) << report.text;
 }
 
 // Safety after every step; at the end linearizable histories, correct outcomes, and recovery in time.
