@@ -261,6 +261,9 @@ void add_generate_flag(CLI::App& app) {
       ->transform(any_spelling())
       ->check(CLI::IsMember({"bash", "zsh", "man"}))
       ->option_text("bash|zsh|man");
+#if CLI11_VERSION_MAJOR > 2 || CLI11_VERSION_MINOR >= 2
+  app.get_option("--generate")->trigger_on_parse();  // otherwise the missing command is reported first
+#endif
 }
 
 }  // namespace keel::apps
