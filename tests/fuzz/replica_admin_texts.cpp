@@ -19,7 +19,11 @@ void take_member_changes(std::string_view text) {
   fuzz::was_accepted = true;
   for (const MemberChange& change : *changes) {
     KEEL_ASSERT(change.id != nobody && change != MemberChange{.id = change.id}, "a change names a member and a value");
-    KEEL_ASSERT(!change.address || text.contains(*change.address), "an address is taken as it was written");
+    if (!change.address) continue;
+    const std::string_view host = std::string_view(*change.address).substr(0, change.address->rfind(':') + 1);
+    KEEL_ASSERT(text.contains(host), "a host is taken as it was written");  // a port loses its leading zeros
+    const auto again = parse_member_changes("1 " + *change.address);
+    KEEL_ASSERT(again && again->front().address == change.address, "an address can be typed as it is stored");
   }
 }
 
