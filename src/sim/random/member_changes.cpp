@@ -17,12 +17,18 @@ constexpr Duration between_requests = 200ms;  // of an operator who removes a no
 
 bool MemberChanges::can_spare(NodeId node) const { return node.value() > world_.size() - (world_.size() - 1) / 2; }
 
+// Another disk under that id would become the member.
+bool MemberChanges::may_have_role(NodeId node, const Configuration& current) const {
+  return current.find(node) != nullptr || !has_other_disk(node);
+}
+
 // The drawn role, but without a vote if damaged disks could then be half of the voters or more.
-MemberRole MemberChanges::role_in(const PlannedFault& fault, NodeId node) const {
+MemberRole MemberChanges::role_in(const PlannedFault& fault, NodeId node, const Configuration& current) const {
   const auto holds = [](std::uint64_t bits, NodeId id) { return (bits >> (id.value() - 1) & 1) != 0; };
   const std::uint64_t voting = fault.with | fault.witnesses;
   const std::vector<NodeId> all = world_.all();
-  const auto safe = std::ranges::count_if(all, [&](NodeId id) { return holds(voting, id) && !can_spare(id); });
+  const auto safe = std::ranges::count_if(
+      all, [&](NodeId id) { return holds(voting, id) && !can_spare(id) && may_have_role(id, current); });
   const auto before =
       std::ranges::count_if(all, [&](NodeId id) { return holds(voting, id) && can_spare(id) && id < node; });
   if (holds(voting, node) && can_spare(node) && before + 1 >= safe) return MemberRole::learner;
@@ -37,8 +43,8 @@ void MemberChanges::change(const PlannedFault& fault, NodeId node) {
   std::vector<MemberChange> changes;
   for (const NodeId id : world_.all()) {
     const Member* member = current.find(id);
-    const MemberRole role = role_in(fault, id);
-    if (member == nullptr && has_other_disk(id)) continue;  // that disk would become the member
+    const MemberRole role = role_in(fault, id, current);
+    if (!may_have_role(id, current)) continue;
     const bool is_joining = member != nullptr && member->wanted_role != MemberRole::none;
     if (is_joining || role != (member == nullptr ? MemberRole::none : member->role))
       changes.push_back({.id = id, .role = role});
@@ -114,8 +120,8 @@ void MemberChanges::ask_to_remove(NodeId node) {
   const bool can_spare_it = raft.cluster().incoming().size() > raft.genesis()->min_election_voters &&
                             std::ranges::any_of(known.current()->members, can_lead);
   for (const NodeId other : world_.all()) {
-    const bool may_add = known.current()->find(other) != nullptr || !has_other_disk(other);
-    if (!can_spare_it && has_disk(other) && may_add) changes.push_back({.id = other, .role = MemberRole::voter});
+    if (!can_spare_it && has_disk(other) && may_have_role(other, *known.current()))
+      changes.push_back({.id = other, .role = MemberRole::voter});
   }
   world_.node(leader).change_members(std::move(changes),
                                      {.expected = known.current_index(), .timeout = 10 * world_.election_timeout()},

@@ -41,7 +41,8 @@ class MemberChanges {
   [[nodiscard]] const Counters& results() const { return *results_; }
 
  private:
-  [[nodiscard]] MemberRole role_in(const PlannedFault& fault, NodeId node) const;
+  [[nodiscard]] MemberRole role_in(const PlannedFault& fault, NodeId node, const Configuration& current) const;
+  [[nodiscard]] bool may_have_role(NodeId node, const Configuration& current) const;
   // Whether the leader has committed a configuration without the node. Others may not know that yet.
   [[nodiscard]] bool has_left(NodeId node) const;
   void ask_to_remove(NodeId node);
