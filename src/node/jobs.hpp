@@ -66,7 +66,7 @@ struct Jobs {
   MachineState state{{node, notebook, applier, digester}, found.applied, found.log_time, [this](const Error& why) {
                        machine_stopped(why);
                      }};
-  Standing standing{{node, notebook, outbox}};
+  Standing standing{{node, notebook, outbox, applier}};
   Identity identity{{node, notebook, outbox, messenger, formats, standing}};
 
   // What it stores.

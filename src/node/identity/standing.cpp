@@ -47,7 +47,10 @@ void Standing::run() {
   while (auto warning = raft.take_warning())
     node.record(OptionsWarning{std::move(*warning)});
   Pledges& recorded = notebook.edit().pledges;
-  if (const Pledges due = pledges_of(raft, recorded, !notebook.notes().peers.empty()); due != recorded) {
+  Pledges due = pledges_of(raft, recorded, !notebook.notes().peers.empty());
+  // A durable state machine that is ahead of the log is accepted at the next start only if the notes say why.
+  if (!due.doubt && applier.applied() > raft.log().stable()) due.doubt = recorded.doubt;
+  if (due != recorded) {
     const Duration promise = due.longest_promise.value_or(Duration());
     const bool grows = promise > recorded.longest_promise.value_or(Duration());
     recorded = due;

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "node/identity/notebook.hpp"
+#include "node/machine/applier.hpp"
 #include "node/outbox.hpp"
 #include "node/runtime.hpp"
 
@@ -16,6 +17,7 @@ struct StandingNeeds {
   Runtime& node;
   Notebook& notebook;
   Outbox& outbox;
+  const Applier& applier;
   Raft& raft = node.raft();
   const NodeOptions& options = node.options();
   Peers& peers = notebook.peers();

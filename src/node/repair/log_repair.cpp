@@ -57,9 +57,10 @@ void LogRepair::begin(const std::optional<Error>& damage) {
 }
 
 // The leader relies on entries that this node's disk has lost. The notes keep this across restarts; they are written before
-// anything is removed from the log.
+// anything is removed from the log. The node may have applied entries whose acknowledgement never reached the leader. They are
+// committed, so every later leader has them too.
 void LogRepair::entries_lost(const EntriesLost& event) {
-  notebook.edit().acknowledged = event.acknowledged;
+  notebook.edit().acknowledged = {event.acknowledged.term, std::max(event.acknowledged.index, applier.applied())};
   notebook.write();
   begin({});
 }

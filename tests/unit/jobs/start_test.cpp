@@ -55,6 +55,30 @@ TEST_F(StartTest, AMachineMayBeAheadOfALogWhoseEndIsInDoubt) {
   EXPECT_TRUE(open());
 }
 
+// The leader never heard of the last entries that the node had, and applied.
+class MachineAheadTest : public StartTest {
+ protected:
+  bool restarts_after_leader_counts_on(Term term, Index match) {
+    machine.applied_at_start = Index(9);
+    begin({.last = 4});
+    const Heartbeat heartbeat{.commit = {}, .match = {Term(2), match}};
+    whole->receive(from(2, Message{GroupId(), NodeId(2), NodeId(1), term, heartbeat}), {});
+    work();
+    whole.reset();
+    return open().has_value();
+  }
+};
+
+TEST_F(MachineAheadTest, ANodeRestartsAfterTheLeaderHasEndedItsDoubt) {
+  notes.pledges.doubt = {LogEnd::lost, Term(2)};
+  EXPECT_TRUE(restarts_after_leader_counts_on(Term(2), Index(4)));
+}
+
+TEST_F(MachineAheadTest, ANodeRestartsAfterTheLeaderHasNamedLessThanItApplied) {
+  notes.acknowledged = {Term(2), Index(9)};
+  EXPECT_TRUE(restarts_after_leader_counts_on(Term(3), Index(6)));
+}
+
 TEST_F(StartTest, ADurableMachineNeedsNoSnapshotOfACompactedLog) {
   prepare({.last = 9, .base = 4, .members = 1});
   machine.applied_at_start = Index(4);
