@@ -32,6 +32,7 @@ class Intake::Visit {
 void Intake::add(Task task, std::size_t commands) {
   std::unique_lock lock(mutex_);
   queued_.push_back(std::move(task));
+  has_newcomer_ = has_newcomer_ || (was_complete_ && commands > away_);
   away_ -= std::min(away_, commands);
   queued_commands_ += commands;
   has_moved_ = true;
@@ -64,29 +65,34 @@ void Intake::visit() {
     const std::scoped_lock lock(mutex_);
     is_posted_ = false;
     if (keeps_waiting()) return;
+    was_complete_ = is_waiting_ && are_all_here();
     std::ranges::move(queued_, std::back_inserter(due_));
     queued_.clear();
     in_flight_ += std::exchange(queued_commands_, 0);
     away_ = 0;
-    is_waiting_ = is_urgent_ = false;
+    is_waiting_ = is_urgent_ = has_newcomer_ = false;
   }
   executor_.cancel(std::exchange(timer_, TimerId()));
   run_due();
 }
 
 bool Intake::keeps_waiting() {
-  if (are_all_here()) {
-    if (is_waiting_) distrust_ /= 2;
+  if (has_newcomer_) {
+    distrust(executor_.now());
     return false;
   }
+  if (are_all_here()) {
+    if (was_complete_) distrust_ /= 2;
+    return false;
+  }
+  if (in_flight_ + away_ + queued_commands_ > largest_group) return false;
   const Instant now = executor_.now();
   if (is_urgent_ || now < distrust_ends_) return false;
   if (timer_ != TimerId()) return true;
   if (!std::exchange(is_waiting_, true)) {
     wait_ends_ = now + longest_wait;
   } else if ((!has_moved_ && in_flight_ == 0) || now >= wait_ends_) {
-    distrust_ends_ = now + distrust_;
-    distrust_ = std::min(2 * distrust_ + longest_gap, longest_distrust);
+    distrust(now);
     return false;
   }
   has_moved_ = false;
@@ -97,6 +103,11 @@ bool Intake::keeps_waiting() {
     self->post_visit(std::unique_lock(self->mutex_));
   });
   return true;
+}
+
+void Intake::distrust(Instant now) {
+  distrust_ends_ = std::max(distrust_ends_, now + distrust_);  // `close` has set it forever
+  distrust_ = std::min(2 * distrust_ + longest_gap, longest_distrust);
 }
 
 void Intake::run_due() {

@@ -15,13 +15,15 @@ namespace keel {
 //
 // A write of the log costs far more than a command in it. Callers usually submit again when they are answered, but the first
 // to come back would start a write alone. So new commands wait here until those in flight are answered, and as many have
-// arrived again. If that takes too long, the callers are of another kind, and nothing waits for a while. A single caller never
-// waits.
+// arrived again. If that takes too long, or further commands follow a group that seemed complete, the callers do not wait for their
+// answers. Then nothing waits here for a while. A single caller never waits.
 class Intake : public std::enable_shared_from_this<Intake> {
  public:
   static constexpr Duration longest_gap = std::chrono::microseconds(100);  // without an answer or an arrival
   static constexpr Duration longest_wait = std::chrono::milliseconds(1);
-  static constexpr Duration longest_distrust = std::chrono::milliseconds(100);
+  static constexpr Duration longest_distrust = std::chrono::milliseconds(400);
+  // More commands fill several writes, and gain more if callers and disk work side by side.
+  static constexpr std::size_t largest_group = 128;
 
   // Hold it in a shared_ptr. After `close`, its tasks are destroyed when the executor destroys its own.
   explicit Intake(Executor& executor) : executor_(executor) {}
@@ -45,6 +47,7 @@ class Intake : public std::enable_shared_from_this<Intake> {
   void post_visit(std::unique_lock<std::mutex> lock);
   [[nodiscard]] bool are_all_here() const { return in_flight_ == 0 && away_ == 0; }
   [[nodiscard]] bool keeps_waiting();
+  void distrust(Instant now);
   void run_due();
 
   Executor& executor_;
@@ -56,6 +59,8 @@ class Intake : public std::enable_shared_from_this<Intake> {
   std::size_t away_ = 0;       // callers that were answered, and have not come back
   bool has_moved_ = false;     // there was an answer or an arrival since the timer was set
   bool is_waiting_ = false;    // so an arrival need not wake the executor
+  bool was_complete_ = false;  // the last start has waited, and all came back
+  bool has_newcomer_ = false;  // since then, more commands have arrived than were answered
   bool is_urgent_ = false;
   bool is_posted_ = false;  // a Visit
 

@@ -83,6 +83,41 @@ TEST_F(IntakeTest, ACommandThatIsNeverAnsweredDelaysFewOthers) {
   EXPECT_LT(delayed, 25);
 }
 
+// Commands come at a fixed rate, whatever is answered. Each write takes as long as eight of them.
+TEST_F(IntakeTest, CallersThatDoNotWaitForAnswersAreSeldomDelayed) {
+  constexpr Duration between = std::chrono::microseconds(30);
+  constexpr int commands = 100'000;
+  int in_flight = 0;
+  int delayed = 0;
+  for (int i = 1; i <= commands; ++i) {
+    arrive("a");
+    const std::size_t at_once = started().size();
+    delayed += at_once == 0 ? 1 : 0;
+    in_flight += static_cast<int>(at_once + started(between).size());
+    if (i % 8 == 0) answer(std::exchange(in_flight, 0));
+  }
+  EXPECT_LT(delayed, commands / 200);
+}
+
+TEST_F(IntakeTest, ACommandFromAnotherCallerEndsNoGroup) {
+  start_and_answer("abc");
+  start_and_answer("abc");
+  arrive("abc");
+  ASSERT_EQ(started(), "abc");
+  arrive("x");
+  EXPECT_EQ(started(), "x");
+  answer(4);
+  ASSERT_EQ(started(), "");
+  arrive("a");
+  EXPECT_EQ(started(Intake::longest_gap), "");
+}
+
+TEST_F(IntakeTest, ALargeGroupIsNotAwaited) {
+  start_and_answer(std::string(Intake::largest_group + 1, 'a'));
+  arrive("a");
+  EXPECT_EQ(started(), "a");
+}
+
 TEST_F(IntakeTest, AnUrgentTaskTakesThoseBeforeItAlong) {
   start_and_answer("abc");
   arrive("a");
