@@ -134,7 +134,6 @@ struct PosixDisk::Directory {
   const bool read_only;
   std::unique_ptr<Descriptor> lock;
   Staging staging;                    // of the read lane
-  Staging opening;                    // of read_now
   Staging contents;                   // of the lane that creates files
   bool stopped = false;               // used on the executor only: completions that are still posted do nothing
   std::atomic<bool> stopping{false};  // read by the lanes
@@ -368,7 +367,8 @@ Result<std::uint64_t> PosixDisk::size(File& file) {
 Result<std::vector<std::byte>> PosixDisk::read_now(File& file, std::uint64_t offset, std::size_t size) {
   std::vector<std::byte> bytes(size);
   std::size_t got = 0;
-  const int reason = read_bytes(*mine(file).device(), directory_->opening, bytes, offset, got);
+  Staging staging;  // not kept: it may take a huge page, and only the start reads this way
+  const int reason = read_bytes(*mine(file).device(), staging, bytes, offset, got);
   if (reason != 0) return failed("read", file.name(), reason);
   bytes.resize(got);
   return bytes;
