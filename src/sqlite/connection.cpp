@@ -9,6 +9,10 @@ namespace {
 
 constexpr std::chrono::seconds usual_patience(5);
 
+// Turned off. With ENABLE_STAT4, ANALYZE would store samples, which change plans and with them the order of rows. Other builds of SQLite
+// have none. SQLite's sources call this bit SQLITE_Stat4, and say that its value must not change.
+constexpr unsigned samples_of_indexes = 0x800;
+
 Error error_of(int code, std::string_view file, std::string_view message) {
   // To SQLite, a schema with the syntax of a later version is corruption.
   const bool is_later_schema = (code & 0xff) == SQLITE_CORRUPT && message.starts_with("malformed database schema") &&
@@ -60,7 +64,9 @@ Connection::~Connection() {
 
 Result<void> Connection::open(const std::filesystem::path& file, int flags, const char* vfs) {
   name_ = file.filename().string();
-  if (check(sqlite3_open_v2(file.c_str(), &handle_, flags | SQLITE_OPEN_NOMUTEX, vfs))) wait_for_locks(usual_patience);
+  if (!check(sqlite3_open_v2(file.c_str(), &handle_, flags | SQLITE_OPEN_NOMUTEX, vfs))) return status();
+  wait_for_locks(usual_patience);
+  sqlite3_test_control(SQLITE_TESTCTRL_OPTIMIZATIONS, handle_, samples_of_indexes);
   return status();
 }
 

@@ -205,8 +205,6 @@ class FourReplicas {
 };
 
 TEST(SqliteReplicas, NeverDiffer) {
-  if (sqlite3_compileoption_used("ENABLE_STAT4") != 0)
-    GTEST_SKIP() << "ANALYZE is not supported with STAT4: docs/sqlite.md";
   const std::uint64_t first = number_in_environment("KEEL_SQLITE_SEED", 1);
   const auto end =
       std::chrono::steady_clock::now() + std::chrono::seconds(number_in_environment("KEEL_SQLITE_SECONDS", 0));

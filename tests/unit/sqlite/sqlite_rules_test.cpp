@@ -305,8 +305,6 @@ TEST_F(SqliteRules, WhatShowsThisReplicaIsRefusedWithAdvice) {
 }
 
 TEST_F(SqliteRules, PlansDoNotDependOnARestart) {
-  if (sqlite3_compileoption_used("ENABLE_STAT4") != 0)
-    GTEST_SKIP() << "ANALYZE is not supported with STAT4: docs/sqlite.md";
   sql("CREATE TABLE u(a, b)\nCREATE INDEX by_a ON u(a)\nCREATE INDEX by_b ON u(b)\nINSERT INTO u VALUES(1, 2), (2, "
       "1)\nANALYZE");
   const std::string rows = "SELECT rowid FROM u WHERE a BETWEEN 0 AND 9 AND b BETWEEN 0 AND 9";
