@@ -33,7 +33,10 @@ endif()
 # -fPIC.
 add_compile_options(-fPIC -fno-semantic-interposition)
 
-add_compile_options(-Wall -Wextra -Wconversion -Wno-sign-conversion $<$<BOOL:${KEEL_WERROR}>:-Werror>)
+# Another project cannot act on Keel's warnings, and looking for them takes a tenth of the time.
+if(PROJECT_IS_TOP_LEVEL OR KEEL_WERROR)
+  add_compile_options(-Wall -Wextra -Wconversion -Wno-sign-conversion $<$<BOOL:${KEEL_WERROR}>:-Werror>)
+endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # GCC 12 reports these falsely in its own library headers after inlining.
   add_compile_options(-Wno-restrict -Wno-stringop-overflow -Wno-array-bounds -Wno-stringop-overread)
@@ -46,6 +49,15 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     add_compile_options(-Wno-maybe-uninitialized)
   endif()
 endif()
+
+# With -Og, GCC cannot inline what xxHash 0.8.1 demands, and no macro tells the code of that option.
+get_directory_property(inherited_options COMPILE_OPTIONS)
+foreach(config IN LISTS CMAKE_BUILD_TYPE CMAKE_CONFIGURATION_TYPES)
+  string(TOUPPER "${config}" config)
+  if("${CMAKE_CXX_FLAGS} ${CMAKE_CXX_FLAGS_${config}} ${inherited_options}" MATCHES "-Og")
+    add_compile_definitions($<$<CONFIG:${config}>:XXH_NO_INLINE_HINTS=1>)
+  endif()
+endforeach()
 
 # keel_no_unity(<sources>...): excludes sources that replace operator new from unity builds, because GCC would inline
 # the operators there and warn.
