@@ -224,6 +224,12 @@ void Server::submit(std::string command, bool in_session, Duration timeout, Comp
   done = failed_if_dropped(std::move(done));
   Process& process = *process_;
   CallQueue& calls = process.host.group().calls();
+  if (!in_session && ++commands_ % 4 == 0) {
+    return calls.submit_all({std::move(command)}, timeout,
+                            [done = std::move(done)](Result<CallQueue::Results> all) mutable {
+                              done(all ? std::move(all->front()) : std::unexpected(std::move(all).error()));
+                            });
+  }
   if (!in_session) return calls.submit(std::move(command), timeout, std::move(done));
   if (process.session) return calls.submit(process.session, std::move(command), timeout, std::move(done));
   calls.open_session(timeout, [&process, &calls, command = std::move(command), timeout,

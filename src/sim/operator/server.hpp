@@ -102,6 +102,7 @@ class Server final : private Observer {
   Purpose purpose_ = Purpose::member;
   std::unique_ptr<Process> process_;  // null: the program does not run
   std::string name_;                  // of the process
+  std::uint64_t commands_ = 0;        // every fourth goes through submit_all
   Index reached_;
   SimTime start_at_{};
   std::optional<Error> last_failure_;
