@@ -5,6 +5,8 @@
 #include <string>
 #include <utility>
 
+#include "raft/sole_voter.hpp"
+
 namespace keel {
 namespace {
 
@@ -16,7 +18,7 @@ SoleVoterMark::SoleVoterMark(Platform& platform, Disk& disk, const std::filesyst
     : platform_(platform), disk_(disk), path_(directory / file_name), node_(node) {
   node_.add_observer(*this);
   const bool has_data = node_.raft().log().last().index > Index(1);  // an emptied log store must not found a cluster
-  if (state_ == State::valid && is_alone() && has_data) node_.expire(Timer::election);
+  if (state_ == State::valid && is_sole_voter(node_.raft()) && has_data) node_.expire(Timer::election);
   update();
 }
 
@@ -38,21 +40,17 @@ SoleVoterMark::State SoleVoterMark::read() {
   return bytes && std::ranges::equal(*bytes, std::as_bytes(std::span(*origin))) ? State::valid : State::invalid;
 }
 
-bool SoleVoterMark::is_alone() const {
-  const Raft& raft = node_.raft();
-  return raft.cluster().is_quorum([&](NodeId id) { return id == raft.options().id; });
-}
-
 // Only a node that has led by itself gets a mark, so restarting a copy twice does not help it. The file is created before, so that
 // it is filled by the time that the first command is acknowledged.
 void SoleVoterMark::update() {
   const bool exists = state_ == State::blank || state_ == State::valid;
-  if (state_ == State::invalid || (exists && !is_alone())) {
+  if (state_ == State::invalid || (exists && !is_sole_voter(node_.raft()))) {
     state_ = State::changing;
     blank_.reset();
-    disk_.remove(std::string(file_name),
-                 [this](const Result<void>& removed) { changed(removed.has_value(), State::absent); });
-  } else if (state_ == State::absent && is_alone()) {
+    disk_.remove(std::string(file_name), [this](const Result<void>& removed) {
+      changed(removed || removed.error().code == ErrorCode::not_found, State::absent);
+    });
+  } else if (state_ == State::absent && is_sole_voter(node_.raft())) {
     create();
   } else if (state_ == State::blank && node_.raft().role() == RoleName::leader) {
     fill();
@@ -77,11 +75,11 @@ void SoleVoterMark::fill() {
   });
 }
 
-// After an error of the disk, the next start looks again.
+// After an error of the disk, the next change of role or members removes the file, and so does the next start.
 void SoleVoterMark::changed(bool has_succeeded, State state) {
-  if (!has_succeeded || state_ == State::given_up) return;
-  state_ = state;
-  update();
+  if (state_ == State::given_up) return;
+  state_ = has_succeeded ? state : State::invalid;
+  if (has_succeeded) update();
 }
 
 }  // namespace keel

@@ -27,7 +27,6 @@ class SoleVoterMark final : private Observer {
   [[nodiscard]] EventMask wants() const override { return bit_of<RoleChanged>() | bit_of<ConfigurationInForce>(); }
   void on_event(const Event& event) override;
   [[nodiscard]] State read();
-  [[nodiscard]] bool is_alone() const;
   void update();
   void create();
   void fill();

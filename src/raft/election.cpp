@@ -3,6 +3,7 @@
 
 #include "keel/base/assert.hpp"
 #include "keel/raft/raft.hpp"
+#include "raft/sole_voter.hpp"
 
 namespace keel {
 
@@ -49,8 +50,7 @@ bool Raft::may_lead() const {
 void Raft::campaign(bool for_transfer) {
   stop_waiting_if_due();
   if (!for_transfer && has_promised_other_than(options_.id)) {
-    const bool is_alone = cluster().is_quorum([this](NodeId id) { return id == options_.id; });
-    election_due_ = promised_until_ + (is_alone ? Duration() : random_.below(options_.election_timeout));
+    election_due_ = promised_until_ + (is_sole_voter(*this) ? Duration() : random_.below(options_.election_timeout));
     return;
   }
   const bool waits = (is_reluctant() || has_given_way()) && leader() != nobody && !for_transfer;

@@ -17,14 +17,12 @@
 
 #include <fmt/format.h>
 
+#include "raft/sole_voter.hpp"
+
 namespace keel {
 namespace {
 
 constexpr Duration shortest_listening = std::chrono::seconds(1);
-
-bool is_sole_voter(const Raft& raft) {
-  return raft.cluster().is_quorum([&](NodeId id) { return id == raft.options().id; });
-}
 
 bool has_no_data(const Raft& raft) { return raft.log().last().index <= Index(1); }
 

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "node/repair/entry_repair.hpp"
+#include "raft/sole_voter.hpp"
 
 namespace keel {
 namespace {
@@ -27,7 +28,7 @@ bool was_alone(const FoundLog& found, const Notes& notes, NodeId self) {
   const bool may_be_cut_back = found.new_base || found.recovered.doubt;
   if (may_be_cut_back && !notes.peers.empty()) return notes.pledges.is_alone;
   const auto members = found.new_base ? Configurations(*found.new_base) : Configurations::recover(found.recovered);
-  return members && members->has_any() && members->cluster().is_quorum([&](NodeId id) { return id == self; });
+  return members && members->has_any() && is_sole_voter(members->cluster(), self);
 }
 
 Doubt doubt_of(const Recovered& log, const Doubt& earlier) {
@@ -109,10 +110,7 @@ std::vector<Index> take_replaceable(FoundLog& found) {
   return damaged;
 }
 
-bool is_alone(const Raft& raft) {
-  return !raft.lacks_entries() && !raft.doubt() &&
-         raft.cluster().is_quorum([&](NodeId id) { return id == raft.options().id; });
-}
+bool is_alone(const Raft& raft) { return !raft.lacks_entries() && !raft.doubt() && is_sole_voter(raft); }
 
 Error lost_for_good(Error damage) {
   damage.message += "; treat this node's data as lost (docs/operating.md)";
