@@ -21,6 +21,8 @@ struct Comparison {
   const char* wanted;
 };
 constexpr std::array comparisons{Comparison{"Replica", Way::replica, 1, ""},
+                                 Comparison{"Replica on a follower", Way::follower, 1, ""},
+                                 Comparison{"Client", Way::client, 1, ""},
                                  Comparison{"Replica", Way::replica, 256, "aim: at least 0.9"},
                                  Comparison{"Replica", Way::replica, 64, "aim: at least 0.9"},
                                  Comparison{"Replica::submit_all", Way::all, 64, ""},
@@ -50,22 +52,24 @@ class NodeRounds {
       add(who, fmt::format("{} in flight", in_flight), members.run(in_flight, seconds, load_.value));
   }
 
-  // What users call. Each way is compared with a run of Node::submit in the same cluster, a few seconds away.
+  // What users call, and Node::submit in the same cluster. They take turns in short slices: a log creates its next file at regular
+  // distances, and a long run of one way would always pay for the run before it.
   void ways(const std::filesystem::path& folder) {
+    constexpr int slices = 10;
     const auto run = [&](ThreeMembers& members, const std::string& who, std::size_t in_flight, Way way) {
-      add(who, fmt::format("{} in flight", in_flight), members.run(in_flight, load_.seconds, load_.value, way));
+      add(who, fmt::format("{} in flight", in_flight),
+          members.run(in_flight, load_.seconds / slices, load_.value, way));
     };
-    {
-      ThreeMembers members(folder);
-      members.warm_up(load_.value, 5 * load_.seconds);
+    ThreeMembers plain(folder);
+    ThreeMembers with_sessions(folder, 0, "sessions");
+    plain.warm_up(load_.value, 5 * load_.seconds);
+    with_sessions.warm_up(load_.value, 5 * load_.seconds);
+    for (int slice = 0; slice < slices; ++slice) {
       for (const Comparison& each : comparisons) {
-        if (each.way == Way::replica) run(members, "Node::submit", each.in_flight, Way::node);
-        if (each.way != Way::session) run(members, each.who, each.in_flight, each.way);
+        if (each.way == Way::replica) run(plain, "Node::submit", each.in_flight, Way::node);
+        run(each.way == Way::session ? with_sessions : plain, each.who, each.in_flight, each.way);
       }
     }
-    ThreeMembers members(folder, 0, "sessions");
-    members.warm_up(load_.value, 5 * load_.seconds);
-    run(members, "Replica in a session", 64, Way::session);
   }
 
   void machine(const std::filesystem::path& folder) {
