@@ -39,6 +39,8 @@ class Platform {
   [[nodiscard]] virtual bool has_file(const std::filesystem::path& file) = 0;
   // Text that differs for every copy of this file, and after each start of the machine. Empty if the file system cannot tell.
   [[nodiscard]] virtual std::optional<std::string> origin_of(const std::filesystem::path& file) = 0;
+  // Whether a program has read the file since it was last written. False if the file system keeps no record of that.
+  [[nodiscard]] virtual bool was_read(const std::filesystem::path& file) = 0;
   // Removes all files of a directory, as far as possible. No Disk may use it.
   virtual void empty_directory(const std::filesystem::path& directory) = 0;
   // As keel::read_token.

@@ -19,6 +19,7 @@ SoleVoterMark::SoleVoterMark(Platform& platform, Disk& disk, const std::filesyst
   node_.add_observer(*this);
   const bool has_data = node_.raft().log().last().index > Index(1);  // an emptied log store must not found a cluster
   if (state_ == State::valid && is_sole_voter(node_.raft()) && has_data) node_.expire(Timer::election);
+  if (state_ == State::valid) state_ = State::blank;  // it has now been read
   update();
 }
 
@@ -33,11 +34,14 @@ void SoleVoterMark::on_event(const Event& event) {
 
 SoleVoterMark::State SoleVoterMark::read() {
   if (!platform_.has_file(path_)) return State::absent;
-  const auto file = disk_.open(file_name);
+  if (platform_.was_read(path_)) return State::invalid;
+  auto file = disk_.open(file_name);
   const auto origin = platform_.origin_of(path_);
   if (!file || !origin) return State::invalid;
   const auto bytes = disk_.read_now(**file, 0, origin->size());
-  return bytes && std::ranges::equal(*bytes, std::as_bytes(std::span(*origin))) ? State::valid : State::invalid;
+  if (!bytes || !std::ranges::equal(*bytes, std::as_bytes(std::span(*origin)))) return State::invalid;
+  blank_ = std::move(*file);
+  return State::valid;
 }
 
 // Only a node that has led by itself gets a mark, so restarting a copy twice does not help it. The file is created before, so that

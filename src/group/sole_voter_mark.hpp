@@ -12,7 +12,8 @@ namespace keel {
 //
 // Its log alone does not show that this is safe: the directory may be an old copy from before the cluster grew, and the election
 // timeout is the time in which that cluster reaches it. So a file exists only while the node is the sole voter, and holds its own
-// origin, which no copy has.
+// origin, which no copy has. Copying also spoils the original, whose copy may go on in its place: the file counts only if nobody
+// has read it since it was written.
 class SoleVoterMark final : private Observer {
  public:
   static constexpr std::string_view file_name = "alone";
@@ -36,8 +37,8 @@ class SoleVoterMark final : private Observer {
   Disk& disk_;
   const std::filesystem::path path_;
   Node& node_;
-  State state_ = read();
   std::unique_ptr<File> blank_;
+  State state_ = read();
 };
 
 }  // namespace keel

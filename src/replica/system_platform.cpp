@@ -67,6 +67,13 @@ std::optional<std::string> SystemPlatform::origin_of(const std::filesystem::path
   return fmt::format("{} {}.{:09} {}", status.stx_ino, status.stx_btime.tv_sec, status.stx_btime.tv_nsec, *boot);
 }
 
+// Also with `relatime`, Linux records the first read after a write.
+bool SystemPlatform::was_read(const std::filesystem::path& file) {
+  struct stat status{};
+  return ::stat(file.c_str(), &status) != 0 || std::pair(status.st_atim.tv_sec, status.st_atim.tv_nsec) >
+                                                   std::pair(status.st_mtim.tv_sec, status.st_mtim.tv_nsec);
+}
+
 void SystemPlatform::empty_directory(const std::filesystem::path& directory) {
   std::error_code ignored;
   for (const auto& entry : std::filesystem::directory_iterator(directory, ignored))

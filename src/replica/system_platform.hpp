@@ -24,6 +24,7 @@ class SystemPlatform : public Platform {
   Result<std::unique_ptr<Disk>> open_directory(const std::filesystem::path& directory) override;
   bool has_file(const std::filesystem::path& file) override;
   std::optional<std::string> origin_of(const std::filesystem::path& file) override;
+  bool was_read(const std::filesystem::path& file) override;
   void empty_directory(const std::filesystem::path& directory) override;
   Result<std::string> read_token(const std::string& file) override;
   std::uint64_t random_number() override;

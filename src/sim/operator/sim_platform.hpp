@@ -53,6 +53,7 @@ class SimPlatform final : public Platform {
   std::optional<std::string> origin_of(const std::filesystem::path& /*file*/) override {
     return std::to_string(computer_.boot) + "\n";
   }
+  bool was_read(const std::filesystem::path& /*file*/) override { return false; }  // a copied disk means a new boot
   void empty_directory(const std::filesystem::path& directory) override;
   Result<std::string> read_token(const std::string& /*file*/) override { return std::string(simulated_token); }
   std::uint64_t random_number() override { return computer_.random.next(); }

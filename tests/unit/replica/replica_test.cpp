@@ -1,6 +1,11 @@
 // Whole replicas over TCP and on disk, called from the test's thread as a user would.
 #include "keel/replica.hpp"
 
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
 #include <charconv>
 #include <condition_variable>
 #include <fstream>
@@ -125,22 +130,63 @@ TEST_F(LoneReplica, SubmitsManyCommandsWithOneCall) {
   EXPECT_EQ(replica(1).submit_all({"1"}).get().error().code, ErrorCode::stopping);
 }
 
-TEST_F(LoneReplica, ServesAtOnceAfterARestartButNotInACopy) {
-  start(1);
-  ReplicaOptions slow = options(1);
-  const auto is_marked = [&] { return std::ifstream(slow.directory / "alone").get() > 0; };
-  for (int i = 0; i < 100'000 && (i == 0 || !is_marked()); ++i)
-    ASSERT_TRUE(replica(1).submit("0", patient).get());
-  members_[0].replica.reset();
-  const std::filesystem::path copy = folder_.path() / "copy";
-  std::filesystem::copy(slow.directory, copy);
+// A sole voter that has led and stopped. It will not lead again within the test, unless it trusts its mark.
+class StoppedSoleVoter : public LoneReplica {
+ protected:
+  void SetUp() override {
+    start(1);
+    for (int i = 0; i < 100'000 && (i == 0 || !is_marked()); ++i)
+      ASSERT_TRUE(replica(1).submit("0", patient).get());
+    members_[0].replica.reset();
+    slow_.election_timeout = 10min;
+  }
+  [[nodiscard]] bool is_marked() const {
+    const int file = ::open(mark_.c_str(), O_RDONLY | O_NOATIME | O_CLOEXEC);
+    char first = 0;
+    const bool is_filled = ::read(file, &first, 1) == 1 && first != 0;
+    ::close(file);
+    return is_filled;
+  }
+  RoleName role_after_start() {
+    Sum machine;
+    return Replica::open(slow_, machine).value().status().get().value().raft.role;
+  }
 
-  slow.election_timeout = 10min;
-  Sum machine;
-  EXPECT_EQ(Replica::open(slow, machine).value().submit("5", patient).get().value().reply, "5");
-  slow.directory = copy;
-  for (int start = 0; start < 2; ++start)
-    EXPECT_EQ(Replica::open(slow, machine).value().status().get().value().raft.role, RoleName::follower);
+  ReplicaOptions slow_ = options(1);
+  const std::filesystem::path mark_ = slow_.directory / "alone";
+  const std::filesystem::path copy_ = folder_.path() / "copy";
+};
+
+TEST_F(StoppedSoleVoter, ServesAtOnceAfterEachRestart) {
+  for (const char* sum : {"5", "10", "15"}) {
+    Sum machine;
+    Replica again = Replica::open(slow_, machine).value();
+    EXPECT_EQ(again.submit("5", patient).get().value().reply, sum);
+    ASSERT_TRUE(again.submit("0", patient).get());  // written after the mark
+  }
+}
+
+TEST_F(StoppedSoleVoter, WaitsInACopy) {
+  std::filesystem::copy(slow_.directory, copy_);
+  slow_.directory = copy_;
+  EXPECT_EQ(role_after_start(), RoleName::follower);
+  EXPECT_EQ(role_after_start(), RoleName::follower);
+}
+
+// The copy may have become a larger cluster.
+TEST_F(StoppedSoleVoter, WaitsInADirectoryThatWasCopied) {
+  struct statvfs volume{};
+  ASSERT_EQ(::statvfs(mark_.c_str(), &volume), 0);
+  if ((volume.f_flag & ST_NOATIME) != 0) GTEST_SKIP() << "this file system does not record reads";
+  const auto is_read_later = [&] {  // within one tick of the kernel's clock both times are equal
+    struct stat status{};
+    return ::stat(mark_.c_str(), &status) == 0 && std::pair(status.st_atim.tv_sec, status.st_atim.tv_nsec) >
+                                                      std::pair(status.st_mtim.tv_sec, status.st_mtim.tv_nsec);
+  };
+  for (int i = 0; i < 10'000 && !is_read_later(); ++i)
+    std::filesystem::copy_file(mark_, copy_, std::filesystem::copy_options::overwrite_existing);
+  EXPECT_EQ(role_after_start(), RoleName::follower);
+  EXPECT_EQ(role_after_start(), RoleName::follower);
 }
 
 class ChangingObserver final : public Observer {
