@@ -17,7 +17,7 @@ namespace {
 
 // The 5 of "name=5".
 std::optional<std::string_view> value_named(std::string_view name, std::string_view word) {
-  return typed::same_name(take_item(word, '='), name) ? std::optional(word) : std::nullopt;
+  return typed::same_name(take_item(word, '='), name) ? std::optional(typed::trimmed(word)) : std::nullopt;
 }
 
 std::optional<std::uint8_t> priority_in(std::string_view word) {
@@ -30,6 +30,19 @@ std::optional<Incarnation> directory_in(std::string_view word) {
   return parse_directory(value_named("directory", word).value_or(""));
 }
 
+// "priority = 5" is one word.
+std::vector<std::string_view> words_of(std::string_view text) {
+  std::vector<std::string_view> words;
+  for (const std::string_view word : typed::items_of(text, typed::blanks)) {
+    if (!words.empty() && (word.starts_with('=') || words.back().ends_with('='))) {
+      words.back() = std::string_view(words.back().begin(), word.end());
+    } else {
+      words.push_back(word);
+    }
+  }
+  return words;
+}
+
 Result<MemberChange> parse_one(std::string_view text) {
   const auto wrong = [text](std::string_view advice = {}) {
     return fail(ErrorCode::invalid, fmt::format("'{}' is not a change: expected ID ROLE ADDRESS, such as '4 voter "
@@ -37,7 +50,7 @@ Result<MemberChange> parse_one(std::string_view text) {
                                                 "ID priority=N, with N from 0 to 255{}",
                                                 excerpt(text), advice));
   };
-  const std::vector<std::string_view> words = typed::items_of(text, typed::blanks);
+  const std::vector<std::string_view> words = words_of(text);
   const auto id = words.size() < 2 ? std::nullopt : units::parse_number(words.front());
   if (id.value_or(0) == 0) return wrong();
   MemberChange change{.id = NodeId(*id)};

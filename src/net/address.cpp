@@ -87,7 +87,8 @@ Result<Address> Address::parse_typed(std::string_view text, std::string_view sch
         text, "the host must not contain spaces, control characters, brackets or ','; in a list, separate with commas");
   }
   if (has_octal_part(host))
-    return invalid_address(text, "a number with a leading 0 would be read as octal; leave out the 0");
+    return invalid_address(
+        text, "a number with a leading 0 would be read as octal, 010 as 8; write the number that you mean without it");
   return address;
 }
 

@@ -247,7 +247,8 @@ std::string KvProcess::how_to_join() const {
   if (!replica_ || replica_->node().raft().commit() <= Index(1)) return {};
   return fmt::format(
       "to join the cluster of node {}, start with an empty data directory and --first-cluster {}, or with --join and "
-      "an admin port of that cluster (never empty a node of the cluster that you want to keep)",
+      "an admin port of that cluster (never empty a node of the cluster that you want to keep); if the directory came "
+      "from keelctl upgrade or restore, repeat that command with this list instead",
       settings_.id.value(), list_of(replica_->node().raft().genesis()->configuration.members));
 }
 

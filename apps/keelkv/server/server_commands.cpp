@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "base/words.hpp"
 #include "keelkv/commands/command_table.hpp"
 #include "keelkv/data/glob.hpp"
 #include "keelkv/server/descriptors.hpp"
@@ -88,7 +89,8 @@ void config_get(KvConnection& connection, Args args, RespWriter& reply) {
   GlobSteps steps;
   std::erase_if(known, [&](const auto& parameter) {
     return std::ranges::none_of(args.subspan(2), [&](std::string_view glob) {
-      return matches_glob(glob, parameter.first, LetterCase::ignored, steps);
+      const bool is_name = glob.size() == parameter.first.size() && typed::same_name(glob, parameter.first);
+      return is_name || matches_glob(glob, parameter.first, LetterCase::ignored, steps);
     });
   });
   if (steps.spent()) return reply.error(GlobSteps::error);
@@ -101,6 +103,14 @@ void config_get(KvConnection& connection, Args args, RespWriter& reply) {
 
 std::string cannot_set(std::string_view name, std::string_view why) {
   return fmt::format("ERR CONFIG SET failed (possibly related to argument '{}') - {}", name, why);
+}
+
+std::string nearest_setting(std::string_view name) {
+  std::vector<std::string_view> names;
+  for (const Setting& setting : settings_table()) {
+    if (setting.kind == SettingKind::changeable) names.push_back(setting.name);
+  }
+  return typed::suggestion(name, names);
 }
 
 struct Change {
@@ -122,7 +132,8 @@ std::expected<std::vector<Change>, std::string> changes_in(Args pairs, const KvS
     const auto same = std::ranges::find_if(fixed, is_name);
     if (setting == nullptr && same != fixed.end() && same->second == pairs[i + 1]) continue;
     if (setting == nullptr && same == fixed.end()) {
-      return std::unexpected(fmt::format("ERR Unknown option or number of arguments for CONFIG SET - '{}'", name));
+      return std::unexpected(fmt::format("ERR Unknown option or number of arguments for CONFIG SET - '{}'{}", name,
+                                         nearest_setting(name)));
     }
     if (setting == nullptr || setting->kind != SettingKind::changeable) {
       return std::unexpected(cannot_set(name, "can't set immutable config"));

@@ -170,6 +170,9 @@ TEST_F(SessionCommands, Config) {
   expect("CONFIG GET nothing*", "*0\r\n");
   expect("CONFIG GET", "-ERR wrong number of arguments for 'config|get' command\r\n");
   expect("CONFIG SET foo bar", "-ERR Unknown option or number of arguments for CONFIG SET - 'foo'\r\n");
+  expect("CONFIG SET maxmemroy 1g",
+         "-ERR Unknown option or number of arguments for CONFIG SET - 'maxmemroy'; did you mean 'maxmemory'?\r\n");
+  expect("CONFIG GET Command_Timeout", "*2\r\n$15\r\ncommand-timeout\r\n$6\r\n5000ms\r\n");
   expect("CONFIG SET data x",
          "-ERR CONFIG SET failed (possibly related to argument 'data') - can't set immutable config\r\n");
   expect("CONFIG SET max-clients 5 command-timeout never",

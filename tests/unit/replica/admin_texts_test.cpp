@@ -60,6 +60,8 @@ TEST(AdminTexts, ChangePriorities) {
   ASSERT_TRUE(changes) << changes.error().message;
   EXPECT_EQ((*changes)[0].priority, 0);
   EXPECT_EQ((*changes)[1], (MemberChange{.id = NodeId(2), .priority = 255}));
+  for (const char* text : {"3 Priority = 0100", "3 priority= 100", "3 priority =100"})
+    EXPECT_EQ(parse_member_changes(text).value().front().priority, 100) << text;
   for (const char* text : {"2 priority=256", "2 priority=", "2 priority=1 priority=2", "2 priority=-1"})
     EXPECT_FALSE(parse_member_changes(text)) << text;
 }
