@@ -28,6 +28,14 @@ bool is_changing(const Raft& raft) {
   return raft.cluster().joint() || raft.commit() < raft.configurations().current_index();
 }
 
+// Another change may have taken a vote away since this one began.
+void note_promoted(const Raft& raft, MembershipChange& change) {
+  for (const MemberChange& one : change.changes) {
+    const bool gains_vote = !is_join(one) && one.role && is_voter(*one.role) && !raft.cluster().is_voter(one.id);
+    if (gains_vote && std::ranges::count(change.promoted, one.id) == 0) change.promoted.push_back(one.id);
+  }
+}
+
 bool have_answered(const Raft& raft, const MembershipChange& change) {
   return std::ranges::none_of(std::get<Leader>(raft.role_state()).peers, [&](const Progress& peer) {
     return peer.last_heard < change.began && std::ranges::count(change.promoted, peer.id) > 0;
@@ -66,10 +74,7 @@ void MemberChanges::change(std::vector<MemberChange> changes, ChangeOptions chan
                         .deadline = node.now() + change.timeout,
                         .done = {},
                         .began = node.now()};
-  for (const MemberChange& one : next.changes) {
-    if (!is_join(one) && one.role && is_voter(*one.role) && !raft.cluster().is_voter(one.id))
-      next.promoted.push_back(one.id);
-  }
+  note_promoted(raft, next);
   // A change that has added learners takes them back if it fails, so only one at a time may add them.
   const bool has_added =
       std::ranges::any_of(changes_, [](const MembershipChange& other) { return !other.added.empty(); });
@@ -156,6 +161,7 @@ ChangeEnd MemberChanges::propose_step(MembershipChange& change) {
     if (is_complete && has_joined(current, change.changes)) return raft.configurations().changed_at();
     if (has_joined(with_records(current, known), change.changes)) return (void)raft.record(known), std::nullopt;
   }
+  note_promoted(raft, change);
   const std::vector<MemberChange> learners = new_learners(change);
   if (!learners.empty() && change.waits_for_learners) {
     return fail(ErrorCode::conflict, fmt::format("node {} was removed before it had caught up: nothing has changed",

@@ -158,6 +158,23 @@ TEST_F(MemberChangesTest, AChangeWhoseLearnerWasRemovedEndsAndRemovesNothing) {
   EXPECT_TRUE(caller.all[0].error().code == ErrorCode::conflict);
 }
 
+TEST_F(MemberChangesTest, AWaitingChangeEndsWhenAVoterThatItNamesHasLeft) {
+  start({.members = 4});
+  configure([](Configuration& next) { next.members[2].role = MemberRole::learner; });
+  lead();
+  acknowledge(4);
+  pass(1ms);
+  changes().change({{.id = NodeId(3), .role = MemberRole::voter}, {.id = NodeId(4), .role = MemberRole::voter}}, {},
+                   caller.take());
+  acknowledge(3);
+  const std::vector<MemberChange> other{{.id = NodeId(3), .role = MemberRole::voter},
+                                        {.id = NodeId(4), .role = MemberRole::none}};
+  ASSERT_TRUE(raft().change_members(other));
+  settle();
+  commit_all();
+  EXPECT_TRUE(caller.failed(ErrorCode::conflict));
+}
+
 TEST_F(MemberChangesTest, AJoinIsCompleteOnlyWithItsAddressAndUnderAnEstablishedLeader) {
   start();
   configure([](Configuration& next) {
