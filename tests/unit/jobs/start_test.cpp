@@ -62,8 +62,12 @@ class MachineAheadTest : public StartTest {
     machine.applied_at_start = Index(9);
     begin({.last = 4});
     const Heartbeat heartbeat{.commit = {}, .match = {Term(2), match}};
-    whole->receive(from(2, Message{GroupId(), NodeId(2), NodeId(1), term, heartbeat}), {});
+    PeerMessage message = from(2, Message{GroupId(), NodeId(2), NodeId(1), term, heartbeat});
+    message.sender.peer = transport.sent.back().sender.incarnation;  // the leader knows this start
+    message.sender.peer_run = transport.sent.back().sender.run;
+    whole->receive(std::move(message), {});
     work();
+    EXPECT_FALSE(whole->raft().doubt());
     whole.reset();
     return open().has_value();
   }
