@@ -163,13 +163,14 @@ TEST_F(MemberChangesTest, AWaitingChangeEndsWhenAVoterThatItNamesHasLeft) {
   configure([](Configuration& next) { next.members[2].role = MemberRole::learner; });
   lead();
   acknowledge(4);
+  catch_up(3);
   pass(1ms);
   changes().change({{.id = NodeId(3), .role = MemberRole::voter}, {.id = NodeId(4), .role = MemberRole::voter}}, {},
                    caller.take());
-  acknowledge(3);
   const std::vector<MemberChange> other{{.id = NodeId(3), .role = MemberRole::voter},
                                         {.id = NodeId(4), .role = MemberRole::none}};
-  ASSERT_TRUE(raft().change_members(other));
+  const auto proposed = raft().change_members(other);
+  ASSERT_TRUE(proposed) << proposed.error().message;
   settle();
   commit_all();
   EXPECT_TRUE(caller.failed(ErrorCode::conflict));
