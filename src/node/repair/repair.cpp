@@ -68,7 +68,11 @@ Result<FoundLog> open_log(LogStore& store) {
 Result<void> give_up_damaged(FoundLog& found, const std::vector<SnapshotInfo>& snapshots, const Notes& notes) {
   Recovered& log = found.recovered;
   if (found.damage) {
-    auto base = snapshots.empty() ? base_after_genesis(notes) : snapshots.back().base;
+    // A leader's snapshot can become durable before its term does. Such a snapshot was never installed.
+    const auto newest = std::find_if(snapshots.rbegin(), snapshots.rend(), [&](const SnapshotInfo& each) {
+      return each.base.position.term <= log.hard_state.term;
+    });
+    auto base = newest == snapshots.rend() ? base_after_genesis(notes) : newest->base;
     if (!base) return std::unexpected(lost_for_good(*found.damage));
     found.new_base = std::move(*base);
     return {};

@@ -77,6 +77,14 @@ TEST_F(RepairTest, ALogThatCannotBeOpenedNeedsASnapshotOrTheGenesis) {
   EXPECT_FALSE(give_up_damaged(found, {}, notes));
 }
 
+TEST_F(RepairTest, ADamagedLogDoesNotBeginAgainAtASnapshotOfATermThatItNeverStored) {
+  found.damage = error_of(ErrorCode::corrupt);
+  SnapshotInfo early = snapshot(9);
+  early.base.position.term = found.recovered.hard_state.term + 1;
+  ASSERT_TRUE(give_up_damaged(found, {snapshot(4), early}, notes));
+  EXPECT_TRUE(found.new_base->position.index == Index(4));
+}
+
 TEST_F(RepairTest, TooManyDamagedEntriesAreLeftToTheLeader) {
   found.recovered.untrusted = {{Index(2), Index(2 + EntryRepair::max_entries)}};
   EXPECT_TRUE(take_replaceable(found).empty());
