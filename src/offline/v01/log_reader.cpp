@@ -8,6 +8,7 @@
 
 #include "keel/base/assert.hpp"
 #include "keel/wire/envelope.hpp"
+#include "storage/log_base.hpp"
 #include "storage/wal/wal_errors.hpp"
 
 namespace keel::v01 {
