@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "explorer.hpp"
+#include "keel/raft/invariants.hpp"
 
 namespace keel::check {
 namespace {

@@ -8,6 +8,7 @@
 
 #include "common/command_line.hpp"
 #include "keel/base/json.hpp"
+#include "keel/node/state_check.hpp"
 #include "keelctl/admin_nodes.hpp"
 #include "keelctl/commands.hpp"
 #include "keelctl/output.hpp"
