@@ -1,6 +1,7 @@
 #include "keelctl/admin_nodes.hpp"
 
 #include <algorithm>
+#include <thread>
 
 #include <boost/json/parse.hpp>
 #include <fmt/format.h>
@@ -19,7 +20,9 @@ namespace {
 
 constexpr auto query_patience = std::chrono::seconds(3);
 constexpr auto change_patience = std::chrono::minutes(3);  // three of the longest election timeouts
-constexpr std::size_t max_admin_ports = 256;               // each is asked by a thread
+constexpr auto election_patience = std::chrono::seconds(10);
+constexpr auto look_interval = std::chrono::milliseconds(100);
+constexpr std::size_t max_admin_ports = 256;  // each is asked by a thread
 
 }  // namespace
 
@@ -152,15 +155,27 @@ std::vector<Result<keel::NodeReport>> AdminNodes::reports() const {
 }
 
 Result<std::size_t> AdminNodes::find_member() const {
+  const auto deadline = std::chrono::steady_clock::now() + election_patience;
+  while (true) {
+    auto member = look_for_member();
+    if (member || member.error().code != ErrorCode::no_leader || std::chrono::steady_clock::now() >= deadline)
+      return member;
+    std::this_thread::sleep_for(look_interval);
+  }
+}
+
+// Nodes that are down are reported only if none answers: the others may be about to elect a leader.
+Result<std::size_t> AdminNodes::look_for_member() const {
   const auto nodes = reports();
   if (const auto leader = leader_among(nodes)) return *leader;
   const auto knows_leader = [](const auto& node) { return node && node->leader != 0; };
   const auto member = std::ranges::find_if(nodes, knows_leader);
   if (member != nodes.end()) return static_cast<std::size_t>(member - nodes.begin());
-  for (const auto& node : nodes) {
-    if (!node) return std::unexpected(node.error());
-  }
-  return keel::fail(ErrorCode::no_leader, "the cluster has no leader now");
+  const auto down = std::ranges::find_if(nodes, [](const auto& node) { return !node; });
+  if (std::ranges::none_of(nodes, [](const auto& node) { return node.has_value(); }))
+    return std::unexpected(down->error());
+  return keel::fail(ErrorCode::no_leader,
+                    "the cluster has no leader now" + (down == nodes.end() ? "" : "; " + down->error().message));
 }
 
 std::optional<std::size_t> leader_among(const std::vector<Result<keel::NodeReport>>& nodes) {

@@ -55,7 +55,8 @@ class AdminNodes {
   // The status of one node, or of all. Errors name the address.
   [[nodiscard]] keel::Result<keel::NodeReport> report(std::size_t node) const;
   [[nodiscard]] std::vector<keel::Result<keel::NodeReport>> reports() const;
-  // The position of a node that takes changes of the cluster: any that knows a leader, and best the leader itself. Errors:
+  // The position of a node that takes changes of the cluster: any that knows a leader, and best the leader itself. Waits
+  // for an election. Errors:
   // `no_leader`; those of the first node, if none answers.
   [[nodiscard]] keel::Result<std::size_t> find_member() const;
   [[nodiscard]] const keel::AdminAddress& address(std::size_t node) const { return nodes_[node].address; }
@@ -66,6 +67,7 @@ class AdminNodes {
     std::string name;
     keel::AdminAddress address;
   };
+  [[nodiscard]] keel::Result<std::size_t> look_for_member() const;
   [[nodiscard]] std::string why_unauthorized() const;
 
   std::vector<Node> nodes_;
