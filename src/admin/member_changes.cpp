@@ -98,6 +98,7 @@ bool is_in_force(const MemberChange& change, const Configuration& configuration)
 
 bool is_in_force(const ClusterChange& change, const Configuration& configuration) {
   return !configuration.joint && change.settings.value_or(configuration.settings) == configuration.settings &&
+         change.access.value_or(configuration.access) == configuration.access &&
          change.format_level.value_or(configuration.format_level) == configuration.format_level;
 }
 

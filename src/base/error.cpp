@@ -33,6 +33,7 @@ std::string_view to_string(ErrorCode code) {
     case ErrorCode::failed: return "failed";
     case ErrorCode::conflict: return "conflict";
     case ErrorCode::no_quorum: return "no_quorum";
+    case ErrorCode::denied: return "denied";
   }
   return "unknown";
 }
@@ -56,6 +57,7 @@ Outcome outcome_of(ErrorCode code) {
     case ErrorCode::stopping:
     case ErrorCode::no_data:
     case ErrorCode::wrong_version:
+    case ErrorCode::denied:
     case ErrorCode::invalid: return Outcome::not_appended;
     case ErrorCode::discarded:
     case ErrorCode::session_expired: return Outcome::discarded;

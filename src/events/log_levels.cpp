@@ -12,7 +12,7 @@ namespace keel {
 namespace {
 
 constexpr std::array<std::string_view, log_subjects> subject_names = {
-    "election", "replication", "membership", "snapshot", "log", "transport", "client"};
+    "election", "replication", "membership", "snapshot", "log", "transport", "client", "audit"};
 constexpr std::array<std::string_view, 6> level_names = {"trace", "debug", "info", "warn", "error", "off"};
 
 Result<LogLevel> parse_level(std::string_view name) {

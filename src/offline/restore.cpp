@@ -29,6 +29,7 @@ Result<void> restore_directory(Platform& platform, const ReplicaOptions& options
   Configuration members = genesis->configuration;
   members.format_level = base.configuration->format_level;
   members.machine_version = base.configuration->machine_version;
+  members.access = base.configuration->access;
   if (members.format_level >= format_with_directories) members.changed_at = position->index;
   base.position = *position;
   base.genesis = std::make_shared<const Genesis>(*genesis);

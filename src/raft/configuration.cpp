@@ -8,6 +8,7 @@
 
 #include "keel/base/assert.hpp"
 #include "keel/raft/options.hpp"
+#include "raft/access_list.hpp"
 #include "raft/bytes.hpp"
 #include "raft/settings_bytes.hpp"
 
@@ -17,9 +18,12 @@ namespace {
 
 constexpr std::uint8_t codec_version = 4;
 constexpr std::uint8_t codec_version_with_directories = 5;  // the same, followed by the fields of format level 2
+constexpr std::uint8_t codec_version_with_access = 6;       // and by an access list that is not empty
+
+bool has_access(const Configuration& configuration) { return configuration.access != AccessList(); }
 
 bool needs_level_two(const Configuration& configuration) {
-  if (configuration.machine_version != 1 || !configuration.skipped.empty()) return true;
+  if (configuration.machine_version != 1 || !configuration.skipped.empty() || has_access(configuration)) return true;
   return configuration.changed_at != Index() || std::ranges::any_of(configuration.members, [](const Member& member) {
            return member.directory != Incarnation() || member.wanted_role != MemberRole::none || member.replaced;
          });
@@ -97,7 +101,11 @@ void read_level_two(ByteReader& in, Configuration& configuration) {
   configuration.machine_version = in.take<std::uint32_t>();
   for (auto left = in.take<std::uint8_t>(); left > 0 && in.ok(); --left)
     configuration.skipped.push_back(in.id<Index>());
-  in.require(needs_level_two(configuration));  // each configuration has one encoding
+}
+
+std::uint8_t version_for(const Configuration& configuration) {
+  if (has_access(configuration)) return codec_version_with_access;
+  return needs_level_two(configuration) ? codec_version_with_directories : codec_version;
 }
 
 Result<void> check_read(const ByteReader& in, std::string_view what) {
@@ -232,7 +240,8 @@ Result<void> validate(const Configuration& configuration) {
   if (members.size() > max_members) return bad("more than 64 members");
   if (configuration.format_level == 0) return bad("format_level is 0; it must be 1 or more");
   if (configuration.format_level < format_with_directories && needs_level_two(configuration))
-    return bad("directories, joins, machine versions and skipped entries are recorded only from format level 2 on");
+    return bad(
+        "directories, joins, machine versions, skipped entries and users are recorded only from format level 2 on");
   if (configuration.machine_version == 0) return bad("machine_version is 0; it must be 1 or more");
   const auto& skipped = configuration.skipped;
   if (skipped.size() > max_skipped_entries ||
@@ -252,6 +261,7 @@ Result<void> validate(const Configuration& configuration) {
   if (configuration.joint && std::ranges::count(members, MemberRole::voter, &Member::old_role) == 0) {
     return bad("joint, but the old half has no voter");
   }
+  if (auto good = validate(configuration.access); !good) return good;
   return validate(configuration.settings);
 }
 
@@ -260,6 +270,7 @@ Result<Configuration> joint_configuration(const Configuration& current, std::spa
   KEEL_ASSERT(!current.joint, "one change at a time");
   Configuration next = current;
   next.settings = cluster.settings.value_or(current.settings);
+  if (cluster.access) next.access = *cluster.access;
   next.format_level = cluster.format_level.value_or(current.format_level);
   if (next.format_level < current.format_level) {
     return bad("the format level is " + std::to_string(current.format_level) + " and can only rise");
@@ -299,6 +310,7 @@ Configuration with_records(Configuration configuration, const Records& records) 
     if (member != configuration.members.end()) member->directory = directory;
   }
   configuration.machine_version = std::max(configuration.machine_version, records.machine_version);
+  configuration.access.requires_tls = configuration.access.requires_tls || records.requires_tls;
   std::vector<Index>& skipped = configuration.skipped;
   if (records.skipped != Index() && !std::ranges::binary_search(skipped, records.skipped)) {
     if (skipped.size() == max_skipped_entries) skipped.erase(skipped.begin());
@@ -327,10 +339,11 @@ Payload encode(const Configuration& configuration) {
   KEEL_ASSERT(validate(configuration), "only a valid configuration is encoded");
   std::vector<std::byte> bytes;
   ByteWriter out(bytes);
-  const bool has_directories = needs_level_two(configuration);
-  out.put(has_directories ? codec_version_with_directories : codec_version);
+  const std::uint8_t version = version_for(configuration);
+  out.put(version);
   write(out, configuration);
-  if (has_directories) write_level_two(out, configuration);
+  if (version >= codec_version_with_directories) write_level_two(out, configuration);
+  if (version >= codec_version_with_access) write(out, configuration.access);
   return Payload::copy_of(bytes);
 }
 
@@ -347,10 +360,12 @@ Payload encode(const Genesis& genesis) {
 
 Result<Configuration> decode_configuration(ByteView bytes) {
   ByteReader in(bytes);
-  const auto version = read_version(in, "configuration", codec_version_with_directories);
+  const auto version = read_version(in, "configuration", codec_version_with_access);
   if (!version) return std::unexpected(version.error());
   Configuration configuration = read_configuration(in);
-  if (*version == codec_version_with_directories) read_level_two(in, configuration);
+  if (*version >= codec_version_with_directories) read_level_two(in, configuration);
+  if (*version >= codec_version_with_access) configuration.access = read_access(in);
+  in.require(*version == version_for(configuration));  // each configuration has one encoding
   if (auto good = check_read(in, "configuration"); !good) return std::unexpected(good.error());
   if (auto good = validate(configuration); !good) return fail(ErrorCode::corrupt, good.error().message);
   return configuration;

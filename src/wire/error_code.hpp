@@ -38,6 +38,7 @@ inline constexpr std::array error_codes{
     ErrorCode::no_quorum,
     ErrorCode::session_expired,
     ErrorCode::no_data,
+    ErrorCode::denied,
 };
 
 [[nodiscard]] inline std::uint8_t number_of(ErrorCode code) {

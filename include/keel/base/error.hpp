@@ -45,6 +45,8 @@ enum class ErrorCode : std::uint8_t {
   // Errors of membership changes.
   conflict,   // another change is in progress, or the members are not those that the caller expected
   no_quorum,  // too few of the new voters are alive, or they have not caught up
+  // Errors of access control.
+  denied,  // a certificate, password or role does not allow it; for a command: not appended
 };
 
 // What is known about a command that ended with an error.

@@ -199,6 +199,12 @@ struct NodeOptions {
 
   // For programs of 0.1.
   std::uint64_t min_room = 4u << 20;  // deprecated: replaces `min_free_bytes` if it is changed
+
+  // For a transport with certificates; a Replica sets both. A cluster that this node founds records AccessList::requires_tls.
+  bool requires_tls = false;
+  // If set, a member that this node removes loses the certificates that were issued up to the time that it returns. Must not
+  // call the node.
+  std::function<WallTime(NodeId)> revoke_until = {};
 };
 
 // Takes the replies to one received message, for transports that reply in place (RPC) instead of through

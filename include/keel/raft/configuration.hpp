@@ -10,6 +10,7 @@
 #include "keel/base/ids.hpp"
 #include "keel/base/payload.hpp"
 #include "keel/base/time.hpp"
+#include "keel/raft/access.hpp"
 #include "keel/raft/settings.hpp"
 
 namespace keel {
@@ -74,6 +75,7 @@ struct MemberChange {
 struct ClusterChange {
   std::optional<ClusterSettings> settings = {};    // replaces all settings, also those that it does not set
   std::optional<std::uint32_t> format_level = {};  // can only rise. The caller must know that every member can read it
+  std::optional<AccessList> access = {};  // replaces the whole list, so use it with `expected`. Needs format level 2
 
   bool operator==(const ClusterChange&) const = default;
 };
@@ -98,6 +100,7 @@ struct Configuration {
   std::uint32_t machine_version = 1;
   // Commands that no member applies (NodeOptions::skip_entry), ascending: the latest `max_skipped_entries`.
   std::vector<Index> skipped = {};
+  AccessList access = {};
 
   [[nodiscard]] const Member* find(NodeId id) const;
   bool operator==(const Configuration&) const = default;
@@ -114,6 +117,7 @@ struct Records {
   std::vector<Directory> directories = {};  // like the rest, ignored below `format_with_directories`
   std::uint32_t machine_version = 0;        // that all members have; ignored unless it is higher
   Index skipped = {};                       // a command that no member may apply; 0: none
+  bool requires_tls = false;                // the cluster was founded with TLS
 };
 [[nodiscard]] Configuration with_records(Configuration configuration, const Records& records);
 

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "node/commands/forwards.hpp"
+#include "raft/access_list.hpp"
 #include "raft/settings_bytes.hpp"
 #include "wire/fields.hpp"
 
@@ -14,6 +15,8 @@ namespace {
 constexpr auto no_role = std::uint8_t{255};
 constexpr auto join_follows =
     std::uint8_t{254};  // instead of the role, from format level 2 on: a directory, then the role
+constexpr std::uint8_t settings_follow = 1;
+constexpr std::uint8_t access_follows = 2;  // from format level 2 on
 constexpr std::size_t max_change_bytes = 8 + 1 + 8 + 1 + 2 * (1 + 4 + max_name_bytes + 1) + 2;
 
 // A role, an address and data are each preceded by a flag that says whether they change.
@@ -36,8 +39,10 @@ Payload encode(const RequestedChange& change) {
   std::vector<std::byte> bytes;
   ByteWriter head(bytes);
   head.put(change.cluster.format_level.value_or(0));
-  head.put(static_cast<std::uint8_t>(change.cluster.settings.has_value()));
+  head.put(static_cast<std::uint8_t>((change.cluster.settings ? settings_follow : 0) |
+                                     (change.cluster.access ? access_follows : 0)));
   if (change.cluster.settings) keel::write(head, *change.cluster.settings);
+  if (change.cluster.access) keel::write(head, *change.cluster.access);
   const std::size_t head_size = bytes.size();
   bytes.resize(head_size + change.members.size() * max_change_bytes);
   wire::Writer out(bytes.data() + head_size);
@@ -60,7 +65,10 @@ Result<RequestedChange> decode_requested_change(ByteView bytes) {
   RequestedChange change;
   ByteReader head(bytes);
   if (const auto level = head.take<std::uint32_t>(); level != 0) change.cluster.format_level = level;
-  if (head.flag()) change.cluster.settings = read_settings(head);
+  const auto follows = head.take<std::uint8_t>();
+  head.require(follows <= (settings_follow | access_follows));
+  if ((follows & settings_follow) != 0) change.cluster.settings = read_settings(head);
+  if ((follows & access_follows) != 0) change.cluster.access = read_access(head);
   wire::Reader in(head.ok() ? bytes.last(head.left()) : ByteView());
   while (in.ok() && in.left() > 0 && change.members.size() <= max_members) {
     MemberChange member;

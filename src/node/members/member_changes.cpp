@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "raft/access_list.hpp"
+
 namespace keel {
 namespace {
 
@@ -60,6 +62,11 @@ void MemberChanges::change(std::vector<MemberChange> changes, ChangeOptions chan
   if (std::ranges::any_of(changes, is_join) && level < format_with_directories && raft.leader() != nobody) {
     return refuse({ErrorCode::wrong_version, "a node can join with its directory once the format level is 2"});
   }
+  if (change.cluster.access && level < format_with_directories) {
+    return refuse(
+        {ErrorCode::wrong_version, "users, revocations and required TLS need format level 2: raise it first"});
+  }
+  if (auto good = validate(change.cluster.access.value_or(AccessList())); !good) return refuse(good.error());
   if (change_forwarder.can_forward()) {
     return change_forwarder.forward({.expected = change.expected.value_or(Index()),
                                      .timeout = change.timeout,
@@ -98,6 +105,20 @@ std::vector<MemberChange> MemberChanges::new_learners(const MembershipChange& ch
     if (is_new) learners.push_back(std::move(one));
   }
   return learners;
+}
+
+// The removal and the revocation are one entry, so that no crash separates them.
+ClusterChange MemberChanges::with_revocations(const MembershipChange& change, const Records& known) const {
+  ClusterChange cluster = change.cluster;
+  if (!node.options().revoke_until) return cluster;
+  const Configuration current = with_records(*raft.configurations().current(), known);
+  for (const MemberChange& one : change.changes) {
+    const Member* member = current.find(one.id);
+    if (member == nullptr || one.role != MemberRole::none || current.format_level < format_with_directories) continue;
+    if (!cluster.access) cluster.access = current.access;
+    revoke_leaving(*cluster.access, *member, node.options().revoke_until(one.id), raft.log().last().index.next());
+  }
+  return cluster;
 }
 
 void MemberChanges::run() {
@@ -172,8 +193,9 @@ ChangeEnd MemberChanges::propose_step(MembershipChange& change) {
     change.waits_for_learners = true;
     return std::nullopt;
   }
-  const auto proposed = learners.empty() ? raft.change_members(change.changes, change.expected, change.cluster, known)
-                                         : raft.change_members(learners, change.expected, {}, known);
+  const auto proposed =
+      learners.empty() ? raft.change_members(change.changes, change.expected, with_revocations(change, known), known)
+                       : raft.change_members(learners, change.expected, {}, known);
   if (proposed) {
     change.step = *proposed;
     change.is_last_step = learners.empty();

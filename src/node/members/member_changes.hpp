@@ -51,6 +51,7 @@ class MemberChanges : private MemberChangesNeeds {
 
  private:
   [[nodiscard]] std::vector<MemberChange> new_learners(const MembershipChange& change) const;
+  [[nodiscard]] ClusterChange with_revocations(const MembershipChange& change, const Records& known) const;
   [[nodiscard]] ChangeEnd advance(MembershipChange& change);
   [[nodiscard]] ChangeEnd follow_step(MembershipChange& change);
   [[nodiscard]] ChangeEnd propose_step(MembershipChange& change);

@@ -90,6 +90,7 @@ Records Membership::records() {
   const Configuration& current = *raft.configurations().current();
   Records due;
   due.format_level = founding.level_to_record();
+  due.requires_tls = due.format_level != 0 && options.requires_tls;
   if (std::max(current.format_level, due.format_level) >= format_with_directories)
     due.directories = peers.unrecorded(options.raft.id);
   if (current.format_level >= format_with_directories) {

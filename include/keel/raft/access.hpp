@@ -1,0 +1,68 @@
+// Who may use a cluster. It is part of the configuration, so it travels with the log, snapshots and backups. docs/security.md
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "keel/base/error.hpp"
+#include "keel/base/ids.hpp"
+#include "keel/base/time.hpp"
+
+namespace keel {
+
+// Each role may do all that the ones before it may. The numbers are part of the wire and disk formats.
+enum class UserRole : std::uint8_t {
+  none = 0,
+  read = 1,   // queries, the status, metrics and events
+  write = 2,  // commands
+  admin = 3,  // members, settings, users and backups
+};
+[[nodiscard]] std::string_view to_string(UserRole role);
+
+// A person or program that signs in with a password or a certificate.
+struct User {
+  std::string name;  // 1 to `max_user_name_bytes`, without blanks or control characters
+  // Replaces the role in this user's certificate, unless it is `none`.
+  UserRole role = UserRole::none;
+  bool is_enabled = true;
+  std::vector<std::string> password_hashes = {};  // salted and slow; any of them signs the user in
+  std::string rules = {};                         // finer permissions, which only the application reads
+
+  bool operator==(const User&) const = default;
+};
+
+// Refuses the certificates of one node or one user that were issued up to some time.
+struct Revocation {
+  NodeId node = nobody;   // either this is set,
+  std::string user = {};  // or this
+  WallTime issued_until = {};
+  // The entry that began to remove the node. The member that it removes keeps its certificate until it has left. 0: at once.
+  Index removed_at = {};
+
+  bool operator==(const Revocation&) const = default;
+};
+
+// Like the members, it is in force on a node as soon as that node's log has it. From format level 2 on.
+struct AccessList {
+  std::vector<User> users = {};  // sorted by name, no duplicates
+  std::vector<Revocation> revoked = {};
+  bool requires_tls = false;  // no member speaks plain text, or starts without certificates: see TlsMode
+
+  [[nodiscard]] const User* find(std::string_view name) const;
+  bool operator==(const AccessList&) const = default;
+};
+
+inline constexpr std::size_t max_user_name_bytes = 64;
+inline constexpr std::size_t max_passwords = 4;             // of one user
+inline constexpr std::size_t max_users_bytes = 128u << 10;  // all names, hashes and rules, and 8 bytes for each user
+inline constexpr std::size_t max_revocations = 1024;        // of nodes, and as many of users
+
+// Both fail with `invalid` and say what is wrong.
+[[nodiscard]] Result<void> validate(const AccessList& access);
+[[nodiscard]] Result<void> validate_user_name(std::string_view name);
+
+}  // namespace keel
