@@ -14,6 +14,7 @@
 #include "keel/node/node.hpp"
 #include "keel/port/call_options.hpp"
 #include "keel/port/future.hpp"
+#include "keel/transport/tls_options.hpp"
 
 namespace keel {
 
@@ -32,6 +33,13 @@ struct ClientOptions {
   // Receives a line for each connection that is lost or refused, and for each server that stops answering. Called on the
   // client's thread.
   std::function<void(std::string_view line)> log = {};
+  // `{.directory = "certs"}`. Each server's certificate must name its host in `servers`. Like the token and the password, the files
+  // are read again for each connection.
+  TlsOptions tls = {};
+  // Signs in with the password in `password_file`; without one, with this user's certificate. If there is neither a user nor a
+  // token, the only user's certificate in the directory is shown.
+  std::string user = {};
+  std::string password_file = {};
 };
 
 // A connection to a cluster, kept for many calls.
@@ -56,7 +64,7 @@ class Client {
   class Core;
 
  public:
-  // Connects at the first call, so it does not matter which servers run now. Error: `invalid` options.
+  // Connects at the first call, so it does not matter which servers run now. Errors: `invalid` options; `unsupported`: no TLS in this build.
   static Result<Client> open(ClientOptions options);
   // Runs on your own event loop instead of a new thread. One thread must run the loop; it must outlive the client.
   static Result<Client> open(ClientOptions options, boost::asio::io_context& loop);
@@ -68,7 +76,8 @@ class Client {
 
   // Replicates a command and returns the state machine's reply. `outcome_of(error.code)` says what became of a command that
   // failed: with `unknown` it may still be applied; otherwise it never will be. Codes:
-  // - `invalid`: no server accepts this client (wrong cluster, token or version), or there are no sessions;
+  // - `invalid`: no server accepts this client (wrong cluster, token, password, certificate or version), or there are no sessions;
+  // - `denied`: the user's role, or ReplicaOptions::authorize, does not allow it;
   // - `too_large`: longer than ClientPortOptions::max_request_bytes;
   // - `no_leader`, `overloaded`: nobody could take it before the timeout;
   // - `timed_out`, `io` (connection lost), `leadership_lost`: unknown. With `exactly_once` the command was repeated until

@@ -35,6 +35,8 @@
 
 namespace keel {
 
+class HostCore;
+
 // One replica of a cluster that runs your state machine: a Node with a write-ahead log, TCP connections to its peers,
 // and a thread.
 //
@@ -60,7 +62,7 @@ class Replica {
   // options, `locked` (another process uses the directory), `wrong_cluster`, `wrong_node`, `wrong_incarnation` (an old
   // copy of the data), `corrupt`, `storage_failed` (the disk), `io` (the address to listen at), `overloaded` (the disk
   // is full), `not_found` (no replica in `join_through` helped; or the only member has no data, and may not found a
-  // cluster), `exists` (one with this id runs, or another member has this address), and those of Node::start.
+  // cluster), `exists` (one with this id runs, or another member has this address), `unsupported` (no TLS in this build), and those of Node::start.
   static Result<Replica> open(ReplicaOptions options, StateMachine& machine);
   // Starts a replica on your own event loop, which must be run by one thread and outlive the replica. Call it on that
   // thread, or before the loop runs. If you stop the loop, join its thread before you destroy the replica.
@@ -197,6 +199,11 @@ class Replica {
   [[nodiscard]] std::future<Result<Index>> change_members(std::vector<MemberChange> changes,
                                                           ChangeOptions options = {});
 
+  // Adds, changes or removes a user on all members. Repeating a change does no harm. `status().members->access` lists the users.
+  // Errors: `invalid`, also if it would remove the last administrator; `wrong_version` below format level 2; `unsupported` for a
+  // password in a build without OpenSSL; `no_leader`, `overloaded`, `stopping`; `timed_out`, after which it may still be made.
+  [[nodiscard]] std::future<Result<void>> change_user(UserChange change, CallOptions options = {});
+
   // Writes a backup into a new file, from which `restore_replica` or `keelctl restore` makes a new cluster. It has every
   // command that was acknowledged anywhere before this call. The replica takes a snapshot and goes on serving, while another
   // thread copies it, a few MiB at a time. The file appears when it is complete, checked and durable; until then it is
@@ -249,6 +256,8 @@ class Replica {
   [[nodiscard]] std::string client_address() const;
 
  private:
+  friend HostCore& host_of(const Replica& replica);
+
   explicit Replica(std::shared_ptr<Core> core);
   static Result<Replica> open_on(boost::asio::io_context* loop, ReplicaOptions options, StateMachine& machine);
 

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "admin/http_reader.hpp"
+#include "admin/request.hpp"
 #include "base/words.hpp"
 #include "net/connection.hpp"
 
@@ -24,7 +25,8 @@ std::string request_text(const AdminAddress& admin, std::string_view target, std
   std::string text =
       fmt::format("{} {} HTTP/1.1\r\nHost: {}\r\n", change ? "POST" : "GET", target, host_and_port(admin));
   const std::string_view token = typed::trimmed(admin.token);
-  if (!token.empty()) text += fmt::format("Authorization: Bearer {}\r\n", token);
+  if (!admin.password.empty()) text += "Authorization: " + basic_authorization(admin.user, admin.password) + "\r\n";
+  if (admin.password.empty() && !token.empty()) text += fmt::format("Authorization: Bearer {}\r\n", token);
   if (change) text += "Content-Type: application/json\r\nKeel-Request: 1\r\n";
   text += "Connection: close\r\n";
   return text + (change ? fmt::format("Content-Length: {}\r\n\r\n{}", change->size(), *change) : "\r\n");
@@ -51,8 +53,8 @@ Result<net::Address> address_of(const AdminAddress& admin) { return net::Address
 // Writes the request, and reads the reply.
 class AdminCall::Exchange final : public net::Connection {
  public:
-  Exchange(AdminCall& call, net::Addresses addresses)
-      : Connection(call.network_.executor(), call.network_.connect(std::move(addresses))), call_(call) {
+  Exchange(AdminCall& call, std::unique_ptr<net::Stream> dialled)
+      : Connection(call.network_.executor(), std::move(dialled)), call_(call) {
     parser_.body_limit(max_reply_bytes);
   }
 
@@ -75,6 +77,7 @@ class AdminCall::Exchange final : public net::Connection {
   }
   // A reply without a length ends with its stream.
   void on_lost(const Error& why) override {
+    if (why.code == ErrorCode::denied || why.code == ErrorCode::unsupported) return call_.finish(std::unexpected(why));
     const bool has_ended = net::is_end_of_stream(why);
     if (is_sent_ && !first_byte_)
       return call_.finish(fail(has_ended ? ErrorCode::corrupt : ErrorCode::io, other_kind_of_port(first_byte_)));
@@ -96,11 +99,12 @@ class AdminCall::Exchange final : public net::Connection {
   boost::beast::http::response_parser<boost::beast::http::string_body> parser_;
 };
 
-AdminCall::AdminCall(net::Network& network, const AdminAddress& address, std::string_view target,
+AdminCall::AdminCall(net::Network& network, const AdminTarget& port, std::string_view target,
                      std::optional<std::string_view> change, Duration timeout, Completion<AdminReply> done)
     : network_(network),
-      address_(checked_address(address, target)),
-      request_(request_text(address, target, change)),
+      address_(checked_address(port.address, target)),
+      protect_(port.protect),
+      request_(request_text(port.address, target, change)),
       done_(std::move(done)) {
   connect_after(Duration());
   Executor& executor = network_.executor();
@@ -116,7 +120,8 @@ void AdminCall::connect() {
   auto found = address_ ? network_.resolver().find(*address_) : std::unexpected(address_.error());
   if (!found) return connect_after(lookup_pause);
   if (!*found) return finish(fail(ErrorCode::io, found->error().message));
-  exchange_ = std::make_shared<Exchange>(*this, std::move(**found));
+  auto stream = network_.connect(std::move(**found));
+  exchange_ = std::make_shared<Exchange>(*this, protect_ ? protect_(std::move(stream)) : std::move(stream));
   exchange_->start();
 }
 

@@ -14,11 +14,17 @@ namespace keel {
 // Error: `invalid`.
 [[nodiscard]] Result<net::Address> address_of(const AdminAddress& admin);
 
+// An admin port, and how to encrypt a connection to it. `address.tls` is not looked at.
+struct AdminTarget {
+  AdminAddress address;
+  net::Protect protect = {};
+};
+
 // One request to an admin port, on an event loop: what `ask_admin` does without waiting. If this object is destroyed first,
 // `done` is never called; `done` may destroy it.
 class AdminCall {
  public:
-  AdminCall(net::Network& network, const AdminAddress& address, std::string_view target,
+  AdminCall(net::Network& network, const AdminTarget& port, std::string_view target,
             std::optional<std::string_view> change, Duration timeout, Completion<AdminReply> done);
   ~AdminCall() { cancel(); }
   AdminCall(const AdminCall&) = delete;
@@ -34,6 +40,7 @@ class AdminCall {
 
   net::Network& network_;
   const Result<net::Address> address_;
+  const net::Protect protect_;
   const std::string request_;
   Completion<AdminReply> done_;
   TimerId deadline_;

@@ -58,7 +58,7 @@ class HttpServer::Connection final : public net::Connection {
   void wait_for_client();
   void parse();
   void read_more();
-  void handle(const AdminRequest& request);
+  void handle(AdminRequest request);
   void respond(AdminAnswer answer);
   void await_end();
   void on_lost(const Error&) override { end(); }
@@ -67,6 +67,7 @@ class HttpServer::Connection final : public net::Connection {
   HttpServer& server_;  // may be gone once this connection is closed
   net::Framer input_;
   std::optional<RequestReader> reader_;
+  AdminRequest request_;
   std::string header_;
   std::string body_;
   std::array<ByteView, 2> response_;
@@ -86,7 +87,7 @@ void HttpServer::Connection::await_request() {
 
 void HttpServer::Connection::parse() {
   RequestReader::Step step = reader_->read(input_);
-  if (const auto* request = std::get_if<AdminRequest>(&step)) return handle(*request);
+  if (auto* request = std::get_if<AdminRequest>(&step)) return handle(std::move(*request));
   if (auto* refusal = std::get_if<AdminAnswer>(&step)) return respond(std::move(*refusal));
   if (!std::get<RequestReader::Incomplete>(step).wants_continue) return read_more();
   write_all(std::as_bytes(std::span(continue_line)), [this] { read_more(); });
@@ -99,10 +100,13 @@ void HttpServer::Connection::read_more() {
   });
 }
 
-void HttpServer::Connection::handle(const AdminRequest& request) {
+void HttpServer::Connection::handle(AdminRequest request) {
+  request_ = std::move(request);
+  request_.proof = proof();
+  request_.from = stream().remote();
   waits_for_client_ = false;
   cancel_timer();
-  server_.handle_(request, [this, self = shared_from_this()](AdminAnswer answer) { respond(std::move(answer)); });
+  server_.handle_(request_, [this, self = shared_from_this()](AdminAnswer answer) { respond(std::move(answer)); });
 }
 
 void HttpServer::Connection::respond(AdminAnswer answer) {
@@ -128,8 +132,10 @@ void HttpServer::Connection::end() {
   std::erase_if(server_.connections_, [this](const auto& each) { return each.get() == this; });
 }
 
-Result<net::Address> HttpServer::listen(const net::Address& address) {
-  auto listener = network_.listen(address, {[this](std::unique_ptr<net::Stream> stream) { add(std::move(stream)); }});
+Result<net::Address> HttpServer::listen(const net::Address& address,
+                                        const std::function<net::Accepted(net::Accepted)>& guard) {
+  const net::Accepted accepted = [this](std::unique_ptr<net::Stream> stream) { add(std::move(stream)); };
+  auto listener = network_.listen(address, {guard ? guard(accepted) : accepted});
   if (!listener) return std::unexpected(listener.error());
   listener_ = std::move(*listener);
   return listener_->address();

@@ -14,7 +14,7 @@ namespace keel {
 class HttpServer {
  public:
   using Answer = std::move_only_function<void(AdminAnswer)>;
-  // Called for each request; `answer` may be called later, once.
+  // Called for each request; `answer` may be called later, once. The request is valid until then.
   using Handle = std::function<void(const AdminRequest&, Answer answer)>;
 
   static constexpr std::size_t max_connections = 32;
@@ -27,8 +27,9 @@ class HttpServer {
   HttpServer(const HttpServer&) = delete;
   HttpServer& operator=(const HttpServer&) = delete;
 
-  // Returns the address with the actual port. Error: `io`.
-  Result<net::Address> listen(const net::Address& address);
+  // Returns the address with the actual port. Error: `io`. `guard` may stand between the listener and this server.
+  Result<net::Address> listen(const net::Address& address,
+                              const std::function<net::Accepted(net::Accepted)>& guard = {});
   // Closes all connections; `handle` is not called again. May be called from inside it.
   void stop();
 

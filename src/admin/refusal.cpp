@@ -24,11 +24,17 @@ bool is_refused_with(const AdminReply& reply, ErrorCode code) {
   return refusal_field(reply, "code") == to_string(code);
 }
 
-std::string refusal_in(const AdminReply& reply) {
-  if (reply.status == 401) {
-    return "it requires another token: name the file with its token in AdminOptions::token_file";
-  }
+// Releases before 0.3.0 know no other reason for this status, and name no code.
+bool is_about_token(const AdminReply& reply) {
   const std::string why = refusal_field(reply, "error");
+  return reply.status == 401 && (!is_refused_with(reply, ErrorCode::denied) || why.starts_with("a token is required") ||
+                                 why.starts_with("the token is wrong"));
+}
+
+std::string refusal_in(const AdminReply& reply) {
+  const std::string why = refusal_field(reply, "error");
+  if (is_about_token(reply))
+    return "it requires another token: name the file with its token in AdminOptions::token_file";
   if (why.empty()) return fmt::format("HTTP status {}: is this the admin port of a Keel node?", reply.status);
   return escape_controls(why.substr(0, longest_refusal));
 }

@@ -34,6 +34,7 @@ void for_each_field(Report& report, Field&& field) {
   field("directory", report.directory);
   field("wanted_role", report.wanted_role);
   field("verdict", report.verdict);
+  field("encrypted", report.encrypted);
 }
 
 template <SameAs<NodeReport> Report, class Field>
@@ -74,6 +75,8 @@ void for_each_field(Report& report, Field&& field) {
   field("check_index", report.check_index);
   field("check_outcome", report.check_outcome);
   field("differs_at", report.differs_at);
+  field("tls", report.tls);
+  field("certificate_expires_ms", report.certificate_expires_ms);
 }
 
 namespace {

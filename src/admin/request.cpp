@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "base/words.hpp"
 #include "keel/base/json.hpp"
-#include "keel/base/secret.hpp"
 #include "net/address.hpp"
 
 namespace keel {
@@ -43,26 +43,33 @@ bool is_from_this_server(const AdminRequest& request) {
   return origin == "http://" + request.host || origin == "https://" + request.host;  // https: a proxy in between
 }
 
-constexpr std::string_view bearer = "Bearer ";
+constexpr std::string_view base64_digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-bool has_token(const AdminRequest& request, const std::string& token) {
-  const std::string_view given = request.authorization;
-  if (token.empty() || given.size() <= bearer.size()) return false;
-  return same_word(given.substr(0, bearer.size()), bearer) && is_secret(token, given.substr(bearer.size()));
+// Empty if it is malformed. Not OpenSSL's, which a build may lack.
+std::string from_base64(std::string_view text) {
+  std::string bytes;
+  unsigned bits = 0;
+  int count = 0;
+  for (const char digit : text.substr(0, text.find_last_not_of('=') + 1)) {
+    const std::size_t value = base64_digits.find(digit);
+    if (value == std::string_view::npos) return {};
+    bits = (bits << 6 | static_cast<unsigned>(value)) & 0xffff;
+    if ((count += 6) >= 8) bytes += static_cast<char>(bits >> (count -= 8));
+  }
+  return bytes;
 }
 
-// What load balancers ask for, and the page, which holds nothing: it asks for the token itself.
-bool is_open(const AdminRequest& request) {
-  return request.is_health_check() || request.path() == "/" || request.path() == "*";
-}
-
-// RFC 6750, section 3.
-AdminAnswer demand_token(const AdminRequest& request) {
-  const bool has_tried = same_word(std::string_view(request.authorization).substr(0, bearer.size()), bearer);
-  AdminAnswer answer = refuse(401, has_tried ? "the token is wrong: send the one in this node's token file"
-                                             : "a token is required: set the header Authorization: Bearer TOKEN");
-  answer.challenge = has_tried ? R"(Bearer realm="keel", error="invalid_token")" : R"(Bearer realm="keel")";
-  return answer;
+std::string to_base64(std::string_view bytes) {
+  std::string text;
+  unsigned bits = 0;
+  int count = 0;
+  for (const char byte : bytes) {
+    bits = (bits << 8 | static_cast<unsigned char>(byte)) & 0xffff;
+    for (count += 8; count >= 6;)
+      text += base64_digits[bits >> (count -= 6) & 63];
+  }
+  if (count > 0) text += base64_digits[bits << (6 - count) & 63];
+  return text.append((4 - text.size() % 4) % 4, '=');
 }
 
 std::optional<AdminAnswer> refusal_of_change(const AdminRequest& request) {
@@ -91,14 +98,32 @@ std::uint64_t AdminRequest::number(std::string_view name) const {
   return 0;
 }
 
-AdminAnswer refuse(unsigned status, std::string_view why) {
-  return {.status = status, .body = JsonObject().add("error", why).text() + "\n"};
+AdminAnswer refuse(unsigned status, std::string_view why, std::optional<ErrorCode> code) {
+  JsonObject json;
+  json.add("error", why);
+  if (code) json.add("code", to_string(*code));
+  return {.status = status, .body = json.text() + "\n"};
+}
+
+// RFC 6750 and RFC 7617.
+Presented presented_in(const AdminRequest& request) {
+  std::string_view value = request.authorization;
+  const std::string_view scheme = take_item(value, ' ');
+  if (same_word(scheme, "Bearer")) return {.token = std::string(value)};
+  if (!same_word(scheme, "Basic")) return {};
+  const std::string both = from_base64(value);
+  std::string_view password = both;
+  const std::string_view user = take_item(password, ':');
+  return {.user = std::string(user), .password = std::string(password)};
+}
+
+std::string basic_authorization(std::string_view user, std::string_view password) {
+  return "Basic " + to_base64(fmt::format("{}:{}", user, password));
 }
 
 std::optional<AdminAnswer> refusal_of_sender(const AdminRequest& request, const AdminPolicy& policy) {
-  const bool is_known = has_token(request, policy.token);
   // Browsers always send Host; health checkers need not.
-  if (!is_known && !request.host.empty() && !names_this_server(request.host, policy.host_names)) {
+  if (!policy.is_known && !request.host.empty() && !names_this_server(request.host, policy.host_names)) {
     return refuse(403,
                   fmt::format("'{}' is not a known name of this server: use its address, or a token", request.host));
   }
@@ -110,7 +135,6 @@ std::optional<AdminAnswer> refusal_of_sender(const AdminRequest& request, const 
   if (!site.empty() && site != "same-origin" && site != "none" && !is_link) {
     return refuse(403, "requests from web pages of other sites are refused");
   }
-  if (!is_known && !policy.token.empty() && !is_open(request)) return demand_token(request);
   return std::nullopt;
 }
 

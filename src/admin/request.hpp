@@ -7,6 +7,8 @@
 #include <vector>
 
 #include "keel/base/error.hpp"
+#include "net/address.hpp"
+#include "net/proof.hpp"
 
 namespace keel {
 
@@ -22,6 +24,8 @@ struct AdminRequest {
   std::string authorization = {};
   bool has_keel_header = false;  // Keel-Request, with any value
   std::string body = {};
+  net::Proof proof = {};  // of its connection
+  net::Address from = {};
 
   // "/events"
   [[nodiscard]] std::string_view path() const { return std::string_view(target).substr(0, target.find('?')); }
@@ -37,18 +41,27 @@ struct AdminAnswer {
   std::string_view allow = {};                 // the methods of this path, for OPTIONS and status 405
   std::string_view challenge = {};             // WWW-Authenticate, for status 401
 };
-// {"error":"..."}
-[[nodiscard]] AdminAnswer refuse(unsigned status, std::string_view why);
+// {"error":"...","code":"..."}
+[[nodiscard]] AdminAnswer refuse(unsigned status, std::string_view why, std::optional<ErrorCode> code = {});
 
-// Who may ask for what.
+// What the header Authorization has: a token (Bearer), or a user and a password (Basic).
+struct Presented {
+  std::string token = {};
+  std::optional<std::string> user = {};  // empty if the header is malformed
+  std::string password = {};
+};
+[[nodiscard]] Presented presented_in(const AdminRequest& request);
+// The value of that header.
+[[nodiscard]] std::string basic_authorization(std::string_view user, std::string_view password);
+
 struct AdminPolicy {
-  std::string token;                    // empty: none is required
-  std::vector<std::string> host_names;  // see AdminOptions
+  // The sender has a token or a password, or has checked this server's certificate. A page that was directed here does neither.
+  bool is_known = false;
+  std::vector<std::string> host_names = {};  // see AdminOptions
 };
 
-// Why this request must not be served; nothing if it may be. Keeps out whoever lacks the token, and every web page, even
-// one in a browser on this machine:
-//   * its name is not one of this server's (Host, if there is no token), or it comes from elsewhere (Origin);
+// Why this request must not be served; nothing if it may be. Keeps out every web page, even one in a browser on this machine:
+//   * its name is not one of this server's (Host, unless it is known), or it comes from elsewhere (Origin);
 //   * a change must be JSON and have a header of our own, which browsers send for no other site without asking it first.
 [[nodiscard]] std::optional<AdminAnswer> refusal_of(const AdminRequest& request, const AdminPolicy& policy);
 // The same without the rule for changes: for a request that no command will get.

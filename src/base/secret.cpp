@@ -18,6 +18,18 @@ std::unexpected<Error> unreadable(std::string_view what, const std::string& file
   return fail(ErrorCode::invalid, "cannot read the " + std::string(what) + " from " + excerpt(file) + ": " + why);
 }
 
+bool is_token(std::string_view line) {
+  const bool is_printable = std::ranges::all_of(line, [](char c) { return c > ' ' && c < '\x7f'; });
+  return is_printable && line.size() >= shortest_token && line.size() <= longest_token;
+}
+
+std::unexpected<Error> no_token(const std::string& file) {
+  return fail(ErrorCode::invalid, "the token in " + excerpt(file) + " must be one line of " +
+                                      std::to_string(shortest_token) + " to " + std::to_string(longest_token) +
+                                      " printable characters without spaces; make one with: head -c 24 /dev/urandom | "
+                                      "base64");
+}
+
 }  // namespace
 
 bool is_secret(std::string_view secret, std::string_view given) {
@@ -60,17 +72,21 @@ Result<std::string> read_presented_token(const std::string& file) {
   return std::move(line->tidy);
 }
 
-Result<std::string> read_token(const std::string& file) {
+Result<std::vector<std::string>> read_tokens(const std::string& file) {
   const auto bytes = read_beginning(file, max_secret_file_bytes + 1);
   if (!bytes) return unreadable("token", file, bytes.error().message);
-  SecretLine line = secret_in(*bytes).value_or(SecretLine());
-  const bool fits = line.tidy.size() >= shortest_token && line.tidy.size() <= longest_token;
-  const bool is_printable = std::ranges::all_of(line.tidy, [](char c) { return c > ' ' && c < '\x7f'; });
-  if (line.is_alone && fits && is_printable) return std::move(line.tidy);
-  return fail(ErrorCode::invalid, "the token in " + excerpt(file) + " must be one line of " +
-                                      std::to_string(shortest_token) + " to " + std::to_string(longest_token) +
-                                      " printable characters without spaces; make one with: head -c 24 /dev/urandom | "
-                                      "base64");
+  const std::string text = decode_text(*bytes);
+  const auto lines = typed::items_of(text, line_ends);
+  if (bytes->size() > max_secret_file_bytes || lines.empty() || !std::ranges::all_of(lines, is_token))
+    return no_token(file);
+  return std::vector<std::string>(lines.begin(), lines.end());
+}
+
+Result<std::string> read_token(const std::string& file) {
+  auto tokens = read_tokens(file);
+  if (!tokens) return std::unexpected(tokens.error());
+  if (tokens->size() > 1) return no_token(file);
+  return std::move(tokens->front());
 }
 
 }  // namespace keel

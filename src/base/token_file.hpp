@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "keel/base/error.hpp"
 
@@ -24,6 +25,9 @@ struct SecretLine {
 [[nodiscard]] std::optional<SecretLine> secret_in(std::string_view bytes);
 // The same from a file; `what` is "token" or "password". Error: `invalid`: it cannot be read, or is too large.
 [[nodiscard]] Result<SecretLine> read_secret(const std::string& file, std::string_view what);
+
+// As `read_token`, but each line may have one. There is at least one.
+[[nodiscard]] Result<std::vector<std::string>> read_tokens(const std::string& file);
 
 // A token to present. Unlike `read_token` it takes any line of text, because the server judges it.
 // Error: `invalid`: as `read_secret`, or the file is empty.

@@ -9,7 +9,6 @@
 #include "asio/callbacks.hpp"
 #include "client/connector.hpp"
 #include "keel/asio/executor.hpp"
-#include "keel/base/secret.hpp"
 #include "net/system/system_network.hpp"
 #include "port/intake.hpp"
 #include "port/thread.hpp"
@@ -33,7 +32,7 @@ Result<void> validate(const ClientOptions& options) {
 // The loop and the thread around a Connector.
 class Client::Core final : public std::enable_shared_from_this<Core> {
  public:
-  Core(boost::asio::io_context* loop, ClientOptions options, std::string token)
+  Core(boost::asio::io_context* loop, ClientOptions options)
       : own_loop_(loop == nullptr ? std::make_unique<boost::asio::io_context>(1) : nullptr),
         loop_(loop == nullptr ? *own_loop_ : *loop),
         executor_(loop_),
@@ -41,7 +40,15 @@ class Client::Core final : public std::enable_shared_from_this<Core> {
         connector_(network_,
                    {options_.servers, options_.exactly_once, std::random_device()(),
                     [this](std::string_view line) { log(line); }},
-                   {.cluster = options_.cluster, .token = std::move(token)}) {}
+                   {.cluster = options_.cluster}) {}
+
+  Result<void> read_credentials() {
+    client::CredentialFiles files{options_.token_file, options_.tls, options_.user, options_.password_file};
+    auto first = files.read(executor_.wall_now());
+    if (!first) return std::unexpected(first.error());
+    if (!files.is_empty()) connector_.use(std::move(files), std::move(*first), net::Worker::Kind::thread);
+    return {};
+  }
 
   void run_on_own_thread() {
     thread_ = start_thread([self = shared_from_this(), busy = boost::asio::make_work_guard(loop_)] {
@@ -105,11 +112,9 @@ Result<Client> Client::open(ClientOptions options, boost::asio::io_context& loop
 
 Result<Client> Client::open_on(boost::asio::io_context* loop, ClientOptions options) {
   if (auto valid = validate(options); !valid) return std::unexpected(valid.error());
-  Result<std::string> token;
-  if (!options.token_file.empty()) token = read_token(options.token_file);
-  if (!token) return std::unexpected(token.error());
   try {
-    auto core = std::make_shared<Core>(loop, std::move(options), std::move(*token));
+    auto core = std::make_shared<Core>(loop, std::move(options));
+    if (auto read = core->read_credentials(); !read) return std::unexpected(read.error());
     if (loop == nullptr) core->run_on_own_thread();
     return Client(std::move(core));
   } catch (const std::exception& thrown) {  // for example, no file descriptor or no thread is available

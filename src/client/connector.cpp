@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "client/frame_connection.hpp"
+#include "tls/tls_stream.hpp"
 
 namespace keel::client {
 
@@ -11,11 +12,11 @@ namespace keel::client {
 class Connector::Line final : public FrameConnection {
  public:
   // Without addresses the stream fails, and the line reports why there are none.
-  Line(Connector& owner, std::size_t server, Result<net::Addresses> addresses)
-      : FrameConnection(owner.network_.executor(), owner.network_.connect(addresses.value_or(net::Addresses()))),
+  Line(Connector& owner, std::size_t server, std::unique_ptr<net::Stream> dialled, std::string lookup_failure)
+      : FrameConnection(owner.network_.executor(), std::move(dialled)),
         owner_(owner),
         server_(server),
-        lookup_failure_(addresses ? "" : addresses.error().message) {}
+        lookup_failure_(std::move(lookup_failure)) {}
 
   void start() {
     send(owner_.hello_);
@@ -61,21 +62,47 @@ Connector::Connector(net::Network& network, const Dispatcher::Options& options, 
     : network_(network),
       servers_(options.servers),
       hello_(std::move(hello)),
+      log_(options.log),
+      reading_(servers_.size()),
       lines_(servers_.size()),
       dispatcher_(options, *this, network.executor()) {}
 
 Connector::~Connector() = default;
 
+void Connector::use(CredentialFiles files, Credentials first, net::Worker::Kind kind) {
+  files_ = std::move(files);
+  credentials_ = std::move(first);
+  worker_ = std::make_shared<net::Worker>(network_.executor(), kind);
+}
+
 void Connector::connect(std::size_t server) {
-  auto found = network_.resolver().find(net::Address::parse(servers_[server]).value());
-  lines_[server] =
-      std::make_shared<Line>(*this, server, found.value_or(fail(ErrorCode::io, "still looking up its name")));
+  if (worker_ == nullptr) return dial(server);
+  const auto read = [files = files_, known = credentials_, now = network_.executor().wall_now()] {
+    return files.read(now, known);
+  };
+  reading_[server] = worker_->compute("files", read, [this, server](Result<Credentials> fresh) {
+    if (fresh) credentials_ = std::move(*fresh);
+    if (!fresh && log_) log_("keeping the credentials in use: " + fresh.error().message);
+    hello_.token = credentials_.token;
+    dial(server);
+  });
+}
+
+void Connector::dial(std::size_t server) {
+  const net::Address address = net::Address::parse(servers_[server]).value();
+  const auto found = network_.resolver().find(address).value_or(fail(ErrorCode::io, "still looking up its name"));
+  auto stream = network_.connect(found.value_or(net::Addresses()));
+  if (credentials_.context)
+    stream = tls::dial(network_.executor(), std::move(stream),
+                       {credentials_.context, worker_, address.host, hello_.cluster});
+  lines_[server] = std::make_shared<Line>(*this, server, std::move(stream), found ? "" : found.error().message);
   lines_[server]->start();
 }
 
 void Connector::send(std::size_t server, const Request& request) { lines_[server]->send(request); }
 
 void Connector::close(std::size_t server) {
+  reading_[server].reset();
   const auto line = std::exchange(lines_[server], nullptr);
   if (line == nullptr) return;
   line->flush();

@@ -3,8 +3,10 @@
 #include <memory>
 #include <vector>
 
+#include "client/credentials.hpp"
 #include "client/dispatcher.hpp"
 #include "net/network.hpp"
+#include "net/worker.hpp"
 
 namespace keel::client {
 
@@ -13,6 +15,8 @@ class Connector final : private Connections {
  public:
   // Each of `options.servers` must be a valid address.
   Connector(net::Network& network, const Dispatcher::Options& options, Hello hello);
+  // Before the first call. The files are read again before each connection; while they are bad, `first` or its successor stays.
+  void use(CredentialFiles files, Credentials first, net::Worker::Kind kind);
   ~Connector() override;
   Connector(const Connector&) = delete;
   Connector& operator=(const Connector&) = delete;
@@ -27,12 +31,18 @@ class Connector final : private Connections {
   class Line;
 
   void connect(std::size_t server) override;
+  void dial(std::size_t server);
   void send(std::size_t server, const Request& request) override;
   void close(std::size_t server) override;
 
   net::Network& network_;
   const std::vector<std::string> servers_;
-  const Hello hello_;
+  Hello hello_;
+  const std::function<void(std::string_view)> log_;
+  CredentialFiles files_;
+  Credentials credentials_;
+  std::shared_ptr<net::Worker> worker_;       // null without files
+  std::vector<net::Worker::Ticket> reading_;  // for each server, before it is dialled
   std::vector<std::shared_ptr<Line>> lines_;  // to each server; null: none
   Dispatcher dispatcher_;
 };

@@ -39,7 +39,10 @@ class FrameConnection : public net::Connection {
   FrameReader reader_;
 
  private:
-  void on_lost(const Error& why) override { on_end({ErrorCode::io, why.message}); }
+  // A refused certificate is final; all else may pass. A server that dies looks like one without TLS.
+  void on_lost(const Error& why) override {
+    on_end({why.code == ErrorCode::denied ? why.code : ErrorCode::io, why.message});
+  }
   void on_partly_written(std::size_t bytes) override;
   void read_more();
   void send_bytes(std::vector<std::byte> bytes);

@@ -103,9 +103,10 @@ Result<std::unique_ptr<Node>> GroupCore::open_node(const ReplicaOptions& options
                                       : Node::join(*first, settings.node, pilot, executor_);
 }
 
-Result<void> GroupCore::run(const ReplicaOptions& options, const ReplicaSettings& settings) {
+Result<void> GroupCore::run(const ReplicaOptions& options, const ReplicaSettings& settings,
+                            const net::Protect& protect) {
   if (!options.join_through.empty()) {
-    auto ports = ports_to_join(platform_, options);
+    auto ports = ports_to_join(platform_, options, protect);
     if (!ports) return std::unexpected(ports.error());
     auto log = settings.join_log ? settings.join_log : [this](std::string_view line) {
       announcer_.log().write(LogSubject::membership, LogLevel::info, line);

@@ -44,8 +44,8 @@ class GroupCore {
   Result<void> prepare(const ReplicaOptions& options, const ReplicaSettings& settings, StateMachine& machine);
   // Opens the stores and starts the node. Founds or joins the cluster if the log is empty.
   Result<void> start(const ReplicaOptions& options, const ReplicaSettings& settings, Parts parts);
-  // Begins to ask for the join, and to watch the cluster.
-  Result<void> run(const ReplicaOptions& options, const ReplicaSettings& settings);
+  // Begins to ask for the join, through `protect`, and to watch the cluster.
+  Result<void> run(const ReplicaOptions& options, const ReplicaSettings& settings, const net::Protect& protect);
 
   [[nodiscard]] CallQueue& calls() { return calls_; }
   // After `start`.

@@ -27,7 +27,7 @@ bool has_log(const Node& node) { return node.raft().log().last().index > Index(1
 
 }  // namespace
 
-Joiner::Joiner(std::vector<AdminAddress> ports, std::string address, Parts parts)
+Joiner::Joiner(std::vector<AdminTarget> ports, std::string address, Parts parts)
     : ports_(std::move(ports)),
       address_(std::move(address)),
       parts_(std::move(parts)),
@@ -164,10 +164,10 @@ bool Joiner::is_final(const AdminReply& refusal) {
 // After an error this begins again with the next port.
 void Joiner::ask(const std::string& target, std::optional<std::string> changes, Next next) {
   if (!runs()) return;
-  const AdminAddress& port = ports_[port_];
+  const AdminTarget& port = ports_[port_];
   std::optional<std::string> body;
   if (changes) body = JsonObject().add("changes", *changes).text();
-  auto answered = [this, name = fmt::format("{}:{}", port.host, port.port),
+  auto answered = [this, name = fmt::format("{}:{}", port.address.host, port.address.port),
                    next = std::move(next)](Result<AdminReply> reply) mutable {
     executor_.cancel(std::exchange(timer_, TimerId()));
     if (reply && reply->status == 200) return next(*reply);

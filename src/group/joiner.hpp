@@ -26,7 +26,7 @@ class Joiner {
     std::function<void(std::string_view)> log;  // progress, for a person
   };
   // `address`: where the other members reach this replica.
-  Joiner(std::vector<AdminAddress> ports, std::string address, Parts parts);
+  Joiner(std::vector<AdminTarget> ports, std::string address, Parts parts);
   ~Joiner() { stop(); }
   Joiner(const Joiner&) = delete;
   Joiner& operator=(const Joiner&) = delete;
@@ -52,7 +52,7 @@ class Joiner {
   void tell_if_slow();
   void tell(std::string text);
 
-  const std::vector<AdminAddress> ports_;
+  const std::vector<AdminTarget> ports_;
   const std::string address_;
   const Parts parts_;
   Executor& executor_;

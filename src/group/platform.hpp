@@ -7,9 +7,11 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "keel/port/disk.hpp"
 #include "net/network.hpp"
+#include "net/worker.hpp"
 
 namespace keel {
 
@@ -43,8 +45,9 @@ class Platform {
   [[nodiscard]] virtual bool was_read(const std::filesystem::path& file) = 0;
   // Removes all files of a directory, as far as possible. No Disk may use it.
   virtual void empty_directory(const std::filesystem::path& directory) = 0;
-  // As keel::read_token.
-  [[nodiscard]] virtual Result<std::string> read_token(const std::string& file) = 0;
+  // As keel::read_tokens. A worker calls it too.
+  [[nodiscard]] virtual Result<std::vector<std::string>> read_tokens(const std::string& file) = 0;
+  [[nodiscard]] virtual net::Worker::Kind worker_kind() const = 0;
 
   [[nodiscard]] virtual std::uint64_t random_number() = 0;
   // Of this process, in bytes; 0: unknown.

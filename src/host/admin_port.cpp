@@ -17,11 +17,15 @@
 namespace keel {
 namespace {
 
-constexpr PortNames admin_port{.users = "admin requests", .token_option = "AdminOptions::token_file", .scheme = "http"};
+constexpr PortNames admin_port{.users = "admin requests",
+                               .token_option = "AdminOptions::token_file",
+                               .token_role = UserRole::admin,
+                               .scheme = "http"};
 
 // Anyone may ask for this, so it names nothing.
 constexpr std::string_view has_failed = "this node has failed; its log and its status say why";
 
+constexpr std::size_t max_admin_handshakes = 128;
 constexpr Duration usual_verify_timeout = std::chrono::minutes(1);
 constexpr std::uint64_t longest_timeout_ms = 86'400'000;  // a connection is occupied meanwhile
 
@@ -58,6 +62,24 @@ AdminAnswer answer_to(const Error& error) {
   return {.status = status_of(error.code), .body = json.text() + "\n"};
 }
 
+Completion<bool> telling_change(HttpServer::Answer answer) {
+  return [answer = std::move(answer)](const Result<bool>& changed) mutable {
+    answer(changed ? AdminAnswer{.body = JsonObject().add("changed", *changed).text() + "\n"}
+                   : answer_to(changed.error()));
+  };
+}
+
+// Without the password.
+std::string audit_text_of(const AdminRequest& request) {
+  if (request.path() != "/users") {
+    const auto body = CommandBody::parse(
+        request.body, {"changes", "settings", "expected", "to", "node", "user", "issued_until_ms", "undo", "require"});
+    return body ? " " + request.body : "";
+  }
+  const auto body = CommandBody::parse(request.body, {"name", "role", "password", "enabled", "remove", "force"});
+  return body ? " for user " + body->text("name").value_or(std::nullopt).value_or("") : "";
+}
+
 Result<Duration> timeout_in(const CommandBody& body, Duration usual) {
   const auto given = body.number("timeout_ms");
   if (!given) return std::unexpected(given.error());
@@ -82,33 +104,70 @@ std::string json_of(const StateCheck& check) {
 // One row for each path. A query answers at once; a command changes something or reveals the state, and may take its time.
 struct Admin::Route {
   std::string_view path;
+  UserRole role = UserRole::admin;
   AdminAnswer (Admin::*query)(const AdminRequest& request) = nullptr;
   void (Admin::*command)(const AdminRequest& request, Answer answer) = nullptr;
 };
 
 void Admin::handle(const AdminRequest& request, Answer answer) {
   static constexpr Route routes[] = {
-      {.path = "/", .query = &Admin::page},
-      {.path = "/health", .query = &Admin::health},
-      {.path = "/ready", .query = &Admin::ready},
-      {.path = "/status", .query = &Admin::status},
-      {.path = "/metrics", .query = &Admin::metrics},
-      {.path = "/events", .query = &Admin::events},
+      {.path = "/", .role = UserRole::none, .query = &Admin::page},
+      {.path = "/health", .role = UserRole::none, .query = &Admin::health},
+      {.path = "/ready", .role = UserRole::none, .query = &Admin::ready},
+      {.path = "/status", .role = UserRole::read, .query = &Admin::status},
+      {.path = "/metrics", .role = UserRole::read, .query = &Admin::metrics},
+      {.path = "/events", .role = UserRole::read, .query = &Admin::events},
       {.path = "/join", .query = &Admin::join},
+      {.path = "/access", .query = &Admin::access},
+      {.path = "/users", .command = &Admin::users},
+      {.path = "/revoke", .command = &Admin::revoke},
+      {.path = "/tls", .command = &Admin::require_tls},
       {.path = "/transfer", .command = &Admin::transfer},
       {.path = "/members", .command = &Admin::members},
       {.path = "/verify", .command = &Admin::verify},
       {.path = "/backup", .command = &Admin::backup},
       {.path = "/backup/part", .command = &Admin::backup_part},
   };
+  const Route* route = std::ranges::find(routes, request.path(), &Route::path);
+  if (route == std::end(routes)) route = nullptr;
+  const UserRole elsewhere = request.path() == "*" ? UserRole::none : UserRole::read;
+  const AdminDoor::Need need{.role = route != nullptr ? route->role : elsewhere,
+                             .is_command = route != nullptr && route->command != nullptr,
+                             .serves_joining = request.path() == "/join" || request.path() == "/members"};
+  door_.admit(request, need,
+              [this, route, &request, answer = std::move(answer)](std::expected<Caller, AdminAnswer> caller) mutable {
+                if (!caller) return answer(std::move(caller).error());
+                if (caller->kind != Caller::Kind::node || route == nullptr || route->role == UserRole::none ||
+                    asks_to_join(request, caller->node))
+                  return serve(route, request, *caller, std::move(answer));
+                answer(door_.deny(request, *caller,
+                                  {ErrorCode::denied, "a node's certificate allows only joining under its own id"}));
+              });
+}
+
+bool Admin::asks_to_join(const AdminRequest& request, NodeId node) const {
+  if (request.path() == "/join") return request.number("id") == node.value();
+  const auto body = CommandBody::parse(request.body, {"changes"});
+  if (!body) return false;
+  const auto changes = parse_member_changes(body->text("changes").value_or(std::nullopt).value_or(""));
+  // While a cluster is being founded, a node may ask to join as at level 2 already.
+  const bool names_directory = changes && changes->front().directory;
+  const std::uint32_t level =
+      names_directory ? format_with_directories : node_.raft().configurations().current()->format_level;
+  return changes && is_own_join(*changes, node, level);
+}
+
+void Admin::serve(const Route* route, const AdminRequest& request, const Caller& caller, Answer answer) {
   using Method = AdminRequest::Method;
-  const auto route = std::ranges::find(routes, request.path(), &Route::path);
-  const bool is_command = route != std::end(routes) && route->command != nullptr;
-  if (auto refusal = is_command ? refusal_of(request, policy_) : refusal_of_sender(request, policy_))
-    return answer(std::move(*refusal));
   if (request.path() == "*") return answer({.type = {}, .allow = "GET, HEAD, OPTIONS, POST"});
-  if (route == std::end(routes)) return answer(refuse(404, "no such path; docs/admin.md lists them"));
-  if (is_command && request.method == Method::post) return (this->*route->command)(request, std::move(answer));
+  if (route == nullptr) return answer(refuse(404, "no such path; docs/admin.md lists them"));
+  const bool is_command = route->command != nullptr;
+  if (is_command && request.method == Method::post) {
+    if (route->command != &Admin::backup_part)
+      parts_.guard.audit().change(
+          fmt::format("{} at {} asks for {}{}", who_is(caller), caller.address, route->path, audit_text_of(request)));
+    return (this->*route->command)(request, std::move(answer));
+  }
   if (!is_command && request.method == Method::get) return answer((this->*route->query)(request));
 
   AdminAnswer other = refuse(405, is_command ? "use POST" : "use GET");
@@ -135,6 +194,7 @@ AdminAnswer Admin::status(const AdminRequest&) { return {.body = to_json(report_
 AdminAnswer Admin::metrics(const AdminRequest&) {
   MetricsText text;
   add_metrics(view(), parts_.events, text);
+  parts_.guard.add_metrics(text);
   if (parts_.clients != nullptr)
     text.gauge("keel_clients", "Clients that are connected.", static_cast<double>(parts_.clients->clients()));
   try {
@@ -164,6 +224,20 @@ AdminAnswer Admin::join(const AdminRequest& request) {
                                    id.value(), known->address));
   }
   return {.body = Invitation{*raft.genesis(), members, raft.leader()}.json() + "\n"};
+}
+
+AdminAnswer Admin::access(const AdminRequest&) { return {.body = access_routes_.json() + "\n"}; }
+
+void Admin::users(const AdminRequest& request, Answer answer) {
+  access_routes_.change_user(request.body, telling_change(std::move(answer)));
+}
+
+void Admin::revoke(const AdminRequest& request, Answer answer) {
+  access_routes_.revoke(request.body, telling_change(std::move(answer)));
+}
+
+void Admin::require_tls(const AdminRequest& request, Answer answer) {
+  access_routes_.require_tls(request.body, telling_change(std::move(answer)));
 }
 
 // {"to": 3}; without it, the best successor.
@@ -279,24 +353,28 @@ NodeView Admin::view() {
                 .started = started_,
                 .wall_now = parts_.platform.executor().wall_now(),
                 .memory = parts_.platform.resident_memory()};
+  view.requires_tls = parts_.guard.requires_tls();
+  if (const auto keys = parts_.guard.context()) view.certificate_expires = keys->own()->expires;
   view.not_ready = why_not_ready(view.status);
   return view;
 }
 
-Admin::Admin(AdminOptions options, Parts parts, AdminPolicy policy)
+Admin::Admin(AdminOptions options, Parts parts, const PortRules& rules)
     : options_(std::move(options)),
       parts_(std::move(parts)),
-      policy_(std::move(policy)),
+      door_(parts_.guard, rules, options_.host_names),
       started_(parts_.platform.executor().now()),
       server_(parts_.platform.network(),
               [this](const AdminRequest& request, Answer answer) { handle(request, std::move(answer)); }) {}
 
 Result<std::unique_ptr<Admin>> Admin::open(AdminOptions options, Parts parts) {
-  auto address = guard_address(parts.platform, options.listen, options.token_file, admin_port);
+  auto address = guard_address(parts.platform, parts.guard, options.listen, options.token_file, admin_port);
   if (!address) return std::unexpected(address.error());
-  AdminPolicy policy{.token = std::move(address->token), .host_names = options.host_names};
-  std::unique_ptr<Admin> admin(new Admin(std::move(options), std::move(parts), std::move(policy)));
-  const auto listening = admin->server_.listen(address->numeric);
+  std::unique_ptr<Admin> admin(new Admin(std::move(options), std::move(parts), *address->rules));
+  const auto listening =
+      admin->server_.listen(address->numeric, [&guard = admin->parts_.guard](net::Accepted accepted) {
+        return guard.accepting({std::string(AdminDoor::port_name), max_admin_handshakes}, std::move(accepted));
+      });
   if (!listening) return cannot_listen(admin->options_.listen, admin_port, listening.error().message);
   admin->address_ = listening->text();
   return admin;

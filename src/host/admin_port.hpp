@@ -7,6 +7,8 @@
 
 #include "admin/http_server.hpp"
 #include "group/group_core.hpp"
+#include "host/access_routes.hpp"
+#include "host/admin_door.hpp"
 #include "host/client_port.hpp"
 #include "host/event_record.hpp"
 #include "host/node_view.hpp"
@@ -26,6 +28,8 @@ class Admin {
     const TcpHub& peers;
     const EventRecord& events;
     Platform& platform;
+    Guard& guard;
+    AccessEditor& editor;
     const ClientPort* clients;  // null without a port for clients
   };
   // Error: `invalid`, for the person who chose the address.
@@ -34,15 +38,20 @@ class Admin {
   // The replica hands over and stops soon: from now on it is not ready.
   void begin_closing() { is_closing_ = true; }
   // Closes all connections. May be called from inside a request.
-  void stop() { server_.stop(); }
+  void stop() {
+    server_.stop();
+    door_.stop();
+  }
   [[nodiscard]] const std::string& address() const { return address_; }  // numeric
 
  private:
   using Answer = HttpServer::Answer;
   struct Route;
 
-  Admin(AdminOptions options, Parts parts, AdminPolicy policy);
+  Admin(AdminOptions options, Parts parts, const PortRules& rules);
   void handle(const AdminRequest& request, Answer answer);
+  void serve(const Route* route, const AdminRequest& request, const Caller& caller, Answer answer);
+  [[nodiscard]] bool asks_to_join(const AdminRequest& request, NodeId node) const;
 
   AdminAnswer page(const AdminRequest& request);
   AdminAnswer health(const AdminRequest& request);
@@ -51,6 +60,10 @@ class Admin {
   AdminAnswer metrics(const AdminRequest& request);
   AdminAnswer events(const AdminRequest& request);
   AdminAnswer join(const AdminRequest& request);
+  AdminAnswer access(const AdminRequest& request);
+  void users(const AdminRequest& request, Answer answer);
+  void revoke(const AdminRequest& request, Answer answer);
+  void require_tls(const AdminRequest& request, Answer answer);
   void transfer(const AdminRequest& request, Answer answer);
   void members(const AdminRequest& request, Answer answer);
   void verify(const AdminRequest& request, Answer answer);
@@ -63,7 +76,8 @@ class Admin {
   const AdminOptions options_;
   const Parts parts_;
   Node& node_ = parts_.group.node();
-  const AdminPolicy policy_;
+  AdminDoor door_;
+  AccessRoutes access_routes_{parts_.guard, parts_.editor, parts_.peers, node_.raft().options().id};
   const Instant started_;
   bool is_closing_ = false;
   HttpServer server_;

@@ -6,14 +6,17 @@
 #include <fmt/format.h>
 
 #include "base/text.hpp"
+#include "client/credentials.hpp"
 #include "client/frame_connection.hpp"
 #include "host/guarded_address.hpp"
-#include "keel/base/secret.hpp"
 
 namespace keel {
 namespace {
 
-constexpr PortNames client_port{.users = "clients", .token_option = "ClientPortOptions::token_file"};
+constexpr PortNames client_port{
+    .users = "clients", .token_option = "ClientPortOptions::token_file", .token_role = UserRole::write};
+constexpr std::string_view client_port_name = "the port for clients";
+constexpr std::size_t max_client_handshakes = 256;
 
 constexpr Duration sweep_interval = std::chrono::seconds(5);
 constexpr int sweeps_to_greet = 2;
@@ -26,6 +29,8 @@ class ClientPort::Connection final : public client::FrameConnection {
   Connection(ClientPort& port, std::unique_ptr<net::Stream> stream)
       : FrameConnection(port.parts_.platform.executor(), std::move(stream)), port_(port) {}
   void start() { receive(); }
+  // Judges the client again. One that is refused now gets the answers that it is due, and is then disconnected.
+  void recheck();
 
   [[nodiscard]] bool is_known() const { return is_known_; }
   // Whether it has not used its connection since the last few calls.
@@ -44,19 +49,31 @@ class ClientPort::Connection final : public client::FrameConnection {
   void on_received() override {
     if (is_known_) quiet_sweeps_ = 0;
   }
-  void on_sent() override { on_received(); }
+  void on_sent() override {
+    on_received();
+    leave_if_expelled();
+  }
   // A client that does not read its replies cannot send more.
   [[nodiscard]] bool may_receive() const override {
     const std::size_t most = port_.options_.max_request_bytes;
-    return pending_ <= client::max_requests && pending_bytes_ <= most && unsent_bytes() < most;
+    return !signing_in_ && !is_expelled_ && pending_ <= client::max_requests && pending_bytes_ <= most &&
+           unsent_bytes() < most;
   }
 
   void greet(ByteView frame);
+  void welcome(const client::Hello& hello, const Result<Login>& login);
+  void refuse(const Error& why) { send(client::Welcome{.refusal = why.code, .reason = why.message}); }
+  void leave_if_expelled();
+  [[nodiscard]] Result<void> authorize(const client::Request& request);
   void handle(client::Request request);
   void answer(std::size_t request_bytes, client::Answer answer);
 
   ClientPort& port_;
   bool is_known_ = false;  // it was accepted
+  bool is_expelled_ = false;
+  Login login_;
+  Caller caller_;
+  net::Worker::Ticket signing_in_;
   int quiet_sweeps_ = 0;
   std::size_t pending_ = 0;
   std::size_t pending_bytes_ = 0;
@@ -66,14 +83,71 @@ class ClientPort::Connection final : public client::FrameConnection {
 void ClientPort::Connection::greet(ByteView frame) {
   const auto hello = client::decode<client::Hello>(frame);
   if (!hello && hello.error().code != ErrorCode::wrong_version) return fail_with(hello.error());
-  const auto admitted = hello ? port_.admit(*hello) : std::unexpected(hello.error());
-  client::Welcome welcome{.node = port_.parts_.node.raft().options().id,
-                          .leader = port_.service_.leader(),
-                          .max_request_bytes = port_.options_.max_request_bytes};
-  if (!admitted) welcome = {.refusal = admitted.error().code, .reason = admitted.error().message};
-  is_known_ = admitted.has_value();
-  if (is_known_) reader_.set_longest(port_.options_.max_request_bytes + client::max_overhead_bytes);
-  send(welcome);
+  if (!hello) return refuse(hello.error());
+  Login login{.proof = proof(), .from = stream().remote()};
+  const auto given = client::user_password_in(hello->token);
+  if (!given) login.token = hello->token;
+  // No password is hashed for a caller who is refused anyway.
+  if (!given || !port_.parts_.guard.identify(login, port_.rules_)) return welcome(*hello, login);
+  signing_in_ = port_.parts_.guard.sign_in(std::move(login), given->user, given->password,
+                                           [this, hello = *hello](const Result<Login>& signed_in) {
+                                             const auto self = shared_from_this();
+                                             signing_in_.reset();
+                                             if (is_closed()) return;
+                                             welcome(hello, signed_in);
+                                             receive();
+                                           });
+}
+
+// Clients of every release know the code `invalid`.
+void ClientPort::Connection::welcome(const client::Hello& hello, const Result<Login>& login) {
+  auto caller = login ? port_.identify(*login) : std::unexpected(login.error());
+  if (!caller) {
+    port_.parts_.guard.audit().refusal(client_port_name, stream().remote(), caller.error().message);
+    return refuse({ErrorCode::invalid, caller.error().message.substr(0, client::max_text_bytes)});
+  }
+  if (const auto admitted = port_.admit(hello); !admitted) return refuse(admitted.error());
+  login_ = *login;
+  caller_ = std::move(*caller);
+  is_known_ = true;
+  reader_.set_longest(port_.options_.max_request_bytes + client::max_overhead_bytes);
+  send(client::Welcome{.node = port_.parts_.node.raft().options().id,
+                       .leader = port_.service_.leader(),
+                       .max_request_bytes = port_.options_.max_request_bytes});
+}
+
+void ClientPort::Connection::recheck() {
+  if (!is_known_ || is_expelled_) return;
+  auto caller = port_.identify(login_);
+  if (caller) return void(caller_ = std::move(*caller));
+  port_.parts_.guard.audit().refusal(client_port_name, login_.from,
+                                     "closing its connection: " + caller.error().message);
+  is_expelled_ = true;
+  leave_if_expelled();
+}
+
+// In a later turn, so that the last answer has left.
+void ClientPort::Connection::leave_if_expelled() {
+  if (!is_expelled_ || pending_ > 0) return;
+  after(Duration(), [this] {
+    if (unsent_bytes() == 0) fail_with({ErrorCode::denied, "the client is not allowed any more"});
+  });
+}
+
+Result<void> ClientPort::Connection::authorize(const client::Request& request) {
+  using Kind = client::RequestKind;
+  if (request.kind == Kind::ping) return {};
+  const bool reads = request.kind == Kind::read;
+  const AccessRequest asked{caller_, reads ? AccessRequest::Kind::query : AccessRequest::Kind::command, request.body};
+  auto allowed = request.kind == Kind::session
+                     ? check_role(caller_, UserRole::write)
+                     : port_.parts_.guard.authorize(asked, reads ? UserRole::read : UserRole::write);
+  if (!allowed) {
+    port_.parts_.guard.audit().refusal(
+        client_port_name, login_.from,
+        fmt::format("a {} of {}: {}", reads ? "query" : "command", who_is(caller_), allowed.error().message));
+  }
+  return allowed;
 }
 
 void ClientPort::Connection::handle(client::Request request) {
@@ -83,6 +157,11 @@ void ClientPort::Connection::handle(client::Request request) {
   if (port_.is_closing_ && request.kind != client::RequestKind::ping) {
     return answer(bytes, {.id = request.id, .error = ErrorCode::stopping, .body = "this replica is closing"});
   }
+  if (auto allowed = authorize(request); !allowed)
+    return answer(bytes, {.id = request.id,
+                          .leader = port_.service_.leader(),
+                          .error = ErrorCode::denied,
+                          .body = allowed.error().message});
   port_.service_.handle(std::move(request), [weak = weak_from_this(), bytes](client::Answer answer) {
     if (const auto self = weak.lock()) static_cast<Connection&>(*self).answer(bytes, std::move(answer));
   });
@@ -105,10 +184,14 @@ void ClientPort::Connection::answer(std::size_t request_bytes, client::Answer an
   receive();
 }
 
-ClientPort::ClientPort(const ClientPortOptions& options, Parts parts, std::string token)
+ClientPort::ClientPort(const ClientPortOptions& options, Parts parts, const PortRules& rules)
     : options_(options),
       parts_(std::move(parts)),
-      token_(std::move(token)),
+      rules_(rules),
+      subscription_(parts_.guard.subscribe([this] {
+        for (const auto& connection : connections_)
+          connection->recheck();
+      })),
       service_(parts_.node, parts_.has_sessions, options.answer) {}
 
 Result<std::unique_ptr<ClientPort>> ClientPort::open(const ClientPortOptions& options, Parts parts) {
@@ -117,11 +200,13 @@ Result<std::unique_ptr<ClientPort>> ClientPort::open(const ClientPortOptions& op
                          fmt::format("ClientPortOptions::max_request_bytes is {}, and must be from 1 to {}",
                                      options.max_request_bytes, client::max_body_bytes));
   }
-  auto address = guard_address(parts.platform, options.listen, options.token_file, client_port);
+  auto address = guard_address(parts.platform, parts.guard, options.listen, options.token_file, client_port);
   if (!address) return std::unexpected(address.error());
-  std::unique_ptr<ClientPort> port(new ClientPort(options, std::move(parts), std::move(address->token)));
-  auto listener = port->parts_.platform.network().listen(
-      address->numeric, {[raw = port.get()](std::unique_ptr<net::Stream> stream) { raw->add(std::move(stream)); }});
+  std::unique_ptr<ClientPort> port(new ClientPort(options, std::move(parts), *address->rules));
+  const auto accepted = port->parts_.guard.accepting(
+      {std::string(client_port_name), max_client_handshakes},
+      [raw = port.get()](std::unique_ptr<net::Stream> stream) { raw->add(std::move(stream)); });
+  auto listener = port->parts_.platform.network().listen(address->numeric, {accepted});
   if (!listener) return cannot_listen(options.listen, client_port, listener.error().message);
   port->address_ = (*listener)->address().text();
   port->listener_ = std::move(*listener);
@@ -154,11 +239,23 @@ void ClientPort::remove(const Connection& connection) {
   std::erase_if(connections_, [&](const auto& each) { return each.get() == &connection; });
 }
 
-Result<void> ClientPort::admit(const client::Hello& hello) const {
-  if (!token_.empty() && !is_secret(token_, hello.token)) {
-    return fail(ErrorCode::invalid, hello.token.empty() ? "a token is required: set ClientOptions::token_file"
-                                                        : "wrong token: ClientOptions::token_file");
+Result<Caller> ClientPort::identify(const Login& login) const {
+  auto caller = parts_.guard.identify(login, rules_);
+  if (!caller) {
+    if (caller.error().message == wrong_token) caller.error().message += ": ClientOptions::token_file";
+    if (caller.error().code == ErrorCode::unsupported) caller.error().message += " (ClientOptions::tls)";
+    return caller;
   }
+  if (caller->kind == Caller::Kind::anonymous && caller->role == UserRole::none) {
+    return fail(ErrorCode::denied, rules_.tokens.empty()
+                                       ? "a user's certificate or password is required: set ClientOptions::user"
+                                       : "a token is required: set ClientOptions::token_file");
+  }
+  if (auto enough = check_role(*caller, UserRole::read); !enough) return std::unexpected(enough.error());
+  return caller;
+}
+
+Result<void> ClientPort::admit(const client::Hello& hello) const {
   if (hello.cluster != parts_.cluster) {
     return fail(ErrorCode::wrong_cluster,
                 fmt::format("this is cluster \"{}\": correct ClientOptions::cluster, or the address",

@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 
+#include "access/guard.hpp"
 #include "client/service.hpp"
 #include "group/platform.hpp"
 #include "keel/replica/client_port.hpp"
@@ -20,6 +21,7 @@ class ClientPort {
     std::string cluster;
     Node& node;
     Platform& platform;
+    Guard& guard;
     bool has_sessions;  // the state machine has sessions
   };
   // Error: `invalid`, for the person who chose the options.
@@ -39,15 +41,17 @@ class ClientPort {
  private:
   class Connection;
 
-  ClientPort(const ClientPortOptions& options, Parts parts, std::string token);
+  ClientPort(const ClientPortOptions& options, Parts parts, const PortRules& rules);
   void add(std::unique_ptr<net::Stream> stream);
   void remove(const Connection& connection);
+  [[nodiscard]] Result<Caller> identify(const Login& login) const;
   [[nodiscard]] Result<void> admit(const client::Hello& hello) const;
   void sweep();
 
   const ClientPortOptions options_;
   const Parts parts_;
-  const std::string token_;  // empty: none is required
+  const PortRules& rules_;
+  Guard::Subscription subscription_;
   client::Service service_;
   std::unique_ptr<net::Listener> listener_;  // null once stopped
   std::string address_;

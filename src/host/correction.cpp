@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "access/peer_access.hpp"
 #include "group/first_start.hpp"
 #include "group/genesis.hpp"
 #include "keel/storage/read_only_disk.hpp"
@@ -74,10 +75,13 @@ bool may_begin_again(const UnusedLog& log, Start start) {
 }
 
 // Connects to the other members at their corrected addresses, as a member of the earlier list.
-EarlierList ask_members(Platform& waiting, const TcpOptions& tcp, ClusterId earlier, const Genesis& corrected) {
+EarlierList ask_members(Platform& waiting, Guard& guard, const TcpOptions& tcp, ClusterId earlier,
+                        const Genesis& corrected) {
+  PeerAccess access(guard, waiting.executor());
   TcpOptions options{.self = tcp.self, .addresses = tcp.addresses};
   options.self.cluster = earlier;
   const auto hub = std::make_shared<TcpHub>(waiting.network(), std::move(options));
+  if (guard.has_tls()) hub->set_guard(access);
   hub->members(GroupId(), corrected.configuration.members);
   Executor& executor = waiting.executor();
   for (const Instant end = executor.now() + longest_asking;;) {
@@ -153,7 +157,9 @@ Result<void> correct_first_members(Platform& platform, const ReplicaOptions& opt
   const auto unused = read_unused_log(**opened);
   if (!unused || !may_begin_again(*unused, options.start) || !has_same_ids((*opened)->disk(), *unused, *corrected))
     return {};
-  EarlierList earlier = ask_members(*waiting, tcp, (*opened)->owner().cluster, *corrected);
+  const auto guard = Guard::open(options, *waiting, log);
+  if (!guard) return std::unexpected(guard.error());
+  EarlierList earlier = ask_members(*waiting, **guard, tcp, (*opened)->owner().cluster, *corrected);
   earlier.has_met_peer = !unused->notes.peers.empty();
   if (unused->genesis && earlier.may_be_in_use()) return {};
   log.write(LogSubject::membership, LogLevel::info,

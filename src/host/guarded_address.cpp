@@ -8,24 +8,22 @@ std::unexpected<Error> cannot_listen(const std::string& listen, const PortNames&
   return fail(ErrorCode::invalid, fmt::format("cannot listen for {} on {}: {}", names.users, listen, why));
 }
 
-Result<GuardedAddress> guard_address(Platform& platform, const std::string& listen, const std::string& token_file,
-                                     const PortNames& names) {
+Result<GuardedAddress> guard_address(Platform& platform, Guard& guard, const std::string& listen,
+                                     const std::string& token_file, const PortNames& names) {
   const auto parsed = net::Address::parse_typed(listen, names.scheme);
   if (!parsed) return cannot_listen(listen, names, parsed.error().message);
   const auto found = platform.network().resolver().wait_for(*parsed, net::whole_lookup);
   if (!found) return cannot_listen(listen, names, found.error().message);
-  GuardedAddress address{found->front(), {}};
-  if (token_file.empty() && !address.numeric.is_loopback()) {
+  const bool is_local = found->front().is_loopback();
+  if (token_file.empty() && !is_local && !guard.has_tls()) {
     return cannot_listen(listen, names,
                          fmt::format("other machines can reach this address, so a token is required: make one with "
                                      "'head -c 24 /dev/urandom | base64 > FILE', and name the file in {}",
                                      names.token_option));
   }
-  if (token_file.empty()) return address;
-  auto token = platform.read_token(token_file);
-  if (!token) return std::unexpected(token.error());
-  address.token = std::move(*token);
-  return address;
+  const auto rules = guard.rules_for(token_file, names.token_role, is_local);
+  if (!rules) return std::unexpected(rules.error());
+  return GuardedAddress{found->front(), *rules};
 }
 
 }  // namespace keel

@@ -18,6 +18,7 @@ Result<void> HostCore::open(ReplicaOptions options, StateMachine& machine) {
   std::vector<Observer*> observers{events_.get(), options.observer};
   std::erase(observers, nullptr);
   announcer_.start(EventLog(options.log, options.log_levels), std::move(observers));
+  if (auto guarded = open_guard(options); !guarded) return guarded;
 
   ReplicaSettings settings = settings_for(options);
   if (options.tune) options.tune(settings);
@@ -25,12 +26,24 @@ Result<void> HostCore::open(ReplicaOptions options, StateMachine& machine) {
   if (auto started = start_group(options, settings, machine); !started) return started;
 
   Node& node = group_.node();
+  if (auto allowed = guard_->follow(node.status().members, options.cluster); !allowed) return allowed;
+  node.add_observer(*guard_);
+  if (peer_access_) peer_access_->watch(*peers_.hub);
   prefer_changed_addresses(options.members);
   if (settings.tcp.silence_timeout == options.election_timeout)  // not if it was tuned
     node.add_observer(shared_timeout_.emplace(*peers_.hub, options.election_timeout, *node.status().members));
   if (auto opened = open_ports(options); !opened) return opened;
-  if (auto running = group_.run(options, settings); !running) return running;
+  if (auto running = group_.run(options, settings, guard_->joining()); !running) return running;
   return listen(options.listen.empty() ? options.members.at(options.id) : options.listen);
+}
+
+Result<void> HostCore::open_guard(const ReplicaOptions& options) {
+  auto guard = Guard::open(options, platform_, announcer_.log());
+  if (!guard) return std::unexpected(guard.error());
+  guard_ = std::move(*guard);
+  editor_.emplace(executor_, group_, *guard_);
+  if (guard_->has_tls()) peer_access_.emplace(*guard_, executor_);
+  return {};
 }
 
 ReplicaSettings HostCore::settings_for(const ReplicaOptions& options) {
@@ -43,6 +56,8 @@ ReplicaSettings HostCore::settings_for(const ReplicaOptions& options) {
   node.check_interval = options.check_interval;
   node.skip_entry = options.skip_entry;
   node.why_unreachable = [this] { return peers_.hub == nullptr ? std::string() : peers_.hub->why_unreachable(); };
+  node.requires_tls = guard_->requires_tls();
+  if (peer_access_) node.revoke_until = [this](NodeId member) { return peer_access_->revoke_until(member); };
   TcpOptions tcp;
   tcp.self.cluster_name = options.cluster;
   tcp.self.node = NodeId(options.id);
@@ -85,6 +100,7 @@ Result<void> HostCore::start_group(ReplicaOptions& options, ReplicaSettings& set
   settings.tcp.self.cluster = identity->cluster;
   settings.tcp.self.cluster_name = identity->cluster_name;
   peers_ = parts_.open_peers(settings.tcp);
+  if (peer_access_) peers_.hub->set_guard(*peer_access_);
   Transport& transport = settings.wrap ? settings.wrap(*peers_.transport) : *peers_.transport;
   return group_.start(options, settings, {*disk_, *identity, std::move(*genesis), transport, machine});
 }
@@ -103,13 +119,14 @@ void HostCore::prefer_changed_addresses(const MemberAddresses& given) {
 
 Result<void> HostCore::open_ports(const ReplicaOptions& options) {
   if (!options.clients.listen.empty()) {
-    auto clients =
-        ClientPort::open(options.clients, {options.cluster, group_.node(), platform_, group_.calls().has_sessions()});
+    auto clients = ClientPort::open(
+        options.clients, {options.cluster, group_.node(), platform_, *guard_, group_.calls().has_sessions()});
     if (!clients) return std::unexpected(clients.error());
     clients_ = std::move(*clients);
   }
   if (options.admin.listen.empty()) return {};
-  auto admin = Admin::open(options.admin, {options.cluster, group_, *peers_.hub, *events_, platform_, clients_.get()});
+  auto admin = Admin::open(
+      options.admin, {options.cluster, group_, *peers_.hub, *events_, platform_, *guard_, *editor_, clients_.get()});
   if (!admin) return std::unexpected(admin.error());
   admin_ = std::move(*admin);
   return {};
@@ -142,10 +159,13 @@ void HostCore::close(Completion<void> done) {
 void HostCore::stop() {
   if (!std::exchange(is_stopped_, true)) {
     executor_.cancel(std::exchange(listen_again_, TimerId()));
+    if (editor_) editor_->stop();
     group_.stop();
     if (admin_) admin_->stop();
     if (clients_) clients_->stop();
     if (peers_.hub != nullptr) peers_.hub->stop();
+    if (peer_access_) peer_access_->stop();
+    if (guard_) guard_->stop();
     if (disk_) disk_->stop();  // the directory can be opened again at once
     if (parts_.stopped) parts_.stopped();
   }

@@ -6,6 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "access/access_editor.hpp"
+#include "access/peer_access.hpp"
 #include "group/genesis.hpp"
 #include "group/group_core.hpp"
 #include "host/admin_port.hpp"
@@ -41,6 +43,9 @@ class HostCore {
   void stop();
 
   [[nodiscard]] GroupCore& group() { return group_; }
+  // These two after `open`.
+  [[nodiscard]] Guard& guard() { return *guard_; }
+  [[nodiscard]] AccessEditor& editor() { return *editor_; }
   [[nodiscard]] EventLog& log() { return announcer_.log(); }
   // Asks the log and the observers again which events they want.
   void update_observers() { group_.node().add_observer(announcer_); }
@@ -50,6 +55,7 @@ class HostCore {
  private:
   ReplicaSettings settings_for(const ReplicaOptions& options);
   Result<void> start_group(ReplicaOptions& options, ReplicaSettings& settings, StateMachine& machine);
+  Result<void> open_guard(const ReplicaOptions& options);
   void prefer_changed_addresses(const MemberAddresses& given);
   Result<void> open_ports(const ReplicaOptions& options);
   Result<void> listen(const std::string& address);
@@ -58,6 +64,9 @@ class HostCore {
   Platform& platform_ = parts_.platform;
   Executor& executor_ = platform_.executor();
   Announcer announcer_;
+  std::unique_ptr<Guard> guard_;
+  std::optional<PeerAccess> peer_access_;  // none without TLS
+  std::optional<AccessEditor> editor_;     // before the group, which holds its calls
   std::unique_ptr<Disk> disk_;
   Peers peers_;
   std::unique_ptr<EventRecord> events_;  // for the admin port, from the very start

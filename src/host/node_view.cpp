@@ -44,6 +44,7 @@ MemberReport report_of(const Member& member, const NodeView& view) {
   const auto& connections = view.connections.peers;
   const auto connection = std::ranges::find(connections, member.id, &TcpPeerStats::peer);
   if (connection != connections.end()) report.connected = connection->connected;
+  if (report.connected.value_or(false) && view.certificate_expires) report.encrypted = connection->encrypted;
   const auto& peers = view.status.raft.peers;
   const auto peer = std::ranges::find(peers, member.id, &PeerStatus::id);
   if (peer == peers.end()) return report;
@@ -94,6 +95,10 @@ NodeReport report_of(const NodeView& view) {
   if (status.check) report.check_index = status.check->index.value();
   if (status.check) report.check_outcome = to_string(status.check->outcome);
   if (status.differs_at != Index()) report.differs_at = status.differs_at.value();
+  if (view.certificate_expires) {
+    report.tls = view.requires_tls ? "required" : "optional";
+    report.certificate_expires_ms = static_cast<std::uint64_t>(view.certificate_expires->time_since_epoch().count());
+  }
   report.members_index = status.members_index.value();
   for (const Member& member : status.members->members)
     report.members.push_back(report_of(member, view));

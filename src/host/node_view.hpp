@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 
 #include "keel/node/node.hpp"
@@ -20,6 +21,8 @@ struct NodeView {
   Instant started;
   WallTime wall_now;
   std::uint64_t memory = 0;  // of the process, in bytes
+  bool requires_tls = false;
+  std::optional<WallTime> certificate_expires = {};  // none without TLS
 };
 
 [[nodiscard]] NodeReport report_of(const NodeView& view);

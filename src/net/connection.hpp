@@ -23,6 +23,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
 
   void close();
   [[nodiscard]] bool is_closed() const { return stream_ == nullptr; }
+  // Only while the connection is open.
+  [[nodiscard]] Proof proof() const { return stream_->proof(); }
 
  protected:
   Connection(Executor& executor, std::unique_ptr<Stream> stream) : executor_(executor), stream_(std::move(stream)) {}

@@ -29,7 +29,7 @@ inline constexpr Duration whole_lookup = std::chrono::hours(1);
 class Listener {
  public:
   struct Callbacks {
-    std::function<void(std::unique_ptr<Stream>)> accepted;
+    Accepted accepted;
     // Optional. Accepting has failed, most likely for lack of descriptors, and is tried again after a pause.
     std::function<void(const Error&)> failed = {};
   };

@@ -1,12 +1,15 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
+#include <memory>
 #include <span>
 
 #include "keel/base/payload.hpp"
 #include "keel/base/time.hpp"
 #include "keel/port/completion.hpp"
 #include "net/address.hpp"
+#include "net/proof.hpp"
 
 namespace keel::net {
 
@@ -23,14 +26,15 @@ inline constexpr std::size_t max_gathered = 64;
 // Destroying it closes it; that is allowed inside its tasks, and no task runs afterwards.
 //
 // Errors of `read` and `write`: `io`; `not_found` if the other machine says that nobody listens there; `overloaded` if a limit
-// of this machine has ended the stream.
+// of this machine has ended the stream; with TLS also `denied` and `unsupported` (tls/handshake.hpp).
 class Stream {
  public:
   virtual ~Stream() = default;
 
   // Returns the number of bytes read, 0 if none has arrived. `into` must not be empty.
   [[nodiscard]] virtual Result<std::size_t> read(std::span<std::byte> into) = 0;
-  // Returns the number of bytes taken from the start of `pieces`, 0 if there is no room.
+  // Returns the number of bytes taken from the start of `pieces`, 0 if there is no room. The next call must go on with
+  // the rest.
   [[nodiscard]] virtual Result<std::size_t> write(std::span<const ByteView> pieces) = 0;
 
   // Runs `task` once, when `read` may return bytes or an error; never from inside this call. One task waits at a time.
@@ -53,6 +57,13 @@ class Stream {
   // A hint for protocols without keepalives: after `idle` without traffic, probe the other side, and fail after as long again
   // without an answer.
   virtual void probe_when_idle(Duration /*idle*/) {}
+
+  // Complete once a byte was read, or the stream was accepted.
+  [[nodiscard]] virtual Proof proof() const { return {}; }
 };
+
+using Accepted = std::function<void(std::unique_ptr<Stream>)>;
+// Puts TLS on a stream that was dialled. Empty: plain text.
+using Protect = std::function<std::unique_ptr<Stream>(std::unique_ptr<Stream>)>;
 
 }  // namespace keel::net

@@ -5,6 +5,7 @@
 
 #include "admin/backup_offer.hpp"
 #include "admin/refusal.hpp"
+#include "client/credentials.hpp"
 #include "group/invitation.hpp"
 #include "keel/base/json.hpp"
 #include "replica/system_platform.hpp"
@@ -42,19 +43,22 @@ class AdminBackupSource final : public BackupSource {
  private:
   Result<std::string> post(std::string_view target, const JsonObject& request, Duration timeout) const {
     auto reply = ask_admin(address_, target, request.text(), timeout);
-    if (!reply)
-      return at_node(reply.error().code == ErrorCode::timed_out ? ErrorCode::timed_out : ErrorCode::io,
+    if (!reply) {
+      const ErrorCode code = reply.error().code;
+      return at_node(code == ErrorCode::timed_out || code == ErrorCode::denied ? code : ErrorCode::io,
                      reply.error().message);
+    }
     if (reply->status == 200) return std::move(reply->body);
-    if (reply->status == 401) {
+    if (is_about_token(*reply)) {
       return at_node(ErrorCode::failed, address_.token.empty() ? "this port requires its token, and none was given"
                                                                : "wrong token: this port requires another one");
     }
     if (reply->status == 404)
       return at_node(ErrorCode::unsupported,
                      "this port makes no backups: check the address, and that the node runs Keel 0.3 or later");
-    for (const ErrorCode code : {ErrorCode::not_found, ErrorCode::no_leader, ErrorCode::timed_out,
-                                 ErrorCode::unsupported, ErrorCode::overloaded, ErrorCode::corrupt}) {
+    for (const ErrorCode code :
+         {ErrorCode::not_found, ErrorCode::no_leader, ErrorCode::timed_out, ErrorCode::unsupported,
+          ErrorCode::overloaded, ErrorCode::corrupt, ErrorCode::denied}) {
       if (is_refused_with(*reply, code)) return at_node(code, refusal_in(*reply));
     }
     return at_node(ErrorCode::failed, refusal_in(*reply));
@@ -75,7 +79,11 @@ Result<AdminReply> ask_admin(const AdminAddress& address, std::string_view targe
   AdminAddress numbered = address;
   if (const auto port = net::port_of_service(address.port)) numbered.port = std::to_string(*port);
   SystemPlatform platform;
-  return call_admin(platform, numbered, target, change, timeout);
+  const auto context = client::load_for_caller(address.tls, address.user, !address.token.empty(),
+                                               !address.password.empty(), platform.executor().wall_now());
+  if (!context) return std::unexpected(context.error());
+  return call_admin(platform, {numbered, protect_blocking(platform.executor(), *context, address.host)}, target, change,
+                    timeout);
 }
 
 Result<BackupInfo> back_up_through(const AdminAddress& address, const std::filesystem::path& path,

@@ -76,6 +76,19 @@ std::future<Result<Index>> Replica::change_members(std::vector<MemberChange> cha
   return std::move(future);
 }
 
+std::future<Result<void>> Replica::change_user(UserChange change, CallOptions options) {
+  auto [done, future] = make_future<void>();
+  core_->post([&host = core_->host(), change = std::move(change), options, done = std::move(done)]() mutable {
+    host.editor().change_user(std::move(change), options.timeout,
+                              [done = std::move(done)](const Result<bool>& changed) mutable {
+                                done(changed ? Result<void>() : std::unexpected(changed.error()));
+                              });
+  });
+  return std::move(future);
+}
+
+HostCore& host_of(const Replica& replica) { return replica.core_->host(); }
+
 std::future<Result<StateCheck>> Replica::verify(CallOptions options) {
   auto [done, future] = make_future<StateCheck>();
   core_->calls().verify(options.timeout, std::move(done));

@@ -12,7 +12,7 @@
 #include <fmt/format.h>
 
 #include "base/text.hpp"
-#include "keel/base/secret.hpp"
+#include "base/token_file.hpp"
 #include "keel/storage/posix_disk.hpp"
 
 namespace keel {
@@ -80,7 +80,9 @@ void SystemPlatform::empty_directory(const std::filesystem::path& directory) {
     std::filesystem::remove_all(entry.path(), ignored);
 }
 
-Result<std::string> SystemPlatform::read_token(const std::string& file) { return keel::read_token(file); }
+Result<std::vector<std::string>> SystemPlatform::read_tokens(const std::string& file) {
+  return keel::read_tokens(file);
+}
 
 std::uint64_t SystemPlatform::random_number() {
   std::random_device device;

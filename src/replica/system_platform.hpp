@@ -26,7 +26,8 @@ class SystemPlatform : public Platform {
   std::optional<std::string> origin_of(const std::filesystem::path& file) override;
   bool was_read(const std::filesystem::path& file) override;
   void empty_directory(const std::filesystem::path& directory) override;
-  Result<std::string> read_token(const std::string& file) override;
+  Result<std::vector<std::string>> read_tokens(const std::string& file) override;
+  [[nodiscard]] net::Worker::Kind worker_kind() const override { return net::Worker::Kind::thread; }
   std::uint64_t random_number() override;
   std::uint64_t resident_memory() override;
   std::unique_ptr<Platform> aside() override { return std::make_unique<SystemPlatform>(); }

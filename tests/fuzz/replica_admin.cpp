@@ -14,8 +14,6 @@ namespace {
 
 using keel::AdminRequest;
 
-const std::string token = "a-token-of-24-characters";
-
 // Takes one line of the input.
 std::string take_line(std::string_view& input) {
   const std::string line(input.substr(0, input.find('\n')));
@@ -36,10 +34,7 @@ void check_host(std::string_view host) {
 }
 
 void check_served(const AdminRequest& request, const keel::AdminPolicy& policy) {
-  const bool has_token = !policy.token.empty() && request.authorization.ends_with(policy.token);
-  const std::string_view path = request.path();
-  check(policy.token.empty() || has_token || path == "/" || path == "*" || path == "/health" || path == "/ready");
-  if (!has_token) check_host(request.host);
+  if (!policy.is_known) check_host(request.host);
   check(request.origin.empty() || request.origin.ends_with("://" + request.host));
   check(request.method != AdminRequest::Method::post || request.has_keel_header);
 }
@@ -58,7 +53,11 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     *field = take_line(input);
   request.body = input;
 
-  const keel::AdminPolicy policy{.token = flag('t') ? token : "", .host_names = {}};
+  const keel::AdminPolicy policy{.is_known = flag('t')};
+  if (const keel::Presented given = keel::presented_in(request); given.user) {
+    const auto again = keel::presented_in({.authorization = keel::basic_authorization(*given.user, given.password)});
+    check(again.user == given.user && again.password == given.password);
+  }
   const auto refusal = keel::refusal_of(request, policy);
   if (!refusal) check_served(request, policy);
   if (refusal) check(refusal->status >= 400 && refusal->body.starts_with("{\"error\":"));
@@ -73,7 +72,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const auto invitation = keel::Invitation::parse(request.body);
   if (invitation) {
     const auto again = keel::Invitation::parse(invitation->json());
-    check(again && again->genesis == invitation->genesis && again->members == invitation->members);
+    check(again && again->genesis == invitation->genesis && again->members.members == invitation->members.members &&
+          again->members.access == keel::AccessList());
   }
   keel::fuzz::was_accepted = offer || invitation;
   return 0;

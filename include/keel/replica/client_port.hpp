@@ -14,8 +14,8 @@ struct ClientPortOptions {
   // Answers `Client::read`: called on the replica's thread when the state machine has what the client wants to see. It must
   // not block. What it throws becomes the client's error. Empty: reads are refused.
   std::function<std::string(std::string_view query)> answer = {};
-  // A file with the token that clients must present, at least 16 characters. Required unless `listen` is a loopback address.
-  // Read once, at the start.
+  // A file with the token that clients must present, at least 16 characters. Required unless `listen` is a loopback address,
+  // or there is TLS. Read again when it changes; while clients move to a new token, each of its lines may have one.
   std::string token_file = {};
   std::size_t max_connections = 1000;  // further clients are refused with `overloaded`
   // The longest command or query; longer ones are refused with `too_large`. At most 16 MiB less 4 KiB. A connection can hold

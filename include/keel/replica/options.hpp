@@ -13,11 +13,13 @@
 
 #include "keel/node/node.hpp"
 #include "keel/port/event_log.hpp"
+#include "keel/replica/access.hpp"
 #include "keel/replica/admin.hpp"
 #include "keel/replica/client_port.hpp"
 #include "keel/storage/file_snapshot_store.hpp"
 #include "keel/storage/write_ahead_log.hpp"
 #include "keel/transport/tcp_options.hpp"
+#include "keel/transport/tls_options.hpp"
 
 namespace keel {
 
@@ -50,7 +52,7 @@ struct ReplicaOptions {
   // this replica starts with an empty directory. If empty, `members` is used.
   std::map<std::uint64_t, std::string> first_members = {};
   // Joins an existing cluster instead of founding one: the admin ports ("host:port") of some of its replicas, which are asked
-  // one after the other, with the token in `admin.token_file`. `members` then need only contain this replica, and `cluster`
+  // one after the other, with this replica's certificate, or the token in `admin.token_file`. `members` then need only contain this replica, and `cluster`
   // may be empty. If the cluster has a member with this id that is dead or has lost its directory, this replica takes its
   // place, role and priority. `open` waits a few seconds at most for an answer. The replica then gets the data, and a new member
   // becomes a voter; `log` says how far it is. If the id turns out to be taken, the replica fails with `exists`. Has no effect
@@ -95,6 +97,12 @@ struct ReplicaOptions {
   // The index of a command that crashes every replica: see NodeOptions::skip_entry. The environment variable KEEL_SKIP_ENTRY
   // overrides it. With KEEL_SKIP_ENTRY=find, the replica writes each command's index to standard error before it applies it.
   Index skip_entry = {};
+  // Encrypts all ports, and makes peers and callers prove who they are: `{.directory = "certs"}`. Off by default.
+  TlsOptions tls = {};
+  // Can refuse a request to the admin port or the port for clients that the caller's role allows: return false, or throw. Called on
+  // the replica's thread before anything is proposed, so it must not block, and members need not agree. Calls of this program's own
+  // are not checked.
+  std::function<bool(const AccessRequest&)> authorize = {};
 };
 
 // The state that a read sees: the one after the command at `applied`. `time` is that command's time in the log (the

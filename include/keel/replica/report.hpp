@@ -32,6 +32,7 @@ struct MemberReport {
   std::optional<std::string> directory = {};
   std::optional<std::string> wanted_role = {};
   std::optional<std::string> verdict = {};  // of the latest check
+  std::optional<bool> encrypted = {};       // only from a node with TLS
 
   bool operator==(const MemberReport&) const = default;
 };
@@ -83,6 +84,8 @@ struct NodeReport {
   std::optional<std::uint64_t> check_index = {};  // these two once the members' states have been compared
   std::optional<std::string> check_outcome = {};
   std::optional<std::uint64_t> differs_at = {};
+  std::optional<std::string> tls = {};  // these two only with TLS
+  std::optional<std::uint64_t> certificate_expires_ms = {};
 
   bool operator==(const NodeReport&) const = default;
 };
@@ -90,7 +93,7 @@ struct NodeReport {
 [[nodiscard]] Result<NodeReport> parse_report(std::string_view json);
 
 // The members of a cluster and what they share, for example to keep it in a file or to compare two of them. Everything in
-// the struct is in the JSON.
+// the struct is in the JSON but the access list, which has password hashes.
 //
 //   {"members":[{"id":1,"role":"voter","address":"10.0.0.1:7101"}],"settings":{"election_timeout":"2s"}}
 [[nodiscard]] std::string to_json(const Configuration& configuration);

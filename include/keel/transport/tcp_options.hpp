@@ -86,6 +86,7 @@ struct TcpPeerStats {
   std::uint64_t connects = 0;          // number of times it became connected
   std::uint64_t refused = 0;           // handshakes refused by either side
   std::uint64_t undecodable = 0;       // connections closed because of malformed data
+  bool encrypted = false;              // it is connected, with TLS
 };
 
 // All peers, and the connections that were not accepted.

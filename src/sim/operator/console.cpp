@@ -17,7 +17,7 @@ constexpr Duration command_timeout = std::chrono::seconds(10);
 Result<std::string> Console::ask(const Server& server, std::string_view target, std::optional<std::string_view> body,
                                  Duration timeout) {
   const AdminAddress address{server.host(), std::to_string(port_for_admin), std::string(simulated_token)};
-  auto reply = call_admin(platform_, address, target, body, timeout);
+  auto reply = call_admin(platform_, {address}, target, body, timeout);
   site_.run_until([] { return true; });  // a rule may have been broken meanwhile
   if (!reply) return std::unexpected(std::move(reply).error());
   if (reply->status == 200) return std::move(reply->body);

@@ -32,6 +32,7 @@ struct Computer {
   Clock clock;
   SimMedia media;
   std::uint64_t boot = ++surroundings.boots;
+  std::vector<std::string> tokens{std::string(simulated_token)};  // in each of its token files
 };
 
 // One process on a simulated computer. Its tasks end with it.
@@ -55,7 +56,8 @@ class SimPlatform final : public Platform {
   }
   bool was_read(const std::filesystem::path& /*file*/) override { return false; }  // a copied disk means a new boot
   void empty_directory(const std::filesystem::path& directory) override;
-  Result<std::string> read_token(const std::string& /*file*/) override { return std::string(simulated_token); }
+  Result<std::vector<std::string>> read_tokens(const std::string& /*file*/) override { return computer_.tokens; }
+  [[nodiscard]] net::Worker::Kind worker_kind() const override { return net::Worker::Kind::at_once; }
   std::uint64_t random_number() override { return computer_.random.next(); }
   std::uint64_t resident_memory() override { return 0; }
   std::unique_ptr<Platform> aside() override { return std::make_unique<SimPlatform>(computer_); }

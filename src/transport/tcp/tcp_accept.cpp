@@ -32,7 +32,8 @@ Result<void> TcpHub::listen(std::string_view address) {
   };
   const auto found = network_.resolver().wait_for(*parsed, options_.silence_timeout);
   if (!found) return refuse(found.error());
-  const auto on_accepted = [this](std::unique_ptr<net::Stream> stream) { accepted(std::move(stream)); };
+  net::Accepted on_accepted = [this](std::unique_ptr<net::Stream> stream) { accepted(std::move(stream)); };
+  if (guard_ != nullptr) on_accepted = guard_->accepting(options_.max_connections, std::move(on_accepted));
   const auto on_failed = [this](const Error& error) {
     log(LogLevel::warn, "accept", "cannot accept a connection: " + error.message);
   };

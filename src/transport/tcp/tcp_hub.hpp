@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -11,6 +12,7 @@
 #include "keel/transport/tcp_options.hpp"
 #include "net/network.hpp"
 #include "transport/tcp/limited_log.hpp"
+#include "transport/tcp/peer_guard.hpp"
 
 namespace keel {
 
@@ -24,6 +26,13 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   // Names are looked up by the network, not by TcpOptions::lookup.
   TcpHub(net::Network& network, TcpOptions options);
   ~TcpHub() override;
+
+  // Turns TLS on; call it before the rest. The guard must outlive `stop`.
+  void set_guard(PeerGuard& guard) { guard_ = &guard; }
+  // Closes the connections that the guard does not keep, and dials again where that would give a better one.
+  void recheck();
+  // When the certificate was issued with which this peer is connected to this node.
+  [[nodiscard]] std::optional<WallTime> certificate_issued(NodeId peer) const;
 
   // As in TcpTransport.
   Result<void> listen(std::string_view address);
@@ -51,6 +60,7 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   [[nodiscard]] Executor& executor() { return executor_; }
   [[nodiscard]] net::Network& network() { return network_; }
   [[nodiscard]] const TcpOptions& options() const { return options_; }
+  [[nodiscard]] PeerGuard* guard() const { return guard_; }  // null without TLS
   void log(LogLevel level, const std::string& key, std::string line);
   // Half the silence timeout, so that a second attempt ends within it too.
   [[nodiscard]] Duration handshake_timeout() const {
@@ -58,6 +68,10 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   }
   // The Hello for `peer`, on a bulk or an urgent connection.
   [[nodiscard]] wire::Hello hello_to(NodeId peer, bool bulk) const;
+  // As PeerGuard::admit. Comes before any use of a Hello.
+  [[nodiscard]] Result<void> check_proof(const net::Proof& proof, NodeId claimed) const;
+  // Whether this peer has connected with TLS.
+  [[nodiscard]] bool has_tls(NodeId peer) const { return certificate_issued(peer).has_value(); }
   // Whether to accept the node that sent this Hello. `expected`: the node that we dialled, or `nobody`.
   [[nodiscard]] Result<void> check(const wire::Hello& theirs, NodeId expected) const;
   // Whether the machine that has answered at `dialled`, and says that it is reached at `claimed`, is known not to be this member.
@@ -101,6 +115,7 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   const Duration first_silence_timeout_ = options_.silence_timeout;
   Result<void> fit_;  // result of `validate(options_)`; after an error nothing is opened
   LimitedLog log_;
+  PeerGuard* guard_ = nullptr;
   std::map<GroupId, TransportReceiver*> receivers_;
   std::map<GroupId, std::map<NodeId, Member>> members_;  // without this node
   std::map<NodeId, std::string> guests_;                 // connected nodes that no group names, but that are answered

@@ -8,8 +8,9 @@ namespace keel {
 
 TcpInbound::TcpInbound(TcpHub& hub, std::unique_ptr<net::Stream> accepted)
     : TcpConnection(hub, std::move(accepted)),
-      address_(stream().remote().text()),
-      host_(stream().remote().host),
+      from_(stream().remote()),
+      address_(from_.text()),
+      host_(from_.host),
       reader_(hub.options().self.cluster) {}
 
 void TcpInbound::start() {
@@ -17,9 +18,27 @@ void TcpInbound::start() {
   read_greeting([this](ByteView bytes) { on_hello(bytes); });
 }
 
+void TcpInbound::recheck() {
+  if (peer_ == nobody || is_closed()) return;
+  const auto kept = hub_.guard()->keep(proof(), peer_);
+  if (kept) return;
+  hub_.guard()->refused(from_,
+                        fmt::format("closed the connection from node {}: {}", peer_.value(), kept.error().message));
+  end();
+}
+
+Result<void> TcpInbound::check_proof(NodeId claimed) {
+  auto good = hub_.check_proof(proof(), claimed);
+  if (good) return good;
+  hub_.guard()->refused(from_, good.error().message);
+  hub_.count_refusal(false);
+  return good;
+}
+
 void TcpInbound::on_hello(ByteView bytes) {
   const auto hello = wire::decode_hello(bytes);
   if (!hello) return unreadable(hello.error());
+  if (auto proved = check_proof(hello->node); !proved) return refuse(proved.error());
   auto fits = hub_.check(*hello, nobody);
   if (fits) fits = hub_.check_single(*hello, address_);
   if (!fits) {
@@ -48,6 +67,7 @@ void TcpInbound::on_welcome(const wire::Hello& hello, ByteView bytes) {
     if (const auto& tell = hub_.options().refused_by) tell(hello.node, {welcome->refusal, welcome->reason});
     return end();
   }
+  if (!check_proof(hello.node)) return end();  // things may have changed since its Hello
   peer_ = hello.node;
   bulk_ = hello.bulk;
   reached_at_ = hello.address;
@@ -108,6 +128,7 @@ void TcpInbound::malformed(const Error& error) {
 }
 
 void TcpInbound::unreadable(const Error& error) {
+  if (proof().is_encrypted && !check_proof(nobody)) return end();
   hub_.log(LogLevel::warn, fmt::format("unreadable {}", host_),
            fmt::format("refused a connection from {}: {}", address_, error.message));
   hub_.count_refusal(true);
@@ -117,6 +138,7 @@ void TcpInbound::unreadable(const Error& error) {
 }
 
 void TcpInbound::lost(const std::string& why) {
+  if (peer_ == nobody && !is_closed() && proof().is_encrypted && !check_proof(nobody)) return end();
   const auto level = peer_ == nobody ? LogLevel::warn : LogLevel::info;
   hub_.log(level, fmt::format("lost {} {}", peer_.value(), peer_ == nobody ? host_ : ""),
            fmt::format("lost the connection from {}: {}", who(), why));

@@ -14,6 +14,8 @@ class TcpInbound final : public TcpConnection {
   TcpInbound(TcpHub& hub, std::unique_ptr<net::Stream> accepted);
 
   void start();
+  // Closes it if the hub's guard does not keep it.
+  void recheck();
   // The peer's id; `nobody` until the handshake is done.
   [[nodiscard]] NodeId peer() const { return peer_; }
   // Whether this connection excludes a new one with this Hello: it is alive, and of the same peer for the same purpose.
@@ -35,6 +37,7 @@ class TcpInbound final : public TcpConnection {
   void unreadable(const Error& error) override;
   void end() override;
   void keep_alive() override;
+  [[nodiscard]] Result<void> check_proof(NodeId claimed);
   void on_hello(ByteView bytes);
   void on_welcome(const wire::Hello& hello, ByteView bytes);
   void receive();
@@ -42,7 +45,8 @@ class TcpInbound final : public TcpConnection {
   void malformed(const Error& error);
   [[nodiscard]] std::string who() const;
 
-  std::string address_;  // numeric address of the peer
+  net::Address from_;    // numeric address of the peer
+  std::string address_;  // the same as text
   std::string host_;     // without the port, which changes; identifies unknown peers
   std::string reached_at_;
   NodeId peer_{};

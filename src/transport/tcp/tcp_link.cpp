@@ -14,6 +14,8 @@ namespace keel {
 namespace {
 
 constexpr Duration first_backoff = std::chrono::milliseconds(10);
+// A link in plain text tries TLS again this often, if the peer has connected with it.
+constexpr Duration upgrade_interval = std::chrono::seconds(2);
 
 // The backoff doubles after each attempt, up to this limit. A member that comes back with an empty directory must be reached
 // before it founds a cluster (Start::automatic), whatever timeout this cluster has.
@@ -49,6 +51,23 @@ bool TcpLink::is_at_other_machine() const { return hub_.is_other_machine(peer_, 
 
 void TcpLink::restart_keepalives() {
   if (connection_ != nullptr) connection_->restart_keepalives();
+}
+
+void TcpLink::recheck() {
+  if (!up_) return;
+  const PeerGuard& guard = *hub_.guard();
+  const bool may_upgrade =
+      !uses_tls_ && hub_.has_tls(peer_.id()) && hub_.executor().now() >= up_since_ + upgrade_interval;
+  if (may_upgrade || generation_ != guard.generation() || !guard.keep(connection_->proof(), peer_.id())) renew();
+}
+
+// Between two writes, and with the queue kept, so that no message is lost. But a peer that does not read must not keep a
+// connection by that: the next check ends it.
+void TcpLink::renew() {
+  if (writing_ && !std::exchange(wants_renewal_, true)) return;
+  if (writing_) hub_.report_unreachable(peer_.id());
+  drop_connection();
+  dial();
 }
 
 void TcpLink::send(const PeerMessage& message) {
@@ -88,7 +107,7 @@ void TcpLink::written() {
   writing_ = false;
   peer_.counters().sent_messages += std::exchange(writing_messages_, 0);
   peer_.counters().sent_bytes += std::exchange(writing_bytes_, 0);
-  flush();
+  wants_renewal_ ? renew() : flush();
 }
 
 void TcpLink::refused(ErrorCode code, std::string line) {
@@ -104,6 +123,14 @@ void TcpLink::unreadable(const Error& error) {
            fmt::format("closed the connection to {}: {}", peer_.name(), error.message));
 }
 
+void TcpLink::tls_failed(const Error& why) {
+  tries_plain_ = !hub_.guard()->requires_tls();
+  if (tries_plain_ && why.code == ErrorCode::unsupported) return;  // normal while TLS is being turned on
+  const char* const advice =
+      why.code == ErrorCode::unsupported ? "; to turn TLS on node by node, use TlsMode::optional" : "";
+  refused(why.code, fmt::format("no TLS with {}: {}{}", peer_.name(), why.message, advice));
+}
+
 void TcpLink::lost(const std::string& why) {
   peer_.note_trouble({ErrorCode::io, fmt::format("cannot reach {}: {}", peer_.name(), why)});
   const char* const what = up_ ? "lost the connection to {}: {}; reconnecting" : "cannot reach {}: {}; retrying";
@@ -114,6 +141,10 @@ void TcpLink::lost(const std::string& why) {
 // A peer that accepts and then closes is treated like one that cannot be reached: the backoff starts again from its
 // minimum only after a connection has lasted longer than the longest wait.
 void TcpLink::down() {
+  if (tries_plain_) {
+    drop_connection();
+    return dial();
+  }
   if (!up_) ++failures_;
   if (up_ && hub_.executor().now() - up_since_ > 2 * longest_backoff(hub_.options())) backoff_ = first_backoff;
   drop_connection();
@@ -123,6 +154,10 @@ void TcpLink::down() {
 
 void TcpLink::dial() {
   hub_.executor().cancel(std::exchange(dial_timer_, TimerId{}));
+  PeerGuard* const guard = hub_.guard();
+  const bool tries_plain = std::exchange(tries_plain_, false);
+  uses_tls_ = guard != nullptr && !tries_plain;
+  if (guard != nullptr) generation_ = guard->generation();
   if (peer_.address().empty()) return;
   const std::vector<std::string> addresses = peer_.addresses();
   dialled_ = addresses[failures_ % addresses.size()];
@@ -136,7 +171,9 @@ void TcpLink::dial() {
   auto& endpoints = **found;
   const auto first = static_cast<std::ptrdiff_t>(failures_ / addresses.size() % endpoints.size());
   std::ranges::rotate(endpoints, endpoints.begin() + first);
-  connection_ = std::make_shared<TcpOutbound>(hub_, *this, std::move(endpoints));
+  auto stream = hub_.network().connect(std::move(endpoints));
+  connection_ =
+      std::make_shared<TcpOutbound>(hub_, *this, uses_tls_ ? guard->dial(std::move(stream)) : std::move(stream));
   connection_->start();
 }
 
@@ -164,6 +201,7 @@ void TcpLink::drop_connection() {
   writing_bytes_ = 0;
   writing_ = false;
   up_ = false;
+  wants_renewal_ = false;
   claimed_.clear();
 }
 

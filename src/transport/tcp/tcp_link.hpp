@@ -33,6 +33,9 @@ class TcpLink {
   }
   [[nodiscard]] bool is_at_other_machine() const;
   void restart_keepalives();
+  // As TcpHub::recheck.
+  void recheck();
+  [[nodiscard]] bool is_encrypted() const { return up_ && uses_tls_; }
   void send(const PeerMessage& message);
   void flush();
   [[nodiscard]] bool is_up() const { return up_; }
@@ -46,10 +49,12 @@ class TcpLink {
   void written();
   void refused(ErrorCode code, std::string line);
   void unreadable(const Error& error);
+  void tls_failed(const Error& why);
   void lost(const std::string& why);
   void down();
 
  private:
+  void renew();
   void dial();
   void dial_later();
   void drop_queue();
@@ -63,6 +68,10 @@ class TcpLink {
   std::string claimed_;  // where the machine there says that it is reached; empty without a connection
   bool up_ = false;
   Instant up_since_{};
+  bool uses_tls_ = false;         // the last attempt
+  bool tries_plain_ = false;      // the next attempt, because TLS has failed and is not required
+  bool wants_renewal_ = false;    // when the write in progress has ended
+  std::uint64_t generation_ = 0;  // of the guard, at the last attempt
   bool writing_ = false;
   wire::Encoded queue_;
   std::size_t queued_messages_ = 0;

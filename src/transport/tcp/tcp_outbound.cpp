@@ -10,8 +10,8 @@
 
 namespace keel {
 
-TcpOutbound::TcpOutbound(TcpHub& hub, TcpLink& link, net::Addresses addresses)
-    : TcpConnection(hub, hub.network().connect(std::move(addresses))), link_(link) {}
+TcpOutbound::TcpOutbound(TcpHub& hub, TcpLink& link, std::unique_ptr<net::Stream> dialled)
+    : TcpConnection(hub, std::move(dialled)), link_(link) {}
 
 void TcpOutbound::start() {
   if (link_.bulk()) stream().limit_queueing(hub_.options().silence_timeout / 16);
@@ -21,6 +21,7 @@ void TcpOutbound::start() {
 }
 
 void TcpOutbound::on_welcome(ByteView bytes) {
+  is_answered_ = true;
   const auto welcome = wire::decode_welcome(bytes);
   if (!welcome) return unreadable(welcome.error());
   if (!welcome->reason.empty()) {
@@ -34,7 +35,9 @@ void TcpOutbound::on_welcome(ByteView bytes) {
 void TcpOutbound::on_hello(ByteView bytes) {
   const auto hello = wire::decode_hello(bytes);
   if (!hello) return unreadable(hello.error());
-  if (const auto fits = hub_.check(*hello, link_.peer().id()); !fits) {
+  auto fits = hub_.check_proof(proof(), hello->node);
+  if (fits) fits = hub_.check(*hello, link_.peer().id());
+  if (!fits) {
     link_.refused(fits.error().code, fmt::format("refused {}: {}", link_.peer().name(), fits.error().message));
     return refuse(fits.error());
   }
@@ -78,7 +81,9 @@ void TcpOutbound::unreadable(const Error& error) {
 
 void TcpOutbound::on_lost(const Error& why) {
   if (why.code == ErrorCode::not_found && !link_.bulk()) hub_.nobody_listens(link_.peer().id());
-  lost(why.message);
+  if (is_answered_ || (why.code != ErrorCode::denied && why.code != ErrorCode::unsupported)) return lost(why.message);
+  link_.tls_failed(why);
+  end();
 }
 
 void TcpOutbound::lost(const std::string& why) {

@@ -14,8 +14,8 @@ class TcpLink;
 // A dialled connection, on which this node sends. Only keepalives arrive on it.
 class TcpOutbound final : public TcpConnection {
  public:
-  // Tries the addresses in turn until one answers. Reports every change to `link` until it is closed.
-  TcpOutbound(TcpHub& hub, TcpLink& link, net::Addresses addresses);
+  // Reports every change to `link` until it is closed.
+  TcpOutbound(TcpHub& hub, TcpLink& link, std::unique_ptr<net::Stream> dialled);
 
   void start();
   // Writes all of `out`, and replaces it with an empty buffer that can be filled meanwhile. One write at a time.
@@ -35,6 +35,7 @@ class TcpOutbound final : public TcpConnection {
   void on_partly_written(std::size_t) override { heard(); }
 
   TcpLink& link_;
+  bool is_answered_ = false;  // a Welcome has arrived
   std::array<std::byte, 64> keepalives_{};
   wire::Encoded writing_;
 };

@@ -75,6 +75,11 @@ void TcpPeer::restart_keepalives() {
   bulk_.restart_keepalives();
 }
 
+void TcpPeer::recheck() {
+  urgent_.recheck();
+  bulk_.recheck();
+}
+
 void TcpPeer::up() {
   if (!connected()) return;
   ++counters_.connects;
@@ -85,6 +90,7 @@ void TcpPeer::up() {
 TcpPeerStats TcpPeer::stats() const {
   TcpPeerStats stats = counters_;
   stats.connected = connected();
+  stats.encrypted = urgent_.is_encrypted() && bulk_.is_encrypted();
   urgent_.add_queued(stats);
   bulk_.add_queued(stats);
   return stats;

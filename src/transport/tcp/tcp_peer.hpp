@@ -33,6 +33,7 @@ class TcpPeer {
   void send(const PeerMessage& message);
   void flush();
   void restart_keepalives();
+  void recheck();
 
   // Called by a link that has come up.
   void up();

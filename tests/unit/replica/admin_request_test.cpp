@@ -42,7 +42,7 @@ TEST(AdminRequest, RefusesNamesThatAreNotThisServers) {
                            "node1.internal:9101"})
     EXPECT_EQ(status_of(get("/status", host)), 403u) << host;
   EXPECT_EQ(status_of(get("/health", "evil.example")), 403u);
-  EXPECT_EQ(status_of(get("/status", "Node1.internal:9101"), {.token = {}, .host_names = {"node1.internal"}}), served);
+  EXPECT_EQ(status_of(get("/status", "Node1.internal:9101"), {.host_names = {"node1.internal"}}), served);
 }
 
 TEST(AdminRequest, RefusesOtherSitesPages) {
@@ -90,38 +90,25 @@ TEST(AdminRequest, AChangeMustBeWhatNoFormCanSend) {
   }
 }
 
-TEST(AdminRequest, ATokenIsNeededForAllButHealthAndThePage) {
-  const AdminPolicy policy{.token = secret, .host_names = {}};
-  for (const char* path : {"/", "/health", "/ready"})
-    EXPECT_EQ(status_of(get(path), policy), served) << path;
-  for (const char* path : {"/status", "/metrics", "/events?after=1", "/healthy", "//health", "/nowhere"})
-    EXPECT_EQ(status_of(get(path), policy), 401u) << path;
-  EXPECT_EQ(status_of(change("/transfer"), policy), 401u);
-
-  AdminRequest request = get("/status");
-  for (const std::string& wrong :
-       std::vector<std::string>{secret, "Bearer ", "Bearer", "Basic " + secret, "Bearer " + secret + "x",
-                                "Bearer " + secret.substr(1), "Bearer  " + secret}) {
-    request.authorization = wrong;
-    EXPECT_EQ(status_of(request, policy), 401u) << wrong;
-  }
-  request.authorization = "Bearer " + secret;
-  EXPECT_EQ(status_of(request, policy), served);
-  request.host = "node1.internal:9101";  // a page that was directed here does not know the token
-  EXPECT_EQ(status_of(request, policy), served);
+TEST(AdminRequest, AKnownSenderMayUseAnyNameButNoOtherSite) {
+  AdminRequest request = get("/status", "node1.internal:9101");
+  EXPECT_EQ(status_of(request, {.is_known = true}), served);
   request.origin = "http://evil.example";
-  EXPECT_EQ(status_of(request, policy), 403u);
+  EXPECT_EQ(status_of(request, {.is_known = true}), 403u);
 }
 
-TEST(AdminRequest, TellsAWrongTokenFromAMissingOne) {
-  const AdminPolicy policy{.token = secret, .host_names = {}};
-  AdminRequest request = get("/status");
-  EXPECT_EQ(refusal_of(request, policy)->challenge, R"(Bearer realm="keel")");
-  request.authorization = "Bearer another";
-  EXPECT_EQ(refusal_of(request, policy)->challenge, R"(Bearer realm="keel", error="invalid_token")");
-  EXPECT_THAT(refusal_of(request, policy)->body, HasSubstr("the token is wrong"));
-  request.authorization = "bEARER " + secret;
-  EXPECT_EQ(status_of(request, policy), served);
+TEST(AdminRequest, FindsATokenOrAPassword) {
+  const auto presented = [](std::string header) { return presented_in({.authorization = std::move(header)}); };
+  EXPECT_EQ(presented("bEARER " + secret).token, secret);
+  for (const std::string& other : {secret, std::string("Bearer"), "Basic " + secret, "Digest " + secret})
+    EXPECT_EQ(presented(other).token, "") << other;
+  EXPECT_EQ(basic_authorization("Aladdin", "open sesame"), "Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ==");  // RFC 7617
+  for (const char* password : {"", "a", "a:b", "\xff\xfe\x01 "}) {
+    const Presented both = presented(basic_authorization("alice", password));
+    EXPECT_EQ(both.user, "alice");
+    EXPECT_EQ(both.password, password);
+  }
+  EXPECT_EQ(presented("Basic not base64").user, "");
 }
 
 TEST(AdminRequest, ReadsNumbersOfTheQuery) {

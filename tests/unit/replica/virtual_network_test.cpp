@@ -21,7 +21,7 @@ class VirtualNetwork : public testing::Test {
   Result<AdminReply> ask(const std::string& host, std::optional<std::string_view> change = {}) {
     std::optional<Result<AdminReply>> reply;
     std::optional<AdminCall> call;
-    call.emplace(caller_, AdminAddress{host, "9101", "secret"}, "/path", change, 1min, [&](Result<AdminReply> result) {
+    call.emplace(caller_, AdminTarget{{host, "9101", "secret"}}, "/path", change, 1min, [&](Result<AdminReply> result) {
       reply = std::move(result);
       call.reset();
     });

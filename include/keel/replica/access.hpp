@@ -1,0 +1,53 @@
+// Who calls a replica's ports, and changes of its users. docs/security.md
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "keel/raft/access.hpp"
+
+namespace keel {
+
+// The other side of a connection, as far as it has proved.
+struct Caller {
+  enum class Kind : std::uint8_t {
+    anonymous,
+    token,  // it has the port's token
+    user,   // it has a user's password or certificate
+    node,   // it has a node's certificate, with which it may only ask to join
+  };
+  Kind kind = Kind::anonymous;
+  std::string user = {};  // for Kind::user
+  NodeId node = nobody;   // for Kind::node
+  UserRole role = UserRole::none;
+  std::string address = {};  // numeric, with the port
+
+  bool operator==(const Caller&) const = default;
+};
+
+// What ReplicaOptions::authorize is asked. Valid during that call.
+struct AccessRequest {
+  enum class Kind : std::uint8_t {
+    query,    // Client::read
+    command,  // Client::submit
+    admin,    // a request to the admin port, other than for its page and the health checks
+  };
+  const Caller& caller;
+  Kind kind;
+  std::string_view text;  // the query, the command, or the path ("/status")
+};
+
+// Adds, changes or removes a user. What is not set stays as it is.
+struct UserChange {
+  std::string name;
+  std::optional<UserRole> role = {};  // also clears User::rules. A new user needs one
+  // Replaces all passwords, and closes the connections that signed in with them. At most 512 bytes. Empty: the user has none.
+  std::optional<std::string> password = {};
+  std::optional<bool> is_enabled = {};
+  bool remove = false;  // with TLS, also revokes the certificates that the user has now
+  bool force = false;   // allows a change after which no user is an administrator any more
+};
+
+}  // namespace keel

@@ -1,0 +1,61 @@
+#include "client/credentials.hpp"
+
+#include "base/text.hpp"
+#include "base/token_file.hpp"
+#include "base/words.hpp"
+
+namespace keel::client {
+namespace {
+
+constexpr std::size_t longest_password = 512;
+
+Result<std::string> token_in(const CredentialFiles& files) {
+  if (files.password_file.empty()) {
+    if (files.token_file.empty()) return std::string();
+    const auto tokens = read_tokens(files.token_file);
+    if (!tokens) return std::unexpected(tokens.error());
+    return tokens->front();
+  }
+  if (!files.token_file.empty()) return fail(ErrorCode::invalid, "give a token or a password, not both");
+  const auto line = read_secret(files.password_file, "password");
+  if (!line) return std::unexpected(line.error());
+  if (line->tidy.empty() || line->tidy.size() > longest_password)
+    return fail(ErrorCode::invalid, "the password in " + excerpt(files.password_file) + " must have 1 to 512 bytes");
+  return token_of({files.user, line->tidy});
+}
+
+}  // namespace
+
+Result<std::shared_ptr<const tls::Context>> load_for_caller(const TlsOptions& options, const std::string& user,
+                                                            bool has_token, bool has_password, WallTime now,
+                                                            std::shared_ptr<const tls::Context> known) {
+  if (options.mode == TlsMode::optional) return fail(ErrorCode::invalid, "only a replica can have TlsMode::optional");
+  const bool has_tls = !options.directory.empty() && options.mode != TlsMode::off;
+  if (has_password && user.empty()) return fail(ErrorCode::invalid, "a password needs ClientOptions::user");
+  if (auto good = user.empty() ? Result<void>() : validate_user_name(user); !good) return std::unexpected(good.error());
+  if (!user.empty() && !has_password && !has_tls)
+    return fail(ErrorCode::invalid, "ClientOptions::user needs ClientOptions::password_file or TlsOptions::directory");
+  if (!has_tls) return nullptr;
+  return tls::load(
+      {.directory = options.directory, .user = user, .is_anonymous = has_password || (has_token && user.empty())}, now,
+      std::move(known));
+}
+
+Result<Credentials> CredentialFiles::read(WallTime now, const Credentials& known) const {
+  auto token = token_in(*this);
+  if (!token) return std::unexpected(token.error());
+  auto context = load_for_caller(tls, user, !token_file.empty(), !password_file.empty(), now, known.context);
+  if (!context) return std::unexpected(context.error());
+  return Credentials{std::move(*token), std::move(*context)};
+}
+
+std::string token_of(const UserPassword& login) { return '\0' + login.user + '\0' + login.password; }
+
+std::optional<UserPassword> user_password_in(std::string_view token) {
+  if (!token.starts_with('\0')) return std::nullopt;
+  token.remove_prefix(1);
+  const std::string_view user = take_item(token, '\0');
+  return UserPassword{std::string(user), std::string(token)};
+}
+
+}  // namespace keel::client

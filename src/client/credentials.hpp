@@ -1,0 +1,43 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "keel/transport/tls_options.hpp"
+#include "tls/directory.hpp"
+
+namespace keel::client {
+
+// With what a client or tool gets in: a token or a password, and certificates.
+struct Credentials {
+  std::string token;                            // for Hello::token
+  std::shared_ptr<const tls::Context> context;  // null: plain text
+};
+
+// Where they come from.
+struct CredentialFiles {
+  std::string token_file = {};
+  TlsOptions tls = {};
+  std::string user = {};
+  std::string password_file = {};
+
+  [[nodiscard]] bool is_empty() const { return token_file.empty() && tls.directory.empty() && password_file.empty(); }
+  // Blocks. Errors: `invalid`, `unsupported`.
+  [[nodiscard]] Result<Credentials> read(WallTime now, const Credentials& known = {}) const;
+};
+
+// The certificates for a caller that may also have a token or a password; null for plain text. Blocks, with the same errors.
+[[nodiscard]] Result<std::shared_ptr<const tls::Context>> load_for_caller(
+    const TlsOptions& options, const std::string& user, bool has_token, bool has_password, WallTime now,
+    std::shared_ptr<const tls::Context> known = nullptr);
+
+// A user and a password travel in place of a token, as in RFC 4616: a zero byte before each.
+struct UserPassword {
+  std::string user;
+  std::string password;
+};
+[[nodiscard]] std::string token_of(const UserPassword& login);
+[[nodiscard]] std::optional<UserPassword> user_password_in(std::string_view token);
+
+}  // namespace keel::client

@@ -1,0 +1,31 @@
+#pragma once
+
+#include "access/access_editor.hpp"
+#include "admin/request.hpp"
+#include "transport/tcp/tcp_hub.hpp"
+
+namespace keel {
+
+// The admin port's paths for users, revocations and TLS. The caller is an administrator.
+class AccessRoutes {
+ public:
+  AccessRoutes(Guard& guard, AccessEditor& editor, const TcpHub& peers, NodeId self)
+      : guard_(guard), editor_(editor), peers_(peers), self_(self) {}
+
+  // GET /access. Without password hashes.
+  [[nodiscard]] std::string json() const;
+  // Each takes the body of a request. `done` learns whether anything has changed.
+  void change_user(std::string_view body, Completion<bool> done);
+  void revoke(std::string_view body, Completion<bool> done);
+  void require_tls(std::string_view body, Completion<bool> done);
+
+ private:
+  [[nodiscard]] Result<void> check_all_use_tls() const;
+
+  Guard& guard_;
+  AccessEditor& editor_;
+  const TcpHub& peers_;
+  const NodeId self_;
+};
+
+}  // namespace keel

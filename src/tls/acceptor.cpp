@@ -1,0 +1,160 @@
+#include "tls/acceptor.hpp"
+
+#include <algorithm>
+#include <array>
+#include <optional>
+#include <utility>
+
+#include "tls/tls_stream.hpp"
+
+namespace keel::tls {
+namespace {
+
+constexpr Duration acceptor_sweep_interval = std::chrono::milliseconds(100);
+constexpr Duration longest_drain = std::chrono::seconds(1);
+
+// A plain stream whose first bytes were read already.
+class PeekedStream final : public net::Stream {
+ public:
+  PeekedStream(Executor& executor, std::unique_ptr<net::Stream> inner, std::vector<std::byte> first)
+      : executor_(executor), inner_(std::move(inner)), first_(std::move(first)) {}
+  ~PeekedStream() override { executor_.cancel(timer_); }
+  PeekedStream(const PeekedStream&) = delete;
+  PeekedStream& operator=(const PeekedStream&) = delete;
+
+  Result<std::size_t> read(std::span<std::byte> into) override {
+    if (first_.empty()) return inner_->read(into);
+    const std::size_t count = std::min(into.size(), first_.size());
+    std::copy_n(first_.begin(), count, into.begin());
+    first_.erase(first_.begin(), first_.begin() + static_cast<std::ptrdiff_t>(count));
+    return count;
+  }
+  void when_readable(Task task) override {
+    if (first_.empty()) return inner_->when_readable(std::move(task));
+    timer_ = executor_.at(executor_.now(), std::move(task));
+  }
+  Result<std::size_t> write(std::span<const ByteView> pieces) override { return inner_->write(pieces); }
+  void when_writable(Task task) override { inner_->when_writable(std::move(task)); }
+  void end_writing() override { inner_->end_writing(); }
+  void reset_when_closed() override { inner_->reset_when_closed(); }
+  [[nodiscard]] net::Address local() const override { return inner_->local(); }
+  [[nodiscard]] net::Address remote() const override { return inner_->remote(); }
+  void probe_when_idle(Duration idle) override { inner_->probe_when_idle(idle); }
+
+ private:
+  Executor& executor_;
+  const std::unique_ptr<net::Stream> inner_;
+  std::vector<std::byte> first_;
+  TimerId timer_;
+};
+
+}  // namespace
+
+struct Acceptor::Arrival {
+  enum class Stage : std::uint8_t { silent, queued, handshake, refused };
+
+  std::unique_ptr<net::Stream> stream;
+  Instant deadline;
+  Stage stage = Stage::silent;
+  std::vector<std::byte> first = {};
+  std::unique_ptr<Handshake> handshake = {};
+  int idle_sweeps = 0;  // in which its handshake waited for the other side
+};
+
+Acceptor::Acceptor(Parts parts) : parts_(std::move(parts)) {}
+Acceptor::~Acceptor() { parts_.executor.cancel(sweep_timer_); }
+
+void Acceptor::add(std::unique_ptr<net::Stream> stream) {
+  if (arrivals_.size() >= parts_.max_connections) drop(arrivals_.begin(), "too many connections wait for a handshake");
+  const auto arrival =
+      arrivals_.insert(arrivals_.end(), {std::move(stream), parts_.executor.now() + longest_handshake});
+  arrival->stream->when_readable([this, arrival] { peek(arrival); });
+  if (sweep_timer_ == TimerId())
+    sweep_timer_ = parts_.executor.at(parts_.executor.now() + acceptor_sweep_interval, [this] { sweep(); });
+}
+
+void Acceptor::peek(Place arrival) {
+  std::array<std::byte, 512> space;
+  const auto bytes = arrival->stream->read(space);
+  if (!bytes) return drop(arrival, {});
+  std::vector<std::byte>& first = arrival->first;
+  first.insert(first.end(), space.begin(), space.begin() + static_cast<std::ptrdiff_t>(*bytes));
+  if (!net::may_be_tls(first)) {
+    const auto self = shared_from_this();
+    auto plain = std::make_unique<PeekedStream>(parts_.executor, std::move(arrival->stream), std::move(first));
+    drop(arrival, {});
+    return parts_.accepted(std::move(plain));
+  }
+  if (first.size() < net::tls_prefix_bytes) return arrival->stream->when_readable([this, arrival] { peek(arrival); });
+  arrival->stage = Arrival::Stage::queued;
+  ++queued_;
+  begin_handshakes();
+}
+
+// The newest first: after a flood, the next client need not wait for all of it.
+void Acceptor::begin_handshakes() {
+  for (auto arrival = arrivals_.end(); queued_ > 0 && handshakes_ < max_handshakes;) {
+    if ((--arrival)->stage != Arrival::Stage::queued) continue;
+    arrival->stage = Arrival::Stage::handshake;
+    --queued_;
+    ++handshakes_;
+    auto session = parts_.context()->begin(
+        {.is_server = true, .needs_certificate = parts_.needs_certificate, .now = parts_.executor.wall_now()});
+    arrival->handshake = std::make_unique<Handshake>(
+        Handshake::Parts{*arrival->stream, parts_.worker, parts_.lane},
+        Established{std::move(session), std::move(arrival->first)},
+        [this, arrival](Result<Established> done) { on_handshake(arrival, std::move(done)); });
+  }
+}
+
+void Acceptor::on_handshake(Place arrival, Result<Established> established) {
+  const auto self = shared_from_this();
+  if (established) {
+    auto stream = std::make_unique<TlsStream>(parts_.executor, std::move(arrival->stream), std::move(*established));
+    drop(arrival, {});
+    begin_handshakes();
+    return parts_.accepted(std::move(stream));
+  }
+  parts_.refused(arrival->stream->remote(), established.error());
+  arrival->handshake.reset();
+  arrival->stage = Arrival::Stage::refused;
+  arrival->deadline = parts_.executor.now() + longest_drain;
+  --handshakes_;
+  arrival->stream->end_writing();
+  drain(arrival);
+  begin_handshakes();
+}
+
+// If a socket is closed while input is unread, the other side may never see the alert.
+void Acceptor::drain(Place arrival) {
+  std::array<std::byte, 4096> space;
+  if (!arrival->stream->read(space)) return drop(arrival, {});
+  arrival->stream->when_readable([this, arrival] { drain(arrival); });
+}
+
+// One that has sent nothing is a port scan or a health check, and not worth a line.
+void Acceptor::drop(Place arrival, const std::string& why) {
+  const bool is_queued = arrival->stage == Arrival::Stage::queued;
+  const bool has_session = arrival->stage == Arrival::Stage::handshake;
+  if (!why.empty() && (is_queued || has_session))
+    parts_.refused(arrival->stream->remote(), {ErrorCode::overloaded, why});
+  queued_ -= is_queued ? 1 : 0;
+  handshakes_ -= has_session ? 1 : 0;
+  arrivals_.erase(arrival);
+}
+
+// Patience is counted in sweeps, so that a pause of this process does not count against the other side.
+void Acceptor::sweep() {
+  const Instant now = parts_.executor.now();
+  for (auto next = arrivals_.begin(); next != arrivals_.end();) {
+    const auto arrival = next++;
+    if (arrival->handshake && !arrival->handshake->is_computing()) ++arrival->idle_sweeps;
+    const bool is_in_the_way = queued_ + handshakes_ > max_handshakes && arrival->handshake &&
+                               arrival->idle_sweeps * acceptor_sweep_interval > patience_in_crowd;
+    if (now >= arrival->deadline || is_in_the_way) drop(arrival, "its TLS handshake took too long");
+  }
+  begin_handshakes();
+  sweep_timer_ = arrivals_.empty() ? TimerId() : parts_.executor.at(now + acceptor_sweep_interval, [this] { sweep(); });
+}
+
+}  // namespace keel::tls

@@ -1,0 +1,132 @@
+#include "tls/directory.hpp"
+
+#include <algorithm>
+#include <ctime>
+#include <system_error>
+#include <vector>
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "base/text.hpp"
+#include "tls/authority.hpp"
+
+namespace keel::tls {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr std::size_t max_pem_bytes = 1u << 20;
+
+// A symbolic link that leads nowhere counts, so that reading it says so.
+bool is_there(const fs::path& path) {
+  std::error_code unknown;
+  return fs::symlink_status(path, unknown).type() != fs::file_type::not_found;
+}
+
+// Opening a pipe would wait forever.
+Result<File> read_file(const fs::path& path) {
+  std::error_code unknown;
+  const fs::file_status status = fs::status(path, unknown);
+  auto text = fs::exists(status) && !fs::is_regular_file(status) ? fail(ErrorCode::io, "not a regular file")
+                                                                 : read_beginning(path, max_pem_bytes + 1);
+  if (text && text->size() > max_pem_bytes) text = fail(ErrorCode::io, "larger than 1 MiB");
+  if (!text)
+    return fail(ErrorCode::invalid, fmt::format("cannot read {}: {}", excerpt(path.string()), text.error().message));
+  return File{path, std::move(*text)};
+}
+
+std::vector<std::string> users_in(const fs::path& directory) {
+  std::vector<std::string> users;
+  std::error_code error;
+  for (fs::directory_iterator next(directory, error), end; !error && next != end; next.increment(error)) {
+    const std::string stem = next->path().stem();
+    if (stem.starts_with("user-") && next->path().extension() == ".crt") users.push_back(stem.substr(5));
+  }
+  std::ranges::sort(users);
+  return users;
+}
+
+// Without .crt and .key; empty if the holder shows no certificate.
+Result<std::string> stem_for(const Holder& holder) {
+  if (holder.is_anonymous) return std::string();
+  const bool is_node = holder.node != nobody;
+  std::string own = is_node ? fmt::format("node-{}", holder.node.value()) : "user-" + holder.user;
+  if (!is_node && holder.user.empty()) {
+    const auto users = users_in(holder.directory);
+    if (users.size() > 1) {
+      return fail(ErrorCode::invalid,
+                  fmt::format("{} has the certificates of several users ({}): name one in ClientOptions::user",
+                              excerpt(holder.directory.string()), excerpt(fmt::format("{}", fmt::join(users, ", ")))));
+    }
+    if (!users.empty()) own += users.front();
+  }
+  for (const std::string& stem : {own, std::string(is_node ? "node" : "user"), std::string("tls")}) {
+    if (is_there(holder.directory / (stem + ".crt"))) return stem;
+  }
+  if (!is_node && holder.user.empty()) return std::string();
+  return fail(ErrorCode::invalid,
+              fmt::format("{} has no {}.crt: make it with 'keelctl cert {}'", excerpt(holder.directory.string()),
+                          excerpt(own), is_node ? "node" : "user"));
+}
+
+Result<Files> read_files(const Holder& holder) {
+  Files files;
+  auto authorities = read_file(holder.directory / "ca.crt");
+  if (!authorities) return fail(ErrorCode::invalid, authorities.error().message + "; 'keelctl cert init' makes it");
+  files.authorities = std::move(*authorities);
+  const auto stem = stem_for(holder);
+  if (!stem) return std::unexpected(stem.error());
+  std::vector<std::pair<std::string, File*>> wanted;
+  if (!stem->empty()) wanted = {{*stem + ".crt", &files.certificate}, {*stem + ".key", &files.key}};
+  if (is_there(holder.directory / "identities")) wanted.emplace_back("identities", &files.identities);
+  for (const auto& [name, file] : wanted) {
+    auto read = read_file(holder.directory / name);
+    if (!read) return std::unexpected(read.error());
+    *file = std::move(*read);
+  }
+  return files;
+}
+
+// A client's certificate from another authority may be mapped only by the servers.
+Result<void> check_holder(const Holder& holder, const Identity& identity, const File& file) {
+  const auto wrong = [&](const std::string& why) { return fail(ErrorCode::invalid, excerpt(file.path) + ": " + why); };
+  if (!holder.cluster.empty() && identity.is_foreign_to(holder.cluster)) {
+    return wrong(fmt::format("wrong cluster: this certificate is for '{}', not '{}': correct the name, or use another",
+                             excerpt(identity.cluster), excerpt(holder.cluster)));
+  }
+  if (holder.node != nobody && identity.node != holder.node) {
+    return wrong(fmt::format("wrong id: this certificate names {}, not node {}{}", identity.text(), holder.node.value(),
+                             identity.is_nobody() ? "; map one of its names in the file 'identities'" : ""));
+  }
+  if (!holder.user.empty() && !identity.is_nobody() && identity.user != holder.user)
+    return wrong(fmt::format("this certificate names {}, not user {}", identity.text(), excerpt(holder.user)));
+  return {};
+}
+
+}  // namespace
+
+Result<std::shared_ptr<const Context>> load(const Holder& holder, WallTime now, std::shared_ptr<const Context> known) {
+  if (auto available = check_available(); !available) return std::unexpected(available.error());
+  auto files = read_files(holder);
+  if (!files) return std::unexpected(files.error());
+  if (known != nullptr && known->files() == *files) return known;
+  // Whom it names is the better reason, if its purpose is wrong too.
+  const auto own = read_certificates(files->certificate.text);
+  const auto identities = IdentityMap::parse(files->identities.text);
+  if (own && identities) {
+    if (auto fits = check_holder(holder, identities->of(own->front()), files->certificate); !fits)
+      return std::unexpected(fits.error());
+  }
+  return Context::make(std::move(*files), holder.node != nobody, now);
+}
+
+std::string time_text(WallTime time) {
+  using namespace std::chrono_literals;
+  constexpr auto latest = 253'402'300'799s;  // the end of the year 9999
+  const auto seconds = std::clamp(std::chrono::floor<std::chrono::seconds>(time).time_since_epoch(), 0s, latest);
+  return fmt::format("{:%Y-%m-%d %H:%M:%S} UTC", fmt::gmtime(static_cast<std::time_t>(seconds.count())));
+}
+
+}  // namespace keel::tls
