@@ -23,12 +23,19 @@ std::string with_keelkv_flags(std::string message) {
                                          {"FencingOptions::above", "--above"},
                                          {"Start::existing", "--start existing"},
                                          {"Start::new_cluster", "--start new"},
+                                         {"TlsMode::off", "--tls-mode off"},
+                                         {"TlsMode::optional", "--tls-mode optional"},
+                                         {"TlsOptions::directory", "--tls-dir"},
                                          {"WriteAheadLogOptions::max_log_bytes", "--max-log-bytes"}});
 }
 
 std::string with_keelctl_flags(std::string message) {
   return with_flags(std::move(message), {{"BackupOptions::without_gate_data", "--without-gate-data"},
+                                         {"ClientOptions::password_file", "--password-file"},
+                                         {"ClientOptions::user", "--user"},
                                          {"FencingOptions::keep_position", "--keep-position"},
+                                         {"TlsOptions::directory", "--tls-dir"},
+                                         {"UserChange::force", "--force"},
                                          {"RecoveryOptions::snapshot_only", "--snapshot-only"}});
 }
 
