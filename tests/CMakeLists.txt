@@ -118,6 +118,9 @@ foreach(folder IN LISTS unit_folders)
   if(name STREQUAL "net")  # a folder of two libraries
     set(links keel_asio)
   endif()
+  if(name STREQUAL "access")  # whole replicas on simulated machines
+    set(links keel_sim)
+  endif()
   if(name STREQUAL "backup")  # whole replicas, with every store
     set(links NOTFOUND)
     if(KEEL_WITH_SQLITE AND KEEL_WITH_ROCKSDB AND KEEL_WITH_LMDB)

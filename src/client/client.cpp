@@ -46,7 +46,8 @@ class Client::Core final : public std::enable_shared_from_this<Core> {
     client::CredentialFiles files{options_.token_file, options_.tls, options_.user, options_.password_file};
     auto first = files.read(executor_.wall_now());
     if (!first) return std::unexpected(first.error());
-    if (!files.is_empty()) connector_.use(std::move(files), std::move(*first), net::Worker::Kind::thread);
+    const auto again = [files](WallTime now, const client::Credentials& known) { return files.read(now, known); };
+    if (!files.is_empty()) connector_.use(again, std::move(*first), net::Worker::Kind::thread);
     return {};
   }
 

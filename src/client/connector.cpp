@@ -69,18 +69,18 @@ Connector::Connector(net::Network& network, const Dispatcher::Options& options, 
 
 Connector::~Connector() = default;
 
-void Connector::use(CredentialFiles files, Credentials first, net::Worker::Kind kind) {
-  files_ = std::move(files);
+void Connector::use(ReadCredentials read, Credentials first, net::Worker::Kind kind) {
+  read_ = std::move(read);
   credentials_ = std::move(first);
   worker_ = std::make_shared<net::Worker>(network_.executor(), kind);
 }
 
 void Connector::connect(std::size_t server) {
   if (worker_ == nullptr) return dial(server);
-  const auto read = [files = files_, known = credentials_, now = network_.executor().wall_now()] {
-    return files.read(now, known);
+  const auto work = [read = read_, known = credentials_, now = network_.executor().wall_now()] {
+    return read(now, known);
   };
-  reading_[server] = worker_->compute("files", read, [this, server](Result<Credentials> fresh) {
+  reading_[server] = worker_->compute("files", work, [this, server](Result<Credentials> fresh) {
     if (fresh) credentials_ = std::move(*fresh);
     if (!fresh && log_) log_("keeping the credentials in use: " + fresh.error().message);
     hello_.token = credentials_.token;

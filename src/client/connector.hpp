@@ -15,8 +15,10 @@ class Connector final : private Connections {
  public:
   // Each of `options.servers` must be a valid address.
   Connector(net::Network& network, const Dispatcher::Options& options, Hello hello);
-  // Before the first call. The files are read again before each connection; while they are bad, `first` or its successor stays.
-  void use(CredentialFiles files, Credentials first, net::Worker::Kind kind);
+  // Runs on a worker, before each connection.
+  using ReadCredentials = std::function<Result<Credentials>(WallTime now, const Credentials& known)>;
+  // Before the first call. While `read` fails, `first` or its successor stays in use.
+  void use(ReadCredentials read, Credentials first, net::Worker::Kind kind);
   ~Connector() override;
   Connector(const Connector&) = delete;
   Connector& operator=(const Connector&) = delete;
@@ -39,9 +41,9 @@ class Connector final : private Connections {
   const std::vector<std::string> servers_;
   Hello hello_;
   const std::function<void(std::string_view)> log_;
-  CredentialFiles files_;
+  ReadCredentials read_;
   Credentials credentials_;
-  std::shared_ptr<net::Worker> worker_;       // null without files
+  std::shared_ptr<net::Worker> worker_;       // null without credentials
   std::vector<net::Worker::Ticket> reading_;  // for each server, before it is dialled
   std::vector<std::shared_ptr<Line>> lines_;  // to each server; null: none
   Dispatcher dispatcher_;

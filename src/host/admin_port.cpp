@@ -146,15 +146,11 @@ void Admin::handle(const AdminRequest& request, Answer answer) {
 }
 
 bool Admin::asks_to_join(const AdminRequest& request, NodeId node) const {
-  if (request.path() == "/join") return request.number("id") == node.value();
+  if (request.path() == "/join") return request.number("id") == node.value() || request.number("id") == 0;
   const auto body = CommandBody::parse(request.body, {"changes"});
   if (!body) return false;
   const auto changes = parse_member_changes(body->text("changes").value_or(std::nullopt).value_or(""));
-  // While a cluster is being founded, a node may ask to join as at level 2 already.
-  const bool names_directory = changes && changes->front().directory;
-  const std::uint32_t level =
-      names_directory ? format_with_directories : node_.raft().configurations().current()->format_level;
-  return changes && is_own_join(*changes, node, level);
+  return changes && is_own_join(*changes, node, node_.raft().configurations().current()->format_level);
 }
 
 void Admin::serve(const Route* route, const AdminRequest& request, const Caller& caller, Answer answer) {

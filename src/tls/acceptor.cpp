@@ -54,6 +54,7 @@ struct Acceptor::Arrival {
   enum class Stage : std::uint8_t { silent, queued, handshake, refused };
 
   std::unique_ptr<net::Stream> stream;
+  net::Address from;
   Instant deadline;
   Stage stage = Stage::silent;
   std::vector<std::byte> first = {};
@@ -66,8 +67,9 @@ Acceptor::~Acceptor() { parts_.executor.cancel(sweep_timer_); }
 
 void Acceptor::add(std::unique_ptr<net::Stream> stream) {
   if (arrivals_.size() >= parts_.max_connections) drop(arrivals_.begin(), "too many connections wait for a handshake");
-  const auto arrival =
-      arrivals_.insert(arrivals_.end(), {std::move(stream), parts_.executor.now() + longest_handshake});
+  net::Address from = stream->remote();
+  const auto arrival = arrivals_.insert(
+      arrivals_.end(), {std::move(stream), std::move(from), parts_.executor.now() + longest_handshake});
   arrival->stream->when_readable([this, arrival] { peek(arrival); });
   if (sweep_timer_ == TimerId())
     sweep_timer_ = parts_.executor.at(parts_.executor.now() + acceptor_sweep_interval, [this] { sweep(); });
@@ -93,8 +95,11 @@ void Acceptor::peek(Place arrival) {
 
 // The newest first: after a flood, the next client need not wait for all of it.
 void Acceptor::begin_handshakes() {
-  for (auto arrival = arrivals_.end(); queued_ > 0 && handshakes_ < max_handshakes;) {
+  for (auto arrival = arrivals_.end(); queued_ > 0 && handshakes_ < max_handshakes && arrival != arrivals_.begin();) {
     if ((--arrival)->stage != Arrival::Stage::queued) continue;
+    std::size_t& of_host = handshakes_of_[arrival->from.host];
+    if (of_host == max_handshakes_of_host) continue;
+    ++of_host;
     arrival->stage = Arrival::Stage::handshake;
     --queued_;
     ++handshakes_;
@@ -115,14 +120,19 @@ void Acceptor::on_handshake(Place arrival, Result<Established> established) {
     begin_handshakes();
     return parts_.accepted(std::move(stream));
   }
-  parts_.refused(arrival->stream->remote(), established.error());
-  arrival->handshake.reset();
+  parts_.refused(arrival->from, established.error());
+  end_handshake(*arrival);
   arrival->stage = Arrival::Stage::refused;
   arrival->deadline = parts_.executor.now() + longest_drain;
-  --handshakes_;
   arrival->stream->end_writing();
   drain(arrival);
   begin_handshakes();
+}
+
+void Acceptor::end_handshake(Arrival& arrival) {
+  arrival.handshake.reset();
+  --handshakes_;
+  if (--handshakes_of_[arrival.from.host] == 0) handshakes_of_.erase(arrival.from.host);
 }
 
 // If a socket is closed while input is unread, the other side may never see the alert.
@@ -136,10 +146,9 @@ void Acceptor::drain(Place arrival) {
 void Acceptor::drop(Place arrival, const std::string& why) {
   const bool is_queued = arrival->stage == Arrival::Stage::queued;
   const bool has_session = arrival->stage == Arrival::Stage::handshake;
-  if (!why.empty() && (is_queued || has_session))
-    parts_.refused(arrival->stream->remote(), {ErrorCode::overloaded, why});
+  if (!why.empty() && (is_queued || has_session)) parts_.refused(arrival->from, {ErrorCode::overloaded, why});
   queued_ -= is_queued ? 1 : 0;
-  handshakes_ -= has_session ? 1 : 0;
+  if (has_session) end_handshake(*arrival);
   arrivals_.erase(arrival);
 }
 
@@ -149,8 +158,8 @@ void Acceptor::sweep() {
   for (auto next = arrivals_.begin(); next != arrivals_.end();) {
     const auto arrival = next++;
     if (arrival->handshake && !arrival->handshake->is_computing()) ++arrival->idle_sweeps;
-    const bool is_in_the_way = queued_ + handshakes_ > max_handshakes && arrival->handshake &&
-                               arrival->idle_sweeps * acceptor_sweep_interval > patience_in_crowd;
+    const bool is_in_the_way =
+        queued_ > 0 && arrival->handshake && arrival->idle_sweeps * acceptor_sweep_interval > patience_in_crowd;
     if (now >= arrival->deadline || is_in_the_way) drop(arrival, "its TLS handshake took too long");
   }
   begin_handshakes();

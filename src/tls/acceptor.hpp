@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <functional>
 #include <list>
+#include <map>
 #include <memory>
 #include <string>
 
@@ -19,6 +20,7 @@ namespace keel::tls {
 class Acceptor : public std::enable_shared_from_this<Acceptor> {
  public:
   static constexpr std::size_t max_handshakes = 64;
+  static constexpr std::size_t max_handshakes_of_host = 48;  // so that one host cannot keep the others out
   static constexpr Duration longest_handshake = std::chrono::seconds(10);
   // While others wait, a handshake loses its place if the other side takes longer than this.
   static constexpr Duration patience_in_crowd = std::chrono::milliseconds(500);
@@ -47,6 +49,7 @@ class Acceptor : public std::enable_shared_from_this<Acceptor> {
   void peek(Place arrival);
   void begin_handshakes();
   void on_handshake(Place arrival, Result<Established> established);
+  void end_handshake(Arrival& arrival);
   void drain(Place arrival);
   void drop(Place arrival, const std::string& why);
   void sweep();
@@ -54,6 +57,7 @@ class Acceptor : public std::enable_shared_from_this<Acceptor> {
   const Parts parts_;
   std::list<Arrival> arrivals_;  // the oldest first
   std::size_t handshakes_ = 0;
+  std::map<std::string, std::size_t> handshakes_of_;  // by host; none is 0
   std::size_t queued_ = 0;
   TimerId sweep_timer_;
 };
