@@ -35,6 +35,7 @@ class KeelConan(ConanFile):
     def requirements(self):
         self.requires("boost/[>=1.81 <2]", transitive_headers=True)
         self.requires("fmt/[>=9 <13]")
+        self.requires("openssl/[>=3 <4]")
         self.requires("xxhash/[>=0.8 <1]", libs=False, visible=False)  # compiled into Keel
 
     def validate(self):
@@ -50,6 +51,7 @@ class KeelConan(ConanFile):
             "KEEL_BUILD_TESTS": False,
             "KEEL_WERROR": False,
             "KEEL_WITH_SQLITE": False,
+            "KEEL_WITH_TLS": "ON",
             "KEEL_WITH_SIM": bool(self.options.with_sim),
         })
         toolchain.generate()
@@ -74,10 +76,11 @@ class KeelConan(ConanFile):
         self._layer("storage", "port")
         self._layer("transport", "port")
         self._layer("asio", "node", "storage", "transport", "boost::headers")
-        self._layer("replica", "asio", target="keel")
+        self._layer("client", "asio", "openssl::ssl", "openssl::crypto")
+        self._layer("replica", "client", target="keel")
         if self.options.with_sim:
             self._layer("trace", "port")
-            self._layer("sim", "node", "storage", "transport", "trace")
+            self._layer("sim", "replica", "trace")
         self.cpp_info.components["conformance"].requires = ["storage"]
         self.cpp_info.components["conformance"].set_property("cmake_target_name", "keel::conformance")
 

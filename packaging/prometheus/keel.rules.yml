@@ -86,3 +86,17 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: One in a hundred writes of {{ $labels.instance }} takes over 100 ms.
+
+      - alert: KeelCertificateExpires
+        expr: keel_tls_expiry_timestamp_seconds - time() < 14 * 24 * 3600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within 14 days. Replace it.
+
+      - alert: KeelCredentialsStale
+        expr: keel_credentials_stale == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The new certificates or tokens of {{ $labels.instance }} are bad. Its log says why.

@@ -141,6 +141,8 @@ tests:
       - {series: 'keel_log_sync_seconds_bucket{job="keelkv",instance="a",le="0.08192"}', values: 0+100x14 1490+90x15}
       - {series: 'keel_log_sync_seconds_bucket{job="keelkv",instance="a",le="0.16384"}', values: 0+100x30}
       - {series: 'keel_log_sync_seconds_bucket{job="keelkv",instance="a",le="+Inf"}', values: 0+100x30}
+      - {series: 'keel_tls_expiry_timestamp_seconds{job="keelkv",instance="a",certificate="node"}', values: 1210800x30}
+      - {series: 'keel_credentials_stale{job="keelkv",instance="a"}', values: 0x19 1x10}
     promql_expr_test:
       - {expr: *firing, eval_time: 19m, exp_samples: []}
       - expr: *firing
@@ -151,3 +153,5 @@ tests:
           - {labels: '{alertname="KeelFollowerLags",job="keelkv",peer="3"}', value: 1}
           - {labels: '{alertname="KeelLogAlmostFull",job="keelkv",instance="a"}', value: 1}
           - {labels: '{alertname="KeelDiskSlow",job="keelkv",instance="a"}', value: 1}
+          - {labels: '{alertname="KeelCertificateExpires",job="keelkv",instance="a"}', value: 1}
+          - {labels: '{alertname="KeelCredentialsStale",job="keelkv",instance="a"}', value: 1}

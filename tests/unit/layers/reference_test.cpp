@@ -181,7 +181,7 @@ TEST(Reference, ListsEveryMetric) {
 }
 
 TEST(Reference, ListsEveryCmakeOption) {
-  expect_same(matches(text_of("CMakeLists.txt"), std::regex(R"(\noption\((KEEL_\w+))")),
+  expect_same(matches(text_of("CMakeLists.txt"), std::regex(R"(\n(?:option\(|set\((?=KEEL_WITH))(KEEL_\w+))")),
               names_of(documented("docs/start.md", "CMake options")), "start.md");
 }
 
