@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -89,6 +90,20 @@ Result<void> set_start(KvSettings& settings, std::string_view text) {
 std::string show_start(const KvSettings& settings) {
   return std::string(
       std::ranges::find(start_names, settings.start, [](const auto& each) { return each.second; })->first);
+}
+
+constexpr std::array<std::string_view, 3> tls_mode_names{"required", "optional", "off"};  // in the order of TlsMode
+
+Result<void> set_tls_mode(KvSettings& settings, std::string_view text) {
+  const auto named = std::ranges::find_if(tls_mode_names, [&](auto name) { return typed::same_name(name, text); });
+  if (named == tls_mode_names.end())
+    return fail(ErrorCode::invalid, "expected required, optional or off" + typed::suggestion(text, tls_mode_names));
+  settings.tls_mode = static_cast<TlsMode>(named - tls_mode_names.begin());
+  return {};
+}
+
+std::string show_tls_mode(const KvSettings& settings) {
+  return std::string(tls_mode_names.at(std::to_underlying(settings.tls_mode)));
 }
 
 Result<void> set_forget(KvSettings& settings, std::string_view list) {

@@ -33,6 +33,8 @@ Result<void> set_data(KvSettings& settings, std::string_view text);
 Result<void> set_timeout(KvSettings& settings, std::string_view text);
 Result<void> set_start(KvSettings& settings, std::string_view text);
 std::string show_start(const KvSettings& settings);
+Result<void> set_tls_mode(KvSettings& settings, std::string_view text);
+std::string show_tls_mode(const KvSettings& settings);
 Result<void> set_forget(KvSettings& settings, std::string_view list);
 std::string show_forget(const KvSettings& settings);
 Result<void> set_join(KvSettings& settings, std::string_view list);

@@ -66,6 +66,8 @@ Result<void> validate(const KvSettings& settings) {
   if (auto apart = check_own_ports(settings); !apart) return apart;
   if (settings.start == Start::new_cluster && !settings.join.empty())
     return invalid("start new founds a cluster, and join enters one that exists: leave out one of the two");
+  if (settings.tls_mode == TlsMode::optional && settings.tls_dir.empty())
+    return invalid("tls-mode optional needs tls-dir, the directory with this node's certificate");
   if (settings.heartbeat * 3 > settings.election_timeout) {
     return invalid(fmt::format("heartbeat {} is too long for election-timeout {}: it must be at most a third of it",
                                show_duration(settings.heartbeat), show_duration(settings.election_timeout)));

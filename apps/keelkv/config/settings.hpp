@@ -15,6 +15,7 @@
 #include "keel/port/event_log.hpp"
 #include "keel/port/start.hpp"
 #include "keel/raft/configuration.hpp"
+#include "keel/transport/tls_options.hpp"
 #include "keelkv/config/addresses.hpp"
 #include "keelkv/namespace.hpp"
 
@@ -41,6 +42,8 @@ struct KvSettings {
   std::optional<HostPort> advertise;
   std::optional<HostPort> admin;
   std::string admin_token_file;
+  std::string tls_dir;  // empty: no TLS
+  TlsMode tls_mode = TlsMode::required;
   OnFollower on_follower = OnFollower::forward;
   std::string data;
   std::string name = "keelkv";
@@ -81,6 +84,8 @@ struct KvSettings {
   std::string trace;  // file name; empty: no trace
 
   std::string config_file;  // what --config named, or empty
+
+  [[nodiscard]] bool has_tls() const { return !tls_dir.empty() && tls_mode != TlsMode::off; }
 };
 
 enum class SettingKind : std::uint8_t {

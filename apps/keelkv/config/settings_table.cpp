@@ -43,10 +43,17 @@ std::vector<Setting> make_table() {
        set_advertise, [](const S& s) { return s.advertise ? to_string(*s.advertise) : std::string(); }},
       {"admin", "HOST:PORT",
        "Where to listen for operators: health, metrics, keelctl, and a page to watch the cluster. Use 127.0.0.1, or "
-       "set --admin-token-file too",
+       "set --admin-token-file or --tls-dir too",
        usual, set_admin, [](const S& s) { return s.admin ? to_string(*s.admin) : std::string(); }},
       {"admin-token-file", "FILE", "File with the token that requests to --admin must carry; also used for --join",
        usual, file_name(&S::admin_token_file), [](const S& s) { return s.admin_token_file; }},
+      {"tls-dir", "DIR",
+       "Directory with ca.crt and this node's certificate and key, from 'keelctl cert'; turns on TLS for all ports",
+       usual, file_name(&S::tls_dir), [](const S& s) { return s.tls_dir; }},
+      {"tls-mode", "required|optional|off",
+       "With --tls-dir: 'optional' also takes plain text, to turn TLS on node by node; 'off' speaks plain text even if "
+       "the cluster requires TLS",
+       usual, set_tls_mode, show_tls_mode},
       {"on-follower", "HOW",
        "What a follower does with commands that have keys: forward them to the leader, or reply MOVED as Redis Cluster "
        "does",

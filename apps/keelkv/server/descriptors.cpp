@@ -13,6 +13,8 @@ namespace {
 
 constexpr std::uint64_t for_peers = 384;  // TcpOptions::max_connections, and two to each of max_members
 constexpr std::uint64_t for_admin = 32;
+constexpr std::uint64_t for_peer_handshakes = 256;  // TcpOptions::max_connections
+constexpr std::uint64_t for_admin_handshakes = 128;
 constexpr std::uint64_t for_the_rest = 32;  // also for the small files that a log begins with
 
 struct LogFiles {
@@ -50,10 +52,14 @@ std::uint64_t descriptor_limit() {
   return known ? limit.rlim_cur : std::numeric_limits<std::uint64_t>::max();
 }
 
+std::uint64_t max_client_handshakes() { return std::clamp<std::uint64_t>(descriptor_limit() / 16, 64, 4096); }
+
 std::uint64_t reserved_descriptors(const KvSettings& settings) {
   const LogFiles there = log_files(settings.data);
   const std::uint64_t to_come = settings.max_log_bytes - std::min(settings.max_log_bytes, there.bytes);
-  return there.count + to_come / settings.segment_size + for_peers + for_admin + for_the_rest;
+  const std::uint64_t handshakes =
+      settings.has_tls() ? for_peer_handshakes + for_admin_handshakes + max_client_handshakes() : 0;
+  return there.count + to_come / settings.segment_size + handshakes + for_peers + for_admin + for_the_rest;
 }
 
 std::uint64_t client_capacity(const KvSettings& settings) {

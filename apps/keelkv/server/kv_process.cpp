@@ -8,6 +8,7 @@
 
 #include "base/text.hpp"
 #include "common/option_names.hpp"
+#include "host/host_core.hpp"
 #include "keel/asio/run.hpp"
 #include "keelkv/config/token_credential.hpp"
 #include "keelkv/server/descriptors.hpp"
@@ -60,7 +61,7 @@ Result<void> KvProcess::start() {
   if (auto known = await_names(); !known) return known;
   if (auto opened = open_trace(); !opened) return opened;
   if (auto opened = open_replica(); !opened) return opened;
-  if (auto listening = server_->listen(); !listening) return listening;
+  if (auto listening = server_->listen(&host_of(*replica_).guard()); !listening) return listening;
   await_signal();
   return {};
 }
@@ -194,6 +195,7 @@ ReplicaOptions KvProcess::replica_options() {
                          .heartbeat_interval = settings_.heartbeat};
   options.start = settings_.start;
   options.admin = admin_options();
+  options.tls = {.directory = settings_.tls_dir, .mode = settings_.tls_mode};
   options.observer = &failures_;
   options.log_levels = settings_.log_level;
   options.log = [this](const LogLine& line) {

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "keelkv/server/descriptors.hpp"
 #include "keelkv/server/kv_connection.hpp"
 
 namespace keelkv {
@@ -48,7 +49,7 @@ KvServer::KvServer(Executor& executor, KvSettings& settings, KvReplica& replica,
 
 KvServer::~KvServer() { stop(); }
 
-Result<void> KvServer::listen() {
+Result<void> KvServer::listen(Guard* guard) {
   const HostPort& wanted = settings_.listen;
   const auto refused = [&](const Error& error) {
     return fail(ErrorCode::io, fmt::format("cannot listen for clients on {} (choose another --listen): {}",
@@ -56,7 +57,14 @@ Result<void> KvServer::listen() {
   };
   const auto found = network_.resolver().wait_for({wanted.host, wanted.port}, net::whole_lookup);
   if (!found) return refused(found.error());
-  const auto on_accepted = [this](std::unique_ptr<net::Stream> stream) { accepted(std::move(stream)); };
+  net::Accepted on_accepted = [this, guard](std::unique_ptr<net::Stream> stream) {
+    if (guard == nullptr || !guard->requires_tls() || stream->proof().is_encrypted) return accepted(std::move(stream));
+    const ByteView bytes =
+        std::as_bytes(std::span(std::string_view("-ERR plain text on a TLS port: connect with TLS\r\n")));
+    (void)stream->write(std::span(&bytes, 1));
+  };
+  if (guard != nullptr)
+    on_accepted = guard->accepting({"the Redis port", max_client_handshakes()}, std::move(on_accepted));
   const auto on_failed = [this](const Error& error) {
     log_.warn("cannot accept a client connection: {}; retrying", error.message);
   };

@@ -10,6 +10,7 @@
 #include <boost/smart_ptr/intrusive_ptr.hpp>
 #include <spdlog/logger.h>
 
+#include "access/guard.hpp"
 #include "keelkv/commands/kv_machine.hpp"
 #include "keelkv/config/settings.hpp"
 #include "keelkv/namespace.hpp"
@@ -54,8 +55,8 @@ class KvServer {
   KvServer(const KvServer&) = delete;
   KvServer& operator=(const KvServer&) = delete;
 
-  // Error: `io`, naming the address.
-  Result<void> listen();
+  // Error: `io`, naming the address. `guard` must outlive the server.
+  Result<void> listen(Guard* guard = nullptr);
   // Where clients can connect, with the actual port if --listen has port 0.
   [[nodiscard]] HostPort address() const;
   // Sends what can be sent immediately, closes all connections, and accepts no more.

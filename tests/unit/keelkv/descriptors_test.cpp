@@ -19,6 +19,8 @@ TEST(Descriptors, AreKeptForALogAsLargeAsItMayBe) {
   settings.segment_size = 1u << 20;
   settings.max_log_bytes = 100u << 20;
   EXPECT_EQ(reserved_descriptors(settings), 100 + beside_the_log);
+  settings.tls_dir = "certs";
+  EXPECT_EQ(reserved_descriptors(settings), 100 + beside_the_log + 384 + max_client_handshakes());
 }
 
 // Segments from an earlier run with a smaller segment size stay open too.
