@@ -11,11 +11,12 @@ AdminAnswer refuse_as_denied(unsigned status, std::string_view why) { return ref
 
 }  // namespace
 
-// No password is hashed for a caller who is refused anyway.
+// No password is hashed for a caller who is refused anyway. In a cluster without users, a password is meant for a proxy.
 void AdminDoor::admit(const AdminRequest& request, Need need, Then then) {
   Presented presented = presented_in(request);
   Login login{.proof = request.proof, .from = request.from, .token = std::move(presented.token)};
-  if (!presented.user || need.role == UserRole::none || !guard_.identify(login, rules_))
+  const bool signs_in = presented.user && !guard_.access().users.empty();
+  if (!signs_in || need.role == UserRole::none || !guard_.identify(login, rules_))
     return then(judge(request, need, login));
   if (signing_in_.size() >= max_signing_in)
     return then(std::unexpected(refuse(503, "too many passwords are being checked; try again", ErrorCode::overloaded)));

@@ -62,10 +62,7 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   [[nodiscard]] const TcpOptions& options() const { return options_; }
   [[nodiscard]] PeerGuard* guard() const { return guard_; }  // null without TLS
   void log(LogLevel level, const std::string& key, std::string line);
-  // Half the silence timeout, so that a second attempt ends within it too.
-  [[nodiscard]] Duration handshake_timeout() const {
-    return std::max(options_.silence_timeout, first_silence_timeout_) / 2;
-  }
+  [[nodiscard]] Duration handshake_timeout() const;
   // The Hello for `peer`, on a bulk or an urgent connection.
   [[nodiscard]] wire::Hello hello_to(NodeId peer, bool bulk) const;
   // As PeerGuard::admit. Comes before any use of a Hello.

@@ -252,6 +252,13 @@ TEST_F(Credentials, ALoweredRoleCountsOnAnOpenConnection) {
   EXPECT_EQ(call(*client, client::RequestKind::read), "answer");
 }
 
+TEST_F(Credentials, APasswordForAProxyIsIgnoredInAClusterWithoutUsers) {
+  found(1);
+  Who reader = user("rita", UserRole::read);
+  reader.user = reader.password = "proxy";
+  EXPECT_THAT(ask(servers_[0], reader, "/status"), testing::StartsWith("200 "));
+}
+
 TEST_F(Credentials, TwoTokensWorkWhileClientsMove) {
   found(1);
   const Who next{.token = "the-token-that-comes-next"};

@@ -378,5 +378,15 @@ TEST_F(Operations, AMistypedAddressIsCorrectedOverTls) {
   EXPECT_THAT(first.log, HasSubstr("begins again with the corrected members"));
 }
 
+class FarApart : public VirtualCluster {
+ protected:
+  FarApart() : VirtualCluster({.delay = 100ms}) {}
+};
+
+TEST_F(FarApart, MembersThatCanConnectInPlainTextCanWithTls) {
+  found(2);
+  EXPECT_TRUE(servers_[0].process->hub->has_tls(NodeId(2)));
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -76,7 +76,9 @@ class VirtualCluster : public testing::Test {
     std::unique_ptr<Process> process = {};
   };
 
-  VirtualCluster() { authority_.trust_in(tools_); }
+  explicit VirtualCluster(net::MemoryFabric::Options wires = {}) : fabric_(wires_, wires) {
+    authority_.trust_in(tools_);
+  }
   ~VirtualCluster() override {
     for (Server& server : servers_)
       server.process.reset();
@@ -223,7 +225,7 @@ class VirtualCluster : public testing::Test {
   sim::Timeline timeline_;
   sim::Clock wires_clock_{timeline_, Instant(), WallTime()};
   sim::SimExecutor wires_{timeline_, wires_clock_, 0};
-  net::MemoryFabric fabric_{wires_, {}};
+  net::MemoryFabric fabric_;
   sim::Surroundings surroundings_{timeline_, fabric_,
                                   [this](const std::function<bool()>& ended) { run_until(ended, 10min); }};
   sim::Computer operator_{surroundings_, "10.1.0.1", sim::Random(99)};
