@@ -159,6 +159,18 @@ TEST_F(Credentials, ThePortForPeersSaysOnBothSidesWhyItRefuses) {
               HasSubstr("wrong cluster"));
 }
 
+TEST_F(Credentials, ANodeSendsNothingToAnotherThatPosesAsThePeer) {
+  Server& first = add_server(1, 3);
+  Server& poser = add_server(3, 3);  // on the machine of node 2
+  poser.options.listen = "10.0.0.2:7101";
+  poser.options.tune = [](ReplicaSettings& settings) { settings.tcp.self.node = NodeId(2); };
+  start(first);
+  start(poser);
+  run_for(2s);
+  EXPECT_THAT(first.log, HasSubstr("refused node 2 at 10.0.0.2:7101: wrong id"));
+  EXPECT_EQ(first.process->hub->stats().peers.front().connects, 0u);
+}
+
 TEST_F(Credentials, ANodeMayOnlyAskForItsOwnJoin) {
   found(1);
   const Who seven = node(7);

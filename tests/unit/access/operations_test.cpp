@@ -132,6 +132,7 @@ TEST_F(Operations, ANodeThatRequiresTlsNeverFallsBack) {
     EXPECT_THAT(status_of(server).not_ready.value().message, HasSubstr("TlsMode::optional"));
   }
   EXPECT_THAT(servers_[1].log, HasSubstr("it speaks TLS, and this node has no TlsOptions::directory"));
+  EXPECT_THAT(servers_[1].log, Not(HasSubstr("refused this node"))) << "it has got no Hello";
 }
 
 TEST_F(Operations, AClusterFoundedWithTlsStartsWithoutItOnlyWhenTold) {
@@ -265,6 +266,26 @@ TEST_F(Operations, ChangesOfUsersFromAllMembersAtOnceAreAllMade) {
   for (const Server& server : servers_)
     EXPECT_EQ(access_of(server).users.size(), 30u);
   EXPECT_EQ(change_user(servers_[0], {.name = "user1", .role = UserRole::read}), false);
+}
+
+TEST_F(Operations, AChangeThatWasDelayedUndoesNoOther) {
+  found(3);
+  Server& leader = with_role(RoleName::leader);
+  Server& follower = with_role(RoleName::follower);
+  int attempts = 0;
+  const auto add_late = [&](AccessList& access, WallTime) {
+    if (++attempts == 1) fabric_.cut(follower.computer.host, leader.computer.host);
+    put_user(access, {.name = "late"});
+    return Result<void>();
+  };
+  std::optional<Result<bool>> late;
+  follower.process->host.editor().edit(add_late, 10s, [&](Result<bool> changed) { late = std::move(changed); });
+  ASSERT_TRUE(run_until([&] { return attempts == 1; }));
+  EXPECT_EQ(change_user(leader, {.name = "early", .role = UserRole::read}), true);
+  fabric_.heal(follower.computer.host, leader.computer.host);
+  ASSERT_TRUE(run_until([&] { return late.has_value(); }));
+  EXPECT_EQ(*late, true);
+  EXPECT_EQ(access_of(leader).users.size(), 2u);
 }
 
 TEST_F(Operations, TheLastAdministratorStays) {
