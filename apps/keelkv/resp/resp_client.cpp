@@ -26,11 +26,14 @@ std::unexpected<Error> RespClient::close_after(Error error) {
                                       : std::unexpected(std::move(error));
 }
 
-Result<void> RespClient::connect(const std::string& host, int port, std::chrono::milliseconds patience) {
+Result<void> RespClient::connect(const std::string& host, int port, std::chrono::milliseconds patience,
+                                 const keel::tls::Context* tls) {
   close();
-  auto stream = net::BlockingStream::connect({host, static_cast<std::uint16_t>(port)},
-                                             std::chrono::steady_clock::now() + patience);
-  if (!stream) return fail(stream.error().code, "connect: " + stream.error().message);
+  const auto deadline = std::chrono::steady_clock::now() + patience;
+  auto wire = net::BlockingStream::connect({host, static_cast<std::uint16_t>(port)}, deadline);
+  if (!wire) return fail(wire.error().code, "connect: " + wire.error().message);
+  auto stream = Stream::over(std::move(*wire), tls, host, deadline);
+  if (!stream) return close_after(stream.error());
   stream_.emplace(std::move(*stream));
   return {};
 }
