@@ -80,6 +80,7 @@ bool continues(const CLI::Option& option, const std::string& value, const std::s
     const std::string_view last = std::string_view(next).substr(0, next.find_last_not_of(",/") + 1);
     return value.ends_with(',') && last.contains(':') && units::parse_number(last.substr(last.rfind(':') + 1));
   }
+  if (label == "HOST,...") return value.ends_with(',');
   if (std::isalpha(static_cast<unsigned char>(next.front())) == 0) return false;
   if (label == "SIZE") return units::parse_size(value + " " + next).has_value();
   return (label == "TIME" || label == "SECONDS") && units::parse_duration(value + " " + next);

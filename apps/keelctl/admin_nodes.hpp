@@ -11,8 +11,10 @@
 #include <CLI/CLI.hpp>
 #include <boost/json/object.hpp>
 
+#include "base/token_file.hpp"
 #include "keel/replica/admin_client.hpp"
 #include "keel/replica/report.hpp"
+#include "net/address.hpp"
 
 namespace keelctl {
 
@@ -20,11 +22,27 @@ namespace keelctl {
 struct AdminFlags {
   std::string addresses;  // HOST:PORT,...
   std::string token_file;
+  std::string tls_directory;
+  std::string user;  // who is calling
+  std::string password_file;
   bool json = false;
 };
 void add_admin_flags(CLI::App& command, AdminFlags& flags);
-// Only --admin, which is returned and not required, and --token-file.
+// Only --admin, which is returned and not required, and the flags that say who is calling.
 CLI::Option* add_admin_ports(CLI::App& command, AdminFlags& flags, const std::string& help);
+
+inline constexpr const char* password_variable = "KEELCTL_PASSWORD";
+// From --password-file, or else from that variable; empty without both.
+[[nodiscard]] keel::Result<keel::SecretLine> password_of(const AdminFlags& flags);
+
+struct Endpoint {
+  keel::net::Address address;
+  keel::TlsOptions tls;
+};
+// An address that may begin with the `scheme` "http" or "redis", or that with an "s". TLS is used with --tls-dir, unless the
+// address has the plain scheme. Error: `invalid`.
+[[nodiscard]] keel::Result<Endpoint> parse_endpoint(std::string_view text, std::string_view scheme,
+                                                    const AdminFlags& flags);
 
 // What one node answered.
 struct AdminAnswer {
@@ -34,16 +52,19 @@ struct AdminAnswer {
 
   // A field; 0 if it is absent or no number.
   [[nodiscard]] std::uint64_t number(std::string_view name) const;
-  // What to print after these changes of members or settings were done.
-  [[nodiscard]] std::string done_text(std::string_view changes) const;
+  // The objects in a field that is a list.
+  [[nodiscard]] std::vector<boost::json::object> objects(std::string_view name) const;
 };
 [[nodiscard]] std::uint64_t number_in(const boost::json::object& fields, std::string_view name);
 [[nodiscard]] std::string_view word_in(const boost::json::object& fields, std::string_view name);
+[[nodiscard]] bool is_true_in(const boost::json::object& fields, std::string_view name);
+// Prints the answer to a request for these changes, and returns the exit status.
+int say_done(const AdminAnswer& answer, const AdminFlags& flags, std::string_view changes);
 
 // The admin ports that the flags name.
 class AdminNodes {
  public:
-  // Errors: `invalid` address or token.
+  // Errors: `invalid` address, token, password or certificates; `unsupported`.
   static keel::Result<AdminNodes> of(const AdminFlags& flags);
 
   // Asks one node, or all at the same time. Errors name the address.
@@ -68,12 +89,14 @@ class AdminNodes {
     keel::AdminAddress address;
   };
   [[nodiscard]] keel::Result<std::size_t> look_for_member() const;
-  [[nodiscard]] std::string why_unauthorized() const;
+  [[nodiscard]] std::string why_refused(const keel::AdminAddress& address, const keel::AdminReply& reply) const;
 
   std::vector<Node> nodes_;
   std::string token_file_;
 };
 
+// If no node has answered: a refusal says more than a node that is down.
+[[nodiscard]] keel::Error most_telling_error(const std::vector<keel::Result<keel::NodeReport>>& nodes);
 // The position of the leader of the highest term; none if no node leads.
 [[nodiscard]] std::optional<std::size_t> leader_among(const std::vector<keel::Result<keel::NodeReport>>& nodes);
 

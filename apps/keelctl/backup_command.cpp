@@ -2,13 +2,13 @@
 // port of keelkv (keelkv/server/backup.hpp).
 #include <algorithm>
 #include <charconv>
-#include <cstdlib>
 #include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
 
-#include "base/token_file.hpp"
+#include "base/words.hpp"
+#include "client/credentials.hpp"
 #include "keel/raft/configuration.hpp"
 #include "keel/replica/backup.hpp"
 #include "keelctl/admin_nodes.hpp"
@@ -17,6 +17,7 @@
 #include "keelkv/config/settings.hpp"
 #include "keelkv/data/numbers.hpp"
 #include "keelkv/resp/resp_client.hpp"
+#include "tls/blocking.hpp"
 
 namespace keelctl {
 namespace {
@@ -32,21 +33,13 @@ constexpr auto save_patience = std::chrono::hours(6);  // a large state on a slo
 constexpr std::string_view local_advice = "; --local backs up what this node has, without asking the others";
 constexpr std::string_view other_port_advice =
     "--from takes the port for Redis clients (keelkv --listen); for an admin port, use --admin";
-constexpr const char* password_variable = "KEELCTL_PASSWORD";
 
 struct BackupFlags {
   AdminFlags admin;
   std::string from;
   std::string file;
-  std::string password_file;
   keel::BackupOptions backup;
 };
-
-Result<keel::SecretLine> password_of(const BackupFlags& options) {
-  if (!options.password_file.empty()) return keel::read_secret(options.password_file, "password");
-  const char* const set = std::getenv(password_variable);
-  return set == nullptr ? keel::SecretLine() : keel::SecretLine{.tidy = set, .exact = set};
-}
 
 // Reads the reply to KEEL BACKUP.
 class OfferReader {
@@ -116,13 +109,20 @@ class KeelkvSource final : public keel::BackupSource {
 
  private:
   Result<void> connect() {
-    const auto address = keelkv::parse_host_port(options_.from, "redis");
-    if (!address && keelkv::parse_host_port(options_.from, "http"))
+    const auto port = parse_endpoint(options_.from, "redis", options_.admin);
+    if (!port && keel::typed::plain_name(options_.from).starts_with("http") && options_.from.contains("://"))
       return keel::fail(ErrorCode::invalid, at_node(other_port_advice));
-    if (!address) return std::unexpected(address.error());
-    const auto password = password_of(options_);
+    if (!port) return std::unexpected(port.error());
+    const auto password = password_of(options_.admin);
     if (!password) return std::unexpected(password.error());
-    if (auto connected = client_.connect(address->host, address->port, usual_patience); !connected)
+    // Without a user it is the node's own password, which is like a token.
+    const std::string& user = options_.admin.user;
+    const bool has_secret = !password->exact.empty();
+    const auto tls = keel::client::load_for_caller(port->tls, user, has_secret && user.empty(),
+                                                   has_secret && !user.empty(), keel::tls::system_time());
+    if (!tls) return std::unexpected(tls.error());
+    if (auto connected = client_.connect(port->address.host, port->address.port, usual_patience, tls->get());
+        !connected)
       return keel::fail(ErrorCode::io, at_node(connected.error().message));
     // Blanks around the password are mostly an editor's, but they may belong to it.
     const auto known = authenticate(password->tidy);
@@ -133,13 +133,16 @@ class KeelkvSource final : public keel::BackupSource {
 
   Result<void> authenticate(const std::string& password) {
     if (password.empty()) return {};
-    const auto known = call({"AUTH", password}, usual_patience);
+    const auto known =
+        call(options_.admin.user.empty() ? std::vector<std::string>{"AUTH", password}
+                                         : std::vector<std::string>{"AUTH", options_.admin.user, password},
+             usual_patience);
     return known ? Result<void>() : std::unexpected(known.error());
   }
 
   Result<RespAnswer> call(const std::vector<std::string>& command, std::chrono::milliseconds patience) {
     auto answer = client_.call(command, patience);
-    if (!answer && !has_answered_)
+    if (!answer && !has_answered_ && answer.error().code != ErrorCode::denied)
       return keel::fail(ErrorCode::io, at_node(fmt::format("{}; {}", answer.error().message, other_port_advice)));
     if (!answer) return keel::fail(ErrorCode::io, at_node(answer.error().message));
     has_answered_ = true;
@@ -148,8 +151,9 @@ class KeelkvSource final : public keel::BackupSource {
     if (text.starts_with("NOSNAPSHOT")) return keel::fail(ErrorCode::not_found, at_node(text));
     if (text.starts_with("NOAUTH"))
       return keel::fail(ErrorCode::failed, at_node(fmt::format("this node requires a password: set --password-file, or "
-                                                               "the environment variable {}",
+                                                               "the environment variable {}; for a user, also --user",
                                                                password_variable)));
+    if (text.starts_with("ERR plain text")) return keel::fail(ErrorCode::failed, at_node(text + " (--tls-dir)"));
     if (text.starts_with("CLUSTERDOWN") || text.starts_with("TRYAGAIN"))
       return keel::fail(ErrorCode::failed, at_node(text + std::string(local_advice)));
     return keel::fail(ErrorCode::failed, at_node(text));
@@ -179,7 +183,7 @@ Result<std::size_t> choose_node(const AdminNodes& nodes, bool local) {
     if (!node) return std::tuple(false, false, std::uint64_t{0}, false, false);
     return std::tuple(true, !was_outvoted(*node), local ? node->applied : 0, node->ready, node->role != "leader");
   });
-  if (!*best && best->error().code != ErrorCode::timed_out) return std::unexpected(best->error());
+  if (!*best && best->error().code != ErrorCode::timed_out) return std::unexpected(most_telling_error(reports));
   if (*best && was_outvoted(**best)) {
     say_line(fmt::format(
         "warning: the state of node {} differed from the majority's at the latest check; back up another node",
@@ -230,17 +234,13 @@ void add_backup_command(CLI::App& app, Chosen& chosen) {
                   "Admin ports, of which one is used; default: the environment variable KEELCTL_ADMIN");
   command->add_option("--from", options->from, "Instead of --admin: the client address of any keelkv node")
       ->option_text("HOST:PORT");
-  command
-      ->add_option("--password-file", options->password_file,
-                   fmt::format("With --from: file with the node's password; default: the environment variable {}",
-                               password_variable))
-      ->option_text("FILE");
   command->add_flag("--local", options->backup.local,
                     "Back up what this node has, which may be old, without asking the others: for a cluster without a "
                     "leader");
   command->add_flag(
       "--without-gate-data", options->backup.without_gate_data,
       "For a program that keeps files beside the log: they are not in the backup, and you save them yourself");
+  command->footer("With --from and without --user, the password is that of the node.");
   command->callback([options, &chosen] { chosen = [options] { return backup(*options); }; });
 }
 

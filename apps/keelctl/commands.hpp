@@ -22,5 +22,10 @@ void add_settings_command(CLI::App& app, Chosen& chosen);
 void add_transfer_command(CLI::App& app, Chosen& chosen);
 void add_members_commands(CLI::App& app, Chosen& chosen);
 void add_events_command(CLI::App& app, Chosen& chosen);
+void add_user_commands(CLI::App& app, Chosen& chosen);
+void add_tls_commands(CLI::App& app, Chosen& chosen);
+void add_cert_commands(CLI::App& app, Chosen& chosen);
+void add_cert_check_command(CLI::App& cert, Chosen& chosen);
+void add_cert_revoke_command(CLI::App& cert, Chosen& chosen);
 
 }  // namespace keelctl

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "keel/base/json.hpp"
 #include "keel/raft/configuration.hpp"
@@ -63,7 +64,9 @@ std::string payload_text(const Entry& entry) {
     }
   } else if (entry.kind == EntryKind::configuration) {
     const auto configuration = keel::decode_configuration(entry.payload.bytes());
-    if (configuration) return "members " + keelkv::list_of(configuration->members);
+    if (!configuration) return "(not shown: it cannot be read, and may have password hashes)";
+    const std::string access = access_text(configuration->access);
+    return "members " + keelkv::list_of(configuration->members) + (access.empty() ? "" : "; " + access);
   }
   if (DecodedEntry decoded; is_of_keelkv(entry, decoded)) return words_of(decoded);
   return entry.payload.empty() ? std::string() : printable(bytes_of(entry.payload));
@@ -74,6 +77,20 @@ std::string hex_of(std::string_view bytes) {
   for (const char c : bytes)
     text += fmt::format("{:02x}", static_cast<unsigned char>(c));
   return text;
+}
+
+// Its payload is encoded again without the password hashes.
+void add_configuration(keel::JsonObject& json, const Entry& entry) {
+  auto configuration = keel::decode_configuration(entry.payload.bytes());
+  if (!configuration) return;
+  const std::string access = access_text(configuration->access);
+  if (access.empty()) {
+    json.add("payload", hex_of(bytes_of(entry.payload)));
+    return;
+  }
+  for (keel::User& user : configuration->access.users)
+    user.password_hashes.clear();
+  json.add("payload", hex_of(bytes_of(keel::encode(*configuration)))).add("access", access);
 }
 
 keel::WallTime time_of(const Entry& entry) {
@@ -100,6 +117,28 @@ std::string printable(std::string_view bytes) {
   return is_plain ? text : '"' + text + '"';
 }
 
+std::string access_text(const keel::AccessList& access) {
+  std::vector<std::string> users;
+  users.reserve(access.users.size());
+  for (const keel::User& user : access.users) {
+    users.push_back(fmt::format("{} ({}{}{}{})", printable(user.name), to_string(user.role),
+                                user.is_enabled ? "" : ", disabled", user.password_hashes.empty() ? "" : ", password",
+                                user.rules.empty() ? "" : ", " + printable(user.rules)));
+  }
+  std::vector<std::string> revoked;
+  revoked.reserve(access.revoked.size());
+  for (const keel::Revocation& each : access.revoked) {
+    revoked.push_back(fmt::format(
+        "{} until {}", each.user.empty() ? fmt::format("node {}", each.node.value()) : "user " + printable(each.user),
+        time_text(each.issued_until)));
+  }
+  std::vector<std::string> parts;
+  if (access.requires_tls) parts.emplace_back("requires TLS");
+  if (!users.empty()) parts.push_back(fmt::format("users {}", fmt::join(users, ", ")));
+  if (!revoked.empty()) parts.push_back(fmt::format("revoked {}", fmt::join(revoked, ", ")));
+  return fmt::format("{}", fmt::join(parts, "; "));
+}
+
 std::string entry_titles() {
   return fmt::format(fmt::runtime(columns), "index", "term", "kind", "bytes", "time", "payload");
 }
@@ -117,6 +156,10 @@ std::string entry_json(const Entry& entry) {
   keel::JsonObject json;
   json.add("index", entry.index.value()).add("term", entry.term.value()).add("kind", kind_of(entry));
   json.add("bytes", entry.payload.size()).add("time_ms", time_of(entry).time_since_epoch().count());
+  if (entry.kind == EntryKind::configuration) {
+    add_configuration(json, entry);
+    return json.text();
+  }
   DecodedEntry decoded;
   if (!is_of_keelkv(entry, decoded)) return json.add("payload", hex_of(bytes_of(entry.payload))).text();
   std::vector<std::span<const std::string_view>> commands;

@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "keel/raft/access.hpp"
 #include "keel/raft/entry.hpp"
 
 namespace keelctl {
@@ -18,5 +19,8 @@ namespace keelctl {
 
 // Bytes as printable ASCII. A text that is not a plain word is put in quotes, with \xHH and the like in it.
 [[nodiscard]] std::string printable(std::string_view bytes);
+
+// "requires TLS; users alice (admin, password); revoked node 3". It never has a hash, and is empty for an empty list.
+[[nodiscard]] std::string access_text(const keel::AccessList& access);
 
 }  // namespace keelctl

@@ -23,6 +23,9 @@ int main(int argc, char** argv) {
   keelctl::add_members_commands(app, chosen);
   keelctl::add_settings_command(app, chosen);
   keelctl::add_events_command(app, chosen);
+  keelctl::add_cert_commands(app, chosen);
+  keelctl::add_user_commands(app, chosen);
+  keelctl::add_tls_commands(app, chosen);
   keelctl::add_log_commands(app, chosen);
   keelctl::add_snapshot_commands(app, chosen);
   keelctl::add_backup_command(app, chosen);

@@ -59,10 +59,7 @@ int change(const MembersFlags& asked, const std::string& changes) {
           {keel::ErrorCode::not_found, fmt::format("member {} does not exist: keelctl members lists them", asked.id)});
     }
   }
-  const AdminAnswer done = nodes->ask(*member, "/members", JsonObject().add("changes", changes).text());
-  if (!done.text) return print_error(done.text.error());
-  say_line(flags.json ? *done.text : done.done_text(changes));
-  return 0;
+  return say_done(nodes->ask(*member, "/members", JsonObject().add("changes", changes).text()), flags, changes);
 }
 
 // It becomes part of a list of changes, so it must be one word.

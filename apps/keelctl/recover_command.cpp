@@ -9,7 +9,9 @@
 #include "base/text.hpp"
 #include "keel/replica/recover.hpp"
 #include "keelctl/commands.hpp"
+#include "keelctl/entry_text.hpp"
 #include "keelctl/fencing_flags.hpp"
+#include "keelctl/node_tls_flags.hpp"
 #include "keelctl/output.hpp"
 #include "keelkv/config/settings.hpp"
 
@@ -27,6 +29,7 @@ struct RecoverOptions {
   std::string name;
   std::string address;
   keel::RecoveryOptions recovery;
+  NodeTlsFlags tls;
 };
 
 std::string members_text(const keel::Configuration& configuration) {
@@ -42,6 +45,7 @@ void show(const SurvivorInfo& info) {
   };
   line("node", fmt::format("{} of cluster \"{}\"", info.owner.node.value(), info.cluster));
   line("members", members_text(*info.members));
+  if (const std::string access = access_text(info.members->access); !access.empty()) line("access", access);
   line("term", fmt::format("{}", info.term.value()));
   line("last entry", fmt::format("{} of term {}", info.last.index.value(), info.last.term.value()));
   line("committed", fmt::format("entry {}, and perhaps later ones", info.committed.value()));
@@ -123,6 +127,7 @@ int recover(const RecoverOptions& options) {
   }
   const auto replica = replica_options(info, options);
   if (!replica) return print_error(replica.error());
+  if (const auto fits = check_node_tls(options.tls, *replica); !fits) return print_error(fits.error());
   if (const auto confirmed = confirm(info, options); !confirmed) return print_error(confirmed.error());
   {
     Progress progress("copying");
@@ -139,6 +144,7 @@ int recover(const RecoverOptions& options) {
                   options.made, keel::escape_controls(replica->cluster), info.last.index.value(), replica->id,
                   replica->id, keel::escape_controls(replica->members.at(replica->id)), options.old));
   explain_fencing({info.term, info.last.index}, options.recovery.fencing);
+  explain_access(info.members->access);
   name_other_directories(options);
   return 0;
 }
@@ -163,6 +169,7 @@ void add_recover_command(CLI::App& app, Chosen& chosen) {
       ->option_text("HOST:PORT");
   command->add_flag("--snapshot-only", options->recovery.snapshot_only,
                     "Accept a node without a write-ahead log, and lose all writes after its snapshot");
+  add_node_tls_flags(*command, options->tls);
   add_fencing_flags(*command, options->recovery.fencing);
   command->footer("Without NEW_DIR, it shows what the node has and what would be lost.");
   command->callback([options, &chosen] { chosen = [options] { return recover(*options); }; });

@@ -4,6 +4,7 @@
 #include "keel/replica/restore.hpp"
 #include "keelctl/commands.hpp"
 #include "keelctl/fencing_flags.hpp"
+#include "keelctl/node_tls_flags.hpp"
 #include "keelctl/output.hpp"
 #include "keelkv/config/settings.hpp"
 
@@ -19,6 +20,7 @@ struct RestoreOptions {
   std::string directory;
   std::map<std::string_view, std::string> given;
   keel::FencingOptions fencing;
+  NodeTlsFlags tls;
 };
 
 Result<keel::ReplicaOptions> replica_options(const RestoreOptions& options) {
@@ -39,6 +41,7 @@ Result<keel::ReplicaOptions> replica_options(const RestoreOptions& options) {
 int restore(const RestoreOptions& options) {
   const auto replica = replica_options(options);
   if (!replica) return print_error(replica.error());
+  if (const auto fits = check_node_tls(options.tls, *replica); !fits) return print_error(fits.error());
   const auto file = keel::SnapshotFile::open(options.file);
   if (!file) return print_error(file.error());
   const keel::SnapshotInfo& info = file->info();
@@ -53,6 +56,7 @@ int restore(const RestoreOptions& options) {
                        options.directory, replica->id, replica->cluster, info.base.genesis->cluster_name,
                        info.base.position.index.value(), size_text(info.bytes)));
   explain_fencing(info.base.position, options.fencing);
+  explain_access(info.base.configuration->access);
   return 0;
 }
 
@@ -72,6 +76,7 @@ void add_restore_command(CLI::App& app, Chosen& chosen) {
         ->required()
         ->option_text(std::string(setting.value));
   }
+  add_node_tls_flags(*command, options->tls);
   add_fencing_flags(*command, options->fencing);
   command->footer(
       "Run it for every node, with the same FILE and the same flags but --id. Then start the nodes with that id, name "

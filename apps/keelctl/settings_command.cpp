@@ -49,10 +49,8 @@ int settings(const SettingsFlags& flags) {
   if (!member) return print_error(member.error());
   if (flags.changes.empty()) return show(*nodes, *member, flags.admin.json);
   const std::string changes = changes_in(flags.changes);
-  const AdminAnswer done = nodes->ask(*member, "/members", keel::JsonObject().add("settings", changes).text());
-  if (!done.text) return print_error(done.text.error());
-  say_line(flags.admin.json ? *done.text : done.done_text(changes));
-  return 0;
+  return say_done(nodes->ask(*member, "/members", keel::JsonObject().add("settings", changes).text()), flags.admin,
+                  changes);
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include "keel/storage/file_snapshot_store.hpp"
 #include "keel/storage/snapshot_file.hpp"
 #include "keelctl/commands.hpp"
+#include "keelctl/entry_text.hpp"
 #include "keelctl/output.hpp"
 #include "keelctl/stopped_node.hpp"
 
@@ -33,6 +34,10 @@ Result<void> read_through(StoppedNode& node, keel::SnapshotStore& store, const S
   return {};
 }
 
+void show_access(const SnapshotInfo& info) {
+  if (const std::string text = access_text(info.base.configuration->access); !text.empty()) say_line("  " + text);
+}
+
 // A file of `keelctl backup`.
 int verify_file(const std::string& name) {
   const auto file = keel::SnapshotFile::open(name);
@@ -52,6 +57,7 @@ int verify_file(const std::string& name) {
                        info.base.genesis->cluster_name, info.base.position.index.value(),
                        info.base.position.term.value(), time_text(info.base.time), size_text(info.bytes),
                        info.checksum));
+  show_access(info);
   return 0;
 }
 
@@ -75,6 +81,7 @@ int look_at_snapshots(const std::string& directory, bool verify) {
                          !verify ? ""
                          : good  ? ": no damage"
                                  : ": damaged"));
+    show_access(info);
   }
   for (const std::string& what : found->damaged)
     print_error(node.in_directory({ErrorCode::corrupt, what}));

@@ -12,6 +12,7 @@
 #include "keelctl/admin_nodes.hpp"
 #include "keelctl/commands.hpp"
 #include "keelctl/output.hpp"
+#include "keelctl/tls_state.hpp"
 
 namespace keelctl {
 namespace {
@@ -133,7 +134,7 @@ int show(const AdminNodes& admin, const StatusFlags& flags) {
   const bool has_gaps = !std::ranges::all_of(nodes, [](const auto& node) { return node.has_value(); });
   if (const auto leader = leader_among(nodes); leader && has_gaps) nodes[*leader] = admin.report(*leader);
   if (std::ranges::none_of(nodes, [](const auto& node) { return node.has_value(); }))
-    return print_error(nodes.front().error());
+    return print_error(most_telling_error(nodes));
   if (flags.can_stop != 0) return say_if_can_stop(best_informed(nodes), flags.can_stop, flags.admin.json);
   if (flags.admin.json) {
     print_json(nodes);
@@ -141,6 +142,7 @@ int show(const AdminNodes& admin, const StatusFlags& flags) {
     print_table(nodes);
     print_redundancy(best_informed(nodes));
     print_machines(nodes);
+    if (const std::string tls = tls_summary(nodes); !tls.empty()) say_line(tls);
   }
   const bool is_well = std::ranges::all_of(nodes, [](const auto& node) { return node && node->ready; });
   return is_well ? 0 : found_problem;

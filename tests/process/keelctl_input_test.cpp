@@ -72,7 +72,7 @@ TEST_F(KeelctlInput, TakesOrdinaryForms) {
 TEST_F(KeelctlInput, NamesTheCauseOfAMistake) {
   EXPECT_THAT(complaint({"stauts"}), HasSubstr("unknown command 'stauts'; did you mean 'status'?"));
   EXPECT_THAT(complaint({"status", "--amdin", admin_}), HasSubstr("unknown flag '--amdin'; did you mean '--admin'?"));
-  EXPECT_THAT(complaint({"status", "--admin", "https://" + admin_}), HasSubstr("Keel has no TLS"));
+  EXPECT_THAT(complaint({"status", "--admin", "https://" + admin_}), HasSubstr("needs --tls-dir"));
   EXPECT_THAT(complaint({"move", "1", "a:1, 2 none", "--admin", admin_}), HasSubstr("invalid address"));
 
   const std::string backup = folder_.path() / "backup";

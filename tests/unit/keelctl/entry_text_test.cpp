@@ -36,6 +36,24 @@ TEST(EntryText, ShowsTheWordsOfKeelkvsCommands) {
   EXPECT_THAT(entry_json(set), EndsWith(R"("time_ms":1700000000123,"commands":[["SET","k","two words"]]})"));
 }
 
+TEST(EntryText, ShowsUsersAndRevocationsButNoHash) {
+  keel::Configuration configuration =
+      keel::make_genesis("a", {{.id = keel::NodeId(1), .address = "a:1"}}).configuration;
+  configuration.format_level = 2;
+  configuration.access = {.users = {{.name = "alice", .role = keel::UserRole::admin, .password_hashes = {"$scrypt$"}}},
+                          .revoked = {{.node = keel::NodeId(3)}},
+                          .requires_tls = true};
+  const Entry shown{Index(7), Term(2), EntryKind::configuration, keel::encode(configuration)};
+  for (const std::string& text : {entry_text(shown, 999), entry_json(shown)})
+    EXPECT_THAT(text, HasSubstr("requires TLS; users alice (admin, password); revoked node 3"));
+  const auto bytes = shown.payload.bytes();
+  const Entry cut{Index(7), Term(2), EntryKind::configuration, Payload::copy_of(bytes.first(bytes.size() - 1))};
+  for (const Entry& each : {shown, cut}) {
+    EXPECT_THAT(entry_text(each, 999), testing::Not(HasSubstr("scrypt")));
+    EXPECT_THAT(entry_json(each), testing::Not(HasSubstr("736372797074")));
+  }
+}
+
 TEST(EntryText, ShowsTransactionsAndTimes) {
   std::string queued;
   keelkv::append_queued(std::vector<std::string_view>{"SET", "a", "1"}, queued);

@@ -1,0 +1,70 @@
+#pragma once
+
+#include <chrono>
+#include <filesystem>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "keelctl/key_files.hpp"
+#include "tls/authority.hpp"
+
+namespace keelctl {
+
+// Error: names the file.
+[[nodiscard]] keel::Result<std::vector<keel::net::Certificate>> certificates_in(const std::filesystem::path& file);
+// All *.crt but ca.crt, sorted.
+[[nodiscard]] keel::Result<std::vector<std::filesystem::path>> certificate_files_in(
+    const std::filesystem::path& directory);
+// The file `identities`; an empty map without one.
+[[nodiscard]] keel::Result<keel::tls::IdentityMap> identities_in(const std::filesystem::path& directory);
+
+// The flags that the commands for a directory of certificates share.
+struct CertPlace {
+  std::string directory;
+  std::string key_file;  // of the authority; empty: ca.key in the directory
+  std::string cluster;   // empty: as the authority's certificate says
+
+  [[nodiscard]] std::filesystem::path bundle_path() const { return std::filesystem::path(directory) / "ca.crt"; }
+  [[nodiscard]] std::filesystem::path key_path() const {
+    return key_file.empty() ? std::filesystem::path(directory) / "ca.key" : std::filesystem::path(key_file);
+  }
+};
+
+// A directory with an authority. No other keelctl changes it while this object lives. Errors are for the person at the terminal.
+class CertDirectory {
+ public:
+  [[nodiscard]] static keel::Result<CertDirectory> open(CertPlace place);
+
+  // Each returns the certificate that it has made, or kept.
+
+  // Never replaces an authority.
+  [[nodiscard]] keel::Result<keel::net::Certificate> init(std::chrono::seconds lifetime) const;
+  // Writes `stem`.crt and .key. The cluster of `identity` is filled in.
+  [[nodiscard]] keel::Result<keel::net::Certificate> issue(const std::string& stem, keel::tls::Identity identity,
+                                                           const std::vector<std::string>& hosts,
+                                                           std::chrono::seconds lifetime, bool force) const;
+  // Adds one to ca.crt, and lets it sign from now on; or completes that after an interruption.
+  [[nodiscard]] keel::Result<keel::net::Certificate> add_authority(std::chrono::seconds lifetime, bool force) const;
+  // Leaves only the one that signs in ca.crt.
+  [[nodiscard]] keel::Result<keel::net::Certificate> drop_authorities(bool force) const;
+
+ private:
+  struct Signer {
+    keel::tls::KeyPair texts;
+    keel::net::Certificate certificate;
+  };
+
+  CertDirectory(CertPlace place, std::unique_ptr<keel::Descriptor> lock)
+      : place_(std::move(place)), lock_(std::move(lock)) {}
+  [[nodiscard]] keel::Result<Signer> signer(const std::filesystem::path& key) const;
+  [[nodiscard]] keel::Result<std::string> cluster_under(const keel::net::Certificate& authority) const;
+  [[nodiscard]] keel::Result<void> trust_next_authority(std::chrono::seconds lifetime, bool force) const;
+  [[nodiscard]] keel::Result<void> check_none_needs_another(const keel::net::Certificate& authority) const;
+  [[nodiscard]] std::filesystem::path next_key_path() const { return place_.key_path().string() + ".next"; }
+
+  CertPlace place_;
+  std::unique_ptr<keel::Descriptor> lock_;
+};
+
+}  // namespace keelctl

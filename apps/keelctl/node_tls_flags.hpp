@@ -1,0 +1,24 @@
+// keelkv's flags for TLS, for the commands that make a node's directory.
+#pragma once
+
+#include <string>
+
+#include <CLI/CLI.hpp>
+
+#include "keel/raft/access.hpp"
+#include "keel/replica/options.hpp"
+
+namespace keelctl {
+
+struct NodeTlsFlags {
+  std::string directory;
+  std::string mode = "required";
+};
+void add_node_tls_flags(CLI::App& command, NodeTlsFlags& flags);
+
+// Whether the node could start with these certificates. Errors: `invalid`, `unsupported`.
+[[nodiscard]] keel::Result<void> check_node_tls(const NodeTlsFlags& flags, const keel::ReplicaOptions& node);
+// Says what the new cluster has inherited, if anything.
+void explain_access(const keel::AccessList& access);
+
+}  // namespace keelctl
