@@ -2,6 +2,7 @@
 
 #include <thread>
 
+#include "keel-bench/certificates.hpp"
 #include "keel-bench/interrupt.hpp"
 #include "keel/replica/admin_client.hpp"
 
@@ -45,6 +46,12 @@ Result<void> KeelkvServers::start() {
   program.push_back(program_);
   program.insert(program.end(), flags_.begin(), flags_.end());
   if (leases_) program.insert(program.end(), {"--admin", "127.0.0.1:0"});
+  if (has_tls_) {
+    auto made = make_certificates(folder_ / "certs", "demo");
+    if (!made) return std::unexpected(made.error());
+    tls_ = std::move(*made);
+    program.insert(program.end(), {"--tls-dir", folder_ / "certs"});
+  }
   nodes_.emplace(program, folder_.string(), *ports, election_timeout);
   for (std::size_t node = 0; node < count; ++node) {
     if (auto started = nodes_->start(node); !started) return started;
@@ -73,10 +80,21 @@ std::vector<pid_t> KeelkvServers::processes() const {
 Result<std::size_t> KeelkvServers::find_leader() {
   for (const auto deadline = std::chrono::steady_clock::now() + 30s; std::chrono::steady_clock::now() < deadline;) {
     if (auto on = go_on(); !on) return std::unexpected(on.error());
-    if (const auto leader = demo::Nodes::leader_of(nodes_->look())) return leader_ = *leader;
+    if (const auto leader = has_tls_ ? leader_through_tls() : demo::Nodes::leader_of(nodes_->look()))
+      return leader_ = *leader;
     std::this_thread::sleep_for(20ms);
   }
   return keel::fail(ErrorCode::timed_out, "no leader within 30 s");
+}
+
+std::optional<std::size_t> KeelkvServers::leader_through_tls() const {
+  for (std::size_t node = 0; node < count; ++node) {
+    keelkv::RespClient client;
+    if (!client.connect(demo::localhost, port(node), 5s, tls_.get())) continue;
+    const auto info = client.call({"INFO", "raft"}, 5s);
+    if (info && info->text.contains("raft_role:leader")) return node;
+  }
+  return std::nullopt;
 }
 
 std::unique_ptr<Writer> KeelkvServers::writer_to(std::size_t node) {
@@ -86,6 +104,14 @@ std::unique_ptr<Writer> KeelkvServers::writer_to(std::size_t node) {
 Contender keelkv_with_leases() {
   return {"keelkv", [](const std::filesystem::path& folder, bool counted) {
             return std::make_unique<KeelkvServers>(folder, counted, std::vector<std::string>(), true);
+          }};
+}
+
+Contender keelkv_with_tls() {
+  return {"keelkv with TLS", [](const std::filesystem::path& folder, bool counted) {
+            auto servers = std::make_unique<KeelkvServers>(folder, counted);
+            servers->use_tls();
+            return servers;
           }};
 }
 

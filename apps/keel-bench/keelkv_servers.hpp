@@ -23,6 +23,7 @@ class KeelkvServers final : public Replicas {
       : folder_(std::move(folder)), counted_(counted), flags_(std::move(flags)), leases_(leases) {}
 
   void use_program(std::string program) { program_ = std::move(program); }  // before `start`
+  void use_tls() { has_tls_ = true; }                                       // likewise; not with leases or `writer_to`
 
   [[nodiscard]] std::string name() const override { return "keelkv"; }
   keel::Result<void> start() override;
@@ -31,7 +32,7 @@ class KeelkvServers final : public Replicas {
     return this->load(load, begin, end, {});
   }
   keel::Result<LoadResult> load(const Load& load, const Edge& begin, const Edge& end, const Over& over) {
-    return run_resp_load(port(leader_), load, begin, end, over);
+    return run_resp_load(port(leader_), load, begin, end, over, tls_.get());
   }
   [[nodiscard]] std::optional<std::uint64_t> allocations() const override {
     return allocations_ ? std::optional(allocations_->count()) : std::nullopt;
@@ -47,12 +48,15 @@ class KeelkvServers final : public Replicas {
 
  private:
   keel::Result<void> switch_leases_on();
+  [[nodiscard]] std::optional<std::size_t> leader_through_tls() const;
 
   std::filesystem::path folder_;
   std::string program_ = built_program("keelkv");
   bool counted_;
   std::vector<std::string> flags_;
   bool leases_;
+  bool has_tls_ = false;
+  std::shared_ptr<const keel::tls::Context> tls_;  // of the clients
   std::optional<AllocationFile> allocations_;
   demo::HeldPorts ports_;
   std::optional<demo::Nodes> nodes_;

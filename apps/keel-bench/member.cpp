@@ -133,6 +133,7 @@ class BenchMember {
     ReplicaOptions options{.cluster = "bench", .id = options_.id, .members = {}, .directory = options_.data};
     for (const int port : options_.ports)
       options.members[options.members.size() + 1] = "127.0.0.1:" + std::to_string(port);
+    options.tls.directory = options_.tls_directory;
     options.observer = &announcer_;
     options.clients.listen = "127.0.0.1:0";
     options.log_levels = LogLevel::error;  // the machine takes no snapshots on purpose

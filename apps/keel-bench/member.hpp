@@ -16,5 +16,6 @@ struct MemberOptions {
   // wal, sqlite, rocksdb or lmdb. In sqlite and rocksdb, each command also updates a row or key. sessions: wal, and a
   // SessionMachine.
   std::string store = "wal";
+  std::string tls_directory;  // empty: plain text
 };
 int run_member(const MemberOptions& options);

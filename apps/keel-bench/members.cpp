@@ -15,6 +15,7 @@
 
 #include <fmt/format.h>
 
+#include "keel-bench/certificates.hpp"
 #include "keel-bench/interrupt.hpp"
 #include "keel/raft/log.hpp"
 #include "keel/raft/options.hpp"
@@ -122,13 +123,19 @@ bench::Folder folder_under(const std::string& parent) {
 
 }  // namespace
 
-ThreeMembers::ThreeMembers(const std::string& folder, unsigned spin_us, std::string store, std::string program)
+ThreeMembers::ThreeMembers(const std::string& folder, unsigned spin_us, std::string store, std::string program,
+                           bool has_tls)
     : folder_(folder_under(folder)),
       ports_(take_ports(held_)),
       spin_us_(spin_us),
       store_(std::move(store)),
       program_(std::move(program)),
+      tls_directory_(has_tls ? folder_.path() / "certs" : ""),
       members_(3) {
+  if (has_tls) {
+    if (const auto made = bench::make_certificates(tls_directory_, "bench"); !made)
+      throw std::runtime_error(made.error().message);
+  }
   for (int id = 1; id <= 3; ++id)
     start(id);
   find_leader();
@@ -143,6 +150,7 @@ void ThreeMembers::start(int id) {
                                  "--data",  folder_.path() / std::to_string(id),
                                  "--spin",  std::to_string(spin_us_),
                                  "--store", store_};
+  if (!tls_directory_.empty()) words.insert(words.end(), {"--tls-dir", tls_directory_});
   members_[static_cast<std::size_t>(id) - 1] = std::make_unique<Process>(words);
 }
 

@@ -29,7 +29,7 @@ class ThreeMembers {
  public:
   // Stores the data in a new directory under `folder`, or under data_folder() if that is empty.
   explicit ThreeMembers(const std::string& folder, unsigned spin_us = 0, std::string store = "wal",
-                        std::string program = bench::built_program("keel-bench"));
+                        std::string program = bench::built_program("keel-bench"), bool has_tls = false);
   ~ThreeMembers();
 
   // Runs a load until the caches of log entries are full, but for at most `seconds`. Returns whether they are.
@@ -69,6 +69,7 @@ class ThreeMembers {
   unsigned spin_us_;
   std::string store_;
   std::string program_;
+  std::filesystem::path tls_directory_;  // empty: plain text
   std::vector<std::unique_ptr<Process>> members_;
   int leader_ = 0;
 };

@@ -144,5 +144,6 @@ void add_node_bench(CLI::App& app) {
   one->add_option("--data", member->data)->required();
   one->add_option("--spin", member->spin_us);
   one->add_option("--store", member->store);
+  one->add_option("--tls-dir", member->tls_directory);
   one->callback([member] { std::exit(run_member(*member)); });
 }

@@ -72,6 +72,19 @@ class NodeRounds {
     }
   }
 
+  // Both clusters run all the time, and take turns in short slices.
+  void with_and_without_tls(const std::filesystem::path& folder) {
+    constexpr int slices = 10;
+    ThreeMembers plain(folder);
+    ThreeMembers encrypted(folder, 0, "wal", built_program("keel-bench"), true);
+    plain.warm_up(load_.value, 5 * load_.seconds);
+    encrypted.warm_up(load_.value, 5 * load_.seconds);
+    for (int slice = 0; slice < slices; ++slice) {
+      add("Replica", "64 in flight", plain.run(64, load_.seconds / slices, load_.value, Way::replica));
+      add("Replica with TLS", "64 in flight", encrypted.run(64, load_.seconds / slices, load_.value, Way::replica));
+    }
+  }
+
   void machine(const std::filesystem::path& folder) {
     Sample sample;
     for (const std::size_t in_flight : {64u, 256u, 1u}) {
@@ -125,6 +138,14 @@ class NodeRounds {
 };
 
 }  // namespace
+
+void run_tls_rounds(const Load& load, int rounds, const std::filesystem::path& folder, Report& report) {
+  NodeRounds measured(load, report);
+  for (int round = 1; round <= rounds; ++round) {
+    fmt::print(stderr, "round {} of {}: Replica with and without TLS\n", round, rounds);
+    measured.with_and_without_tls(folder);
+  }
+}
 
 void run_node_rounds(const Load& load, int rounds, const std::filesystem::path& folder,
                      const std::filesystem::path& other, Report& report) {

@@ -12,4 +12,7 @@ namespace bench {
 void run_node_rounds(const Load& load, int rounds, const std::filesystem::path& folder,
                      const std::filesystem::path& other, Report& report);
 
+// Adds the rows "Replica" and "Replica with TLS", with 64 in flight. Throws std::runtime_error on failure.
+void run_tls_rounds(const Load& load, int rounds, const std::filesystem::path& folder, Report& report);
+
 }  // namespace bench

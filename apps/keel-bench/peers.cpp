@@ -90,7 +90,7 @@ bool show(const Report& report, const Machine& machine, const PeerOptions& optio
   return true;
 }
 
-enum class Which { kv, redis, etcd, reads, failover, snapshot, start, aims, all };
+enum class Which { kv, redis, etcd, reads, failover, snapshot, start, tls, aims, all };
 
 keel::Result<void> fail_over(const fs::path& parent, const PeerOptions& options, Report& report) {
   for (const bool ours : {true, false}) {
@@ -121,6 +121,24 @@ keel::Result<void> measure_reads(const fs::path& folder, const PeerOptions& opti
   return {};
 }
 
+keel::Result<void> measure_tls(const fs::path& folder, const PeerOptions& options, Report& report) {
+  const auto loads = resp_loads(options, {64});
+  const std::vector<Plan> plans{{keelkv_contender("keelkv", built_program("keelkv")), loads},
+                                {keelkv_with_tls(), loads}};
+  if (auto ran = run_rounds(plans, options.runs, folder, report); !ran) return ran;
+  run_tls_rounds(options.load, options.runs, folder, report);
+  const auto compare = [&](const std::string& who, const std::string& load, bool has_aim) {
+    add_rate_ratio(report.ratios, fmt::format("{}, {}: TLS / plain text", who, load),
+                   find(report, who + " with TLS", load), find(report, who, load), has_aim ? "aim: at least 0.85" : "");
+  };
+  compare("Replica", "64 in flight", true);
+  for (const NamedLoad& each : loads)
+    compare("keelkv", each.name, each.load.pipeline > 1);
+  note_failures(report);
+  note_other_load(report);
+  return {};
+}
+
 std::vector<Plan> plans_for(Which which, const PeerOptions& options, Report& report) {
   const bool compares = which == Which::all || which == Which::aims;
   std::vector<Plan> plans;
@@ -144,6 +162,7 @@ keel::Result<void> measure_all(Which which, const PeerOptions& options, Report& 
   const fs::path folder = data_folder(options.folder);
   if (in_memory(folder))
     report.notes.push_back(folder.string() + " is an in-memory file system, so syncs cost nothing");
+  if (which == Which::tls) return measure_tls(folder, options, report);
   const bool has_aims = all || which == Which::aims;
   const auto start = has_aims || which == Which::start ? measure_start(folder, options.runs) : std::vector<Ratio>();
   if (!start) return std::unexpected(start.error());
@@ -244,6 +263,7 @@ void add_peer_benches(CLI::App& app) {
   add(app, Which::snapshot, "snapshot",
       "Latency while a snapshot is taken, sent and installed; restarts with a large state and after many commands");
   add(app, Which::start, "start", "Disk, memory and threads of a new replica, and the restart of a sole voter");
+  add(app, Which::tls, "tls", "Throughput with TLS beside plain text, of Replica and of keelkv with its clients");
   add(app, Which::aims, "aims", "keelkv beside etcd and redis-server, the ways to submit, starts, and failover");
   add(app, Which::all, "all",
       "All benchmarks: keelkv, etcd and redis-server in turn, parts of Keel, snapshots, and failover");

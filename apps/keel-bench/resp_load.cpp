@@ -12,9 +12,12 @@
 #include <chrono>
 #include <cstring>
 #include <deque>
+#include <optional>
+#include <span>
 #include <utility>
 
 #include "keel-bench/interrupt.hpp"
+#include "tls/blocking.hpp"
 
 namespace bench {
 
@@ -37,6 +40,32 @@ std::unexpected<keel::Error> system_error(const char* what) {
   return keel::fail(ErrorCode::io, std::string(what) + ": " + std::strerror(errno));
 }
 
+// A blocking socket, as the wire of tls::Blocking.
+class LoadSocket {
+ public:
+  struct Deadline {
+    bool waits;
+  };
+  explicit LoadSocket(int fd) : fd_(fd) {}
+
+  // Error: `timed_out` if nothing has arrived.
+  [[nodiscard]] Result<std::size_t> read_some(std::span<std::byte> into, Deadline deadline) const {
+    const ssize_t n = recv(fd_, into.data(), into.size(), deadline.waits ? 0 : MSG_DONTWAIT);
+    if (n > 0) return static_cast<std::size_t>(n);
+    if (n == 0) return keel::fail(ErrorCode::io, "the server closed a connection");
+    return errno == EAGAIN ? keel::fail(ErrorCode::timed_out, "no reply") : system_error("recv");
+  }
+  // One call sends everything. A batch is far smaller than the socket's buffer.
+  [[nodiscard]] Result<void> write_all(keel::ByteView bytes, Deadline) const {
+    if (::send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL) != std::ssize(bytes)) return system_error("send");
+    return {};
+  }
+
+ private:
+  int fd_;
+};
+using LoadStream = keel::tls::Blocking<LoadSocket>;
+
 // A connection that sends `pipeline` commands at a time and counts the replies.
 class Connection {
  public:
@@ -58,7 +87,7 @@ class Connection {
     if (fd_ >= 0) ::close(fd_);
   }
 
-  Result<void> connect(int port) {
+  Result<void> connect(int port, const keel::tls::Context* tls) {
     fd_ = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     sockaddr_in address{};
     address.sin_family = AF_INET;
@@ -69,31 +98,29 @@ class Connection {
       return system_error("connect");
     }
     setsockopt(fd_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+    const timeval patience{.tv_sec = 30, .tv_usec = 0};
+    setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
+    auto stream = LoadStream::over(LoadSocket(fd_), tls, "127.0.0.1", {.waits = true});
+    if (!stream) return std::unexpected(stream.error());
+    stream_.emplace(std::move(*stream));
     return choose_level();
   }
 
-  // The socket is blocking, so one call sends everything. A batch is far smaller than the socket's buffer.
   Result<void> send_batch(Keys& keys) {
     for (std::size_t i = 0; i < pipeline_; ++i)
       write_digits(out_.data() + i * command_ + digits_, keys.next());
     sent_ = now_ns();
     waiting_ = pipeline_;
-    const ssize_t n = ::send(fd_, out_.data(), out_.size(), MSG_NOSIGNAL);
-    if (n != static_cast<ssize_t>(out_.size())) return system_error("send");
-    return {};
+    return stream_->write_all(std::as_bytes(std::span(out_)), {});
   }
 
   // Returns the number of successful commands. Their replies are a line that begins with '+', or the length of a value and
   // the value, which has no line ends; anything else is an error.
   Result<std::size_t> receive(LoadResult& result) {
-    const ssize_t n = recv(fd_, in_.data() + kept_, in_.size() - kept_, MSG_DONTWAIT);
-    if (n == 0) return keel::fail(ErrorCode::io, "the server closed a connection");
-    if (n < 0) {
-      if (errno == EAGAIN) return std::size_t{0};
-      return system_error("recv");
-    }
+    const auto n = stream_->read_some(std::as_writable_bytes(std::span(in_)).subspan(kept_), {.waits = false});
+    if (!n) return n.error().code == ErrorCode::timed_out ? std::size_t{0} : n;
     const char* at = in_.data();
-    const char* const end = at + kept_ + n;
+    const char* const end = at + kept_ + *n;
     std::size_t answers = 0;
     std::size_t done = 0;
     while (const void* found = std::memchr(at, '\n', static_cast<std::size_t>(end - at))) {
@@ -119,20 +146,24 @@ class Connection {
     return done;
   }
 
+  // epoll does not know of these bytes.
+  [[nodiscard]] bool has_buffered() const { return stream_->has_buffered(); }
   [[nodiscard]] int fd() const { return fd_; }
   [[nodiscard]] std::int64_t sent() const { return sent_; }
   [[nodiscard]] bool idle() const { return waiting_ == 0; }
 
  private:
-  Result<void> choose_level() const {
+  Result<void> choose_level() {
     if (calls_ == Calls::write) return {};
     const std::string command = calls_ == Calls::read_local   ? "KEEL READ local\r\n"
                                 : calls_ == Calls::read_lease ? "KEEL READ lease\r\n"
                                                               : "KEEL READ linearizable\r\n";
     std::array<char, 5> answer{};
-    if (::send(fd_, command.data(), command.size(), MSG_NOSIGNAL) != static_cast<ssize_t>(command.size()) ||
-        recv(fd_, answer.data(), answer.size(), MSG_WAITALL) != static_cast<ssize_t>(answer.size())) {
-      return system_error("KEEL READ");
+    if (auto sent = stream_->write_all(std::as_bytes(std::span(command)), {}); !sent) return sent;
+    for (auto rest = std::as_writable_bytes(std::span<char>(answer)); !rest.empty();) {
+      const auto n = stream_->read_some(rest, {.waits = true});
+      if (!n) return std::unexpected(n.error());
+      rest = rest.subspan(*n);
     }
     if (answer[0] == '+') return {};
     return keel::fail(ErrorCode::unsupported, "the server has no levels of reads");
@@ -143,6 +174,7 @@ class Connection {
 
   const Calls calls_;
   int fd_ = -1;
+  std::optional<LoadStream> stream_;
   std::string out_;
   std::size_t command_ = 0;  // bytes per command
   std::size_t digits_ = 0;   // offset of the key's digits in a command
@@ -163,11 +195,11 @@ class Run {
     if (epoll_ >= 0) ::close(epoll_);
   }
 
-  Result<void> connect(int port) {
+  Result<void> connect(int port, const keel::tls::Context* tls) {
     epoll_ = epoll_create1(EPOLL_CLOEXEC);
     for (std::size_t i = 0; i < load_.clients; ++i) {
       Connection& connection = connections_.emplace_back(load_);
-      if (auto connected = connection.connect(port); !connected) return connected;
+      if (auto connected = connection.connect(port, tls); !connected) return connected;
       epoll_event event{.events = EPOLLIN, .data = {.ptr = &connection}};
       if (epoll_ctl(epoll_, EPOLL_CTL_ADD, connection.fd(), &event) != 0) return system_error("epoll");
     }
@@ -202,7 +234,9 @@ class Run {
       if (ready == 0) return keel::fail(ErrorCode::timed_out, "no reply for 10 s");
       for (int i = 0; i < ready; ++i) {
         auto& connection = *static_cast<Connection*>(events[static_cast<std::size_t>(i)].data.ptr);
-        if (auto served = serve(connection); !served) return served;
+        for (bool has_more = true; has_more; has_more = connection.has_buffered()) {
+          if (auto served = serve(connection); !served) return served;
+        }
       }
     }
     return {};
@@ -228,9 +262,10 @@ class Run {
 
 }  // namespace
 
-Result<LoadResult> run_resp_load(int port, const Load& load, const Edge& begin, const Edge& end, const Over& over) {
+Result<LoadResult> run_resp_load(int port, const Load& load, const Edge& begin, const Edge& end, const Over& over,
+                                 const keel::tls::Context* tls) {
   Run run(load);
-  if (auto connected = run.connect(port); !connected) return std::unexpected(connected.error());
+  if (auto connected = run.connect(port, tls); !connected) return std::unexpected(connected.error());
   return run.run(begin, end, over);
 }
 

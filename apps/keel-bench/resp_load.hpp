@@ -7,6 +7,7 @@
 
 #include "keel-bench/stats.hpp"
 #include "keel/base/error.hpp"
+#include "tls/context.hpp"
 
 namespace bench {
 
@@ -64,6 +65,6 @@ void write_digits(char* at, std::uint64_t number);
 // Sends SET or GET commands to a server on 127.0.0.1 that speaks the Redis protocol. Uses one thread with epoll, because it
 // shares the cores with the servers. Errors: `io` if a connection fails, `timed_out` after 10 s without a reply.
 [[nodiscard]] keel::Result<LoadResult> run_resp_load(int port, const Load& load, const Edge& begin, const Edge& end,
-                                                     const Over& over = {});
+                                                     const Over& over = {}, const keel::tls::Context* tls = nullptr);
 
 }  // namespace bench

@@ -83,6 +83,7 @@ struct Contender {
 enum class RedisSync { always, none };
 [[nodiscard]] Contender keelkv_contender(std::string name, std::string program);
 [[nodiscard]] Contender keelkv_with_leases();
+[[nodiscard]] Contender keelkv_with_tls();  // between the nodes, and for clients
 // Errors: `not_found` if the program is not installed, with the name of its Debian package.
 [[nodiscard]] keel::Result<Contender> redis_contender(RedisSync sync);
 [[nodiscard]] keel::Result<Contender> etcd_contender();

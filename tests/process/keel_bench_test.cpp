@@ -49,6 +49,19 @@ class KeelBench : public testing::Test {
   TemporaryDirectory folder_;
 };
 
+TEST_F(KeelBench, ComparesTlsWithPlainText) {
+  ChildProcess bench(
+      {KEEL_APP_KEEL_BENCH, "tls", "--runs", "1", "--seconds", "0.05", "--warm-up", "0", "--folder", data()});
+  EXPECT_EQ(bench.wait(soon()), std::optional(0)) << bench.err().text();
+  const std::string table = all_of(bench.out());
+  EXPECT_THAT(table, ContainsRegex("Replica with TLS +64 in flight +[0-9]"));
+  EXPECT_THAT(table, ContainsRegex("keelkv with TLS +64 clients, -P 16 +[1-9]"));
+  // An election on a busy machine fails some commands, and leaves their ratio out.
+  for (const std::string what : {"Replica, 64 in flight", "keelkv, 64 clients, -P 16"})
+    EXPECT_THAT(table, testing::AnyOf(HasSubstr(what + ": TLS / plain text"), HasSubstr("it has no ratios")));
+  EXPECT_TRUE(std::filesystem::is_empty(data()));
+}
+
 TEST_F(KeelBench, MeasuresKeelkvAndWritesTableJsonAndPicture) {
   auto words = command("kv");
   words.insert(words.end(), {"--clients", "1,8", "--pipeline", "4", "--against",
