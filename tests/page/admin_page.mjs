@@ -1,9 +1,11 @@
-// Tests the page of the admin port in a browser, with two nodes that need a token.
+// Tests the page of the admin port in a browser, with two nodes that need a token, and one with TLS and users.
 // Usage: node admin_page.mjs <keelkv> <chromedriver> <chromium> <output folder>
 import assert from 'node:assert/strict';
-import {spawn} from 'node:child_process';
-import {mkdirSync, mkdtempSync, rmSync, writeFileSync} from 'node:fs';
+import {execFileSync, spawn} from 'node:child_process';
+import {X509Certificate, createHash} from 'node:crypto';
+import {mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync} from 'node:fs';
 import {connect, createServer} from 'node:net';
+import {dirname} from 'node:path';
 import {createInterface} from 'node:readline';
 
 import {Browser} from './browser.mjs';
@@ -22,11 +24,11 @@ async function freePorts(count) {
 }
 
 // Starts a node, and returns its process and its addresses.
-async function start(id, cluster, data) {
+async function start(id, cluster, data, flags = []) {
   const node = spawn(program, ['--id', id, '--cluster', cluster, '--listen', '127.0.0.1:0', '--data', `${data}/${id}`,
-    '--admin', '127.0.0.1:0', '--admin-token-file', `${data}/token`], {stdio: ['ignore', 'pipe', 'inherit']});
+    '--admin', '127.0.0.1:0', '--admin-token-file', `${data}/token`, ...flags], {stdio: ['ignore', 'pipe', 'inherit']});
   for await (const line of createInterface({input: node.stdout})) {
-    return {node, admin: line.match(/admin ([^,]+),/)[1], clients: Number(line.match(/clients [^,]+:(\d+),/)[1])};
+    return {node, admin: line.match(/admin (?:https:\/\/)?([^, ]+)/)[1], clients: Number(line.match(/clients [^,]+:(\d+)/)[1])};
   }
   throw new Error(`node ${id} ended before it was ready`);
 }
@@ -34,7 +36,7 @@ async function start(id, cluster, data) {
 mkdirSync(folder, {recursive: true});
 const data = mkdtempSync(`${folder}/data-`);
 writeFileSync(`${data}/token`, token);
-const ports = await freePorts(2);
+const [thirdPort, ...ports] = await freePorts(3);
 const cluster = ports.map((port, i) => `${i + 1}=127.0.0.1:${port}`).join(',');
 const nodes = [];
 let browser;
@@ -43,13 +45,38 @@ const text = (selector) => browser.value('document.querySelector(arguments[0]).t
 const untilText = (selector, pattern) =>
   browser.until(`${pattern}.test(document.querySelector(${JSON.stringify(selector)}).textContent)`);
 
+const signIn = (user, secret) => browser.value(`(document.querySelector('#user').value = arguments[0],
+  document.querySelector('#token').value = arguments[1], document.querySelector('#sign-in button').click())`, user, secret);
+
+const certs = `${data}/certs`;
+const keelctl = (words, input = '') => execFileSync(`${dirname(program)}/keelctl`, words, {input});
+
+// Repeats what an election may get in the way of.
+function administer(words, input) {
+  for (const deadline = Date.now() + 60_000; ;) {
+    try {
+      return keelctl([...words, '--admin', nodes[2].admin, '--tls-dir', certs], input);
+    } catch (error) {
+      if (Date.now() > deadline) throw error;
+    }
+  }
+}
+
+// Returns the flag with which the browser trusts that node's key, and no other.
+function makeCertificates() {
+  keelctl(['cert', 'init', certs]);
+  keelctl(['cert', 'node', certs, '--id', '3']);
+  keelctl(['cert', 'user', certs, 'root', '--role', 'admin']);
+  const key = new X509Certificate(readFileSync(`${certs}/node-3.crt`)).publicKey.export({type: 'spki', format: 'der'});
+  return `--ignore-certificate-errors-spki-list=${createHash('sha256').update(key).digest('base64')}`;
+}
+
 const tests = {
   async 'asks for the token, and shows nothing before'() {
     await browser.open(`http://${nodes[0].admin}/`);
     await browser.until('!document.querySelector("#sign-in").hidden');
     assert.equal(await browser.value('document.querySelector("main").hidden'), true);
-    await browser.value(`(document.querySelector('#token').value = arguments[0],
-      document.querySelector('#sign-in button').click())`, token);
+    await signIn('', token);
     await browser.until('!document.querySelector("main").hidden');
   },
 
@@ -81,11 +108,30 @@ const tests = {
     nodes[0].node.kill('SIGKILL');
     await untilText('#state', /^this node does not answer$/);
   },
+
+  async 'signs a user in over https, and says why it does not'() {
+    nodes.push(await start(3, `3=127.0.0.1:${thirdPort}`, data, ['--tls-dir', certs]));
+    administer(['user', 'set', 'zoë', '--role', 'read', '--ask-password'], 'pä:ss €');
+    await browser.open(`https://${nodes[2].admin}/`);
+    await untilText('#state', /certificate or password/);
+    await signIn('zoë', 'wrong');
+    await untilText('#state', /wrong|invalid/);
+    assert.equal(await browser.value('document.querySelector("main").hidden'), true);
+    await signIn('zoë', 'pä:ss €');
+    await untilText('#state', /^ready$/);
+    await untilText('#node', /^node 3/);
+
+    administer(['user', 'set', 'zoë', '--role', 'none']);
+    await untilText('#state', /user zoë has the role none/);
+    assert.equal(await browser.value('document.querySelector("main").hidden'), true);
+    await signIn('', token);
+    await browser.until('!document.querySelector("main").hidden && !document.querySelector("#sign-out").hidden');
+  },
 };
 
 try {
   for (const id of [1, 2]) nodes.push(await start(id, cluster, data));
-  browser = await Browser.start(driverPath, browserPath);
+  browser = await Browser.start(driverPath, browserPath, [makeCertificates()]);
   for (const [name, test] of Object.entries(tests)) {
     await test();
     console.log(`ok: ${name}`);

@@ -5,13 +5,13 @@ import {createInterface} from 'node:readline';
 const patience = 60_000;
 
 export class Browser {
-  static async start(driverPath, browserPath) {
+  static async start(driverPath, browserPath, flags = []) {
     const {driver, port} = await startDriver(driverPath);
     const browser = new Browser(driver);
     try {
       browser.base = `http://127.0.0.1:${port}`;
       const args = ['--headless=new', '--no-sandbox', '--disable-gpu', '--disable-dev-shm-usage',
-        '--window-size=1500,950', '--force-device-scale-factor=1'];
+        '--window-size=1500,950', '--force-device-scale-factor=1', ...flags];
       const session = await browser.call('POST', '/session', {capabilities: {alwaysMatch: {
         browserName: 'chrome', timeouts: {script: patience, pageLoad: patience},
         'goog:chromeOptions': {binary: browserPath, args}, 'goog:loggingPrefs': {browser: 'ALL'}}}});
