@@ -3,6 +3,10 @@
 #include <algorithm>
 #include <array>
 
+#include "net/system/blocking_stream.hpp"
+#include "tls/blocking.hpp"
+#include "tls/directory.hpp"
+
 namespace keel::test {
 
 namespace {
@@ -19,6 +23,42 @@ void count(KeelkvLoad::Totals& totals, const std::optional<RedisReply>& reply) {
     if (reply && reply->word() != "TIMEOUT") totals.unexpected = reply->text;
   }
 }
+
+// For commands of plain words whose reply is one line. Replace it after a call without a reply.
+class LoadConnection {
+ public:
+  LoadConnection(std::uint16_t port, std::shared_ptr<const tls::Context> tls) : port_(port), tls_(std::move(tls)) {}
+  [[nodiscard]] const std::shared_ptr<const tls::Context>& tls() const { return tls_; }
+
+  std::optional<RedisReply> call(const std::string& command) {
+    const SteadyTime deadline = in(patience);
+    if (!stream_ && !connect(deadline)) return RedisReply{'-', "CLUSTERDOWN not even connected", 0, {}};
+    std::string line = command + "\r\n";
+    if (!stream_->write_all(std::as_bytes(std::span(line)), deadline)) return std::nullopt;
+    for (line.clear(); !line.ends_with("\r\n");) {
+      std::array<char, 256> bytes{};
+      const auto size = stream_->read_some(std::as_writable_bytes(std::span(bytes)), deadline);
+      if (!size) return std::nullopt;
+      line.append(bytes.data(), *size);
+    }
+    return RedisReply{line.front(), line.substr(1, line.size() - 3), 0, {}};
+  }
+
+ private:
+  using Stream = tls::Blocking<net::BlockingStream>;
+
+  bool connect(SteadyTime deadline) {
+    auto wire = net::BlockingStream::connect({"127.0.0.1", port_}, deadline);
+    if (!wire) return false;
+    auto stream = Stream::over(std::move(*wire), tls_.get(), "127.0.0.1", deadline);
+    if (stream) stream_.emplace(std::move(*stream));
+    return stream.has_value();
+  }
+
+  std::uint16_t port_;
+  std::shared_ptr<const tls::Context> tls_;
+  std::optional<Stream> stream_;
+};
 
 }  // namespace
 
@@ -37,19 +77,23 @@ void KeelkvLoad::stop() {
   }
 }
 
+void KeelkvLoad::use_tls(const std::filesystem::path& directory) {
+  auto loaded = tls::load({.directory = directory}, tls::system_time()).value();
+  const std::lock_guard lock(mutex_);
+  tls_ = std::move(loaded);
+}
+
 std::string KeelkvLoad::key(std::size_t writer, std::uint64_t number) {
   return "load:" + std::to_string(writer) + ":" + std::to_string(number);
 }
 
 void KeelkvLoad::write(std::size_t writer) {
   std::size_t node = writer;
-  auto client = std::make_unique<RedisClient>(ports_[node % ports_.size()]);
+  auto client = std::make_unique<LoadConnection>(ports_[node % ports_.size()], nullptr);
   for (std::uint64_t number = 0; !stopping_; ++number) {
     const bool counts = number % 4 == 3;
-    const auto reply = !client->connected() && !client->connect()
-                           ? std::optional(RedisReply{'-', "CLUSTERDOWN not even connected", 0, {}})
-                       : counts ? client->call({"INCR", counter_key})
-                                : client->call({"SET", key(writer, number), std::to_string(number)});
+    const auto reply = client->call(counts ? std::string("INCR ") + counter_key
+                                           : "SET " + key(writer, number) + " " + std::to_string(number));
     std::unique_lock lock(mutex_);
     count(totals_, reply);
     if (counts) count(counter_, reply);
@@ -62,9 +106,10 @@ void KeelkvLoad::write(std::size_t writer) {
       last_acknowledged_ = now;
       if (!counts) acknowledged_[writer].push_back(number);
       changed_.notify_all();
+      if (client->tls() != tls_) client = std::make_unique<LoadConnection>(ports_[node % ports_.size()], tls_);
       continue;
     }
-    client = std::make_unique<RedisClient>(ports_[++node % ports_.size()]);
+    client = std::make_unique<LoadConnection>(ports_[++node % ports_.size()], tls_);
     // There is no leader. Retrying at full speed would only take processor time from the election. No check depends on
     // this delay.
     changed_.wait_for(lock, std::chrono::milliseconds(5), [this] { return stopping_.load(); });

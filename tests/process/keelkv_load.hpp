@@ -3,11 +3,14 @@
 #include <atomic>
 #include <condition_variable>
 #include <cstdint>
+#include <filesystem>
+#include <memory>
 #include <mutex>
 #include <thread>
 #include <vector>
 
 #include "keelkv_cluster.hpp"
+#include "tls/context.hpp"
 
 namespace keel::test {
 
@@ -29,6 +32,8 @@ class KeelkvLoad {
   KeelkvLoad& operator=(const KeelkvLoad&) = delete;
 
   void stop();
+  // The writers connect again, with the only user's certificate in this directory as it is now.
+  void use_tls(const std::filesystem::path& directory);
   // Waits until `more` further writes have been acknowledged; false if that takes too long.
   bool await_acknowledged(std::uint64_t more);
   [[nodiscard]] Totals totals() const;
@@ -49,6 +54,7 @@ class KeelkvLoad {
   std::atomic<bool> stopping_ = false;
   mutable std::mutex mutex_;
   std::condition_variable changed_;
+  std::shared_ptr<const tls::Context> tls_;  // null: plain text
   Totals totals_;
   SteadyTime last_acknowledged_{};
   Totals counter_;
