@@ -127,6 +127,11 @@ Result<Certificate> CertDirectory::add_authority(std::chrono::seconds lifetime, 
   const auto old = signer(place_.key_path());
   if (!old && (is_present(place_.key_path()) || !is_present(place_.bundle_path()))) return std::unexpected(old.error());
   if (!old && !force) return keel::fail(ErrorCode::invalid, old.error().message + "; if it is lost, use --force");
+  if (old && cluster_of(old->certificate).empty()) {
+    return wrong_in(place_.key_path(),
+                    "keelctl did not make this authority, so it leaves its key alone: name a new file in --ca-key, and "
+                    "add --force");
+  }
   if (!signer(next_key_path())) {
     if (auto trusted = trust_next_authority(lifetime, force); !trusted) return std::unexpected(trusted.error());
   }

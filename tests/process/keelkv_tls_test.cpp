@@ -326,6 +326,20 @@ TEST_F(KeelctlCert, CheckNamesEachProblem) {
   EXPECT_THAT(checked.out, HasSubstr(R"({"file":"node-1.crt","ok":false,"problems":["it expires soon)"));
 }
 
+TEST_F(KeelctlCert, SignsWithACompanysAuthorityAndNeverReplacesItsKey) {
+  const std::string key = path("company.key");
+  ASSERT_EQ(run({"openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=Company", "-keyout", key,
+                 "-out", certs_ + "/ca.crt"})
+                .status,
+            0);
+  EXPECT_THAT(refusal({"cert", "node", certs_, "--id", "1", "--ca-key", key}), HasSubstr("--name"));
+  made({"cert", "node", certs_, "--id", "1", "--ca-key", key, "--name", "orders"});
+  EXPECT_THAT(refusal({"cert", "add-authority", certs_, "--ca-key", key, "--name", "orders"}),
+              HasSubstr("leaves its key alone"));
+  made({"cert", "add-authority", certs_, "--ca-key", path("new.key"), "--name", "orders", "--force"});
+  EXPECT_THAT(keelctl({"cert", "check", certs_}).out, HasSubstr("node-1.crt: ok"));
+}
+
 TEST_F(KeelctlCert, AnInterruptedRotationGoesOnWithTheKeyThatIsTrustedAlready) {
   const std::string old_key = text_of(certs_ + "/ca.key");
   replace_file(certs_ + "/ca.key.next", "cut off");
