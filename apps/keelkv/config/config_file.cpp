@@ -77,6 +77,8 @@ Result<ConfigEntry> read_entry(std::string_view key, const toml::node& node, std
     return fail(ErrorCode::invalid, fmt::format("{}:{}: {} {}", path, line, excerpt(key), why));
   };
   const Setting* const setting = find_setting(key);
+  if (const auto instead = instead_of_redis_setting(key))
+    return refuse(fmt::format("is not a setting of keelkv: {}", *instead));
   if (node.is_table()) return refuse("is a table: expected name = value, with all settings at the top level");
   if (setting == nullptr) return refuse("is not a setting" + advice_for_key(key));
   if (setting->kind == SettingKind::one_start) return refuse("applies to a single start: pass it as a flag");

@@ -25,6 +25,16 @@ EarlyExit refusal(std::string_view text) {
   return {2, fmt::format("keelkv: {} (keelkv --help shows all settings)", escape_controls(text))};
 }
 
+std::optional<std::string> about_redis_flag(std::span<const char* const> words) {
+  for (const std::string_view word : words) {
+    if (!word.starts_with("--")) continue;
+    const std::string_view flag = word.substr(0, word.find('='));
+    if (const auto instead = instead_of_redis_setting(flag.substr(2)))
+      return fmt::format("{} is not a setting of keelkv: {}", flag, *instead);
+  }
+  return std::nullopt;
+}
+
 std::expected<CommandLine, EarlyExit> read_command_line(int argc, const char* const* argv) {
   CLI::App app("keelkv: a replicated key-value store that Redis clients can talk to", "keelkv");
   app.set_version_flag("--version", "keelkv " KEEL_VERSION);
@@ -53,7 +63,7 @@ std::expected<CommandLine, EarlyExit> read_command_line(int argc, const char* co
   } catch (const CLI::CallForVersion& text) {  // --version or --generate
     return std::unexpected(EarlyExit{0, std::string(text.what()) + "\n"});
   } catch (const CLI::ParseError& error) {
-    return std::unexpected(refusal(error.what()));
+    return std::unexpected(refusal(about_redis_flag({argv, argv + argc}).value_or(error.what())));
   }
   return line;
 }
@@ -101,6 +111,8 @@ Result<void> check(const CommandLine& line, const KvSettings& settings, const Or
     const auto origin = origins.find(std::string_view(why).substr(0, why.find_first_of(" :")));
     return fail(ErrorCode::invalid, (origin == origins.end() ? "" : origin->second) + why);
   }
+  if (const auto readable = check_tls_access(settings); !readable)
+    return fail(ErrorCode::invalid, fmt::format("{}tls-dir: {}", origins.at("tls-dir"), readable.error().message));
   if (const auto token = check_token_file(settings); !token) {
     return fail(ErrorCode::invalid,
                 fmt::format("{}admin-token-file: {}", origins.at("admin-token-file"), token.error().message));

@@ -2,6 +2,7 @@
 #include "keelkv/config/settings.hpp"
 
 #include <algorithm>
+#include <initializer_list>
 
 #include <fmt/format.h>
 
@@ -42,6 +43,26 @@ const Setting* find_setting(std::string_view name) {
   const auto table = settings_table();
   const auto found = std::ranges::find_if(table, [&](const Setting& s) { return typed::same_name(s.name, name); });
   return found == table.end() ? nullptr : &*found;
+}
+
+std::optional<std::string_view> instead_of_redis_setting(std::string_view name) {
+  const auto is_among = [&](std::initializer_list<std::string_view> names) {
+    return std::ranges::any_of(names, [&](std::string_view each) { return typed::same_name(each, name); });
+  };
+  if (is_among({"tls-cert-file", "tls-key-file", "tls-key-file-pass", "tls-client-cert-file", "tls-client-key-file",
+                "tls-client-key-file-pass", "tls-ca-cert-file", "tls-ca-cert-dir"})) {
+    return "set tls-dir to a directory with ca.crt, node-ID.crt and node-ID.key";
+  }
+  if (is_among({"tls", "tls-port", "tls-cluster", "tls-replication"}))
+    return "set tls-dir, and all ports speak TLS, also the one in listen";
+  if (is_among({"tls-auth-clients"})) return "with tls-dir, each client needs a user's certificate or a password";
+  if (is_among({"tls-protocols", "tls-ciphers", "tls-ciphersuites", "tls-prefer-server-ciphers", "tls-dh-params-file",
+                "tls-session-caching", "tls-session-cache-size", "tls-session-cache-timeout"})) {
+    return "with tls-dir, keelkv speaks TLS 1.3 and needs no tuning";
+  }
+  if (is_among({"user", "aclfile", "acllog-max-len", "acl-pubsub-default"}))
+    return "the cluster stores its users; add them with ACL SETUSER or 'keelctl user'";
+  return std::nullopt;
 }
 
 Result<void> apply_setting(const Setting& setting, KvSettings& settings, std::string_view value) {

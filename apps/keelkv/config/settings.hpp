@@ -116,6 +116,8 @@ struct Setting {
 [[nodiscard]] std::span<const Setting> settings_table();
 // In any letter case, and with '_' for '-'.
 [[nodiscard]] const Setting* find_setting(std::string_view name);
+// What to use for one of Redis's settings about TLS or users; none for any other name.
+[[nodiscard]] std::optional<std::string_view> instead_of_redis_setting(std::string_view name);
 // The error names the setting, the value, and what is allowed.
 [[nodiscard]] Result<void> apply_setting(const Setting& setting, KvSettings& settings, std::string_view value);
 

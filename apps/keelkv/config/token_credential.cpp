@@ -7,7 +7,7 @@
 #include <filesystem>
 #include <system_error>
 
-#include "keel/base/secret.hpp"
+#include "base/token_file.hpp"
 
 namespace keelkv {
 namespace {
@@ -38,11 +38,24 @@ Result<void> check_token_file(const KvSettings& settings) {
   const std::string file = readable_token_file(settings);
   std::error_code absent;
   if (std::filesystem::is_fifo(file, absent)) return {};  // it can be read only once
-  auto token = read_token(file);
+  auto token = read_tokens(file);
   if (token) return {};
   if (std::getenv(credentials_variable) != nullptr && is_denied(file))
     token.error().message += "; the service can read /etc/keelkv.token, whatever its mode";
   return std::unexpected(token.error());
+}
+
+Result<void> check_tls_access(const KvSettings& settings) {
+  if (!settings.has_tls() || std::getenv(credentials_variable) == nullptr) return {};
+  const std::string own = "node-" + std::to_string(settings.id.value());
+  for (const std::string& name : {std::string("ca.crt"), own + ".crt", own + ".key"}) {
+    const std::string file = std::filesystem::path(settings.tls_dir) / name;
+    if (!is_denied(file)) continue;
+    return fail(ErrorCode::invalid, "the service may not read " + file +
+                                        ": run 'useradd --system keelkv' and 'chown -R keelkv " + settings.tls_dir +
+                                        "'");
+  }
+  return {};
 }
 
 }  // namespace keelkv

@@ -56,6 +56,8 @@ std::string_view line_from(std::string_view toml, std::size_t line, std::size_t 
 std::string advice_for_line(std::string_view line) {
   line = typed::trimmed(line);
   const std::string_view key = line.substr(0, line.find_first_of(" \t=:"));
+  if (const auto instead = instead_of_redis_setting(key))
+    return fmt::format("; {} is not a setting of keelkv: {}", key, *instead);
   const Setting* const setting = find_setting(key);
   if (setting == nullptr) return {};
   const std::string_view rest = typed::trimmed(line.substr(key.size()));

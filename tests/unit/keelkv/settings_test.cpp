@@ -232,6 +232,32 @@ TEST(Settings, TheExampleFileShowsEverySettingWithItsDefault) {
   EXPECT_TRUE(parse({"--config", KEEL_SOURCE_DIR "/apps/keelkv/keelkv.toml"}));
 }
 
+TEST(Settings, ThoseOfRedisForTlsAndUsersSayWhatToUse) {
+  EXPECT_THAT(refusal(usual({"--tls-port", "6380"})), HasSubstr("--tls-port is not a setting of keelkv: set tls-dir"));
+  EXPECT_THAT(refusal(usual({"--aclfile=users.acl"})), HasSubstr("ACL SETUSER"));
+  for (const auto& [line, advice] : {std::pair{"tls-cert-file = 'a.crt'", "set tls-dir"},
+                                     {"tls-cert-file a.crt", "set tls-dir"},
+                                     {"user app on >s3cret", "ACL SETUSER"}}) {
+    const auto entries = parse_config(line, "f");
+    ASSERT_FALSE(entries) << line;
+    EXPECT_THAT(entries.error().message, testing::AllOf(HasSubstr(advice), testing::Not(HasSubstr("s3cret"))));
+  }
+}
+
+TEST(Settings, TlsIsOptionalOnlyWithCertificates) {
+  EXPECT_THAT(refusal(usual({"--tls-mode", "optional"})), HasSubstr("--tls-mode optional needs tls-dir"));
+  EXPECT_THAT(refusal(usual({"--tls-mode", "yes"})), HasSubstr("expected required, optional or off"));
+  EXPECT_THAT(show_config(parse(usual({"--tls-dir", "certs", "--tls-mode", "Optional"})).value()),
+              HasSubstr("tls-dir = \"certs\"\ntls-mode = \"optional\"\n"));
+}
+
+TEST(Settings, ATokenFileMayHaveSeveralTokens) {
+  const test::TemporaryDirectory folder;
+  const std::string file = folder.path() / "tokens";
+  std::ofstream(file) << std::string(32, 'a') << '\n' << std::string(32, 'b') << '\n';
+  EXPECT_EQ(refusal(usual({"--admin", "a:1", "--admin-token-file", file.c_str()})), "accepted");
+}
+
 TEST(Settings, HelpAndVersionAreNoErrors) {
   const auto help = parse({"--help"});
   ASSERT_FALSE(help);
