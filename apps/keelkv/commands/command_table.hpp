@@ -69,6 +69,7 @@ std::span<const CommandSpec> introspection_commands();
 std::span<const CommandSpec> transaction_commands();
 std::span<const CommandSpec> connection_commands();
 std::span<const CommandSpec> client_commands();
+std::span<const CommandSpec> acl_commands();
 std::span<const CommandSpec> cluster_commands();
 std::span<const CommandSpec> server_commands();
 std::span<const CommandSpec> persistence_commands();

@@ -1,4 +1,5 @@
 // CLIENT: names, lists and closes connections.
+#include <algorithm>
 #include <chrono>
 #include <optional>
 #include <set>
@@ -7,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "base/text.hpp"
 #include "keelkv/commands/command_table.hpp"
 #include "keelkv/server/kv_connection.hpp"
 #include "keelkv/server/kv_server.hpp"
@@ -23,11 +25,11 @@ std::string describe(const KvConnection& connection, const KvSession& session, I
   return fmt::format(
       "id={} addr={} laddr={} name={} age={} idle={} flags=N db=0 sub=0 psub=0 ssub=0 multi={} qbuf={} omem={} "
       "tot-mem={} "
-      "cmd={} user=default lib-name={} lib-ver={} resp={}\n",
+      "cmd={} user={} lib-name={} lib-ver={} resp={}\n",
       session.id, session.peer, session.local, session.name, seconds_since(session.since),
       seconds_since(session.last_active), connection.transaction().queued(), connection.input_bytes(),
-      connection.output_bytes(), connection.memory(), session.last_command, session.library_name,
-      session.library_version, static_cast<int>(session.version));
+      connection.output_bytes(), connection.memory(), session.last_command, escape_controls(session.standing.user),
+      session.library_name, session.library_version, static_cast<int>(session.version));
 }
 
 void get_name(KvConnection& connection, Args, RespWriter& reply) {
@@ -108,12 +110,14 @@ struct KillFilter {
   std::optional<std::uint64_t> id;
   std::optional<std::string_view> peer;
   std::optional<std::string_view> local;
+  std::optional<std::string_view> user;
   bool normal = true;
   bool skip_self = true;
 
   [[nodiscard]] bool fits(const KvSession& session) const {
     return normal && id.value_or(session.id) == session.id && peer.value_or(session.peer) == session.peer &&
-           local.value_or(session.local) == session.local;
+           local.value_or(session.local) == session.local &&
+           user.value_or(session.standing.user) == session.standing.user;
   }
 };
 
@@ -133,13 +137,20 @@ std::string read_filter(KillFilter& filter, std::string_view name, std::string_v
     if (!normal) return unknown_type(value);
     filter.normal = *normal;
   } else if (is("user")) {
-    if (value != "default") return fmt::format("ERR No such user '{}'", value.substr(0, 128));
+    filter.user = value;
   } else if (is("skipme") && (equal_ignoring_case(value, "yes") || equal_ignoring_case(value, "no"))) {
     filter.skip_self = equal_ignoring_case(value, "yes");
   } else {
     return std::string(errors::syntax);
   }
   return {};
+}
+
+// A user who has only a certificate is known by its connections.
+bool is_known_user(KvServer& server, std::string_view name) {
+  return server.users().find(name) != nullptr || std::ranges::any_of(server.connections(), [&](const auto& each) {
+           return each.second->session().standing.user == name;
+         });
 }
 
 std::int64_t close_those(KvConnection& own, const KillFilter& filter) {
@@ -165,6 +176,8 @@ void kill(KvConnection& connection, Args args, RespWriter& reply) {
     if (i + 1 == args.size()) return reply.error(errors::syntax);
     if (const std::string wrong = read_filter(filter, args[i], args[i + 1]); !wrong.empty()) return reply.error(wrong);
   }
+  if (filter.user && !is_known_user(connection.server(), *filter.user))
+    return reply.error(fmt::format("ERR No such user '{}'", filter.user->substr(0, 128)));
   reply.integer(close_those(connection, filter));
 }
 

@@ -33,14 +33,13 @@ void quit(KvConnection& connection, Args, RespWriter& reply) {
 // AUTH [user] password
 void auth(KvConnection& connection, Args args, RespWriter& reply) {
   if (args.size() > 3) return reply.error(errors::syntax);
-  if (args.size() == 2 && connection.server().settings().password.empty()) {
+  if (args.size() == 2 && connection.server().users().default_lacks_password()) {
     return reply.error(
         "ERR AUTH <password> called without any password configured for the default user. Are you sure your "
         "configuration is correct?");
   }
-  const std::string_view user = args.size() == 3 ? args[1] : "default";
-  if (!sign_in(connection, user, args.back())) return reply.error(wrong_password);
-  reply.ok();
+  sign_in(connection, args.size() == 3 ? args[1] : default_user, args.back(),
+          [](RespWriter& welcome) { welcome.ok(); });
 }
 
 // Resets the connection, except for the library's name and version.
@@ -48,7 +47,8 @@ void reset(KvConnection& connection, Args, RespWriter& reply) {
   KvSession& session = connection.session();
   connection.forget_transaction();
   session.name.clear();
-  session.authenticated = connection.server().settings().password.empty();
+  session.credentials = {.login = {.proof = session.credentials.login.proof, .from = session.credentials.login.from}};
+  connection.judge_again();
   session.read_only = session.no_evict = session.no_touch = false;
   session.reads = {};
   session.version = RespVersion::resp2;
@@ -77,16 +77,21 @@ void greet(KvConnection& connection, RespWriter& reply) {
   reply.array(0);
 }
 
+struct HelloOptions {
+  Args auth;  // the user and the password, if given
+  std::string name;
+};
+
 // The options after HELLO's version: [AUTH user password] [SETNAME name]. Returns the error, or an empty string.
-std::string read_hello_options(KvConnection& connection, Args options, std::string_view& name) {
+std::string read_hello_options(Args options, HelloOptions& read) {
   while (!options.empty()) {
     if (equal_ignoring_case(options[0], "auth") && options.size() >= 3) {
-      if (!sign_in(connection, options[1], options[2])) return std::string(wrong_password);
+      read.auth = options.subspan(1, 2);
       options = options.subspan(3);
     } else if (equal_ignoring_case(options[0], "setname") && options.size() >= 2) {
       const std::string_view wrong = wrong_with_name(options[1]);
       if (!wrong.empty()) return fmt::format("ERR Client names {}", wrong);
-      name = options[1];
+      read.name = options[1];
       options = options.subspan(2);
     } else {
       return fmt::format("ERR Syntax error in HELLO option '{}'", options[0].substr(0, 128));
@@ -101,24 +106,24 @@ void hello(KvConnection& connection, Args args, RespWriter& reply) {
   const auto version = args.size() == 1 ? static_cast<std::int64_t>(session.version) : parse_integer(args[1]);
   if (!version) return reply.error("ERR Protocol version is not an integer or out of range");
   if (*version != 2 && *version != 3) return reply.error("NOPROTO unsupported protocol version");
-  std::string_view name = session.name;
-  if (const std::string error =
-          read_hello_options(connection, args.subspan(std::min<std::size_t>(args.size(), 2)), name);
-      !error.empty())
-    return reply.error(error);
-  if (!connection.server().gate().knows(session)) {
-    return reply.error(
-        "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> "
-        "<pass> option can be used to authenticate the client and select the RESP protocol version at the same time");
-  }
-  session.name = std::string(name);
-  session.version = *version == 3 ? RespVersion::resp3 : RespVersion::resp2;
-  reply.use(session.version);
-  greet(connection, reply);
+  HelloOptions options{.auth = {}, .name = session.name};
+  const std::string error = read_hello_options(args.subspan(std::min<std::size_t>(args.size(), 2)), options);
+  if (!error.empty()) return reply.error(error);
+  const auto welcome = [&connection, name = options.name, is_resp3 = *version == 3](RespWriter& greeting) {
+    connection.session().name = name;
+    connection.session().version = is_resp3 ? RespVersion::resp3 : RespVersion::resp2;
+    greeting.use(connection.session().version);
+    greet(connection, greeting);
+  };
+  if (!options.auth.empty()) return sign_in(connection, options.auth[0], options.auth[1], welcome);
+  if (session.standing.rules != nullptr) return welcome(reply);
+  reply.error(
+      "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> "
+      "<pass> option can be used to authenticate the client and select the RESP protocol version at the same time");
 }
 
 const CommandSpec connection_table[] = {
-    {"auth", -2, auth, {}, "connection", "Authenticates the connection: AUTH [default] password."},
+    {"auth", -2, auth, {}, "connection", "Authenticates the connection: AUTH [user] password."},
     {"echo", 2, echo, {}, "connection", "Returns its argument."},
     {"hello",
      -1,

@@ -1,7 +1,5 @@
 #include "keelkv/server/gate.hpp"
 
-#include <algorithm>
-
 #include <fmt/format.h>
 
 #include "keelkv/commands/command_table.hpp"
@@ -15,15 +13,9 @@ namespace {
 
 constexpr std::uint64_t replayed_in_time = 1u << 16;  // entries; replaying them takes a fraction of a second
 
-bool needs_no_password(std::string_view command) {
-  constexpr std::string_view names[] = {"auth", "hello", "quit", "reset"};
-  return std::ranges::find(names, command) != std::end(names);
-}
-
 }  // namespace
 
 std::optional<std::string> KvGate::refusal(const CommandSpec& command, Args args, const KvSession& session) const {
-  if (!knows(session) && !needs_no_password(command.name)) return "NOAUTH Authentication required.";
   const bool touches_data = command.is_write() || command.is_read();
   if (touches_data && loading())
     return "LOADING this node is replaying its log; nothing was done, try again later or use another node";
@@ -34,10 +26,6 @@ std::optional<std::string> KvGate::refusal(const CommandSpec& command, Args args
   const bool may_be_old = session.reads.level == ReadLevel::bounded || session.reads.level == ReadLevel::local;
   if (command.is_read() && (session.read_only || may_be_old)) return std::nullopt;
   return redirection(command, args);
-}
-
-bool KvGate::knows(const KvSession& session) const {
-  return session.authenticated || server_.settings().password.empty();
 }
 
 // A command without keys is served here, and so is one for a leader whose client address is not known.

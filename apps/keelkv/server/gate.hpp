@@ -10,7 +10,7 @@ namespace keelkv {
 class KvServer;
 struct KvSession;
 
-// Decides whether a command is accepted, given the state of its connection and of this node. A refused command has had
+// Decides whether a command that its user may run is accepted, given the state of its connection and of this node. A refused command has had
 // no effect.
 class KvGate {
  public:
@@ -19,9 +19,6 @@ class KvGate {
   // The error to reply with instead of executing the command; none: execute it.
   [[nodiscard]] std::optional<std::string> refusal(const CommandSpec& command, Args args,
                                                    const KvSession& session) const;
-
-  // Whether the client has authenticated, if a password is required.
-  [[nodiscard]] bool knows(const KvSession& session) const;
 
   // True after a start while so much of the log is left to replay that commands would probably time out. Never true
   // again once that is done.

@@ -97,6 +97,8 @@ void stats_section(const KvServer& server, Text out) {
                  counters.acknowledged, counters.not_appended, counters.unknown);
   fmt::format_to(out, "closed_for_output:{}\r\nclosed_for_memory:{}\r\nclosed_for_idleness:{}\r\n",
                  counters.closed_for_output, counters.closed_for_memory, counters.closed_for_idleness);
+  fmt::format_to(out, "acl_access_denied_cmd:{}\r\nacl_access_denied_key:{}\r\n", counters.denied_commands,
+                 counters.denied_keys);
   fmt::format_to(out, "acl_access_denied_auth:{}\r\nrefused_for_memory:{}\r\n", counters.wrong_passwords,
                  counters.refused_for_memory);
 }

@@ -16,6 +16,15 @@ RespLimits limits_of(const KvSettings& settings) {
 
 }  // namespace
 
+void end_after_reply(net::Stream& stream) {
+  constexpr std::size_t most_drained = 1u << 20;
+  stream.end_writing();
+  std::array<std::byte, 4096> unread;
+  for (std::size_t drained = 0; drained < most_drained; drained += unread.size()) {
+    if (stream.read(unread).value_or(0) == 0) break;
+  }
+}
+
 KvConnection::KvConnection(KvServer& server, std::unique_ptr<net::Stream> stream, std::uint64_t id)
     : server_(server),
       stream_(std::move(stream)),
@@ -25,11 +34,11 @@ KvConnection::KvConnection(KvServer& server, std::unique_ptr<net::Stream> stream
   session_.id = id;
   session_.peer = stream_->remote().text();
   session_.local = stream_->local().text();
-  session_.authenticated = server.settings().password.empty();
   session_.since = session_.last_active = server.executor().now();
 }
 
-void KvConnection::start() {
+void KvConnection::start(Credentials given, Standing standing) {
+  become(std::move(given), std::move(standing));
   server_.log().debug("client {}: connected from {}", session_.id, session_.peer);
   receive();
   server_.touched(*this);
@@ -40,6 +49,7 @@ void KvConnection::close() {
   server_.log().debug("client {}: closed", session_.id);
   server_.add_memory(-static_cast<std::int64_t>(accounted_));
   server_.write_line().leave(write_turn);
+  await_hash(nullptr);
   stream_.reset();
   server_.closed(*this);
 }
@@ -60,7 +70,16 @@ void KvConnection::on_readable() {
   if (!bytes) input_ended_ = true;  // a half-closed connection still gets its replies
   input_.commit(bytes.value_or(0));
   session_.last_active = server_.executor().now();
-  process();
+  if (!has_begun_tls()) return process();
+  audit_refusal("TLS on a port without it: start this node with --tls-dir, or connect in plain text");
+  close();
+}
+
+// Such a client could not read an error, and would wait for its handshake.
+bool KvConnection::has_begun_tls() const {
+  if (consumed_ > 0 || session_.credentials.login.proof.is_encrypted) return false;
+  const ByteView first = std::as_bytes(std::span(input_.readable()));
+  return first.size() >= net::tls_prefix_bytes && net::may_be_tls(first);
 }
 
 void KvConnection::settle() {
@@ -68,12 +87,16 @@ void KvConnection::settle() {
   const bool can_go_on = (waiting_ == Waiting::for_writes && replies_.empty()) ||
                          (waiting_ == Waiting::for_room && replies_.size() <= max_writes_in_flight / 2) ||
                          (waiting_ == Waiting::for_output && output_bytes() <= output_pause) ||
-                         waiting_ == Waiting::for_window || waiting_ == Waiting::for_settle;
+                         waiting_ == Waiting::for_window || waiting_ == Waiting::for_settle ||
+                         (waiting_ == Waiting::no && expulsion_);
   if (can_go_on && !server_.stopping()) process();
   send();
   if (closed_ || !within_bounds()) return;
   const bool nothing_left = replies_.empty() && output_bytes() == 0;
-  if (nothing_left && waiting_ == Waiting::no && (ending_ || input_ended_)) return end();
+  if (nothing_left && waiting_ == Waiting::no && (ending_ || input_ended_)) {
+    end_after_reply(*stream_);
+    return close();
+  }
   receive();
 }
 
@@ -100,17 +123,6 @@ void KvConnection::wait_until_writable() {
     wait_writable_ = false;
     server_.touched(*this);
   });
-}
-
-// Closing a socket with unread bytes sends a reset, which may cost the client our last reply.
-void KvConnection::end() {
-  constexpr std::size_t most_drained = 1u << 20;
-  stream_->end_writing();
-  std::array<std::byte, 4096> unread;
-  for (std::size_t drained = 0; drained < most_drained; drained += unread.size()) {
-    if (stream_->read(unread).value_or(0) == 0) break;
-  }
-  close();
 }
 
 void KvConnection::account() {

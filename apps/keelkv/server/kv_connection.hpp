@@ -16,12 +16,17 @@
 #include "keelkv/resp/reply_target.hpp"
 #include "keelkv/resp/resp_parser.hpp"
 #include "keelkv/resp/resp_writer.hpp"
+#include "keelkv/server/users.hpp"
 #include "keelkv/server/write_line.hpp"
 #include "net/stream.hpp"
 
 namespace keelkv {
 
 class KvServer;
+struct KvCounters;
+
+// Call it before closing: a socket with unread bytes sends a reset, which may cost the client the last reply.
+void end_after_reply(net::Stream& stream);
 
 // What the client has told about itself, and what the server knows about it.
 struct KvSession {
@@ -32,7 +37,8 @@ struct KvSession {
   std::string library_name;
   std::string library_version;
   RespVersion version = RespVersion::resp2;
-  bool authenticated = false;
+  Credentials credentials;
+  Standing standing;       // as of the last judgement
   bool read_only = false;  // the client sent READONLY
   ReadOptions reads = {};  // KEEL READ
   bool no_evict = false;
@@ -52,12 +58,15 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
  public:
   KvConnection(KvServer& server, std::unique_ptr<net::Stream> stream, std::uint64_t id);
 
-  void start();
+  void start(Credentials given, Standing standing);
   // Called once per turn of the event loop after something happened: resumes waiting requests and sends output.
   void settle();
   void close();
   // Called when the write in line has waited for command-timeout.
   void refuse_late_write();
+  // Called when users, certificates or settings have changed. A client that is refused now gets the replies that are due, and is
+  // then disconnected.
+  void judge_again();
 
   // For commands.
   [[nodiscard]] KvSession& session() { return session_; }
@@ -66,6 +75,16 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   void close_after_reply() { ending_ = true; }
   // For a command that is answered later: returns the function to call with its reply. The handler then writes none.
   [[nodiscard]] std::move_only_function<void(std::string)> reply_later();
+  // The same, and no further request is looked at until `release_requests` has given the reply.
+  void hold_requests();
+  void release_requests(std::string reply);
+  // Keeps the job that a held request waits for, instead of the last one. Closing cancels it. So does waiting too long, and the
+  // reply is then an error.
+  void await_hash(net::Worker::Ticket ticket);
+  // Replaces the client's credentials, unless they are refused. Errors: those of KvUsers::judge.
+  Result<void> present(Credentials given);
+  void audit_refusal(std::string_view why);
+  void audit_change(std::string_view what);
   void forget_transaction() { transaction_.clear(); }
   // True if nothing is in flight and only the client can cause progress.
   [[nodiscard]] bool is_idle() const {
@@ -94,6 +113,12 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
     for_settle
   };
 
+  struct Denial {
+    std::string error;
+    std::string for_audit;
+    std::uint64_t KvCounters::* counter = nullptr;
+  };
+
   static constexpr std::size_t max_writes_in_flight = 4096;  // per connection; WriteWindow limits all of them together
   static constexpr std::size_t output_pause = 1u << 20;      // with more unsent bytes of replies, no requests are read
   static constexpr std::size_t usual_output = 64u << 10;     // a larger buffer is freed once it has been sent
@@ -101,9 +126,9 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   // kv_connection.cpp: the stream, and the bounds on memory.
   void receive();
   void on_readable();
+  [[nodiscard]] bool has_begun_tls() const;
   void send();
   void wait_until_writable();
-  void end();
   void account();
   bool within_bounds();
   void close_for_output();
@@ -123,6 +148,16 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   [[nodiscard]] RespWriter bounded_reply();
   bool reply_done(const RespWriter& reply);
   void request_done();
+
+  // kv_access.cpp
+  void become(Credentials given, Standing standing);
+  [[nodiscard]] bool may_do_everything() const {
+    return session_.standing.rules != nullptr && session_.standing.rules->allows_everything();
+  }
+  [[nodiscard]] std::optional<Denial> denial_of(const CommandSpec& command, Args args) const;
+  [[nodiscard]] std::optional<Denial> denial_of_transaction(std::string_view encoded) const;
+  bool deny(const Denial& denial, bool is_exec);
+  bool leave(std::string_view error);
 
   // kv_writes.cpp
   [[nodiscard]] bool fits_memory(const AdmissionCost& cost) const;
@@ -163,6 +198,11 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   bool input_ended_ = false;
   bool ending_ = false;  // read nothing more; close when all output is sent
   bool closed_ = false;
+
+  std::optional<std::string> expulsion_;   // the error that says why the client must leave
+  std::optional<ReplyQueue::Place> held_;  // of the reply that all further requests wait for
+  net::Worker::Ticket hash_;
+  TimerId hash_timer_;
 
   std::shared_ptr<ReplyTarget> target_;  // receives the replies of writes
   ReplyQueue replies_;                   // of writes in flight, and later replies that wait for them

@@ -33,6 +33,7 @@ void add_metrics(const KvServer& server, MetricsText& out) {
   errors("out_of_memory", counters.refused_for_memory);
   errors("protocol", counters.protocol_errors);
   errors("wrong_password", counters.wrong_passwords);
+  errors("no_permission", counters.denied_commands + counters.denied_keys);
   errors("connection_refused", counters.refused_connections);
   errors("closed_for_output", counters.closed_for_output);
   errors("closed_for_memory", counters.closed_for_memory);

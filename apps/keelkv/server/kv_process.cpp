@@ -61,7 +61,7 @@ Result<void> KvProcess::start() {
   if (auto known = await_names(); !known) return known;
   if (auto opened = open_trace(); !opened) return opened;
   if (auto opened = open_replica(); !opened) return opened;
-  if (auto listening = server_->listen(&host_of(*replica_).guard()); !listening) return listening;
+  if (auto listening = server_->listen(); !listening) return listening;
   await_signal();
   return {};
 }
@@ -164,7 +164,8 @@ Result<void> KvProcess::open_replica() {
   }
   replica_.emplace(std::move(*opened));
   if (trace_) trace_->watch(replica_->node());
-  node_ = std::make_unique<NodeReplica>(replica_->node(), executor_);
+  HostCore& host = host_of(*replica_);
+  node_ = std::make_unique<NodeReplica>(replica_->node(), host.guard(), host.editor(), executor_);
   server_ = std::make_unique<KvServer>(executor_, settings_, *node_, machine_, logs_.of(LogSubject::client));
   server_->on_settings_changed([this] { apply_log_levels(); });
   server_->roster().ask_connections([this](NodeId peer) { return is_connected(peer); });

@@ -10,7 +10,8 @@ std::unexpected<Error> no_leader(const Node& node) {
 
 }  // namespace
 
-NodeReplica::NodeReplica(Node& node, Executor& executor) : node_(node), executor_(executor), line_(executor) {
+NodeReplica::NodeReplica(Node& node, Guard& guard, AccessEditor& editor, Executor& executor)
+    : node_(node), guard_(guard), editor_(editor), executor_(executor), line_(executor) {
   saves_.last = executor.wall_now();
   node.add_observer(*this);
 }

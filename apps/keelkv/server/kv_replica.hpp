@@ -1,5 +1,6 @@
 #pragma once
 
+#include "access/access_editor.hpp"
 #include "keel/node/node.hpp"
 #include "keelkv/namespace.hpp"
 #include "keelkv/resp/reply_target.hpp"
@@ -32,6 +33,9 @@ class KvReplica {
   [[nodiscard]] virtual std::vector<SnapshotInfo> snapshots() const = 0;
   virtual void read_snapshot(Index index, std::uint64_t offset, std::size_t max_bytes,
                              Completion<std::vector<std::byte>> done) = 0;
+  // Like AccessEditor::edit.
+  virtual void edit_access(AccessEdit edit, Duration timeout, Completion<bool> done) = 0;
+  [[nodiscard]] virtual Guard& guard() = 0;
   [[nodiscard]] virtual KvSaves saves() const = 0;
   [[nodiscard]] virtual NodeStatus status() const = 0;
   // The leader that this node knows, or `nobody`. Cheaper than status(): called for each command if followers redirect.
@@ -41,8 +45,8 @@ class KvReplica {
 // While no leader is known, commands and reads that need one wait for it, at most until their deadline.
 class NodeReplica final : public KvReplica, Observer {
  public:
-  // Both must outlive it.
-  NodeReplica(Node& node, Executor& executor);
+  // All must outlive it.
+  NodeReplica(Node& node, Guard& guard, AccessEditor& editor, Executor& executor);
   ~NodeReplica() override { node_.remove_observer(*this); }
 
   void submit(ByteView command, std::shared_ptr<ReplyTarget> target, Instant deadline,
@@ -54,6 +58,10 @@ class NodeReplica final : public KvReplica, Observer {
                      Completion<std::vector<std::byte>> done) override {
     node_.read_snapshot(index, offset, max_bytes, std::move(done));
   }
+  void edit_access(AccessEdit edit, Duration timeout, Completion<bool> done) override {
+    editor_.edit(std::move(edit), timeout, std::move(done));
+  }
+  [[nodiscard]] Guard& guard() override { return guard_; }
   [[nodiscard]] KvSaves saves() const override { return saves_; }
   [[nodiscard]] NodeStatus status() const override { return node_.status(); }
   [[nodiscard]] NodeId leader() const override { return node_.raft().leader(); }
@@ -64,6 +72,8 @@ class NodeReplica final : public KvReplica, Observer {
   [[nodiscard]] bool must_wait() const { return may_find_leader_ && (!line_.empty() || leader() == nobody); }
 
   Node& node_;
+  Guard& guard_;
+  AccessEditor& editor_;
   const Executor& executor_;
   KvSaves saves_;
   LeaderLine line_;

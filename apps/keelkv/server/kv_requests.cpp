@@ -25,8 +25,14 @@ void KvConnection::process() {
 
 // True if there may be another complete request.
 bool KvConnection::take_request() {
+  if (held_) {
+    if (!replies_.empty()) return wait(Waiting::for_writes);
+    held_.reset();
+    judge_again();
+  }
+  if (expulsion_) return leave(*expulsion_);
   if (output_bytes() > output_pause) return wait(Waiting::for_output);
-  parser_.restrict(!server_.gate().knows(session_));
+  parser_.restrict(session_.standing.rules == nullptr);
   switch (parser_.parse(input_.readable())) {
     case RespParser::Status::incomplete: return false;
     case RespParser::Status::complete: break;
@@ -51,6 +57,9 @@ bool KvConnection::dispatch() {
   }
   const CommandSpec& command = *std::get<const CommandSpec*>(resolved);
   session_.last_command = command.name;
+  if (!may_do_everything()) {
+    if (const auto denial = denial_of(command, parser_.args())) return deny(*denial, command.name == "exec");
+  }
   if (const auto refusal = server_.gate().refusal(command, parser_.args(), session_)) {
     return transaction_.is_open() ? break_transaction(*refusal) : refuse(*refusal);
   }

@@ -49,26 +49,21 @@ KvServer::KvServer(Executor& executor, KvSettings& settings, KvReplica& replica,
 
 KvServer::~KvServer() { stop(); }
 
-Result<void> KvServer::listen(Guard* guard) {
+Result<void> KvServer::listen(net::Network& network) {
   const HostPort& wanted = settings_.listen;
   const auto refused = [&](const Error& error) {
     return fail(ErrorCode::io, fmt::format("cannot listen for clients on {} (choose another --listen): {}",
                                            to_string(wanted), error.message));
   };
-  const auto found = network_.resolver().wait_for({wanted.host, wanted.port}, net::whole_lookup);
+  const auto found = network.resolver().wait_for({wanted.host, wanted.port}, net::whole_lookup);
   if (!found) return refused(found.error());
-  net::Accepted on_accepted = [this, guard](std::unique_ptr<net::Stream> stream) {
-    if (guard == nullptr || !guard->requires_tls() || stream->proof().is_encrypted) return accepted(std::move(stream));
-    const ByteView bytes =
-        std::as_bytes(std::span(std::string_view("-ERR plain text on a TLS port: connect with TLS\r\n")));
-    (void)stream->write(std::span(&bytes, 1));
-  };
-  if (guard != nullptr)
-    on_accepted = guard->accepting({"the Redis port", max_client_handshakes()}, std::move(on_accepted));
+  const auto on_accepted =
+      replica_.guard().accepting({std::string(redis_port_name), max_client_handshakes()},
+                                 [this](std::unique_ptr<net::Stream> stream) { accepted(std::move(stream)); });
   const auto on_failed = [this](const Error& error) {
     log_.warn("cannot accept a client connection: {}; retrying", error.message);
   };
-  auto listener = network_.listen(found->front(), {on_accepted, on_failed});
+  auto listener = network.listen(found->front(), {on_accepted, on_failed});
   if (!listener) return refused(listener.error());
   listener_ = std::move(*listener);
   watch_idleness();
@@ -79,25 +74,45 @@ HostPort KvServer::address() const {
   return {settings_.listen.host, listener_ ? listener_->address().port : std::uint16_t{0}};
 }
 
-std::string_view KvServer::refusal_of(const net::Address& client) const {
+std::string_view KvServer::refusal_of(const net::Address& client, const net::Proof& proof) const {
   if (connections_.size() >= settings_.max_clients) return "-ERR max number of clients reached\r\n";
-  const bool is_protected = settings_.protected_mode && settings_.password.empty();
-  return is_protected && !client.is_loopback() ? protected_mode_error : "";
+  return users_.turns_away({.proof = proof, .from = client}) ? protected_mode_error : "";
 }
 
 void KvServer::accepted(std::unique_ptr<net::Stream> stream) {
-  if (const auto refusal = refusal_of(stream->remote()); !refusal.empty()) {
-    ++counters_.refused_connections;
-    const ByteView bytes = std::as_bytes(std::span(refusal));
-    (void)stream->write(std::span(&bytes, 1));  // a new stream has room, and a client that has left needs no reason
-    return;
+  Credentials given{.login = {.proof = stream->proof(), .from = stream->remote()}};
+  AuditLog& audit = replica_.guard().audit();
+  if (const auto refusal = refusal_of(given.login.from, given.login.proof); !refusal.empty()) {
+    if (refusal == protected_mode_error)
+      audit.refusal(redis_port_name, given.login.from, "protected mode: no password is set");
+    return turn_away(*stream, refusal);
+  }
+  auto standing = users_.judge(given);
+  if (!standing) {
+    const Error& why = standing.error();
+    audit.refusal(redis_port_name, given.login.from, why.message);
+    std::string reply;
+    RespWriter(reply, RespVersion::resp2).error((why.code == ErrorCode::denied ? "NOAUTH " : "ERR ") + why.message);
+    return turn_away(*stream, reply);
   }
   ++counters_.connections;
   stream->probe_when_idle(idle_before_probes);
   const std::uint64_t id = next_id_++;
   const boost::intrusive_ptr<KvConnection> connection(new KvConnection(*this, std::move(stream), id));
   connections_.emplace(id, connection);
-  connection->start();
+  connection->start(std::move(given), std::move(*standing));
+}
+
+void KvServer::turn_away(net::Stream& stream, std::string_view reply) {
+  ++counters_.refused_connections;
+  const ByteView bytes = std::as_bytes(std::span(reply));
+  (void)stream.write(std::span(&bytes, 1));  // a new stream has room, and a client that has left needs no reason
+  end_after_reply(stream);
+}
+
+void KvServer::judge_connections() {
+  for (const auto& [id, connection] : connections_)
+    connection->judge_again();
 }
 
 void KvServer::stop() {
@@ -165,6 +180,7 @@ void KvServer::settle_touched() {
 void KvServer::settings_changed() {
   (void)reply_budget();  // also updates the limit for clients that are already connected
   watch_idleness();
+  judge_connections();
   if (settings_changed_) settings_changed_();
 }
 

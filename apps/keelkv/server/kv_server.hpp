@@ -10,7 +10,6 @@
 #include <boost/smart_ptr/intrusive_ptr.hpp>
 #include <spdlog/logger.h>
 
-#include "access/guard.hpp"
 #include "keelkv/commands/kv_machine.hpp"
 #include "keelkv/config/settings.hpp"
 #include "keelkv/namespace.hpp"
@@ -20,6 +19,7 @@
 #include "keelkv/server/machine_memory.hpp"
 #include "keelkv/server/read_clock.hpp"
 #include "keelkv/server/roster.hpp"
+#include "keelkv/server/users.hpp"
 #include "keelkv/server/write_line.hpp"
 #include "net/system/system_network.hpp"
 
@@ -39,6 +39,8 @@ struct KvCounters {
   std::uint64_t closed_for_memory = 0;
   std::uint64_t closed_for_idleness = 0;
   std::uint64_t wrong_passwords = 0;
+  std::uint64_t denied_commands = 0;
+  std::uint64_t denied_keys = 0;
   std::uint64_t refused_for_memory = 0;  // writes refused for maxmemory, before they were submitted
 };
 
@@ -55,15 +57,16 @@ class KvServer {
   KvServer(const KvServer&) = delete;
   KvServer& operator=(const KvServer&) = delete;
 
-  // Error: `io`, naming the address. `guard` must outlive the server.
-  Result<void> listen(Guard* guard = nullptr);
+  // Error: `io`, naming the address.
+  Result<void> listen() { return listen(network_); }
+  Result<void> listen(net::Network& network);
   // Where clients can connect, with the actual port if --listen has port 0.
   [[nodiscard]] HostPort address() const;
   // Sends what can be sent immediately, closes all connections, and accepts no more.
   void stop();
 
   // The error for a client that connects from this address, before its connection is closed; empty if it is accepted.
-  [[nodiscard]] std::string_view refusal_of(const net::Address& client) const;
+  [[nodiscard]] std::string_view refusal_of(const net::Address& client, const net::Proof& proof = {}) const;
 
   // For connections and command handlers.
   void touched(KvConnection& connection);  // settles the connection at the end of this turn
@@ -79,6 +82,7 @@ class KvServer {
   [[nodiscard]] Index applied() const;
   [[nodiscard]] spdlog::logger& log() const { return log_; }
   [[nodiscard]] const KvGate& gate() const { return gate_; }
+  [[nodiscard]] KvUsers& users() { return users_; }
   [[nodiscard]] Roster& roster() { return roster_; }
   [[nodiscard]] const Roster& roster() const { return roster_; }
   [[nodiscard]] KvCounters& counters() { return counters_; }
@@ -108,6 +112,8 @@ class KvServer {
 
  private:
   void accepted(std::unique_ptr<net::Stream> stream);
+  void turn_away(net::Stream& stream, std::string_view reply);
+  void judge_connections();
   void settle_touched();
   void watch_idleness();
   void close_idle();
@@ -121,6 +127,8 @@ class KvServer {
   net::SystemNetwork network_{executor_, net::Polling::together};
   std::unique_ptr<net::Listener> listener_;
   Instant started_;
+  KvUsers users_{replica_.guard(), settings_};
+  const Guard::Subscription subscription_ = replica_.guard().subscribe([this] { judge_connections(); });
   KvGate gate_{*this};
   Roster roster_;
   KvCounters counters_;

@@ -26,6 +26,7 @@ std::string not_appended(const Error& error) {
     case ErrorCode::overloaded: return fmt::format("BUSY {}; nothing was written, try again later", error.message);
     case ErrorCode::too_large:
     case ErrorCode::wrong_version:
+    case ErrorCode::denied:
     case ErrorCode::invalid: return fmt::format("ERR {}; nothing was written", error.message);
     default: return fmt::format("TRYAGAIN leadership is changing ({}); nothing was written", to_string(error.code));
   }

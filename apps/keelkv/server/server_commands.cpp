@@ -106,6 +106,7 @@ std::string cannot_set(std::string_view name, std::string_view why) {
 }
 
 std::string nearest_setting(std::string_view name) {
+  if (const auto instead = instead_of_redis_setting(name)) return fmt::format(": {}", *instead);
   std::vector<std::string_view> names;
   for (const Setting& setting : settings_table()) {
     if (setting.kind == SettingKind::changeable) names.push_back(setting.name);
@@ -164,6 +165,8 @@ void config_set(KvConnection& connection, Args args, RespWriter& reply) {
   }
   connection.server().settings() = changed;
   connection.server().settings_changed();
+  for (const Change& change : *changes)
+    connection.audit_change(fmt::format("CONFIG SET {}", change.setting->name));
   reply.ok();
 }
 

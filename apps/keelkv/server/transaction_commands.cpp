@@ -110,6 +110,10 @@ bool KvConnection::run_transaction() {
   const std::uint64_t steps = transaction_.cost().steps;
   if (!may_submit(bytes, steps)) return false;
   transaction_.encode(server_.scratch(), server_.max_memory());
+  if (const auto denial = denial_of_transaction(server_.scratch())) {
+    release(server_.scratch());
+    return deny(*denial, true);
+  }
   transaction_.clear();
   return submit_scratch(bytes, steps);
 }

@@ -36,7 +36,7 @@ class ReadClockTest : public testing::Test {
 
   Hands hands_;
   KvMachine machine_;
-  ScriptedReplica replica_{machine_};
+  ScriptedReplica replica_{machine_, hands_};
   std::shared_ptr<ReadClock> clock_ = std::make_shared<ReadClock>(hands_, replica_, machine_);
   std::vector<std::string> told_;
 };

@@ -3,6 +3,7 @@
 #include <deque>
 #include <string>
 
+#include "guard_platform.hpp"
 #include "keelkv/commands/kv_machine.hpp"
 #include "keelkv/server/kv_replica.hpp"
 
@@ -11,7 +12,15 @@ namespace keelkv {
 // A fake replica: operations wait until the test completes them.
 class ScriptedReplica final : public KvReplica {
  public:
-  explicit ScriptedReplica(KvMachine& machine) : machine_(machine) {}
+  ScriptedReplica(KvMachine& machine, Executor& executor, const TlsOptions& tls = {})
+      : machine_(machine), platform_(executor) {
+    ReplicaOptions options;
+    options.cluster = "keelkv";
+    options.id = 1;
+    options.tls = tls;
+    guard_ = Guard::open(options, platform_, log_).value();
+    guard_->follow(std::make_shared<Configuration>(), options.cluster).value();
+  }
 
   void submit(ByteView command, std::shared_ptr<ReplyTarget> target, Instant, Completion<Applied> done) override {
     writes.push_back({std::string(reinterpret_cast<const char*>(command.data()), command.size()), std::move(target),
@@ -27,6 +36,10 @@ class ScriptedReplica final : public KvReplica {
                      Completion<std::vector<std::byte>> done) override {
     snapshot_reads.push_back({index, offset, max_bytes, std::move(done)});
   }
+  void edit_access(AccessEdit edit, Duration, Completion<bool> done) override {
+    edits_.emplace_back(std::move(edit), std::move(done));
+  }
+  [[nodiscard]] Guard& guard() override { return *guard_; }
   [[nodiscard]] KvSaves saves() const override { return saved; }
   [[nodiscard]] NodeStatus status() const override { return state; }
 
@@ -48,6 +61,21 @@ class ScriptedReplica final : public KvReplica {
       apply();
   }
   void refuse(Error error, std::size_t position = 0) { take(position).done(std::unexpected(std::move(error))); }
+
+  void set_access(AccessList access) {
+    auto configuration = std::make_shared<Configuration>();
+    configuration->access = std::move(access);
+    guard_->on_event({.at = {}, .what = RaftEvent(ConfigurationInForce{Index(1), std::move(configuration)})});
+  }
+  void edit_all() {
+    for (auto& [edit, done] : std::exchange(edits_, {})) {
+      AccessList wanted = guard_->access();
+      const auto edited = edit(wanted, platform_.executor().wall_now());
+      const bool differs = edited && wanted != guard_->access();
+      if (differs) set_access(std::move(wanted));
+      done(edited ? Result<bool>(differs) : std::unexpected(edited.error()));
+    }
+  }
 
   void confirm() { end_read(machine_.applied_index()); }
   void end_read(Result<Index> result) {
@@ -75,6 +103,7 @@ class ScriptedReplica final : public KvReplica {
   std::vector<SnapshotInfo> stored;
   KvSaves saved;
   NodeStatus state;
+  std::string audit;    // its lines
   WallTime log_time{};  // the timestamp of applied entries
 
  private:
@@ -85,6 +114,10 @@ class ScriptedReplica final : public KvReplica {
   }
 
   KvMachine& machine_;
+  GuardPlatform platform_;
+  EventLog log_{[this](const LogLine& line) { audit += std::string(line.text) + '\n'; }};
+  std::unique_ptr<Guard> guard_;
+  std::deque<std::pair<AccessEdit, Completion<bool>>> edits_;
 };
 
 }  // namespace keelkv

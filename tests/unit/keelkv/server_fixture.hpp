@@ -160,7 +160,7 @@ class KvServerTest : public testing::Test {
   AsioExecutor executor_{context_};
   KvSettings settings_;
   KvMachine machine_;
-  ScriptedReplica replica_{machine_};
+  ScriptedReplica replica_{machine_, executor_};
   spdlog::logger log_{"test", std::make_shared<spdlog::sinks::null_sink_st>()};
   std::unique_ptr<KvServer> server_;
 };

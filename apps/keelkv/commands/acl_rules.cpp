@@ -1,0 +1,231 @@
+#include "keelkv/commands/acl_rules.hpp"
+
+#include <algorithm>
+#include <unordered_map>
+#include <utility>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "base/words.hpp"
+#include "keelkv/commands/command_table.hpp"
+#include "keelkv/data/glob.hpp"
+
+namespace keelkv {
+namespace {
+
+constexpr std::size_t longest_command_rule = 64;
+constexpr std::size_t bytes_around_pattern = 4;  // "%R~" and a blank
+
+constexpr std::pair<std::string_view, std::string_view> rule_aliases[] = {
+    {"allcommands", "+@all"}, {"nocommands", "-@all"}, {"allkeys", "~*"}, {"allchannels", "&*"}};
+
+std::unexpected<Error> bad_rule(std::string why = "Syntax error") { return fail(ErrorCode::invalid, std::move(why)); }
+
+std::unexpected<Error> pattern_after_star(std::string_view what) {
+  return bad_rule(fmt::format(
+      "Adding a pattern after the * pattern (or the 'all{0}' flag) is not valid and does not have any effect. Try "
+      "'reset{0}' to start with an empty list of {1}",
+      what, what == "keys" ? "patterns" : what));
+}
+
+std::unexpected<Error> too_many_patterns() {
+  return bad_rule(fmt::format("A user's patterns may have at most {} bytes together", AclRules::max_pattern_bytes));
+}
+
+// Whether `name` is `target`, or one of its subcommands.
+bool is_covered(std::string_view name, std::string_view target) {
+  return name.starts_with(target) && (name.size() == target.size() || name[target.size()] == '|');
+}
+
+bool includes(KeyUse granted, KeyUse needed) {
+  return (std::to_underlying(granted) & std::to_underlying(needed)) == std::to_underlying(needed);
+}
+KeyUse joined(KeyUse one, KeyUse other) {
+  return static_cast<KeyUse>(std::to_underlying(one) | std::to_underlying(other));
+}
+
+// What stands before the '~': nothing, or '%' and the letters R and W.
+std::optional<KeyUse> parse_key_use(std::string_view prefix) {
+  if (prefix.empty()) return KeyUse::both;
+  if (prefix.size() == 1 || prefix.find_first_not_of("RWrw", 1) != std::string_view::npos) return std::nullopt;
+  KeyUse use = KeyUse::any;
+  for (const char letter : prefix.substr(1))
+    use = joined(use, lower_case(letter) == 'r' ? KeyUse::read : KeyUse::write);
+  return use;
+}
+
+std::size_t position_of(const CommandSpec& command) {
+  static const auto positions = [] {
+    std::unordered_map<const CommandSpec*, std::size_t> all;
+    for (const CategorizedCommand& each : categorized_commands())
+      all.emplace(each.spec, all.size());
+    return all;
+  }();
+  return positions.at(&command);
+}
+
+}  // namespace
+
+std::string_view AclRules::text_for(UserRole role) {
+  switch (role) {
+    case UserRole::none: break;
+    case UserRole::read:
+      return "~* &* -@all +@read +@connection +@transaction -@admin +acl|whoami +cluster +info +keel|applied "
+             "+keel|status";
+    case UserRole::write: return "~* &* +@all -@admin";
+    case UserRole::admin: return "~* &* +@all";
+  }
+  return "resetchannels -@all";
+}
+
+AclRules AclRules::from_text(std::string_view text) {
+  AclRules rules;
+  while (!text.empty()) {
+    const std::string_view word = take_item(text, ' ');
+    if (word == "nopass" || word == "resetpass") {
+      rules.passwords_ = word == "nopass" ? Passwords::nopass : Passwords::reset;
+    } else if (!rules.apply(word, true)) {
+      return {};
+    }
+  }
+  return rules;
+}
+
+std::string AclRules::text() const {
+  if (passwords_ == Passwords::usual) return permissions_text();
+  return (passwords_ == Passwords::nopass ? "nopass " : "resetpass ") + permissions_text();
+}
+
+Result<void> AclRules::apply(std::string_view rule) { return apply(rule, false); }
+
+Result<void> AclRules::apply(std::string_view rule, bool takes_any_command) {
+  const auto is = [&](std::string_view word) { return equal_ignoring_case(rule, word); };
+  for (const auto& [alias, meaning] : rule_aliases) {
+    if (is(alias)) rule = meaning;
+  }
+  if (rule.empty() || is("sanitize-payload") || is("skip-sanitize-payload") || is("clearselectors")) return {};
+  if (rule.starts_with('(')) return bad_rule("Selectors are not supported: make a user for each set of permissions");
+  if (rule.find_first_of(std::string_view(" \t\n\v\f\r\0", 7)) != std::string_view::npos) return bad_rule();
+  if (rule.starts_with('+') || rule.starts_with('-')) return add_commands(rule, takes_any_command);
+  if (rule.starts_with('~') || rule.starts_with('%')) return add_keys(rule);
+  if (rule.starts_with('&')) return add_channels(rule.substr(1));
+  if (is("resetkeys")) {
+    keys_.clear();
+    has_all_keys_ = false;
+  } else if (is("resetchannels")) {
+    channels_.clear();
+  } else {
+    return bad_rule();
+  }
+  return {};
+}
+
+Result<void> AclRules::add_commands(std::string_view rule, bool takes_any_command) {
+  std::string lower(rule.substr(0, longest_command_rule + 1));
+  std::ranges::transform(lower, lower.begin(), lower_case);
+  const std::string_view target = std::string_view(lower).substr(1);
+  const bool is_all = target == "@all";
+  const auto category = target.starts_with('@') ? find_category(target.substr(1)) : std::nullopt;
+  const bool is_command = !target.starts_with('@') && (takes_any_command || is_only_in_redis(target) ||
+                                                       CommandTable::get().find_in_full(target) != nullptr);
+  if (lower.size() > longest_command_rule || !(is_all || category || is_command))
+    return bad_rule("Unknown command or category name in ACL");
+
+  const auto is_overridden = [&](std::string_view earlier) { return is_all || is_covered(earlier.substr(1), target); };
+  if (std::erase_if(command_rules_, is_overridden) == 0 && command_rules_.size() == max_command_rules)
+    return bad_rule(fmt::format("A user may have at most {} rules about commands", max_command_rules));
+  command_rules_.push_back(lower);
+  const auto commands = categorized_commands();
+  for (std::size_t i = 0; i < commands.size(); ++i) {
+    const bool is_meant =
+        category ? (commands[i].categories & *category) != 0 : is_covered(commands[i].spec->name, target);
+    if (is_all || is_meant) allowed_.set(i, rule.starts_with('+'));
+  }
+  has_all_commands_ = allowed_.count() == commands.size();
+  return {};
+}
+
+Result<void> AclRules::add_keys(std::string_view rule) {
+  const std::size_t tilde = rule.find('~');
+  const auto use = tilde == std::string_view::npos ? std::nullopt : parse_key_use(rule.substr(0, tilde));
+  if (!use) return bad_rule();
+  const std::string_view glob = rule.substr(tilde + 1);
+  const auto same = std::ranges::find(keys_, glob, &KeyPattern::glob);
+  const KeyUse granted = same == keys_.end() ? *use : joined(*use, same->use);
+  if (glob == "*" && granted == KeyUse::both) {
+    keys_ = {{"*", KeyUse::both}};
+    has_all_keys_ = true;
+    return {};
+  }
+  if (has_all_keys_) return pattern_after_star("keys");
+  if (same != keys_.end()) {
+    same->use = granted;
+    return {};
+  }
+  std::size_t bytes = glob.size() + bytes_around_pattern;
+  for (const KeyPattern& each : keys_)
+    bytes += each.glob.size() + bytes_around_pattern;
+  if (bytes > max_pattern_bytes) return too_many_patterns();
+  keys_.push_back({std::string(glob), granted});
+  return {};
+}
+
+Result<void> AclRules::add_channels(std::string_view glob) {
+  if (glob == "*") channels_.clear();
+  if (std::ranges::count(channels_, "*") > 0) return pattern_after_star("channels");
+  if (std::ranges::count(channels_, glob) > 0) return {};
+  std::size_t bytes = glob.size() + bytes_around_pattern;
+  for (const std::string& each : channels_)
+    bytes += each.size() + bytes_around_pattern;
+  if (bytes > max_pattern_bytes) return too_many_patterns();
+  channels_.emplace_back(glob);
+  return {};
+}
+
+bool AclRules::allows(const CommandSpec& command) const {
+  return has_all_commands_ || allowed_.test(position_of(command)) || is_open_to_all(command);
+}
+
+// As in Redis, one pattern must allow all that the command does with a key. A key that takes too long to match is refused.
+std::optional<AclRules::Denial> AclRules::denial(const CommandSpec& command, Args args) const {
+  if (!allows(command)) return Denial();
+  if (has_all_keys_ || !command.has_keys()) return std::nullopt;
+  const KeyUses uses = key_uses_of(command, args);
+  KeyUse needed = uses.first;
+  GlobSteps steps;
+  for (const std::string_view key : keys_of(command, args)) {
+    steps.allow_for(key);
+    const auto fits = [&](const KeyPattern& each) {
+      return steps.take(1) && includes(each.use, needed) && matches_glob(each.glob, key, LetterCase::matters, steps);
+    };
+    if (std::ranges::none_of(keys_, fits)) return Denial{key};
+    needed = uses.others;
+  }
+  return std::nullopt;
+}
+
+std::string AclRules::commands_text() const { return fmt::format("{}", fmt::join(command_rules_, " ")); }
+
+std::string AclRules::keys_text() const {
+  std::string text;
+  for (const auto& [glob, use] : keys_) {
+    if (!text.empty()) text += ' ';
+    if (use != KeyUse::both) text += use == KeyUse::read ? "%R" : "%W";
+    text += '~' + glob;
+  }
+  return text;
+}
+
+std::string AclRules::channels_text() const {
+  return channels_.empty() ? "" : fmt::format("&{}", fmt::join(channels_, " &"));
+}
+
+std::string AclRules::permissions_text() const {
+  std::string text = keys_.empty() ? "" : keys_text() + ' ';
+  if (std::ranges::count(channels_, "*") == 0) text += "resetchannels ";
+  if (!channels_.empty()) text += channels_text() + ' ';
+  return text + commands_text();
+}
+
+}  // namespace keelkv

@@ -1,0 +1,80 @@
+#pragma once
+
+#include <bitset>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "keel/base/error.hpp"
+#include "keel/raft/access.hpp"
+#include "keelkv/commands/command_rights.hpp"
+#include "keelkv/namespace.hpp"
+
+namespace keelkv {
+
+// What a user may do, in the words of Redis's ACL SETUSER. Its text is what User::rules holds. At first it allows nothing.
+class AclRules {
+ public:
+  static constexpr std::size_t max_pattern_bytes = 8u << 10;  // of all keys' patterns, and as many for channels
+  static constexpr std::size_t max_command_rules = 512;
+
+  enum class Passwords : std::uint8_t {
+    usual,
+    nopass,  // any password fits
+    reset,   // only for the default user: requirepass is not one of its passwords
+  };
+  struct Denial {
+    std::optional<std::string_view> key;  // none: the command itself is not allowed
+  };
+
+  // For a user without rules of its own.
+  [[nodiscard]] static std::string_view text_for(UserRole role);
+  // Reads what `text` has written, perhaps in a later version with more commands. Any other text allows nothing.
+  [[nodiscard]] static AclRules from_text(std::string_view text);
+  [[nodiscard]] std::string text() const;
+
+  // One rule about commands, keys or channels. Error: `invalid`, in Redis's words; nothing has changed then.
+  [[nodiscard]] Result<void> apply(std::string_view rule);
+  void set_passwords(Passwords passwords) { passwords_ = passwords; }
+
+  [[nodiscard]] bool allows_everything() const { return has_all_keys_ && has_all_commands_; }
+  [[nodiscard]] bool allows(const CommandSpec& command) const;
+  // The number of `args` must be valid. The result may point into them.
+  [[nodiscard]] std::optional<Denial> denial(const CommandSpec& command, Args args) const;
+
+  [[nodiscard]] Passwords passwords() const { return passwords_; }
+  // The parts of ACL GETUSER.
+  [[nodiscard]] std::string commands_text() const;
+  [[nodiscard]] std::string keys_text() const;
+  [[nodiscard]] std::string channels_text() const;
+  // The three together, as in ACL LIST.
+  [[nodiscard]] std::string permissions_text() const;
+
+  bool operator==(const AclRules&) const = default;
+
+ private:
+  struct KeyPattern {
+    std::string glob;
+    KeyUse use;
+    bool operator==(const KeyPattern&) const = default;
+  };
+  static constexpr std::size_t max_commands = 512;  // in the table
+
+  Result<void> apply(std::string_view rule, bool takes_any_command);
+  Result<void> add_commands(std::string_view rule, bool takes_any_command);
+  Result<void> add_keys(std::string_view rule);
+  Result<void> add_channels(std::string_view glob);
+
+  Passwords passwords_ = Passwords::usual;
+  std::vector<std::string> command_rules_{"-@all"};  // in order, without those that later ones override
+  std::bitset<max_commands> allowed_;                // by position in `categorized_commands`
+  bool has_all_commands_ = false;
+  std::vector<KeyPattern> keys_;
+  bool has_all_keys_ = false;
+  std::vector<std::string> channels_;  // only kept: there is no publish/subscribe
+};
+
+}  // namespace keelkv

@@ -1,0 +1,122 @@
+// Who a connection's client is, what it may do, and the requests that wait while that is being decided.
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/text.hpp"
+#include "keelkv/commands/command_table.hpp"
+#include "keelkv/server/kv_connection.hpp"
+#include "keelkv/server/kv_server.hpp"
+
+namespace keelkv {
+namespace {
+
+constexpr Duration longest_wait_for_hash = std::chrono::seconds(10);
+
+}  // namespace
+
+Result<void> KvConnection::present(Credentials given) {
+  auto standing = server_.users().judge(given);
+  if (!standing) return std::unexpected(std::move(standing).error());
+  become(std::move(given), std::move(*standing));
+  return {};
+}
+
+void KvConnection::become(Credentials given, Standing standing) {
+  using enum Credentials::Way;
+  if (given.way == none || given.way == let_in)
+    given.way = standing.rules && !standing.is_by_certificate ? let_in : none;
+  session_.credentials = std::move(given);
+  session_.standing = std::move(standing);
+}
+
+// A connection whose requests are held is judged when they go on: it may be changing its own user.
+void KvConnection::judge_again() {
+  if (held_ || expulsion_) return;
+  const auto good = present(session_.credentials);
+  if (good) return;
+  audit_refusal("closing its connection: " + good.error().message);
+  session_.standing.rules.reset();
+  expulsion_ = "NOAUTH " + good.error().message;
+  server_.touched(*this);
+}
+
+// The writes in flight are answered first. A request that has waited gets the reason.
+bool KvConnection::leave(std::string_view error) {
+  const bool has_request = parser_.parse(input_.readable()) == RespParser::Status::complete && !parser_.args().empty();
+  if (!has_request || refuse(error)) ending_ = true;
+  return false;
+}
+
+void KvConnection::audit_refusal(std::string_view why) {
+  server_.users().guard().audit().refusal(redis_port_name, session_.credentials.login.from, why);
+}
+
+void KvConnection::audit_change(std::string_view what) {
+  server_.users().guard().audit().change(
+      fmt::format("user {} at {} has run {}", session_.standing.user, session_.peer, what));
+}
+
+std::optional<KvConnection::Denial> KvConnection::denial_of(const CommandSpec& command, Args args) const {
+  const Standing& standing = session_.standing;
+  if (standing.rules == nullptr) {
+    if (is_open_to_all(command)) return std::nullopt;
+    return Denial{"NOAUTH Authentication required.", "a command without a password or a user's certificate"};
+  }
+  const auto denial = standing.rules->denial(command, args);
+  if (!denial) return std::nullopt;
+  if (denial->key) {
+    return Denial{"NOPERM No permissions to access a key",
+                  fmt::format("user {} may not use a key with '{}'", standing.user, command.name),
+                  &KvCounters::denied_keys};
+  }
+  return Denial{fmt::format("NOPERM User {} has no permissions to run the '{}' command", escape_controls(standing.user),
+                            command.name),
+                fmt::format("user {} may not run '{}'", standing.user, command.name), &KvCounters::denied_commands};
+}
+
+// The rules may have changed since the commands were queued.
+std::optional<KvConnection::Denial> KvConnection::denial_of_transaction(std::string_view encoded) const {
+  if (may_do_everything()) return std::nullopt;
+  DecodedEntry entry;
+  const bool is_decoded = entry.decode(std::as_bytes(std::span(encoded))).has_value();
+  KEEL_ASSERT(is_decoded, "a transaction decodes as it was encoded");
+  for (std::size_t i = 0; i < entry.size(); ++i) {
+    const Args args = entry.command(i);
+    if (auto denial = denial_of(*CommandTable::get().find_in(args), args)) return denial;
+  }
+  return std::nullopt;
+}
+
+bool KvConnection::deny(const Denial& denial, bool is_exec) {
+  if (!transaction_.is_open()) {
+    if (!refuse(denial.error)) return false;
+  } else if (!(is_exec ? abort_transaction(denial.error) : break_transaction(denial.error))) {
+    return false;
+  }
+  if (denial.counter != nullptr) ++(server_.counters().*denial.counter);
+  audit_refusal(denial.for_audit);
+  return true;
+}
+
+void KvConnection::hold_requests() { held_ = replies_.open(); }
+
+void KvConnection::release_requests(std::string reply) {
+  await_hash(nullptr);
+  if (closed_ || !held_) return;
+  replies_.finish(*held_, std::move(reply), output_);
+  server_.touched(*this);
+}
+
+// Without the limit, clients that send a password and leave would keep their places among max-clients.
+void KvConnection::await_hash(net::Worker::Ticket ticket) {
+  Executor& executor = server_.executor();
+  executor.cancel(std::exchange(hash_timer_, TimerId()));
+  hash_ = closed_ ? nullptr : std::move(ticket);
+  if (hash_ == nullptr) return;
+  hash_timer_ = executor.at(executor.now() + longest_wait_for_hash, [this] {
+    release_requests("-BUSY too many passwords are being checked; nothing was done, try again later\r\n");
+  });
+}
+
+}  // namespace keelkv

@@ -1,0 +1,91 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "access/guard.hpp"
+#include "keelkv/commands/acl_rules.hpp"
+#include "keelkv/config/settings.hpp"
+#include "keelkv/namespace.hpp"
+
+namespace keelkv {
+
+// It always exists. Unless the access list has it, it may do everything, and its password is requirepass.
+inline constexpr std::string_view default_user = "default";
+inline constexpr std::string_view redis_port_name = "the Redis port";
+
+// All that a client has presented. It is judged again whenever the users, certificates or settings change.
+struct Credentials {
+  enum class Way : std::uint8_t {
+    none,         // no AUTH: a certificate counts, or else the default user if that needs no password
+    let_in,       // the same, and it has been the default user. As in Redis, setting requirepass does not end that
+    password,     // `login` has the user
+    requirepass,  // as it was then
+    nopass,       // `user` needed no password
+  };
+  Login login = {};
+  Way way = Way::none;
+  std::string user = {};
+};
+
+// Who a client is, and what it may do.
+struct Standing {
+  std::string user = std::string(default_user);
+  UserRole role = UserRole::none;  // gives the rules of a user who has none
+  bool is_by_certificate = false;
+  std::shared_ptr<const AclRules> rules = {};  // null: it has not signed in
+};
+
+// The users of the Redis port: the cluster's access list, together with this node's requirepass and protected mode.
+class KvUsers {
+ public:
+  // Both must outlive it.
+  KvUsers(Guard& guard, const KvSettings& settings) : guard_(guard), settings_(settings) {}
+
+  // Errors, after which the connection is closed: those of Guard::identify, and `denied`.
+  [[nodiscard]] Result<Standing> judge(const Credentials& given);
+  // Whether protected mode refuses the connection, because there is nobody that it could sign in as.
+  [[nodiscard]] bool turns_away(const Login& login) const;
+
+  [[nodiscard]] bool is_requirepass(std::string_view password) const;
+  [[nodiscard]] bool needs_no_password(std::string_view user, const net::Address& from) const;
+  // Whether the default user is enabled, and nothing gives it a password.
+  [[nodiscard]] bool default_lacks_password() const;
+  // Whether this node's requirepass is one of the user's passwords.
+  [[nodiscard]] bool has_requirepass(const User& user) const;
+  // Whether the user has `nopass`, or is the default user and in effect has it.
+  [[nodiscard]] bool is_nopass(const User& user) const;
+  // Whether the user can sign in somehow, and run ACL SETUSER then.
+  [[nodiscard]] bool can_manage(const User& user) const;
+
+  // Null if there is none. The default user is always found.
+  [[nodiscard]] static const User* find(const AccessList& access, std::string_view name);
+  [[nodiscard]] const User* find(std::string_view name) const { return find(guard_.access(), name); }
+  // Of a user who signs in without a certificate.
+  [[nodiscard]] static UserRole role_of(const User& user);
+  [[nodiscard]] std::shared_ptr<const AclRules> rules_of(const User& user, UserRole role) const;
+  [[nodiscard]] std::shared_ptr<const AclRules> rules_of(const User& user) const {
+    return rules_of(user, role_of(user));
+  }
+
+  [[nodiscard]] Guard& guard() const { return guard_; }
+  [[nodiscard]] const std::string& requirepass() const { return settings_.password; }
+
+ private:
+  static constexpr std::size_t max_parsed = 1024;
+
+  [[nodiscard]] Standing standing_of(const User& user) const;
+  [[nodiscard]] bool cluster_asks_no_password(const User& user) const;
+  [[nodiscard]] bool is_protected_from(const net::Address& client) const;
+
+  Guard& guard_;
+  const KvSettings& settings_;
+  mutable std::map<std::string, std::shared_ptr<const AclRules>, std::less<>>
+      parsed_;  // by text; connections share them
+};
+
+}  // namespace keelkv
