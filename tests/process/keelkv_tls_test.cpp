@@ -264,6 +264,9 @@ TEST_F(KeelkvTlsUsers, BackupsGoThroughBothPortsAndRestoreNeedsAFittingCertifica
   ASSERT_TRUE(ends_with(0, "done", root({"tls", "require"})));
   EXPECT_TRUE(ends_with(0, "backup of", root({"backup", path("1")})));
   EXPECT_TRUE(ends_with(0, "backup of", root({"backup", path("2"), "--from", from})));
+  EXPECT_TRUE(
+      ends_with(0, "backup of", as("alice", {"backup", path("3"), "--from", from, "--password-file", password_})));
+  EXPECT_TRUE(ends_with(2, "NOPERM", as("bob", {"backup", path("4"), "--from", from})));
   cluster_.stop(0);
 
   EXPECT_THAT(made({"snapshot", "verify", path("2")}), HasSubstr("requires TLS; users alice (admin, password)"));
