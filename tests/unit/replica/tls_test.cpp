@@ -15,7 +15,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-class Echo final : public SimpleMachine {
+class Parrot final : public SimpleMachine {
  public:
   Reply execute(const Command& command) override { return std::string(command.text()); }
 };
@@ -53,7 +53,7 @@ class ReplicaWithTls : public testing::Test {
   const std::filesystem::path certificates_ = folder_.path() / "certs";
   const test::Authority authority_{"shop"};
   test::ReservedPort peers_;
-  Echo machine_;
+  Parrot machine_;
   std::optional<Replica> replica_;
 };
 
