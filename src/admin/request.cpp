@@ -54,7 +54,10 @@ std::string from_base64(std::string_view text) {
     const std::size_t value = base64_digits.find(digit);
     if (value == std::string_view::npos) return {};
     bits = (bits << 6 | static_cast<unsigned>(value)) & 0xffff;
-    if ((count += 6) >= 8) bytes += static_cast<char>(bits >> (count -= 8));
+    count += 6;
+    if (count < 8) continue;
+    count -= 8;
+    bytes += static_cast<char>(bits >> count);
   }
   return bytes;
 }
@@ -65,8 +68,8 @@ std::string to_base64(std::string_view bytes) {
   int count = 0;
   for (const char byte : bytes) {
     bits = (bits << 8 | static_cast<unsigned char>(byte)) & 0xffff;
-    for (count += 8; count >= 6;)
-      text += base64_digits[bits >> (count -= 6) & 63];
+    for (count += 8; count >= 6; count -= 6)
+      text += base64_digits[bits >> (count - 6) & 63];
   }
   if (count > 0) text += base64_digits[bits << (6 - count) & 63];
   return text.append((4 - text.size() % 4) % 4, '=');

@@ -134,7 +134,7 @@ void revoke_leaving(AccessList& access, const Member& member, WallTime issued_un
   const auto earlier = std::ranges::find_if(
       access.revoked, [&](const Revocation& each) { return each.node == member.id && each.removed_at != Index(); });
   if (earlier != access.revoked.end()) {
-    const Revocation before = *earlier;
+    const Revocation before = std::move(*earlier);
     access.revoked.erase(earlier);
     issued_until = std::max(issued_until, before.issued_until);
     // An earlier member with this id must not get in while this one leaves.

@@ -101,15 +101,16 @@ Result<std::size_t> TlsStream::write(std::span<const ByteView> pieces) {
   if (!unsent_.empty()) {
     const auto written = send(ByteView(unsent_).subspan(sent_));
     if (!written) return written;
-    if (sent_ == unsent_.size()) unsent_ = std::vector<std::byte>(sent_ = 0);
+    if (sent_ == unsent_.size()) unsent_ = std::vector<std::byte>();  // frees it
   } else if (unreported_ == 0) {
     std::vector<std::byte>& out = scratch().encrypted;
     out.clear();
     if (auto done = encrypt(pieces, out); !done) return std::unexpected(done.error());
     const auto written = send(out);
     if (!written) return written;
-    sent_ == out.size() ? void(sent_ = 0) : void(unsent_ = out);
+    if (sent_ < out.size()) unsent_ = out;
   }
+  if (unsent_.empty()) sent_ = 0;
   std::size_t offered = 0;
   for (const ByteView piece : pieces)
     offered += piece.size();
@@ -132,8 +133,11 @@ Result<void> TlsStream::encrypt(std::span<const ByteView> pieces, std::vector<st
       const ByteView part = piece.first(std::min(piece.size(), gathered.size() - filled));
       piece = piece.subspan(part.size());
       const bool is_alone = filled == 0 && (part.size() == gathered.size() || &whole == &pieces.back());
-      if (!is_alone) filled += static_cast<std::size_t>(std::ranges::copy(part, &gathered[filled]).in - part.begin());
-      if (!is_alone && filled < gathered.size()) continue;
+      if (!is_alone) {
+        std::ranges::copy(part, &gathered[filled]);
+        filled += part.size();
+        if (filled < gathered.size()) continue;
+      }
       if (auto done = seal(is_alone ? part : gathered.first(std::exchange(filled, 0))); !done) return done;
     }
   }

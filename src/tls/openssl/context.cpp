@@ -95,7 +95,7 @@ class OpensslContext final : public Context {
 
   Result<void> verify(int purpose, WallTime now) {
     STACK_OF(X509)* intermediates = nullptr;
-    SSL_CTX_get0_chain_certs(context_.get(), &intermediates);
+    SSL_CTX_get0_chain_certs(context_.get(), static_cast<void*>(&intermediates));
     const Owned<X509_STORE_CTX> check(X509_STORE_CTX_new());
     if (X509_STORE_CTX_init(check.get(), SSL_CTX_get_cert_store(context_.get()),
                             SSL_CTX_get0_certificate(context_.get()), intermediates) != 1)
