@@ -8,12 +8,12 @@
 
 # These have neither threads nor bytes from outside, or the random runs go through the same code.
 set(left_out_sources "unit/(base|common|raft|port|sim|layers|keel-[a-z]+|keelctl)/" "scenario/")
-set(run_as_one unit_wire unit_node unit_jobs unit_storage unit_keelkv unit_client unit_rocksdb unit_lmdb)
+set(run_as_one unit_access unit_wire unit_node unit_jobs unit_storage unit_keelkv unit_client unit_rocksdb unit_lmdb)
 
 if(KEEL_SANITIZE MATCHES "thread")
   list(APPEND left_out_sources
        # Only one thread.
-       "sim/" "fuzz/" "unit/(wire|node|jobs|client)/"
+       "sim/" "fuzz/" "unit/(wire|node|jobs|client|access)/"
        "unit/storage/(content_store|data_directory|log_check|memory|posix_io|sim_disk|snapshot|wal)_"
        "unit/asio/(limited_log|message_reader|stream_corpus|tcp_(bytes|conformance|options|refusal|silence))_"
        "unit/replica/(admin_request|admin_texts|cluster_watch|recover|report)_"

@@ -70,8 +70,9 @@ Result<Address> Address::parse_typed(std::string_view text, std::string_view sch
     if (scheme.empty()) return invalid_address(text, fmt::format("expected HOST:PORT, without {}://", excerpt(given)));
     if (!typed::same_name(given, scheme)) {
       const bool wants_tls = typed::same_name(given, fmt::format("{}s", scheme));
-      return invalid_address(
-          text, fmt::format("{}expected HOST:PORT or {}://HOST:PORT", wants_tls ? "Keel has no TLS; " : "", scheme));
+      return invalid_address(text,
+                             fmt::format("{}expected HOST:PORT or {}://HOST:PORT",
+                                         wants_tls ? "the certificates turn TLS on, not the address; " : "", scheme));
     }
     rest.remove_prefix(end + 3);
   }

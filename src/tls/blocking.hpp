@@ -9,9 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "base/text.hpp"
 #include "net/stream.hpp"
-#include "tls/context.hpp"
+#include "tls/tls_stream.hpp"
 
 namespace keel::tls {
 
@@ -34,7 +33,8 @@ class Blocking {
     if (context == nullptr) return made;
     made.session_ = context->begin({.host = host, .now = system_time()});
     if (auto done = made.shake_hands(deadline); !done) return std::unexpected(done.error());
-    if (auto good = made.check_server(*context); !good) return std::unexpected(good.error());
+    if (auto good = check_server(*context, *made.session_->certificate(), true, {}); !good)
+      return std::unexpected(good.error());
     return made;
   }
 
@@ -82,17 +82,6 @@ class Blocking {
 
   // An alert or a part of the handshake.
   static bool is_record(std::byte first) { return first == std::byte{21} || first == std::byte{22}; }
-
-  [[nodiscard]] Result<void> check_server(const Context& context) const {
-    const Identity server = context.identities().of(*session_->certificate());
-    const std::string cluster = context.own() ? context.identities().of(*context.own()).cluster : "";
-    if (!cluster.empty() && server.is_foreign_to(cluster)) {
-      return fail(ErrorCode::denied, "wrong cluster: its certificate is for '" + excerpt(server.cluster) + "', not '" +
-                                         excerpt(cluster) + "'");
-    }
-    if (server.user.empty()) return {};
-    return fail(ErrorCode::denied, "its certificate names " + server.text() + ", and a server must be a node");
-  }
 
   Result<void> send(Deadline deadline) {
     auto sent = wire_.write_all(unsent_, deadline);

@@ -202,18 +202,22 @@ void TlsStream::reset_when_closed() {
   inner_->reset_when_closed();
 }
 
+Result<void> check_server(const Context& context, const net::Certificate& certificate, bool has_host,
+                          const std::string& wanted) {
+  const Identity server = context.identities().of(certificate);
+  const std::string cluster =
+      wanted.empty() && context.own() ? context.identities().of(*context.own()).cluster : wanted;
+  if (!cluster.empty() && server.is_foreign_to(cluster)) {
+    return fail(ErrorCode::denied, fmt::format("wrong cluster: its certificate is for '{}', not '{}'",
+                                               excerpt(server.cluster), excerpt(cluster)));
+  }
+  if (server.node != nobody || (server.is_nobody() && has_host)) return {};
+  return fail(ErrorCode::denied, fmt::format("its certificate names {}, and a server must be a node", server.text()));
+}
+
 std::unique_ptr<net::Stream> dial(Executor& executor, std::unique_ptr<net::Stream> stream, const Dialling& dialling) {
-  const auto check = [dialling](const net::Certificate& certificate) -> Result<void> {
-    const Context& context = *dialling.context;
-    const Identity server = context.identities().of(certificate);
-    const std::string cluster =
-        dialling.cluster.empty() && context.own() ? context.identities().of(*context.own()).cluster : dialling.cluster;
-    if (!cluster.empty() && server.is_foreign_to(cluster)) {
-      return fail(ErrorCode::denied, fmt::format("wrong cluster: its certificate is for '{}', not '{}'",
-                                                 excerpt(server.cluster), excerpt(cluster)));
-    }
-    if (server.node != nobody || (server.is_nobody() && !dialling.host.empty())) return {};
-    return fail(ErrorCode::denied, fmt::format("its certificate names {}, and a server must be a node", server.text()));
+  const auto check = [dialling](const net::Certificate& certificate) {
+    return check_server(*dialling.context, certificate, !dialling.host.empty(), dialling.cluster);
   };
   return std::make_unique<TlsStream>(executor, std::move(stream),
                                      dialling.context->begin({.host = dialling.host, .now = executor.wall_now()}),

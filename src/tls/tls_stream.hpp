@@ -71,6 +71,11 @@ class TlsStream final : public net::Stream {
   bool has_ended_ = false;         // its writing
 };
 
+// Whether a verified certificate is that of a node of the `wanted` cluster; empty: of this side's. One that names nobody is
+// enough if the handshake has checked its host. Error: `denied`.
+[[nodiscard]] Result<void> check_server(const Context& context, const net::Certificate& certificate, bool has_host,
+                                        const std::string& wanted);
+
 // How a client or a joining node makes sure of a server.
 struct Dialling {
   std::shared_ptr<const Context> context;
