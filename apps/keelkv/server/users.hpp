@@ -52,7 +52,7 @@ class KvUsers {
   [[nodiscard]] bool turns_away(const Login& login) const;
 
   [[nodiscard]] bool is_requirepass(std::string_view password) const;
-  [[nodiscard]] bool needs_no_password(std::string_view user, const net::Address& from) const;
+  [[nodiscard]] bool needs_no_password(std::string_view name, const net::Address& from) const;
   // Whether the default user is enabled, and nothing gives it a password.
   [[nodiscard]] bool default_lacks_password() const;
   // Whether this node's requirepass is one of the user's passwords.
