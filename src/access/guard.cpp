@@ -119,7 +119,9 @@ net::Accepted Guard::accepting(Port port, net::Accepted accepted) {
       .worker = handshakes_,
       .lane = port.name,
       .max_connections = port.max_connections,
-      .needs_certificate = port.needs_certificate,
+      .needs_certificate = port.is_for_peers,
+      .is_busy = port.is_for_peers,
+      .takes_plain = [this] { return !requires_tls(); },
       .context = [this] { return context(); },
       .accepted = std::move(accepted),
       .refused = [this, name = port.name](const net::Address& from,
@@ -128,8 +130,9 @@ net::Accepted Guard::accepting(Port port, net::Accepted accepted) {
 }
 
 std::unique_ptr<net::Stream> Guard::dial_peer(std::unique_ptr<net::Stream> stream) {
-  return std::make_unique<tls::TlsStream>(executor_, std::move(stream), context()->begin({.now = executor_.wall_now()}),
-                                          handshakes_, nullptr);
+  return std::make_unique<tls::TlsStream>(executor_, std::move(stream),
+                                          context()->begin({.is_busy = true, .now = executor_.wall_now()}), handshakes_,
+                                          nullptr);
 }
 
 net::Protect Guard::joining() {

@@ -45,7 +45,7 @@ class Guard final : public Observer {
   struct Port {
     std::string name;             // for the audit log: "the admin port"
     std::size_t max_connections;  // that wait for their handshake
-    bool needs_certificate = false;
+    bool is_for_peers = false;
   };
   // The callback for a listener. With TLS, `accepted` gets a connection only after its handshake, or its first bytes of plain text.
   [[nodiscard]] net::Accepted accepting(Port port, net::Accepted accepted);

@@ -13,14 +13,34 @@ namespace {
 constexpr Duration acceptor_sweep_interval = std::chrono::milliseconds(100);
 constexpr Duration longest_drain = std::chrono::seconds(1);
 
-// A plain stream whose first bytes were read already.
+// A stream whose first bytes are looked at, and are still there for `read`.
 class PeekedStream final : public net::Stream {
  public:
-  PeekedStream(Executor& executor, std::unique_ptr<net::Stream> inner, std::vector<std::byte> first)
-      : executor_(executor), inner_(std::move(inner)), first_(std::move(first)) {}
+  PeekedStream(Executor& executor, std::unique_ptr<net::Stream> inner)
+      : executor_(executor), inner_(std::move(inner)) {}
   ~PeekedStream() override { executor_.cancel(timer_); }
   PeekedStream(const PeekedStream&) = delete;
   PeekedStream& operator=(const PeekedStream&) = delete;
+
+  // Reads more; false if the stream has ended.
+  bool peek() {
+    std::array<std::byte, 512> space;
+    const auto bytes = inner_->read(space);
+    first_.insert(first_.end(), space.begin(), space.begin() + static_cast<std::ptrdiff_t>(bytes.value_or(0)));
+    return bytes.has_value();
+  }
+  [[nodiscard]] const std::vector<std::byte>& first() const { return first_; }
+  // Replaces the task that waits; an empty one cancels it.
+  void await_more(Task task) {
+    readable_ = std::move(task);
+    if (std::exchange(is_waiting_, true)) return;
+    inner_->when_readable([this] {
+      is_waiting_ = false;
+      if (readable_) std::exchange(readable_, nullptr)();
+    });
+  }
+  // Only while it does not wait. Afterwards only `first` may be used.
+  [[nodiscard]] std::unique_ptr<net::Stream> release() { return std::move(inner_); }
 
   Result<std::size_t> read(std::span<std::byte> into) override {
     if (first_.empty()) return inner_->read(into);
@@ -30,7 +50,7 @@ class PeekedStream final : public net::Stream {
     return count;
   }
   void when_readable(Task task) override {
-    if (first_.empty()) return inner_->when_readable(std::move(task));
+    if (first_.empty()) return await_more(std::move(task));
     timer_ = executor_.at(executor_.now(), std::move(task));
   }
   Result<std::size_t> write(std::span<const ByteView> pieces) override { return inner_->write(pieces); }
@@ -43,8 +63,10 @@ class PeekedStream final : public net::Stream {
 
  private:
   Executor& executor_;
-  const std::unique_ptr<net::Stream> inner_;
+  std::unique_ptr<net::Stream> inner_;
   std::vector<std::byte> first_;
+  Task readable_;
+  bool is_waiting_ = false;
   TimerId timer_;
 };
 
@@ -53,11 +75,11 @@ class PeekedStream final : public net::Stream {
 struct Acceptor::Arrival {
   enum class Stage : std::uint8_t { silent, queued, handshake, refused };
 
-  std::unique_ptr<net::Stream> stream;
+  std::unique_ptr<PeekedStream> peeked;
   net::Address from;
   Instant deadline;
   Stage stage = Stage::silent;
-  std::vector<std::byte> first = {};
+  std::unique_ptr<net::Stream> stream = {};  // released by `peeked` when it is known to be TLS
   std::unique_ptr<Handshake> handshake = {};
   int idle_sweeps = 0;  // in which its handshake waited for the other side
 };
@@ -66,31 +88,40 @@ Acceptor::Acceptor(Parts parts) : parts_(std::move(parts)) {}
 Acceptor::~Acceptor() { parts_.executor.cancel(sweep_timer_); }
 
 void Acceptor::add(std::unique_ptr<net::Stream> stream) {
-  if (arrivals_.size() >= parts_.max_connections) drop(arrivals_.begin(), "too many connections wait for a handshake");
+  if (arrivals_.size() >= parts_.max_connections)
+    give_up(arrivals_.begin(), "too many connections wait for a handshake");
   net::Address from = stream->remote();
-  const auto arrival = arrivals_.insert(
-      arrivals_.end(), {std::move(stream), std::move(from), parts_.executor.now() + longest_handshake});
-  arrival->stream->when_readable([this, arrival] { peek(arrival); });
+  const auto arrival =
+      arrivals_.insert(arrivals_.end(), {std::make_unique<PeekedStream>(parts_.executor, std::move(stream)),
+                                         std::move(from), parts_.executor.now() + longest_handshake});
+  arrival->peeked->await_more([this, arrival] { peek(arrival); });
   if (sweep_timer_ == TimerId())
     sweep_timer_ = parts_.executor.at(parts_.executor.now() + acceptor_sweep_interval, [this] { sweep(); });
 }
 
 void Acceptor::peek(Place arrival) {
-  std::array<std::byte, 512> space;
-  const auto bytes = arrival->stream->read(space);
-  if (!bytes) return drop(arrival, {});
-  std::vector<std::byte>& first = arrival->first;
-  first.insert(first.end(), space.begin(), space.begin() + static_cast<std::ptrdiff_t>(*bytes));
-  if (!net::may_be_tls(first)) {
-    const auto self = shared_from_this();
-    auto plain = std::make_unique<PeekedStream>(parts_.executor, std::move(arrival->stream), std::move(first));
-    drop(arrival, {});
-    return parts_.accepted(std::move(plain));
-  }
-  if (first.size() < net::tls_prefix_bytes) return arrival->stream->when_readable([this, arrival] { peek(arrival); });
+  PeekedStream& peeked = *arrival->peeked;
+  if (!peeked.peek()) return drop(arrival, {});
+  if (!net::may_be_tls(peeked.first())) return pass_as_plain(arrival);
+  if (peeked.first().size() < net::tls_prefix_bytes) return peeked.await_more([this, arrival] { peek(arrival); });
+  arrival->stream = peeked.release();
   arrival->stage = Arrival::Stage::queued;
   ++queued_;
   begin_handshakes();
+}
+
+void Acceptor::pass_as_plain(Place arrival) {
+  const auto self = shared_from_this();
+  auto plain = std::move(arrival->peeked);
+  drop(arrival, {});
+  parts_.accepted(std::move(plain));
+}
+
+// A pool may open plain connections long before it uses them. A TLS client speaks at once.
+void Acceptor::give_up(Place arrival, const std::string& why) {
+  if (!arrival->peeked->first().empty() || !parts_.takes_plain()) return drop(arrival, why);
+  arrival->peeked->await_more(nullptr);
+  pass_as_plain(arrival);
 }
 
 // The newest first: after a flood, the next client need not wait for all of it.
@@ -103,11 +134,13 @@ void Acceptor::begin_handshakes() {
     arrival->stage = Arrival::Stage::handshake;
     --queued_;
     ++handshakes_;
-    auto session = parts_.context()->begin(
-        {.is_server = true, .needs_certificate = parts_.needs_certificate, .now = parts_.executor.wall_now()});
+    auto session = parts_.context()->begin({.is_server = true,
+                                            .needs_certificate = parts_.needs_certificate,
+                                            .is_busy = parts_.is_busy,
+                                            .now = parts_.executor.wall_now()});
     arrival->handshake = std::make_unique<Handshake>(
         Handshake::Parts{*arrival->stream, parts_.worker, parts_.lane},
-        Established{std::move(session), std::move(arrival->first)},
+        Established{std::move(session), arrival->peeked->first()},
         [this, arrival](Result<Established> done) { on_handshake(arrival, std::move(done)); });
   }
 }
@@ -154,13 +187,14 @@ void Acceptor::drop(Place arrival, const std::string& why) {
 
 // Patience is counted in sweeps, so that a pause of this process does not count against the other side.
 void Acceptor::sweep() {
+  const auto self = shared_from_this();
   const Instant now = parts_.executor.now();
   for (auto next = arrivals_.begin(); next != arrivals_.end();) {
     const auto arrival = next++;
     if (arrival->handshake && !arrival->handshake->is_computing()) ++arrival->idle_sweeps;
     const bool is_in_the_way =
         queued_ > 0 && arrival->handshake && arrival->idle_sweeps * acceptor_sweep_interval > patience_in_crowd;
-    if (now >= arrival->deadline || is_in_the_way) drop(arrival, "its TLS handshake took too long");
+    if (now >= arrival->deadline || is_in_the_way) give_up(arrival, "its TLS handshake took too long");
   }
   begin_handshakes();
   sweep_timer_ = arrivals_.empty() ? TimerId() : parts_.executor.at(now + acceptor_sweep_interval, [this] { sweep(); });

@@ -29,8 +29,10 @@ class Acceptor : public std::enable_shared_from_this<Acceptor> {
     Executor& executor;
     std::shared_ptr<net::Worker> worker;
     std::string lane;
-    std::size_t max_connections;     // that are not passed on yet; the oldest makes room
-    bool needs_certificate = false;  // of every TLS client
+    std::size_t max_connections;        // that are not passed on yet; the oldest makes room
+    bool needs_certificate = false;     // of every TLS client
+    bool is_busy = false;               // as in SessionOptions
+    std::function<bool()> takes_plain;  // otherwise a connection that stays silent is closed
     std::function<std::shared_ptr<const Context>()> context;
     std::function<void(std::unique_ptr<net::Stream>)> accepted;  // may destroy this object
     std::function<void(const net::Address&, const Error&)> refused;
@@ -47,6 +49,8 @@ class Acceptor : public std::enable_shared_from_this<Acceptor> {
   using Place = std::list<Arrival>::iterator;
 
   void peek(Place arrival);
+  void pass_as_plain(Place arrival);
+  void give_up(Place arrival, const std::string& why);
   void begin_handshakes();
   void on_handshake(Place arrival, Result<Established> established);
   void end_handshake(Arrival& arrival);

@@ -61,6 +61,7 @@ class Session {
 struct SessionOptions {
   bool is_server = false;
   bool needs_certificate = false;  // a server refuses a client without one
+  bool is_busy = false;            // keeps 34 KiB of buffers between calls, which is faster
   std::string host = {};           // that a client requires in the server's certificate; empty: any
   WallTime now = {};
 };

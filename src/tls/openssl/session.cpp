@@ -110,6 +110,7 @@ class OpensslSession final : public Session {
     BIO_set_init(bio, 1);
     SSL_set_bio(ssl, bio, bio);
     SSL_set_app_data(ssl, this);
+    if (!options.is_busy) SSL_set_mode(ssl, SSL_MODE_RELEASE_BUFFERS);
     SSL_set_verify(ssl, SSL_VERIFY_PEER | (options.needs_certificate ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0), verify);
     X509_VERIFY_PARAM* const checks = SSL_get0_param(ssl);
     X509_VERIFY_PARAM_set_time(checks, std::chrono::floor<std::chrono::seconds>(now_).time_since_epoch().count());

@@ -27,6 +27,7 @@ class TlsStreams : public testing::Test {
         .worker = worker_,
         .lane = "port",
         .max_connections = most_waiting,
+        .takes_plain = [this] { return takes_plain_; },
         .context = [this] { return ++sessions_, context_; },
         .accepted = [this](std::unique_ptr<net::Stream> stream) { accepted_.push_back(std::move(stream)); },
         .refused = [this](const net::Address&, const Error& why) { refusals_.push_back(why.message); }});
@@ -60,6 +61,7 @@ class TlsStreams : public testing::Test {
   const net::Address address_{"10.0.0.1", 7101};
   std::shared_ptr<net::Worker> worker_ = std::make_shared<net::Worker>(time_, net::Worker::Kind::at_once);
   std::shared_ptr<const tls::Context> context_;
+  bool takes_plain_ = false;
   std::size_t sessions_ = 0;
   std::vector<std::string> refusals_;
   std::vector<std::unique_ptr<net::Stream>> accepted_;
@@ -118,6 +120,23 @@ TEST_F(TlsStreams, PlainTextIsPassedOnWhole) {
     EXPECT_FALSE(accepted_.back()->proof().is_encrypted);
   }
   EXPECT_EQ(sessions_, 0u);
+}
+
+TEST_F(TlsStreams, ASilentConnectionStaysWhilePlainTextIsAllowed) {
+  const auto refused = client_.connect({address_});
+  time_.advance(tls::Acceptor::longest_handshake + 1s);
+  std::array<std::byte, 10> space;
+  EXPECT_FALSE(refused->read(space));
+  takes_plain_ = true;
+  const auto idle = client_.connect({address_});
+  time_.advance(1min);
+  ASSERT_EQ(accepted_.size(), 1u);
+  Result<std::size_t> read;
+  accepted_[0]->when_readable([&] { read = accepted_[0]->read(space); });
+  const ByteView ping = bytes_of("PING");
+  EXPECT_EQ(idle->write(std::span(&ping, 1)), 4u);
+  time_.advance(1ms);
+  EXPECT_EQ(read, 4u);
 }
 
 TEST_F(TlsStreams, StalledHandshakesAreBoundedAndKeepNobodyOut) {
