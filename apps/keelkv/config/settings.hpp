@@ -80,7 +80,7 @@ struct KvSettings {
   std::uint64_t max_request = 128u << 20;
   std::uint64_t max_client_output = 64u << 20;
   std::uint64_t max_client_memory = 1u << 30;
-  LogLevels log_level;
+  LogLevels log_level = *LogLevels::parse("warn,audit=info");
   std::string trace;  // file name; empty: no trace
 
   std::string config_file;  // what --config named, or empty
