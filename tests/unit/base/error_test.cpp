@@ -11,7 +11,7 @@
 namespace keel::test {
 namespace {
 
-constexpr int codes = static_cast<int>(ErrorCode::no_quorum) + 1;
+constexpr int codes = static_cast<int>(ErrorCode::denied) + 1;
 
 TEST(ErrorCodes, EachHasItsOwnName) {
   std::vector<std::string_view> names;
@@ -27,7 +27,8 @@ TEST(ErrorCodes, EachHasItsOwnName) {
 TEST(ErrorCodes, EachOutcomeIsInOneClass) {
   const std::vector<ErrorCode> not_appended = {ErrorCode::not_leader, ErrorCode::no_leader,  ErrorCode::overloaded,
                                                ErrorCode::too_large,  ErrorCode::wrong_term, ErrorCode::stopping,
-                                               ErrorCode::no_data,    ErrorCode::invalid,    ErrorCode::wrong_version};
+                                               ErrorCode::no_data,    ErrorCode::invalid,    ErrorCode::wrong_version,
+                                               ErrorCode::denied};
   for (int i = 0; i < codes; ++i) {
     const auto code = static_cast<ErrorCode>(i);
     Outcome expected = Outcome::unknown;
