@@ -1,4 +1,6 @@
 // keelctl user: the users that a running cluster knows.
+#include <algorithm>
+
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -102,6 +104,13 @@ int change_user(const UserFlags& flags) {
     request->body.add("password", *password);
     request->changes.emplace_back("new password");
   }
+  if (flags.remove) {
+    const AdminAnswer access = nodes->ask(*member, "/access");
+    if (!access.text) return print_error(access.text.error());
+    const auto is_named = [&](const boost::json::object& user) { return word_in(user, "name") == flags.name; };
+    if (std::ranges::none_of(access.objects("users"), is_named))
+      request->changes = {"was not in the list; with TLS, certificates with this name are revoked"};
+  }
   return say_done(nodes->ask(*member, "/users", request->body.text()), flags.admin,
                   fmt::format("user {}: {}", flags.name, fmt::join(request->changes, ", ")));
 }
@@ -139,7 +148,8 @@ void add_user_commands(CLI::App& app, Chosen& chosen) {
                 : user->add_subcommand("set", "Add or change a user");
     command->add_option("NAME", flags->name, "The user")->required()->option_text(" ");
     if (!removes) add_user_changes(*command, *flags);
-    command->add_flag("--force", flags->force, "Also if no administrator is left in the list");
+    command->add_flag("--force", flags->force,
+                      "Also if no administrator is left in the list, or a role replaces rules");
     add_admin_flags(*command, flags->admin);
     command->callback([flags, &chosen] { chosen = [flags] { return change_user(*flags); }; });
   }

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/text.hpp"
+#include "base/words.hpp"
 #include "raft/access_list.hpp"
 #include "tls/password.hpp"
 
@@ -51,6 +52,12 @@ Result<void> apply(AccessList& access, const UserChange& change, const std::stri
     if (known == nullptr && !change.role && change.is_enabled.value_or(true))
       return fail(ErrorCode::invalid,
                   fmt::format("user {} does not exist: a new one needs a role", excerpt(change.name)));
+    if (change.role && known != nullptr && !known->rules.empty() && !change.force) {
+      return fail(
+          ErrorCode::invalid,
+          fmt::format("user {} has rules, and a role would replace them, which may allow more: use UserChange::force",
+                      excerpt(change.name)));
+    }
     User user = known == nullptr ? User{.name = change.name} : *known;
     if (change.role) user.role = *change.role;
     if (change.role) user.rules.clear();
@@ -77,6 +84,9 @@ void AccessEditor::change_user(UserChange change, Duration timeout, Completion<b
   const std::string password = change.password.value_or("");
   if (password.size() > Passwords::max_password_bytes)
     return done(fail(ErrorCode::invalid, "the password has more than 512 bytes"));
+  if (typed::trimmed(password) != password || password.find_first_of("\r\n") != std::string::npos)
+    return done(
+        fail(ErrorCode::invalid, "the password must be one line without blanks around it, because files lose them"));
   const auto edit_with = [this, change = std::move(change)](std::string hash) -> AccessEdit {
     return [change, hash = std::move(hash), has_tls = guard_.has_tls()](AccessList& access, WallTime now) {
       return keel::apply(access, change, hash, has_tls, now);

@@ -125,6 +125,10 @@ bool is_own_join(const std::vector<MemberChange>& changes, NodeId node, std::uin
   return change.role == MemberRole::none || change.role == MemberRole::learner;
 }
 
+std::string names_nobody(const net::Certificate& certificate) {
+  return fmt::format("the certificate '{}' names no user: map it in the node's file 'identities'", certificate.subject);
+}
+
 std::string who_is(const Caller& caller) {
   switch (caller.kind) {
     case Caller::Kind::anonymous: break;

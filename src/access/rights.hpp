@@ -57,6 +57,9 @@ struct PortRules {
 // Whether these changes only let this node join. Below format level 2 a node takes the steps itself: see Joiner.
 [[nodiscard]] bool is_own_join(const std::vector<MemberChange>& changes, NodeId node, std::uint32_t format_level);
 
+// Why a caller with this certificate is anonymous.
+[[nodiscard]] std::string names_nobody(const net::Certificate& certificate);
+
 // "user alice"
 [[nodiscard]] std::string who_is(const Caller& caller);
 

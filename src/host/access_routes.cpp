@@ -82,6 +82,10 @@ std::string AccessRoutes::json() const {
   }
   std::vector<JsonObject> revoked;
   for (const Revocation& each : access.revoked) {
+    const auto is_later = [&](const Revocation& other) {
+      return other.node == each.node && other.user == each.user && other.issued_until > each.issued_until;
+    };
+    if (each.node != nobody && std::ranges::any_of(access.revoked, is_later)) continue;  // a node may have two
     JsonObject& json = revoked.emplace_back();
     each.node != nobody ? json.add("node", each.node.value()) : json.add("user", each.user);
     json.add("issued_until_ms", each.issued_until.time_since_epoch().count())

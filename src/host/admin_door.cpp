@@ -34,7 +34,7 @@ std::expected<Caller, AdminAnswer> AdminDoor::judge(const AdminRequest& request,
   const auto caller = login ? guard_.identify(*login, rules_) : std::unexpected(login.error());
   if (!caller && caller.error().code == ErrorCode::unsupported) {
     guard_.audit().refusal(port_name, request.from, caller.error().message);
-    return std::unexpected(refuse_as_denied(400, "plain text on a TLS port: use https://, or TlsOptions::directory"));
+    return std::unexpected(refuse_as_denied(400, "plain text on a TLS port: connect with https://"));
   }
   const bool is_known = caller && caller->kind != Caller::Kind::anonymous;
   const AdminPolicy policy{.is_known = is_known || request.proof.is_encrypted, .host_names = host_names_};
@@ -61,12 +61,13 @@ AdminAnswer AdminDoor::deny(const AdminRequest& request, const Caller& caller, c
 AdminAnswer AdminDoor::demand_credentials(const AdminRequest& request, const std::string& why) {
   const bool has_tried_token = !presented_in(request).token.empty();
   std::string text = why == wrong_token ? "the token is wrong: send the one in this node's token file" : why;
-  if (text.empty() && !rules_.tokens.empty()) {
+  if (text.empty() && request.proof.certificate) {
+    text = names_nobody(*request.proof.certificate);
+  } else if (text.empty() && !rules_.tokens.empty()) {
     text = "a token is required: set the header Authorization: Bearer TOKEN";
     if (guard_.has_tls()) text += "; or use a user's certificate or password";
   } else if (text.empty()) {
-    text = request.proof.certificate ? "the certificate names no user: map it in the file 'identities'"
-                                     : "a user's certificate or password is required";
+    text = "a user's certificate or password is required";
   }
   guard_.audit().refusal(port_name, request.from, text);
   AdminAnswer answer = refuse_as_denied(401, text);

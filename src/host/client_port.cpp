@@ -247,9 +247,11 @@ Result<Caller> ClientPort::identify(const Login& login) const {
     return caller;
   }
   if (caller->kind == Caller::Kind::anonymous && caller->role == UserRole::none) {
-    return fail(ErrorCode::denied, rules_.tokens.empty()
-                                       ? "a user's certificate or password is required: set ClientOptions::user"
-                                       : "a token is required: set ClientOptions::token_file");
+    if (login.proof.certificate) return fail(ErrorCode::denied, names_nobody(*login.proof.certificate));
+    if (rules_.tokens.empty())
+      return fail(ErrorCode::denied, "a user's certificate or password is required: set ClientOptions::user");
+    return fail(ErrorCode::denied, fmt::format("a token is required: set ClientOptions::token_file{}",
+                                               parts_.guard.has_tls() ? ", or ClientOptions::user" : ""));
   }
   if (auto enough = check_role(*caller, UserRole::read); !enough) return std::unexpected(enough.error());
   return caller;

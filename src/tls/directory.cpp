@@ -115,6 +115,10 @@ Result<std::shared_ptr<const Context>> load(const Holder& holder, WallTime now, 
   // Whom it names is the better reason, if its purpose is wrong too.
   const auto own = read_certificates(files->certificate.text);
   const auto identities = IdentityMap::parse(files->identities.text);
+  if (own && own->size() > 1 && (*own)[1].issuer == own->front().subject && own->front().issuer != (*own)[1].subject) {
+    return fail(ErrorCode::invalid, excerpt(files->certificate.path) +
+                                        ": wrong order: the holder's certificate comes first, then its authorities");
+  }
   if (own && identities) {
     if (auto fits = check_holder(holder, identities->of(own->front()), files->certificate); !fits)
       return std::unexpected(fits.error());

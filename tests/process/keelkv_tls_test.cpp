@@ -247,9 +247,10 @@ TEST_F(KeelkvTlsUsers, CurlAndKeelctlGetInWithACertificateOrAPassword) {
   EXPECT_TRUE(ends_with(2, "user bob is disabled", as("bob", {"status"})));
   EXPECT_TRUE(
       ends_with(2, "last administrator: add another one first, or use --force", root({"user", "remove", "alice"})));
-  EXPECT_TRUE(ends_with(0, "user alice: removed", root({"user", "remove", "alice", "--force"})));
+  EXPECT_TRUE(ends_with(0, "done: user alice: ", root({"user", "remove", "alice", "--force"})));
   EXPECT_TRUE(ends_with(0, R"("code":"denied")", curl({"-u", "alice:open sesame"})));
 
+  EXPECT_TRUE(ends_with(0, "was not in the list", root({"user", "remove", "alcie"})));
   replace_file(path("empty"), "\n");
   EXPECT_TRUE(ends_with(2, "--user only says who you are", root({"cert", "revoke"})));
   EXPECT_TRUE(ends_with(2, "names no node or user", root({"cert", "revoke", certs_ + "/ca.crt"})));

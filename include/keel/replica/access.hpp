@@ -42,12 +42,12 @@ struct AccessRequest {
 // Adds, changes or removes a user. What is not set stays as it is.
 struct UserChange {
   std::string name;
-  std::optional<UserRole> role = {};  // also clears User::rules. A new user needs one
-  // Replaces all passwords, and closes the connections that signed in with them. At most 512 bytes. Empty: the user has none.
+  std::optional<UserRole> role = {};  // a new user needs one. It replaces User::rules, which needs `force`
+  // Replaces all passwords, and closes the connections that signed in with them. One line of at most 512 bytes, without blanks around it. Empty: the user has none.
   std::optional<std::string> password = {};
   std::optional<bool> is_enabled = {};
   bool remove = false;  // with TLS, also revokes the certificates that the user has now
-  bool force = false;   // allows a change after which no user is an administrator any more
+  bool force = false;   // also allows a change after which no user is an administrator any more
 };
 
 }  // namespace keel

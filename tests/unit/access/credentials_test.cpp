@@ -85,7 +85,7 @@ TEST_F(Credentials, EachKindGetsWhatItsRoleAllowsOnEveryPort) {
       {"another node", node(9), "h", "allows only joining"},
       {"revoked node", holding(authority_, {.cluster = "shop", .node = NodeId(8)}, {now() - 1h, Authority::year}), "h",
        "is revoked"},
-      {"nobody", holding({.cluster = "shop", .user = "x y"}), "h", "a token is required"},
+      {"nobody", holding({.cluster = "shop", .user = "x y"}), "h", "names no user"},
       {"wrong cluster", holding({.cluster = "bank", .user = "root", .role = UserRole::admin}), "", "wrong cluster"},
       {"wrong authority", holding(Authority("shop", now()), root, for_a_year()), "", "wrong authority"},
       {"expired", holding(authority_, root, {now() - 48h, 24h}), "", "expired"},

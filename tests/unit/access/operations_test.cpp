@@ -216,6 +216,11 @@ TEST_F(Operations, BadNewFilesKeepTheOldOnes) {
       {[&] { std::filesystem::remove(directory / "node-1.key"); }, "cannot read"},
       {[&] { authority_.node(tools_, 1), std::filesystem::rename(tools_ / "node-1.key", directory / "node-1.key"); },
        "not the key of"},
+      {[&] {
+         replace_file(directory / "node-1.crt",
+                      authority_.certificate() + server.process->host.guard().context()->files().certificate.text);
+       },
+       "wrong order"},
       {[&] { other.trust_in(directory); }, "wrong authority"},
       {[&] { renew(server, authority_, tls::Validity{now() - 48h, 24h}); }, "expired"},
       {[&] { renew(server, authority_, tls::Validity{now() + 3h, 24h}); }, "not yet valid"},
@@ -300,9 +305,18 @@ TEST_F(Operations, TheLastAdministratorStays) {
     EXPECT_THAT(refused.error().message, HasSubstr("the last administrator"));
   }
   EXPECT_TRUE(change_user(server, {.name = "root", .remove = true, .force = true}));
-  for (const UserChange& bad :
-       std::vector<UserChange>{{.name = ""}, {.name = "a b", .role = UserRole::read}, {.name = "typo", .password = ""}})
+  for (const UserChange& bad : std::vector<UserChange>{{.name = ""},
+                                                       {.name = "a b", .role = UserRole::read},
+                                                       {.name = "typo", .password = ""},
+                                                       {.name = "a", .role = UserRole::read, .password = "blank "}})
     EXPECT_EQ(change_user(server, bad).error().code, ErrorCode::invalid);
+}
+
+TEST(UserChanges, ARoleReplacesRulesOnlyByForce) {
+  AccessList access{.users = {{.name = "shop", .rules = "~shop:* +@read"}}};
+  EXPECT_FALSE(keel::apply(access, {.name = "shop", .role = UserRole::read}, "", true, {}));
+  EXPECT_TRUE(keel::apply(access, {.name = "shop", .role = UserRole::read, .force = true}, "", true, {}));
+  EXPECT_EQ(access.users[0].rules, "");
 }
 
 // The list is then larger than a file of the log.
