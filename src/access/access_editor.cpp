@@ -48,7 +48,7 @@ Result<void> apply(AccessList& access, const UserChange& change, const std::stri
       return fail(ErrorCode::invalid, "a user cannot be both removed and changed");
     remove_user(access, change.name, has_tls, now);
   } else {
-    // A user who has only a certificate can be disabled.
+    // A user who has only a certificate can be disabled, and then has no role.
     if (known == nullptr && !change.role && change.is_enabled.value_or(true))
       return fail(ErrorCode::invalid,
                   fmt::format("user {} does not exist: a new one needs a role", excerpt(change.name)));

@@ -56,7 +56,7 @@ Result<Caller> as_user(Caller caller, const std::string& name, UserRole in_certi
   if (user != nullptr && !user->is_enabled) return denied(fmt::format("user {} is disabled", escape_controls(name)));
   caller.kind = Caller::Kind::user;
   caller.user = name;
-  caller.role = user != nullptr && user->role != UserRole::none ? user->role : in_certificate;
+  caller.role = user != nullptr ? user->role : in_certificate;
   return caller;
 }
 

@@ -117,7 +117,9 @@ void UserEdit::compare_with(std::vector<std::string> hashes) {
 Result<void> UserEdit::apply(AccessList& access, const KvUsers& users, const Standing& caller) const {
   const User* known = KvUsers::find(access, name_);
   const bool is_own = caller.is_by_certificate && caller.user == name_;
-  User user = known == nullptr ? User{.name = name_, .is_enabled = is_own} : *known;
+  User user = known == nullptr
+                  ? User{.name = name_, .role = is_own ? caller.role : UserRole::none, .is_enabled = is_own}
+                  : *known;
   const auto is_compared = [&](const std::string& hash) { return std::ranges::count(compared_, hash) > 0; };
   if (!passwords_.empty() && !std::ranges::all_of(user.password_hashes, is_compared))
     return fail(ErrorCode::conflict, "the user's passwords were changed at the same time");

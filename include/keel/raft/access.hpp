@@ -25,9 +25,8 @@ enum class UserRole : std::uint8_t {
 
 // A person or program that signs in with a password or a certificate.
 struct User {
-  std::string name;  // 1 to `max_user_name_bytes`, without blanks or control characters
-  // Replaces the role in this user's certificate, unless it is `none`.
-  UserRole role = UserRole::none;
+  std::string name;                // 1 to `max_user_name_bytes`, without blanks or control characters
+  UserRole role = UserRole::none;  // replaces the role in this user's certificate
   bool is_enabled = true;
   std::vector<std::string> password_hashes = {};  // salted and slow; any of them signs the user in
   std::string rules = {};                         // finer permissions, which only the application reads

@@ -67,8 +67,6 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   [[nodiscard]] wire::Hello hello_to(NodeId peer, bool bulk) const;
   // As PeerGuard::admit. Comes before any use of a Hello.
   [[nodiscard]] Result<void> check_proof(const net::Proof& proof, NodeId claimed) const;
-  // Whether this peer has connected with TLS.
-  [[nodiscard]] bool has_tls(NodeId peer) const { return certificate_issued(peer).has_value(); }
   // Whether to accept the node that sent this Hello. `expected`: the node that we dialled, or `nobody`.
   [[nodiscard]] Result<void> check(const wire::Hello& theirs, NodeId expected) const;
   // Whether the machine that has answered at `dialled`, and says that it is reached at `claimed`, is known not to be this member.

@@ -14,7 +14,7 @@ namespace keel {
 namespace {
 
 constexpr Duration first_backoff = std::chrono::milliseconds(10);
-// A link in plain text tries TLS again this often, if the peer has connected with it.
+// A link is renewed at most this often because the peer has connected with a newer certificate, or with one at all.
 constexpr Duration upgrade_interval = std::chrono::seconds(2);
 
 // The backoff doubles after each attempt, up to this limit. A member that comes back with an empty directory must be reached
@@ -56,8 +56,10 @@ void TcpLink::restart_keepalives() {
 void TcpLink::recheck() {
   if (!up_) return;
   const PeerGuard& guard = *hub_.guard();
-  const bool may_upgrade =
-      !uses_tls_ && hub_.has_tls(peer_.id()) && hub_.executor().now() >= up_since_ + upgrade_interval;
+  const auto in_use = connection_->proof().certificate;
+  const auto newest = hub_.certificate_issued(peer_.id());
+  const bool may_upgrade = newest && (in_use == nullptr || in_use->issued < *newest) &&
+                           hub_.executor().now() >= up_since_ + upgrade_interval;
   if (may_upgrade || generation_ != guard.generation() || !guard.keep(connection_->proof(), peer_.id())) renew();
 }
 

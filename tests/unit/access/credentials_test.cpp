@@ -50,6 +50,7 @@ TEST_F(Credentials, EachKindGetsWhatItsRoleAllowsOnEveryPort) {
   const Who revoked = user("gone", UserRole::admin);
   command(server, "/users", R"({"name":"wanda","role":"write","password":"wanda's password"})");
   command(server, "/users", R"({"name":"demoted","role":"read"})");
+  command(server, "/users", R"({"name":"stripped","role":"none"})");
   command(server, "/users", R"({"name":"off","enabled":false})");
   command(server, "/users", R"({"name":"gone","remove":true})");
   command(server, "/revoke", R"({"node":8})");
@@ -75,6 +76,7 @@ TEST_F(Credentials, EachKindGetsWhatItsRoleAllowsOnEveryPort) {
       {"administrator", holding(root), "hrajqc", ""},
       {"no role", user("nell", UserRole::none), "h", "has the role none"},
       {"demoted", user("demoted", UserRole::admin), "hrq", "has the role read"},
+      {"stripped", user("stripped", UserRole::admin), "h", "has the role none"},
       {"disabled", user("off", UserRole::admin), "h", "user off is disabled"},
       {"revoked", revoked, "h", "is revoked"},
       {"revoked, with the token", with(revoked, with_token), "h", "is revoked"},

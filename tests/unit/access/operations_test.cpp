@@ -162,7 +162,7 @@ TEST_F(Operations, ARemovedMemberLearnsOfItAndNeedsANewCertificateToReturn) {
   run_for(10s);
   EXPECT_FALSE(status_of(servers_[2]).is_member);
   for (const Server* server : {&servers_[0], &servers_[1]})
-    EXPECT_FALSE(server->process->hub->has_tls(NodeId(3))) << logs();
+    EXPECT_FALSE(server->process->hub->certificate_issued(NodeId(3))) << logs();
   servers_[2].process.reset();
 
   Server& again = add_server(3, 0);
@@ -256,6 +256,21 @@ TEST_F(Operations, ExpiryIsAMetricAndAnEarlyWarning) {
               HasSubstr(fmt::format(R"(keel_tls_expiry_timestamp_seconds{{certificate="node"}} {})", expires)));
   run_for(10s);
   EXPECT_THAT(server.log, HasSubstr("node-1.crt expires at 2023-"));
+}
+
+TEST_F(Operations, AMemberIsCutOffWhenItsCertificateExpiresAndReturnsWithANewOne) {
+  found(3);
+  Server& follower = with_role(RoleName::follower);
+  renew(follower, authority_, tls::Validity{now(), 10s});
+  run_for(12s);
+  const Index last = status_of(follower).raft.last;
+  keep_writing();
+  run_for(2s);
+  EXPECT_EQ(status_of(follower).raft.last, last);
+  EXPECT_THAT(with_role(RoleName::leader).log, HasSubstr("expired at"));
+  renew(follower, authority_);
+  run_for(3s);
+  expect_nothing_lost();
 }
 
 TEST_F(Operations, ChangesOfUsersFromAllMembersAtOnceAreAllMade) {
@@ -420,7 +435,7 @@ class FarApart : public VirtualCluster {
 
 TEST_F(FarApart, MembersThatCanConnectInPlainTextCanWithTls) {
   found(2);
-  EXPECT_TRUE(servers_[0].process->hub->has_tls(NodeId(2)));
+  EXPECT_TRUE(servers_[0].process->hub->certificate_issued(NodeId(2)));
 }
 
 }  // namespace

@@ -29,7 +29,7 @@ TEST_F(AclCommands, TheFirstChangeStartsFromTheRole) {
   auto root = with_certificate("root", UserRole::admin);
   EXPECT_EQ(root("ACL SETUSER app -flushall\r\nACL SETUSER root -keys\r\nPING"), "+OK\r\n+OK\r\n+PONG\r\n");
   EXPECT_EQ(user("app"), (User{.name = "app", .role = UserRole::write, .rules = "~* &* +@all -@admin -flushall"}));
-  EXPECT_EQ(user("root"), (User{.name = "root", .rules = "~* &* +@all -keys"}));
+  EXPECT_EQ(user("root"), (User{.name = "root", .role = UserRole::admin, .rules = "~* &* +@all -keys"}));
 }
 
 TEST_F(AclCommands, APasswordHasOneHash) {
