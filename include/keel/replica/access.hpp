@@ -12,6 +12,7 @@ namespace keel {
 
 // The other side of a connection, as far as it has proved.
 struct Caller {
+  // What it has presented.
   enum class Kind : std::uint8_t {
     anonymous,
     token,  // it has the port's token
@@ -29,6 +30,7 @@ struct Caller {
 
 // What ReplicaOptions::authorize is asked. Valid during that call.
 struct AccessRequest {
+  // What the caller wants.
   enum class Kind : std::uint8_t {
     query,    // Client::read
     command,  // Client::submit
