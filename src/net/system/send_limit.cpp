@@ -1,11 +1,14 @@
 #include "net/system/send_limit.hpp"
 
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include <algorithm>
 #include <chrono>
+#include <utility>
 
 namespace keel::net {
 
@@ -31,7 +34,8 @@ void SendLimit::begin(int socket) {
   set(socket, least_);
 }
 
-void SendLimit::adjust(int socket, Instant now, bool more) {
+void SendLimit::adjust(int socket, Instant now, std::size_t written, bool more) {
+  outstanding_ += static_cast<std::int64_t>(written);
   if (least_ == 0 || now < next_look_) return;
   next_look_ = now + between_looks;
   tcp_info info{};
@@ -43,12 +47,25 @@ void SendLimit::adjust(int socket, Instant now, bool more) {
 
   const auto in_flight = static_cast<std::int64_t>(info.tcpi_unacked) * info.tcpi_snd_mss;
   const bool in_use = 2 * in_flight >= buffer_ || round_trip < 1ms;  // too short to see anything in flight
+  // The kernel's round trip is an average, and stays short for a while after a queue has formed. So what is in flight must also be
+  // no more than the link has lately delivered in a short round trip.
+  const Duration short_round_trip = least_round_trip_ + most_delay_ / 2;
+  const std::chrono::duration<double> elapsed = now - std::exchange(last_look_, now);
+  const bool drains =
+      static_cast<double>(take_acknowledged(socket)) * short_round_trip >= static_cast<double>(in_flight) * elapsed;
   if (round_trip > allowed && in_flight > least_) {
     set(socket, in_flight * (allowed / 1us) / (round_trip / 1us));
-  } else if (more && in_use && buffer_ < greatest_buffer && round_trip < least_round_trip_ + most_delay_ / 2) {
+  } else if (more && in_use && drains && buffer_ < greatest_buffer && round_trip < short_round_trip) {
     set(socket, 2 * buffer_);
     next_look_ = now + 2 * most_delay_;  // the kernel's estimate of the round trip follows slowly
   }
+}
+
+// Since the last call.
+std::int64_t SendLimit::take_acknowledged(int socket) {
+  int left = 0;
+  if (::ioctl(socket, SIOCOUTQ, &left) != 0) left = 0;
+  return std::exchange(outstanding_, left) - left;
 }
 
 // Errors are ignored: the limit is only an optimisation.

@@ -20,15 +20,18 @@ class SendLimit {
   // Maximum bytes per write. The buffer size alone does not limit them: a socket accepts a large write whole.
   [[nodiscard]] std::size_t most_at_once() const { return static_cast<std::size_t>(buffer_); }
   // Call after each write. `more`: there is more to send.
-  void adjust(int socket, Instant now, bool more);
+  void adjust(int socket, Instant now, std::size_t written, bool more);
 
  private:
+  [[nodiscard]] std::int64_t take_acknowledged(int socket);
   void set(int socket, std::int64_t buffer);
 
   Duration most_delay_;
   Duration least_round_trip_ = Duration::max();
+  Instant last_look_{};
   Instant next_look_{};
-  std::int64_t least_ = 0;  // 0: no limit
+  std::int64_t outstanding_ = 0;  // bytes that were written, and not acknowledged at the last look
+  std::int64_t least_ = 0;        // 0: no limit
   std::int64_t buffer_ = 16 << 20;
 };
 

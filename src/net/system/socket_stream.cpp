@@ -83,7 +83,8 @@ Result<std::size_t> SocketStream::write(std::span<const ByteView> pieces) {
   if (is_connecting_) return 0;
   if (!limit_) return socket_->write(pieces);
   auto written = socket_->write(pieces, limit_->most_at_once());
-  if (written && *written > 0) limit_->adjust(socket_->descriptor(), loop_.executor.now(), has_more(pieces, *written));
+  if (written && *written > 0)
+    limit_->adjust(socket_->descriptor(), loop_.executor.now(), *written, has_more(pieces, *written));
   return written;
 }
 
