@@ -49,13 +49,10 @@ struct Finding {
 
 Result<void> objection(std::string why) { return keel::fail(keel::ErrorCode::invalid, std::move(why)); }
 
-// As early as a node warns.
 Result<void> check_time(const Certificate& certificate, keel::WallTime now) {
-  const auto warning =
-      std::min<keel::WallTime::duration>(std::chrono::days(30), (certificate.expires - certificate.issued) / 5);
   if (certificate.expires <= now) return objection("it has expired: replace it");
   if (certificate.valid_from > now + keel::tls::clock_tolerance) return objection("it is not yet valid");
-  return certificate.expires - now < warning ? objection("it expires soon: replace it") : Result<void>();
+  return keel::tls::expires_soon(certificate, now) ? objection("it expires soon: replace it") : Result<void>();
 }
 
 // A group may read it, because that is how a service often gets its key.

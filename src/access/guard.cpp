@@ -17,12 +17,6 @@ namespace {
 constexpr Duration clock_interval = std::chrono::seconds(1);
 constexpr Duration warning_interval = std::chrono::hours(1);
 
-// Tools that renew short-lived certificates do it when a third of their life is left.
-bool expires_soon(const net::Certificate& certificate, WallTime now) {
-  return certificate.expires - now <
-         std::min<WallTime::duration>(std::chrono::days(30), (certificate.expires - certificate.issued) / 5);
-}
-
 const net::Certificate& own_authority(const tls::Context& context) {
   return *std::ranges::find(context.authorities(), context.own()->authority, &net::Certificate::key);
 }
@@ -238,8 +232,8 @@ void Guard::watch_time() {
   if (now >= first_expiry_) notify_soon();
   if (executor_.now() < next_warning_) return;
   const tls::Context& keys = *keys_->get();
-  const bool is_authority = expires_soon(own_authority(keys), now);
-  const bool is_due = is_authority || expires_soon(*keys.own(), now);
+  const bool is_authority = tls::expires_soon(own_authority(keys), now);
+  const bool is_due = is_authority || tls::expires_soon(*keys.own(), now);
   if (!is_due && requires_tls()) return;
   next_warning_ = executor_.now() + warning_interval;
   if (!requires_tls())

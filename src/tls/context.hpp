@@ -81,6 +81,9 @@ class Context {
   [[nodiscard]] virtual std::unique_ptr<Session> begin(const SessionOptions& options) const = 0;
 };
 
+// Whether it is time to warn: in the last 30 days, or the last fifth of a shorter life.
+[[nodiscard]] bool expires_soon(const net::Certificate& certificate, WallTime now);
+
 // "2026-12-26 19:10:56 UTC"
 [[nodiscard]] std::string time_text(WallTime time);
 

@@ -126,6 +126,12 @@ Result<std::shared_ptr<const Context>> load(const Holder& holder, WallTime now, 
   return Context::make(std::move(*files), holder.node != nobody, now);
 }
 
+// Tools that renew short-lived certificates do it when a third of their life is left.
+bool expires_soon(const net::Certificate& certificate, WallTime now) {
+  return certificate.expires - now <
+         std::min<WallTime::duration>(std::chrono::days(30), (certificate.expires - certificate.issued) / 5);
+}
+
 std::string time_text(WallTime time) {
   using namespace std::chrono_literals;
   constexpr auto latest = 253'402'300'799s;  // the end of the year 9999
