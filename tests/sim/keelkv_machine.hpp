@@ -96,8 +96,15 @@ inline std::string transaction_of(const std::vector<std::vector<std::string>>& c
 // A random write to one of a few keys, which may have another type.
 inline std::vector<std::string> some_write(Random& random) {
   const auto number = [&](std::uint64_t below) { return std::to_string(random.below(below)); };
-  const auto key = [&](const char* type) { return (random.chance(0.05) ? "s" : type) + number(6); };
-  const auto text = [&] { return std::string(random.below(random.chance(0.05) ? 9000 : 20), 'x') + number(100); };
+  // One draw per statement: compilers evaluate the operands of + in different orders.
+  const auto key = [&](const char* type) {
+    const std::string prefix = random.chance(0.05) ? "s" : type;
+    return prefix + number(6);
+  };
+  const auto text = [&] {
+    const std::string filler(random.below(random.chance(0.05) ? 9000 : 20), 'x');
+    return filler + number(100);
+  };
   switch (random.below(24)) {
     case 0: return {"set", key("s"), text(), "px", std::to_string(random.between(1, 3000))};
     case 1: return {"append", key("s"), text()};

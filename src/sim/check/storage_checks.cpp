@@ -125,7 +125,10 @@ void SafetyChecks::wrote(NodeId node) {
   store.pending.pop_front();
   Durable& durable = store.durable;
   if (done.hard_state) durable.hard_state = *done.hard_state;
-  if (done.gives_up) give_up(store);
+  // An entry of another term in its place shows an ordinary conflict with the leader, whose log may even end in an earlier term.
+  const bool is_conflict = done.truncate_from && !done.terms.empty() &&
+                           durable_term(node, *done.truncate_from).value_or(done.terms.front()) != done.terms.front();
+  if (done.gives_up && !is_conflict) give_up(store);
   reset(durable.terms, done.reset_to);
   truncate(durable.terms, done.truncate_from);
   durable.terms.insert(durable.terms.end(), done.terms.begin(), done.terms.end());
