@@ -51,8 +51,11 @@ void SendLimit::adjust(int socket, Instant now, std::size_t written, bool more) 
   // no more than the link has lately delivered in a short round trip.
   const Duration short_round_trip = least_round_trip_ + most_delay_ / 2;
   const std::chrono::duration<double> elapsed = now - std::exchange(last_look_, now);
+  const std::int64_t acknowledged = take_acknowledged(socket);
+  delivered_ += acknowledged;
+  const bool is_proven = delivered_ >= 2 * buffer_;  // the kernel holds twice the size that is set
   const bool drains =
-      static_cast<double>(take_acknowledged(socket)) * short_round_trip >= static_cast<double>(in_flight) * elapsed;
+      is_proven && static_cast<double>(acknowledged) * short_round_trip >= static_cast<double>(in_flight) * elapsed;
   if (round_trip > allowed && in_flight > least_) {
     set(socket, in_flight * (allowed / 1us) / (round_trip / 1us));
   } else if (more && in_use && drains && buffer_ < greatest_buffer && round_trip < short_round_trip) {
@@ -71,6 +74,7 @@ std::int64_t SendLimit::take_acknowledged(int socket) {
 // Errors are ignored: the limit is only an optimisation.
 void SendLimit::set(int socket, std::int64_t buffer) {
   buffer_ = std::clamp(buffer, least_, greatest_buffer);
+  delivered_ = 0;
   const int bytes = static_cast<int>(buffer_);
   ::setsockopt(socket, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof bytes);
   ::setsockopt(socket, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
