@@ -28,6 +28,8 @@ std::string kind_of(const Entry& entry) {
     case EntryKind::command: return "command";
     case EntryKind::session: return "session";
     case EntryKind::check: return "check";
+    case EntryKind::timer: return "timer";
+    case EntryKind::hold: return "hold";
     case EntryKind::application: break;
   }
   return fmt::format("kind-{}", static_cast<unsigned>(entry.kind));

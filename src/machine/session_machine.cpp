@@ -124,7 +124,7 @@ Index SessionMachine::applied() {
         "one "
         "that keeps its state in memory, or a DurableMachine");
   }
-  const auto values = durable_->values();
+  const auto values = durable_->stored_values();
   const auto loaded = values ? table_->load(*values) : std::unexpected(values.error());
   if (!loaded) throw std::runtime_error(loaded.error().message);  // the node does not start
   return applied;
@@ -175,7 +175,7 @@ void SessionMachine::apply_collected() {
   const auto taken = [this](Result<Replies> replies) { take(std::move(replies)); };
   try {
     if (durable_ == nullptr) return inner().apply(collected_, passed_, taken);
-    durable_->apply_with(
+    durable_->apply_and_store(
         collected_, passed_,
         [this](Replies& replies) { return keep(replies) ? table_->take_changes() : DurableMachine::Values(); }, taken);
   } catch (const std::exception& thrown) {
@@ -227,6 +227,8 @@ void SessionMachine::compute_digest(Completion<StateDigest> done) {
 
 std::string SessionMachine::session_terms() const { return table_->terms(); }
 
+const PassedOver* SessionMachine::commands_passed_over() const { return &table_->passed_over(); }
+
 void SessionMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
   const std::shared_ptr<SnapshotSource> all = std::move(source);
   read_table(all, [this, all, index, done = std::move(done)](Result<Bytes> table) mutable {
@@ -234,7 +236,7 @@ void SessionMachine::restore(std::unique_ptr<SnapshotSource> source, Index index
     if (!loaded) return done(std::move(loaded));
     auto rest = std::make_unique<Rest>(all);
     if (durable_ == nullptr) return inner().restore(std::move(rest), index, std::move(done));
-    durable_->restore_with(std::move(rest), index, table_->values(), std::move(done));
+    durable_->restore_and_store(std::move(rest), index, table_->values(), std::move(done));
   });
 }
 

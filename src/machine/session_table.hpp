@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "keel/port/session_machine.hpp"
+#include "machine/passed_over.hpp"
 
 namespace keel {
 
@@ -36,6 +37,7 @@ class SessionTable {
   [[nodiscard]] std::string terms() const;
   // Of the sessions and their replies.
   [[nodiscard]] std::uint64_t digest() const;
+  [[nodiscard]] const PassedOver& passed_over() const { return passed_over_; }
 
   [[nodiscard]] std::vector<std::byte> save() const;
   Result<void> load(ByteView bytes);
@@ -87,6 +89,7 @@ class SessionTable {
   std::size_t outstanding_ = 0;  // commands whose replies were not kept yet
   std::uint64_t turns_ = 0;
   std::set<Key> changed_;
+  PassedOver passed_over_;
 };
 
 }  // namespace keel

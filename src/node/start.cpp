@@ -195,6 +195,7 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   if (!found) return std::unexpected(found.error());
 
   const auto refuse = [&](const Error& why) -> Result<std::unique_ptr<Node>> {
+    pilot.machine.use_node_executor(nullptr);
     pilot.log.close();
     if (pilot.snapshots != nullptr) pilot.snapshots->close();
     return std::unexpected(why);
@@ -209,8 +210,10 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   auto snapshots = open_snapshots(pilot.snapshots);
   if (!snapshots) return refuse(snapshots.error());
   if (auto left = give_up_damaged(*found, snapshots->snapshots, *notes); !left) return refuse(left.error());
-  const auto applied = call_part<Index>("the state machine", "when asked for its last applied entry",
-                                        [&] { return pilot.machine.applied(); });
+  const auto applied = call_part<Index>("the state machine", "when asked for its last applied entry", [&] {
+    pilot.machine.use_node_executor(&executor);
+    return pilot.machine.applied();
+  });
   if (!applied) return refuse(applied.error());
   if (auto good = recall_pledges(*found, *notes, options.raft.id, *applied); !good) return refuse(good.error());
   LogPosition& acknowledged = found->recovered.acknowledged;

@@ -31,6 +31,7 @@ void Node::Impl::stop() {
   attempt([&] { jobs_.outbox.flush(); });
   jobs_.halt();
   cancel_timer();
+  attempt([&] { pilot.machine.use_node_executor(nullptr); });
   attempt([&] { pilot.transport.detach(options().raft.group); });
   attempt([&] { stats_at_stop_ = stats_of(pilot.log); });
   attempt([&] { pilot.log.close(); });

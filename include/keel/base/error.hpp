@@ -62,6 +62,8 @@ struct Error {
   ErrorCode code;
   std::string message;
   std::uint64_t leader = 0;  // with `not_leader`: the leader's NodeId, 0 if not known
+  std::uint64_t first_available =
+      0;  // with `compacted`, for a consumer that follows the log: the lowest index that it can ask for
 
   bool operator==(const Error&) const = default;
 };
@@ -72,7 +74,7 @@ using Result = std::expected<T, Error>;
 
 // For `return fail(...)` in a function that returns a Result.
 [[nodiscard]] inline std::unexpected<Error> fail(ErrorCode code, std::string message) {
-  return std::unexpected(Error{code, std::move(message), 0});
+  return std::unexpected(Error{code, std::move(message)});
 }
 
 }  // namespace keel

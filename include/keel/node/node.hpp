@@ -123,7 +123,9 @@ struct NodeStatus {
   bool is_joining = false;                    // it waits for a leader to send it the log, and neither votes nor leads
   std::optional<StateCheck> check = {};       // the latest comparison of the members' states since this node started
   Index differs_at = {};  // the check that has found this node's state to differ: it serves no more. 0: none has
-  std::uint32_t machine_version = 1;  // of this node's program; the cluster's is in `members`
+  std::uint32_t machine_version = 1;            // of this node's program; the cluster's is in `members`
+  std::uint64_t timers = 0;                     // of the state machine, which have not fired yet
+  std::map<std::string, Index> consumers = {};  // that hold the log here, each with the first entry that it needs
 };
 
 // How many entries of a leader's log this peer does not have yet, as far as the leader knows.
@@ -205,6 +207,15 @@ struct NodeOptions {
   // If set, a member that this node removes loses the certificates that were issued up to the time that it returns. Must not
   // call the node.
   std::function<WallTime(NodeId)> revoke_until = {};
+
+  // Named consumers keep at most this many bytes of entries from compaction, and none when the log store is half full.
+  std::uint64_t max_held_log_bytes = 1ull << 30;
+};
+
+// A part of the log, for a consumer that follows it.
+struct AppliedEntries {
+  std::vector<Entry> entries;  // the commands and timers that the state machine has executed, in order; perhaps none
+  Index next;                  // where the next part begins
 };
 
 // Takes the replies to one received message, for transports that reply in place (RPC) instead of through
@@ -268,6 +279,14 @@ class Node final : private TransportReceiver {
   // Once `done` gets an index, the state machine may serve the read in its current state. Errors: `no_leader`,
   // `leadership_lost`, `overloaded`, `timed_out`, `stopping`, `failed`. A read can always be retried safely.
   void read(ReadOptions options, Completion<Index> done);
+
+  // Reads the log from the entry `from` on, as far as this node has applied it: about `max_bytes` of entries, but at least one.
+  // If `from` is not applied yet, waits up to `wait` for that, and then returns no entries. Errors: `compacted`, with
+  // Error::first_available; `corrupt`, `io`, `overloaded`, `stopping`, `failed`.
+  void read_applied(Index from, std::size_t max_bytes, Duration wait, Completion<AppliedEntries> done);
+  // Makes all members keep the entries from `from` on for this consumer, up to NodeOptions::max_held_log_bytes. Index(0) ends
+  // that. Works on any member. Errors: as for `submit`.
+  void hold_log(std::string consumer, Index from, Duration timeout, Completion<void> done);
 
   // Transfers leadership to `target`, or to the member with the most complete log if that is `nobody`; completes when this
   // node hears that it leads. Works on any member, which asks the leader. Errors:

@@ -11,7 +11,7 @@
 namespace keel {
 
 // A state machine that keeps its state on disk, and stores some values for others in the same transactions: a SessionMachine
-// keeps its table there. SqliteStore and RocksdbStore are such machines.
+// keeps its table there, and the node the machine's timers. SqliteStore and RocksdbStore are such machines.
 class DurableMachine : public StateMachine {
  public:
   // Values by name. A name is text, a value any bytes. To store an empty value removes it.
@@ -29,11 +29,21 @@ class DurableMachine : public StateMachine {
   virtual Result<Values> values() = 0;
 
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override {
-    apply_with(commands, up_to, {}, std::move(done));
+    apply_and_store(commands, up_to, {}, std::move(done));
   }
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override {
-    restore_with(std::move(source), index, {}, std::move(done));
+    restore_and_store(std::move(source), index, {}, std::move(done));
   }
+  [[nodiscard]] DurableMachine* durable_part() override { return this; }
+
+  // For Keel's own machines: the three functions above, with the values of the timers added or taken out.
+  void apply_and_store(std::span<Command> commands, Index up_to, Finish finish, Completion<Replies> done);
+  void restore_and_store(std::unique_ptr<SnapshotSource> source, Index index, Values others, Completion<void> done);
+  Result<Values> stored_values();
+
+ private:
+  friend class TimerMachine;
+  std::shared_ptr<TimerTable> timer_table_;  // of the latest node
 };
 
 }  // namespace keel

@@ -30,6 +30,13 @@ class ForwardedHooks : public Base {
   void compute_digest(Completion<StateDigest> done) override { wrapped_.compute_digest(std::move(done)); }
   void use_format_level(std::uint32_t level) override { wrapped_.use_format_level(level); }
   [[nodiscard]] std::string session_terms() const override { return wrapped_.session_terms(); }
+  [[nodiscard]] bool state_is_in_memory() const override { return wrapped_.state_is_in_memory(); }
+  [[nodiscard]] DurableMachine* durable_part() override { return wrapped_.durable_part(); }
+  [[nodiscard]] const PassedOver* commands_passed_over() const override { return wrapped_.commands_passed_over(); }
+  void use_node_executor(Executor* executor) override { wrapped_.use_node_executor(executor); }
+  void run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) override {
+    wrapped_.run_read_query(point, std::move(query), std::move(then));
+  }
 
  protected:
   explicit ForwardedHooks(StateMachine& inner) : wrapped_(inner) {}

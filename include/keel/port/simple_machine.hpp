@@ -12,7 +12,7 @@ namespace keel {
 // A state machine that is one function, for state in memory and commands that are answered immediately. Override `save`
 // and `load` too, so that snapshots can replace the beginning of the log; without them the log grows forever, and is
 // replayed as a whole after a restart. For more state than you want to copy at once, override `snapshot` and `restore`
-// instead (keel/port/snapshot_source.hpp). Derive from StateMachine itself for state on disk or for slow work.
+// instead (keel/port/snapshot_source.hpp). Derive from StateMachine itself for state on disk. For slow work, see ThreadedMachine.
 class SimpleMachine : public StateMachine {
  public:
   // Applies one committed command and returns its reply. Called for every command, in log order, on every replica, so
@@ -31,6 +31,7 @@ class SimpleMachine : public StateMachine {
   }
 
   Index applied() final { return Index(0); }
+  [[nodiscard]] bool state_is_in_memory() const override { return true; }
   void apply(std::span<Command> commands, Index, Completion<Replies> done) override {
     Replies replies;
     replies.reserve(commands.size());

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -25,7 +26,12 @@ using Reply = std::string;
 // submitted, and it is returned with the reply. It is never sent to other nodes, where it is null.
 using Context = std::shared_ptr<void>;
 
-// One committed entry that is not Raft's own: a command, or an entry of a kind that the application defines.
+class DurableMachine;
+class Executor;
+class PassedOver;
+class TimerTable;
+
+// One committed entry that is not Raft's own: a command, a timer that fires, or an entry of a kind that the application defines.
 struct Command {
   Index index;
   Term term;
@@ -38,12 +44,36 @@ struct Command {
   std::uint32_t version = 1;
   // Likewise the cluster's format level, on which Keel's own machines base their rules. Only the node sets it.
   std::uint32_t format_level = newest_format;
+  std::string_view timer_id = {};  // of the timer that fires; valid like `bytes`
+  TimerTable* timers = nullptr;    // only the node sets it
 
   // The bytes as text.
   [[nodiscard]] std::string_view text() const { return {reinterpret_cast<const char*>(bytes.data()), bytes.size()}; }
   // When the leader appended the command, in log time: the same on every node, and never earlier than the time of the
   // previous command. The only clock that a state machine may use.
   [[nodiscard]] WallTime time() const { return envelope.wall_time; }
+
+  // Sets a timer, or replaces the one with this id. When the log's time has reached `when`, the state machine gets a command of
+  // its own for it, with this `timer_id` and these bytes: once, at the same index on every replica, also if nobody writes. Timers
+  // fire in the order of their times. They are replicated state, which Keel keeps in snapshots and stores.
+  //
+  // Call it while this command is executed, on any thread. Errors are the same on every replica, and change nothing:
+  // - `invalid`: the id is empty. `too_large`: it has more than 1 KiB, or `data` more than 1 MiB.
+  // - `overloaded`: all timers together would take more than 1 GiB, counting 200 bytes for each besides id and data.
+  // - `wrong_version`: the cluster is at format level 1.
+  // - `unsupported`: Keel cannot keep timers for this machine (StateMachine::state_is_in_memory), or it is speculative.
+  Result<void> schedule(std::string_view id, WallTime when, std::string_view data = {}) const;
+  // Removes the timer with this id, which then does not fire. False if there is none.
+  bool cancel(std::string_view id) const;
+  // Whether this is a timer that fires. The timer is gone then, and its id is free again.
+  [[nodiscard]] bool is_timer() const { return kind == EntryKind::timer; }
+};
+
+// The state that a read sees: the one after the command at `applied`. `time` is that command's time in the log (the
+// epoch if no command was applied since this replica started).
+struct ReadPoint {
+  Index applied;
+  WallTime time;
 };
 
 // One reply for each command of the batch, in order.
@@ -147,6 +177,10 @@ class StateMachine {
     done(fail(ErrorCode::unsupported, "this state machine has no digest"));
   }
 
+  // Whether the whole state ends with the process, so that `applied` always returns 0; constant. Timers need a machine that says
+  // so, as a SimpleMachine does, or a DurableMachine: any other could keep its state over a restart and lose its timers.
+  [[nodiscard]] virtual bool state_is_in_memory() const { return false; }
+
   // For Keel's own machines.
   //
   // The cluster's format level at the last applied entry. Called before each `snapshot`, which must then write only what every
@@ -154,6 +188,18 @@ class StateMachine {
   virtual void use_format_level(std::uint32_t level) { (void)level; }
   // What a leader puts into an entry that opens a session, from format level 2 on.
   [[nodiscard]] virtual std::string session_terms() const { return {}; }
+  // This machine or the one that it wraps, if that is a DurableMachine.
+  [[nodiscard]] virtual DurableMachine* durable_part() { return nullptr; }
+  // The commands that a SessionMachine has not applied; null without one.
+  [[nodiscard]] virtual const PassedOver* commands_passed_over() const { return nullptr; }
+  // A node's executor, before the node calls anything else; null when it has stopped, and nothing may be posted there any more.
+  virtual void use_node_executor(Executor* executor) { (void)executor; }
+  // Runs `query` where the state may be read, with the point that the state has reached there, which is `point` or later. Then
+  // runs `then` on the node's executor. Neither throws.
+  virtual void run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) {
+    query(point);
+    then();
+  }
 };
 
 }  // namespace keel

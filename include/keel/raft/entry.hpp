@@ -17,6 +17,8 @@ enum class EntryKind : std::uint8_t {
   command = 4,        // for the state machine
   session = 5,        // opens or closes a client session
   check = 6,          // members compare their states at this entry; from format level 2 on
+  timer = 7,          // a timer of the state machine fires (Command::schedule); likewise
+  hold = 8,           // a named consumer of the log says which entries it still needs; likewise
   application = 128,  // this value and above belong to the application
 };
 
@@ -24,10 +26,13 @@ enum class EntryKind : std::uint8_t {
 [[nodiscard]] constexpr bool is_for_raft(EntryKind kind) {
   return kind == EntryKind::genesis || kind == EntryKind::term_start || kind == EntryKind::configuration;
 }
-// Kinds that callers may submit and state machines receive. Any other kind but Raft's and `check` is from a later
-// version.
+// Kinds that callers may submit.
 [[nodiscard]] constexpr bool is_for_machine(EntryKind kind) {
   return kind == EntryKind::command || kind == EntryKind::session || kind >= EntryKind::application;
+}
+// Kinds that state machines receive.
+[[nodiscard]] constexpr bool reaches_machine(EntryKind kind) {
+  return is_for_machine(kind) || kind == EntryKind::timer;
 }
 
 // A replicated log entry. Cheap to copy: copies share the payload.

@@ -105,11 +105,4 @@ struct ReplicaOptions {
   std::function<bool(const AccessRequest&)> authorize = {};
 };
 
-// The state that a read sees: the one after the command at `applied`. `time` is that command's time in the log (the
-// epoch if no command was applied since this replica started).
-struct ReadPoint {
-  Index applied;
-  WallTime time;
-};
-
 }  // namespace keel

@@ -136,7 +136,7 @@ void Applier::apply_batch(std::vector<Entry> entries, const std::weak_ptr<const 
   commands_.clear();
   for (const Entry& entry : batch_) {
     left_this_turn_.bytes -= std::min(left_this_turn_.bytes, entry.payload.size());
-    if (is_for_machine(entry.kind) && !sink_->skips(entry.index)) {
+    if (reaches_machine(entry.kind) && !sink_->skips(entry.index)) {
       const Envelope envelope = wire::envelope_of(entry.payload);
       commands_.push_back({entry.index, entry.term, entry.kind, entry.payload.bytes(), envelope,
                            sink_->context_of(entry, envelope), version_, format_level_});
@@ -146,7 +146,7 @@ void Applier::apply_batch(std::vector<Entry> entries, const std::weak_ptr<const 
       follow(*configuration);
     } else if (entry.kind == EntryKind::check) {
       sink_->check_state(entry.index, format_level_);
-    } else if (!is_for_raft(entry.kind)) {
+    } else if (!is_for_raft(entry.kind) && entry.kind != EntryKind::hold) {
       sink_->skipped(entry);
     }
   }

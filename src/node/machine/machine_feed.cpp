@@ -68,8 +68,8 @@ void MachineFeed::applied(const Entry& entry, const Envelope* envelope, Reply* r
 }
 
 void MachineFeed::skipped(const Entry& entry) {
-  node.record(EntrySkipped{entry.index, entry.kind, is_for_machine(entry.kind)});
-  if (!is_for_machine(entry.kind)) return;
+  node.record(EntrySkipped{entry.index, entry.kind, reaches_machine(entry.kind)});
+  if (!reaches_machine(entry.kind)) return;
   snapshotter.command_skipped(entry.index);
   checker.command_skipped(entry.index);
 }

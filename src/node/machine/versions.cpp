@@ -89,7 +89,7 @@ bool Versions::must_hold(Index index) const {
 bool Versions::may_apply(const Entry& entry) {
   const Configuration& current = *raft.configurations().current();
   if (current.machine_version > own_) return false;  // this node fails in this turn
-  if (!is_for_machine(entry.kind) || !must_hold(entry.index)) return true;
+  if (!reaches_machine(entry.kind) || !must_hold(entry.index)) return true;
   if (entry.index == applier.position().next()) held_at_ = entry.index;
   return false;
 }
