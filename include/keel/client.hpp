@@ -11,6 +11,7 @@
 #include <boost/asio/io_context.hpp>
 
 #include "keel/asio/use_completion.hpp"
+#include "keel/follow.hpp"
 #include "keel/node/node.hpp"
 #include "keel/port/call_options.hpp"
 #include "keel/port/future.hpp"
@@ -113,6 +114,10 @@ class Client {
         },
         std::forward<Token>(token));
   }
+
+  // Follows the commands that the cluster executes, from the index `from` on; 0 and 1 both mean the beginning. Any server will
+  // do, and another one takes over when it is lost. Errors come from the consumer's calls.
+  [[nodiscard]] Consumer follow(Index from, FollowOptions options = {});
 
  private:
   explicit Client(std::shared_ptr<Core> core);

@@ -19,6 +19,7 @@
 
 #include "keel/asio/tcp_transport.hpp"
 #include "keel/asio/use_completion.hpp"
+#include "keel/follow.hpp"
 #include "keel/node/node.hpp"
 #include "keel/port/call_options.hpp"
 #include "keel/port/event_log.hpp"
@@ -192,6 +193,10 @@ class Replica {
         },
         std::forward<Token>(token));
   }
+
+  // Follows the commands that this replica's state machine executes, from the index `from` on; 0 and 1 both mean the beginning.
+  // Works on any member, and goes on when the leader changes. Errors come from the consumer's calls.
+  [[nodiscard]] Consumer follow(Index from, FollowOptions options = {});
 
   // Changes the members, all changes at once; see Node::change_members for what happens and the errors. While there is no
   // leader, the change waits. `{{.id = NodeId(4), .role = MemberRole::none}}` removes a member. New ones add themselves:

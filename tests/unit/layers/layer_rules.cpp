@@ -85,6 +85,7 @@ std::string layer_of(const File& file) {
   static const std::regex types(R"(include/keel/replica/(?!re(store|cover)\.).+)");
   if (std::regex_match(file, types)) return "replica/types";
   if (file == "include/keel/client.hpp" || file == "src/client/client.cpp") return "client/thread";
+  if (file == "include/keel/follow.hpp") return "client";
   static const std::regex in_layer(
       R"(^(?:include/keel|src/compat|src)/(net/system|sim/operator|[^/]+)/.+|^include/keel/(\w+)\.hpp|^apps/(keelkv/[^/]+|common)/.+|^apps/(keelkv)/.+hpp|^(apps)/.+)");
   std::smatch match;
