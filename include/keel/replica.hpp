@@ -26,9 +26,11 @@
 #include "keel/port/future.hpp"
 #include "keel/port/session_machine.hpp"
 #include "keel/port/simple_machine.hpp"
+#include "keel/port/threaded_machine.hpp"
 #include "keel/replica/admin.hpp"
 #include "keel/replica/backup.hpp"
 #include "keel/replica/client_port.hpp"
+#include "keel/replica/leader_task.hpp"
 #include "keel/replica/options.hpp"
 #include "keel/storage/content_store.hpp"
 #include "keel/storage/file_snapshot_store.hpp"
@@ -197,6 +199,19 @@ class Replica {
   // Follows the commands that this replica's state machine executes, from the index `from` on; 0 and 1 both mean the beginning.
   // Works on any member, and goes on when the leader changes. Errors come from the consumer's calls.
   [[nodiscard]] Consumer follow(Index from, FollowOptions options = {});
+
+  // Runs `task` on a thread of its own whenever this replica becomes ready to lead: its first entry is committed, and the state
+  // machine has applied all before it. Each run gets a higher fencing token. It is asked to stop when leadership ends or is being
+  // handed over, and when the replica closes or fails; a std::stop_callback then runs on the replica's thread, and must not block.
+  //
+  //   auto job = replica.while_leading([&](std::stop_token stop, const keel::Leadership& lead) {
+  //     while (!stop.stop_requested()) export_next(lead.token);
+  //   });
+  //
+  // The next run begins only when the last has returned. A task that returns by itself runs again with the next leadership. One that
+  // throws is logged, and runs again after a pause of 1 to 32 s. The task ends for good with its handle, or with `close`. It may close
+  // or destroy the replica itself.
+  LeaderTask while_leading(LeaderFunction task);
 
   // Changes the members, all changes at once; see Node::change_members for what happens and the errors. While there is no
   // leader, the change waits. `{{.id = NodeId(4), .role = MemberRole::none}}` removes a member. New ones add themselves:

@@ -1,0 +1,76 @@
+// A state machine on a thread of its own.
+#pragma once
+
+#include <concepts>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+
+#include "keel/port/durable_machine.hpp"
+#include "keel/port/executor.hpp"
+#include "keel/port/forwarding_machine.hpp"
+
+namespace keel {
+
+// Runs a state machine on a thread of its own, so that a slow command, snapshot, restore, digest or read query does not stop
+// heartbeats and commits, and causes no election.
+//
+//   Renderer renderer;  // any StateMachine
+//   ThreadedMachine machine(renderer);
+//   auto replica = Replica::open(options, machine);
+//
+// The inner machine needs no locks: it gets one call at a time, in the node's order, and the queries of `Replica::read` run
+// between two batches on the same thread. Look at its state only there. Commands and queries must not wait for the replica: use
+// the calls that take a callback, also for `close`.
+//
+// These functions are still called on the node's executor, and must be quick:
+// - `applied`, during the start.
+// - `frees_space`, while the thread is idle. While it is busy, the answer is false, and a Replica repeats the command.
+// - `machine_version`, `version_needed_for`, `wants_appended` and `state_is_in_memory`, at any time. They must not use the state.
+//
+// When the node stops, calls that have not begun are dropped, and the one that runs is finished. `Replica::close` lets the loop
+// run meanwhile; `Node::stop` waits for it. Then another node may use this object.
+//
+// It may be inside or around a SessionMachine, and around a SpeculativeMachine. It derives from DurableMachine only to pass on
+// a SessionMachine's table to an inner machine that is one.
+class ThreadedMachine final : public detail::ForwardedHooks<DurableMachine> {
+ public:
+  // Starts the thread; throws std::system_error if there is none. `inner` must outlive this object. A template, so that another
+  // wrapper is wrapped and not taken for an object to copy.
+  template <std::derived_from<StateMachine> Machine>
+  explicit ThreadedMachine(Machine& inner) : ThreadedMachine(static_cast<StateMachine&>(inner), nullptr) {}
+  // Uses `executor` in place of a thread. On one of the simulator's it is deterministic. It must outlive this object.
+  ThreadedMachine(StateMachine& inner, Executor& executor) : ThreadedMachine(inner, &executor) {}
+  ~ThreadedMachine() override;
+  ThreadedMachine(const ThreadedMachine&) = delete;
+  ThreadedMachine& operator=(const ThreadedMachine&) = delete;
+
+  // Where the inner machine runs. One that completes its calls later does so here, in place of the node's executor.
+  [[nodiscard]] Executor& executor() const;
+
+  // Throws std::logic_error if a wrapper around this one has not passed on `use_node_executor`. The node then does not start.
+  Index applied() override;
+  void apply_with(std::span<Command> commands, Index up_to, Finish finish, Completion<Replies> done) override;
+  Result<std::unique_ptr<SnapshotSource>> snapshot() override;
+  void restore_with(std::unique_ptr<SnapshotSource> source, Index index, Values values, Completion<void> done) override;
+  Result<Values> values() override;
+  void appended(std::span<Command> commands, IndexRange range) override;
+  void truncated(IndexRange range) override;
+  [[nodiscard]] bool frees_space(ByteView command) const override;
+  [[nodiscard]] std::optional<StateDigest> quick_digest() const override;
+  void compute_digest(Completion<StateDigest> done) override;
+  void use_format_level(std::uint32_t level) override;
+  void use_node_executor(Executor* executor) override;
+  // If the machine has failed before the query's turn, only `then` runs. If the node stops first, neither does.
+  void run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) override;
+
+ private:
+  class Impl;
+  ThreadedMachine(StateMachine& inner, Executor* executor);
+
+  std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace keel
