@@ -97,7 +97,8 @@ Result<std::unique_ptr<Node>> GroupCore::open_node(const ReplicaOptions& options
                     .machine = resumed_ ? *resumed_ : parts.machine,
                     .snapshots = snapshots_.get(),
                     .observer = &announcer_,
-                    .gate = options.gate};
+                    .gate = options.gate,
+                    .timers = resumed_ ? resumed_->timers() : nullptr};
   if (first == nullptr) return Node::start(settings.node, pilot, executor_);
   return options.join_through.empty() ? Node::bootstrap(*first, settings.node, pilot, executor_)
                                       : Node::join(*first, settings.node, pilot, executor_);

@@ -11,6 +11,7 @@
 #include "group/cluster_watch.hpp"
 #include "group/joiner.hpp"
 #include "group/platform.hpp"
+#include "group/resumed_machine.hpp"
 #include "group/sole_voter_mark.hpp"
 #include "keel/replica/backup.hpp"
 #include "keel/storage/data_directory.hpp"
@@ -77,7 +78,7 @@ class GroupCore {
   CallQueue calls_{executor_};  // before the node, which holds calls
   std::unique_ptr<LogStore> log_;
   std::unique_ptr<FileSnapshotStore> snapshots_;
-  std::unique_ptr<StateMachine> resumed_;  // stands for the state machine after a replay; otherwise null
+  std::unique_ptr<ResumedMachine> resumed_;  // stands for the state machine after a replay; otherwise null
   std::unique_ptr<SoleVoterMark> mark_;
   std::unique_ptr<Node> node_;
   std::unique_ptr<Joiner> joiner_;       // null without ReplicaOptions::join_through

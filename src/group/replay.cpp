@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 
 #include "group/first_start.hpp"
-#include "group/resumed_machine.hpp"
 #include "keel/raft/configurations.hpp"
+#include "machine/timer_table.hpp"
 #include "node/repair/repair.hpp"
 #include "storage/fields.hpp"
 #include "storage/wal/wal_recovery.hpp"
@@ -69,7 +69,7 @@ class Replay {
   Replay(StartingDirectory& directory, const ReplicaOptions& options, const ReplicaSettings& settings, EventLog& log)
       : directory_(directory), options_(options), settings_(settings), log_(log) {}
 
-  Result<std::unique_ptr<StateMachine>> run(StateMachine& machine) {
+  Result<std::unique_ptr<ResumedMachine>> run(StateMachine& machine) {
     const auto next = read_next_index();
     if (!next) return std::unexpected(next.error());
     const auto is_due = check_log(*next);
@@ -77,7 +77,8 @@ class Replay {
     if (!*is_due) return nullptr;
     log_.write(LogSubject::log, LogLevel::info,
                fmt::format("applying the recovered log; the new cluster continues after entry {}", next->value()));
-    const auto replayed = apply_all(machine);
+    const auto timers = std::make_shared<TimerTable>(machine.durable_part() != nullptr);
+    const auto replayed = apply_all(machine, timers);
     if (!replayed) return std::unexpected(replayed.error());
     if (replayed->snapshot) {
       if (auto moved = continue_at(*next, *replayed->snapshot); !moved) return std::unexpected(moved.error());
@@ -85,7 +86,7 @@ class Replay {
       warn_of_old_indexes("the state machine has no snapshots");
     }
     if (auto removed = directory_.remove(next_index_file); !removed) return std::unexpected(removed.error());
-    return std::make_unique<ResumedMachine>(machine, replayed->applied);
+    return std::make_unique<ResumedMachine>(machine, replayed->applied, timers);
   }
 
  private:
@@ -127,7 +128,7 @@ class Replay {
     return false;
   }
 
-  Result<Replayed> apply_all(StateMachine& machine) {
+  Result<Replayed> apply_all(StateMachine& machine, const std::shared_ptr<TimerTable>& timers) {
     NodeOptions options = settings_.node;
     options.snapshot_policy = [](const SnapshotSituation&) { return false; };
     options.check_interval = Duration();
@@ -135,8 +136,8 @@ class Replay {
     MissingData missing;
     const auto store = make_log();
     FileSnapshotStore snapshots(directory_.disk(), directory_.executor(), directory_.owner(), settings_.snapshots);
-    const auto started =
-        Node::start(options, {transport, *store, machine, &snapshots, &missing, options_.gate}, directory_.executor());
+    const auto started = Node::start(options, {transport, *store, machine, &snapshots, &missing, options_.gate, timers},
+                                     directory_.executor());
     if (!started) return std::unexpected(started.error());
     Node& node = **started;
     std::optional<Error> failure;
@@ -208,9 +209,9 @@ std::vector<std::byte> encode_next_index(Index index) {
   return bytes;
 }
 
-Result<std::unique_ptr<StateMachine>> replay_recovered_log(const ReplicaOptions& options,
-                                                           const ReplicaSettings& settings, StateMachine& machine,
-                                                           Platform& platform, EventLog& log) {
+Result<std::unique_ptr<ResumedMachine>> replay_recovered_log(const ReplicaOptions& options,
+                                                             const ReplicaSettings& settings, StateMachine& machine,
+                                                             Platform& platform, EventLog& log) {
   if (!platform.has_file(options.directory / next_index_file)) return nullptr;
   const auto borrowed = platform.borrow();
   if (borrowed == nullptr) {

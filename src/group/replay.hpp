@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "group/platform.hpp"
+#include "group/resumed_machine.hpp"
 #include "keel/replica/options.hpp"
 
 namespace keel {
@@ -24,9 +25,9 @@ namespace keel {
 
 // Does all that if the directory needs it, and runs the platform's loop meanwhile: the state machine may complete its calls there. Returns
 // what the replica's node must use in place of `machine`; null if the machine was not called.
-[[nodiscard]] Result<std::unique_ptr<StateMachine>> replay_recovered_log(const ReplicaOptions& options,
-                                                                         const ReplicaSettings& settings,
-                                                                         StateMachine& machine, Platform& platform,
-                                                                         EventLog& log);
+[[nodiscard]] Result<std::unique_ptr<ResumedMachine>> replay_recovered_log(const ReplicaOptions& options,
+                                                                           const ReplicaSettings& settings,
+                                                                           StateMachine& machine, Platform& platform,
+                                                                           EventLog& log);
 
 }  // namespace keel

@@ -7,13 +7,16 @@ namespace keel {
 // Hands a state machine from one Node to the next. The machine sees a single run, in which `applied` is called only once.
 class ResumedMachine final : public ForwardingMachine {
  public:
-  // `applied`: how far the first node has come.
-  ResumedMachine(StateMachine& inner, Index applied) : ForwardingMachine(inner), applied_(applied) {}
+  // `applied`: how far the first node has come. `timers`: its Pilot::timers.
+  ResumedMachine(StateMachine& inner, Index applied, std::shared_ptr<TimerTable> timers = {})
+      : ForwardingMachine(inner), applied_(applied), timers_(std::move(timers)) {}
 
   Index applied() override { return applied_; }
+  [[nodiscard]] std::shared_ptr<TimerTable> timers() const { return timers_; }
 
  private:
   const Index applied_;
+  const std::shared_ptr<TimerTable> timers_;
 };
 
 }  // namespace keel

@@ -1,17 +1,32 @@
 #include "keel/port/durable_machine.hpp"
 
+#include "machine/timer_table.hpp"
+
 namespace keel {
 
 void DurableMachine::apply_and_store(std::span<Command> commands, Index up_to, Finish finish,
                                      Completion<Replies> done) {
-  apply_with(commands, up_to, std::move(finish), std::move(done));
+  if (timer_table_ == nullptr) return apply_with(commands, up_to, std::move(finish), std::move(done));
+  timer_table_->will_be_stored();
+  auto finish_with_timers = [timers = timer_table_, finish = std::move(finish)](Replies& replies) mutable {
+    Values changed = finish ? finish(replies) : Values();
+    timers->take_changes(changed);
+    return changed;
+  };
+  apply_with(commands, up_to, std::move(finish_with_timers), std::move(done));
 }
 
 void DurableMachine::restore_and_store(std::unique_ptr<SnapshotSource> source, Index index, Values others,
                                        Completion<void> done) {
+  if (timer_table_ != nullptr) timer_table_->add_values(others);
   restore_with(std::move(source), index, std::move(others), std::move(done));
 }
 
-Result<DurableMachine::Values> DurableMachine::stored_values() { return values(); }
+Result<DurableMachine::Values> DurableMachine::stored_values() {
+  Result<Values> all = values();
+  if (!all || timer_table_ == nullptr) return all;
+  if (auto taken = timer_table_->take_values(*all); !taken) return std::unexpected(std::move(taken).error());
+  return all;
+}
 
 }  // namespace keel

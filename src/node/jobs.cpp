@@ -8,9 +8,9 @@ namespace {
 // The jobs that have work in each turn, in the order in which they run.
 auto in_order(auto& jobs) {
   return std::tie(jobs.repair, jobs.standing, jobs.member_changes, jobs.versions, jobs.checker, jobs.membership,
-                  jobs.proposer, jobs.snapshotter, jobs.sender, jobs.receiver, jobs.gate, jobs.exchange, jobs.scrubber,
-                  jobs.hand_over, jobs.clock_watch, jobs.output, jobs.submitter, jobs.change_forwarder, jobs.reader,
-                  jobs.identity);
+                  jobs.proposer, jobs.timer_trigger, jobs.snapshotter, jobs.sender, jobs.receiver, jobs.gate,
+                  jobs.exchange, jobs.scrubber, jobs.hand_over, jobs.clock_watch, jobs.output, jobs.submitter,
+                  jobs.change_forwarder, jobs.reader, jobs.identity);
 }
 
 std::optional<Instant> deadline_of(const auto& job) {

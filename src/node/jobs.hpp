@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "node/inbox.hpp"
+#include "node/machine/timer_trigger.hpp"
 #include "node/repair/scrubber.hpp"
 
 namespace keel {
@@ -17,6 +18,7 @@ struct FoundAtStart {
   Index applied;                        // the state machine's last entry
   WallTime log_time;                    // at the log's base
   std::uint32_t machine_version = 1;
+  std::shared_ptr<TimerMachine> timed = {};  // around the user's machine; the pilot refers to it
 };
 
 // The jobs of one node, and how they are connected. Each is a class with private state. Its `Needs` name all that it uses, and
@@ -44,6 +46,7 @@ struct Jobs {
   FoundAtStart found;  // the jobs take what they need from it
 
   // Parts that several jobs share.
+  TimerMachine& timed = *found.timed;
   Outbox outbox{pilot.transport};
   LogClock clock{node.executor(), node.options().raft.id, node.options().let_time_go_back};
   Applier applier{
@@ -108,10 +111,11 @@ struct Jobs {
   Scrubber scrubber{{node, pilot.log, state, shelf, repair, restorer}};
   Checker checker{
       {node, notebook, messenger, digester, reports, founding, state, shelf, space, versions, digests, proposer}};
+  TimerTrigger timer_trigger{{node, timed, clock, applier, state, space, proposer}};
 
   // Input and output.
   MachineFeed machine_feed{
-      {node, pilot.machine, applier, founding, state, versions, gate, repair, submitter, snapshotter, checker}};
+      {node, timed, applier, founding, state, versions, gate, repair, submitter, snapshotter, checker}};
   RaftOutput output{{node,        pilot.log, outbox, notebook,    messenger, clock,      applier,          founding,
                      standing,    gate,      repair, restorer,    health,    membership, change_forwarder, hand_over,
                      clock_watch, submitter, reader, machine_feed}};

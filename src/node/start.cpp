@@ -188,9 +188,11 @@ Result<std::unique_ptr<Node>> Node::join(const Genesis& genesis, const NodeOptio
   return open({&genesis, true}, options, pilot, executor);
 }
 
-Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& options, Pilot pilot,
+Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& options, Pilot given,
                                          Executor& executor) {
   if (auto good = validate(options); !good) return std::unexpected(good.error());
+  const auto timed = std::make_shared<TimerMachine>(given.machine, given.timers);
+  const Pilot pilot{given.transport, given.log, *timed, given.snapshots, given.observer, given.gate};
   auto found = call_part<FoundLog>("the log store", "when opened", [&] { return open_log(pilot.log); });
   if (!found) return std::unexpected(found.error());
 
@@ -250,7 +252,8 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
                    .snapshots = std::move(snapshots->snapshots),
                    .applied = *applied,
                    .log_time = found->new_base ? found->new_base->time : found->recovered.base.time,
-                   .machine_version = *version});
+                   .machine_version = *version,
+                   .timed = timed});
   Jobs& jobs = impl->jobs();
   if (jobs.shelf.newest() > *applied) jobs.restorer.install(jobs.shelf.stored().back());
   std::unique_ptr<Node> node(new Node(std::move(impl)));

@@ -65,6 +65,7 @@ NodeStatus Node::Impl::status() {
   status.differs_at = notes.differs_at;
   status.check = jobs_.checker.latest();
   status.machine_version = jobs_.versions.own();
+  status.timers = jobs_.timed.table().size();
   return status;
 }
 

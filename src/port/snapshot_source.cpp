@@ -81,7 +81,12 @@ std::unique_ptr<SnapshotSource> make_snapshot_source(std::move_only_function<Res
 
 void read_snapshot(std::unique_ptr<SnapshotSource> source, std::move_only_function<Result<void>(std::string_view)> take,
                    Completion<void> done) {
-  std::make_shared<Reading>(std::move(source), UINT64_MAX, std::move(take), std::move(done))->run();
+  read_up_to(std::move(source), UINT64_MAX, std::move(take), std::move(done));
+}
+
+void read_up_to(std::shared_ptr<SnapshotSource> source, std::uint64_t size,
+                std::move_only_function<Result<void>(std::string_view)> take, Completion<void> done) {
+  std::make_shared<Reading>(std::move(source), size, std::move(take), std::move(done))->run();
 }
 
 void read_beginning(std::shared_ptr<SnapshotSource> source, std::uint64_t size,
@@ -96,7 +101,7 @@ void read_beginning(std::shared_ptr<SnapshotSource> source, std::uint64_t size,
     if (read && bytes->size() < size) read = fail(ErrorCode::corrupt, "the snapshot ends too early");
     done(read ? Result<std::vector<std::byte>>(std::move(*bytes)) : std::unexpected(std::move(read).error()));
   };
-  std::make_shared<Reading>(std::move(source), size, take, std::move(end))->run();
+  read_up_to(std::move(source), size, take, std::move(end));
 }
 
 }  // namespace keel

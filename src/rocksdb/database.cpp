@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "machine/timer_table.hpp"
 #include "rocksdb/keys.hpp"
 #include "rocksdb/snapshot.hpp"
 
@@ -149,6 +150,7 @@ Reply RocksdbDatabase::run(const Command& command) {
     reply = std::unexpected(std::move(failure->error));
   }
   if (error_) return {};
+  if (!reply) undo_timers_from(command);
   // To undo costs as much as all commands of this round.
   const bool undo = !reply && pending_.GetDataSize() != before;
   check(undo ? pending_.RollbackToSavePoint() : pending_.PopSavePoint());

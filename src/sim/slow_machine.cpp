@@ -50,6 +50,8 @@ void MachineImage::add(std::span<const Command> commands, Index up_to, Random& r
   for (const Command& command : commands) {
     batch.commands.push_back({command, {reinterpret_cast<const char*>(command.bytes.data()), command.bytes.size()}});
     batch.commands.back().command.context = nullptr;
+    batch.commands.back().command.timer_id = {};
+    batch.commands.back().command.timers = nullptr;  // they end with the node
   }
   batches_.push_back(std::move(batch));
   if (random.chance(synced)) sync();

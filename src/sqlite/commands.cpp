@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "machine/timer_table.hpp"
 #include "sqlite/catalog.hpp"
 
 namespace keel {
@@ -67,6 +68,7 @@ Replies SqliteCommands::run(std::span<const Command> commands, const Execute& ex
     if (!known.has_failed) {
       const PragmaChanges before = pragmas_.changes();
       Attempt result = attempt(commands[next], execute, known.rowids);
+      if (result.must_repeat || !result.reply) undo_timers_from(commands[next]);
       if (result.must_repeat) {
         known.rowids = result.rowids;
         pragmas_.set(before);
@@ -80,6 +82,7 @@ Replies SqliteCommands::run(std::span<const Command> commands, const Execute& ex
         db_.execute("ROLLBACK; BEGIN IMMEDIATE");
         refresh();
         next = committed;
+        undo_timers_from(commands[next]);
       }
       if (result.must_repeat || result.lost_transaction) continue;
     }

@@ -17,6 +17,8 @@ struct Pilot {
   SnapshotStore* snapshots = nullptr;  // null: no snapshots are taken, so the log grows up to its limit
   Observer* observer = nullptr;
   AppendGate* gate = nullptr;  // null: no command refers to data outside the log
+  std::shared_ptr<TimerTable> timers =
+      {};  // only Keel sets it, for a state machine that passes from one node to the next
 };
 
 }  // namespace keel

@@ -52,6 +52,9 @@ struct RunOptions {
   // Like `check`, for the state machine of each member. A profile with `whole_replicas` has no World and several disks for one id,
   // so it refuses `check`, `make_log` and `make_gate`, and the machine must keep nothing outside itself.
   std::function<std::string(StateMachine&)> check_machine = {};
+  // Set this if `machine` calls Command::schedule. Then every cluster has format level 2 from its beginning, and the simulator never
+  // keeps the state of a machine in memory over a restart (WorldOptions::durable_machine), which would lose its timers.
+  bool uses_timers = false;
 };
 
 // How a run ended.

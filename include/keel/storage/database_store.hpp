@@ -45,6 +45,9 @@ class DatabaseStore : public DurableMachine {
   [[nodiscard]] std::function<std::unique_ptr<LogStore>(Executor&, const LogIdentity&)> log();
 
   Index applied() override;
+  void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override {
+    apply_with(commands, up_to, {}, std::move(done));
+  }
   void apply_with(std::span<Command> commands, Index up_to, Finish finish, Completion<Replies> done) override;
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
   void restore_with(std::unique_ptr<SnapshotSource> source, Index index, Values values, Completion<void> done) override;

@@ -136,7 +136,10 @@ void Applier::apply_batch(std::vector<Entry> entries, const std::weak_ptr<const 
   commands_.clear();
   for (const Entry& entry : batch_) {
     left_this_turn_.bytes -= std::min(left_this_turn_.bytes, entry.payload.size());
-    if (reaches_machine(entry.kind) && !sink_->skips(entry.index)) {
+    const bool is_skipped = reaches_machine(entry.kind) && sink_->skips(entry.index);
+    if (is_skipped) sink_->skipped(entry);
+    if (is_skipped && entry.kind != EntryKind::timer) continue;  // the TimerMachine must drop that timer
+    if (reaches_machine(entry.kind)) {
       const Envelope envelope = wire::envelope_of(entry.payload);
       commands_.push_back({entry.index, entry.term, entry.kind, entry.payload.bytes(), envelope,
                            sink_->context_of(entry, envelope), version_, format_level_});

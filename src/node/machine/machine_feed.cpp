@@ -70,6 +70,7 @@ void MachineFeed::applied(const Entry& entry, const Envelope* envelope, Reply* r
 void MachineFeed::skipped(const Entry& entry) {
   node.record(EntrySkipped{entry.index, entry.kind, reaches_machine(entry.kind)});
   if (!reaches_machine(entry.kind)) return;
+  if (entry.kind == EntryKind::timer) machine.skip(entry.index);
   snapshotter.command_skipped(entry.index);
   checker.command_skipped(entry.index);
 }

@@ -4,6 +4,7 @@
 #include <string_view>
 #include <vector>
 
+#include "machine/timer_machine.hpp"
 #include "node/commands/submitter.hpp"
 #include "node/gate/data_gate.hpp"
 #include "node/identity/founding.hpp"
@@ -19,7 +20,7 @@ namespace keel {
 
 struct MachineFeedNeeds {
   Runtime& node;
-  StateMachine& machine;
+  TimerMachine& machine;
   Applier& applier;
   Founding& founding;
   MachineState& state;

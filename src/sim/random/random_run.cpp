@@ -60,7 +60,8 @@ class Run {
     world.bootstrapped = false;
     world.keep_events = false;
     world.node.raft.absent_member_wait = usual_wait_for_absent(world.node.raft.election_timeout);
-    if (schedule.automatic_start) world.node.start = Start::automatic;
+    if (options.uses_timers) world.durable_machine = false;
+    if (schedule.automatic_start || options.uses_timers) world.node.start = Start::automatic;
     world.machine = options.machine;
     if (schedule.sessions && !options.machine)
       world.machine = [](NodeId) { return std::make_unique<SessionRegisters>(); };

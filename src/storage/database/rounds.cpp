@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "machine/timer_table.hpp"
 #include "port/thread.hpp"
 
 namespace keel {
@@ -231,15 +232,24 @@ void StateRounds::apply(std::span<Command> commands, Index up_to, DurableMachine
   run<Replies>(
       Face::machine,
       [this, commands, up_to, finish = std::move(finish)]() mutable -> Result<Replies> {
-        const auto commit_through = [this](Index index) {
+        // With a `finish`, the timers' values come from there.
+        TimerTable* const timers = finish || commands.empty() ? nullptr : commands.front().timers;
+        if (timers != nullptr) timers->will_be_stored();
+        const auto applied_through = [this, timers](Index index) {
+          DurableMachine::Values changed;
+          if (timers != nullptr) timers->take_changes(changed);
+          store(changed);
           log().set_applied(index);
+        };
+        const auto commit_through = [&](Index index) {
+          applied_through(index);
           state_->commit();
           state_->begin(Face::machine);
         };
         // What `finish` returns must be committed with all of the commands.
         Replies replies = state_->run_batch(commands, finish ? StateDatabase::CommitThrough() : commit_through);
         if (finish) store(finish(replies));
-        log().set_applied(up_to);
+        applied_through(up_to);
         return replies;
       },
       std::move(done));

@@ -1,0 +1,144 @@
+#include "machine/timer_machine.hpp"
+
+#include <algorithm>
+#include <iterator>
+#include <stdexcept>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "machine/timer_snapshot.hpp"
+
+namespace keel {
+
+// A speculative machine gets no timers: it would have them for some commands only, and not for the same ones on every node.
+Index TimerMachine::applied() {
+  DurableMachine* const durable = inner().durable_part();
+  if (table_ == nullptr) table_ = std::make_shared<TimerTable>(durable != nullptr);
+  if (durable != nullptr) durable->timer_table_ = table_;
+  const Index applied = inner().applied();
+  offers_timers_ = (durable != nullptr || inner().state_is_in_memory()) && !inner().wants_appended();
+  if (applied == Index(0)) table_->mark_loaded();
+  if (!offers_timers_ || table_->is_loaded()) return applied;
+  if (durable == nullptr) {
+    table_->mark_lost();
+  } else if (const auto values = durable->stored_values(); !values && values.error().code != ErrorCode::unsupported) {
+    throw std::runtime_error(values.error().message);  // the node does not start
+  }
+  return applied;
+}
+
+void TimerMachine::apply(std::span<Command> commands, Index up_to, Completion<Replies> done) {
+  bool has_timer = false;
+  for (Command& command : commands) {
+    command.timers = offers_timers_ ? table_.get() : nullptr;
+    has_timer = has_timer || command.is_timer();
+  }
+  if (!has_timer) {
+    table_->begin_batch();
+    return inner().apply(commands, up_to, std::move(done));
+  }
+  if (!offers_timers_) {
+    return done(fail(ErrorCode::unsupported,
+                     "the log fires a timer, and this program's state machine cannot have timers: run the same one on "
+                     "every member"));
+  }
+  left_ = commands;
+  up_to_ = up_to;
+  done_ = std::move(done);
+  replies_.clear();
+  apply_parts();
+}
+
+// Any command may cancel a timer, so whether an entry fires is known only when all before it are done. Each timer entry therefore
+// begins a part. Parts that are answered at once follow in this loop, not in the completion, which would need ever more stack.
+void TimerMachine::apply_parts() {
+  do {
+    was_answered_ = false;
+    is_asking_ = true;
+    try {
+      for (; !left_.empty() && left_.front().is_timer() && !fires(left_.front()); left_ = left_.subspan(1))
+        replies_.emplace_back();
+      if (left_.empty()) break;
+      const auto end = std::ranges::find_if(left_.subspan(1), &Command::is_timer);
+      const std::span<Command> part(left_.begin(), end);
+      left_ = left_.subspan(part.size());
+      apply_part(part, left_.empty() ? up_to_ : left_.front().index.previous());
+    } catch (const std::exception& thrown) {
+      part_applied(0, fail(ErrorCode::failed, fmt::format("the state machine threw: {}", thrown.what())));
+    } catch (...) {
+      part_applied(0, fail(ErrorCode::failed, "the state machine threw an unknown exception"));
+    }
+    is_asking_ = false;
+    if (!was_answered_ || !done_) return;
+  } while (true);
+  is_asking_ = false;
+  fired_.reset();
+  std::exchange(done_, nullptr)(std::move(replies_));
+}
+
+// If it does, the entry becomes the command that the machine gets.
+bool TimerMachine::fires(Command& entry) {
+  fired_ = table_->take(entry);
+  if (skipped_.erase(entry.index) != 0 || fired_ == nullptr) {
+    table_->passed_over().add(entry.index);
+    return false;
+  }
+  entry.timer_id = fired_->id;
+  entry.bytes = std::as_bytes(std::span(fired_->data));
+  return true;
+}
+
+void TimerMachine::apply_part(std::span<Command> part, Index up_to) {
+  table_->begin_batch();
+  inner().apply(part, up_to, [weak = weak_from_this(), count = part.size()](Result<Replies> replies) mutable {
+    if (const auto self = std::exchange(weak, {}).lock()) self->part_applied(count, std::move(replies));
+  });
+}
+
+void TimerMachine::part_applied(std::size_t count, Result<Replies> replies) {
+  if (!done_ || is_stopped_) return;
+  if (replies && replies->size() != count) {
+    replies = fail(ErrorCode::failed,
+                   fmt::format("the state machine returned {} replies to {} commands", replies->size(), count));
+  }
+  if (!replies) return std::exchange(done_, nullptr)(std::move(replies));
+  std::ranges::move(*replies, std::back_inserter(replies_));
+  was_answered_ = is_asking_;
+  if (!is_asking_) apply_parts();
+}
+
+Result<std::unique_ptr<SnapshotSource>> TimerMachine::snapshot() {
+  auto state = inner().snapshot();
+  if (!state) return state;
+  return with_timers(table_, std::move(*state));
+}
+
+void TimerMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
+  load_timers(table_, std::move(source),
+              [this, index, done = std::move(done)](Result<std::unique_ptr<SnapshotSource>> rest) mutable {
+                if (is_stopped_) return;
+                if (!rest) return done(std::unexpected(std::move(rest).error()));
+                inner().restore(std::move(*rest), index, std::move(done));
+              });
+}
+
+std::optional<StateDigest> TimerMachine::quick_digest() const {
+  std::optional<StateDigest> digest = inner().quick_digest();
+  if (digest) digest->value += table_->digest();
+  return digest;
+}
+
+void TimerMachine::compute_digest(Completion<StateDigest> done) {
+  inner().compute_digest([timers = table_->digest(), done = std::move(done)](Result<StateDigest> digest) mutable {
+    if (digest) digest->value += timers;
+    done(std::move(digest));
+  });
+}
+
+void TimerMachine::use_node_executor(Executor* executor) {
+  is_stopped_ = executor == nullptr;
+  inner().use_node_executor(executor);
+}
+
+}  // namespace keel

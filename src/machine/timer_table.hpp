@@ -1,0 +1,142 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <vector>
+
+#include "keel/port/durable_machine.hpp"
+#include "machine/passed_over.hpp"
+
+namespace keel {
+
+struct PendingTimer {
+  WallTime when;
+  Index set_by;  // the command that has set it
+  std::string id;
+  std::string data;
+};
+using TimerRef = std::shared_ptr<const PendingTimer>;
+
+// The timers of a state machine, by id and by time. Depends on the log alone, however that is divided into batches. Safe from any
+// thread: commands may run on the machine's own, while the node looks for the next timer.
+class TimerTable {
+  struct ByTime {
+    bool operator()(const TimerRef& a, const TimerRef& b) const {
+      return std::tie(a->when, a->set_by, a->id) < std::tie(b->when, b->set_by, b->id);
+    }
+  };
+  using Ordered = std::set<TimerRef, ByTime>;
+
+ public:
+  // Part of the replicated rules, so they are constants.
+  static constexpr std::size_t max_id_bytes = 1u << 10;
+  static constexpr std::size_t max_data_bytes = 1u << 20;
+  static constexpr std::uint64_t max_total_bytes = 1ull << 30;
+  static constexpr std::uint64_t bytes_per_timer = 200;  // of memory, besides id and data
+
+  // `is_durable`: notes what changes, for `take_changes` and `undo_from`.
+  explicit TimerTable(bool is_durable) : is_durable_(is_durable) {}
+
+  // For commands; see Command::schedule.
+  Result<void> schedule(Index command, std::string_view id, WallTime when, std::string_view data);
+  bool cancel(Index command, std::string_view id);
+  // A database has rolled back the commands of this batch from this one on.
+  void undo_from(Index command);
+  // Before each batch of the machine. A durable one then says that it will call `take_changes`, or its commands get no timers.
+  void begin_batch();
+  void will_be_stored();
+  // The machine has kept its state over a restart, without the timers. Commands that use timers throw, until `clear`.
+  void mark_lost();
+
+  // Removes the timer that this entry names and returns it. Null if that is gone, or not due at the entry's time.
+  TimerRef take(const Command& entry);
+  [[nodiscard]] PassedOver& passed_over() { return passed_over_; }
+
+  [[nodiscard]] std::size_t size() const;
+  [[nodiscard]] std::optional<WallTime> next_time() const;
+  // The first timers that are due at `now`: at least one, unless there is none, and at most about `max_bytes`.
+  [[nodiscard]] std::vector<TimerRef> due(WallTime now, std::uint64_t max_bytes) const;
+  // Of all timers; 0 without any.
+  [[nodiscard]] std::uint64_t digest() const;
+
+  // The timers as they were when it was made, however the table changes. It costs nothing to make: the table hands over the
+  // timers that it removes before they were read.
+  class Reader {
+   public:
+    [[nodiscard]] std::size_t count() const { return count_; }
+    [[nodiscard]] std::uint64_t text_bytes() const { return text_bytes_; }  // of ids and data
+
+   private:
+    friend class TimerTable;
+    std::size_t count_ = 0;
+    std::uint64_t text_bytes_ = 0;
+    Index newest_;  // timers of later commands are left out
+    TimerRef last_read_;
+    Ordered removed_;
+  };
+  [[nodiscard]] std::shared_ptr<Reader> begin_reading();
+  // In the order of their times; null at the end.
+  [[nodiscard]] TimerRef read_next(Reader& reader) const;
+
+  // For a restore: `clear`, then `load` for each timer. False if it is invalid.
+  void clear();
+  bool load(PendingTimer timer);
+
+  // The same as values for a DurableMachine, one for each timer.
+  void add_values(DurableMachine::Values& values) const;
+  // Adds those that have changed since the last call; empty if they are gone.
+  void take_changes(DurableMachine::Values& values);
+  // Loads its own values and removes them from the list.
+  Result<void> take_values(DurableMachine::Values& values);
+  // Whether the table fits the state that the machine had at the start. `take_values` marks it too.
+  [[nodiscard]] bool is_loaded() const { return is_loaded_; }
+  void mark_loaded() { is_loaded_ = true; }
+
+ private:
+  struct Change {
+    Index command;
+    std::string id;
+    TimerRef before;
+  };
+
+  void check_not_lost() const;
+  [[nodiscard]] TimerRef find(std::string_view id) const;
+  void change(Index command, std::string_view id, TimerRef timer);
+  void replace(std::string_view id, TimerRef timer);
+  void insert(TimerRef timer);
+  static void keep_for(Reader& reader, const TimerRef& timer);
+  void erase(const TimerRef& timer);
+  bool load_value(std::string_view name, std::string_view value);
+
+  const bool is_durable_;
+  mutable std::mutex mutex_;
+  Ordered by_time_;
+  std::map<std::string_view, TimerRef> by_id_;  // no hash table, which would stop the loop to grow
+  std::uint64_t text_bytes_ = 0;
+  std::uint64_t digest_ = 0;
+  Index newest_;  // no timer was set by a later command
+  PassedOver passed_over_;
+  std::vector<std::weak_ptr<Reader>> readers_;
+  bool is_lost_ = false;
+  bool is_loaded_ = false;
+
+  // For a durable machine.
+  bool will_be_stored_ = false;
+  std::vector<Change> journal_;  // of this batch
+  std::set<std::string> changed_;
+};
+
+// For a database that has rolled back this command, and any after it.
+inline void undo_timers_from(const Command& command) {
+  if (command.timers != nullptr) command.timers->undo_from(command.index);
+}
+
+}  // namespace keel
