@@ -37,7 +37,8 @@
 //   INSTANTIATE_TYPED_TEST_SUITE_P(Mine, TransportConformance, MyHarness);
 //
 // A transport may lose messages, so the suite resends what has not arrived, every 20 ms of its executor's time. Its
-// entries are framed for `transport_cluster`.
+// entries are framed for `transport_cluster`. Some tests tell a node only of a part of the members, so a harness must not
+// give its transports the addresses of their peers in another way.
 
 namespace keel::conformance {
 
@@ -81,6 +82,12 @@ class TransportConformance : public testing::Test {
         call(id, [&, group = group](Transport& transport) { transport.members(group, members); });
       }
     }
+  }
+  // Tells one transport that only these nodes are members.
+  void introduce(NodeId id, const std::set<NodeId>& named) {
+    std::vector<Member> members = harness_.members();
+    std::erase_if(members, [&](const Member& member) { return !named.contains(member.id); });
+    call(id, [&](Transport& transport) { transport.members(first_group, members); });
   }
   RecordingReceiver& attach(NodeId id, GroupId group) {
     auto& receiver = nodes_[id].receivers[group];
@@ -131,6 +138,19 @@ class TransportConformance : public testing::Test {
     return send_until(missing, [&] { return missing().empty(); });
   }
   bool connect(NodeId a, NodeId b) { return deliver({numbered(a, b, ++number_), numbered(b, a, ++number_)}); }
+  // `asker` repeats a question until it has the answer. `asked` sends only after it has heard the question: from within
+  // on_message, and then once more from outside, as a node does after a write to its disk.
+  bool is_answered(NodeId asker, NodeId asked) {
+    const PeerMessage question = numbered(asker, asked, ++number_);
+    const PeerMessage at_once = numbered(asked, asker, ++number_);
+    const PeerMessage later = with_entries(asked, asker, 1, ++number_);
+    at(asked).then([&](const PeerMessage& message) {
+      if (message == question) send({at_once});
+    });
+    const bool answered = send_until([&] { return std::vector{question}; }, [&] { return at(asker).has(at_once); });
+    at(asked).then({});
+    return answered && send_until([&] { return std::vector{question, later}; }, [&] { return at(asker).has(later); });
+  }
 
   bool inside_a_call_ = false;
   std::uint64_t number_ = 0;
@@ -306,12 +326,42 @@ TYPED_TEST_P(TransportConformance, ANodeThatComesBackIsReachedAgain) {
   }
 }
 
+// A node that has joined, and may even lead, is unknown to a member that lacks the latest entries.
+TYPED_TEST_P(TransportConformance, ANodeThatWasNeverNamedIsAnswered) {
+  this->start(this->one);
+  this->start(this->two);
+  this->introduce(this->one, {this->one});
+  this->introduce(this->two, {this->one, this->two});
+  EXPECT_TRUE(this->is_answered(this->two, this->one));
+}
+
+// A removed node may not know it, and learns it from the answers.
+TYPED_TEST_P(TransportConformance, ARemovedMemberIsAnswered) {
+  this->start_all({this->one, this->two});
+  ASSERT_TRUE(this->connect(this->one, this->two));
+  this->introduce(this->one, {this->one});
+  EXPECT_TRUE(this->is_answered(this->two, this->one));
+}
+
+// It has a new connection then, and perhaps another address.
+TYPED_TEST_P(TransportConformance, ANonMemberThatComesBackIsAnsweredAgain) {
+  this->start(this->one);
+  this->introduce(this->one, {this->one});
+  for (int i = 0; i < 2; ++i) {
+    this->start(this->two);
+    this->introduce(this->two, {this->one, this->two});
+    ASSERT_TRUE(this->is_answered(this->two, this->one));
+    this->stop(this->two);
+  }
+}
+
 REGISTER_TYPED_TEST_SUITE_P(TransportConformance, EveryKindOfMessageArrivesUnchanged, EntriesKeepTheirFrames,
                             SmallAndLargeMessagesArriveUnchanged, ManyMessagesBothWaysBetweenThreeNodes,
                             AReceiverMayAnswerFromWithinOnMessage, EachGroupHasItsReceiver,
                             ADetachedReceiverIsNotCalled, AReceiverMayDetachFromWithinOnMessage,
                             SendingToAPeerThatIsNotThereIsReported, AQueueThatOverflowsIsDroppedAndReported,
                             AQueueThatOverflowsInBytesIsDroppedAndReported, NobodyIsCalledAfterStop,
-                            ANodeThatComesBackIsReachedAgain);
+                            ANodeThatComesBackIsReachedAgain, ANodeThatWasNeverNamedIsAnswered,
+                            ARemovedMemberIsAnswered, ANonMemberThatComesBackIsAnsweredAgain);
 
 }  // namespace keel::conformance

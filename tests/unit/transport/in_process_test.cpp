@@ -44,6 +44,41 @@ class InProcessHarness {
 
 INSTANTIATE_TYPED_TEST_SUITE_P(InProcess, TransportConformance, InProcessHarness);
 
+// Breaks the contract: it drops what goes to a node that is not among the members.
+class MembersOnlyTransport final : public Transport {
+ public:
+  explicit MembersOnlyTransport(Transport& inner) : inner_(inner) {}
+
+  void attach(GroupId group, TransportReceiver& receiver) override { inner_.attach(group, receiver); }
+  void detach(GroupId group) override { inner_.detach(group); }
+  void send(PeerMessage message) override {
+    if (std::ranges::count(members_, message.to, &Member::id) != 0) inner_.send(std::move(message));
+  }
+  void flush() override { inner_.flush(); }
+  void members(GroupId, std::span<const Member> members) override { members_.assign(members.begin(), members.end()); }
+
+ private:
+  Transport& inner_;
+  std::vector<Member> members_;
+};
+
+class MembersOnlyHarness : public InProcessHarness {
+ public:
+  Transport& start(NodeId node) { return wrappers_.try_emplace(node, InProcessHarness::start(node)).first->second; }
+
+ private:
+  std::map<NodeId, MembersOnlyTransport> wrappers_;
+};
+
+using TransportSuite = TransportConformance<MembersOnlyHarness>;
+
+TEST_F(TransportSuite, NoticesATransportThatAnswersOnlyMembers) {
+  start_all({one, two});
+  EXPECT_TRUE(is_answered(two, one));
+  introduce(one, {one});
+  EXPECT_FALSE(is_answered(two, one));
+}
+
 class InProcess : public testing::Test {
  protected:
   InProcessTransport transport(std::uint64_t node) {
