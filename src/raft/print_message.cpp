@@ -2,14 +2,13 @@
 #include <string>
 
 #include "keel/raft/message.hpp"
+#include "raft/message_text.hpp"
 #include "raft/overloaded.hpp"
 #include "raft/text.hpp"
 
 namespace keel {
 
-namespace {
-
-std::string reason(Refusal why) {
+std::string text_of(Refusal why) {
   switch (why) {
     case Refusal::none: return "none";
     case Refusal::leader_alive: return "leader_alive";
@@ -34,6 +33,8 @@ std::string text_of(Fitness fitness) {
 
 std::string text_of(WallTime time) { return std::to_string(time.time_since_epoch().count()) + "ms"; }
 
+namespace {
+
 std::string short_name(const MessageBody& body) {
   return std::visit(Overloaded{
                         [](const VoteRequest& m) -> std::string { return m.pre_vote ? "PreVote?" : "Vote?"; },
@@ -57,7 +58,7 @@ std::string short_fields(const MessageBody& body) {
           [](const VoteRequest& m) { return " last " + text(m.last) + (m.for_transfer ? " transfer" : ""); },
           [](const VoteReply& m) {
             if (m.granted) return std::string();
-            return " " + reason(m.refusal) + (m.voted_for == nobody ? "" : " chose " + text(m.voted_for)) +
+            return " " + text_of(m.refusal) + (m.voted_for == nobody ? "" : " chose " + text(m.voted_for)) +
                    (m.removed_at == LogPosition{} ? "" : " removed at " + text(m.removed_at));
           },
           [](const AppendRequest& m) {
@@ -84,7 +85,7 @@ std::string long_fields(const MessageBody& body) {
             return " pre_vote=" + text(m.pre_vote) + " for_transfer=" + text(m.for_transfer) + " last=" + text(m.last);
           },
           [](const VoteReply& m) {
-            return " pre_vote=" + text(m.pre_vote) + " granted=" + text(m.granted) + " refusal=" + reason(m.refusal) +
+            return " pre_vote=" + text(m.pre_vote) + " granted=" + text(m.granted) + " refusal=" + text_of(m.refusal) +
                    " voted_for=" + text(m.voted_for) + " clock=" + text_of(m.clock) +
                    " removed_at=" + text(m.removed_at);
           },

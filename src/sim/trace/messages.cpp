@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "wire/message_fields.hpp"
+
 namespace keel::sim {
 namespace {
 
@@ -15,13 +17,7 @@ bool carries(const AppendRequest& request, Index entry) {
 
 const Message* protocol_of(const PeerMessage& message) { return std::get_if<Message>(&message.body); }
 
-std::string_view name_of(const PeerMessage& message) {
-  if (const Message* inner = protocol_of(message)) return keel::name_of(inner->body);
-  constexpr std::array<std::string_view, std::variant_size_v<decltype(PeerMessage::body)>> names = {
-      "Message",      "ForwardRequest", "ForwardReply", "Introduction", "SnapshotOffer", "SnapshotRequest",
-      "SnapshotPart", "ChangeRequest",  "ChangeReply",  "DataRequest",  "DataPart",      "MachineReport"};
-  return names[message.body.index()];
-}
+std::string_view name_of(const PeerMessage& message) { return wire::type_name(message); }
 
 std::string short_form(const PeerMessage& message) {
   if (const Message* inner = protocol_of(message)) return keel::short_form(*inner);

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "keel/base/json.hpp"
+#include "keel/wire/message_forms.hpp"
 #include "sim/digest.hpp"
 
 namespace keel::sim {
@@ -46,7 +47,7 @@ void add_message(JsonObject& line, const TraceEvent& event) {
   line.add("from", message.from.value()).add("to", message.to.value());
   if (inner != nullptr) line.add("term", inner->term.value());
   line.add("message", short_form(message));
-  if (event.kind == TraceKind::sent && inner != nullptr) line.add("whole", long_form(*inner));
+  if (event.kind == TraceKind::sent) line.add("whole", inner != nullptr ? long_form(*inner) : long_form(message));
 }
 
 void add_event(JsonObject& line, const keel::Event& event) {
