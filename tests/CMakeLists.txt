@@ -310,16 +310,18 @@ if(examples AND NOT KEEL_SANITIZE)
                      "${PROJECT_BINARY_DIR}/examples/bank")
     set_tests_properties(pkg_config_sqlite PROPERTIES FIXTURES_REQUIRED example_bank TIMEOUT 300)
   endif()
+  include(install/transports.cmake)
   foreach(example IN LISTS examples)
     cmake_path(GET example PARENT_PATH folder)
     cmake_path(GET folder FILENAME name)
     add_test(NAME example_${name}
-             COMMAND ${CMAKE_CTEST_COMMAND} --build-and-test "${folder}" "${PROJECT_BINARY_DIR}/examples/${name}"
+             COMMAND ${turn_of_${name}}
+                     ${CMAKE_CTEST_COMMAND} --build-and-test "${folder}" "${PROJECT_BINARY_DIR}/examples/${name}"
                      --build-generator ${CMAKE_GENERATOR} --build-options
                      -DCMAKE_PREFIX_PATH=${prefix} -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER} -DCMAKE_BUILD_TYPE=None
                      --test-command ${CMAKE_CTEST_COMMAND} --output-on-failure --no-tests=error)
     set_tests_properties(example_${name} PROPERTIES FIXTURES_REQUIRED install_tree FIXTURES_SETUP example_${name}
-                                                    TIMEOUT 300 COST 8)
+                                                    SKIP_RETURN_CODE 77 TIMEOUT 300 COST 8)
   endforeach()
   include(releases/programs.cmake)
   add_test(NAME package_version COMMAND ${CMAKE_COMMAND} "-DBUILD=${PROJECT_BINARY_DIR}" -DVERSION=${PROJECT_VERSION}
