@@ -78,7 +78,10 @@ class Replay {
     log_.write(LogSubject::log, LogLevel::info,
                fmt::format("applying the recovered log; the new cluster continues after entry {}", next->value()));
     const auto timers = std::make_shared<TimerTable>(machine.durable_part() != nullptr);
+    timers->set_paused(
+        true);  // an entry after the replay's snapshot would be applied, and then dropped with the old log
     const auto replayed = apply_all(machine, timers);
+    timers->set_paused(false);
     if (!replayed) return std::unexpected(replayed.error());
     if (replayed->snapshot) {
       if (auto moved = continue_at(*next, *replayed->snapshot); !moved) return std::unexpected(moved.error());

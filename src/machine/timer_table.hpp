@@ -60,6 +60,10 @@ class TimerTable {
   TimerRef take(const Command& entry);
   [[nodiscard]] PassedOver& passed_over() { return passed_over_; }
 
+  // While this is set, a leader fires no timers. Only on the node's executor.
+  void set_paused(bool is_paused) { is_paused_ = is_paused; }
+  [[nodiscard]] bool is_paused() const { return is_paused_; }
+
   [[nodiscard]] std::size_t size() const;
   [[nodiscard]] std::optional<WallTime> next_time() const;
   // The first timers that are due at `now`: at least one, unless there is none, and at most about `max_bytes`.
@@ -126,6 +130,7 @@ class TimerTable {
   PassedOver passed_over_;
   std::vector<std::weak_ptr<Reader>> readers_;
   bool is_lost_ = false;
+  bool is_paused_ = false;
   bool is_loaded_ = false;
 
   // For a durable machine.

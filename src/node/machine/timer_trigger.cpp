@@ -20,7 +20,7 @@ void TimerTrigger::run() {
   look_at_ = node.if_ahead(retry_at_);
   if (look_at_) return;
   const std::optional<WallTime> next = timed.table().next_time();
-  if (!next) return;
+  if (!next || timed.table().is_paused()) return;
   const WallTime now = clock.stamp(raft.cluster());
   // The wall clock may be set, so no wait is long.
   constexpr WallTime::duration longest_wait = std::chrono::seconds(1);

@@ -90,6 +90,26 @@ TEST_F(TimersOfARecovery, AreKeptForAMachineWithoutSnapshots) {
   EXPECT_EQ(ask(options("new"), "-a"), "cancelled ");
 }
 
+TEST_F(TimersOfARecovery, ThatAreDueFireOnlyInTheNewCluster) {
+  struct Ticking final : SimpleMachine {
+    Reply execute(const Command& command) override {
+      EXPECT_TRUE(command.schedule("tick", command.time()));
+      if (command.term >= Term(fencing_term_step) && command.index < Index(fencing_index_step)) ++in_between;
+      return std::to_string(in_between);
+    }
+    [[nodiscard]] std::optional<std::string> save() const override { return ""; }
+    bool load(std::string_view /*state*/) override { return true; }
+    int in_between = 0;  // timers with the new cluster's term and the old one's indexes
+  };
+  const auto ask = [](const ReplicaOptions& given, std::string_view command) {
+    Ticking machine;
+    return Replica::open(given, machine).value().submit(command, unhurried).get().value().reply;
+  };
+  ask(options("old"), "start");
+  ASSERT_TRUE(succeeds(recover(options("old"), options("new"))));
+  EXPECT_EQ(ask(options("new"), "count"), "0");
+}
+
 // Commands are as for `note_of`, and fail afterwards if they end with '?'. In SQLite a '#' rolls the whole transaction back.
 class FailingTimers : public Clusters {
  protected:
@@ -132,8 +152,9 @@ TEST_F(FailingTimers, AreRolledBackWithTheirCommandInSqlite) {
 TEST_F(FailingTimers, AreRolledBackWithTheirCommandInRocksdb) {
   expect_rollbacks([&] {
     return std::make_unique<RocksdbStore>(RocksdbOptions{
-        .directory = path("db"),
-        .execute = [](RocksdbBatch& /*batch*/, const Command& command) { return execute(command, nullptr); }});
+        .directory = path("db"), .column_families = {}, .execute = [](RocksdbBatch& /*batch*/, const Command& command) {
+          return execute(command, nullptr);
+        }});
   });
 }
 

@@ -103,11 +103,13 @@ class JobTest : public testing::Test, private Observer {
     if (at.end != LogEnd::certain) recovered.doubt = {at.end, Term(2)};
 
     FoundAtStart found{notes, {}, Index(at.applied), {}, at.version};
+    found.timed = std::make_shared<TimerMachine>(machine, nullptr);
+    (void)found.timed->applied();
     for (const std::uint64_t index : at.snapshots)
       found.snapshots.push_back(snapshot(index));
     const Pilot pilot{.transport = transport,
                       .log = log,
-                      .machine = machine,
+                      .machine = *found.timed,
                       .snapshots = at.has_store ? &store : nullptr,
                       .gate = at.has_gate ? &user_gate : nullptr};
     executor.advance(1h);

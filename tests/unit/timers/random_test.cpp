@@ -102,7 +102,9 @@ void run_alarms(std::string_view profile, RunOptions options) {
   };
   const std::uint64_t first = number_in("KEEL_SEED_BASE", 1);
   for (std::uint64_t seed = first; seed < first + number_in("KEEL_TIMER_SEEDS", seed_count(2)); ++seed) {
-    const RunReport report = run_seed(seed, *find_profile(profile), options);
+    Schedule schedule = draw_schedule(seed, *find_profile(profile));
+    schedule.sessions = true;
+    const RunReport report = run_schedule(schedule, options);
     ASSERT_FALSE(report.failed) << "seed " << seed << "\n" << report.text;
   }
   EXPECT_GT(fired, 0u);
@@ -120,7 +122,7 @@ INSTANTIATE_TEST_SUITE_P(Of, RandomTimers, testing::Values("storm", "clients", "
 
 TEST(RandomStoredTimers, FireOnceAndInTime) {
   std::map<NodeId, AlarmFile> files;
-  for (const char* profile : {"crash", "clients"}) {
+  for (const char* profile : {"crash", "network"}) {  // in these, a node keeps its log
     run_alarms<StoredAlarms>(
         profile, {.machine = [&](NodeId id) { return std::make_unique<AlarmService<StoredAlarms>>(files[id]); },
                   .setup = [&] { files.clear(); }});
