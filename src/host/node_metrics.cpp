@@ -70,6 +70,7 @@ void add_redundancy(const NodeStatus& status, MetricsText& out) {
 }
 
 void add_machine(const NodeStatus& status, MetricsText& out) {
+  out.gauge("keel_timers", "Timers of the state machine that have not fired yet.", number(status.timers));
   const bool differ = status.differs_at != Index() || (status.check && status.check->outcome == CheckOutcome::differ);
   out.gauge("keel_states_differ", "1 if the latest check has found members with different states.", differ ? 1 : 0);
   out.gauge("keel_own_state_differs", "1 if this node serves no more because its state differs.",

@@ -73,6 +73,22 @@ Recovered two_entries(Term now) {
   return found;
 }
 
+// The log ends in an earlier term either way, but only without a replacement has the node given up a promise.
+TEST(SafetyChecks, TellAConflictWithTheLeaderFromEntriesThatAreGivenUp) {
+  for (const bool is_replaced : {false, true}) {
+    SafetyChecks checks(3);
+    checks.expect(one, Trouble::storage_rots);
+    checks.disk_swapped(one);  // so that any log may be found
+    checks.opened(one, two_entries(Term(3)));
+    WriteBatch batch;
+    batch.truncate_from = Index(2);
+    if (is_replaced) batch.entries.push_back({Index(2), Term(1), EntryKind::command, Payload::with_size(0)});
+    checks.writes(one, batch);
+    checks.wrote(one);
+    EXPECT_EQ(checks.lost_entries(one), is_replaced ? LostEntries::none : LostEntries::known);
+  }
+}
+
 // A follower's log is longer than the new leader's and is being truncated. The old entries' durability does not count
 // for those that replace them.
 TEST(SafetyChecks, AnAcknowledgementIsOfWhatTookACutEntrysPlace) {
