@@ -62,6 +62,12 @@ void PassedOver::clear() {
   forgotten_ = stored_ = stored_forgotten_ = Index();
 }
 
+void PassedOver::assign(const PassedOver& other) {
+  const std::scoped_lock lock(mutex_, other.mutex_);
+  indexes_ = other.indexes_;
+  forgotten_ = other.forgotten_;
+}
+
 // u64 the last forgotten index, u32 count, u64 each index.
 void PassedOver::save(ByteWriter& out) const {
   const std::scoped_lock lock(mutex_);

@@ -28,6 +28,8 @@ class PassedOver {
   [[nodiscard]] Index forgotten() const;
   [[nodiscard]] bool empty() const;
   void clear();
+  // Knows what `other` knows. Not for an object whose values are stored.
+  void assign(const PassedOver& other);
 
   void save(ByteWriter& out) const;
   // Invalid bytes make `in` fail.

@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "machine/session_snapshot.hpp"
 #include "machine/session_table.hpp"
 #include "port/snapshot_beginning.hpp"
 #include "raft/bytes.hpp"
@@ -22,7 +23,7 @@ using Bytes = std::vector<std::byte>;
 // table follows, and then the inner machine's snapshot.
 constexpr std::uint64_t magic = 0x31534553'4c45454bULL;  // "KEELSES1"
 constexpr std::uint32_t format = 1;
-constexpr std::uint64_t head_size = 28;
+constexpr std::uint64_t head_size = sessions_head_size;
 constexpr std::uint64_t max_table_size = 4ull << 30;
 
 // A durable machine commits what it gets as a whole, with the table. If a command rolls that transaction back, as SQLite's can,
@@ -108,6 +109,12 @@ bool begins_with_sessions(ByteView snapshot) {
   return head && head->size <= rest.size() && wire::checksum_of(rest.first(head->size)) == head->checksum;
 }
 
+Result<std::uint64_t> size_of_sessions(ByteView beginning) {
+  const auto head = read_head(beginning);
+  if (!head) return std::unexpected(head.error());
+  return head_size + head->size;
+}
+
 SessionMachine::SessionMachine(StateMachine& inner, SessionLimits limits)
     : ForwardingMachine(inner),
       durable_(dynamic_cast<DurableMachine*>(&inner)),
@@ -127,6 +134,7 @@ Index SessionMachine::applied() {
   const auto values = durable_->stored_values();
   const auto loaded = values ? table_->load(*values) : std::unexpected(values.error());
   if (!loaded) throw std::runtime_error(loaded.error().message);  // the node does not start
+  table_->loaded_at(applied);
   return applied;
 }
 
@@ -234,6 +242,7 @@ void SessionMachine::restore(std::unique_ptr<SnapshotSource> source, Index index
   read_table(all, [this, all, index, done = std::move(done)](Result<Bytes> table) mutable {
     auto loaded = table ? table_->load(*table) : std::unexpected(std::move(table).error());
     if (!loaded) return done(std::move(loaded));
+    table_->loaded_at(index);
     auto rest = std::make_unique<Rest>(all);
     if (durable_ == nullptr) return inner().restore(std::move(rest), index, std::move(done));
     durable_->restore_and_store(std::move(rest), index, table_->values(), std::move(done));

@@ -29,6 +29,8 @@ std::uint64_t block_of(Index index) { return index.value() / 256; }
 
 using Key = std::pair<std::uint64_t, std::uint64_t>;
 
+constexpr std::string_view passed_prefix = "repeated.";
+
 std::string name_of(const Key& key) { return fmt::format("{:x}.{:x}", key.first, key.second); }
 
 // 0 and 1, which no value has, if it is not a name of ours.
@@ -91,6 +93,23 @@ bool SessionTable::must_wait(const Command& command) const {
 }
 
 std::optional<Reply> SessionTable::answer(const Command& command) {
+  if (!is_replicating_ && command.format_level >= format_with_directories && command.index > Index(1)) {
+    is_replicating_ = true;
+    replicated_.forget(command.index.previous());
+  }
+  std::optional<Reply> reply = find_answer(command);
+  if (!reply || command.kind == EntryKind::session) return reply;
+  passed_over_.add(command.index);
+  if (is_replicating_) replicated_.add(command.index);
+  return reply;
+}
+
+void SessionTable::loaded_at(Index index) {
+  passed_over_.assign(replicated_);
+  if (!is_replicating_) passed_over_.forget(index);
+}
+
+std::optional<Reply> SessionTable::find_answer(const Command& command) {
   begin_block(block_of(command.index));
   const std::uint64_t id = command.envelope.session;
   if (id == 0 && command.kind != EntryKind::session) return std::nullopt;
@@ -202,12 +221,14 @@ void SessionTable::begin_block(std::uint64_t block) {
 }
 
 // u64 sessions, u64 reply bytes, u64 idle nanoseconds: the limits; u64 block, u64 number of sessions. Each session: u64 id,
-// u64 time of its last command, u64 oldest, u64 number of replies; each reply: u64 number, u32 size, bytes.
+// u64 time of its last command, u64 oldest, u64 number of replies; each reply: u64 number, u32 size, bytes. From format
+// level 2 on, the commands that were passed over follow.
 std::vector<std::byte> SessionTable::save() const {
   std::vector<std::byte> bytes;
   ByteWriter out(bytes);
   put_limits(out);
   put_sessions(out);
+  if (is_replicating_) replicated_.save(out);
   return bytes;
 }
 
@@ -240,6 +261,11 @@ Result<void> SessionTable::load(ByteView bytes) {
   load_limits(in);
   for (auto left = in.take<std::uint64_t>(); left > 0 && in.ok(); --left)
     in.require(load_session(in));
+  if (in.ok() && in.left() > 0) {
+    replicated_.load(in);
+    in.require(!replicated_.empty());
+  }
+  is_replicating_ = !replicated_.empty();
   if (in.ok() && in.left() == 0) return {};
   return fail(ErrorCode::corrupt, "the snapshot's table of sessions is damaged");
 }
@@ -261,6 +287,7 @@ void SessionTable::clear() {
   outstanding_ = 0;
   turns_ = 0;
   changed_.clear();
+  replicated_.clear();
 }
 
 bool SessionTable::load_session(ByteReader& in) {
@@ -292,6 +319,7 @@ DurableMachine::Values SessionTable::values() const {
     for (const auto& [number, reply] : session.replies)
       values.emplace_back(name_of({session.id, number}), reply);
   }
+  replicated_.add_values(passed_prefix, values);
   return values;
 }
 
@@ -299,6 +327,7 @@ DurableMachine::Values SessionTable::take_changes() {
   DurableMachine::Values values;
   for (const Key& key : std::exchange(changed_, {}))
     values.emplace_back(name_of(key), value_of(key));
+  replicated_.take_changes(passed_prefix, values);
   return values;
 }
 
@@ -326,8 +355,14 @@ std::string SessionTable::value_of(const Key& key) const {
 Result<void> SessionTable::load(const DurableMachine::Values& values) {
   clear();
   std::map<Key, std::string_view> sorted;  // the table, then each session before its replies
-  for (const auto& [name, value] : values)
-    sorted.emplace(key_of(name), value);
+  for (const auto& [name, value] : values) {
+    if (!name.starts_with(passed_prefix)) {
+      sorted.emplace(key_of(name), value);
+    } else if (!replicated_.load_value(std::string_view(name).substr(passed_prefix.size()), value)) {
+      return fail(ErrorCode::corrupt, "the stored table of sessions is damaged");
+    }
+  }
+  is_replicating_ = !replicated_.empty();
   if (sorted.empty() || sorted.begin()->first != Key{0, 0}) {
     return fail(
         ErrorCode::invalid,

@@ -37,7 +37,10 @@ class SessionTable {
   [[nodiscard]] std::string terms() const;
   // Of the sessions and their replies.
   [[nodiscard]] std::uint64_t digest() const;
+  // The commands of sessions that were answered here, and that the state machine did not get.
   [[nodiscard]] const PassedOver& passed_over() const { return passed_over_; }
+  // Call this after `load`, with the last entry that the loaded state has.
+  void loaded_at(Index index);
 
   [[nodiscard]] std::vector<std::byte> save() const;
   Result<void> load(ByteView bytes);
@@ -60,6 +63,7 @@ class SessionTable {
   using Key = std::pair<std::uint64_t, std::uint64_t>;
   using Place = std::list<Session>::iterator;
 
+  std::optional<Reply> find_answer(const Command& command);
   Reply open(const Command& command);
   std::optional<Reply> answer_in(Session& session, std::uint64_t sequence);
   void drop_replies_before(Session& session, std::uint64_t oldest);
@@ -89,7 +93,10 @@ class SessionTable {
   std::size_t outstanding_ = 0;  // commands whose replies were not kept yet
   std::uint64_t turns_ = 0;
   std::set<Key> changed_;
-  PassedOver passed_over_;
+  // From the first command of format level 2 on. Level 1 has no place for it, so only this part is the same on all replicas.
+  PassedOver replicated_;
+  bool is_replicating_ = false;
+  PassedOver passed_over_;  // the same, and what this replica has seen at level 1
 };
 
 }  // namespace keel
