@@ -47,7 +47,7 @@ class CompletionQueue {
     void operator()() { appended(position); }
   };
   using Item = std::variant<Answer<Applied>, Answer<Index>, Answer<void>, Answer<StateCheck>,
-                            Answer<std::vector<std::byte>>, Notice>;
+                            Answer<std::vector<std::byte>>, Answer<AppliedEntries>, Notice>;
 
   std::vector<Item> queued_;
   std::vector<Item> running_;

@@ -8,9 +8,9 @@ namespace {
 // The jobs that have work in each turn, in the order in which they run.
 auto in_order(auto& jobs) {
   return std::tie(jobs.repair, jobs.standing, jobs.member_changes, jobs.versions, jobs.checker, jobs.membership,
-                  jobs.proposer, jobs.timer_trigger, jobs.snapshotter, jobs.sender, jobs.receiver, jobs.gate,
-                  jobs.exchange, jobs.scrubber, jobs.hand_over, jobs.clock_watch, jobs.output, jobs.submitter,
-                  jobs.change_forwarder, jobs.reader, jobs.identity);
+                  jobs.proposer, jobs.timer_trigger, jobs.holds, jobs.applied_reader, jobs.hold_requests,
+                  jobs.snapshotter, jobs.sender, jobs.receiver, jobs.gate, jobs.exchange, jobs.scrubber, jobs.hand_over,
+                  jobs.clock_watch, jobs.output, jobs.submitter, jobs.change_forwarder, jobs.reader, jobs.identity);
 }
 
 std::optional<Instant> deadline_of(const auto& job) {
@@ -52,6 +52,7 @@ void Jobs::halt() {
 
 void Jobs::end_other_calls(const Error& why, const Error& change) {
   reader.end_all(why);
+  applied_reader.end_all(why);
   hand_over.end_all(why);
   change_forwarder.end_all(change);
   member_changes.end_all(change);
@@ -64,6 +65,7 @@ void Jobs::machine_stopped(const Error& why) {
   const Error waiting{ErrorCode::failed, why.message + "; the command may still apply on the other nodes"};
   submitter.end_all(waiting, waiting);
   reader.end_all(why);
+  applied_reader.end_all(why);
   if (state.differs()) snapshotter.end_all(why);
 }
 

@@ -1,10 +1,13 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <utility>
 #include <vector>
 
+#include "node/follow/applied_reader.hpp"
+#include "node/follow/hold_requests.hpp"
 #include "node/inbox.hpp"
 #include "node/machine/timer_trigger.hpp"
 #include "node/repair/scrubber.hpp"
@@ -73,7 +76,12 @@ struct Jobs {
   Identity identity{{node, notebook, outbox, messenger, formats, standing}};
 
   // What it stores.
-  SnapshotShelf shelf{{node, pilot.log, pilot.snapshots, state},
+  Holds holds{{node, notebook}};
+  Retention retention{
+      {node, pilot.log, holds},
+      std::max(found.applied, found.snapshots.empty() ? Index() : found.snapshots.back().base.position.index),
+      found.log_time};
+  SnapshotShelf shelf{{node, pilot.log, pilot.snapshots, state, retention},
                       std::move(found.snapshots),
                       [this](Index index, const Error& why) { return snapshotter.removal_failed(index, why); }};
   LogSpace space{{node, pilot.log, pilot.machine, room}};
@@ -96,10 +104,14 @@ struct Jobs {
   ChangeServer change_server{{node, messenger, member_changes, hand_over}};
 
   // Commands and reads.
-  Proposer proposer{{node, pilot.machine, clock, founding, space, gate}};
+  Proposer proposer{{node, pilot.machine, clock, founding, holds, space, gate}};
   Submitter submitter{{node, notebook, messenger, space, versions, gate, health, proposer}};
   ForwardServer forward_server{{node, messenger, space, versions, gate, proposer, submitter}};
   Reader reader{{node, applier, state, restorer, health}};
+
+  // Consumers of the log.
+  AppliedReader applied_reader{{node, pilot.log, timed, notebook, applier, state, repair, restorer}};
+  HoldRequests hold_requests{{node, holds, shelf, space, health, proposer, submitter}};
 
   // Work beside them.
   RoomMaker room_maker{{node, pilot.log, pilot.snapshots, applier, room, state, shelf, space, restorer}};
@@ -114,8 +126,8 @@ struct Jobs {
   TimerTrigger timer_trigger{{node, timed, clock, applier, state, space, proposer}};
 
   // Input and output.
-  MachineFeed machine_feed{
-      {node, timed, applier, founding, state, versions, gate, repair, submitter, snapshotter, checker}};
+  MachineFeed machine_feed{{node, timed, applier, founding, state, versions, gate, repair, submitter, snapshotter,
+                            checker, holds, retention}};
   RaftOutput output{{node,        pilot.log, outbox, notebook,    messenger, clock,      applier,          founding,
                      standing,    gate,      repair, restorer,    health,    membership, change_forwarder, hand_over,
                      clock_watch, submitter, reader, machine_feed}};

@@ -64,6 +64,16 @@ void Node::read(ReadOptions options, Completion<Index> done) {
   impl_->jobs().reader.read(options, std::move(done));
 }
 
+void Node::read_applied(Index from, std::size_t max_bytes, Duration wait, Completion<AppliedEntries> done) {
+  if (!accepts_call(*impl_, done)) return;
+  impl_->jobs().applied_reader.read(from, max_bytes, wait, std::move(done));
+}
+
+void Node::hold_log(std::string consumer, Index from, Duration timeout, Completion<void> done) {
+  if (!accepts_call(*impl_, done)) return;
+  impl_->jobs().hold_requests.hold(std::move(consumer), from, timeout, std::move(done));
+}
+
 void Node::transfer_leadership(NodeId target, Completion<void> done) {
   if (!accepts_call(*impl_, done)) return;
   impl_->jobs().hand_over.transfer(target, std::move(done));

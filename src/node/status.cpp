@@ -63,6 +63,7 @@ NodeStatus Node::Impl::status() {
   status.directory = notes.incarnation;
   status.is_joining = notes.joining;
   status.differs_at = notes.differs_at;
+  status.consumers = jobs_.holds.table();
   status.check = jobs_.checker.latest();
   status.machine_version = jobs_.versions.own();
   status.timers = jobs_.timed.table().size();

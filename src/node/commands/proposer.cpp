@@ -26,6 +26,12 @@ Result<LogPosition> Proposer::propose(EntryKind kind, Payload payload, Envelope 
       payload = wire::copy_command(std::as_bytes(std::span(both)));
     }
   }
+  Result<HoldTable> table;
+  if (kind == EntryKind::hold) {
+    table = holds.table_after(payload.bytes());
+    if (!table) return std::unexpected(std::move(table).error());
+    payload = wire::copy_command(encode_hold_table(*table));
+  }
   const std::uint64_t bytes = payload.size() + wire::frame_header_max + wire::frame_checksum_size;
   envelope.wall_time = clock.stamp(raft.cluster());
   wire::set_envelope(payload, envelope);
@@ -34,6 +40,7 @@ Result<LogPosition> Proposer::propose(EntryKind kind, Payload payload, Envelope 
     if (position.error().code == ErrorCode::not_leader) position.error() = node.not_leader_error();
     return position;
   }
+  if (kind == EntryKind::hold) holds.proposed(*position, std::move(*table));
   space.appended(bytes);
   return position;
 }

@@ -5,6 +5,7 @@
 
 #include "node/commands/founding_queue.hpp"
 #include "node/commands/log_space.hpp"
+#include "node/follow/holds.hpp"
 #include "node/gate/data_gate.hpp"
 #include "node/identity/founding.hpp"
 #include "node/log_clock.hpp"
@@ -17,6 +18,7 @@ struct ProposerNeeds {
   const StateMachine& machine;
   LogClock& clock;
   const Founding& founding;
+  Holds& holds;
   LogSpace& space;
   const DataGate& gate;
   Raft& raft = node.raft();

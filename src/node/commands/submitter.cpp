@@ -14,9 +14,21 @@ namespace {
 // nothing proves that while the same leader leads.
 constexpr int forward_patience = 10;
 
+Error reserved_kind(EntryKind kind) {
+  return {ErrorCode::invalid,
+          fmt::format("entry kind {} is reserved for Raft; use kind {}, {}, or {} and above",
+                      static_cast<unsigned>(kind), static_cast<unsigned>(EntryKind::command),
+                      static_cast<unsigned>(EntryKind::session), static_cast<unsigned>(EntryKind::application))};
+}
+
 }  // namespace
 
 void Submitter::submit(ByteView bytes, SubmitOptions submitted, Completion<Applied> done) {
+  if (submitted.kind == EntryKind::hold) return node.refuse(std::move(done), reserved_kind(submitted.kind));
+  submit_own(bytes, std::move(submitted), std::move(done));
+}
+
+void Submitter::submit_own(ByteView bytes, SubmitOptions submitted, Completion<Applied> done) {
   auto refused = check(bytes, submitted);
   if (!refused && submitted.deadline && *submitted.deadline <= node.now()) {
     refused = Error{ErrorCode::invalid, "the deadline had already expired; the command was not appended"};
@@ -24,7 +36,7 @@ void Submitter::submit(ByteView bytes, SubmitOptions submitted, Completion<Appli
   if (!refused && proposer.must_await_founding()) {
     return proposer.await_founding(bytes.size(), [this, copy = Payload::copy_of(bytes),
                                                   submitted = std::move(submitted), done = std::move(done)]() mutable {
-      submit(copy.bytes(), std::move(submitted), std::move(done));
+      submit_own(copy.bytes(), std::move(submitted), std::move(done));
     });
   }
   if (!refused && raft.leader() != nobody) refused = versions.check_command(submitted.kind, bytes);
@@ -73,12 +85,7 @@ std::optional<Error> Submitter::check(ByteView bytes, const SubmitOptions& submi
     return Error{ErrorCode::stopping, "this node has failed and accepts no commands: " +
                                           (node.failure() ? node.failure()->message : std::string("unknown"))};
   }
-  if (!is_for_machine(submitted.kind)) {
-    return Error{ErrorCode::invalid,
-                 fmt::format("entry kind {} is reserved for Raft; use kind {}, {}, or {} and above",
-                             static_cast<unsigned>(submitted.kind), static_cast<unsigned>(EntryKind::command),
-                             static_cast<unsigned>(EntryKind::session), static_cast<unsigned>(EntryKind::application))};
-  }
+  if (!is_for_machine(submitted.kind) && submitted.kind != EntryKind::hold) return reserved_kind(submitted.kind);
   if (bytes.size() > options.raft.max_entry_bytes) {
     return Error{ErrorCode::too_large, fmt::format("the command has {} bytes; max_entry_bytes is {}", bytes.size(),
                                                    options.raft.max_entry_bytes)};

@@ -36,6 +36,8 @@ class Submitter : private SubmitterNeeds {
   explicit Submitter(const SubmitterNeeds& needs) : SubmitterNeeds(needs) {}
 
   void submit(ByteView bytes, SubmitOptions submitted, Completion<Applied> done);
+  // Also takes entries of the kind `hold`, which callers may not submit.
+  void submit_own(ByteView bytes, SubmitOptions submitted, Completion<Applied> done);
   [[nodiscard]] std::optional<Error> check(ByteView bytes, const SubmitOptions& submitted) const;
   void handle_reply(NodeId from, Incarnation directory, const ForwardReply& reply);
   void run();

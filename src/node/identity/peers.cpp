@@ -6,6 +6,7 @@
 
 #include "compat/node/old_log_store.hpp"
 #include "keel/raft/write.hpp"
+#include "raft/bytes.hpp"
 #include "wire/fields.hpp"
 
 namespace keel {
@@ -19,7 +20,7 @@ constexpr std::size_t peer_size = 8 + 8 + 4 + 4 + 8;
 constexpr std::size_t draw_size = 4;
 constexpr std::size_t level_two_size(std::size_t digests) { return 8 + 1 + digests * (8 + 4 + 8); }
 static_assert(fixed_size + max_genesis + (Peers::max_peers + 1) * peer_size + Notes::max_draws * draw_size +
-                  level_two_size(Notes::max_snapshot_digests) <=
+                  level_two_size(Notes::max_snapshot_digests) + 8 + max_hold_table_bytes <=
               max_notes_bytes);
 
 // The most starts of a node that a peer may have missed: one per second for half a year.
@@ -30,6 +31,16 @@ bool is_impossible(std::uint32_t starts, std::uint32_t known) {
 }
 
 constexpr const char* advice = "see 'A node that lost its directory' in docs/operating.md";
+
+// Leaves bytes unread if they are invalid.
+void read_holds(wire::Reader& reader, Notes& notes) {
+  wire::Reader ahead = reader;
+  ahead(notes.holds_at);
+  auto holds = decode_hold_table({ahead.at(), ahead.left()});
+  if (!ahead.ok() || !holds || notes.holds_at == Index()) return;
+  notes.holds = std::move(*holds);
+  reader.skip(reader.left());
+}
 
 }  // namespace
 
@@ -52,6 +63,10 @@ std::vector<std::byte> encode(const Notes& notes) {
   writer(notes.differs_at, static_cast<std::uint8_t>(notes.snapshot_digests.size()));
   for (const MachineReport::Digest& digest : notes.snapshot_digests)
     writer(digest.index, digest.method, digest.value);
+  if (notes.holds_at == Index()) return bytes;
+  ByteWriter rest(bytes);
+  rest.put(notes.holds_at);
+  rest.bytes(encode_hold_table(notes.holds));
   return bytes;
 }
 
@@ -84,6 +99,7 @@ Result<Notes> decode_notes(ByteView bytes) {
   notes.snapshot_digests.resize(digests);
   for (MachineReport::Digest& digest : notes.snapshot_digests)
     reader(digest.index, digest.method, digest.value);
+  if (notes.has_level_two && reader.ok() && reader.left() > 0) read_holds(reader, notes);
   const bool whole = reader.ok() && digests <= Notes::max_snapshot_digests && reader.left() == 0 &&
                      notes.peers.size() == peers && peers <= Peers::max_peers + notes.peers.count(nobody);
   const auto first = notes.peers.extract(nobody);

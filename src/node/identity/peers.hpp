@@ -11,6 +11,7 @@
 #include "keel/base/time.hpp"
 #include "keel/raft/configuration.hpp"
 #include "keel/wire/peer_message.hpp"
+#include "node/follow/hold_table.hpp"
 #include "node/identity/pledges.hpp"
 
 namespace keel {
@@ -48,6 +49,8 @@ struct Notes {
   Index differs_at = {};  // the check that has found this node's state to differ from the majority's
   std::vector<MachineReport::Digest> snapshot_digests = {};  // that the state had when they were saved; oldest first
   static constexpr std::size_t max_snapshot_digests = 8;
+  HoldTable holds = {};
+  Index holds_at = {};  // the entry that `holds` is from; 0: there was none
   bool operator==(const Notes&) const = default;
 };
 [[nodiscard]] std::vector<std::byte> encode(const Notes& notes);

@@ -64,7 +64,12 @@ Context MachineFeed::context_of(const Entry& entry, const Envelope& envelope) {
 void MachineFeed::applied(const Entry& entry, const Envelope* envelope, Reply* reply) {
   state.applied(entry, envelope);
   if (entry.index == founding_index) founding.learn(wire::envelope_of(entry.payload).origin_tag);
-  submitter.applied({entry.term, entry.index}, envelope, reply);
+  retention.applied(entry);
+  if (entry.kind != EntryKind::hold) return submitter.applied({entry.term, entry.index}, envelope, reply);
+  holds.applied(entry);
+  const Envelope origin = wire::envelope_of(entry.payload);
+  Reply none;
+  submitter.applied({entry.term, entry.index}, &origin, &none);
 }
 
 void MachineFeed::skipped(const Entry& entry) {

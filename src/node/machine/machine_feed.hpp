@@ -6,6 +6,7 @@
 
 #include "machine/timer_machine.hpp"
 #include "node/commands/submitter.hpp"
+#include "node/follow/retention.hpp"
 #include "node/gate/data_gate.hpp"
 #include "node/identity/founding.hpp"
 #include "node/machine/applier.hpp"
@@ -30,6 +31,8 @@ struct MachineFeedNeeds {
   Submitter& submitter;
   Snapshotter& snapshotter;
   Checker& checker;
+  Holds& holds;
+  Retention& retention;
   const Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };

@@ -51,6 +51,7 @@ class LogRepair : private LogRepairNeeds {
   void entry_unreadable(Index index, const Error& why);
   // An applied entry that cannot be read. A lagging peer may need it.
   [[nodiscard]] std::optional<Index> unreadable_from() const { return unreadable_from_; }
+  [[nodiscard]] bool seeks_copies() const { return !damaged_.empty(); }
   // The entry can be read again, or is not needed any more.
   void forget_unreadable(Index index);
   // While an entry that may not be committed is damaged, the node acknowledges nothing.

@@ -119,7 +119,23 @@ void SnapshotShelf::drop_old() {
   }
   for (const Index index : useless)
     drop(index);
-  if (stored_.size() >= kept_snapshots) raft.compact(stored_.front().base);
+  if (stored_.size() >= kept_snapshots) compact_unheld();
+}
+
+void SnapshotShelf::compact_unheld() {
+  const LogBase& oldest = stored_.front().base;
+  raft.compact(is_half_full(stats_of(log)) ? oldest : retention.limit(oldest));
+  has_held_entries_ = raft.log().base().index < oldest.position.index;
+}
+
+void SnapshotShelf::compact_held() {
+  if (has_held_entries_ && stored_.size() >= kept_snapshots && stored_.front().base.position.index <= state.reported())
+    compact_unheld();
+}
+
+void SnapshotShelf::mark_served(Index index) {
+  served_[index] = node.now();
+  newest_sent_ = std::max(newest_sent_, index);
 }
 
 // Whether somebody reads this snapshot, or a peer that may have received it still catches up from the log after it.

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "node/follow/retention.hpp"
 #include "node/machine/machine_state.hpp"
 #include "node/runtime.hpp"
 
@@ -34,6 +35,7 @@ struct SnapshotShelfNeeds {
   const LogStore& log;
   SnapshotStore* store;
   const MachineState& state;
+  const Retention& retention;
   Raft& raft = node.raft();
 };
 
@@ -76,11 +78,16 @@ class SnapshotShelf : private SnapshotShelfNeeds {
   // For Node::read_snapshot.
   void read_for_caller(Index index, std::uint64_t offset, std::size_t max_bytes, Completion<Bytes> done);
   // A peer reads this snapshot, so it stays for a while.
-  void mark_served(Index index) { served_[index] = node.now(); }
+  void mark_served(Index index);
+  // The newest snapshot that a peer has read; 0: none.
+  [[nodiscard]] Index newest_sent() const { return newest_sent_; }
   void end_all(const Error& why);
 
   void drop(Index index);
   void drop_old();
+  // Drops the entries that stayed for named consumers, as far as these have moved on, or all if space is short.
+  void compact_held();
+  [[nodiscard]] bool is_needed(Index entry) const { return retention.is_needed(entry); }
   void compact_to(const LogBase& base);
   // Returns whether the entry has left the log.
   bool compact_past(Index entry);
@@ -93,12 +100,16 @@ class SnapshotShelf : private SnapshotShelfNeeds {
   [[nodiscard]] std::optional<Instant> next_removal() const;
 
  private:
+  void compact_unheld();
   void read_failed(Index index, const Error& why);
   [[nodiscard]] bool is_in_use(Index index) const;
 
   RemovalFailed removal_failed_;
   std::vector<SnapshotInfo> stored_;
   std::map<Index, Instant> served_;  // when each of them was last read, by a peer or a caller
+  Index newest_sent_;
+  bool has_held_entries_ =
+      retention.has_ever_held();  // the log may begin before the oldest snapshot, for named consumers
   std::set<Index> unreadable_;
   std::set<Index> unloadable_;
   std::set<Index> obsolete_;           // given up, and kept in the store until the state machine has their state

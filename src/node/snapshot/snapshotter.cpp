@@ -28,9 +28,10 @@ bool is_worth_a_snapshot(const SnapshotSituation& now, std::size_t stored, const
 void Snapshotter::run() {
   if (store == nullptr) return;
   shelf.retry_removal();
-  if (const auto entry = repair.unreadable_from(); entry && shelf.compact_past(*entry))
+  if (const auto entry = repair.unreadable_from(); entry && !keeps_for_consumers(*entry) && shelf.compact_past(*entry))
     repair.forget_unreadable(*entry);
   if (skipped_in_log_ && shelf.compact_past(*skipped_in_log_)) skipped_in_log_.reset();
+  if (restorer.has_state()) shelf.compact_held();
   room_maker.make_room_if_needed(node.now() >= next_try_);
   if (restorer.has_state() && !state.is_broken()) shelf.remove_obsolete(applier.applied());
   answer_callers();
@@ -45,6 +46,9 @@ void Snapshotter::run() {
 std::optional<Instant> Snapshotter::next_deadline() const {
   return earliest(earliest(room_maker.next_deadline(), shelf.next_removal()), node.if_ahead(next_try_));
 }
+
+// A peer's copy may repair the entry in a moment.
+bool Snapshotter::keeps_for_consumers(Index damaged) const { return repair.seeks_copies() && shelf.is_needed(damaged); }
 
 // After a restart a durable machine has entries that Raft does not yet know to be committed, and no leader may come to say so.
 // The machine has applied only committed entries, so it is proof enough, unless this log has lost some.

@@ -64,6 +64,7 @@ class Snapshotter : private SnapshotterNeeds {
     Completion<Index> done;
   };
 
+  [[nodiscard]] bool keeps_for_consumers(Index damaged) const;
   void commit_applied();
   void warn_of_growth();
   bool needs_snapshot();

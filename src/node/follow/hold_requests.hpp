@@ -1,0 +1,36 @@
+#pragma once
+
+#include <string>
+
+#include "node/commands/log_space.hpp"
+#include "node/commands/proposer.hpp"
+#include "node/commands/submitter.hpp"
+#include "node/follow/holds.hpp"
+#include "node/members/health.hpp"
+#include "node/runtime.hpp"
+#include "node/snapshot/snapshot_shelf.hpp"
+
+namespace keel {
+
+struct HoldRequestsNeeds {
+  Runtime& node;
+  const Holds& holds;
+  SnapshotShelf& shelf;
+  LogSpace& space;
+  Health& health;
+  Proposer& proposer;
+  Submitter& submitter;
+  const Raft& raft = node.raft();
+};
+
+// Gets the table of named consumers into the log: for callers, and again for peers whose snapshot replaces the entry with it.
+class HoldRequests : private HoldRequestsNeeds {
+ public:
+  explicit HoldRequests(const HoldRequestsNeeds& needs) : HoldRequestsNeeds(needs) {}
+
+  // For Node::hold_log.
+  void hold(std::string consumer, Index from, Duration timeout, Completion<void> done);
+  void run();
+};
+
+}  // namespace keel
