@@ -118,7 +118,7 @@ foreach(folder IN LISTS unit_folders)
   if(name STREQUAL "net")  # a folder of two libraries
     set(links keel_asio)
   endif()
-  if(name MATCHES "^(access|timers)$")  # whole replicas on simulated machines
+  if(name MATCHES "^(access|follow|timers)$")  # whole replicas on simulated machines
     set(links keel_sim)
   endif()
   if(name STREQUAL "backup")  # whole replicas, with every store

@@ -116,7 +116,7 @@ class Client {
   }
 
   // Follows the commands that the cluster executes, from the index `from` on; 0 and 1 both mean the beginning. Any server will
-  // do, and another one takes over when it is lost. Errors come from the consumer's calls.
+  // do, and another one takes over when it is lost. Each consumer has a connection of its own. Errors come from its calls.
   [[nodiscard]] Consumer follow(Index from, FollowOptions options = {});
 
  private:

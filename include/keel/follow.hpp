@@ -31,6 +31,9 @@ struct FollowOptions {
   Duration timeout = std::chrono::seconds(30);
   // Limits a batch and a piece of a snapshot; more than 4 MiB counts as 4 MiB. A larger command comes alone.
   std::size_t max_bytes = 1u << 20;
+  // After a batch that was less than half full, the next one waits this long, so that a consumer that keeps up does not cost a
+  // wake-up for each command. The first command after a pause comes at once.
+  Duration linger = std::chrono::milliseconds(5);
 };
 
 // A command that the state machine has executed, or a timer that has fired. Cheap to copy, and valid on any thread for as long
@@ -86,10 +89,10 @@ class Consumer {
   // earlier batches again. Errors:
   // - `compacted`: the log begins later, at Error::first_available. Follow from there, or use `read_snapshot`.
   // - `stopping`: the consumer, its replica or its client is closed.
-  // - `unsupported`: the replica is a witness. `failed`: it has failed, was removed, or its state differs. A Client tries others.
+  // - `failed`: the replica has failed, was removed, or its state differs. A Client tries others.
   // - `wrong_version`: the server is too old, or a name is used at format level 1.
-  // - `denied`, `invalid`: as for Client::read. `overloaded`: too many names or calls.
-  // - `no_leader`, `timed_out`, `corrupt`, `io`: try again.
+  // - `denied`, `invalid`: as for Client::read. `too_large`: the cluster has too many names.
+  // - `no_leader`, `timed_out`, `overloaded`, `corrupt`, `io`: try again.
   [[nodiscard]] std::future<Result<FollowedBatch>> next();
   void next(Completion<FollowedBatch> done);
 

@@ -8,6 +8,8 @@
 
 #include "asio/callbacks.hpp"
 #include "client/connector.hpp"
+#include "client/consumer_hub.hpp"
+#include "client/remote_source.hpp"
 #include "keel/asio/executor.hpp"
 #include "net/system/system_network.hpp"
 #include "port/intake.hpp"
@@ -42,6 +44,10 @@ class Client::Core final : public std::enable_shared_from_this<Core> {
                     [this](std::string_view line) { log(line); }},
                    {.cluster = options_.cluster}) {}
 
+  ~Core() { consumers_->stop(); }  // a given loop may never have run `close`
+  Core(const Core&) = delete;
+  Core& operator=(const Core&) = delete;
+
   Result<void> read_credentials() {
     client::CredentialFiles files{options_.token_file, options_.tls, options_.user, options_.password_file};
     auto first = files.read(executor_.wall_now());
@@ -64,6 +70,7 @@ class Client::Core final : public std::enable_shared_from_this<Core> {
     is_command ? intake_->add_commands(std::move(task)) : intake_->add_urgent(std::move(task));
   }
   void answered() { intake_->answered(); }
+  [[nodiscard]] client::ConsumerHub& consumers() const { return *consumers_; }
   // Gives up the caller's reference.
   static void end(std::shared_ptr<Core> core);
 
@@ -87,11 +94,14 @@ class Client::Core final : public std::enable_shared_from_this<Core> {
   net::SystemNetwork network_{executor_};
   client::Connector connector_;
   const std::shared_ptr<Intake> intake_ = std::make_shared<Intake>(executor_);
+  const std::shared_ptr<client::ConsumerHub> consumers_ = std::make_shared<client::ConsumerHub>(
+      executor_, [this] { return std::make_unique<client::RemoteSource>(connector_); });
 };
 
 void Client::Core::close() {
   intake_->close();
   intake_->visit();
+  consumers_->stop();
   connector_.close();
   executor_.close();
   if (own_loop_) loop_.stop();
@@ -158,6 +168,10 @@ void Client::begin_read(Core& core, std::string query, const ReadOptions& option
             timeout, [done = std::move(done)](Result<client::Answer> answer) mutable {
               done(answer ? Result<std::string>(std::move(answer->body)) : std::unexpected(std::move(answer).error()));
             });
+}
+
+Consumer Client::follow(Index from, FollowOptions options) {
+  return core_->consumers().follow(from, std::move(options));
 }
 
 boost::asio::io_context::executor_type Client::loop_of(const Core& core) { return core.loop().get_executor(); }

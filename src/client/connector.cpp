@@ -63,6 +63,7 @@ Connector::Connector(net::Network& network, const Dispatcher::Options& options, 
       servers_(options.servers),
       hello_(std::move(hello)),
       log_(options.log),
+      seeds_(~options.seed),
       reading_(servers_.size()),
       lines_(servers_.size()),
       dispatcher_(options, *this, network.executor()) {}
@@ -73,6 +74,18 @@ void Connector::use(ReadCredentials read, Credentials first, net::Worker::Kind k
   read_ = std::move(read);
   credentials_ = std::move(first);
   worker_ = std::make_shared<net::Worker>(network_.executor(), kind);
+}
+
+std::unique_ptr<Connector> Connector::make_for_consumer() {
+  Hello hello = hello_;
+  hello.version = version_with_following;
+  auto other = std::make_unique<Connector>(
+      network_, Dispatcher::Options{.servers = servers_, .seed = seeds_.next(), .log = log_, .is_for_consumer = true},
+      std::move(hello));
+  other->read_ = read_;
+  other->credentials_ = credentials_;
+  other->worker_ = worker_;
+  return other;
 }
 
 void Connector::connect(std::size_t server) {

@@ -28,6 +28,8 @@ class Connector final : private Connections {
     dispatcher_.call(std::move(request), timeout, std::move(done));
   }
   void close() { dispatcher_.close(); }
+  // Another client of the same servers, with the same credentials, for one consumer.
+  [[nodiscard]] std::unique_ptr<Connector> make_for_consumer();
 
  private:
   class Line;
@@ -41,6 +43,7 @@ class Connector final : private Connections {
   const std::vector<std::string> servers_;
   Hello hello_;
   const std::function<void(std::string_view)> log_;
+  Random seeds_;
   ReadCredentials read_;
   Credentials credentials_;
   std::shared_ptr<net::Worker> worker_;       // null without credentials

@@ -36,10 +36,18 @@ bool is_temporary(ErrorCode code) {
 
 bool is_unknown(const Error& error) { return outcome_of(error.code) == Outcome::unknown; }
 
+// Members differ in how much of the log they have, and in what they can read.
+bool is_lack_of_one_server(RequestKind kind, ErrorCode code) {
+  return (kind == RequestKind::follow || kind == RequestKind::snapshot) &&
+         (code == ErrorCode::compacted || code == ErrorCode::corrupt || code == ErrorCode::unsupported);
+}
+
 }  // namespace
 
 Dispatcher::Dispatcher(const Options& options, Connections& connections, Executor& executor)
     : exactly_once_(options.exactly_once),
+      is_for_consumer_(options.is_for_consumer),
+      servers_(options.servers.size()),
       log_(options.log ? options.log : [](std::string_view) {}),
       executor_(executor),
       random_(options.seed),
@@ -138,19 +146,27 @@ void Dispatcher::on_session(const Result<Answer>& opened) {
   numbers_ = {};
 }
 
-void Dispatcher::on_welcome(std::size_t server, const Welcome& welcome) {
+void Dispatcher::on_welcome(std::size_t server, Welcome welcome) {
+  if (is_for_consumer_) welcome.leader = nobody;
   router_.on_welcome(server, welcome);
   proceed();
 }
 
 void Dispatcher::on_answer(std::size_t server, Answer answer) {
-  router_.on_leader(server, answer.leader);
+  router_.on_leader(server, is_for_consumer_ ? nobody : answer.leader);
   const auto found = calls_.find(answer.id);
   if (found == calls_.end() || found->second.server != server) return proceed();  // a ping, or too late
   found->second.server.reset();
   router_.end_request(server, found->second.request.body.size());
   if (answer.error) {
-    refuse(found, {*answer.error, router_.address(server) + ": " + answer.body, answer.leader.value()});
+    Error why{*answer.error, router_.address(server) + ": " + answer.body, answer.leader.value(),
+              answer.position.index.value()};
+    if (is_lack_of_one_server(found->second.request.kind, why.code)) {
+      ask_another(found, server, std::move(why));
+    } else {
+      if (is_for_consumer_ && is_temporary(why.code)) router_.leave();
+      refuse(found, std::move(why));
+    }
   } else {
     failures_ = 0;
     finish(found, std::move(answer));
@@ -168,6 +184,8 @@ void Dispatcher::on_lost(std::size_t server, Error why) {
     call->second.server.reset();
     refuse(call, {ErrorCode::io, why.message + "; the connection was lost before the answer arrived"});
   }
+  if (router_.all_refuse() && is_for_consumer_ && why.code == ErrorCode::wrong_version)
+    fail_all({why.code, "no server is new enough to follow its log; " + why.message});
   if (router_.all_refuse()) fail_all({ErrorCode::invalid, "no server accepts this client; " + why.message});
   if (!router_.chosen()) back_off(std::move(why));
   proceed();
@@ -207,6 +225,19 @@ void Dispatcher::refuse(Calls::iterator found, Error why) {
   }
 }
 
+// The router takes the servers in turn, so one that comes again shows that the rest cannot be reached.
+void Dispatcher::ask_another(Calls::iterator found, std::size_t server, Error why) {
+  Call& call = found->second;
+  const auto rank = [](const Error& error) {
+    return std::pair(error.code != ErrorCode::compacted, error.first_available);
+  };
+  if (!call.lack || rank(why) < rank(*call.lack)) call.lack = std::move(why);
+  if (!call.lacking.insert(server).second || call.lacking.size() == servers_)
+    return finish(found, std::unexpected(*call.lack));
+  wait(call);
+  router_.leave();
+}
+
 // Waits before anything is sent again, for longer after each failure, and for a random time: clients that lost the same
 // server must not come back all at once.
 void Dispatcher::back_off(Error why) {
@@ -232,6 +263,7 @@ void Dispatcher::expire(std::uint64_t id) {
   if (pause_ == TimerId()) pause_for(Duration());
   if (const auto server = std::exchange(call.server, std::nullopt)) {
     router_.end_request(*server, call.request.body.size());
+    if (is_for_consumer_ && call.request.kind == RequestKind::follow) router_.leave();  // its disk may hang
     return finish(found, fail(ErrorCode::timed_out, router_.address(*server) + " has not answered in time"));
   }
   const bool lacks_session = session_ == 0 && numberless_.contains(id);

@@ -28,6 +28,8 @@ class Dispatcher : private Router::Owner {
     bool exactly_once = false;         // each command belongs to this client's session
     std::uint64_t seed = 0;
     std::function<void(std::string_view line)> log = {};  // must neither throw nor call this object
+    // Any server will do, so it does not look for the leader. What one server cannot give, it asks of the others.
+    bool is_for_consumer = false;
   };
   // `connections` reports to this object.
   Dispatcher(const Options& options, Connections& connections, Executor& executor);
@@ -37,7 +39,7 @@ class Dispatcher : private Router::Owner {
   // Ends all calls, the session and the connections.
   void close();
 
-  void on_welcome(std::size_t server, const Welcome& welcome);
+  void on_welcome(std::size_t server, Welcome welcome);
   void on_answer(std::size_t server, Answer answer);
   // Something has arrived, if only a part of an answer.
   void on_heard(std::size_t server) { router_.on_heard(server); }
@@ -53,6 +55,8 @@ class Dispatcher : private Router::Owner {
     std::optional<std::size_t> server = {};  // that has not answered the last attempt yet
     std::uint64_t number = 0;                // within its session; 0: none yet
     bool is_uncertain = false;               // an earlier attempt may have been applied
+    std::set<std::size_t> lacking = {};      // servers that do not have what a consumer asks for
+    std::optional<Error> lack = {};          // the most useful of their errors
   };
   enum class Progress : std::uint8_t { made, no_room, no_number };
   using Calls = std::map<std::uint64_t, Call>;  // by id, which is the order in which they were made
@@ -74,6 +78,7 @@ class Dispatcher : private Router::Owner {
   void open_session();
   void on_session(const Result<Answer>& opened);
   void refuse(Calls::iterator found, Error why);
+  void ask_another(Calls::iterator found, std::size_t server, Error why);
   void back_off(Error why);
   void pause_for(Duration time);
   void expire(std::uint64_t id);
@@ -81,6 +86,8 @@ class Dispatcher : private Router::Owner {
   void finish(Calls::iterator found, Result<Answer> result);
 
   const bool exactly_once_;
+  const bool is_for_consumer_;
+  const std::size_t servers_;
   const std::function<void(std::string_view)> log_;
   Executor& executor_;
   Random random_;

@@ -49,7 +49,9 @@ void fields(auto& io, Of<Answer> auto& answer) {
 
 bool is_valid(const Hello& hello) { return hello.cluster.size() + hello.token.size() <= max_text_bytes; }
 bool is_valid(const Welcome& welcome) { return welcome.reason.size() <= max_text_bytes; }
-bool is_valid(const Request& request) { return request.kind <= RequestKind::read && request.level <= ReadLevel::local; }
+bool is_valid(const Request& request) {
+  return request.kind <= RequestKind::snapshot && request.level <= ReadLevel::local;
+}
 bool is_valid(const Answer&) { return true; }
 
 std::unexpected<Error> corrupt(const char* what) { return fail(ErrorCode::corrupt, what); }
@@ -58,11 +60,11 @@ std::unexpected<Error> corrupt(const char* what) { return fail(ErrorCode::corrup
 Result<void> check_version(ByteView fields) {
   if (fields.size() < sizeof(std::uint32_t)) return corrupt("a message is too short");
   const auto version = wire::load<std::uint32_t>(fields.data());
-  if (version == protocol_version) return {};
+  if (version == protocol_version || version == version_with_following) return {};
   return fail(ErrorCode::wrong_version,
               fmt::format("the client speaks version {} of the protocol for clients, this server version {}: upgrade "
                           "the older one",
-                          version, protocol_version));
+                          version, version_with_following));
 }
 
 }  // namespace

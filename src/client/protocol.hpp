@@ -15,6 +15,8 @@
 namespace keel::client {
 
 inline constexpr std::uint32_t protocol_version = 1;
+// Has the requests of consumers too. Only their connections ask for it, so that older servers serve all others.
+inline constexpr std::uint32_t version_with_following = 2;
 
 // The first message of a connection, from the client.
 struct Hello {
@@ -39,7 +41,12 @@ enum class RequestKind : std::uint8_t {
   command,  // `body` goes to the state machine
   session,  // opens a session, or closes the one that is given
   read,     // `body` goes to ClientPortOptions::answer
+  // For consumers; `body` is a FollowRequest.
+  follow,
+  hold,
+  snapshot,
 };
+[[nodiscard]] constexpr bool is_of_consumer(RequestKind kind) { return kind >= RequestKind::follow; }
 
 struct Request {
   std::uint64_t id = 0;  // the client's; the answer repeats it
@@ -56,7 +63,7 @@ struct Request {
 struct Answer {
   std::uint64_t id = 0;
   NodeId leader = nobody;     // as far as the replica knows
-  LogPosition position = {};  // of a command that was applied
+  LogPosition position = {};  // of a command that was applied; with an error, the index is Error::first_available
   std::optional<ErrorCode> error = {};
   std::string body = {};  // the reply, or the error's message
   bool operator==(const Answer&) const = default;
@@ -76,6 +83,8 @@ inline constexpr std::size_t max_body_bytes = wire::max_payload_bytes;
 // Requests of a connection without an answer. Their bodies have at most Welcome::max_request_bytes together. A client that
 // sends more is not heard for a while.
 inline constexpr std::size_t max_requests = 1000;
+inline constexpr std::size_t max_consumer_requests = 2;  // of these; more are refused
+inline constexpr std::size_t max_batch_overhead = 64;   // beyond `max_body_bytes`, for a batch with the largest command
 inline constexpr std::size_t max_overhead_bytes = 128;  // of a frame, besides texts and body
 inline constexpr Duration longest_timeout =
     std::chrono::hours(24 * 365);  // longer ones are shortened, so that no sum overflows

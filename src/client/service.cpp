@@ -3,8 +3,31 @@
 #include <algorithm>
 
 #include "keel/port/session_machine.hpp"
+#include "machine/has_sessions.hpp"
 
 namespace keel::client {
+namespace {
+
+constexpr Duration longest_follow_wait = std::chrono::seconds(10);  // the node keeps a call whose client has left
+
+Result<std::string> ask_user(const Service::AnswerQuery& answer, std::string_view query) {
+  try {
+    return answer(query);
+  } catch (const std::exception& thrown) {
+    return fail(ErrorCode::invalid, std::string("the server could not answer: ") + thrown.what());
+  } catch (...) {
+    return fail(ErrorCode::invalid, "the server could not answer");
+  }
+}
+
+}  // namespace
+
+Service::Service(Node& node, StateMachine& machine, AnswerQuery answer)
+    : node_(node),
+      machine_(machine),
+      has_sessions_(has_sessions(machine)),
+      answer_(std::make_shared<const AnswerQuery>(std::move(answer))),
+      source_(node, has_sessions_) {}
 
 void Service::handle(Request request, Reply reply) {
   switch (request.kind) {
@@ -12,6 +35,9 @@ void Service::handle(Request request, Reply reply) {
     case RequestKind::command:
     case RequestKind::session: return submit(request, std::move(reply));
     case RequestKind::read: return read(std::move(request), std::move(reply));
+    case RequestKind::follow:
+    case RequestKind::hold:
+    case RequestKind::snapshot: return serve_consumer(request, std::move(reply));
   }
 }
 
@@ -37,27 +63,69 @@ void Service::submit(const Request& request, Reply reply) {
 }
 
 void Service::read(Request request, Reply reply) {
-  if (!answer_) {
+  if (!*answer_) {
     return reply(refusal(request.id, {ErrorCode::invalid, "this server answers no reads: ClientPortOptions::answer"}));
   }
   node_.read(
       {.level = request.level, .max_age = request.max_age, .timeout = std::min(request.timeout, longest_timeout)},
-      [this, id = request.id, query = std::move(request.body), reply = std::move(reply)](
-          const Result<Index>& ready) mutable { reply(ready ? read_now(id, query) : refusal(id, ready.error())); });
+      [this, id = request.id, query = std::move(request.body),
+       reply = std::move(reply)](const Result<Index>& ready) mutable {
+        if (!ready) return reply(refusal(id, ready.error()));
+        run_query({*ready, node_.log_time()}, id, std::move(query), std::move(reply));
+      });
 }
 
-Answer Service::read_now(std::uint64_t id, std::string_view query) const {
-  try {
-    return {.id = id, .leader = leader(), .body = answer_(query)};
-  } catch (const std::exception& thrown) {
-    return refusal(id, {ErrorCode::invalid, std::string("the server could not answer: ") + thrown.what()});
-  } catch (...) {
-    return refusal(id, {ErrorCode::invalid, "the server could not answer"});
+void Service::run_query(ReadPoint point, std::uint64_t id, std::string query, Reply reply) {
+  const auto result = std::make_shared<Result<std::string>>(
+      fail(ErrorCode::stopping, "the state machine has stopped before the query"));
+  machine_.run_read_query(
+      point, [answer = answer_, query = std::move(query), result](ReadPoint) { *result = ask_user(*answer, query); },
+      [this, id, result, reply = std::move(reply)]() mutable { reply(answer_of(id, std::move(*result))); });
+}
+
+void Service::serve_consumer(const Request& request, Reply reply) {
+  const auto asked = decode_follow_request(request.body);
+  if (!asked) return reply(refusal(request.id, {ErrorCode::invalid, asked.error().message}));
+  const Duration timeout = std::min(request.timeout, longest_timeout);
+  auto send = [this, id = request.id, reply = std::move(reply)](Result<std::string> body) mutable {
+    reply(answer_of(id, std::move(body)));
+  };
+  if (request.kind == RequestKind::hold) {
+    source_.hold(asked->name, asked->from, timeout, [send = std::move(send)](const Result<void>& held) mutable {
+      send(held ? Result<std::string>() : std::unexpected(held.error()));
+    });
+  } else if (request.kind == RequestKind::snapshot) {
+    source_.read_snapshot(asked->snapshot, asked->from, asked->max_bytes, timeout,
+                          [send = std::move(send)](const Result<SnapshotBytes>& piece) mutable {
+                            send(piece ? Result<std::string>(encode_body(*piece)) : std::unexpected(piece.error()));
+                          });
+  } else {
+    source_.read(asked->from, asked->max_bytes, std::min({asked->wait, timeout, longest_follow_wait}), timeout,
+                 [this, from = asked->from, send = std::move(send)](const Result<LogPart>& part) mutable {
+                   const auto good = part ? check_is_current(from, *part) : std::unexpected(part.error());
+                   send(good ? Result<std::string>(encode_body(*part)) : std::unexpected(good.error()));
+                 });
   }
 }
 
+// "Nothing new" from a node that is cut off or lags would keep the consumer here. A leader with a full log lacks nothing.
+Result<void> Service::check_is_current(Index from, const LogPart& part) const {
+  if (part.next > std::max(from, Index(1))) return {};
+  const std::optional<Error> why = node_.status().not_ready;
+  if (!why || why->code == ErrorCode::overloaded) return {};
+  return fail(ErrorCode::no_leader, why->message);
+}
+
+Answer Service::answer_of(std::uint64_t id, Result<std::string> body) const {
+  return body ? Answer{.id = id, .leader = leader(), .body = std::move(*body)} : refusal(id, body.error());
+}
+
 Answer Service::refusal(std::uint64_t id, const Error& error) const {
-  return {.id = id, .leader = leader(), .error = error.code, .body = error.message};
+  return {.id = id,
+          .leader = leader(),
+          .position = {Term(), Index(error.first_available)},
+          .error = error.code,
+          .body = error.message};
 }
 
 }  // namespace keel::client

@@ -1,9 +1,12 @@
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <string>
 #include <string_view>
 
+#include "client/follow_protocol.hpp"
+#include "client/node_source.hpp"
 #include "client/protocol.hpp"
 
 namespace keel::client {
@@ -12,9 +15,9 @@ namespace keel::client {
 class Service {
  public:
   using Reply = std::move_only_function<void(Answer)>;
-  // `answer` is ClientPortOptions::answer. `has_sessions`: the state machine is a SessionMachine.
-  Service(Node& node, bool has_sessions, std::function<std::string(std::string_view)> answer)
-      : node_(node), has_sessions_(has_sessions), answer_(std::move(answer)) {}
+  using AnswerQuery = std::function<std::string(std::string_view)>;
+  // `machine` is the node's. `answer` is ClientPortOptions::answer.
+  Service(Node& node, StateMachine& machine, AnswerQuery answer);
 
   // Each attempt is made once: if this node cannot serve it now, the client knows best where to try next. `reply` may be
   // called at once. This object must outlive the node's calls.
@@ -25,12 +28,17 @@ class Service {
  private:
   void submit(const Request& request, Reply reply);
   void read(Request request, Reply reply);
+  void run_query(ReadPoint point, std::uint64_t id, std::string query, Reply reply);
+  void serve_consumer(const Request& request, Reply reply);
+  [[nodiscard]] Result<void> check_is_current(Index from, const LogPart& part) const;
   [[nodiscard]] Answer refusal(std::uint64_t id, const Error& error) const;
-  [[nodiscard]] Answer read_now(std::uint64_t id, std::string_view query) const;
+  [[nodiscard]] Answer answer_of(std::uint64_t id, Result<std::string> body) const;
 
   Node& node_;
+  StateMachine& machine_;
   const bool has_sessions_;
-  const std::function<std::string(std::string_view)> answer_;
+  const std::shared_ptr<const AnswerQuery> answer_;  // shared with queries on the machine's thread
+  NodeSource source_;
 };
 
 }  // namespace keel::client

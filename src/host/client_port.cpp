@@ -22,6 +22,24 @@ constexpr Duration sweep_interval = std::chrono::seconds(5);
 constexpr int sweeps_to_greet = 2;
 constexpr int sweeps_of_silence = 12;  // clients send something every few seconds
 
+// What a request needs, and what the audit log calls it.
+struct ClientRight {
+  AccessRequest::Kind kind;
+  UserRole role;
+  std::string_view name;
+};
+
+ClientRight right_for(client::RequestKind kind) {
+  using Kind = client::RequestKind;
+  switch (kind) {
+    case Kind::read: return {AccessRequest::Kind::query, UserRole::read, "query"};
+    case Kind::follow: return {AccessRequest::Kind::follow, UserRole::read, "read of the log"};
+    case Kind::snapshot: return {AccessRequest::Kind::snapshot, UserRole::read, "read of a snapshot"};
+    case Kind::hold: return {AccessRequest::Kind::hold, UserRole::write, "hold on the log"};
+    default: return {AccessRequest::Kind::command, UserRole::write, "command"};
+  }
+}
+
 }  // namespace
 
 class ClientPort::Connection final : public client::FrameConnection {
@@ -40,6 +58,11 @@ class ClientPort::Connection final : public client::FrameConnection {
   }
 
  private:
+  struct Pending {
+    std::size_t bytes;
+    bool is_of_consumer;
+  };
+
   void on_frame(ByteView frame) override {
     if (!is_known_) return greet(frame);
     auto request = client::decode<client::Request>(frame);
@@ -66,7 +89,7 @@ class ClientPort::Connection final : public client::FrameConnection {
   void leave_if_expelled();
   [[nodiscard]] Result<void> authorize(const client::Request& request);
   void handle(client::Request request);
-  void answer(std::size_t request_bytes, client::Answer answer);
+  void answer(Pending request, client::Answer answer);
 
   ClientPort& port_;
   bool is_known_ = false;  // it was accepted
@@ -77,6 +100,7 @@ class ClientPort::Connection final : public client::FrameConnection {
   int quiet_sweeps_ = 0;
   std::size_t pending_ = 0;
   std::size_t pending_bytes_ = 0;
+  std::size_t pending_of_consumers_ = 0;
 };
 
 // A client that is refused closes the connection itself, so that it surely sees the reason.
@@ -137,44 +161,51 @@ void ClientPort::Connection::leave_if_expelled() {
 Result<void> ClientPort::Connection::authorize(const client::Request& request) {
   using Kind = client::RequestKind;
   if (request.kind == Kind::ping) return {};
-  const bool reads = request.kind == Kind::read;
-  const AccessRequest asked{caller_, reads ? AccessRequest::Kind::query : AccessRequest::Kind::command, request.body};
-  auto allowed = request.kind == Kind::session
-                     ? check_role(caller_, UserRole::write)
-                     : port_.parts_.guard.authorize(asked, reads ? UserRole::read : UserRole::write);
+  const ClientRight right = right_for(request.kind);
+  std::string name;
+  if (request.kind == Kind::hold)
+    name = client::decode_follow_request(request.body).value_or(client::FollowRequest()).name;
+  const std::string& text = client::is_of_consumer(request.kind) ? name : request.body;
+  const AccessRequest asked{caller_, right.kind, text};
+  auto allowed =
+      request.kind == Kind::session ? check_role(caller_, right.role) : port_.parts_.guard.authorize(asked, right.role);
   if (!allowed) {
     port_.parts_.guard.audit().refusal(
         client_port_name, login_.from,
-        fmt::format("a {} of {}: {}", reads ? "query" : "command", who_is(caller_), allowed.error().message));
+        fmt::format("a {} of {}: {}", right.name, who_is(caller_), allowed.error().message));
   }
   return allowed;
 }
 
 void ClientPort::Connection::handle(client::Request request) {
-  const std::size_t bytes = request.body.size();
+  const Pending pending{request.body.size(), client::is_of_consumer(request.kind)};
   ++pending_;
-  pending_bytes_ += bytes;
-  if (port_.is_closing_ && request.kind != client::RequestKind::ping) {
-    return answer(bytes, {.id = request.id, .error = ErrorCode::stopping, .body = "this replica is closing"});
-  }
-  if (auto allowed = authorize(request); !allowed)
-    return answer(bytes, {.id = request.id,
-                          .leader = port_.service_.leader(),
-                          .error = ErrorCode::denied,
-                          .body = allowed.error().message});
-  port_.service_.handle(std::move(request), [weak = weak_from_this(), bytes](client::Answer answer) {
-    if (const auto self = weak.lock()) static_cast<Connection&>(*self).answer(bytes, std::move(answer));
+  pending_bytes_ += pending.bytes;
+  pending_of_consumers_ += pending.is_of_consumer ? 1 : 0;
+  const auto refuse = [&](ErrorCode code, std::string why) {
+    answer(pending, {.id = request.id, .leader = port_.service_.leader(), .error = code, .body = std::move(why)});
+  };
+  if (port_.is_closing_ && request.kind != client::RequestKind::ping)
+    return answer(pending, {.id = request.id, .error = ErrorCode::stopping, .body = "this replica is closing"});
+  if (auto allowed = authorize(request); !allowed) return refuse(ErrorCode::denied, allowed.error().message);
+  if (pending.is_of_consumer && pending_of_consumers_ > client::max_consumer_requests)
+    return refuse(ErrorCode::overloaded, "earlier requests of this consumer are pending");
+  port_.service_.handle(std::move(request), [weak = weak_from_this(), pending](client::Answer answer) {
+    if (const auto self = weak.lock()) static_cast<Connection&>(*self).answer(pending, std::move(answer));
   });
 }
 
-void ClientPort::Connection::answer(std::size_t request_bytes, client::Answer answer) {
+void ClientPort::Connection::answer(Pending request, client::Answer answer) {
   --pending_;
-  pending_bytes_ -= request_bytes;
+  pending_bytes_ -= request.bytes;
+  pending_of_consumers_ -= request.is_of_consumer ? 1 : 0;
   const auto replace = [&](ErrorCode code, std::string why) {
     answer = {.id = answer.id, .leader = answer.leader, .error = code, .body = std::move(why)};
   };
   const std::size_t size = answer.body.size();
-  if (size > client::max_body_bytes) {
+  if (request.is_of_consumer && is_expelled_) {  // it would get commands from after its revocation
+    replace(ErrorCode::denied, "this client is not allowed any more");
+  } else if (size > client::max_body_bytes + (request.is_of_consumer ? client::max_batch_overhead : 0)) {
     replace(ErrorCode::unsupported,
             fmt::format("the reply has {} bytes, and clients can get at most {}", size, client::max_body_bytes));
   } else if (unsent_bytes() > 0 && unsent_bytes() + size > client::max_body_bytes) {
@@ -192,7 +223,7 @@ ClientPort::ClientPort(const ClientPortOptions& options, Parts parts, const Port
         for (const auto& connection : connections_)
           connection->recheck();
       })),
-      service_(parts_.node, parts_.has_sessions, options.answer) {}
+      service_(parts_.node, parts_.machine, options.answer) {}
 
 Result<std::unique_ptr<ClientPort>> ClientPort::open(const ClientPortOptions& options, Parts parts) {
   if (options.max_request_bytes == 0 || options.max_request_bytes > client::max_body_bytes) {

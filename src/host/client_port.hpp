@@ -22,7 +22,7 @@ class ClientPort {
     Node& node;
     Platform& platform;
     Guard& guard;
-    bool has_sessions;  // the state machine has sessions
+    StateMachine& machine;
   };
   // Error: `invalid`, for the person who chose the options.
   static Result<std::unique_ptr<ClientPort>> open(const ClientPortOptions& options, Parts parts);

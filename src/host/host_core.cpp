@@ -32,7 +32,7 @@ Result<void> HostCore::open(ReplicaOptions options, StateMachine& machine) {
   prefer_changed_addresses(options.members);
   if (settings.tcp.silence_timeout == options.election_timeout)  // not if it was tuned
     node.add_observer(shared_timeout_.emplace(*peers_.hub, options.election_timeout, *node.status().members));
-  if (auto opened = open_ports(options); !opened) return opened;
+  if (auto opened = open_ports(options, machine); !opened) return opened;
   if (auto running = group_.run(options, settings, guard_->joining()); !running) return running;
   return listen(options.listen.empty() ? options.members.at(options.id) : options.listen);
 }
@@ -117,10 +117,9 @@ void HostCore::prefer_changed_addresses(const MemberAddresses& given) {
   peers_.hub->set_addresses(std::move(changed));
 }
 
-Result<void> HostCore::open_ports(const ReplicaOptions& options) {
+Result<void> HostCore::open_ports(const ReplicaOptions& options, StateMachine& machine) {
   if (!options.clients.listen.empty()) {
-    auto clients = ClientPort::open(
-        options.clients, {options.cluster, group_.node(), platform_, *guard_, group_.calls().has_sessions()});
+    auto clients = ClientPort::open(options.clients, {options.cluster, group_.node(), platform_, *guard_, machine});
     if (!clients) return std::unexpected(clients.error());
     clients_ = std::move(*clients);
   }
@@ -161,6 +160,7 @@ void HostCore::stop() {
     executor_.cancel(std::exchange(listen_again_, TimerId()));
     if (editor_) editor_->stop();
     group_.stop();
+    consumers_->stop();
     if (admin_) admin_->stop();
     if (clients_) clients_->stop();
     if (peers_.hub != nullptr) peers_.hub->stop();

@@ -8,6 +8,8 @@
 
 #include "access/access_editor.hpp"
 #include "access/peer_access.hpp"
+#include "client/consumer_hub.hpp"
+#include "client/node_source.hpp"
 #include "group/genesis.hpp"
 #include "group/group_core.hpp"
 #include "host/admin_port.hpp"
@@ -43,6 +45,7 @@ class HostCore {
   void stop();
 
   [[nodiscard]] GroupCore& group() { return group_; }
+  [[nodiscard]] client::ConsumerHub& consumers() { return *consumers_; }
   // These two after `open`.
   [[nodiscard]] Guard& guard() { return *guard_; }
   [[nodiscard]] AccessEditor& editor() { return *editor_; }
@@ -57,7 +60,7 @@ class HostCore {
   Result<void> start_group(ReplicaOptions& options, ReplicaSettings& settings, StateMachine& machine);
   Result<void> open_guard(const ReplicaOptions& options);
   void prefer_changed_addresses(const MemberAddresses& given);
-  Result<void> open_ports(const ReplicaOptions& options);
+  Result<void> open_ports(const ReplicaOptions& options, StateMachine& machine);
   Result<void> listen(const std::string& address);
 
   const Parts parts_;
@@ -72,6 +75,8 @@ class HostCore {
   std::unique_ptr<EventRecord> events_;  // for the admin port, from the very start
   std::optional<SharedTimeout> shared_timeout_;
   GroupCore group_{platform_, announcer_};
+  const std::shared_ptr<client::ConsumerHub> consumers_ = std::make_shared<client::ConsumerHub>(
+      executor_, [this] { return std::make_unique<client::NodeSource>(group_.node(), group_.calls().has_sessions()); });
   std::unique_ptr<ClientPort> clients_;  // null without a port for clients
   std::unique_ptr<Admin> admin_;         // null without an admin port
   TimerId listen_again_;

@@ -1,10 +1,13 @@
 // What clients and replicas receive from each other. The first byte selects the message; with its highest bit, the checksums
-// of the frames are corrected first. Whatever is decoded must encode to the same bytes.
+// of the frames are corrected first. With bit 6, the rest is a body of a consumer's message, or a table of
+// consumers. Whatever is decoded must encode to the same bytes.
 #include <cstdint>
 #include <cstdlib>
 #include <vector>
 
+#include "client/follow_protocol.hpp"
 #include "client/protocol.hpp"
+#include "node/follow/hold_table.hpp"
 #include "wire/checksum.hpp"
 #include "wire/fields.hpp"
 
@@ -28,6 +31,14 @@ void read_all(client::FrameReader& reader) {
   }
 }
 
+void read_bodies(std::string_view body) {
+  if (const auto request = client::decode_follow_request(body)) check(client::encode_body(*request) == body);
+  if (const auto part = client::decode_log_part(body)) check(client::encode_body(*part) == body);
+  if (const auto piece = client::decode_snapshot_bytes(body)) check(client::encode_body(*piece) == body);
+  const ByteView bytes = std::as_bytes(std::span(body));
+  if (const auto table = decode_hold_table(bytes)) check(std::ranges::equal(encode_hold_table(*table), bytes));
+}
+
 void correct_checksums(std::span<std::byte> stream) {
   while (stream.size() > 4) {
     const std::size_t size = wire::load<std::uint32_t>(stream.data());
@@ -44,6 +55,7 @@ void correct_checksums(std::span<std::byte> stream) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   if (size == 0) return 0;
   const auto bytes = std::as_bytes(std::span(data, size));
+  if ((data[0] & 64) != 0) read_bodies({reinterpret_cast<const char*>(data) + 1, size - 1});
   std::vector<std::byte> stream(bytes.begin() + 1, bytes.end());
   if ((data[0] & 128) != 0) correct_checksums(stream);
 

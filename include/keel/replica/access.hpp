@@ -32,13 +32,16 @@ struct Caller {
 struct AccessRequest {
   // What the caller wants.
   enum class Kind : std::uint8_t {
-    query,    // Client::read
-    command,  // Client::submit
-    admin,    // a request to the admin port, other than for its page and the health checks
+    query,     // Client::read
+    command,   // Client::submit
+    admin,     // a request to the admin port, other than for its page and the health checks
+    follow,    // a batch for Client::follow, which shows every user's commands
+    snapshot,  // a piece of a snapshot for such a consumer, which shows the whole state
+    hold,      // such a consumer records, moves or releases its name
   };
   const Caller& caller;
   Kind kind;
-  std::string_view text;  // the query, the command, or the path ("/status")
+  std::string_view text;  // the query, the command, the path ("/status"), or the name for `hold`
 };
 
 // Adds, changes or removes a user. What is not set stays as it is.

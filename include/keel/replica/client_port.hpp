@@ -11,7 +11,7 @@ namespace keel {
 struct ClientPortOptions {
   // Where to listen: "127.0.0.1:7201"; port 0 picks a free port. Empty: there is no such port.
   std::string listen = {};
-  // Answers `Client::read`: called on the replica's thread when the state machine has what the client wants to see. It must
+  // Answers `Client::read`: called on the state machine's thread when that has what the client wants to see. It must
   // not block. What it throws becomes the client's error. Empty: reads are refused.
   std::function<std::string(std::string_view query)> answer = {};
   // A file with the token that clients must present, at least 16 characters. Required unless `listen` is a loopback address,

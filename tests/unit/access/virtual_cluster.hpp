@@ -13,6 +13,7 @@
 #include "client/connector.hpp"
 #include "group/invitation.hpp"
 #include "host/host_core.hpp"
+#include "keel/port/session_machine.hpp"
 #include "keel/port/simple_machine.hpp"
 #include "sim/operator/sim_platform.hpp"
 #include "temporary_directory.hpp"
@@ -62,6 +63,7 @@ class VirtualCluster : public testing::Test {
     }
     sim::SimPlatform platform;
     Journal machine;
+    SessionMachine sessions{machine};
     HostCore host{{.platform = platform, .open_peers = [this](TcpOptions options) {
                      const auto made = std::make_shared<TcpHub>(platform.network(), std::move(options));
                      hub = made.get();
@@ -74,6 +76,7 @@ class VirtualCluster : public testing::Test {
     ReplicaOptions options = {};
     std::string log = {};
     std::unique_ptr<Process> process = {};
+    bool has_sessions = false;
   };
 
   explicit VirtualCluster(net::MemoryFabric::Options wires = {}) : fabric_(wires_, wires) {
@@ -134,7 +137,9 @@ class VirtualCluster : public testing::Test {
   static Result<void> try_start(Server& server) {
     server.process.reset();
     server.process = std::make_unique<Process>(server.computer);
-    auto opened = server.process->host.open(server.options, server.process->machine);
+    Process& process = *server.process;
+    auto opened = server.has_sessions ? process.host.open(server.options, process.sessions)
+                                      : process.host.open(server.options, process.machine);
     if (!opened) server.process.reset();
     return opened;
   }
@@ -151,6 +156,7 @@ class VirtualCluster : public testing::Test {
     for (std::size_t id = 1; id <= size; ++id) {
       Server& server = add_server(id, size);
       server.options.start = Start::new_cluster;
+      server.has_sessions = have_sessions_;
       if (change) change(server.options);
       start(server);
       server.options.start = Start::automatic;
@@ -220,6 +226,7 @@ class VirtualCluster : public testing::Test {
     return answer ? answer->body : fmt::format("{}: {}", to_string(answer.error().code), answer.error().message);
   }
 
+  bool have_sessions_ = false;  // the founders
   TemporaryDirectory folder_;
   const std::filesystem::path tools_ = folder_.path() / "tools";
   sim::Timeline timeline_;

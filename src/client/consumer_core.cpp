@@ -1,0 +1,206 @@
+#include "client/consumer_core.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "keel/raft/log.hpp"
+#include "node/follow/hold_table.hpp"
+
+namespace keel::client {
+namespace {
+
+constexpr Duration longest_option = std::chrono::hours(24 * 365);  // so that no sum overflows
+constexpr Duration retry_pause = std::chrono::milliseconds(20);
+constexpr Duration watchdog_delay = std::chrono::milliseconds(100);  // a source's own error says more
+
+FollowOptions within_bounds(FollowOptions options) {
+  for (Duration* time : {&options.wait, &options.timeout, &options.linger})
+    *time = std::min(*time, longest_option);
+  options.max_bytes = std::min(options.max_bytes, max_batch_bytes);
+  return options;
+}
+
+Result<void> check_options(const FollowOptions& options, bool needs_name) {
+  if (options.wait < Duration() || options.linger < Duration())
+    return fail(ErrorCode::invalid, "FollowOptions::wait and linger must not be negative");
+  if (options.timeout <= Duration() || options.max_bytes == 0)
+    return fail(ErrorCode::invalid, "FollowOptions::timeout and max_bytes must be more than 0");
+  if (!options.name.empty()) return validate_consumer_name(options.name);
+  if (needs_name) return fail(ErrorCode::invalid, "this consumer has no name to release: set FollowOptions::name");
+  return {};
+}
+
+void refuse_call(ConsumerCore::Call& call, const Error& why) {
+  std::visit(
+      [&](auto& done) {
+        if (done) done(std::unexpected(why));
+      },
+      call);
+}
+
+template <class T>
+void answer_call(ConsumerCore::Call call, Result<T> result) {
+  if (auto& done = std::get<Completion<T>>(call)) done(std::move(result));
+}
+
+Error closed_error() { return {ErrorCode::stopping, "this consumer is closed, or its replica or client is"}; }
+
+// Recording a name twice does no harm, so an unknown outcome counts too.
+bool hold_may_succeed_later(ErrorCode code) {
+  return code == ErrorCode::not_leader || code == ErrorCode::no_leader || code == ErrorCode::overloaded ||
+         code == ErrorCode::wrong_term || code == ErrorCode::discarded || code == ErrorCode::timed_out ||
+         code == ErrorCode::leadership_lost;
+}
+
+}  // namespace
+
+ConsumerCore::ConsumerCore(std::shared_ptr<ConsumerHub> hub, Index from, FollowOptions options)
+    : hub_(std::move(hub)),
+      options_(within_bounds(std::move(options))),
+      position_(std::max(from, Index(1))),
+      needed_(position_.load()) {}
+
+// The hub ends the pending call when it stops, so none may be added after that.
+void ConsumerCore::call(Call call) {
+  std::unique_lock lock(mutex_);
+  if (!is_closed_ && !pending_) {
+    Task task = [self = shared_from_this(), wanted = static_cast<Wanted>(call.index())] { self->begin(wanted); };
+    if (hub_->post(task)) return void(pending_ = std::move(call));
+    is_closed_ = true;
+  }
+  const Error why =
+      is_closed_ ? closed_error() : Error{ErrorCode::conflict, "another call of this consumer is pending; wait for it"};
+  lock.unlock();
+  Task refusal = [call = std::move(call), why]() mutable { refuse_call(call, why); };
+  if (!hub_->post(refusal)) refusal();
+}
+
+void ConsumerCore::close() {
+  const std::scoped_lock lock(mutex_);
+  if (std::exchange(is_closed_, true)) return;
+  Task task = [self = shared_from_this()] { self->end(); };
+  (void)hub_->post(task);  // otherwise the hub has called `end`, or is about to
+}
+
+void ConsumerCore::end() {
+  if (std::exchange(has_ended_, true)) return;
+  {
+    const std::scoped_lock lock(mutex_);
+    is_closed_ = true;
+  }
+  Call call = finish();
+  source_.reset();
+  hub_->remove(shared_from_this());
+  try {
+    refuse_call(call, closed_error());
+  } catch (...) {  // NOLINT(bugprone-empty-catch): the owner must go on stopping
+  }
+}
+
+// Returns an empty completion if no call is pending.
+ConsumerCore::Call ConsumerCore::finish() {
+  ++calls_finished_;
+  hub_->executor().cancel(std::exchange(pause_, TimerId()));
+  hub_->executor().cancel(std::exchange(watchdog_, TimerId()));
+  const std::scoped_lock lock(mutex_);
+  return std::exchange(pending_, std::nullopt).value_or(Call());
+}
+
+// A completion for the source. `then` runs in a task of its own, so it may call the source and the user.
+template <class T, class Then>
+Completion<T> ConsumerCore::later(Then then) {
+  return [weak = weak_from_this(), number = calls_finished_, then](Result<T> result) {
+    const auto self = weak.lock();
+    if (self == nullptr || self->calls_finished_ != number) return;
+    self->hub_->executor().post([self, number, then, result = std::move(result)]() mutable {
+      if (self->calls_finished_ == number) then(std::move(result));
+    });
+  };
+}
+
+void ConsumerCore::begin(Wanted wanted) {
+  if (has_ended_) return;
+  if (auto valid = check_options(options_, wanted == Wanted::release); !valid) return failed(valid.error(), false);
+  if (source_ == nullptr) source_ = hub_->make_source();
+  wanted_ = wanted;
+  wait_ends_ = now() + (wanted == Wanted::batch ? options_.wait : Duration());
+  deadline_ = wait_ends_ + options_.timeout;
+  watchdog_ = hub_->executor().at(deadline_ + watchdog_delay, [self = shared_from_this()] {
+    self->failed({ErrorCode::timed_out, "no result within FollowOptions::timeout; try again"}, false);
+  });
+  step();
+}
+
+void ConsumerCore::step() {
+  if (wanted_ == Wanted::release) return hold(Index());
+  const bool is_due = held_ == Index() || needed_ < held_ || (needed_ > held_ && now() >= hold_at_);
+  if (!options_.name.empty() && is_due) return hold(needed_);
+  if (wanted_ == Wanted::batch) return read_batch();
+  source_->read_snapshot(snapshot_, std::max(position(), first_available_), options_.max_bytes, time_left(),
+                         later<SnapshotBytes>([this](Result<SnapshotBytes> piece) {
+                           if (piece) return take_piece(std::move(*piece));
+                           const ErrorCode code = piece.error().code;  // the snapshot was replaced; an election
+                           failed(piece.error(), code == ErrorCode::not_found || code == ErrorCode::no_leader);
+                         }));
+}
+
+// Moving a hold forward only frees space, so the consumer goes on if that fails.
+void ConsumerCore::hold(Index from) {
+  const bool is_optional = held_ != Index() && from > held_;
+  if (!is_optional) held_ = Index();
+  const Duration timeout = std::min(time_left(), is_optional ? longest_poll : options_.timeout);
+  source_->hold(options_.name, from, is_optional ? timeout / 2 : timeout,
+                later<void>([this, from, is_optional](const Result<void>& held) {
+                  hold_at_ = now() + hold_interval;
+                  if (held) held_ = from;
+                  if (!held && !is_optional) return failed(held.error(), hold_may_succeed_later(held.error().code));
+                  from == Index() ? answer_call<void>(finish(), {}) : step();
+                }));
+}
+
+void ConsumerCore::read_batch() {
+  if (const Instant when = std::min(read_at_, wait_ends_); now() < when) return step_at(when);
+  const Duration wait = std::clamp(wait_ends_ - now(), Duration(), longest_poll);
+  source_->read(position(), options_.max_bytes, wait, time_left(), later<LogPart>([this](Result<LogPart> part) {
+                  part ? take_batch(std::move(*part)) : failed(part.error(), false);
+                }));
+}
+
+void ConsumerCore::take_batch(LogPart part) {
+  const bool has_moved = position_.exchange(part.next) != part.next;
+  if (part.commands.empty() && now() < (has_moved ? deadline_ - options_.timeout / 2 : wait_ends_)) return step();
+  std::size_t bytes = 0;
+  for (const FollowedCommand& command : part.commands)
+    bytes += command.bytes.size() + Log::entry_overhead;
+  if (!part.commands.empty()) {
+    needed_ = part.commands.back().index.next();
+    read_at_ = bytes < options_.max_bytes / 2 ? now() + options_.linger : now();
+  }
+  answer_call<FollowedBatch>(finish(), std::move(part.commands));
+}
+
+void ConsumerCore::take_piece(SnapshotBytes piece) {
+  snapshot_ = piece.place;
+  snapshot_.offset += piece.bytes.size();
+  if (piece.is_last) {
+    position_ = needed_ = piece.place.index.next();
+    snapshot_ = {};
+  }
+  answer_call<SnapshotPiece>(
+      finish(), SnapshotPiece{piece.place.index, piece.place.offset, std::move(piece.bytes), piece.is_last});
+}
+
+void ConsumerCore::failed(const Error& why, bool may_pass) {
+  if (may_pass && time_left() > 2 * retry_pause) return step_at(now() + retry_pause);
+  first_available_ = std::max(first_available_, Index(why.first_available));
+  Call call = finish();
+  refuse_call(call, why);
+}
+
+void ConsumerCore::step_at(Instant when) {
+  pause_ = hub_->executor().at(when, [self = shared_from_this()] { self->step(); });
+}
+
+Duration ConsumerCore::time_left() const { return std::max(deadline_ - now(), Duration(1)); }
+
+}  // namespace keel::client

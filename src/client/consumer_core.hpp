@@ -1,0 +1,79 @@
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <variant>
+
+#include "client/consumer_hub.hpp"
+
+namespace keel::client {
+
+// What a Consumer does, for a replica and for a client alike. It takes one call at a time from any thread, and works on it on the
+// hub's executor.
+class ConsumerCore : public std::enable_shared_from_this<ConsumerCore> {
+ public:
+  // A named consumer that moves on writes an entry at most this often.
+  static constexpr Duration hold_interval = std::chrono::seconds(2);
+  // Of one read. A client notices after this time that its server is cut off.
+  static constexpr Duration longest_poll = std::chrono::seconds(1);
+
+  // Its type says what is asked: `next`, `read_snapshot` or `release`.
+  using Call = std::variant<Completion<FollowedBatch>, Completion<SnapshotPiece>, Completion<void>>;
+
+  ConsumerCore(std::shared_ptr<ConsumerHub> hub, Index from, FollowOptions options);
+
+  // From any thread.
+  void call(Call call);
+  void close();
+  [[nodiscard]] Index position() const { return position_; }
+
+  // On the executor. Ends the pending call, and leaves the hub.
+  void end();
+
+ private:
+  enum class Wanted : std::uint8_t { batch, piece, release };  // in the order of `Call`
+
+  void begin(Wanted wanted);
+  void step();
+  void hold(Index from);
+  void read_batch();
+  void take_batch(LogPart part);
+  void take_piece(SnapshotBytes piece);
+  void failed(const Error& why, bool may_pass);
+  void step_at(Instant when);
+  template <class T, class Then>
+  [[nodiscard]] Completion<T> later(Then then);
+  [[nodiscard]] Call finish();
+  [[nodiscard]] Duration time_left() const;
+  [[nodiscard]] Instant now() const { return hub_->executor().now(); }
+
+  const std::shared_ptr<ConsumerHub> hub_;
+  const FollowOptions options_;
+  std::atomic<Index> position_;
+
+  std::mutex mutex_;  // guards this group
+  std::optional<Call> pending_;
+  bool is_closed_ = false;
+
+  // The rest belongs to the executor.
+  bool has_ended_ = false;
+  std::unique_ptr<LogSource> source_;
+  std::uint64_t calls_finished_ = 0;  // results for earlier calls are dropped
+  Wanted wanted_ = Wanted::batch;
+  Instant wait_ends_;
+  Instant deadline_;
+  TimerId pause_;
+  TimerId watchdog_;
+
+  Instant read_at_ = Instant::min();  // the next read waits for this time, so that commands gather
+  Index needed_;                      // follows the last command that the caller has got
+  Index held_;                        // what the cluster has recorded for the name; 0: nothing that is known
+  Instant hold_at_;                   // `needed_` is not recorded before this time
+  SnapshotPlace snapshot_;
+  Index first_available_;  // as the latest error has said
+};
+
+}  // namespace keel::client

@@ -1,0 +1,43 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <vector>
+
+#include "client/log_source.hpp"
+#include "keel/port/executor.hpp"
+
+namespace keel::client {
+
+// The consumers of one replica or client, and their way to its executor. They share this object, and so may outlive their owner.
+class ConsumerHub : public std::enable_shared_from_this<ConsumerHub> {
+ public:
+  // Called on the executor, at a consumer's first call.
+  using MakeSource = std::function<std::unique_ptr<LogSource>()>;
+  // Hold it in a shared_ptr.
+  ConsumerHub(Executor& executor, MakeSource make_source) : executor_(executor), make_source_(std::move(make_source)) {}
+
+  // From any thread.
+  [[nodiscard]] Consumer follow(Index from, FollowOptions options = {});
+  // From any thread. False if the hub has stopped; `task` is then left as it is.
+  [[nodiscard]] bool post(Task& task);
+
+  // On the executor. Ends the calls of all consumers, and destroys their sources. The owner must call this.
+  void stop();
+
+  // For consumers, on the executor and before `stop`.
+  [[nodiscard]] Executor& executor() const { return executor_; }
+  [[nodiscard]] std::unique_ptr<LogSource> make_source() const { return make_source_(); }
+  void remove(const std::shared_ptr<ConsumerCore>& consumer);
+
+ private:
+  Executor& executor_;
+  const MakeSource make_source_;
+
+  std::mutex mutex_;  // guards this group
+  bool is_stopped_ = false;
+  std::vector<std::shared_ptr<ConsumerCore>> consumers_;
+};
+
+}  // namespace keel::client

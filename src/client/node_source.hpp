@@ -1,0 +1,35 @@
+#pragma once
+
+#include <memory>
+
+#include "client/log_source.hpp"
+#include "keel/node/node.hpp"
+
+namespace keel::client {
+
+// The log and the snapshots of a node on this executor. May be destroyed while calls are pending.
+class NodeSource final : public LogSource {
+ public:
+  // `has_sessions`: the state machine is a SessionMachine.
+  NodeSource(Node& node, bool has_sessions);
+
+  void read(Index from, std::size_t max_bytes, Duration wait, Duration timeout, Completion<LogPart> done) override;
+  void hold(const std::string& name, Index from, Duration timeout, Completion<void> done) override;
+  void read_snapshot(SnapshotPlace place, Index needed, std::size_t max_bytes, Duration timeout,
+                     Completion<SnapshotBytes> done) override;
+
+ private:
+  // Where the state machine's own bytes begin in the snapshot that was read last.
+  struct OwnBytes {
+    Index snapshot;
+    std::uint64_t checksum = 0;
+    std::uint64_t begin = 0;
+  };
+  class SnapshotRead;
+
+  Node& node_;
+  const bool has_sessions_;
+  const std::shared_ptr<OwnBytes> own_bytes_ = std::make_shared<OwnBytes>();
+};
+
+}  // namespace keel::client
