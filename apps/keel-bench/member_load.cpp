@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "keel-bench/consumers.hpp"
 #include "keel/client.hpp"
 
 namespace bench {
@@ -62,6 +63,7 @@ void MemberLoad::submit_to_node() {
 void MemberLoad::call(Way way) {
   if (way == Way::futures) return call_with_futures();
   if (way == Way::all) return call_all_at_once();
+  if (way == Way::followed || way == Way::followed_remotely) return call_while_followed(way == Way::followed_remotely);
   const auto call_if_open = [this](auto opened) { opened ? call_with_callbacks(*opened) : void(record({}, false)); };
   if (way == Way::session) return call_if_open(replica_.open_session().get());
   if (way == Way::client)
@@ -93,6 +95,12 @@ void MemberLoad::call_with_callbacks(Target& target) {
     window->changed.wait(lock, [&] { return window->room > 0 || window->ended == in_flight_; });
     count = std::exchange(window->room, 0);
   }
+}
+
+void MemberLoad::call_while_followed(bool use_client) {
+  const TenConsumers consumers(replica_, use_client);
+  call_with_callbacks(replica_);
+  if (!consumers.have_kept_up()) record({}, false);
 }
 
 void MemberLoad::call_with_futures() {

@@ -33,6 +33,7 @@ class MemberLoad {
   void call(Way way);
   template <class Target>
   void call_with_callbacks(Target& target);
+  void call_while_followed(bool use_client);
   void call_with_futures();
   void call_all_at_once();
 

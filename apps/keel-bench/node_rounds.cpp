@@ -19,17 +19,22 @@ struct Comparison {
   Way way;
   std::size_t in_flight;
   const char* wanted;
+  const char* base = "Node::submit";
 };
-constexpr std::array comparisons{Comparison{"Replica", Way::replica, 1, ""},
-                                 Comparison{"Replica on a follower", Way::follower, 1, ""},
-                                 Comparison{"Client", Way::client, 1, ""},
-                                 Comparison{"Replica", Way::replica, 256, "aim: at least 0.9"},
-                                 Comparison{"Replica", Way::replica, 64, "aim: at least 0.9"},
-                                 Comparison{"Replica::submit_all", Way::all, 64, ""},
-                                 Comparison{"Replica on a follower", Way::follower, 64, "aim: at least 0.75"},
-                                 Comparison{"Client", Way::client, 64, "aim: at least 0.75"},
-                                 Comparison{"Replica, a thread each", Way::futures, 64, "aim: at least 0.6"},
-                                 Comparison{"Replica in a session", Way::session, 64, "aim: at least 0.85"}};
+constexpr std::array comparisons{
+    Comparison{"Replica", Way::replica, 1, ""},
+    Comparison{"Replica on a follower", Way::follower, 1, ""},
+    Comparison{"Client", Way::client, 1, ""},
+    Comparison{"Replica", Way::replica, 256, "aim: at least 0.9"},
+    Comparison{"Replica", Way::replica, 64, "aim: at least 0.9"},
+    Comparison{"Replica::submit_all", Way::all, 64, ""},
+    Comparison{"Replica on a follower", Way::follower, 64, "aim: at least 0.75"},
+    Comparison{"Client", Way::client, 64, "aim: at least 0.75"},
+    Comparison{"Replica, a thread each", Way::futures, 64, "aim: at least 0.6"},
+    Comparison{"Replica in a session", Way::session, 64, "aim: at least 0.85"},
+    Comparison{"Replica with ten consumers", Way::followed, 1, "aim: more than 0.8", "Replica"},
+    Comparison{"Replica with ten consumers", Way::followed, 64, "aim: more than 0.8", "Replica"},
+    Comparison{"Replica with ten consumers of a Client", Way::followed_remotely, 64, "", "Replica"}};
 
 class NodeRounds {
  public:
@@ -104,7 +109,7 @@ class NodeRounds {
             load == std::string_view("64 in flight") ? "aim: at least 0.65" : "");
     for (const Comparison& each : comparisons) {
       const std::string load = fmt::format("{} in flight", each.in_flight);
-      ratio(each.who, load.c_str(), "Node::submit", load.c_str(), each.wanted);
+      ratio(each.who, load.c_str(), each.base, load.c_str(), each.wanted);
     }
     ratio("keelkv", "64 clients", "bare durable writes", "64 in flight", "");
   }
