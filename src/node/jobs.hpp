@@ -111,7 +111,7 @@ struct Jobs {
 
   // Consumers of the log.
   AppliedReader applied_reader{{node, pilot.log, timed, notebook, applier, state, repair, restorer}};
-  HoldRequests hold_requests{{node, holds, shelf, space, health, proposer, submitter}};
+  HoldRequests hold_requests{{node, holds, shelf, space, proposer, submitter}};
 
   // Work beside them.
   RoomMaker room_maker{{node, pilot.log, pilot.snapshots, applier, room, state, shelf, space, restorer}};

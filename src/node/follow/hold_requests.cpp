@@ -6,24 +6,28 @@
 #include <fmt/format.h>
 
 namespace keel {
+namespace {
+
+// Only the leader is sure of the format level, and it sends only a code. One of 0.2.0 calls the entry's kind invalid.
+Error explain_refused_hold(const Error& why) {
+  if (why.code == ErrorCode::wrong_version || why.code == ErrorCode::invalid) {
+    return {ErrorCode::wrong_version,
+            "named consumers need format level 2: raise it with `keelctl settings format_level=2`"};
+  }
+  if (why.code != ErrorCode::too_large) return why;
+  return {why.code,
+          fmt::format("no room for another named consumer: a cluster has at most {}, and their names must fit "
+                      "max_entry_bytes; release one",
+                      max_consumer_names)};
+}
+
+}  // namespace
 
 void HoldRequests::hold(std::string consumer, Index from, Duration timeout, Completion<void> done) {
   if (auto valid = validate_consumer_name(consumer); !valid) return node.refuse(std::move(done), valid.error());
-  if (node.runs() && !has_level_two(raft)) {
-    // A node that is not ready may not have heard of the cluster's level yet.
-    const Error old{ErrorCode::wrong_version,
-                    "named consumers need format level 2: raise it with `keelctl settings format_level=2`"};
-    return node.refuse(std::move(done), health.why_not_ready().value_or(old));
-  }
-  auto answer = [done = std::move(done)](Result<Applied> applied) mutable {
+  auto answer = [done = std::move(done), has_time = timeout > Duration()](const Result<Applied>& applied) mutable {
     if (applied) return done({});
-    if (applied.error().code == ErrorCode::too_large) {
-      applied.error().message = fmt::format(
-          "no room for another named consumer: a cluster has at most {}, and their names must fit max_entry_bytes; "
-          "release one",
-          max_consumer_names);
-    }
-    done(std::unexpected(std::move(applied).error()));
+    done(std::unexpected(has_time ? explain_refused_hold(applied.error()) : applied.error()));
   };
   submitter.submit_own(
       encode_hold_table({{std::move(consumer), from}}),

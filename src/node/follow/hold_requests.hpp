@@ -6,7 +6,6 @@
 #include "node/commands/proposer.hpp"
 #include "node/commands/submitter.hpp"
 #include "node/follow/holds.hpp"
-#include "node/members/health.hpp"
 #include "node/runtime.hpp"
 #include "node/snapshot/snapshot_shelf.hpp"
 
@@ -17,7 +16,6 @@ struct HoldRequestsNeeds {
   const Holds& holds;
   SnapshotShelf& shelf;
   LogSpace& space;
-  Health& health;
   Proposer& proposer;
   Submitter& submitter;
   const Raft& raft = node.raft();

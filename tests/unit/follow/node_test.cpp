@@ -1,4 +1,6 @@
 // Node::read_applied and Node::hold_log in the simulator.
+#include <set>
+
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -274,6 +276,20 @@ TEST_F(FollowedNode, ANameKeepsTheLogOnAllMembersOverRestartsUntilItIsReleased) 
     EXPECT_THAT(consumers_of(id), IsEmpty());
     EXPECT_EQ(first_of(id), world_->node(id).snapshots().front().base.position.index.next());
   }
+}
+
+TEST_F(FollowedNode, ANameIsNotRefusedForGoodWhileTheClusterIsFounded) {
+  world_.emplace(options_);
+  world_->fire_timer(1, Timer::election);
+  std::set<ErrorCode> errors;
+  while (consumers_of(2).empty()) {
+    world_->node(2).hold_log("export", Index(1), 5s, [&](const Result<void>& held) {
+      if (!held) errors.insert(held.error().code);
+    });
+    world_->run_for(100us);
+  }
+  EXPECT_THAT(errors, ElementsAre(ErrorCode::no_leader));
+  world_.reset();
 }
 
 TEST_F(FollowedNode, ANameHoldsNoMoreThanTheBound) {
