@@ -113,6 +113,7 @@ void SlowMachine::apply(std::span<Command> commands, Index up_to, Completion<Rep
 
 // The state changes only now, so that a read that does not wait for the batch returns stale data.
 void SlowMachine::finish() {
+  if (!work_ || std::exchange(work_->has_begun, true)) return;
   try {
     inner().apply(work_->commands, work_->up_to, [this](Result<Replies> replies) { answer(std::move(replies)); });
   } catch (const std::exception& e) {
@@ -146,6 +147,18 @@ void SlowMachine::compute_digest(Completion<StateDigest> done) {
   });
 }
 
+void SlowMachine::use_node_executor(Executor* executor) {
+  if (executor == nullptr && work_ && !work_->has_begun) {
+    for (Command& command : work_->commands)
+      command.timers = nullptr;
+    if ((image_ == nullptr && state_is_in_memory()) || durable_part() != nullptr) {
+      ++counts_.cut_short;
+      work_.reset();
+    }
+  }
+  inner().use_node_executor(executor);
+}
+
 void SlowMachine::stop() {
   if (!work_) return;
   ++counts_.cut_short;
@@ -157,6 +170,7 @@ void SlowMachine::crash() {
   ++counts_.cut_short;
   work_->done = [](const Result<Replies>&) {};
   if (random_.chance(0.5)) finish();
+  if (work_) work_->has_begun = true;  // nothing more becomes of it
 }
 
 }  // namespace keel::sim

@@ -63,6 +63,8 @@ class SlowMachine final : public ForwardingMachine {
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
   // The result comes as late as that of a batch.
   void compute_digest(Completion<StateDigest> done) override;
+  // When the node stops, a batch that has not begun is dropped if it could set timers, whose table ends with the node.
+  void use_node_executor(Executor* executor) override;
 
   // The node has stopped gracefully: finishes the current batch and replies.
   void stop();
@@ -74,6 +76,7 @@ class SlowMachine final : public ForwardingMachine {
     std::span<Command> commands;
     Index up_to;
     Completion<Replies> done;
+    bool has_begun = false;  // the inner machine has it
   };
   void finish();
   void answer(Result<Replies> replies);

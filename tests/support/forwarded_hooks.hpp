@@ -9,11 +9,29 @@
 #include <utility>
 #include <vector>
 
-#include "keel/port/state_machine.hpp"
+#include "keel/port/durable_machine.hpp"
+#include "machine/passed_over.hpp"
+#include "test_executor.hpp"
 
 namespace keel::test {
 
 using HookNames = std::set<std::string>;
+
+// What a probe answers with, and is given. Only their addresses matter.
+struct HookValues {
+  struct Durable final : DurableMachine {
+    Index applied() override { return {}; }
+    void apply_with(std::span<Command>, Index, Finish, Completion<Replies>) override {}
+    void restore_with(std::unique_ptr<SnapshotSource>, Index, Values, Completion<void>) override {}
+    Result<Values> values() override { return {}; }
+  } durable;
+  PassedOver passed_over;
+  TestExecutor executor;
+};
+inline HookValues& hook_values() {
+  static HookValues values;
+  return values;
+}
 
 // Notes which of its functions are called, and answers with values that are not the defaults. A SimpleMachine's `applied` is
 // final, so HookProbe adds that one.
@@ -39,6 +57,17 @@ class RecordedHooks : public Base {
     if (level == 3) note("use_format_level");
   }
   [[nodiscard]] std::string session_terms() const override { return note("session_terms"), "terms"; }
+  [[nodiscard]] bool state_is_in_memory() const override { return note("state_is_in_memory"), true; }
+  [[nodiscard]] DurableMachine* durable_part() override { return note("durable_part"), &hook_values().durable; }
+  [[nodiscard]] const PassedOver* commands_passed_over() const override {
+    return note("commands_passed_over"), &hook_values().passed_over;
+  }
+  void use_node_executor(Executor* executor) override {
+    if (executor == &hook_values().executor) note("use_node_executor");
+  }
+  void run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) override {
+    note("run_read_query"), query({point.applied.next(), point.time}), then();
+  }
 
   [[nodiscard]] HookNames take_calls() { return std::exchange(calls_, {}); }
 
@@ -94,6 +123,19 @@ inline const std::map<std::string, bool (*)(StateMachine&)>& hook_calls() {
        }},
       {"use_format_level", [](StateMachine& machine) { return machine.use_format_level(3), true; }},
       {"session_terms", [](StateMachine& machine) { return machine.session_terms() == "terms"; }},
+      {"state_is_in_memory", [](StateMachine& machine) { return machine.state_is_in_memory(); }},
+      {"durable_part", [](StateMachine& machine) { return machine.durable_part() == &hook_values().durable; }},
+      {"commands_passed_over",
+       [](StateMachine& machine) { return machine.commands_passed_over() == &hook_values().passed_over; }},
+      {"use_node_executor",
+       [](StateMachine& machine) { return machine.use_node_executor(&hook_values().executor), true; }},
+      {"run_read_query",
+       [](StateMachine& machine) {
+         Index seen;
+         bool ended = false;
+         machine.run_read_query({Index(8), {}}, [&](ReadPoint point) { seen = point.applied; }, [&] { ended = true; });
+         return seen == Index(9) && ended;
+       }},
   };
   return calls;
 }

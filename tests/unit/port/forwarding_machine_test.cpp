@@ -67,7 +67,8 @@ TEST(Wrappers, AResumedMachineKeepsOnlyItsStart) {
 TEST(Wrappers, SessionsKeepTheirTermsAndCommandsThatAreNotCommitted) {
   HookProbe probe;
   SessionMachine wrapper(probe);
-  EXPECT_EQ(hooks_not_forwarded(wrapper, probe), (HookNames{"appended", "session_terms", "wants_appended"}));
+  EXPECT_EQ(hooks_not_forwarded(wrapper, probe),
+            (HookNames{"appended", "commands_passed_over", "session_terms", "wants_appended"}));
 }
 
 // It turns these into `execute`, `undo` and `confirm`.
