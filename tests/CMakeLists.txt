@@ -121,6 +121,14 @@ foreach(folder IN LISTS unit_folders)
   if(name MATCHES "^(access|follow|timers)$")  # whole replicas on simulated machines
     set(links keel_sim)
   endif()
+  if(name STREQUAL "background")  # threads beside a replica's own
+    set(links keel_replica keel_sim)
+    if(KEEL_WITH_SQLITE AND KEEL_WITH_ROCKSDB)
+      list(APPEND links keel_sqlite keel_rocksdb)
+    else()
+      list(FILTER sources EXCLUDE REGEX "/stores_test")
+    endif()
+  endif()
   if(name STREQUAL "backup")  # whole replicas, with every store
     set(links NOTFOUND)
     if(KEEL_WITH_SQLITE AND KEEL_WITH_ROCKSDB AND KEEL_WITH_LMDB)

@@ -8,6 +8,7 @@
 #include <future>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -53,7 +54,7 @@ class HostCore;
 // future, or take a callback or any other Asio completion token (`co_await replica.submit(..., use_awaitable)`).
 // Callbacks run on the replica's thread, so they must not block; never wait for a future there.
 //
-// The state machine also runs on the replica's thread. It must outlive the replica.
+// The state machine also runs on the replica's thread, unless it is inside a ThreadedMachine. It must outlive the replica.
 //
 // At most 65,536 calls and 128 MiB of commands may be pending; further calls fail with `overloaded`: see `wait_for_room`.
 class Replica {
@@ -74,7 +75,8 @@ class Replica {
 
   Replica(Replica&&) noexcept = default;
   Replica& operator=(Replica&& other) noexcept;
-  // Calls `close`.
+  // Calls `close`. On the replica's own thread it cannot wait for the tasks of `while_leading`, which must not use the replica
+  // afterwards: there, destroy it in the callback of `close`.
   ~Replica();
 
   // Replicates a command and returns the state machine's reply. While there is no leader, or the cluster is overloaded,
@@ -174,15 +176,15 @@ class Replica {
         std::forward<Token>(token));
   }
 
-  // A read: calls `query` on the replica's thread and returns its result. Unless `options` ask for less, the state machine then
+  // A read: calls `query` on the state machine's thread and returns its result. Unless `options` ask for less, the state machine then
   // holds every write that was acknowledged anywhere before this call. `query` may take a ReadPoint. Errors: `no_leader` or
   // `timed_out` (no majority answered in time), `overloaded`, `stopping`, `failed` (the query threw). Retrying a read is always
-  // safe.
+  // safe. The timeout also ends a query that waits for a ThreadedMachine, but not one that has begun.
   template <class Query>
   [[nodiscard]] auto read(Query query, ReadOptions options = {}) {
     using T = Answer<Query>;
     auto [done, future] = make_future<T>();
-    begin_read(*core_, options, answer_with<T>(std::move(query), std::move(done)));
+    begin_query<T>(*core_, options, std::move(query), std::move(done));
     return std::move(future);
   }
   template <class Query, class Token>
@@ -191,7 +193,7 @@ class Replica {
     return start_call<T>(
         loop_of(*core_), core_,
         [query = std::move(query), options](Core& core, Completion<T> done) mutable {
-          begin_read(core, options, answer_with<T>(std::move(query), std::move(done)));
+          begin_query<T>(core, options, std::move(query), std::move(done));
         },
         std::forward<Token>(token));
   }
@@ -256,7 +258,8 @@ class Replica {
   [[nodiscard]] std::future<Result<NodeStatus>> status() const;
 
   // Transfers leadership if this replica leads, which takes at most a few election timeouts, and stops: all pending
-  // calls are answered, and the state machine is not called again. Returns when that is done. On the replica's own
+  // calls are answered, and the state machine is not called again. Returns when that is done, and the tasks of `while_leading` have
+  // returned; in such a task it does not wait for them. On the replica's own
   // thread, which must not block, it stops at once without transferring leadership; there, use the second form, which
   // calls `done` at the end. Callbacks go on until the replica is destroyed.
   void close();
@@ -287,7 +290,8 @@ class Replica {
                                Completion<Results> done);
   static void begin_wait(Core& core, Completion<void> done);
   static void begin_session(Core& core, CallOptions options, Completion<Session> done);
-  static void begin_read(Core& core, const ReadOptions& options, Completion<ReadPoint> done);
+  static void begin_read(Core& core, const ReadOptions& options, std::move_only_function<void(ReadPoint)> query,
+                         Completion<void> done);
   static void begin_backup(Core& core, std::filesystem::path path, BackupOptions options, Completion<BackupInfo> done);
   static boost::asio::io_context::executor_type loop_of(const Core& core);
   static boost::asio::io_context::executor_type loop_of(const OpenSession& session);
@@ -318,11 +322,20 @@ class Replica {
       return fail(ErrorCode::failed, "the query threw something other than a std::exception");
     }
   }
+  // The query may run on another thread than the completion, which owns it.
   template <class T, class Query>
-  static Completion<ReadPoint> answer_with(Query query, Completion<T> done) {
-    return [query = std::move(query), done = std::move(done)](Result<ReadPoint> ready) mutable {
-      done(ready ? answer<T>(query, *ready) : Result<T>(std::unexpected(std::move(ready).error())));
+  static void begin_query(Core& core, const ReadOptions& options, Query query, Completion<T> done) {
+    struct Reading {
+      Query query;
+      Completion<T> done;
+      std::optional<Result<T>> result = {};
     };
+    std::unique_ptr<Reading> reading(new Reading{std::move(query), std::move(done)});
+    auto run = [&shared = *reading](ReadPoint point) { shared.result.emplace(answer<T>(shared.query, point)); };
+    begin_read(core, options, run, [reading = std::move(reading)](Result<void> ran) {
+      if (ran && reading->result) return reading->done(std::move(*reading->result));
+      reading->done(std::unexpected(std::move(ran).error()));
+    });
   }
 
   std::shared_ptr<Core> core_;

@@ -32,10 +32,14 @@ class CallQueue::Call : public Retry {
 
  protected:
   [[nodiscard]] Node& node() { return *queue_.node_; }
+  [[nodiscard]] CallQueue& queue() { return queue_; }
   [[nodiscard]] Duration time_left() const { return deadline_ - queue_.executor_.now(); }
   // The deadline came just before the node looked at it.
   [[nodiscard]] bool has_expired(ErrorCode code) const {
     return code == ErrorCode::invalid && queue_.executor_.now() >= deadline_;
+  }
+  [[nodiscard]] bool may_read_again(ErrorCode code) const {
+    return is_retryable(code) || has_expired(code) || code == ErrorCode::leadership_lost;
   }
   void refused(std::unique_ptr<Retry> self, Error why) {
     refusal_ = std::move(why);
@@ -173,9 +177,7 @@ class CallQueue::ReadCall final : public Call {
   void again(std::unique_ptr<Retry> self) override {
     node().read(options_, [this, self = std::move(self)](Result<Index> ready) mutable {
       if (ready) return answer<ReadPoint>(done_, ReadPoint{*ready, node().log_time()});
-      const ErrorCode code = ready.error().code;
-      if (is_retryable(code) || has_expired(code) || code == ErrorCode::leadership_lost)
-        return refused(std::move(self), ready.error());
+      if (may_read_again(ready.error().code)) return refused(std::move(self), ready.error());
       answer<ReadPoint>(done_, std::unexpected(std::move(ready).error()));
     });
   }
@@ -184,6 +186,62 @@ class CallQueue::ReadCall final : public Call {
  private:
   const ReadOptions options_;
   Completion<ReadPoint> done_;
+};
+
+// A read whose query may have to wait for the machine's thread. It counts as pending until the machine lets go of it, also after its
+// timeout, so the machine's queue is bounded too.
+class CallQueue::QueryCall final : public Call {
+ public:
+  QueryCall(CallQueue& queue, const ReadOptions& options, std::move_only_function<void(ReadPoint)> query,
+            Completion<void> done)
+      : Call(queue, 0, *options.deadline), options_(options), query_(std::move(query)), done_(std::move(done)) {}
+  ~QueryCall() override {
+    if (timer_ != TimerId()) queue().executor_.cancel(timer_);
+    try {
+      answer<void>(done_, dropped());
+    } catch (...) {  // NOLINT(bugprone-empty-catch): the node, which is stopping, ignores those of its completions too
+    }
+  }
+
+  void again(std::unique_ptr<Retry> self) override {
+    node().read(options_, [this, self = std::move(self)](Result<Index> ready) mutable {
+      if (ready) return ask_machine(std::move(self), {*ready, node().log_time()});
+      if (may_read_again(ready.error().code)) return refused(std::move(self), ready.error());
+      answer<void>(done_, std::unexpected(std::move(ready).error()));
+    });
+  }
+  void give_up(std::unique_ptr<Retry>) override { answer<void>(done_, std::unexpected(last_refusal())); }
+
+ private:
+  // Most machines run the query at once. They need no timer, and the caller's callback is not timed as a part of the query.
+  void ask_machine(std::unique_ptr<Retry> self, ReadPoint point) {
+    const auto run = [this](ReadPoint reached) {
+      if (!is_claimed_.exchange(true)) query_(reached);
+    };
+    is_asking_ = true;
+    queue().machine_->run_read_query(point, run, [this, self = std::move(self)]() mutable {
+      if (!is_asking_) return finish();
+      returned_ = std::move(self);
+    });
+    is_asking_ = false;
+    if (const auto owned = std::move(returned_)) return finish();
+    timer_ = queue().executor_.at(deadline(), [this] {
+      if (is_claimed_.exchange(true)) return;  // the query may refer to the caller's variables
+      answer<void>(done_, fail(ErrorCode::timed_out, "timed out while the state machine was busy with earlier calls"));
+    });
+  }
+  void finish() {
+    if (is_claimed_) return answer<void>(done_, {});
+    answer<void>(done_, fail(ErrorCode::failed, "the state machine failed before the query ran"));
+  }
+
+  const ReadOptions options_;
+  std::move_only_function<void(ReadPoint)> query_;
+  Completion<void> done_;
+  std::atomic<bool> is_claimed_ = false;  // by the query's start or by the timeout, whichever comes first
+  bool is_asking_ = false;
+  std::unique_ptr<Retry> returned_;
+  TimerId timer_;
 };
 
 // What the node refuses with these errors has surely not changed anything.
@@ -298,12 +356,20 @@ void CallQueue::open_session(Duration timeout, Completion<std::shared_ptr<Sessio
   });
 }
 
-void CallQueue::read(ReadOptions options, Completion<ReadPoint> done) {
-  if (!admit(0, done)) return;
+ReadOptions CallQueue::with_deadline(ReadOptions options) const {
   const Instant end = deadline_after(options.timeout.value_or(CallOptions().timeout));
   options.deadline = std::min(options.deadline.value_or(end), end);
   options.timeout.reset();
-  post(starter(std::make_unique<ReadCall>(*this, options, std::move(done))));
+  return options;
+}
+
+void CallQueue::read(ReadOptions options, Completion<ReadPoint> done) {
+  if (admit(0, done)) post(starter(std::make_unique<ReadCall>(*this, with_deadline(options), std::move(done))));
+}
+
+void CallQueue::query(ReadOptions options, std::move_only_function<void(ReadPoint)> query, Completion<void> done) {
+  if (!admit(0, done)) return;
+  post(starter(std::make_unique<QueryCall>(*this, with_deadline(options), std::move(query), std::move(done))));
 }
 
 void CallQueue::change_members(std::vector<MemberChange> changes, ChangeOptions options, Completion<Index> done) {

@@ -27,6 +27,8 @@ class CallQueue {
     node_ = &node;
     has_sessions_ = has_sessions;
   }
+  // Before the first query.
+  void run_queries_on(StateMachine& machine) { machine_ = &machine; }
   [[nodiscard]] bool has_sessions() const { return has_sessions_; }
 
   // From any thread. They are described at keel::Replica.
@@ -36,6 +38,9 @@ class CallQueue {
   void submit_all(std::vector<std::string> commands, Duration timeout, Completion<Results> done);
   void open_session(Duration timeout, Completion<std::shared_ptr<Session>> done);
   void read(ReadOptions options, Completion<ReadPoint> done);
+  // A read, and then `query` where the state may be read. `query` must not throw. It has run if `done` gets no error, and it never runs
+  // during or after `done`.
+  void query(ReadOptions options, std::move_only_function<void(ReadPoint)> query, Completion<void> done);
   void wait_for_room(Completion<void> done);
   void change_members(std::vector<MemberChange> changes, ChangeOptions options, Completion<Index> done);
   void verify(Duration timeout, Completion<StateCheck> done);
@@ -53,17 +58,20 @@ class CallQueue {
   class CommandCall;
   class SessionCall;
   class ReadCall;
+  class QueryCall;
   class MembersCall;
 
   template <class T>
   bool admit(std::size_t bytes, Completion<T>& done, std::size_t calls = 1);
   void leave(std::size_t bytes, std::size_t calls = 1);
   [[nodiscard]] Instant deadline_after(Duration timeout) const;
+  [[nodiscard]] ReadOptions with_deadline(ReadOptions options) const;
   [[nodiscard]] Task starter(std::unique_ptr<Retry> call);
   void start(std::unique_ptr<Retry> call);
 
   Executor& executor_;
   Node* node_ = nullptr;
+  StateMachine* machine_ = nullptr;
   bool has_sessions_ = false;
   std::atomic<bool> closed_ = false;
   bool is_stopped_ = false;

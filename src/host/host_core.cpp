@@ -23,9 +23,15 @@ Result<void> HostCore::open(ReplicaOptions options, StateMachine& machine) {
   ReplicaSettings settings = settings_for(options);
   if (options.tune) options.tune(settings);
   if (auto valid = validate(settings.tcp); !valid) return valid;
-  if (auto started = start_group(options, settings, machine); !started) return started;
+  StallWatch& watch = stall_watch_.emplace(machine, executor_, announcer_.log());
+  group_.calls().run_queries_on(machine_.emplace(watch, executor_));
+  if (auto started = start_group(options, settings, *machine_); !started) return started;
 
   Node& node = group_.node();
+  watch.start([&in_force = node.raft()] {
+    return StallWatch::Timeouts{in_force.options().heartbeat_interval, in_force.options().election_timeout};
+  });
+  leader_work_.serve(node);
   if (auto allowed = guard_->follow(node.status().members, options.cluster); !allowed) return allowed;
   node.add_observer(*guard_);
   if (peer_access_) peer_access_->watch(*peers_.hub);
@@ -152,13 +158,19 @@ void HostCore::close(Completion<void> done) {
   if (std::exchange(is_closing_, true)) return;
   if (admin_) admin_->begin_closing();
   if (clients_) clients_->begin_closing();
-  group_.hand_over([this] { stop(); });
+  group_.calls().close();
+  leader_work_.close();
+  if (is_stopped_) return;  // by a task's stop callback
+  group_.hand_over([this] {
+    if (!is_stopped_ && machine_) machine_->drain([this] { stop(); });
+  });
 }
 
 void HostCore::stop() {
   if (!std::exchange(is_stopped_, true)) {
     executor_.cancel(std::exchange(listen_again_, TimerId()));
     if (editor_) editor_->stop();
+    leader_work_.close();
     group_.stop();
     consumers_->stop();
     if (admin_) admin_->stop();
@@ -169,8 +181,11 @@ void HostCore::stop() {
     if (disk_) disk_->stop();  // the directory can be opened again at once
     if (parts_.stopped) parts_.stopped();
   }
-  for (Completion<void>& done : std::exchange(closing_, {}))
-    done({});
+  if (closing_.empty()) return;
+  leader_work_.when_ended([closing = std::exchange(closing_, {})]() mutable {
+    for (Completion<void>& done : closing)
+      done({});
+  });
 }
 
 }  // namespace keel

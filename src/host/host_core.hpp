@@ -12,6 +12,9 @@
 #include "client/node_source.hpp"
 #include "group/genesis.hpp"
 #include "group/group_core.hpp"
+#include "group/leader_work.hpp"
+#include "group/machine_drain.hpp"
+#include "group/stall_watch.hpp"
 #include "host/admin_port.hpp"
 #include "host/client_port.hpp"
 #include "host/shared_timeout.hpp"
@@ -39,13 +42,14 @@ class HostCore {
 
   // As Replica::open. It may block, on the platforms from Platform::aside and Platform::borrow.
   Result<void> open(ReplicaOptions options, StateMachine& machine);
-  // Hands over leadership, and stops. `done` may be empty.
+  // Hands over leadership, and stops. `done` may be empty; it also waits for the runs of `leader_work`.
   void close(Completion<void> done);
   // At once. May be called from any callback, because it destroys nothing.
   void stop();
 
   [[nodiscard]] GroupCore& group() { return group_; }
   [[nodiscard]] client::ConsumerHub& consumers() { return *consumers_; }
+  [[nodiscard]] LeaderWork& leader_work() { return leader_work_; }
   // These two after `open`.
   [[nodiscard]] Guard& guard() { return *guard_; }
   [[nodiscard]] AccessEditor& editor() { return *editor_; }
@@ -74,6 +78,9 @@ class HostCore {
   Peers peers_;
   std::unique_ptr<EventRecord> events_;  // for the admin port, from the very start
   std::optional<SharedTimeout> shared_timeout_;
+  std::optional<StallWatch> stall_watch_;  // around the user's machine
+  std::optional<MachineDrain> machine_;    // around that; the group gets this one
+  LeaderWork leader_work_{executor_, announcer_.log()};
   GroupCore group_{platform_, announcer_};
   const std::shared_ptr<client::ConsumerHub> consumers_ = std::make_shared<client::ConsumerHub>(
       executor_, [this] { return std::make_unique<client::NodeSource>(group_.node(), group_.calls().has_sessions()); });

@@ -20,6 +20,7 @@ Replica::Core::Core(boost::asio::io_context* loop)
 
 // The host still runs only if it has failed to open.
 Replica::Core::~Core() {
+  leader_threads_->forget_loop();
   host_.stop();
   platform_.executor().close();
 }
@@ -81,14 +82,35 @@ bool Replica::Core::is_here() {
 void Replica::Core::close_and_wait() {
   if (is_here()) return host_.stop();
   close({});
-  // A given loop may be stopped meanwhile, and then nobody else would finish this.
-  while (when_stopped_.wait_for(std::chrono::milliseconds(10)) != std::future_status::ready) {
-    if (is_here()) return host_.stop();
+  if (!wait_for_loop(when_stopped_)) return host_.stop();
+  // Two tasks that close must not wait for each other.
+  if (leader_threads_->may_wait() && !leader_threads_->is_in_a_task()) leader_threads_->wait();
+}
+
+// False if a given loop is stopped meanwhile: then nobody else would finish this.
+bool Replica::Core::wait_for_loop(const std::shared_future<void>& done) {
+  while (done.wait_for(std::chrono::milliseconds(10)) != std::future_status::ready) {
+    if (is_here()) return false;
   }
+  return true;
+}
+
+// The tasks may use the replica until they return, and then tell the loop so.
+void Replica::Core::end_leader_threads() {
+  if (!leader_threads_->was_used() || loop().get_executor().running_in_this_thread()) return;
+  if (is_here()) platform_.executor().close();  // nobody runs the loop, so their calls must fail instead of waiting
+  leader_threads_->wait();
+  leader_threads_->disconnect();
+  if (is_here()) return;
+  const auto told = std::make_shared<std::promise<void>>();
+  const std::shared_future<void> when_told = told->get_future().share();
+  platform_.executor().post([this, told] { boost::asio::post(loop(), [told] { told->set_value(); }); });
+  wait_for_loop(when_told);
 }
 
 void Replica::Core::end() {
   close_and_wait();
+  end_leader_threads();
   if (platform_.owns_loop()) {
     boost::asio::post(loop(), [this] { loop().stop(); });
     is_here() ? thread_.detach() : thread_.join();

@@ -7,6 +7,7 @@
 #include "host/host_core.hpp"
 #include "keel/replica.hpp"
 #include "replica/backup_threads.hpp"
+#include "replica/leader_threads.hpp"
 #include "replica/system_platform.hpp"
 
 namespace keel {
@@ -27,6 +28,7 @@ class Replica::Core : public std::enable_shared_from_this<Core> {
   // From any thread.
   [[nodiscard]] CallQueue& calls() { return host_.group().calls(); }
   [[nodiscard]] boost::asio::io_context& loop() const { return platform_.loop(); }
+  [[nodiscard]] LeaderThreads& leader_threads() { return *leader_threads_; }
   void post(Task task) { calls().post(std::move(task)); }
   void backup(std::filesystem::path path, const BackupOptions& options, Completion<BackupInfo> done);
   void close(Completion<void> done);
@@ -44,6 +46,8 @@ class Replica::Core : public std::enable_shared_from_this<Core> {
   HostCore::Peers open_peers(TcpOptions options);
   void on_stopped();
   [[nodiscard]] bool is_here();
+  bool wait_for_loop(const std::shared_future<void>& done);
+  void end_leader_threads();
   void run();
 
   SystemPlatform platform_;
@@ -51,6 +55,10 @@ class Replica::Core : public std::enable_shared_from_this<Core> {
   TcpTransport* transport_ = nullptr;  // the host owns it
   HostCore host_;
   BackupThreads backups_{platform_.executor(), host_.group()};
+  const std::shared_ptr<LeaderThreads> leader_threads_ =
+      std::make_shared<LeaderThreads>(platform_.executor(), host_.leader_work(), [this] {
+        return platform_.owns_loop() ? loop().get_executor().running_in_this_thread() : platform_.executor().is_here();
+      });
   std::promise<void> stopped_;
   std::shared_future<void> when_stopped_ = stopped_.get_future().share();
 };

@@ -1,5 +1,6 @@
 #include "keel/replica.hpp"
 
+#include "keel/base/assert.hpp"
 #include "replica/core.hpp"
 
 namespace keel {
@@ -47,8 +48,14 @@ void Replica::begin_submit_all(Core& core, std::vector<std::string> commands, Ca
 
 void Replica::begin_wait(Core& core, Completion<void> done) { core.calls().wait_for_room(std::move(done)); }
 
-void Replica::begin_read(Core& core, const ReadOptions& options, Completion<ReadPoint> done) {
-  core.calls().read(options, std::move(done));
+void Replica::begin_read(Core& core, const ReadOptions& options, std::move_only_function<void(ReadPoint)> query,
+                         Completion<void> done) {
+  core.calls().query(options, std::move(query), std::move(done));
+}
+
+LeaderTask Replica::while_leading(LeaderFunction task) {
+  KEEL_ASSERT(task, "the task of `while_leading` must not be empty");
+  return LeaderTask(core_->leader_threads().add(std::move(task)));
 }
 
 void Replica::begin_backup(Core& core, std::filesystem::path path, BackupOptions options, Completion<BackupInfo> done) {

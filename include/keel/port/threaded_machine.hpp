@@ -14,6 +14,13 @@
 
 namespace keel {
 
+namespace detail {
+
+// Marks a DurableMachine that runs its commands on a thread already, and must be called on the node's executor.
+class HasOwnThread {};
+
+}  // namespace detail
+
 // Runs a state machine on a thread of its own, so that a slow command, snapshot, restore, digest or read query does not stop
 // heartbeats and commits, and causes no election.
 //
@@ -30,10 +37,15 @@ namespace keel {
 // - `frees_space`, while the thread is idle. While it is busy, the answer is false, and a Replica repeats the command.
 // - `machine_version`, `version_needed_for`, `wants_appended` and `state_is_in_memory`, at any time. They must not use the state.
 //
+// Unless the machine has a quick digest, `compute_digest` is called once more, at the start, to learn whether it has any.
+// `quick_digest` is called after each batch, as far as that costs under 2 % of the time. `appended` leaves out entries while 64 MiB
+// wait for the thread.
+//
 // When the node stops, calls that have not begun are dropped, and the one that runs is finished. `Replica::close` lets the loop
 // run meanwhile; `Node::stop` waits for it. Then another node may use this object.
 //
-// It may be inside or around a SessionMachine, and around a SpeculativeMachine. It derives from DurableMachine only to pass on
+// It may be inside or around a SessionMachine, and around a SpeculativeMachine. Around a SqliteStore or RocksdbStore, which have a
+// thread for their commands, it moves only the queries. It derives from DurableMachine only to pass on
 // a SessionMachine's table to an inner machine that is one.
 class ThreadedMachine final : public detail::ForwardedHooks<DurableMachine> {
  public:

@@ -1,0 +1,69 @@
+#pragma once
+
+#include <condition_variable>
+#include <deque>
+#include <memory>
+#include <mutex>
+#include <thread>
+
+#include "keel/port/executor.hpp"
+
+namespace keel {
+
+// Carries one node's calls to the executor of a ThreadedMachine, in order, and the answers back. The executors get only weak
+// references, so nothing of the node is left in them after `close`. Safe from any thread. Tasks for the worker must not throw.
+class Lane : public std::enable_shared_from_this<Lane> {
+ public:
+  Lane(Executor& node, Executor& worker) : node_(node), worker_(worker) {}
+
+  // These run `task` on the worker.
+  // After the calls before it.
+  void call(Task task) { add({std::move(task), false}); }
+  // The same, and later calls wait for `end`.
+  void begin(Task task) { add({std::move(task), true}); }
+  // Before any further call, also between `begin` and `end`.
+  void go_on(Task task) { add_urgent({std::move(task), false}); }
+  // The same, and later calls may follow.
+  void end(Task task) { add_urgent({std::move(task), true}); }
+
+  // Runs `task` on the node's executor.
+  void answer(Task task);
+
+  // False if the worker is inside a call, or between `begin` and `end`. Otherwise the result of `question`, which runs here.
+  template <class Question>
+  bool if_idle(Question question) {
+    const std::scoped_lock lock(mutex_);
+    return running_on_ == std::thread::id() && !is_held_ && question();
+  }
+
+  // Runs no further task, and waits for the one that another thread is running.
+  void halt();
+  // After `halt`: destroys all tasks on this thread. Later ones are destroyed where they are added.
+  void close();
+
+ private:
+  struct Item {
+    Task task;
+    bool changes_hold;
+  };
+  void add(Item item);
+  void add_urgent(Item item);
+  void schedule();
+  void run_one();
+  void answer_one();
+
+  Executor& node_;
+  Executor& worker_;
+  std::mutex mutex_;
+  std::condition_variable idle_;
+  std::deque<Item> calls_;
+  std::deque<Item> urgent_;
+  std::deque<Task> answers_;
+  std::thread::id running_on_;
+  bool is_scheduled_ = false;  // until `run_one` has ended
+  bool is_held_ = false;
+  bool is_halted_ = false;
+  bool is_closed_ = false;
+};
+
+}  // namespace keel
