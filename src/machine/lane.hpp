@@ -36,6 +36,9 @@ class Lane : public std::enable_shared_from_this<Lane> {
     return running_on_ == std::thread::id() && !is_held_ && question();
   }
 
+  // Whether the caller is inside a task on the worker of any lane.
+  [[nodiscard]] static bool is_in_a_call();
+
   // Runs no further task, and waits for the one that another thread is running.
   void halt();
   // After `halt`: destroys all tasks on this thread. Later ones are destroyed where they are added.

@@ -29,8 +29,8 @@ class HasOwnThread {};
 //   auto replica = Replica::open(options, machine);
 //
 // The inner machine needs no locks: it gets one call at a time, in the node's order, and the queries of `Replica::read` run
-// between two batches on the same thread. Look at its state only there. Commands and queries must not wait for the replica: use
-// the calls that take a callback, also for `close`.
+// between two batches on the same thread. Look at its state only there. Commands and queries must not wait for the replica or
+// destroy it: use the calls that take a callback. `Replica::close` returns there before the replica has stopped.
 //
 // These functions are still called on the node's executor, and must be quick:
 // - `applied`, during the start.

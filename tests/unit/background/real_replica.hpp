@@ -35,6 +35,8 @@ class RealReplica : public testing::Test {
 
   RealReplica() {
     options_.start = Start::new_cluster;
+    options_.election_timeout = 100ms;  // founding waits for it; the only voter loses no election
+    options_.heartbeat_interval = 20ms;
     options_.log_levels = LogLevel::off;
   }
   Replica open(StateMachine& machine) {

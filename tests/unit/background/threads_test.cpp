@@ -87,6 +87,12 @@ TEST_F(OwnThread, ANodeThatStopsAtOnceFinishesTheCommandAndAnswersQueries) {
   replica.close();
 }
 
+TEST_F(OwnThread, AQueryMayCloseTheReplica) {
+  Replica replica = open(machine_);
+  EXPECT_TRUE(replica.read([&] { replica.close(); }, {.timeout = 1min}).get());
+  EXPECT_EQ(replica.submit("a", patient).get().error().code, ErrorCode::stopping);
+}
+
 TEST_F(OwnThread, AnAsynchronousMachineUsesItsTimersAndMayThrowThere) {
   struct Later final : StateMachine {
     Index applied() override { return {}; }
