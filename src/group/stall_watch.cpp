@@ -16,7 +16,8 @@
 namespace keel {
 namespace {
 
-constexpr Duration shortest_stall = std::chrono::milliseconds(5);  // below it the timeouts are not even looked up
+// A busy system takes the processor away for less than this, which says nothing about the machine.
+constexpr Duration shortest_stall = std::chrono::milliseconds(100);
 
 template <class Base>
 struct WrappedBy : detail::ForwardedHooks<Base> {

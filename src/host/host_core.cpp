@@ -38,7 +38,7 @@ Result<void> HostCore::open(ReplicaOptions options, StateMachine& machine) {
   prefer_changed_addresses(options.members);
   if (settings.tcp.silence_timeout == options.election_timeout)  // not if it was tuned
     node.add_observer(shared_timeout_.emplace(*peers_.hub, options.election_timeout, *node.status().members));
-  if (auto opened = open_ports(options, machine); !opened) return opened;
+  if (auto opened = open_ports(options, *machine_); !opened) return opened;
   if (auto running = group_.run(options, settings, guard_->joining()); !running) return running;
   return listen(options.listen.empty() ? options.members.at(options.id) : options.listen);
 }
