@@ -148,6 +148,7 @@ TEST_F(SessionTest, CallbacksAndTokensAnswerToo) {
 }
 
 TEST_F(SessionTest, IsClosedWhenItsHandleIsDestroyed) {
+  ASSERT_TRUE(replica().submit("0", long_enough).get());  // the table has more fields after the first command
   const std::size_t empty = snapshot_size();
   {
     const Replica::Session session = open();
