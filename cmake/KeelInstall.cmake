@@ -1,5 +1,5 @@
 # Installs Keel. `find_package(keel)` defines keel::keel and a target for each layer; `pkg-config keel` has the same
-# libraries; `pkg-config keel-sqlite` also has keel::sqlite, and so on for each optional store.
+# libraries; `pkg-config keel-sqlite` also has keel::sqlite, and so on for each optional store. `pkg-config keel-c` has keel::c.
 include(CMakePackageConfigHelpers)
 
 get_property(layers GLOBAL PROPERTY KEEL_LAYERS)
@@ -10,7 +10,8 @@ install(TARGETS ${layers} keel_conformance ${keel_old_targets} EXPORT keelTarget
         FILE_SET HEADERS COMPONENT dev)
 install(EXPORT keelTargets NAMESPACE keel:: DESTINATION "${config_folder}" COMPONENT dev)
 
-configure_package_config_file(cmake/keelConfig.cmake.in keelConfig.cmake INSTALL_DESTINATION "${config_folder}")
+configure_package_config_file(cmake/keelConfig.cmake.in keelConfig.cmake INSTALL_DESTINATION "${config_folder}"
+                              PATH_VARS CMAKE_INSTALL_LIBDIR CMAKE_INSTALL_INCLUDEDIR)
 # Programs written for an earlier release keep working, so a request for that release is satisfied too.
 write_basic_package_version_file(keelConfigVersion.cmake COMPATIBILITY AnyNewerVersion)
 install(FILES "${PROJECT_BINARY_DIR}/keelConfig.cmake" "${PROJECT_BINARY_DIR}/keelConfigVersion.cmake"
@@ -40,6 +41,16 @@ keel_store_package(sqlite SQLite sqlite3)
 keel_store_package(rocksdb RocksDB rocksdb)
 keel_store_package(lmdb LMDB lmdb)
 
+# The component dev has all that a program needs to build and run. The component c has only the library, to run one.
+if(TARGET keel_c)
+  install(TARGETS keel_c LIBRARY COMPONENT dev FILE_SET HEADERS COMPONENT dev)
+  install(TARGETS keel_c LIBRARY COMPONENT c NAMELINK_SKIP EXCLUDE_FROM_ALL)
+  configure_file(cmake/keel-c.pc.in keel-c.pc @ONLY)
+  install(FILES "${PROJECT_BINARY_DIR}/keel-c.pc" DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig" COMPONENT dev)
+  install(DIRECTORY python/keel DESTINATION lib/python3/dist-packages COMPONENT python EXCLUDE_FROM_ALL
+          PATTERN __pycache__ EXCLUDE)
+endif()
+
 if(KEEL_BUILD_APPS)
   install(FILES packaging/prometheus/keel.rules.yml DESTINATION "${CMAKE_INSTALL_DATADIR}/keel" COMPONENT apps)
 endif()
@@ -47,15 +58,25 @@ endif()
 # Debian packages, built by ./dev package.
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
-set(CPACK_COMPONENTS_ALL dev apps)
+set(CPACK_COMPONENTS_ALL dev c python apps)
+set(CPACK_PRE_BUILD_SCRIPTS "${PROJECT_SOURCE_DIR}/cmake/KeelSplitPackages.cmake")
 set(CPACK_DEB_COMPONENT_INSTALL ON)
 set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_MAINTAINER "The Keel project")
 set(CPACK_DEBIAN_DEV_PACKAGE_NAME libkeel-dev)
 set(CPACK_DEBIAN_DEV_PACKAGE_SECTION libdevel)
-set(CPACK_DEBIAN_DEV_PACKAGE_DEPENDS "libboost1.81-dev, libfmt-dev, libssl-dev")
+set(CPACK_DEBIAN_DEV_PACKAGE_DEPENDS "libkeel-c${keel_c_abi} (= ${PROJECT_VERSION}), libboost1.81-dev, libfmt-dev, libssl-dev")
 set(CPACK_DEBIAN_DEV_PACKAGE_SUGGESTS "libgtest-dev, libsqlite3-dev, librocksdb-dev, liblmdb-dev")  # for optional parts
 set(CPACK_COMPONENT_DEV_DESCRIPTION "Raft consensus engine for C++ programs: headers and libraries")
+set(CPACK_DEBIAN_C_PACKAGE_NAME libkeel-c${keel_c_abi})
+set(CPACK_DEBIAN_C_PACKAGE_SECTION libs)
+set(CPACK_DEBIAN_C_PACKAGE_SHLIBDEPS ON)
+set(CPACK_COMPONENT_C_DESCRIPTION "Raft consensus engine: the shared library for C and other languages")
+set(CPACK_DEBIAN_PYTHON_PACKAGE_NAME python3-keel)
+set(CPACK_DEBIAN_PYTHON_PACKAGE_SECTION python)
+set(CPACK_DEBIAN_PYTHON_PACKAGE_ARCHITECTURE all)
+set(CPACK_DEBIAN_PYTHON_PACKAGE_DEPENDS "libkeel-c${keel_c_abi} (>= ${PROJECT_VERSION}), python3 (>= 3.10)")
+set(CPACK_COMPONENT_PYTHON_DESCRIPTION "Raft consensus engine: the Python package")
 set(CPACK_DEBIAN_APPS_PACKAGE_NAME keelkv)
 set(CPACK_DEBIAN_APPS_PACKAGE_SECTION database)
 set(CPACK_DEBIAN_APPS_PACKAGE_SHLIBDEPS ON)

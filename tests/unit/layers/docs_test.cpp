@@ -46,13 +46,13 @@ std::set<std::string> anchors_in(const std::string& text) {
   return anchors;
 }
 
-// The blocks of C++ and CMake. Each is cut where a line "// ..." stands for omitted code.
+// The blocks of C++, C, Python and CMake. Each is cut where a line "// ..." stands for omitted code.
 std::vector<std::string> snippets_in(const std::string& text) {
   std::vector<std::string> snippets;
   bool is_snippet = false;
   for (const std::string& line : split(text, '\n')) {
     const bool is_fence = line.starts_with("```");
-    if (is_fence) is_snippet = line == "```cpp" || line == "```cmake";
+    if (is_fence) is_snippet = line == "```cpp" || line == "```c" || line == "```python" || line == "```cmake";
     if (!is_snippet) continue;
     if (is_fence || squeezed(line) == "// ...") {
       snippets.emplace_back();
@@ -74,7 +74,7 @@ TEST(Docs, TheReadmesProgramIsTheWholeExample) {
 
 TEST(Docs, EverySnippetIsPartOfAnExample) {
   std::string examples;
-  for (const Path& file : files_below("examples", {".cpp", ".hpp", ".txt"}))
+  for (const Path& file : files_below("examples", {".cpp", ".hpp", ".c", ".py", ".txt"}))
     examples += squeezed(text_of(file)) + "\n";
   std::size_t count = 0;
   for (const Path& document : documents()) {

@@ -41,9 +41,11 @@ const std::map<std::string, LayerNames> built_on = {
     {"offline", {"group"}},
     {"client/thread", {"client", "asio"}},
     {"replica", {"host", "offline", "client/thread"}},
+    {"c/headers", {}},
+    {"c", {"c/headers", "replica"}},
     {"sim", {"node", "storage", "transport", "machine", "events"}},
     {"sim/operator", {"sim", "host", "offline"}},
-    {"apps", {"keelkv/server", "sqlite", "rocksdb", "lmdb"}},
+    {"apps", {"keelkv/server", "c/headers", "sqlite", "rocksdb", "lmdb"}},
     {"common", {"base"}},
     {"keelkv", {}},
     {"keelkv/data", {"keelkv", "port"}},
@@ -86,6 +88,7 @@ std::string layer_of(const File& file) {
   if (std::regex_match(file, types)) return "replica/types";
   if (file == "include/keel/client.hpp" || file == "src/client/client.cpp") return "client/thread";
   if (file == "include/keel/follow.hpp") return "client";
+  if (file == "include/keel/keel.h" || file == "include/keel/keel17.hpp") return "c/headers";
   static const std::regex in_layer(
       R"(^(?:include/keel|src/compat|src)/(net/system|sim/operator|[^/]+)/.+|^include/keel/(\w+)\.hpp|^apps/(keelkv/[^/]+|common)/.+|^apps/(keelkv)/.+hpp|^(apps)/.+)");
   std::smatch match;
@@ -150,7 +153,7 @@ class Walk {
       std::error_code none;  // a tree need not have all three
       for (const auto& entry : fs::recursive_directory_iterator(root_ / top, none)) {
         const auto extension = entry.path().extension();
-        if (extension == ".hpp" || extension == ".cpp") {
+        if (extension == ".hpp" || extension == ".cpp" || extension == ".h") {
           files_.insert(fs::relative(entry.path(), root_).generic_string());
         }
       }

@@ -109,7 +109,8 @@ TEST(Reference, ListsEveryErrorCodeWithItsOutcome) {
 TEST(Reference, ListsEveryOptionWithItsDefault) {
   std::string headers;
   for (const Path& header : files_below("include/keel", {".hpp"})) {
-    if (header.parent_path().filename() != "sim") headers += code_of(header);
+    // The options for C++17 are those of keel.h, which describes them.
+    if (header.parent_path().filename() != "sim" && header.filename() != "keel17.hpp") headers += code_of(header);
   }
   const std::set<std::string> structs = matches(headers, std::regex(R"(\nstruct (\w+(?:Options|Limits)) \{)"));
   expect_same(structs, matches(text_of(options_page), std::regex(R"(\n### (\w+))")), options_page);

@@ -1,0 +1,56 @@
+// Checks the arguments of keel.h, and converts them. Each function throws a Refusal that has the argument's `name`.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "c/errors.hpp"
+#include "keel/base/time.hpp"
+
+namespace keel::c {
+
+[[noreturn]] void refuse_null(std::string_view name);
+
+template <class T>
+T& required(T* pointer, std::string_view name) {
+  if (pointer == nullptr) refuse_null(name);
+  return *pointer;
+}
+
+// Sets an output to NULL, which it stays after an error.
+template <class T>
+T*& cleared(T** output, std::string_view name) {
+  return required(output, name) = nullptr;
+}
+
+[[nodiscard]] std::string_view bytes_of(const void* data, std::size_t size, std::string_view name);
+[[nodiscard]] inline std::string text_or_empty(const char* text) { return text == nullptr ? "" : text; }
+// An array may be NULL only if it is empty, and no list of Keel's is long.
+void check_array(const void* array, std::size_t count, std::string_view name);
+[[nodiscard]] std::vector<std::string> texts_of(const char* const* texts, std::size_t count, std::string_view name);
+// 0 gives `otherwise`.
+[[nodiscard]] Duration duration_of(std::int64_t milliseconds, Duration otherwise, std::string_view name);
+// The same, and KEEL_NONE gives no time.
+[[nodiscard]] Duration duration_or_none(std::int64_t milliseconds, Duration otherwise, std::string_view name);
+[[nodiscard]] int number_between(std::int64_t value, int lowest, int highest, std::string_view name);
+
+// For an enum that has the same numbers in C.
+template <class Enum>
+[[nodiscard]] Enum enum_of(std::int64_t value, Enum highest, std::string_view name) {
+  return static_cast<Enum>(number_between(value, 0, static_cast<int>(highest), name));
+}
+
+void copy_sized(const void* given, void* known, std::size_t known_size, std::string_view name);
+
+// A struct that begins with `struct_size`, from a program with any version of keel.h. NULL gives all zeros.
+template <class Struct>
+[[nodiscard]] Struct sized(const Struct* given, std::string_view name) {
+  Struct known{};
+  if (given != nullptr) copy_sized(given, &known, sizeof known, name);
+  return known;
+}
+
+}  // namespace keel::c

@@ -1,0 +1,99 @@
+// How the library calls the user's functions.
+#pragma once
+
+#include <atomic>
+#include <condition_variable>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <mutex>
+#include <string>
+#include <string_view>
+#include <thread>
+#include <utility>
+
+#include "keel/keel.h"
+#include "keel/port/completion.hpp"
+
+struct keel_buffer {
+  std::string bytes;
+  bool has_failed = false;
+};
+
+namespace keel::c {
+
+// What the user's code on this thread is doing.
+enum class Place : std::uint8_t {
+  outside,
+  task,      // may block, but not wait for a replica to close
+  callback,  // may not block
+};
+
+// Says where the calling thread is, while it exists.
+class Inside {
+ public:
+  explicit Inside(Place place) noexcept;
+  ~Inside();
+  Inside(const Inside&) = delete;
+  Inside& operator=(const Inside&) = delete;
+
+  [[nodiscard]] static Place here() noexcept;
+
+ private:
+  Place before_;
+};
+
+// Throws a Refusal inside a callback.
+void check_may_block();
+
+// Calls a function that returns nothing. It may be written in C++, and what it throws has nobody to go to.
+template <class... Parameters, class... Arguments>
+void notify(void (*function)(Parameters...), Arguments... arguments) noexcept {
+  const Inside inside(Place::callback);
+  try {
+    if (function != nullptr) function(arguments...);
+  } catch (...) {  // NOLINT(bugprone-empty-catch)
+  }
+}
+
+[[noreturn]] void throw_failure(std::string_view name, int status, const keel_buffer& buffer);
+
+// Calls a function that fills a buffer. If it fails, throws what a state machine in C++ would.
+template <class Function, class... Arguments>
+std::string bytes_from(std::string_view name, Function* function, Arguments... arguments) {
+  const Inside inside(Place::callback);
+  keel_buffer buffer;
+  const int status = function(arguments..., &buffer);
+  if (status != 0 || buffer.has_failed) throw_failure(name, status, buffer);
+  return std::move(buffer.bytes);
+}
+
+// Runs callbacks in order, so that slow ones do not hold up an event loop.
+class CallbackThread {
+ public:
+  CallbackThread();
+  ~CallbackThread() { finish(); }
+  CallbackThread(const CallbackThread&) = delete;
+  CallbackThread& operator=(const CallbackThread&) = delete;
+
+  // From any thread. `callback` must not throw. After `finish` it runs at once.
+  void post(Task callback);
+  // How many have not returned yet.
+  [[nodiscard]] std::size_t waiting() const { return waiting_; }
+  // Runs what is left, and ends the thread.
+  void finish();
+
+ private:
+  void run();
+
+  std::mutex mutex_;  // guards this group
+  std::condition_variable changed_;
+  std::deque<Task> queue_;
+  bool is_finishing_ = false;
+  bool has_ended_ = false;
+
+  std::atomic<std::size_t> waiting_ = 0;
+  std::thread thread_;
+};
+
+}  // namespace keel::c

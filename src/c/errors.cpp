@@ -1,0 +1,58 @@
+#include "c/errors.hpp"
+
+#include <memory>
+
+namespace keel::c {
+namespace {
+
+// The numbers of keel.h are those of C++ plus one, and both only gain values at their ends.
+constexpr int number_of(auto value) { return static_cast<int>(value) + 1; }
+static_assert(number_of(ErrorCode::denied) == KEEL_DENIED && number_of(Outcome::unknown) == KEEL_OUTCOME_UNKNOWN);
+
+struct OwnedError : keel_error {
+  Error error;
+};
+
+constinit keel_error no_memory{KEEL_FAILED, KEEL_OUTCOME_UNKNOWN, "out of memory", 0, 0};
+
+Error current_exception_as_error() {
+  try {
+    throw;
+  } catch (Refusal& refusal) {
+    return std::move(refusal.error);
+  } catch (const std::exception& thrown) {
+    return {ErrorCode::failed, std::string("the call failed with an exception: ") + thrown.what()};
+  }
+}
+
+}  // namespace
+
+void refuse(ErrorCode code, std::string message) { throw Refusal{{code, std::move(message)}}; }
+
+keel_error view_of(const Error& error) noexcept {
+  return {number_of(error.code), number_of(outcome_of(error.code)), error.message.c_str(), error.leader,
+          error.first_available};
+}
+
+keel_error* current_error() noexcept {
+  try {
+    auto owned = std::make_unique<OwnedError>(OwnedError{{}, current_exception_as_error()});
+    static_cast<keel_error&>(*owned) = view_of(owned->error);
+    return owned.release();
+  } catch (...) {
+    return &no_memory;
+  }
+}
+
+extern "C" void keel_error_free(keel_error* error) {
+  if (error != &no_memory) delete static_cast<OwnedError*>(error);
+}
+
+extern "C" const char* keel_code_name(int code) {
+  if (code < KEEL_NOT_LEADER || code > KEEL_DENIED) return "unknown";
+  return to_string(static_cast<ErrorCode>(code - 1)).data();  // a literal
+}
+
+extern "C" const char* keel_version() { return KEEL_VERSION; }
+
+}  // namespace keel::c

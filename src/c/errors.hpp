@@ -1,0 +1,41 @@
+// Errors in their C form, and the boundary at which exceptions become errors.
+#pragma once
+
+#include <exception>
+#include <string>
+#include <utility>
+
+#include "keel/base/error.hpp"
+#include "keel/keel.h"
+
+namespace keel::c {
+
+// Ends a function of keel.h with an error. Each must catch exceptions anyway, so its checks use one too.
+struct Refusal {
+  Error error;
+};
+[[noreturn]] void refuse(ErrorCode code, std::string message);
+
+template <class T>
+T value_or_refuse(Result<T> result) {
+  if (!result) throw Refusal{std::move(result).error()};
+  return std::move(result).value();
+}
+
+// Valid as long as `error`.
+[[nodiscard]] keel_error view_of(const Error& error) noexcept;
+// The exception that is being handled, for `keel_error_free`.
+[[nodiscard]] keel_error* current_error() noexcept;
+
+// Runs the body of a function of keel.h.
+template <class Body>
+[[nodiscard]] keel_error* guarded(Body body) noexcept {
+  try {
+    body();
+    return nullptr;
+  } catch (...) {
+    return current_error();
+  }
+}
+
+}  // namespace keel::c

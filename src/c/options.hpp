@@ -1,0 +1,14 @@
+// The options of keel.h as those of C++, without the functions in them. Each throws a Refusal for an invalid one.
+#pragma once
+
+#include "keel/client.hpp"
+#include "keel/keel.h"
+#include "keel/replica/options.hpp"
+
+namespace keel::c {
+
+[[nodiscard]] ReplicaOptions options_of(const keel_replica_options& given);
+[[nodiscard]] ClientOptions options_of(const keel_client_options& given);
+[[nodiscard]] FollowOptions options_of(const keel_follow_options& given);
+
+}  // namespace keel::c
