@@ -17,6 +17,7 @@ BUILD = Path("build/tidy")
 SOURCES = {".cpp", ".cc", ".cxx"}
 HEADERS = {".hpp", ".h", ".hh", ".hxx", ".ipp"}
 INCLUDE_FOLDERS = [Path(folder) for folder in ("include", "src", "apps", "tests/support")]
+SHORT_EXAMPLE = "--per-file-ignores=examples/python/counter.py:E301,E302,E305"  # it saves on blank lines
 
 
 class Unit(NamedTuple):
@@ -101,6 +102,12 @@ def units_for(files: set[Path]) -> list[Unit]:
     return sorted((unit for unit in units if unit.files), key=lambda unit: -len(unit.files))  # the slowest start first
 
 
+def c_checks(files: list[Path]) -> list[Check]:
+    """No target of the project compiles C."""
+    return [Check("clang-tidy-22", ["--quiet", str(file), "--", "-std=c99", "-Iinclude"])
+            for file in files if file.suffix == ".c"]
+
+
 def tidy_checks(files: list[Path], covered: list[Path]) -> list[Check]:
     """Findings count in every covered file that a unit includes: a template is checked only where it is used."""
     if not files:
@@ -121,12 +128,14 @@ def tidy_checks(files: list[Path], covered: list[Path]) -> list[Check]:
 def script_checks(files: list[Path]) -> list[Check]:
     python = [file for file in files if is_script(file, {".py"}, rb"python[0-9.]*")]
     shell = [file for file in files if is_script(file, {".sh", ".bash"}, rb"(ba|da)?sh")]
-    # One call for each file, because scripts in different folders may have the same name. Imported files may be exempt.
+    # One call for each file or package, because scripts in different folders may have the same name. Imported files
+    # may be exempt.
     mypy = ["--strict", "--allow-untyped-calls", "--follow-imports=silent", "--ignore-missing-imports",
             "--no-error-summary", f"--cache-dir={BUILD}/mypy"]
-    checks = [Check("mypy", [*mypy, str(file)]) for file in python if not is_test(file)]
+    typed = {file.parent if (file.parent / "__init__.py").exists() else file for file in python if not is_test(file)}
+    checks = [Check("mypy", [*mypy, str(path)]) for path in sorted(typed)]
     if python:
-        checks.append(Check("flake8", ["--max-line-length=120", *map(str, python)]))
+        checks.append(Check("flake8", ["--max-line-length=120", SHORT_EXAMPLE, *map(str, python)]))
     if shell:
         checks.append(Check("shellcheck", ["--external-sources", "--source-path=SCRIPTDIR", *map(str, shell)]))
     return checks
@@ -134,7 +143,7 @@ def script_checks(files: list[Path]) -> list[Check]:
 
 def passes(check: Check) -> bool:
     # Debian's tools come first: a version manager for Python may shadow them.
-    environment = {**os.environ, "PATH": "/usr/bin:" + os.environ["PATH"]}
+    environment = {**os.environ, "PATH": "/usr/bin:" + os.environ["PATH"], "MYPYPATH": "python"}
     try:
         ended = subprocess.run([check.tool, *check.arguments], env=environment, text=True, errors="replace",
                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
@@ -152,7 +161,8 @@ def main(paths: list[str]) -> int:
         exempt -= {file for file in named if file.parts[0] == "apps"}
     files = [file for file in named if file not in exempt]
     covered = [file for file in listed_files([]) if file not in exempt]
-    checks = tidy_checks([file for file in files if file.suffix in SOURCES | HEADERS], covered) + script_checks(files)
+    checks = tidy_checks([file for file in files if file.suffix in SOURCES | HEADERS], covered)
+    checks += c_checks(files) + script_checks(files)
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         failed = {check.tool for check, passed in zip(checks, pool.map(passes, checks)) if not passed}
     for unit in BUILD.glob(f"lint_{os.getpid()}_*.cpp"):

@@ -6,6 +6,7 @@
 # tests/monitoring/           -> monitoring_<name>  HAProxy and promtool
 # tests/fuzz/<name>.cpp       -> fuzz_<name>      replays the committed corpus; with KEEL_FUZZ also finds new inputs
 # examples/<name>/            -> example_<name>   built from an install tree
+# tests/c/, tests/python/     -> c_abi, python, languages  libkeel-c's ABI; the Python package; the examples of both
 # tests/install/              -> other_project    Keel as a part of another project
 # tests/releases/<version>/   -> release_<version>_<name>  programs of earlier releases, built from an install tree
 # tests/lint/ and tests/upgrade/ are run by ./dev lint and ./dev upgrade-check.
@@ -128,6 +129,9 @@ foreach(folder IN LISTS unit_folders)
     else()
       list(FILTER sources EXCLUDE REGEX "/stores_test")
     endif()
+  endif()
+  if(name STREQUAL "c")  # the shared library; certificates come from the other
+    set(links keel_c keel_client)
   endif()
   if(name STREQUAL "backup")  # whole replicas, with every store
     set(links NOTFOUND)
@@ -300,6 +304,7 @@ endforeach()
 
 # Each example is a separate project that uses an installed Keel, as a user's project would.
 file(GLOB examples CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/examples/*/CMakeLists.txt")
+list(FILTER examples EXCLUDE REGEX "/examples/(c|cpp17)/CMakeLists.txt$")  # the test `languages` builds these
 if(NOT KEEL_WITH_SQLITE)
   list(FILTER examples EXCLUDE REGEX "/bank/")
 endif()
@@ -332,9 +337,26 @@ if(examples AND NOT KEEL_SANITIZE)
                                                     SKIP_RETURN_CODE 77 TIMEOUT 300 COST 8)
   endforeach()
   include(releases/programs.cmake)
+  add_test(NAME languages COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/c/languages" "${PROJECT_SOURCE_DIR}" "${prefix}"
+                                  "${PROJECT_BINARY_DIR}/examples/hello/counter")
+  set_tests_properties(languages PROPERTIES FIXTURES_REQUIRED example_hello TIMEOUT 600 COST 8)
+  # These use the addresses of the README's counter.
+  set_property(TEST example_hello release_0.2.0_hello languages APPEND PROPERTY RESOURCE_LOCK counter_ports)
   add_test(NAME package_version COMMAND ${CMAKE_COMMAND} "-DBUILD=${PROJECT_BINARY_DIR}" -DVERSION=${PROJECT_VERSION}
                                         -P "${CMAKE_CURRENT_SOURCE_DIR}/install/version.cmake")
   add_test(NAME other_project COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/install/check" "${PROJECT_SOURCE_DIR}"
                                       "${PROJECT_BINARY_DIR}/other-project" "${prefix}")
   set_tests_properties(other_project PROPERTIES FIXTURES_REQUIRED install_tree TIMEOUT 300)
+endif()
+
+if(NOT KEEL_SANITIZE)
+  add_test(NAME c_abi COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/c/abi.py" "$<TARGET_FILE:keel_c>")
+  add_test(NAME python COMMAND /usr/bin/python3 -B -X dev -m unittest discover -s "${CMAKE_CURRENT_SOURCE_DIR}/python"
+                               -p "*_test.py")
+  set_tests_properties(c_abi python PROPERTIES TIMEOUT 300 COST 8
+                       ENVIRONMENT "KEEL_LIBRARY=$<TARGET_FILE:keel_c>;PYTHONPATH=${PROJECT_SOURCE_DIR}/python")
+elseif(KEEL_SANITIZE MATCHES "address")  # here the library is instrumented too
+  add_test(NAME c_example COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/c/sanitized" "${PROJECT_SOURCE_DIR}" "${CMAKE_CXX_COMPILER}"
+                                  "$<TARGET_FILE_DIR:keel_c>")
+  set_tests_properties(c_example PROPERTIES TIMEOUT 600 COST 8)
 endif()

@@ -26,9 +26,13 @@ foreach(installed ${VERSION} 0.99.0 1.0.0 2.1.3)
   expect(0 ${installed} 99.0)
 endforeach()
 
-# The vcpkg port is the only file that repeats the version.
+# Only the vcpkg port and the Python package repeat the version.
 file(READ "${CMAKE_CURRENT_LIST_DIR}/../../packaging/vcpkg/keel/vcpkg.json" port)
 string(JSON port_version GET "${port}" version)
 if(NOT port_version STREQUAL VERSION)
   message(SEND_ERROR "packaging/vcpkg/keel/vcpkg.json has version ${port_version}, expected ${VERSION}")
+endif()
+file(STRINGS "${CMAKE_CURRENT_LIST_DIR}/../../python/keel/__init__.py" python_version REGEX "^__version__")
+if(NOT python_version STREQUAL "__version__ = \"${VERSION}\"")
+  message(SEND_ERROR "python/keel/__init__.py has ${python_version}, expected ${VERSION}")
 endif()

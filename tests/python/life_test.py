@@ -1,0 +1,94 @@
+"""Ctrl-C, the garbage collector, forks, and the end of the interpreter."""
+import gc
+import os
+import signal
+import subprocess
+import sys
+import textwrap
+import weakref
+from pathlib import Path
+
+import keel
+from sole import LONG, Sole, Text, until
+
+HERE = Path(__file__).resolve().parent
+
+
+class Life(Sole):
+    def start(self, program, **environment):
+        """Runs a program in which `options` are those of the replica."""
+        options = {**self.options, "directory": str(self.folder / "data"), "start": "new_cluster", "log_levels": "off"}
+        source = f"from sole import *\nimport os, signal, threading\noptions = {options}\n{textwrap.dedent(program)}"
+        process = subprocess.Popen([sys.executable, "-B", "-c", source], cwd=HERE, env={**os.environ, **environment},
+                                   text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        self.addCleanup(process.kill)
+        return process
+
+    def test_ctrl_c_ends_a_call_that_has_no_leader(self):
+        self.options["members"][2] = self.reserve_address()
+        process = self.start("""
+            signal.signal(signal.SIGINT, signal.default_int_handler)  # it is ignored in a background job
+            with keel.Replica(Text(), **options) as replica:
+                threading.Timer(0.1, os.kill, (os.getpid(), signal.SIGINT)).start()
+                replica.submit("a", timeout=3600)
+            """)
+        self.assertIn("KeyboardInterrupt", process.communicate()[1])
+        self.assertEqual(process.returncode, -signal.SIGINT)
+
+    def test_the_interpreter_ends_while_all_threads_are_busy(self):
+        process = self.start("""
+            replica = keel.Replica(Text(), **options)
+            def write(leadership=None):
+                try:
+                    while True:
+                        replica.submit("", timeout=LONG)
+                except keel.Error:
+                    pass
+            threading.Thread(target=write, daemon=True).start()
+            replica.while_leading(write)
+            print(next(replica.follow()).data)
+            """)
+        self.assertEqual(process.communicate(), ("b''\n", ""))
+        self.assertEqual(process.returncode, 0)
+
+    def test_a_forked_child_leaves_the_replica_alone(self):
+        process = self.start("""
+            import sys, warnings
+            warnings.simplefilter("ignore", DeprecationWarning)  # of a fork with threads
+            with keel.Replica(Text(), **options) as replica:
+                if os.fork() == 0:
+                    try:
+                        replica.submit("child")
+                    except keel.InvalidError:
+                        sys.exit(7)
+                print(os.waitstatus_to_exitcode(os.wait()[1]), replica.submit("parent", timeout=LONG).text)
+            """)
+        self.assertEqual(process.communicate(), ("7 parent\n", ""))
+
+    def test_a_missing_library_is_named(self):
+        process = self.start("keel.Replica(Text(), **options)", KEEL_LIBRARY=str(self.folder / "missing.so"))
+        self.assertRegex(process.communicate()[1], "OSError: cannot load libkeel-c.*missing.so.*KEEL_LIBRARY")
+
+    def test_a_replica_lives_as_long_as_something_uses_it(self):
+        machine = Text()
+        is_alive = weakref.ref(machine)
+        session = keel.Replica(machine, **self.options, start="new_cluster", sessions=True).open_session(timeout=LONG)
+        del machine
+        gc.collect()
+        self.assertEqual(session.submit("a", timeout=LONG).text, "a")
+        with self.assertWarns(ResourceWarning):
+            del session
+            until(lambda: gc.collect() >= 0 and is_alive() is None)
+        self.assertEqual(self.open(start="existing", sessions=True).submit("b", timeout=LONG).text, "ab")
+
+    def test_a_task_may_close_its_replica(self):
+        replica = self.open()
+        replica.while_leading(lambda _: replica.close())
+        with self.assertRaises(keel.StoppingError):
+            until(lambda: not replica.status())
+
+    def test_the_example_with_asyncio(self):
+        example = HERE.parents[1] / "examples/python/reminders.py"
+        ended = subprocess.run([sys.executable, "-B", example, self.address, self.folder / "data", "tea", "cake"],
+                               capture_output=True, text=True)
+        self.assertEqual((ended.returncode, sorted(ended.stdout.split())), (0, ["cake", "tea"]), ended.stderr)
