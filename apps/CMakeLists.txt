@@ -37,6 +37,7 @@ foreach(main IN LISTS mains)
   if(name STREQUAL "keel-bench")
     add_subdirectory(keel-bench/etcd)
     list(APPEND links bench_etcd app_keel-demo)  # it starts servers as the demo does
+    list(APPEND links keel_c)
   endif()
   if(name MATCHES "^(keelctl|keel-demo)$")
     list(APPEND links app_keelkv)  # both are clients of keelkv; keelctl also reads its log and takes its flags
@@ -94,4 +95,5 @@ if(TARGET keel-bench AND NOT KEEL_SANITIZE)  # loaded into keelkv where its allo
   add_library(bench_allocations SHARED keel-bench/preload/allocations.cpp)
   set_target_properties(bench_allocations PROPERTIES LIBRARY_OUTPUT_DIRECTORY "$<TARGET_FILE_DIR:keel-bench>")
   add_dependencies(keel-bench bench_allocations)
+  set_target_properties(keel-bench PROPERTIES INSTALL_RPATH "$ORIGIN/../${CMAKE_INSTALL_LIBDIR}")  # for libkeel-c
 endif()

@@ -7,5 +7,6 @@ void add_core_bench(CLI::App& app);
 void add_node_bench(CLI::App& app);
 void add_catchup_bench(CLI::App& app);
 void add_check_bench(CLI::App& app);
+void add_c_bench(CLI::App& app);
 void add_sim_bench(CLI::App& app);
 void add_peer_benches(CLI::App& app);

@@ -14,6 +14,7 @@ int main(int argc, char** argv) {
   add_node_bench(app);
   add_catchup_bench(app);
   add_check_bench(app);
+  add_c_bench(app);
   add_sim_bench(app);
   add_peer_benches(app);
   try {
