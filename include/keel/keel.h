@@ -476,6 +476,7 @@ typedef struct keel_follow_options {
   int64_t wait_ms;     // for a new command, or KEEL_NONE. Default: 10 s
   int64_t timeout_ms;  // how much longer a call may take. Default: 30 s
   size_t max_bytes;    // of a batch, and of a piece of a snapshot. Default: 1 MiB
+  int64_t linger_ms;   // between small batches, or KEEL_NONE. Default: 5 ms
 } keel_follow_options;
 
 // Commands in log order; none if `wait_ms` has passed.

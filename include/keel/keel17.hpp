@@ -298,6 +298,7 @@ struct FollowOptions {
   Duration wait{};  // or Duration(KEEL_NONE)
   Duration timeout{};
   std::size_t max_bytes = 0;
+  Duration linger{};  // or Duration(KEEL_NONE)
 };
 
 // Owns a keel_status.
@@ -361,7 +362,8 @@ class Submitter {
  protected:
   template <class Function>
   Result<Consumer> follow_with(Function function, std::uint64_t from, const FollowOptions& o) {
-    const keel_follow_options options{sizeof options, o.name.c_str(), o.wait.count(), o.timeout.count(), o.max_bytes};
+    const keel_follow_options options{sizeof options,    o.name.c_str(), o.wait.count(),
+                                      o.timeout.count(), o.max_bytes,    o.linger.count()};
     return detail::handle<Consumer, keel_consumer>(function, get(), from, &options);
   }
 

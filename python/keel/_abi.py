@@ -108,7 +108,8 @@ class ClientOptions(Sized):
 
 
 class FollowOptions(Sized):
-    _fields_ = _fields(struct_size=c_size_t, name=c_char_p, wait_ms=c_int64, timeout_ms=c_int64, max_bytes=c_size_t)
+    _fields_ = _fields(struct_size=c_size_t, name=c_char_p, wait_ms=c_int64, timeout_ms=c_int64, max_bytes=c_size_t,
+                       linger_ms=c_int64)
 
 
 class Batch(Structure):

@@ -36,15 +36,17 @@ class Owner(Submitter):
         return self._handle.close()
 
     def follow(self, from_index: int = 1, *, name: str | None = None, wait: float | None = None,
-               timeout: float | None = None, max_bytes: int | None = None) -> Consumer:
+               timeout: float | None = None, max_bytes: int | None = None, linger: float | None = None) -> Consumer:
         """Follows the commands that the machine executes.
 
         With a `name`, all members keep what the consumer still needs. `Consumer.next` waits `wait` (10 s) for a
-        command, may take `timeout` (30 s) longer, and returns about `max_bytes` (1 MiB) at most.
+        command, may take `timeout` (30 s) longer, and returns about `max_bytes` (1 MiB) at most. After a small
+        batch, the next one waits `linger` (5 ms).
         """
         options = _abi.FollowOptions(name=as_text(name, "name"), wait_ms=as_milliseconds(wait, "wait", _abi.NONE),
                                      timeout_ms=as_milliseconds(timeout, "timeout"),
-                                     max_bytes=as_number(max_bytes, "max_bytes"))
+                                     max_bytes=as_number(max_bytes, "max_bytes"),
+                                     linger_ms=as_milliseconds(linger, "linger", _abi.NONE))
         handle = Handle("consumer")
         function = getattr(_abi.library(), f"keel_{self._kind}_follow")
         check(function(self._open_handle(), as_number(from_index, "from_index"), options, handle.output))

@@ -75,6 +75,7 @@ FollowOptions options_of(const keel_follow_options& given) {
   FollowOptions options{.name = text_or_empty(given.name)};
   options.wait = duration_or_none(given.wait_ms, options.wait, "wait_ms");
   options.timeout = duration_of(given.timeout_ms, options.timeout, "timeout_ms");
+  options.linger = duration_or_none(given.linger_ms, options.linger, "linger_ms");
   set_unless_zero(options.max_bytes, given.max_bytes);
   return options;
 }
