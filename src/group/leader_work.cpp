@@ -15,10 +15,9 @@ void LeaderWork::add(std::shared_ptr<Runner> runner) {
 }
 
 void LeaderWork::remove(const Runner& runner) {
-  const auto found = std::ranges::find(jobs_, &runner, [](const auto& job) { return job->runner.get(); });
-  if (found == jobs_.end()) return;
-  const std::shared_ptr<Job> job = *found;
-  retire(*job);
+  for (const auto& job : std::vector(jobs_)) {
+    if (job->runner.get() == &runner) retire(*job);
+  }
   forget_ended();
 }
 

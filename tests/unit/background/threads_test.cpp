@@ -27,7 +27,7 @@ class OwnThread : public RealReplica {
 
 TEST_F(OwnThread, CommitsGoOnWhileACommandBlocks) {
   Replica replica = open(machine_);
-  auto slow = replica.submit("slow", patient);
+  (void)replica.submit("slow", patient);
   begun_.wait();
   const Index before = replica.status().get()->raft.commit;
   auto next = replica.submit("!", patient);
@@ -58,7 +58,7 @@ TEST_F(OwnThread, SnapshotsRestoresDigestsAndQueriesUseIt) {
 
 TEST_F(OwnThread, TheLoopRunsWhileCloseWaitsForACommand) {
   Replica replica = open(machine_);
-  auto slow = replica.submit("slow", patient);
+  (void)replica.submit("slow", patient);
   begun_.wait();
   auto [done, closed] = make_future<void>();
   replica.close(std::move(done));
@@ -70,7 +70,7 @@ TEST_F(OwnThread, TheLoopRunsWhileCloseWaitsForACommand) {
 
 TEST_F(OwnThread, ANodeThatStopsAtOnceFinishesTheCommandAndAnswersQueries) {
   Replica replica = open(machine_);
-  auto slow = replica.submit("slow", patient);
+  (void)replica.submit("slow", patient);
   begun_.wait();
   auto read = replica.read([] {}, {.level = ReadLevel::local, .timeout = 1min});
   std::string at_stop;
