@@ -83,6 +83,8 @@ class KeelConan(ConanFile):
             self._layer("sim", "replica", "trace")
         self.cpp_info.components["conformance"].requires = ["storage"]
         self.cpp_info.components["conformance"].set_property("cmake_target_name", "keel::conformance")
+        self.cpp_info.components["c"].libs = ["keel-c"]
+        self.cpp_info.components["c"].set_property("cmake_target_name", "keel::c")
 
     def _layer(self, name, *requires, target=None):
         component = self.cpp_info.components[name]

@@ -8,7 +8,6 @@
 namespace keel {
 
 Result<LogPosition> Raft::propose(EntryKind kind, Payload payload, std::optional<Term> expected) {
-  has_input_ = true;
   auto* leader = std::get_if<Leader>(&role_);
   if (leader == nullptr) return not_leader_error();
   if (expected && *expected != hard_state_.term) {
@@ -28,6 +27,7 @@ Result<LogPosition> Raft::propose(EntryKind kind, Payload payload, std::optional
     return fail(ErrorCode::overloaded,
                 "too many proposed bytes are not yet committed and durable on the leader; try again");
   }
+  has_input_ = true;  // not for a refusal, or a caller that tries in every turn would cause turn after turn
   append(kind, std::move(payload));
   if (options_.max_append_delay > Duration()) gather_last_entry(*leader, cost);
   return LogPosition{hard_state_.term, log_.last().index};

@@ -8,6 +8,7 @@
 #include "keel/port/durable_machine.hpp"
 #include "keel/port/executor.hpp"
 #include "keel/port/log_store.hpp"
+#include "keel/port/threaded_machine.hpp"
 #include "keel/storage/write_ahead_log.hpp"
 
 namespace keel {
@@ -37,7 +38,7 @@ struct StoreVersions {
 //
 // Sessions. With a SessionMachine around the store, commands are applied exactly once; what that needs is stored in the same
 // transactions.
-class DatabaseStore : public DurableMachine {
+class DatabaseStore : public DurableMachine, public detail::HasOwnThread {
  public:
   // Makes the log store, for ReplicaOptions::make_log. For a Node of your own call the result yourself: once for each start,
   // and open the log before the state machine is used. At most one may be open, and not longer than this object lives.

@@ -17,8 +17,6 @@ void TimerTrigger::run() {
   if (raft.role() != RoleName::leader) return;
   if (round_end_.term != raft.term()) round_end_ = {raft.term(), raft.log().last().index};
   if (applier.position() < round_end_.index || state.is_broken() || !clock.known()) return;
-  look_at_ = node.if_ahead(retry_at_);
-  if (look_at_) return;
   const std::optional<WallTime> next = timed.table().next_time();
   if (!next || timed.table().is_paused()) return;
   const WallTime now = clock.stamp(raft.cluster());
@@ -33,8 +31,8 @@ void TimerTrigger::run() {
     if (position) round_end_ = *position;
     if (!position && position.error().code != ErrorCode::too_large) break;
   }
-  // The disk is full, or leadership is moving. A refusal causes another turn, so the next attempt must wait.
-  if (round_end_.index <= applier.position()) look_at_ = retry_at_ = node.now() + raft.options().heartbeat_interval;
+  // The disk is full, or leadership is moving.
+  if (round_end_.index <= applier.position()) look_at_ = node.now() + raft.options().heartbeat_interval;
 }
 
 Result<LogPosition> TimerTrigger::append(const PendingTimer& timer) {

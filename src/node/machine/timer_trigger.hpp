@@ -36,7 +36,6 @@ class TimerTrigger : private TimerTriggerNeeds {
   Result<LogPosition> append(const PendingTimer& timer);
 
   LogPosition round_end_;  // at the start of a term, the end of the log: it may have entries for the same timers
-  Instant retry_at_{};
   std::optional<Instant> look_at_;
 };
 

@@ -32,6 +32,7 @@ Ledger Ledger::continued_from(Index index, bool has_higher_indexes) const {
 void Ledger::applied(std::string_view who, Index after, const Command& command, std::string_view reply) {
   Line line{command.term, mark_of(command.bytes), command.envelope.session, command.envelope.sequence,
             std::string(reply)};
+  line.is_executed = command.is_timer();
   const auto next = lines_.upper_bound(after);
   if (next == lines_.end()) return add(command.index, std::move(line));
   const auto& [index, known] = *next;
@@ -51,12 +52,13 @@ void Ledger::applied(std::string_view who, Index after, const Command& command, 
 }
 
 void Ledger::add(Index index, Line line) {
-  const Line& added = lines_.emplace(index, std::move(line)).first->second;
+  Line& added = lines_.emplace(index, std::move(line)).first->second;
   if (added.number == 0 || !users_reply(added.session, added.reply)) return;
   if (refused_.contains(added.number))
     journal_.violate("outcomes",
                      fmt::format("command #{} was refused, but is applied at {}", added.number, index.value()));
   const auto [first, is_first] = effective_.emplace(added.number, index);
+  added.is_executed = is_first;
   if (is_first) return;
   journal_.count("sessions: repetitions in the log");
   const Line& earlier = lines_.at(first->second);
@@ -77,6 +79,20 @@ void Ledger::reached(std::string_view who, Index index, StateDigest digest) {
                                  "commands: a command is not deterministic, or a snapshot lacks part of the state",
                                  who, index.value()));
   }
+}
+
+void Ledger::followed(Index from, Index next, const FollowedBatch& batch) {
+  std::string executed;
+  for (auto line = lines_.lower_bound(from); line != lines_.end() && line->first < next; ++line) {
+    if (line->second.is_executed) executed += fmt::format(" #{} at {}", line->second.number, line->first.value());
+  }
+  std::string got;
+  for (const FollowedCommand& command : batch)
+    got += fmt::format(" #{} at {}", mark_of(command.bytes), command.index.value());
+  if (got == executed && from <= next) return;
+  journal_.violate("following",
+                   fmt::format("from entry {} on and before {}, a consumer gets [{} ], but [{} ] were executed",
+                               from.value(), next.value(), got, executed));
 }
 
 void Ledger::leads(std::string_view who, Term term) {

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "keel/follow.hpp"
 #include "keel/node/node.hpp"
 #include "sim/operator/journal.hpp"
 
@@ -31,6 +32,8 @@ class Ledger {
   void acknowledged(std::uint64_t number, const Applied& applied);
   void refused(std::uint64_t number, const Error& why);
   void read(Index index, Index earlier);
+  // A consumer has got `batch` as all that was executed from `from` on and before `next`.
+  void followed(Index from, Index next, const FollowedBatch& batch);
 
   // The latest command that some user knows to be applied.
   [[nodiscard]] Index answered() const { return answered_; }
@@ -38,11 +41,12 @@ class Ledger {
  private:
   struct Line {
     Term term;
-    std::uint64_t number = 0;  // 0: it opens or closes a session
+    std::uint64_t number = 0;  // 0: it opens or closes a session, or is a timer
     std::uint64_t session = 0;
     std::uint64_t sequence = 0;
     std::string reply;
     std::optional<StateDigest> state = {};  // the digest after it, if a batch or a snapshot ended there
+    bool is_executed = false;               // by the user's machine: not a repetition, and not refused by its session
   };
   void add(Index index, Line line);
   [[nodiscard]] Index command_up_to(Index index) const;

@@ -6,6 +6,7 @@
 
 #include "sim/judged.hpp"
 #include "sim/operator/steps.hpp"
+#include "sim/operator/subscribers.hpp"
 
 namespace keel::sim {
 namespace {
@@ -82,6 +83,7 @@ class OperatorRun {
   Mishaps mishaps_{site_};
   Users users_{site_, options_};
   Crew crew_{site_, mishaps_, users_};
+  Subscribers subscribers_{site_, users_};
 };
 
 }  // namespace

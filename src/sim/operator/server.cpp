@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "host/host_core.hpp"
+#include "keel/port/threaded_machine.hpp"
 #include "keel/sim/register_machine.hpp"
 #include "sim/host.hpp"
 #include "sim/slow_machine.hpp"
@@ -53,10 +54,14 @@ class InMemoryOnly final : public ForwardingMachine {
 struct Server::Process {
   Process(Computer& computer, const Parts& parts, NodeId id, WatchedMachine::Watcher watcher)
       : platform(computer),
+        worker(platform.executor()),
         machine(parts.make_machine(id), std::move(watcher)),
         slow(machine, nullptr, parts.surroundings.timeline, platform.executor().owner(),
              parts.schedule.world.machine_latency, Random(computer.random.next()), counts),
-        outermost(slow, parts.journal) {}
+        checked(slow, parts.journal) {
+    if (parts.schedule.seed % 3 == 0) threaded.emplace(checked, worker);
+  }
+  [[nodiscard]] StateMachine& outermost() { return threaded ? static_cast<StateMachine&>(*threaded) : checked; }
   ~Process() {
     host.stop();
     session.reset();
@@ -67,10 +72,12 @@ struct Server::Process {
   Process& operator=(const Process&) = delete;
 
   SimPlatform platform;
+  SimExecutor worker;  // stands for the thread of `threaded`; pauses and ends with the process
   WatchedMachine machine;
   MachineCounts counts;
   SlowMachine slow;
-  InMemoryOnly outermost;
+  InMemoryOnly checked;
+  std::optional<ThreadedMachine> threaded;  // in every third run
   HostCore host{{.platform = platform, .open_peers = [this](TcpOptions options) {
                    const auto hub = std::make_shared<TcpHub>(platform.network(), std::move(options));
                    return HostCore::Peers{hub, hub.get()};
@@ -150,7 +157,7 @@ void Server::start() {
   process_ = make_process();
   const std::uint64_t power_cuts = computer_.media.troubles().power_cuts;
   is_starting_ = true;
-  const auto opened = process_->host.open(all_options(), process_->outermost);
+  const auto opened = process_->host.open(all_options(), process_->outermost());
   is_starting_ = false;
   if (computer_.media.troubles().power_cuts != power_cuts) {
     parts_.journal.count("faults: power lost during a start");
@@ -218,6 +225,7 @@ void Server::end(std::string_view how, Duration down) {
 
 bool Server::leads() const { return process_->host.group().node().raft().role() == RoleName::leader; }
 bool Server::has_sessions() const { return process_->host.group().calls().has_sessions(); }
+client::ConsumerHub& Server::consumers() const { return process_->host.consumers(); }
 StateMachine& Server::machine() const { return process_->machine.inner(); }
 
 void Server::submit(std::string command, bool in_session, Duration timeout, Completion<Applied> done) {

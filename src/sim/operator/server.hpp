@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "client/consumer_hub.hpp"
 #include "keel/replica/options.hpp"
 #include "sim/operator/ledger.hpp"
 #include "sim/operator/sim_platform.hpp"
@@ -77,6 +78,7 @@ class Server final : private Observer {
   [[nodiscard]] bool has_sessions() const;
   [[nodiscard]] StateMachine& machine() const;
   [[nodiscard]] Index reached() const { return reached_; }  // the last command or snapshot of the state machine
+  [[nodiscard]] client::ConsumerHub& consumers() const;
   // The program's own calls, as through keel::Replica. A read returns `reached`.
   void submit(std::string command, bool in_session, Duration timeout, Completion<Applied> done);
   void read(ReadLevel level, Duration timeout, Completion<Index> done);

@@ -35,11 +35,25 @@ void Users::continue_soon(User& user) {
   site_.later(random_.between(Duration(), longest_pause), [this, &user] { act(user); });
 }
 
-void Users::act(User& user) {
+std::vector<Server*> Users::running_servers() const {
   std::vector<Server*> running;
   for (Server& server : site_.servers()) {
     if (server.runs() && &server.ledger() == ledger_) running.push_back(&server);
   }
+  return running;
+}
+
+std::vector<std::string> Users::addresses() const {
+  std::vector<std::string> addresses;
+  for (const Server& server : site_.servers()) {
+    const std::string address = server.address(port_for_clients);
+    if (&server.ledger() == ledger_ && std::ranges::count(addresses, address) == 0) addresses.push_back(address);
+  }
+  return addresses;
+}
+
+void Users::act(User& user) {
+  const std::vector<Server*> running = running_servers();
   if (running.empty()) return continue_soon(user);
   Server& server = *random_.pick(running);
   const bool has_session = user.wants_session && server.has_sessions();
@@ -51,16 +65,10 @@ void Users::act(User& user) {
   random_.chance(0.3) ? read(user, server) : submit(user, server);
 }
 
-// The list has every address that the cluster has had.
 void Users::connect(User& user, bool has_session) {
-  std::vector<std::string> addresses;
-  for (const Server& server : site_.servers()) {
-    const std::string address = server.address(port_for_clients);
-    if (&server.ledger() == ledger_ && std::ranges::count(addresses, address) == 0) addresses.push_back(address);
-  }
   if (user.remote) user.remote->connector.close();
   user.remote = std::make_unique<Remote>(
-      *user.computer, client::Dispatcher::Options{std::move(addresses), has_session, random_.next()}, cluster_);
+      *user.computer, client::Dispatcher::Options{addresses(), has_session, random_.next()}, cluster_);
   user.connected_to = ledger_;
   user.has_session = has_session;
 }

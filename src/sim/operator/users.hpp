@@ -23,6 +23,13 @@ class Users {
   void stop() { ledger_ = nullptr; }
   [[nodiscard]] bool are_answered() const { return waiting_ == 0; }
 
+  // Null while no cluster is used.
+  [[nodiscard]] Ledger* ledger() const { return ledger_; }
+  [[nodiscard]] const std::string& cluster() const { return cluster_; }
+  [[nodiscard]] std::vector<Server*> running_servers() const;
+  // Every address for clients that the cluster has had.
+  [[nodiscard]] std::vector<std::string> addresses() const;
+
   // One more command, in the program of a server that runs. Waits for the result.
   [[nodiscard]] Result<Applied> submit_at(Server& server, Duration timeout);
 

@@ -188,6 +188,7 @@ Names operator_must_reach(std::uint64_t seeds) {
                  "commands: refused",
                  "commands: unknown",
                  "reads: answered",
+                 "consumers: batches",
                  "sessions: commands acknowledged",
                  "snapshots: restored",
                  "event: PeerRefused",
