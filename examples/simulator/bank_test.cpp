@@ -38,7 +38,9 @@ sim::RunOptions bank(bool fixed) {
   };
   options.command = [](sim::Random& random) {
     constexpr const char* names[] = {"alice", "bob", "carol"};
-    return std::string(random.pick(names)) + (random.chance(0.5) ? "+" : "-") + std::to_string(random.between(1, 100));
+    std::string command = random.pick(names);  // one draw per statement: compilers evaluate operands in any order
+    command += random.chance(0.5) ? "+" : "-";
+    return command + std::to_string(random.between(1, 100));
   };
   options.check = check_total;
   return options;

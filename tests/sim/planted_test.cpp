@@ -29,7 +29,8 @@ std::string found_by(std::string_view profile, const RunOptions& options, std::u
 
 std::string some_register_command(Random& random) {
   const std::string key = "k" + std::to_string(random.below(3));
-  return key + (random.chance(0.5) ? "=" : "+=") + std::to_string(random.below(1000));
+  const std::string value = std::to_string(random.below(1000));
+  return key + (random.chance(0.5) ? "=" : "+=") + value;
 }
 
 // A user's state machine with a bug.

@@ -32,7 +32,8 @@ class Speculating final : private EarlyRegisters, public ForwardingMachine, publ
 };
 
 std::string grow(Random& random) {
-  return std::string(1, static_cast<char>('a' + random.below(4))) + "+=" + std::to_string(random.below(10));
+  const std::string digit = std::to_string(random.below(10));
+  return std::string(1, static_cast<char>('a' + random.below(4))) + "+=" + digit;
 }
 
 // The same commands on a plain machine.

@@ -212,7 +212,8 @@ class Walk {
     answer_reads();
     group.pump(id);
     answer_reads();
-    group.crash(id.value(), random_.below(member.writes.size() + 1), random_.below(6));
+    const auto parts = random_.below(6);
+    group.crash(id.value(), random_.below(member.writes.size() + 1), parts);
     std::erase_if(asked_, [&](const auto& read) { return read.second.node == id; });
     const Index applied = member.handed;
     if (chance(200) && applied > member.disk.base.position.index) member.disk.compact(applied);
