@@ -109,7 +109,7 @@ class JobTest : public testing::Test, private Observer {
       found.snapshots.push_back(snapshot(index));
     const Pilot pilot{.transport = transport,
                       .log = log,
-                      .machine = *found.timed,
+                      .machine = machine,  // without the timers, which read the beginning of a snapshot first
                       .snapshots = at.has_store ? &store : nullptr,
                       .gate = at.has_gate ? &user_gate : nullptr};
     executor.advance(1h);

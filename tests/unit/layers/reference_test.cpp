@@ -157,6 +157,7 @@ TEST(Reference, GivesTheLimitsThatTheCodeHas) {
       {"bytes of a handshake", {"src/tls/handshake.hpp", "max_bytes"}},
       {"time for a handshake", {"src/tls/acceptor.hpp", "longest_handshake"}},
       {"time for it while others wait", {"src/tls/acceptor.hpp", "patience_in_crowd"}},
+      {"memory of all [timers](timers.md#limits)", {"src/machine/timer_table.hpp", "max_total_bytes"}},
       {"events that the admin port keeps", {"src/host/event_record.hpp", "most_events"}},
       {"starts of a node while a peer is down", {"src/node/identity/peers.hpp", "max_draws"}},
       {"memory that small entries keep for later ones", {"src/wire/arena.hpp", "max_arena_bytes"}}};
