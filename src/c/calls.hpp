@@ -30,8 +30,8 @@ class Value : public keel_result {
 };
 
 // The Completion of a C++ call: it passes on the error, or what `convert` makes of the value.
-template <class From, class To, class Convert>
-auto converted(Completion<To> done, Convert convert) {
+template <class From, class Done, class Convert>
+auto converted(Done done, Convert convert) {
   return [done = std::move(done), convert](Result<From> result) mutable {
     if (!result) return done(std::unexpected(std::move(result).error()));
     if constexpr (std::is_void_v<From>) {
@@ -41,8 +41,8 @@ auto converted(Completion<To> done, Convert convert) {
     }
   };
 }
-template <class From>
-auto as_value(Completion<Value> done) {
+template <class From, class Done>
+auto as_value(Done done) {
   return converted<From>(std::move(done), [](auto... from) { return Value(std::move(from)...); });
 }
 
@@ -113,7 +113,7 @@ template <class T, class Handle, class Done, class Call, class... Arguments>
     const Owner::Pass pass(owner);
     owner.check_room();
     const Starting starting;
-    call(*handle, arguments..., Completion<T>(Answer<T, Done>(owner, done, user)));
+    call(*handle, arguments..., Answer<T, Done>(owner, done, user));
   });
 }
 

@@ -6,11 +6,12 @@
 namespace keel::c {
 namespace {
 
-void submit_to_replica(keel_replica& handle, const void* command, std::size_t size, const keel_call_options* options,
-                       Completion<Value> done) {
+// For any type of `done`: inside a Completion it would cost each command an allocation.
+constexpr auto submit_to_replica = [](keel_replica& handle, const void* command, std::size_t size,
+                                      const keel_call_options* options, auto done) {
   handle.owner->replica().submit(bytes_of(command, size, "command"), {timeout_of(options)},
                                  as_value<Applied>(std::move(done)));
-}
+};
 
 void read_from_replica(keel_replica& handle, keel_query query, void* user, const keel_call_options* options,
                        Completion<Value> done) {
