@@ -13,7 +13,8 @@ set(run_as_one unit_access unit_wire unit_node unit_jobs unit_storage unit_keelk
 if(KEEL_SANITIZE MATCHES "thread")
   list(APPEND left_out_sources
        # Only one thread.
-       "sim/" "fuzz/" "unit/(wire|node|jobs|client|access)/" "unit/background/virtual_"
+       "sim/" "fuzz/" "unit/(wire|node|jobs|client|access|timers)/" "unit/background/virtual_"
+       "unit/follow/(executed|hosts|node)_"
        "unit/storage/(content_store|data_directory|log_check|memory|posix_io|sim_disk|snapshot|wal)_"
        "unit/asio/(limited_log|message_reader|stream_corpus|tcp_(bytes|conformance|options|refusal|silence))_"
        "unit/replica/(admin_request|admin_texts|cluster_watch|recover|report)_"

@@ -1,6 +1,7 @@
 """Converts arguments for keel.h. ctypes alone would wrap numbers around, and cut text at a 0 byte."""
 import ctypes
 import math
+import numbers
 import operator
 import os
 from typing import Any, Iterable, Literal, get_args
@@ -40,17 +41,31 @@ def as_texts(texts: Iterable[str], name: str) -> Any:
 
 def as_number(number: int | None, name: str, bits: int = 64) -> int:
     """None is 0, which selects the default."""
+    if number is not None and not hasattr(number, "__index__"):
+        raise TypeError(f"{name} must be int, not {type(number).__name__}")
     value = 0 if number is None else operator.index(number)
     if not 0 <= value < 2**bits:
         raise ValueError(f"invalid {name} {value}: expected 0 to {2**bits - 1}")
     return value
 
 
+def as_flag(flag: bool, name: str) -> bool:
+    if flag not in (False, True):
+        raise TypeError(f"{name} must be True or False, not {flag!r}")
+    return bool(flag)
+
+
+def as_seconds(seconds: float, name: str) -> float:
+    if not isinstance(seconds, numbers.Real):
+        raise TypeError(f"{name} must be a number of seconds, not {type(seconds).__name__}")
+    return float(seconds)
+
+
 def as_milliseconds(seconds: float | None, name: str, zero: int = 1) -> int:
     """None is 0, which selects the default. So 0 seconds become `zero`."""
     if seconds is None:
         return 0
-    if not seconds >= 0:
+    if not as_seconds(seconds, name) >= 0:
         raise ValueError(f"invalid {name} {seconds}: expected 0 or more seconds")
     return math.ceil(min(seconds * 1000, 2**62)) or zero
 

@@ -4,6 +4,7 @@ import contextlib
 import ctypes
 import dataclasses
 import threading
+import time
 from concurrent.futures import Future
 from typing import Iterator
 
@@ -13,6 +14,9 @@ from ._errors import ConflictError, StoppingError
 from ._handles import Handle
 from ._machine import Command, command_at
 from ._submitter import Closing
+
+DEFAULT_WAIT = 10.0
+LONGEST_POLL = 0.25  # of one call of the library, which a cancellation cannot end: the next call waits for it
 
 
 @dataclasses.dataclass(frozen=True)
@@ -25,15 +29,16 @@ class Snapshot:
 class Consumer(Closing):
     """The commands and timers that the machine has executed: in order, each once, without gaps.
 
-    Iterate over it with `for` or `async for`, which end when it is closed. An error, Ctrl-C or a cancellation loses
-    no command. One thread or task may wait at a time; another gets ConflictError. Any may close it, which ends that
-    wait; a name stays in force.
+    Iterate over it with `for` or `async for`, which end when you close it, and raise StoppingError when its replica
+    or client closes. An error, Ctrl-C or a cancellation loses no command. One thread or task may wait at a time;
+    another gets ConflictError. Any may close it, which ends that wait; a name stays in force.
     """
 
-    def __init__(self, owner: object, handle: Handle) -> None:
+    def __init__(self, owner: object, handle: Handle, longest_wait: float) -> None:
         """Only for `follow`."""
         self._owner = owner  # keeps it from the garbage collector
         self._handle = handle
+        self._longest_wait = longest_wait
         self._is_closed = False
         self._busy = threading.Lock()
         self._pending: Future[None] | None = None  # may outlast its caller, so its result goes into the fields below
@@ -57,13 +62,13 @@ class Consumer(Closing):
         CompactedError: the log begins at its `first_available`. Follow from there, or use `read_snapshot`.
         """
         with self._alone():
-            if not self._commands:
+            for _ in self._polls():
                 wait(self._fetch, "next")
             return [self._commands.popleft() for _ in range(len(self._commands))]
 
     async def next_async(self) -> list[Command]:
         with self._alone():
-            if not self._commands:
+            for _ in self._polls():
                 await wait_async(self._fetch, "next")
             return [self._commands.popleft() for _ in range(len(self._commands))]
 
@@ -134,6 +139,14 @@ class Consumer(Closing):
             yield
         finally:
             self._busy.release()
+
+    def _polls(self) -> Iterator[None]:
+        """Goes on until there are commands, or `wait` has passed."""
+        end = time.monotonic() + self._longest_wait
+        while not self._commands:
+            yield
+            if time.monotonic() >= end:
+                return
 
     def _earlier_call(self) -> "Future[None]":
         """Completes when no call is pending."""

@@ -4,7 +4,7 @@ import ctypes
 from typing import Any, Callable
 
 from . import _abi
-from ._arguments import Data, as_bytes, as_number
+from ._arguments import Data, as_bytes, as_number, as_seconds
 from ._errors import InvalidError, check
 from ._handles import kept, logger
 
@@ -38,7 +38,7 @@ class Command:
         Its errors are the same on every replica: InvalidError (an empty id), TooLargeError, OverloadedError.
         """
         name, content = as_bytes(id, "id"), as_bytes(data, "data")
-        milliseconds = round(min(max(time * 1000, -2**62), 2**62))
+        milliseconds = round(min(max(as_seconds(time, "time") * 1000, -2**62), 2**62))
         check(_abi.library().keel_command_schedule(self._executed(), name, len(name), milliseconds, content,
                                                    len(content)))
 

@@ -5,8 +5,8 @@ from concurrent.futures import Future
 from typing import Any
 
 from . import _abi
-from ._arguments import as_milliseconds, as_number, as_text
-from ._consumer import Consumer
+from ._arguments import as_milliseconds, as_number, as_seconds, as_text
+from ._consumer import DEFAULT_WAIT, LONGEST_POLL, Consumer
 from ._errors import check
 from ._handles import Handle, OwnerHandle
 from ._submitter import Submitter
@@ -43,11 +43,13 @@ class Owner(Submitter):
         command, may take `timeout` (30 s) longer, and returns about `max_bytes` (1 MiB) at most. After a small
         batch, the next one waits `linger` (5 ms).
         """
-        options = _abi.FollowOptions(name=as_text(name, "name"), wait_ms=as_milliseconds(wait, "wait", _abi.NONE),
+        wait = DEFAULT_WAIT if wait is None else as_seconds(wait, "wait")
+        options = _abi.FollowOptions(name=as_text(name, "name"),
+                                     wait_ms=as_milliseconds(min(wait, LONGEST_POLL), "wait", _abi.NONE),
                                      timeout_ms=as_milliseconds(timeout, "timeout"),
                                      max_bytes=as_number(max_bytes, "max_bytes"),
                                      linger_ms=as_milliseconds(linger, "linger", _abi.NONE))
         handle = Handle("consumer")
         function = getattr(_abi.library(), f"keel_{self._kind}_follow")
         check(function(self._open_handle(), as_number(from_index, "from_index"), options, handle.output))
-        return Consumer(self, handle)
+        return Consumer(self, handle, wait)

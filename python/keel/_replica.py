@@ -3,7 +3,7 @@ from concurrent.futures import Future
 from typing import Any, Callable, Generic, Iterable, Literal, Mapping, TypeVar
 
 from . import _abi
-from ._arguments import File, ReadLevel, as_choice, as_milliseconds, as_number, as_text, as_texts, call_options
+from ._arguments import File, ReadLevel, as_choice, as_flag, as_milliseconds, as_number, as_text, as_texts, call_options
 from ._calls import begin, converter_of, wait, wait_async
 from ._errors import StoppingError, check
 from ._handles import Handle, forget, keep, kept, log
@@ -101,7 +101,7 @@ class Replica(Owner):
         options = _abi.ReplicaOptions(
             **_required(cluster, id, members, directory),
             start=as_choice(start, Start, "start"),
-            sessions=bool(sessions),
+            sessions=as_flag(sessions, "sessions"),
             first_members=first, first_member_count=len(first),
             join_through=admin_ports, join_through_count=len(admin_ports),
             listen=as_text(listen, "listen"),

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <stdexcept>
 
 #include "c/arguments.hpp"
 #include "c/callbacks.hpp"
@@ -26,6 +27,9 @@ Machine::Machine(const keel_machine* functions) : functions_(sized(&required(fun
 }
 
 Reply Machine::execute(const Command& command) {
+  if (command.kind == EntryKind::session)  // a keel_command has no kind, so it would pass for a user's
+    throw std::runtime_error(
+        "the cluster uses sessions, and this replica was opened without: set `sessions` on every replica");
   keel_command view = command_of(command, command.time());
   view.version = command.version;
   view.internal = &command;

@@ -41,14 +41,17 @@ class CallQueue::Call : public Retry {
   [[nodiscard]] bool may_read_again(ErrorCode code) const {
     return is_retryable(code) || has_expired(code) || code == ErrorCode::leadership_lost;
   }
+  // A state machine that has failed does not recover, so the caller need not wait for its timeout.
   void refused(std::unique_ptr<Retry> self, Error why) {
+    is_hopeless_ = !refusal_ && why.code != ErrorCode::overloaded && node().status().failure;
     refusal_ = std::move(why);
+    if (is_hopeless_) return give_up(std::move(self));
     queue_.retries_.add(std::move(self), refusal_->code == ErrorCode::overloaded);
   }
   [[nodiscard]] Error last_refusal() {
     if (queue_.closed_) return {ErrorCode::stopping, "this replica is closing"};
     Error why = refusal_.value_or(Error{ErrorCode::overloaded, "this replica was too busy to start the call"});
-    why.message = "timed out; last error: " + why.message;
+    if (!is_hopeless_) why.message = "timed out; last error: " + why.message;
     return why;
   }
   void answer_command(Completion<Applied>& done, Result<Applied> result) {
@@ -67,6 +70,7 @@ class CallQueue::Call : public Retry {
   const std::size_t bytes_;
   const Instant deadline_;
   std::optional<Error> refusal_;
+  bool is_hopeless_ = false;
 };
 
 class CallQueue::CommandCall final : public Call {

@@ -190,8 +190,9 @@ void StallWatch::took(Duration time, Activity activity, IndexRange entries) cons
                          name_of_machine(inner()), whole_milliseconds(time), call, where,
                          others == 0 ? "" : fmt::format(", and {} more times since the last warning", others),
                          whole_milliseconds(timeouts.election),
-                         has_threaded_part(&inner()) ? "make the keel::ThreadedMachine the outermost wrapper"
-                                                     : "wrap the machine in a keel::ThreadedMachine"));
+                         has_threaded_part(&inner())
+                             ? "make the keel::ThreadedMachine the outermost wrapper"
+                             : "wrap the machine in a keel::ThreadedMachine, or set machine_thread in C"));
 }
 
 }  // namespace keel

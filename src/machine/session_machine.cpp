@@ -51,6 +51,7 @@ Result<Head> read_head(ByteView bytes) {
   if (in.take<std::uint64_t>() != magic) {
     return fail(ErrorCode::corrupt, "the snapshot has no table of sessions: it was saved without a SessionMachine");
   }
+  if (bytes.size() < head_size) return fail(ErrorCode::corrupt, "the snapshot ends too early");
   if (const auto found = in.take<std::uint32_t>(); found != format) {
     return fail(ErrorCode::wrong_version, "the snapshot's table of sessions has format " + std::to_string(found) +
                                               ", which this program cannot read");
@@ -61,8 +62,13 @@ Result<Head> read_head(ByteView bytes) {
 }
 
 void read_table(const std::shared_ptr<SnapshotSource>& source, Completion<Bytes> done) {
-  read_beginning(source, head_size, [source, done = std::move(done)](Result<Bytes> bytes) mutable {
-    const Result<Head> head = bytes ? read_head(*bytes) : std::unexpected(std::move(bytes).error());
+  const auto bytes = std::make_shared<Bytes>();  // a snapshot without sessions may be shorter than the head
+  const auto take = [bytes](std::string_view piece) -> Result<void> {
+    ByteWriter(*bytes).bytes(std::as_bytes(std::span(piece)));
+    return {};
+  };
+  read_up_to(source, head_size, take, [source, bytes, done = std::move(done)](Result<void> read) mutable {
+    const Result<Head> head = read ? read_head(*bytes) : std::unexpected(std::move(read).error());
     if (!head) return done(std::unexpected(head.error()));
     read_beginning(source, head->size, [sum = head->checksum, done = std::move(done)](Result<Bytes> table) mutable {
       if (table && wire::checksum_of(*table) != sum)

@@ -188,16 +188,16 @@ Result<std::unique_ptr<Node>> Node::join(const Genesis& genesis, const NodeOptio
   return open({&genesis, true}, options, pilot, executor);
 }
 
-Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& options, Pilot given,
+Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& options, Pilot pilot,
                                          Executor& executor) {
   if (auto good = validate(options); !good) return std::unexpected(good.error());
-  const auto timed = std::make_shared<TimerMachine>(given.machine, given.timers);
-  const Pilot pilot{given.transport, given.log, *timed, given.snapshots, given.observer, given.gate};
+  const auto timed = std::make_shared<TimerMachine>(pilot.machine, pilot.timers);
+  StateMachine& machine = *timed;
   auto found = call_part<FoundLog>("the log store", "when opened", [&] { return open_log(pilot.log); });
   if (!found) return std::unexpected(found.error());
 
   const auto refuse = [&](const Error& why) -> Result<std::unique_ptr<Node>> {
-    pilot.machine.use_node_executor(nullptr);
+    machine.use_node_executor(nullptr);
     pilot.log.close();
     if (pilot.snapshots != nullptr) pilot.snapshots->close();
     return std::unexpected(why);
@@ -213,8 +213,8 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   if (!snapshots) return refuse(snapshots.error());
   if (auto left = give_up_damaged(*found, snapshots->snapshots, *notes); !left) return refuse(left.error());
   const auto applied = call_part<Index>("the state machine", "when asked for its last applied entry", [&] {
-    pilot.machine.use_node_executor(&executor);
-    return pilot.machine.applied();
+    machine.use_node_executor(&executor);
+    return machine.applied();
   });
   if (!applied) return refuse(applied.error());
   if (auto good = recall_pledges(*found, *notes, options.raft.id, *applied); !good) return refuse(good.error());
@@ -230,7 +230,7 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   auto raft = make_raft(own.raft, first.genesis, first.joins, *found, executor.now());
   if (!raft) return refuse(raft.error());
   if (auto good = check_own_format(*raft->configurations().current(), options); !good) return refuse(good.error());
-  const auto version = version_of(pilot.machine);
+  const auto version = version_of(machine);
   if (!version) return refuse(version.error());
   if (auto good = check_own_version(*raft->configurations().current(), *version); !good) return refuse(good.error());
   if (first.joins) notes->joining = true;
@@ -247,7 +247,8 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   if (lost_state && (is_alone(*raft) || pilot.snapshots == nullptr)) return refuse(lost_for_good(*lost_state));
 
   auto impl = std::make_shared<Impl>(
-      std::move(own), pilot, executor, std::move(*raft),
+      std::move(own), Pilot{pilot.transport, pilot.log, machine, pilot.snapshots, pilot.observer, pilot.gate}, executor,
+      std::move(*raft),
       FoundAtStart{.notes = std::move(*notes),
                    .snapshots = std::move(snapshots->snapshots),
                    .applied = *applied,

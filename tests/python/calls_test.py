@@ -29,6 +29,9 @@ class Calls(Sole):
                 self.open(**options)
         replica = self.open()
         self.assertRaises(TypeError, replica.submit, 5)
+        self.assertRaisesRegex(TypeError, "timeout must be", replica.submit, "a", timeout="5")
+        self.assertRaisesRegex(TypeError, "max_bytes must be", replica.follow, max_bytes=1e6)
+        self.assertRaisesRegex(TypeError, "sessions must be", self.open, sessions="false")
         self.assertRaises(ValueError, replica.submit, "a", timeout=-1)
         self.assertRaises(ValueError, replica.read, list, level="fast")
         self.assertRaises(TypeError, replica.read, "text")
@@ -57,6 +60,8 @@ class Calls(Sole):
             machine = type("Broken", (keel.Machine,), {"execute": execute})()
             with self.open(machine, directory=self.folder / str(number)) as replica, self.assertLogs("keel") as logs:
                 self.assertRaises(keel.FailedError, replica.submit, "a", timeout=LONG)
+                self.assertRaisesRegex(keel.Error, "^this node's state machine has failed", replica.submit, "b",
+                                       timeout=10 * LONG)
                 self.assertRegex(str(replica.status().failure), "ZeroDivisionError|must be str or bytes|SystemExit")
             self.assertIn("Traceback", logs.output[0])
 
@@ -149,6 +154,25 @@ class Following(Sole):
                     self.assertGreater(consumer.position, applied.index)
 
         asyncio.run(run())
+
+    def test_a_release_does_not_wait_for_a_cancelled_call(self):
+        async def run():
+            async with self.open().follow(name="reader", wait=10 * LONG) as consumer:
+                waiting = asyncio.create_task(consumer.next_async())
+                await asyncio.sleep(0)
+                waiting.cancel()
+                await asyncio.wait([waiting])
+                self.assertIsNone(await consumer.release_async())
+
+        asyncio.run(run())
+
+    def test_a_replica_that_lacks_the_sessions_of_its_cluster_stops(self):
+        with self.open(sessions=True) as replica:
+            replica.open_session(timeout=LONG).submit("a", timeout=LONG)
+        machine = Text()
+        replica = self.open(machine)
+        self.assertRegex(str(until(lambda: replica.status().failure)), "set `sessions` on every replica")
+        self.assertEqual(machine.state, b"")
 
     def test_closing_ends_the_iteration(self):
         replica = self.open()

@@ -6,6 +6,8 @@
 #include <fmt/format.h>
 
 #include "keel/wire/envelope.hpp"
+#include "machine/has_sessions.hpp"
+#include "node/machine/call_machine.hpp"
 
 namespace keel {
 
@@ -64,12 +66,22 @@ Context MachineFeed::context_of(const Entry& entry, const Envelope& envelope) {
 void MachineFeed::applied(const Entry& entry, const Envelope* envelope, Reply* reply) {
   state.applied(entry, envelope);
   if (entry.index == founding_index) founding.learn(wire::envelope_of(entry.payload).origin_tag);
+  if (entry.kind == EntryKind::session && !entry.payload.empty()) warn_of_missing_sessions();
   retention.applied(entry);
   if (entry.kind != EntryKind::hold) return submitter.applied({entry.term, entry.index}, envelope, reply);
   holds.applied(entry);
   const Envelope origin = wire::envelope_of(entry.payload);
   Reply none;
   submitter.applied({entry.term, entry.index}, &origin, &none);
+}
+
+// Only a warning: a program may have sessions of its own, or a wrapper that hides its SessionMachine.
+void MachineFeed::warn_of_missing_sessions() {
+  if (std::exchange(has_checked_sessions_, true)) return;
+  if (call_machine<bool>([this] { return has_sessions(machine); }).value_or(true)) return;
+  node.record(OptionsWarning{
+      "the leader has opened a session, and this node's state machine has taken that entry for a "
+      "command: put a SessionMachine around it on every replica, and rebuild this one (docs/clients.md)"});
 }
 
 void MachineFeed::skipped(const Entry& entry) {

@@ -50,6 +50,7 @@ class MachineFeed final : private MachineFeedNeeds, private ApplySink {
  private:
   template <class Call>
   void tell_machine(std::string_view function, Index first, Call call);
+  void warn_of_missing_sessions();
 
   // ApplySink.
   bool is_ready(const Entry& entry) override;
@@ -61,6 +62,8 @@ class MachineFeed final : private MachineFeedNeeds, private ApplySink {
   void machine_failed(Index first, Error error) override;
   void log_unreadable(Index first, Error error) override;
   void wake() override;
+
+  bool has_checked_sessions_ = false;
 };
 
 }  // namespace keel

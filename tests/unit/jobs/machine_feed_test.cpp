@@ -51,6 +51,15 @@ TEST_F(MachineFeedTest, ASkippedCommandDoesNotWaitForItsData) {
   EXPECT_EQ(jobs().applier.position().value(), 3u);
 }
 
+TEST_F(MachineFeedTest, WarnsOnceIfTheMachineLacksTheSessionsOfTheLeader) {
+  machine.has_sessions = false;
+  start();
+  append(EntryKind::session);
+  append(EntryKind::session);
+  apply(3);
+  EXPECT_EQ(told<OptionsWarning>(), 1);
+}
+
 TEST_F(MachineFeedTest, AnEntryOfAnUnknownKindCausesNoSnapshot) {
   start();
   append(static_cast<EntryKind>(100));

@@ -151,8 +151,9 @@ struct ManualMachine final : StateMachine {
   [[nodiscard]] bool frees_space(ByteView command) const override { return command.empty(); }
   [[nodiscard]] std::string session_terms() const override {
     called("session_terms");
-    return "terms";
+    return has_sessions ? "terms" : "";
   }
+  bool has_sessions = true;
 
   void called(std::string_view function) const {
     if (function == hooked) hook();

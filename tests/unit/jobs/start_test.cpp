@@ -193,7 +193,7 @@ TEST_F(StartTest, ASoleMemberRestoresTheSnapshotThatItsLogContinuesAndGivesUpThe
   whole = open().value();
   work();
   EXPECT_EQ(whole->snapshots().size(), 1u);
-  EXPECT_EQ(machine.restores.at(0).index.value(), 4u);
+  EXPECT_EQ(store.reads.at(0).index.value(), 4u);
 }
 
 }  // namespace

@@ -158,6 +158,10 @@ TEST(Reference, GivesTheLimitsThatTheCodeHas) {
       {"time for a handshake", {"src/tls/acceptor.hpp", "longest_handshake"}},
       {"time for it while others wait", {"src/tls/acceptor.hpp", "patience_in_crowd"}},
       {"memory of all [timers](timers.md#limits)", {"src/machine/timer_table.hpp", "max_total_bytes"}},
+      {"entries that wait for `appended` in a `ThreadedMachine`; further ones are not announced",
+       {"src/machine/threaded_machine.cpp", "max_announced_bytes"}},
+      {"runs of `while_leading` in one term; then the leader steps down",
+       {"src/group/leader_work.hpp", "runs_per_term"}},
       {"events that the admin port keeps", {"src/host/event_record.hpp", "most_events"}},
       {"starts of a node while a peer is down", {"src/node/identity/peers.hpp", "max_draws"}},
       {"memory that small entries keep for later ones", {"src/wire/arena.hpp", "max_arena_bytes"}}};
