@@ -30,6 +30,7 @@ std::string kind_of(const Entry& entry) {
     case EntryKind::check: return "check";
     case EntryKind::timer: return "timer";
     case EntryKind::hold: return "hold";
+    case EntryKind::split: return "split";
     case EntryKind::application: break;
   }
   return fmt::format("kind-{}", static_cast<unsigned>(entry.kind));

@@ -54,7 +54,7 @@ void Events::record(NodeEvent what) {
   if (!keep && subscribers_.empty()) return;
   Event event{last_number_, executor_.now(), std::move(what)};
   if (keep) {
-    if (errors_.size() == errors_kept) errors_.pop_front();
+    if (errors_.size() == errors_kept) errors_.erase(errors_.begin());
     errors_.push_back(event);
   }
   if (!subscribers_.empty()) pending_.push_back(std::move(event));

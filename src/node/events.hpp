@@ -2,7 +2,6 @@
 
 #include <array>
 #include <cstdint>
-#include <deque>
 #include <vector>
 
 #include "keel/node/node.hpp"
@@ -24,10 +23,14 @@ class Events {
   void deliver();
   // Delivers everything, including what a `deliver` further up the stack has not reached yet.
   void deliver_all();
+  void release_memory() {
+    pending_.shrink_to_fit();
+    if (depth_ == 0) delivering_.shrink_to_fit();
+  }
   [[nodiscard]] bool empty() const { return pending_.empty(); }
 
   [[nodiscard]] std::uint64_t last_number() const { return last_number_; }
-  [[nodiscard]] const std::deque<Event>& errors() const { return errors_; }
+  [[nodiscard]] const std::vector<Event>& errors() const { return errors_; }
   [[nodiscard]] const std::array<std::uint64_t, reject_reasons>& rejected() const { return rejected_; }
   [[nodiscard]] std::uint64_t caught() const { return caught_; }
 
@@ -47,7 +50,7 @@ class Events {
   std::vector<Event> delivering_;
   std::size_t next_ = 0;  // index into `delivering_`
   unsigned depth_ = 0;    // of nested calls of `deliver`
-  std::deque<Event> errors_;
+  std::vector<Event> errors_;
   std::array<std::uint64_t, reject_reasons> rejected_{};
   std::uint64_t last_number_ = 0;
   std::uint64_t caught_ = 0;

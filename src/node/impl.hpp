@@ -17,6 +17,7 @@ struct Node::Impl final : Runtime {
   void wake() override;
   void begin();
   void stop();
+  [[nodiscard]] bool sleep(Task woken);
   [[nodiscard]] NodeStatus status();
 
  private:
@@ -33,6 +34,7 @@ struct Node::Impl final : Runtime {
   bool in_turn_ = false;
   TimerId timer_;
   Instant timer_at_{};
+  Task woken_;  // set while the node sleeps
   LogStats stats_at_stop_;
   std::uint64_t caught_at_stop_ = 0;  // exceptions thrown while it stopped
 };

@@ -34,6 +34,12 @@ void Inbox::receive(PeerMessage message, ReplyPath path) {
   const NodeId from = message.from;
   const bool ours = message.group == options.raft.group && message.to == options.raft.id;
   if (!ours) return node.reject(from, wire_name(message), RejectReason::not_for_us);
+  // The sender has restarted. A follower is told by the leader's heartbeats, unless it was the leader that has.
+  const auto* introduction = std::get_if<Introduction>(&message.body);
+  if (raft.is_asleep() && introduction != nullptr && introduction->wants_answer &&
+      (raft.role() == RoleName::leader || from == raft.leader()))
+    node.feed([this] { raft.wake(); });
+
   bool admitted = false;
   node.guard([&] {
     admitted = identity.admits(message, through);

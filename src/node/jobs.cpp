@@ -36,6 +36,13 @@ bool Jobs::have_more() const {
   return applier.has_more() || node.raft().has_output() || reader.has_new() || messenger.has_queued();
 }
 
+bool Jobs::are_idle() const {
+  return submitter.waiting() == 0 && !member_changes.next_deadline() && !change_forwarder.next_deadline() &&
+         !checker.has_callers() && !state.is_broken() && restorer.has_state() && !shelf.is_receiving() &&
+         !repair.unreadable_from() && !outbox.is_paused() && !notebook.notes().joining &&
+         (node.raft().role() == RoleName::leader || identity.is_known_to(node.raft().leader()));
+}
+
 void Jobs::end_turn() {
   space.end_turn();
   clock.end_turn();

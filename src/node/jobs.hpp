@@ -36,6 +36,8 @@ struct Jobs {
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   // Whether the next turn could do something at once.
   [[nodiscard]] bool have_more() const;
+  // Whether none waits for a peer, or has to tell the leader of a problem.
+  [[nodiscard]] bool are_idle() const;
   void end_turn();
 
   // Nothing is sent or applied any more.

@@ -126,6 +126,20 @@ void Node::step_down() {
   impl_->feed([&] { impl_->raft().step_down(); });
 }
 
+bool Node::sleep(Task woken) {
+  check_thread(impl_->executor());
+  return impl_->sleep(std::move(woken));
+}
+
+void Node::wake(bool leader_is_gone) {
+  check_thread(impl_->executor());
+  Raft& raft = impl_->raft();
+  impl_->feed([&] {
+    raft.wake();
+    if (leader_is_gone) raft.peer_stopped(raft.leader());
+  });
+}
+
 void Node::receive(PeerMessage message, ReplyPath reply_path) {
   check_thread(impl_->executor());
   const auto self = impl_;  // a callback may destroy the node
@@ -167,7 +181,7 @@ const Raft& Node::raft() const {
 }
 std::vector<Event> Node::recent_errors() const {
   check_thread(impl_->executor());
-  return {impl_->events().errors().begin(), impl_->events().errors().end()};
+  return impl_->events().errors();
 }
 void Node::stop() {
   check_thread(impl_->executor());

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <list>
 #include <memory>
 #include <span>
 #include <vector>
@@ -67,7 +68,7 @@ class Outbox {
   bool unflushed_ = false;  // something was sent since the transport was last flushed
   bool closed_ = false;
   bool paused_ = false;
-  std::deque<Outgoing> kept_;  // messages kept while paused
+  std::list<Outgoing> kept_;  // messages kept while paused
   std::uint64_t caught_ = 0;
 };
 

@@ -23,6 +23,20 @@ void Node::Impl::pump() {
   forget_time();
   if (!completions().empty() || !events().empty() || (runs() && jobs_.have_more())) wake();
   arm_timer();
+  if (woken_ && !raft().is_asleep()) std::exchange(woken_, nullptr)();
+}
+
+// The next turn replaces the timer with one for the jobs alone, if they need any.
+bool Node::Impl::sleep(Task woken) {
+  if (!runs() || in_turn_ || woken_ || !raft().is_idle() || !jobs_.are_idle()) return false;
+  guard([this] { raft().sleep(); });
+  if (raft().is_asleep()) woken_ = std::move(woken);
+  jobs_.catch_up.leader_committed(raft().commit(), true, now());  // a follower sleeps only with its leader's whole log
+  jobs_.output.release_memory();
+  events().release_memory();
+  cancel_timer();
+  wake();
+  return raft().is_asleep();
 }
 
 void Node::Impl::run_turn() {
@@ -41,6 +55,7 @@ void Node::Impl::do_work() {
   jobs_.outbox.release();
   jobs_.messenger.send_queued();
   if (!runs()) return;
+  if (raft().is_asleep() && !jobs_.are_idle()) raft().wake();
   jobs_.reader.ask_raft();
   do {
     jobs_.output.carry_out();

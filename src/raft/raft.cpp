@@ -168,6 +168,7 @@ Result<Raft> Raft::join(RaftOptions options, const Genesis& genesis, Instant now
 void Raft::receive(Message&& message) {
   has_input_ = true;
   if (!is_acceptable(message)) return;
+  if (is_asleep_ && is_woken_by(message)) wake();
   fallback_.on_answer();
   if (std::holds_alternative<VoteRequest>(message.body) || std::holds_alternative<VoteReply>(message.body)) {
     note_voter_present(message.from);
@@ -315,6 +316,7 @@ std::optional<std::string> Raft::take_warning() {
 }
 
 void Raft::advance(Instant now) {
+  if (is_asleep_) return sleep_until(now);
   now_ = std::max(now_, now);
   if (fallback_.ends(now_)) take_up_configuration();
   const auto due = next_deadline();
@@ -402,6 +404,7 @@ void Raft::applied(Index index) {
 
 // Batching happens here: appends, reads and commit notices are sent once per turn.
 void Raft::finish_turn() {
+  if (is_asleep_ && !is_idle()) wake();
   if (doubt_ && log_.last().term > doubt_.term) end_doubt();  // that term's leader had all committed entries
   // Deviation: Figure 2 applies everything that is committed. Here it must also be durable on this node, so that a
   // state machine with durable state is never ahead of its log.
@@ -435,6 +438,7 @@ void Raft::take_output(Output& output) {
 
 std::optional<Instant> Raft::next_deadline() const {
   std::optional<Instant> next;
+  if (is_asleep_) return next;
   const auto sooner = [&](Instant at) { next = next ? std::min(*next, at) : at; };
   if (const auto* leader = std::get_if<Leader>(&role_)) {
     sooner(leader->heartbeat_due);

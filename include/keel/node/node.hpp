@@ -345,6 +345,12 @@ class Node final : private TransportReceiver {
   // Makes a leader step down at once. Does nothing on other nodes.
   void step_down();
 
+  // For programs with many nodes; a keel::Host does this itself. Lets an idle node sleep, as Raft::sleep, whose rules the caller must
+  // follow. False if the node has work to do. Otherwise `woken` runs once, when a call, a message or `wake` has ended the sleep.
+  [[nodiscard]] bool sleep(Task woken);
+  // `leader_is_gone`: as TransportReceiver::on_stopped for a follower's leader, also if the node is awake.
+  void wake(bool leader_is_gone = false);
+
   // Handles a message from a peer. The attached Transport calls this too; call it yourself only for messages that
   // arrive in another way.
   void receive(PeerMessage message, ReplyPath reply_path = {});

@@ -19,6 +19,7 @@ enum class EntryKind : std::uint8_t {
   check = 6,          // members compare their states at this entry; from format level 2 on
   timer = 7,          // a timer of the state machine fires (Command::schedule); likewise
   hold = 8,           // a named consumer of the log says which entries it still needs; likewise
+  split = 9,          // a group of a keel::Host gives part of its state to a new one
   application = 128,  // this value and above belong to the application
 };
 
@@ -28,7 +29,8 @@ enum class EntryKind : std::uint8_t {
 }
 // Kinds that callers may submit.
 [[nodiscard]] constexpr bool is_for_machine(EntryKind kind) {
-  return kind == EntryKind::command || kind == EntryKind::session || kind >= EntryKind::application;
+  return kind == EntryKind::command || kind == EntryKind::session || kind == EntryKind::split ||
+         kind >= EntryKind::application;
 }
 // Kinds that state machines receive.
 [[nodiscard]] constexpr bool reaches_machine(EntryKind kind) {

@@ -160,6 +160,11 @@ class Raft {
   // the next start as Recovered::longest_promise, so that the promise outlasts whatever happens to the log. Record at
   // least `longest_promise`. Without this call there is no limit.
   void limit_promises(Duration longest) { promise_limit_ = longest; }
+  // Stops heartbeats and the election timer of an idle group, and drops the cached entries. Does nothing unless `is_idle`. Input that
+  // needs work wakes it again. The caller must `wake` a follower whose leader has failed or does not sleep in the same term, and a
+  // leader that cannot reach a quorum; otherwise the group may stay without a leader. No mistake in that is unsafe.
+  void sleep();
+  void wake();
   // Acts as if this timer had expired, whether it is armed or not. For tests.
   void expire(Timer timer);
 
@@ -190,7 +195,11 @@ class Raft {
   [[nodiscard]] Duration promise_limit() const { return promise_limit_; }
 
   [[nodiscard]] RaftStatus status() const;
-  [[nodiscard]] Instant now() const { return now_; }          // the time of the last `advance`
+  [[nodiscard]] Instant now() const { return now_; }  // the time of the last `advance`
+  [[nodiscard]] bool is_asleep() const { return is_asleep_; }
+  // Whether it knows a leader, has committed its whole log, and has nothing in progress. A follower may still be applying, and a
+  // leader's peers may still lag.
+  [[nodiscard]] bool is_idle() const;
   [[nodiscard]] bool is_stalled() const { return stalled_; }  // its oldest write exceeds write_stall_timeout
   // Whether the log lacks entries that this node may have acknowledged, so that it must not lead.
   [[nodiscard]] bool lacks_entries() const { return log_.last() < vote_floor_ || doubt_.end == LogEnd::lost; }
@@ -291,6 +300,10 @@ class Raft {
   [[nodiscard]] Duration haste_step() const;
   [[nodiscard]] int rank_without(NodeId leader) const;
   void campaign_in_haste();
+
+  // sleep.cpp
+  void sleep_until(Instant now);
+  [[nodiscard]] bool is_woken_by(const Message& message) const;
 
   // doubt.cpp
   void begin_doubt(const Recovered& recovered);
@@ -419,7 +432,8 @@ class Raft {
   // Implausibly high terms, by the voter that sent one. They are only believed once a quorum agrees (see is_credible).
   std::map<NodeId, Term> implausible_terms_;
   bool is_suspended_ = false;  // see suspend_campaigns
-  bool has_input_ = false;     // set by every input, cleared by take_output
+  bool is_asleep_ = false;
+  bool has_input_ = false;  // set by every input, cleared by take_output
   Role role_;
   Output out_;
 };

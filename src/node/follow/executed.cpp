@@ -18,7 +18,8 @@ Executed::Verdict verdict_of(const PassedOver* passed_over, Index index) {
 }  // namespace
 
 Executed::Verdict Executed::judge(const Entry& entry) const {
-  if (!reaches_machine(entry.kind) || entry.kind == EntryKind::session) return Verdict::no;
+  if (!reaches_machine(entry.kind) || entry.kind == EntryKind::session || entry.kind == EntryKind::split)
+    return Verdict::no;
   if (entry.index < first_with_known_skips()) return Verdict::forgotten;
   if (std::ranges::binary_search(skipped_, entry.index)) return Verdict::no;
   if (entry.kind == EntryKind::timer) return verdict_of(timers_, entry.index);

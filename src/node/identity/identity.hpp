@@ -35,7 +35,10 @@ class Identity : private IdentityNeeds {
   void introduce();
   void begin_introductions();
   void run();
-  [[nodiscard]] std::optional<Instant> next_deadline() const { return introduction_due_; }
+  // A member that returns introduces itself, so a sleeping node need not.
+  [[nodiscard]] std::optional<Instant> next_deadline() const {
+    return raft.is_asleep() ? std::nullopt : introduction_due_;
+  }
 
   bool admits(const PeerMessage& message, const Route* route);
   // False while a member has not shown that it knows this start: until then it drops this node's messages.

@@ -25,7 +25,9 @@ void Checker::run() {
 
 std::optional<Instant> Checker::next_deadline() const {
   if (!has_level_two(raft)) return verifiers_.next_deadline();
-  std::optional<Instant> next = earliest(reports.next_deadline(), verifiers_.next_deadline());
+  // Reports to a member that is down would be repeated forever.
+  std::optional<Instant> next =
+      raft.is_asleep() ? std::nullopt : earliest(reports.next_deadline(), verifiers_.next_deadline());
   if (raft.role() != RoleName::leader) return next;
   for (const Instant moment : {schedule_.regular_at(), schedule_.retry_at(), patience_ends_at()})
     next = earliest(next, node.if_ahead(moment));

@@ -54,6 +54,7 @@ class Checker : private CheckerNeeds {
   void heard_leader() { has_heard_leader_ = true; }
   // For Node::verify.
   void verify(Duration timeout, Completion<StateCheck> done);
+  [[nodiscard]] bool has_callers() const { return !verifiers_.empty(); }
   void end_all(const Error& why) { verifiers_.end_all(why, node.completions()); }
   // The latest check for which no more digests are expected.
   [[nodiscard]] std::optional<StateCheck> latest() const { return results_.latest(checked_members()); }

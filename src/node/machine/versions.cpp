@@ -48,7 +48,7 @@ std::uint32_t Versions::version_to_record() const {
 
 // A leader's own configuration counts at once: a command after it is committed only together with it.
 std::optional<Error> Versions::check_command(EntryKind kind, ByteView command) const {
-  if (kind == EntryKind::session || kind == EntryKind::hold) return std::nullopt;
+  if (kind == EntryKind::session || kind == EntryKind::hold || kind == EntryKind::split) return std::nullopt;
   const auto needed = call_machine<std::uint32_t>([&] { return machine.version_needed_for(command); });
   if (!needed) return Error{ErrorCode::invalid, "the command was not appended: " + needed.error().message};
   if (*needed <= 1) return std::nullopt;

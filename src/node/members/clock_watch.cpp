@@ -13,7 +13,7 @@ void ClockWatch::run() {
 }
 
 std::optional<Instant> ClockWatch::next_deadline() const {
-  return raft.role() == RoleName::leader ? std::optional(next_comparison_) : std::nullopt;
+  return raft.role() == RoleName::leader && !raft.is_asleep() ? std::optional(next_comparison_) : std::nullopt;
 }
 
 }  // namespace keel

@@ -1,0 +1,62 @@
+// An idle group that sends nothing, for hosts with thousands of groups.
+//
+// Deviation: in the thesis only a leader's heartbeats keep its followers quiet. Here whoever runs a sleeping Raft vouches for its
+// peers. So the timers that measure silence stand still during the sleep. Leases and promises do not, and run out as usual: a
+// leader that was deposed meanwhile can neither commit nor serve a read.
+#include "keel/raft/raft.hpp"
+
+namespace keel {
+
+bool Raft::is_idle() const {
+  const Index last = log_.last().index;
+  if (commit_ != last || writes_.has_pending() || writes_.current_since()) return false;
+  if (cluster().joint() || doubt_ || lacks_entries() || fallback_.is_on()) return false;
+  if (const auto* leader = std::get_if<Leader>(&role_))
+    return applied_ == last && leader->ready && !leader->transfer && leader->reads.empty() && !leader->is_cut_off;
+  const auto* follower = std::get_if<Follower>(&role_);
+  return follower != nullptr && follower->leader != nobody && follower->reads.empty();
+}
+
+void Raft::sleep() {
+  if (!is_idle()) return;
+  is_asleep_ = true;
+  log_.evict(applied_, 0);
+  // It would follow the news of the sleep, and wake the followers again.
+  std::erase_if(out_.send, [](const Message& message) { return std::holds_alternative<Heartbeat>(message.body); });
+  out_.send.shrink_to_fit();
+  out_.send_after_write.shrink_to_fit();
+  out_.events.shrink_to_fit();
+}
+
+// The leader's first heartbeat wakes its followers. They give it a whole timeout for that.
+void Raft::wake() {
+  if (!std::exchange(is_asleep_, false)) return;
+  has_input_ = true;
+  if (role() == RoleName::follower && leader() != nobody) reset_election_deadline();
+}
+
+void Raft::sleep_until(Instant now) {
+  if (now <= now_) return;
+  const Duration slept = now - std::exchange(now_, now);
+  if (auto* follower = std::get_if<Follower>(&role_)) follower->last_heard += slept;
+  if (auto* leader = std::get_if<Leader>(&role_)) {
+    leader->heartbeat_due += slept;
+    for (Progress& peer : leader->peers) {
+      peer.last_heard += slept;
+      peer.round_trip.sent += slept;
+      peer.standstill = {};
+    }
+  }
+}
+
+// Replies may have crossed the decision to sleep. A follower refuses another one's pre-vote in its sleep: that one may be cut off
+// from the leader for long, and would keep the whole group awake.
+bool Raft::is_woken_by(const Message& message) const {
+  if (std::holds_alternative<HeartbeatReply>(message.body)) return false;
+  if (const auto* reply = std::get_if<AppendReply>(&message.body)) return !reply->accepted;
+  const auto* request = std::get_if<VoteRequest>(&message.body);
+  const bool is_from_follower = role() == RoleName::follower && message.from != leader();
+  return request == nullptr || !request->pre_vote || !is_from_follower || message.term > hard_state_.term.next();
+}
+
+}  // namespace keel
