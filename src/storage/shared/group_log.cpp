@@ -1,0 +1,142 @@
+#include "storage/shared/group_log.hpp"
+
+#include <fmt/format.h>
+
+#include "keel/base/assert.hpp"
+#include "storage/log_base.hpp"
+
+namespace keel::shared {
+namespace {
+
+// A read takes the runs that lie this close together. Others' carriers between them are read in vain.
+constexpr std::uint64_t widest_gap = 16;
+constexpr std::size_t read_at_once = 1u << 20;
+
+}  // namespace
+
+void GroupLog::write(WriteBatch batch, Completion<void> done) {
+  Change change{.group = id_,
+                .hard_state = batch.hard_state,
+                .reset_to = std::move(batch.reset_to),
+                .truncate_from = batch.truncate_from,
+                .compact_to = std::move(batch.compact_to),
+                .notes = std::move(batch.notes)};
+  Index last = change.reset_to ? change.reset_to->position.index : group_.entries().last;
+  if (change.truncate_from) last = std::min(last, change.truncate_from->previous());
+  if (change.reset_to || change.truncate_from) ++rewrites_;
+  for (const Entry& entry : batch.entries) {
+    KEEL_ASSERT(entry.index == ++last, "appended entries directly follow the last one");
+    add_term(change.terms, entry.index, entry.term);
+    const ByteView frame = entry.payload.frame();
+    if (is_configuration(entry.kind)) change.configurations.push_back({entry.index, {frame.begin(), frame.end()}});
+  }
+  if (!batch.entries.empty()) change.appended_until = last;
+  log_.carry(batch.entries, change);
+  log_.change(change, std::move(done), is_open_);
+}
+
+struct GroupLog::Reading {
+  IndexRange wanted;
+  std::size_t max_bytes;
+  Completion<std::vector<Entry>> done;
+  std::uint64_t rewrites;
+  std::vector<Entry> entries = {};
+  std::size_t bytes = 0;
+  bool is_full = false;
+  bool is_careful = false;  // one carrier at a time, because a read of several has found damage
+
+  [[nodiscard]] Index next() const { return wanted.first + entries.size(); }
+};
+
+void GroupLog::read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done) {
+  read_more(std::make_unique<Reading>(Reading{range, max_bytes, std::move(done), rewrites_}));
+}
+
+void GroupLog::read_more(std::unique_ptr<Reading> reading) {
+  const Index next = reading->next();
+  const IndexRange held = group_.entries();
+  if (next < held.first) {
+    return answer_later(std::move(reading),
+                        {ErrorCode::compacted, fmt::format("entry {} was compacted: the log starts at {}", next.value(),
+                                                           held.first.value())});
+  }
+  if (next > held.last) {
+    return answer_later(std::move(reading),
+                        {ErrorCode::not_found,
+                         fmt::format("entry {} is after the end of the log at {}", next.value(), held.last.value())});
+  }
+  const PlacedRun* run = group_.run_with(next);
+  if (run == nullptr || run->place.carrier == Index())
+    return answer_later(std::move(reading), {ErrorCode::corrupt, fmt::format("entry {} is damaged", next.value())});
+
+  IndexRange carriers{run->place.carrier, run->place.carrier};
+  for (std::size_t bytes = reading->bytes + run->place.bytes; !reading->is_careful &&
+                                                              bytes < std::min(reading->max_bytes, read_at_once) &&
+                                                              run->entries.last < reading->wanted.last;) {
+    run = group_.run_with(run->entries.last.next());
+    if (run == nullptr || run->place.carrier <= carriers.last || run->place.carrier > carriers.last + widest_gap) break;
+    carriers.last = run->place.carrier;
+    bytes += run->place.bytes;
+  }
+  log_.read(carriers, read_at_once,
+            [this, is_open = is_open_, reading = std::move(reading)](const Result<std::vector<Entry>>& found) mutable {
+              if (*is_open) took(std::move(reading), found);
+            });
+}
+
+// The places are looked up again, because the group has gone on writing, and the cleaner copying.
+void GroupLog::took(std::unique_ptr<Reading> reading, const Result<std::vector<Entry>>& carriers) {
+  if (std::exchange(reading->rewrites, rewrites_) != rewrites_) {
+    reading->entries.clear();
+    reading->bytes = 0;
+  }
+  Result<void> taken;
+  if (!carriers) {
+    const ErrorCode code = carriers.error().code;
+    const bool tries_again =
+        code == ErrorCode::compacted || (code == ErrorCode::corrupt && !std::exchange(reading->is_careful, true));
+    if (!tries_again) taken = std::unexpected(carriers.error());
+  } else {
+    for (auto each = carriers->begin(); each != carriers->end() && taken && !reading->is_full; ++each)
+      taken = take_run(*reading, *each);
+  }
+  if (taken && !reading->is_full) return read_more(std::move(reading));
+  if (reading->entries.empty()) return reading->done(std::unexpected(std::move(taken).error()));
+  reading->done(std::move(reading->entries));
+}
+
+Result<void> GroupLog::take_run(Reading& reading, const Entry& carrier) const {
+  const PlacedRun* run = group_.run_with(reading.next());
+  if (run == nullptr || run->place.carrier != carrier.index) return {};
+  auto entries = decode_frames(carrier.payload.bytes());
+  if (!entries) return std::unexpected(std::move(entries).error());
+  for (Entry& entry : *entries) {
+    if (entry.index != reading.next() || entry.index > run->entries.last) continue;
+    reading.bytes += entry.payload.size();
+    reading.is_full = reading.bytes > reading.max_bytes && !reading.entries.empty();
+    if (!reading.is_full) reading.entries.push_back(std::move(entry));
+    reading.is_full = reading.is_full || reading.next() > std::min(reading.wanted.last, group_.entries().last);
+    if (reading.is_full) return {};
+  }
+  if (reading.next() > run->entries.last) return {};
+  return fail(ErrorCode::corrupt, fmt::format("entry {} is not in its place", reading.next().value()));
+}
+
+// With the entries that were found before, if there are any.
+void GroupLog::answer_later(std::unique_ptr<Reading> reading, Error why) {
+  log_.executor().post([is_open = is_open_, reading = std::move(reading), why = std::move(why)]() mutable {
+    if (!*is_open) return;
+    if (reading->entries.empty()) return reading->done(std::unexpected(std::move(why)));
+    reading->done(std::move(reading->entries));
+  });
+}
+
+LogStats GroupLog::stats() const {
+  LogStats stats = log_.stats();
+  stats.first = group_.entries().first;
+  stats.last = group_.entries().last;
+  stats.bytes = group_.log_bytes();
+  return stats;
+}
+
+}  // namespace keel::shared

@@ -1,0 +1,40 @@
+#pragma once
+
+#include <memory>
+
+#include "keel/port/log_store.hpp"
+#include "storage/shared/shared_log.hpp"
+
+namespace keel::shared {
+
+// One group's part of a shared log, which must outlive this object and have the group. An entry may have up to 8 MiB.
+class GroupLog final : public LogStore {
+ public:
+  GroupLog(SharedLog& log, GroupId group) : log_(log), id_(group), group_(log.groups().at(group)) {}
+  ~GroupLog() override { close(); }
+  GroupLog(const GroupLog&) = delete;
+  GroupLog& operator=(const GroupLog&) = delete;
+
+  Result<Recovered> open() override { return group_.recovered(); }
+  void write(WriteBatch batch, Completion<void> done) override;
+  void read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done) override;
+  // Syncs and free bytes are those of all groups together.
+  [[nodiscard]] LogStats stats() const override;
+  void close() override { *is_open_ = false; }
+
+ private:
+  struct Reading;
+
+  void read_more(std::unique_ptr<Reading> reading);
+  void took(std::unique_ptr<Reading> reading, const Result<std::vector<Entry>>& carriers);
+  [[nodiscard]] Result<void> take_run(Reading& reading, const Entry& carrier) const;
+  void answer_later(std::unique_ptr<Reading> reading, Error why);
+
+  SharedLog& log_;
+  const GroupId id_;
+  const StoredGroup& group_;
+  std::uint64_t rewrites_ = 0;  // truncations and resets
+  const std::shared_ptr<bool> is_open_ = std::make_shared<bool>(true);
+};
+
+}  // namespace keel::shared

@@ -1,0 +1,115 @@
+#include "storage/shared/group_snapshots.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "keel/base/assert.hpp"
+#include "storage/snapshot/snapshot_errors.hpp"
+#include "storage/snapshot/source_piece.hpp"
+#include "wire/checksum.hpp"
+
+namespace keel::shared {
+
+struct GroupSnapshots::Save {
+  SnapshotInfo info;
+  std::unique_ptr<SnapshotSource> source;
+  Completion<SnapshotInfo> done;
+  std::vector<std::byte> piece = {};  // that is being filled
+  wire::RunningChecksum checksum = {};
+};
+
+GroupSnapshots::GroupSnapshots(SharedLog& log, GroupId group) : log_(log), id_(group), group_(log.groups().at(group)) {}
+
+GroupSnapshots::~GroupSnapshots() { close(); }
+
+void GroupSnapshots::close() {
+  *is_open_ = false;
+  save_.reset();
+}
+
+void GroupSnapshots::save(LogBase base, std::unique_ptr<SnapshotSource> source, Completion<SnapshotInfo> done) {
+  KEEL_ASSERT(*is_open_ && save_ == nullptr, "an open store saves one snapshot at a time");
+  const Index index = base.position.index;
+  if (group_.snapshot_at(index) != nullptr) {
+    source.reset();
+    return done(snapshot_exists(index));
+  }
+  save_ = std::make_unique<Save>(Save{{.base = std::move(base)}, std::move(source), std::move(done)});
+  read_source();
+}
+
+void GroupSnapshots::read_source() {
+  read_piece(log_.executor(), *save_->source, SharedLog::carrier_bytes - save_->piece.size(),
+             [this, is_open = is_open_](const Result<std::vector<std::byte>>& bytes) {
+               if (*is_open) took(bytes);
+             });
+}
+
+// The first change drops what a save that a crash interrupted has left at this index.
+void GroupSnapshots::took(const Result<std::vector<std::byte>>& bytes) {
+  if (!bytes) return end_save(std::unexpected(bytes.error()));
+  auto& [info, source, done, piece, checksum] = *save_;
+  piece.insert(piece.end(), bytes->begin(), bytes->end());
+  const bool is_last = bytes->empty();
+  if (!is_last && piece.size() < SharedLog::carrier_bytes) return read_source();
+  if (!log_.has_room_for_snapshot(piece.size()))
+    return end_save(fail(ErrorCode::overloaded, "the disk has no space for a snapshot"));
+
+  const Index index = info.base.position.index;
+  Change change{.group = id_};
+  if (info.bytes == 0) change.dropped_snapshot = index;
+  if (!piece.empty()) change.pieces.push_back({index, info.bytes, log_.carry(Payload::copy_of(piece))});
+  checksum.add(piece);
+  info.bytes += piece.size();
+  info.checksum = checksum.value();
+  piece.clear();
+  if (is_last) change.saved_snapshots.push_back(info);
+  log_.change(
+      change, [this, is_last](const Result<void>& written) { is_last || !written ? end_save(written) : read_source(); },
+      is_open_);
+}
+
+void GroupSnapshots::end_save(const Result<void>& result) {
+  const std::unique_ptr<Save> save = std::move(save_);
+  save->source.reset();
+  if (result) return save->done(save->info);
+  log_.change({.group = id_, .dropped_snapshot = save->info.base.position.index}, {});
+  save->done(std::unexpected(result.error()));
+}
+
+void GroupSnapshots::read(Index index, std::uint64_t offset, std::size_t max_bytes,
+                          Completion<std::vector<std::byte>> done) {
+  const auto answer = [&](Result<std::vector<std::byte>> result) {
+    log_.executor().post([is_open = is_open_, done = std::move(done), result = std::move(result)]() mutable {
+      if (*is_open) done(std::move(result));
+    });
+  };
+  const SnapshotInfo* info = group_.snapshot_at(index);
+  if (info == nullptr) return answer(no_snapshot(index));
+  if (offset >= info->bytes) return answer({});
+  const PlacedPiece* piece = group_.piece_with(index, offset);
+  if (piece == nullptr || piece->place.carrier == Index())
+    return answer(
+        fail(ErrorCode::corrupt, fmt::format("the snapshot at {} is damaged at byte {}", index.value(), offset)));
+
+  log_.read({piece->place.carrier, piece->place.carrier}, 1,
+            [=, this, is_open = is_open_, skipped = offset - piece->offset,
+             done = std::move(done)](const Result<std::vector<Entry>>& carrier) mutable {
+              if (!*is_open) return;
+              if (!carrier && carrier.error().code == ErrorCode::compacted)
+                return read(index, offset, max_bytes, std::move(done));
+              if (!carrier) return done(std::unexpected(carrier.error()));
+              ByteView bytes = carrier->front().payload.bytes();
+              if (skipped >= bytes.size()) return done(fail(ErrorCode::corrupt, "a piece of a snapshot is too short"));
+              bytes = bytes.subspan(skipped, std::min(max_bytes, bytes.size() - skipped));
+              done(std::vector(bytes.begin(), bytes.end()));
+            });
+}
+
+void GroupSnapshots::drop(Index index, Completion<void> done) {
+  if (group_.snapshot_at(index) == nullptr) return done(no_snapshot(index));
+  log_.change({.group = id_, .dropped_snapshot = index}, std::move(done), is_open_);
+}
+
+}  // namespace keel::shared

@@ -1,0 +1,93 @@
+#include "storage/shared/log_cleaner.hpp"
+
+#include <algorithm>
+
+#include "storage/shared/shared_log.hpp"
+
+namespace keel::shared {
+namespace {
+
+// Between two waits for the disk, so that the groups' own writes share it.
+constexpr std::size_t cleaned_at_once = 256u << 10;
+constexpr std::size_t usual_summary_bytes = 2048;
+
+}  // namespace
+
+void LogCleaner::start() {
+  const auto goes = [this](const Place& place) { return place.carrier != Index() && place.carrier <= until_; };
+  for (const auto& [id, group] : log_.groups()) {
+    if (group.summarized_at() <= until_) summarized_.push_back(id);
+    for (const auto& [last, run] : group.runs()) {
+      if (goes(run.place)) loads_.emplace(run.place.carrier, Load{id, Index(), run.entries.first.value()});
+    }
+    for (const auto& [key, piece] : group.pieces()) {
+      if (goes(piece.place)) loads_.emplace(piece.place.carrier, Load{id, piece.snapshot, piece.offset});
+    }
+  }
+  read(false);
+}
+
+void LogCleaner::read(bool only_one) {
+  if (loads_.empty()) return summarize();
+  const Index first = loads_.begin()->first;
+  log_.read({first, only_one ? first : loads_.rbegin()->first}, cleaned_at_once,
+            [weak = weak_from_this(), only_one](const Result<std::vector<Entry>>& carriers) {
+              if (const auto self = weak.lock()) self->took(carriers, only_one);
+            });
+}
+
+void LogCleaner::took(const Result<std::vector<Entry>>& carriers, bool only_one) {
+  if (!carriers && carriers.error().code != ErrorCode::corrupt) return done_(std::unexpected(carriers.error()));
+  if (!carriers && !only_one) return read(true);
+  if (!carriers) {
+    const auto load = loads_.extract(loads_.begin());
+    copy(load.key(), load.mapped(), {});
+    return read(false);
+  }
+  for (const Entry& carrier : *carriers) {
+    if (const auto load = loads_.extract(carrier.index)) copy(carrier.index, load.mapped(), carrier.payload.bytes());
+  }
+  written_ < cleaned_at_once ? read(false) : go_on_when_durable();
+}
+
+void LogCleaner::copy(Index carrier, const Load& load, ByteView bytes) {
+  const StoredGroup& group = log_.groups().at(load.group);
+  Change change{.group = load.group};
+  if (load.snapshot != Index()) {
+    const PlacedPiece* piece = group.piece_with(load.snapshot, load.position);
+    if (piece == nullptr || piece->place.carrier != carrier) return;
+    const Place place = bytes.empty() ? Place{Index(), piece->place.bytes} : log_.carry(Payload::copy_of(bytes));
+    change.pieces.push_back({piece->snapshot, piece->offset, place});
+  } else {
+    const PlacedRun* run = group.run_with(std::max(Index(load.position), group.entries().first));
+    if (run == nullptr || run->place.carrier != carrier) return;
+    std::vector<Entry> entries = decode_frames(bytes).value_or(std::vector<Entry>());
+    std::erase_if(entries,
+                  [&](const Entry& each) { return each.index < run->entries.first || each.index > run->entries.last; });
+    if (entries.empty()) change.runs.push_back({run->entries, {}});
+    log_.carry(entries, change);
+  }
+  written_ += bytes.size();
+  log_.change(change, {});
+}
+
+void LogCleaner::summarize() {
+  for (; !summarized_.empty() && written_ < cleaned_at_once; summarized_.pop_back()) {
+    log_.change(log_.groups().at(summarized_.back()).summary(summarized_.back()), {});
+    written_ += usual_summary_bytes;
+  }
+  go_on_when_durable();
+}
+
+// Also if nothing was copied: the changes that have made the old entries useless may not be durable yet.
+void LogCleaner::go_on_when_durable() {
+  written_ = 0;
+  log_.when_durable([weak = weak_from_this()](const Result<void>& result) {
+    const auto self = weak.lock();
+    if (self == nullptr) return;
+    if (!result || (self->loads_.empty() && self->summarized_.empty())) return self->done_(result);
+    self->read(false);
+  });
+}
+
+}  // namespace keel::shared

@@ -1,0 +1,84 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "keel/port/snapshot_store.hpp"
+#include "keel/raft/write.hpp"
+
+// What a SharedLog keeps in the entries of its write-ahead log. A batch is any number of carriers, and then its head twice:
+//
+//   41  carrier  entries 7 to 9 of group 5, as frames
+//   42  carrier  a piece of a snapshot of group 8
+//   43  head     group 5: entries up to 9, in 41; group 6: a vote; group 8: a piece, in 42
+//   44  head     the same bytes
+//
+// Peers can replace what a carrier has, but not a head. The bytes are described in docs/formats-storage.md.
+namespace keel::shared {
+
+inline constexpr EntryKind carrier_kind = EntryKind::command;
+inline constexpr EntryKind head_kind = EntryKind::application;
+
+struct Place {
+  Index carrier;  // 0: the bytes were damaged, and are gone
+  std::uint32_t bytes = 0;
+};
+
+struct PlacedRun {
+  IndexRange entries;
+  Place place;
+};
+
+struct PlacedPiece {
+  Index snapshot;
+  std::uint64_t offset = 0;
+  Place place;
+};
+
+struct ConfigurationFrame {
+  Index index;
+  std::vector<std::byte> frame;
+};
+
+// One step of one group. The members take effect in this order.
+struct Change {
+  GroupId group;
+  bool erases = false;  // all that the group had, places too
+  // It has all that the group has, except the places. Earlier heads are needed only for those.
+  bool is_summary = false;
+  bool has_doubt = false;  // only in a summary: see Head::casts_doubt
+  std::optional<std::vector<std::byte>> label = {};
+  std::optional<HardState> hard_state = {};
+  std::optional<LogBase> reset_to = {};
+  std::optional<Index> truncate_from = {};
+  std::optional<Index> appended_until = {};
+  std::vector<TermRun> terms = {};                      // of the appended entries
+  std::vector<ConfigurationFrame> configurations = {};  // among them
+  std::vector<PlacedRun> runs = {};                     // new ones, or new places for old ones
+  std::optional<LogBase> compact_to = {};
+  std::optional<std::vector<std::byte>> notes = {};
+  std::optional<Index> dropped_snapshot = {};
+  std::vector<PlacedPiece> pieces = {};
+  std::vector<SnapshotInfo> saved_snapshots = {};
+};
+
+struct Head {
+  Index first;  // entry of the batch
+  Index at;     // the first copy of this head
+  // The write-ahead log has cut off a write, which may have been acknowledged. Each group must take that into its notes.
+  bool casts_doubt = false;
+  std::vector<Change> changes = {};
+};
+
+void encode(const Change& change, std::vector<std::byte>& out);
+// `changes` takes the place of Head::changes.
+[[nodiscard]] Payload encode(const Head& head, ByteView changes);
+// Errors: `corrupt`, `wrong_version`.
+[[nodiscard]] Result<Head> decode_head(ByteView bytes);
+
+// The entries of consecutive frames, in memory of their own. Errors: as for wire::decode_frame.
+[[nodiscard]] Result<std::vector<Entry>> decode_frames(ByteView frames);
+
+}  // namespace keel::shared

@@ -1,0 +1,113 @@
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "keel/storage/write_ahead_log.hpp"
+#include "storage/shared/shared_replay.hpp"
+
+namespace keel::shared {
+
+class LogCleaner;
+
+// The logs, votes, notes and snapshots of many groups in one write-ahead log, so that one sync serves all that wait. Each group uses
+// it through a GroupLog and a GroupSnapshots. Lives on the executor; hold it in a shared_ptr.
+//
+// Changes take effect in memory at once, and on disk in the same order. One batch is being written, and the next gathers what comes
+// meanwhile. A batch with a vote, notes or a label is done when a second record has the copy of its head, because damage to a log's
+// last record can look like a write that was never finished.
+class SharedLog : public std::enable_shared_from_this<SharedLog> {
+ public:
+  // A carrier has about this much, unless one entry is larger.
+  static constexpr std::size_t carrier_bytes = 128u << 10;
+
+  // `failed` is called once, after the completions of the writes that have failed.
+  SharedLog(Disk& disk, Executor& executor, const WriteAheadLogOptions& options, LogIdentity owner,
+            std::function<void(const Error&)> failed = {});
+  ~SharedLog();
+  SharedLog(const SharedLog&) = delete;
+  SharedLog& operator=(const SharedLog&) = delete;
+
+  // Reads the whole log. Call it once, before anything else; `done` may run at once. Errors: those of WriteAheadLog::open and `replay`.
+  void open(Completion<void> done);
+  // No completion runs afterwards.
+  void close();
+
+  [[nodiscard]] const StoredGroups& groups() const { return groups_; }
+  // Drops all that the group has, and gives it a label: a few bytes of its owner's. A group exists from its first label on.
+  void begin_group(GroupId group, std::vector<std::byte> label, Completion<void> done = {});
+  void relabel(GroupId group, std::vector<std::byte> label, Completion<void> done = {});
+
+  // For the stores of the groups, and the cleaner.
+
+  [[nodiscard]] Executor& executor() const { return executor_; }
+  // The place must be named by the next `change`.
+  [[nodiscard]] Place carry(Payload bytes);
+  // Adds the runs of these entries to `change`, which must be the next one.
+  void carry(std::span<const Entry> entries, Change& change);
+  // `done` runs when the change is durable, unless `is_wanted` is false by then. Both may be empty. An error is final.
+  void change(const Change& change, Completion<void> done, std::shared_ptr<const bool> is_wanted = {});
+  // `done` runs when all changes so far are durable.
+  void when_durable(Completion<void> done);
+  // Reads carriers, and the heads between them, like LogStore::read. `compacted`: what is needed of them has moved.
+  void read(IndexRange carriers, std::size_t max_bytes, Completion<std::vector<Entry>> done);
+
+  // Of the whole log. `free_bytes` leaves out what cleaning needs, and half of that again for snapshots.
+  [[nodiscard]] LogStats stats() const;
+  [[nodiscard]] bool has_room_for_snapshot(std::size_t bytes) const;
+  // Of the disk, which does one after the other.
+  [[nodiscard]] std::size_t reads_waiting() const { return reads_waiting_; }
+
+ private:
+  struct Waiter {
+    Completion<void> done;
+    std::shared_ptr<const bool> is_wanted;
+  };
+  struct Batch {
+    Head head;
+    std::vector<Entry> carriers = {};
+    std::vector<std::byte> changes = {};
+    std::size_t bytes = 0;  // of the carriers
+    bool has_promise = false;
+    std::vector<Waiter> waiters = {};
+  };
+
+  template <class F>
+  auto guarded(F f);
+  void start(const Recovered& found, Replayed replayed, Completion<void> done);
+  Batch& open_batch();
+  void seal();
+  [[nodiscard]] Entry framed(Index index, EntryKind kind, Payload bytes) const;
+  void write_soon();
+  void write_next();
+  void written(const Result<void>& result);
+  void clean_if_due();
+  void cleaned(Index until, const Result<void>& result);
+  void fail_all(const Error& why);
+  [[nodiscard]] LogBase base_at(Index index) const;
+
+  Executor& executor_;
+  const std::uint64_t segment_bytes_;
+  const LogIdentity owner_;
+  const std::function<void(const Error&)> failed_;
+  WriteAheadLog log_;
+  StoredGroups groups_;
+  Stretches stretches_;
+  std::uint64_t live_bytes_ = 0;  // of what the groups still need
+  std::size_t reads_waiting_ = 0;
+  Index next_;                 // entry of `log_` that nothing has been put into
+  std::deque<Batch> waiting_;  // only the last may be open, which means that its head has no index yet
+  std::uint64_t waiting_bytes_ = 0;
+  std::vector<Waiter> writing_;
+  std::map<Index, Payload> small_carriers_;  // from the replay, for a minute
+  TimerId forget_small_;
+  std::shared_ptr<LogCleaner> cleaner_;
+  std::optional<Error> failure_;
+  bool is_posted_ = false;
+  bool is_writing_ = false;
+  bool is_open_ = false;
+};
+
+}  // namespace keel::shared
