@@ -10,7 +10,8 @@ namespace keel {
 Result<void> Admission::enter(std::size_t bytes, std::size_t calls) {
   const std::size_t pending = calls_.fetch_add(calls) + calls;
   const std::size_t held = bytes_.fetch_add(bytes) + bytes;
-  if (pending <= max_calls && (held <= max_bytes || (held == bytes && calls == 1))) return {};
+  Result<void> of_whole = whole_ == nullptr ? Result<void>() : whole_->enter(bytes, calls);
+  if (pending <= shares_ * max_calls && (held <= shares_ * max_bytes || (held == bytes && calls == 1))) return of_whole;
   if (calls > max_calls || (calls > 1 && bytes > max_bytes)) {
     return fail(ErrorCode::too_large,
                 fmt::format("{} commands with {} bytes are too many for one call (limits: {} commands, {} bytes); "
@@ -21,10 +22,11 @@ Result<void> Admission::enter(std::size_t bytes, std::size_t calls) {
       ErrorCode::overloaded,
       fmt::format("{} calls with {} bytes of commands are pending, which leaves no room for {} more with {} bytes "
                   "(limits: {} calls, {} bytes); try again later",
-                  pending - calls, held - bytes, calls, bytes, max_calls, max_bytes));
+                  pending - calls, held - bytes, calls, bytes, shares_ * max_calls, shares_ * max_bytes));
 }
 
 bool Admission::leave(std::size_t bytes, std::size_t calls) {
+  if (whole_ != nullptr) (void)whole_->leave(bytes, calls);
   calls_ -= calls;
   bytes_ -= bytes;
   return is_awaited_ && has_room() && is_awaited_.exchange(false);

@@ -20,7 +20,7 @@ class CallQueue {
   // Closed when its last reference goes, which must be before the queue is destroyed.
   class Session;
 
-  explicit CallQueue(Executor& executor) : executor_(executor) {}
+  explicit CallQueue(Executor& executor, Admission* whole = nullptr) : executor_(executor), admission_(whole) {}
 
   // On the executor, before the first call.
   void serve(Node& node, bool has_sessions) {

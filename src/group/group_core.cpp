@@ -7,6 +7,7 @@
 #include "group/invitation.hpp"
 #include "group/replay.hpp"
 #include "machine/has_sessions.hpp"
+#include "storage/catalogue_group.hpp"
 #include "storage/wal/wal_recovery.hpp"
 
 namespace keel {
@@ -157,6 +158,8 @@ std::string GroupCore::first_members() const {
 }
 
 void GroupCore::save_for_backup(const BackupOptions& options, Completion<BackupInfo> done) {
+  if (node_->raft().options().group == catalogue_group)
+    return done(fail(ErrorCode::unsupported, "this is a keel::Host: a backup would have none of its groups"));
   if (has_gate_ && !options.without_gate_data) {
     return done(fail(ErrorCode::unsupported,
                      "this replica has a gate, and a backup does not contain the data that the gate keeps: save that "

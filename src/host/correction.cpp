@@ -138,22 +138,22 @@ Result<void> record_first_ids(Disk& disk, const Genesis& genesis) {
   return disk.replace_now(first_ids_file, std::as_bytes(std::span(ids)));
 }
 
-Result<void> correct_first_members(Platform& platform, const ReplicaOptions& options, const TcpOptions& tcp,
-                                   const EventLog& log) {
+Result<void> correct_first_members(Platform& platform, const ReplicaOptions& options, GroupId group,
+                                   const TcpOptions& tcp, const EventLog& log) {
   if (!options.join_through.empty() || options.make_log) return {};
   const auto corrected = genesis_of(options);
   if (!corrected) return std::unexpected(corrected.error());
-  const DirectoryIdentity identity{.cluster = corrected->cluster_id(),
-                                   .cluster_name = options.cluster,
-                                   .group = GroupId(),
-                                   .node = NodeId(options.id)};
+  const DirectoryIdentity identity{
+      .cluster = corrected->cluster_id(), .cluster_name = options.cluster, .group = group, .node = NodeId(options.id)};
   if (platform.has_file(options.directory / correcting_file)) {
     if (auto finished = finish_interrupted(*platform.aside(), options, identity); !finished) return finished;
   }
   if (!platform.has_file(options.directory / "identity")) return {};
   const auto waiting = platform.aside();
   const auto opened = StartingDirectory::open(*waiting, options, waiting->runner());
-  if (!opened || *opened == nullptr || (*opened)->owner().cluster == identity.cluster) return {};
+  if (!opened || *opened == nullptr || (*opened)->owner().cluster == identity.cluster ||
+      (*opened)->owner().group != group)
+    return {};
   const auto unused = read_unused_log(**opened);
   if (!unused || !may_begin_again(*unused, options.start) || !has_same_ids((*opened)->disk(), *unused, *corrected))
     return {};

@@ -39,7 +39,7 @@ Result<void> record_first_ids(Disk& disk, const Genesis& genesis);
 
 // Lets such a directory begin again if `options` has the same ids at other addresses; does nothing for all others. Blocks, for
 // at most a second if it asks. After a crash at any point, the next call completes it.
-Result<void> correct_first_members(Platform& platform, const ReplicaOptions& options, const TcpOptions& tcp,
-                                   const EventLog& log);
+Result<void> correct_first_members(Platform& platform, const ReplicaOptions& options, GroupId group,
+                                   const TcpOptions& tcp, const EventLog& log);
 
 }  // namespace keel

@@ -53,7 +53,7 @@ Result<void> HostCore::open_guard(const ReplicaOptions& options) {
 }
 
 ReplicaSettings HostCore::settings_for(const ReplicaOptions& options) {
-  NodeOptions node{.raft = {.id = NodeId(options.id), .seed = platform_.random_number()}};
+  NodeOptions node{.raft = {.id = NodeId(options.id), .group = parts_.group, .seed = platform_.random_number()}};
   node.contacts = members_of(options.members);
   node.asks_to_join = !options.join_through.empty();
   node.start = node.asks_to_join ? Start::existing : options.start;
@@ -83,7 +83,8 @@ ReplicaSettings HostCore::settings_for(const ReplicaOptions& options) {
 }
 
 Result<void> HostCore::start_group(ReplicaOptions& options, ReplicaSettings& settings, StateMachine& machine) {
-  if (auto corrected = correct_first_members(platform_, options, settings.tcp, announcer_.log()); !corrected)
+  if (auto corrected = correct_first_members(platform_, options, parts_.group, settings.tcp, announcer_.log());
+      !corrected)
     return in_directory(options, corrected.error());
   if (auto prepared = group_.prepare(options, settings, machine); !prepared) return prepared;
   auto disk = platform_.open_directory(options.directory);
@@ -93,7 +94,7 @@ Result<void> HostCore::start_group(ReplicaOptions& options, ReplicaSettings& set
   if (!genesis) return std::unexpected(genesis.error());
   const auto identity = open_data_directory(*disk_, {.cluster = *genesis ? (*genesis)->cluster_id() : ClusterId(),
                                                      .cluster_name = options.cluster,
-                                                     .group = GroupId(),
+                                                     .group = parts_.group,
                                                      .node = NodeId(options.id)});
   if (!identity) return in_directory(options, identity.error());
 

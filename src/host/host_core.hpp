@@ -36,6 +36,7 @@ class HostCore {
     Platform& platform;
     std::function<Peers(TcpOptions)> open_peers;
     std::function<void()> stopped = {};  // called once, before the callers of `close` are answered
+    GroupId group = {};
   };
 
   explicit HostCore(Parts parts) : parts_(std::move(parts)) {}
@@ -50,7 +51,8 @@ class HostCore {
   [[nodiscard]] GroupCore& group() { return group_; }
   [[nodiscard]] client::ConsumerHub& consumers() { return *consumers_; }
   [[nodiscard]] LeaderWork& leader_work() { return leader_work_; }
-  // These two after `open`.
+  // These three after `open`.
+  [[nodiscard]] Disk& disk() { return *disk_; }
   [[nodiscard]] Guard& guard() { return *guard_; }
   [[nodiscard]] AccessEditor& editor() { return *editor_; }
   [[nodiscard]] EventLog& log() { return announcer_.log(); }

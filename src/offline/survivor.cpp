@@ -12,6 +12,7 @@
 #include "keel/wire/frame.hpp"
 #include "node/identity/founding_number.hpp"
 #include "node/repair/repair.hpp"
+#include "storage/catalogue_group.hpp"
 #include "storage/log_base.hpp"
 #include "storage/wal/wal_recovery.hpp"
 
@@ -62,6 +63,8 @@ class SurvivorData::Source final : public SnapshotSource {
 Result<void> SurvivorData::open(const Progress& progress) {
   const auto identity = read_data_directory(disk_);
   if (!identity) return std::unexpected(identity.error());
+  if (identity->group == catalogue_group)
+    return fail(ErrorCode::unsupported, "this is the directory of a keel::Host, which has no backups or recovery");
   info_.cluster = identity->cluster_name;
   info_.owner = {identity->cluster, identity->group, identity->node};
   if (auto opened = open_log(); !opened) return opened;

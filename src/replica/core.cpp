@@ -27,22 +27,13 @@ Replica::Core::~Core() {
 
 Result<void> Replica::Core::open(ReplicaOptions options, StateMachine& machine) {
   if (auto read = read_skip_variable(options); !read) return read;
-  if (!options.log) use_default_log(options);
+  if (!options.log)
+    options.log =
+        default_log("keel: node " + std::to_string(options.id) + ": ", options.log_levels, platform_.executor());
   if (auto opened = host_.open(std::move(options), machine); !opened) return opened;
   if (platform_.owns_loop())
     thread_ = start_thread([self = shared_from_this(), busy = boost::asio::make_work_guard(loop())] { self->run(); });
   return {};
-}
-
-void Replica::Core::use_default_log(ReplicaOptions& options) {
-  for (std::size_t each = 0; each < log_subjects; ++each) {
-    const auto subject = static_cast<LogSubject>(each);
-    options.log_levels.set(subject, std::max(options.log_levels.of(subject), LogLevel::warn));
-  }
-  options.log = [log = std::make_shared<DefaultLog>("keel: node " + std::to_string(options.id) + ": "),
-                 this](const LogLine& line) {
-    if (line.level >= LogLevel::warn) log->write(line, platform_.executor().now());
-  };
 }
 
 HostCore::Peers Replica::Core::open_peers(TcpOptions options) {

@@ -42,7 +42,6 @@ class Replica::Core : public std::enable_shared_from_this<Core> {
   [[nodiscard]] TcpTransport& transport() { return *transport_; }
 
  private:
-  void use_default_log(ReplicaOptions& options);
   HostCore::Peers open_peers(TcpOptions options);
   void on_stopped();
   [[nodiscard]] bool is_here();

@@ -92,4 +92,14 @@ void DefaultLog::write(const LogLine& line, Instant now) {
   dropped_ = writer_->add(std::move(text)) ? 0 : dropped_ + 1;
 }
 
+LogSink default_log(std::string prefix, LogLevels& levels, const Executor& executor) {
+  for (std::size_t each = 0; each < log_subjects; ++each) {
+    const auto subject = static_cast<LogSubject>(each);
+    levels.set(subject, std::max(levels.of(subject), LogLevel::warn));
+  }
+  return [log = std::make_shared<DefaultLog>(std::move(prefix)), &executor](const LogLine& line) {
+    if (line.level >= LogLevel::warn) log->write(line, executor.now());
+  };
+}
+
 }  // namespace keel

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "keel/port/event_log.hpp"
+#include "keel/port/executor.hpp"
 
 namespace keel {
 
@@ -39,5 +40,8 @@ class DefaultLog {
   std::size_t lines_ = 0;  // in this period
   std::size_t dropped_ = 0;
 };
+
+// A sink with such a log, which raises `levels` to warnings. It is called on the executor.
+[[nodiscard]] LogSink default_log(std::string prefix, LogLevels& levels, const Executor& executor);
 
 }  // namespace keel

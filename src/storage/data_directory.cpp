@@ -7,6 +7,7 @@
 #include "base/text.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/raft/configuration.hpp"
+#include "storage/catalogue_group.hpp"
 #include "storage/fields.hpp"
 #include "storage/other_formats.hpp"
 #include "storage/wal/wal_errors.hpp"
@@ -105,6 +106,12 @@ Result<void> check(const DirectoryIdentity& found, const DirectoryIdentity& expe
                 fmt::format("the data directory belongs to node {}, not to node {}: use another directory, or start it "
                             "with the id it belongs to",
                             found.node.value(), expected.node.value()));
+  }
+  if ((found.group == catalogue_group) != (expected.group == catalogue_group)) {
+    const bool is_host = found.group == catalogue_group;
+    return fail(ErrorCode::wrong_node,
+                fmt::format("the data directory belongs to a keel::{}, not to a keel::{}: use another directory",
+                            is_host ? "Host" : "Replica", is_host ? "Replica" : "Host"));
   }
   if (found.group != expected.group) {
     return fail(ErrorCode::wrong_node,

@@ -289,6 +289,7 @@ Result<PeerMessage> Decoder::message() {
     return fail(ErrorCode::wrong_version,
                 fmt::format("message version {}, this build supports version {}", head_.version, message_version));
   }
+  if (cluster_ == cluster_of_sender) cluster_ = head_.sender.cluster;
   switch (static_cast<Type>(head_.type)) {
     case Type::vote_request: return with<VoteRequest>();
     case Type::vote_reply: return with<VoteReply>();

@@ -58,6 +58,9 @@ class Encoded {
 // Error: `corrupt` (above max_message_bytes).
 [[nodiscard]] Result<std::size_t> decode_length(ByteView bytes);
 
+// For `decode`, where a connection carries groups with different first entries. Each node checks Sender::cluster.
+inline constexpr ClusterId cluster_of_sender{~std::uint64_t{0}};
+
 // Decodes one complete message, without its length prefix, at [offset, offset + size) of `block`. Its entries share the
 // block as in decode_frame. The bytes may be hostile. Errors: `corrupt`, `wrong_version`, `wrong_cluster`.
 [[nodiscard]] Result<PeerMessage> decode(Block& block, std::size_t offset, std::size_t size, ClusterId cluster);

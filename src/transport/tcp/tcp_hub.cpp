@@ -158,11 +158,13 @@ void TcpHub::tell_receivers(void (TransportReceiver::*hint)(NodeId), NodeId peer
   for (const auto& [group, was] : attached) {
     if (const auto now = receivers_.find(group); now != receivers_.end()) (now->second->*hint)(peer);
   }
+  if (other_groups_ != nullptr && !stopped_) (other_groups_->*hint)(peer);
 }
 
 void TcpHub::deliver(PeerMessage message) {
   const auto receiver = receivers_.find(message.group);
   if (receiver == receivers_.end()) {
+    if (other_groups_ != nullptr) return other_groups_->on_message(std::move(message));
     ++totals_.unclaimed;
     return;
   }

@@ -38,6 +38,11 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   Result<void> listen(std::string_view address);
   [[nodiscard]] std::string listening_at() const;
   void attach(GroupId group, TransportReceiver& receiver) override { receivers_[group] = &receiver; }
+  // Gives `receiver` all hints, and the messages of the groups that are not attached. Each of those has its own genesis and directories,
+  // so only the attached groups identify a peer. Call it before `listen`.
+  void attach_others(TransportReceiver& receiver) { other_groups_ = &receiver; }
+  [[nodiscard]] bool has_other_groups() const { return other_groups_ != nullptr; }
+  [[nodiscard]] bool identifies(GroupId group) const { return other_groups_ == nullptr || receivers_.contains(group); }
   void detach(GroupId group) override;
   void send(PeerMessage message) override { enqueue(message); }
   void enqueue(const PeerMessage& message);
@@ -112,6 +117,7 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   LimitedLog log_;
   PeerGuard* guard_ = nullptr;
   std::map<GroupId, TransportReceiver*> receivers_;
+  TransportReceiver* other_groups_ = nullptr;
   std::map<GroupId, std::map<NodeId, Member>> members_;  // without this node
   std::map<NodeId, std::string> guests_;                 // connected nodes that no group names, but that are answered
   std::string own_address_;                              // as a group has named it

@@ -11,7 +11,7 @@ TcpInbound::TcpInbound(TcpHub& hub, std::unique_ptr<net::Stream> accepted)
       from_(stream().remote()),
       address_(from_.text()),
       host_(from_.host),
-      reader_(hub.options().self.cluster) {}
+      reader_(hub.has_other_groups() ? wire::cluster_of_sender : hub.options().self.cluster) {}
 
 void TcpInbound::start() {
   set_deadline();
@@ -109,7 +109,8 @@ void TcpInbound::on_bytes(std::size_t count) {
                                                            message.from.value(), message.to.value())});
     }
     ++hub_.counters(peer_).received_messages;
-    if (message.sender.incarnation != directory_ || message.sender.added != added_) {
+    if ((message.sender.incarnation != directory_ || message.sender.added != added_) &&
+        hub_.identifies(message.group)) {
       directory_ = message.sender.incarnation;
       added_ = message.sender.added;
       hub_.identified(*this);

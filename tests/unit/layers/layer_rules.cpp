@@ -40,7 +40,8 @@ const std::map<std::string, LayerNames> built_on = {
     {"host", {"access", "client"}},
     {"offline", {"group"}},
     {"client/thread", {"client", "asio"}},
-    {"replica", {"host", "offline", "client/thread"}},
+    {"multi", {"host"}},
+    {"replica", {"multi", "offline", "client/thread"}},
     {"c/headers", {}},
     {"c", {"c/headers", "replica"}},
     {"sim", {"node", "storage", "transport", "machine", "events"}},
@@ -87,6 +88,7 @@ std::string layer_of(const File& file) {
   static const std::regex types(R"(include/keel/replica/(?!re(store|cover)\.).+)");
   if (std::regex_match(file, types)) return "replica/types";
   if (file == "include/keel/client.hpp" || file == "src/client/client.cpp") return "client/thread";
+  if (file == "include/keel/host.hpp") return "replica";
   if (file == "include/keel/follow.hpp") return "client";
   if (file == "include/keel/keel.h" || file == "include/keel/keel17.hpp") return "c/headers";
   static const std::regex in_layer(
@@ -109,7 +111,7 @@ bool is_asio(const Include& include) {
 bool may_include_asio(const File& file) {
   static const std::regex with_loop(
       R"((include/keel|src)/asio/.+|include/keel/(client|replica)\.hpp|src/client/client\.cpp|)"
-      R"(src/replica/(core|system_platform)\.[ch]pp|apps/keel-bench/.+|apps/keelctl/stopped_node\.hpp|)"
+      R"(src/replica/(core|host_thread|system_platform)\.[ch]pp|apps/keel-bench/.+|apps/keelctl/stopped_node\.hpp|)"
       R"(apps/keelkv/server/kv_process\.hpp)");
   return std::regex_match(file, with_loop);
 }

@@ -163,6 +163,7 @@ TEST(Reference, GivesTheLimitsThatTheCodeHas) {
       {"runs of `while_leading` in one term; then the leader steps down",
        {"src/group/leader_work.hpp", "runs_per_term"}},
       {"events that the admin port keeps", {"src/host/event_record.hpp", "most_events"}},
+      {"ids of [groups](groups.md), with the removed ones", {"src/multi/catalogue.hpp", "max_ids"}},
       {"starts of a node while a peer is down", {"src/node/identity/peers.hpp", "max_draws"}},
       {"memory that small entries keep for later ones", {"src/wire/arena.hpp", "max_arena_bytes"}}};
   std::set<std::string> in_page;

@@ -1,0 +1,180 @@
+// Many Raft groups in one process, which share a thread, a log and their connections.
+#pragma once
+
+#include <cstdint>
+#include <exception>
+#include <future>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <type_traits>
+#include <utility>
+
+#include "keel/follow.hpp"
+#include "keel/node/node.hpp"
+#include "keel/port/call_options.hpp"
+#include "keel/port/future.hpp"
+#include "keel/replica/groups.hpp"
+
+namespace keel {
+
+class HostThread;
+namespace multi {
+class HostedGroup;
+}
+
+// The default for calls that create, move, split or remove a group.
+inline constexpr CallOptions management_call{.timeout = std::chrono::minutes(1)};
+
+// One host's replica of a group: see Host::group. Calls that a Replica has too mean the same, and have the same rules for threads.
+// Copies refer to the same replica. Once that was removed or moved away, its calls fail with `not_found`; once the host is closed, with
+// `stopping`. A group may outlive its host.
+class Group {
+  struct OpenSession;
+
+ public:
+  [[nodiscard]] const GroupInfo& info() const;
+
+  [[nodiscard]] std::future<Result<Applied>> submit(std::string_view command, CallOptions options = {}) const;
+  void submit(std::string_view command, CallOptions options, Completion<Applied> done) const;
+
+  // Calls `query` with the group's state machine, and returns its result. Error, besides those of Replica::read: `invalid` if
+  // HostOptions::make_machine has not returned a `Machine`.
+  //
+  //   Result<int> price = group.read<Shard>([](const Shard& shard) { return shard.price(); }).get();
+  template <class Machine, class Query>
+  [[nodiscard]] auto read(Query query, ReadOptions options = {}) const {
+    auto [done, future] = make_future<Answer<Machine, Query>>();
+    read<Machine>(std::move(query), options, std::move(done));
+    return std::move(future);
+  }
+  template <class Machine, class Query, class Done>
+  void read(Query query, ReadOptions options, Done done) const {
+    using T = Answer<Machine, Query>;
+    const auto result = std::make_shared<std::optional<Result<T>>>();
+    begin_read(
+        options,
+        [result, query = std::move(query)](const StateMachine& machine) mutable {
+          result->emplace(answer<T>(query, dynamic_cast<const Machine*>(&machine)));
+        },
+        [result, done = std::move(done)](Result<void> ran) mutable {
+          done(std::move(*result).value_or(std::unexpected(ran ? Error{ErrorCode::failed, {}} : ran.error())));
+        });
+  }
+
+  // Commands that are applied exactly once, as with Replica::Session.
+  class Session {
+   public:
+    [[nodiscard]] std::future<Result<Applied>> submit(std::string_view command, CallOptions options = {}) const;
+    void submit(std::string_view command, CallOptions options, Completion<Applied> done) const;
+
+   private:
+    friend class Group;
+    explicit Session(std::shared_ptr<OpenSession> session) : session_(std::move(session)) {}
+    std::shared_ptr<OpenSession> session_;
+  };
+  // Needs HostOptions::sessions.
+  [[nodiscard]] std::future<Result<Session>> open_session(CallOptions options = {}) const;
+
+  [[nodiscard]] Consumer follow(Index from, FollowOptions options = {}) const;
+  [[nodiscard]] std::future<Result<StateCheck>> verify(CallOptions options = management_call) const;
+  [[nodiscard]] std::future<Result<NodeStatus>> status() const;
+
+  // As Host::move_group.
+  [[nodiscard]] std::future<Result<void>> move(GroupMove move, CallOptions options = management_call) const;
+  // Gives part of the state to a new group with the same voters: see Splittable. Timers stay with this group. Done when a majority has
+  // the child. Errors, besides those of Host::create_group: `unsupported` (the machine is not Splittable), `conflict` (a move or another
+  // split is in progress), and that of Splittable::split.
+  [[nodiscard]] std::future<Result<void>> split(GroupSplit split, CallOptions options = management_call) const;
+
+ private:
+  friend class Host;
+  Group(std::shared_ptr<HostThread> host, std::shared_ptr<multi::HostedGroup> group)
+      : host_(std::move(host)), group_(std::move(group)) {}
+
+  void begin_read(const ReadOptions& options, std::move_only_function<void(const StateMachine&)> query,
+                  Completion<void> done) const;
+
+  template <class Machine, class Query>
+  using Answer = std::decay_t<std::invoke_result_t<Query&, const Machine&>>;
+
+  template <class T, class Query, class Machine>
+  static Result<T> answer(Query& query, const Machine* machine) {
+    if (machine == nullptr)
+      return fail(ErrorCode::invalid, "the group's state machine has another type than the query");
+    try {
+      if constexpr (std::is_void_v<T>) {
+        query(*machine);
+        return {};
+      } else {
+        return query(*machine);
+      }
+    } catch (const std::exception& thrown) {
+      return fail(ErrorCode::failed, std::string("the query threw an exception: ") + thrown.what());
+    } catch (...) {
+      return fail(ErrorCode::failed, "the query threw something other than a std::exception");
+    }
+  }
+
+  std::shared_ptr<HostThread> host_;  // before the group, which refers to it
+  std::shared_ptr<multi::HostedGroup> group_;
+};
+
+// One server of a cluster that runs many groups. Each group has its own leader, log and state machine, on a few of the hosts. The
+// hosts keep a catalogue of the groups, which is replicated on all of them. Groups serve and elect leaders without it.
+//
+//   auto host = keel::Host::open({.cluster = "shop", .id = 1, .hosts = addresses, .directory = "data",
+//                                 .make_machine = [](const keel::GroupInfo&) { return std::make_unique<Shard>(); }});
+//   host->create_group({.id = 7, .voters = {1, 2, 3}}).get();
+//   host->group(7)->submit("buy 3").get();
+//
+// Every call is safe from any thread. Callbacks and state machines run on the host's thread, so they must not block; never wait for a
+// future there.
+//
+// Calls that change the catalogue work on any host, and need a majority of all hosts. They are done when the hosts that are up have
+// followed. After `timed_out` or `stopping` the change may still be completed: repeat the call, which does no harm. Any other error
+// means that nothing has changed.
+class Host {
+ public:
+  // Starts a host on its own thread, and reads its log. Errors: as for Replica::open.
+  static Result<Host> open(HostOptions options);
+
+  Host(Host&&) noexcept = default;
+  Host& operator=(Host&& other) noexcept;
+  // Calls `close`.
+  ~Host();
+
+  // Errors: `exists` (another group has or had this id), `invalid` (id, voters or data), `overloaded` (HostOptions::max_groups).
+  [[nodiscard]] std::future<Result<void>> create_group(NewGroup group, CallOptions options = management_call);
+  // Replaces the replica on one host, which may be down, by one on another. The group serves meanwhile. A move that does not finish,
+  // because `to` is down, is cancelled by the opposite one. Errors: `not_found`, `invalid` (`from` has no replica, or `to` has one or is
+  // no host), `conflict` (a split or another move is in progress).
+  [[nodiscard]] std::future<Result<void>> move_group(std::uint64_t id, GroupMove move,
+                                                     CallOptions options = management_call);
+  // Deletes the group and its data on all hosts; on those that are down, when they return. Errors: `not_found` (there never was such a
+  // group), `conflict` (it is being split).
+  [[nodiscard]] std::future<Result<void>> remove_group(std::uint64_t id, CallOptions options = management_call);
+
+  // This host's replica. Errors: `not_found` if it has none, and `groups` tells which hosts do; `stopping`.
+  [[nodiscard]] Result<Group> group(std::uint64_t id) const;
+  // From this host's copy of the catalogue, which may lag. Wakes no group.
+  [[nodiscard]] std::future<Result<GroupList>> groups(GroupQuery query = {}) const;
+
+  // Hands over all leaderships, and keeps doing so until this host is opened again. Done when it leads no group that has another
+  // voter. Error: `timed_out`.
+  [[nodiscard]] std::future<Result<void>> drain(CallOptions options = management_call);
+  // Drains for two election timeouts at most, and stops: all pending calls are answered, and the state machines are destroyed. On the
+  // host's own thread it stops at once.
+  void close();
+
+  // The numeric address of the admin port; empty if there is none.
+  [[nodiscard]] std::string admin_address() const;
+
+ private:
+  explicit Host(std::shared_ptr<HostThread> thread) : thread_(std::move(thread)) {}
+
+  std::shared_ptr<HostThread> thread_;
+};
+
+}  // namespace keel

@@ -1,0 +1,123 @@
+// The options and results of a keel::Host. They need no Boost; keel/host.hpp includes them.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <filesystem>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "keel/port/event_log.hpp"
+#include "keel/port/session_machine.hpp"
+#include "keel/port/start.hpp"
+#include "keel/port/state_machine.hpp"
+#include "keel/replica/admin.hpp"
+#include "keel/transport/tls_options.hpp"
+
+namespace keel {
+
+// What a group was created with. It is the same on every host, and never changes.
+struct GroupInfo {
+  std::uint64_t id = 0;
+  std::string data = {};     // yours: a range of keys, for example
+  std::uint64_t parent = 0;  // the group that it was split from; 0: none
+};
+
+// A second base class for a state machine whose group can be split. The machine must keep its state in memory
+// (StateMachine::state_is_in_memory).
+class Splittable {
+ public:
+  virtual ~Splittable() = default;
+
+  // Removes the child's part from the state, and returns it as a snapshot, from which the child's machine is restored. Called between
+  // two batches, at the same index on every replica and again in each replay, so it must depend on the state and `child` alone. The
+  // source must own its bytes. An error refuses the split, and must leave the state as it was; the caller gets it.
+  virtual Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& child) = 0;
+};
+
+// What `Host::open` needs. `cluster`, `id`, `hosts`, `directory` and `make_machine` are required. Members that ReplicaOptions has too
+// mean the same, with a host in place of a member.
+struct HostOptions {
+  std::string cluster;
+  std::uint64_t id = 0;
+  std::map<std::uint64_t, std::string> hosts;  // as ReplicaOptions::members; at most 64
+  std::filesystem::path directory;
+  TlsOptions tls = {};
+  // Makes an empty state machine for a replica on this host: when a group is created, split off or moved here, and after each restart.
+  // Called on the host's thread. If it throws, or returns null or a DurableMachine, that replica fails.
+  std::function<std::unique_ptr<StateMachine>(const GroupInfo&)> make_machine = {};
+  // If set, each machine gets a SessionMachine around it. It must be the same on all hosts, from the cluster's beginning.
+  std::optional<SessionLimits> sessions = {};
+  std::vector<std::string> join_through = {};
+  std::string listen = {};
+  Duration election_timeout = std::chrono::seconds(1);
+  Duration heartbeat_interval = std::chrono::milliseconds(100);
+  Start start = Start::automatic;
+  AdminOptions admin = {};  // for joining, and for the members, health and metrics of the hosts as a cluster
+  LogSink log = {};
+  LogLevels log_levels = LogLevel::info;
+  // Of the whole cluster. This host refuses to create or split a group beyond it.
+  std::uint64_t max_groups = 100'000;
+  // A group takes a snapshot when its log has grown by its share of this, but by 16 KiB and the size of its state at least.
+  std::uint64_t log_bytes = 256u << 20;
+  // Of the files of the log that all groups share: 64 KiB to 1 GiB, a multiple of 4 KiB. Commands need five times this free on the disk.
+  std::uint64_t segment_bytes = 32u << 20;
+};
+
+// For Host::create_group.
+struct NewGroup {
+  std::uint64_t id = 0;               // 1 to 2^63 - 1. An id is never used again, even after its group was removed
+  std::vector<std::uint64_t> voters;  // the hosts that get a replica
+  std::string data = {};              // GroupInfo::data; at most 1 KiB
+};
+
+// For Group::move: ids of hosts.
+struct GroupMove {
+  std::uint64_t from = 0;
+  std::uint64_t to = 0;
+};
+
+// For Group::split: as NewGroup::id and NewGroup::data.
+struct GroupSplit {
+  std::uint64_t child = 0;
+  std::string data = {};
+};
+
+// A group as the catalogue lists it, and this host's replica if there is one.
+struct GroupStatus {
+  GroupInfo info;
+  std::vector<std::uint64_t> voters;  // after the move, if one is in progress
+  bool is_changing = false;           // a move, a split or the replacement of a lost replica is in progress
+  bool is_here = false;               // otherwise the rest is not set
+  std::uint64_t leader = 0;           // 0: not known
+  bool is_asleep = false;
+  std::optional<Error> problem = {};  // why this replica cannot serve, or a voter's host is down
+};
+
+// Which groups Host::groups lists.
+enum class GroupFilter : std::uint8_t { all, here, led_here, unhealthy };
+
+// One page of the groups, by ascending id.
+struct GroupQuery {
+  GroupFilter only = GroupFilter::all;
+  std::size_t limit = 100;  // at most 10,000 are returned
+  std::uint64_t after = 0;  // the last id of the page before
+};
+
+// The result of Host::groups.
+struct GroupList {
+  std::vector<GroupStatus> groups;
+  std::uint64_t in_cluster = 0;
+  // The rest counts this host's replicas.
+  std::uint64_t here = 0;
+  std::uint64_t led_here = 0;
+  std::uint64_t awake = 0;
+  std::uint64_t log_bytes = 0;  // of the log that they share, with their snapshots
+  std::uint64_t syncs = 0;      // of that log, since the start
+};
+
+}  // namespace keel

@@ -1,0 +1,55 @@
+#include "multi/balancer.hpp"
+
+#include <algorithm>
+
+namespace keel::multi {
+
+bool Balancer::is_drained() const {
+  return std::ranges::all_of(led_, [this](GroupId id) {
+    const HostedGroup* const group = find_in(groups_, id);
+    return group == nullptr || !group->leads() || group->raft()->cluster().incoming().size() == 1;
+  });
+}
+
+bool Balancer::takes_more(const PeerHost& peer, std::uint64_t own) const {
+  return peer.is_up && !peer.last.is_draining &&
+         (is_draining_ || peer.last.leads + std::max(tolerance, own / 20) < own);
+}
+
+// A peer that has every committed entry takes over at once. A busy group's peers often have not, and a later tick finds it again.
+NodeId Balancer::successor_in(const Raft& raft, std::uint64_t own) const {
+  const auto& leader = std::get<Leader>(raft.role_state());
+  if (!leader.ready || leader.transfer || raft.cluster().joint()) return nobody;
+  const PeerHost* best = nullptr;
+  NodeId successor = nobody;
+  for (const Progress& peer : leader.peers) {
+    const auto host = links_.peers().find(peer.id);
+    if (host == links_.peers().end() || !takes_more(host->second, own)) continue;
+    const bool answers = raft.now() < peer.last_heard + raft.options().election_timeout / 2;
+    if (!raft.cluster().can_lead(peer.id) || !peer.is_fit || !answers || peer.match < raft.commit()) continue;
+    if (best == nullptr || host->second.last.leads < best->last.leads) {
+      best = &host->second;
+      successor = peer.id;
+    }
+  }
+  return successor;
+}
+
+void Balancer::tick() {
+  std::uint64_t own = led_.size();
+  if (std::ranges::none_of(links_.peers(), [&](const auto& peer) { return takes_more(peer.second, own); })) return;
+  std::size_t left = is_draining_ ? transfers_per_tick_of_drain : transfers_per_tick;
+  for (std::size_t looks = std::min(led_.size(), 4 * left); looks > 0 && left > 0; --looks) {
+    const auto next = led_.upper_bound(looked_until_);
+    looked_until_ = next == led_.end() ? *led_.begin() : *next;
+    const HostedGroup* const group = find_in(groups_, looked_until_);
+    const NodeId successor = group != nullptr && group->leads() ? successor_in(*group->raft(), own) : nobody;
+    if (successor == nobody) continue;
+    group->node()->transfer_leadership(successor, {});
+    links_.count_transfer(successor);
+    --own;
+    --left;
+  }
+}
+
+}  // namespace keel::multi

@@ -1,0 +1,229 @@
+#include "multi/catalogue.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "wire/error_code.hpp"
+
+namespace keel::multi {
+namespace {
+
+constexpr GroupId first_reserved_group{std::uint64_t{1} << 63};
+
+bool has_host(const Hosts& hosts, NodeId host) { return std::ranges::binary_search(hosts, host); }
+void add_host(Hosts& hosts, NodeId host) { hosts.insert(std::ranges::lower_bound(hosts, host), host); }
+
+std::unexpected<Error> busy(const Listing& listing) {
+  return fail(ErrorCode::conflict,
+              fmt::format("group {} is being {}: try again when that is done", listing.origin.group.value(),
+                          listing.changed_at == Index() ? "split" : "moved"));
+}
+
+Result<void> check_new(const Request& request, const Hosts& founders) {
+  if (request.group == GroupId() || request.group >= first_reserved_group)
+    return fail(ErrorCode::invalid, fmt::format("invalid group id {}: expected 1 to 2^63 - 1", request.group.value()));
+  if (request.data.size() > Catalogue::max_data_bytes) {
+    return fail(ErrorCode::invalid, fmt::format("the data of group {} has {} bytes: at most {} are allowed",
+                                                request.group.value(), request.data.size(), Catalogue::max_data_bytes));
+  }
+  if (founders.empty() || founders.size() > max_members || founders.front() == nobody ||
+      std::ranges::adjacent_find(founders, std::greater_equal()) != founders.end())
+    return fail(ErrorCode::invalid,
+                fmt::format("group {} needs 1 to 64 voters, each of them once", request.group.value()));
+  return {};
+}
+
+}  // namespace
+
+// An empty reply, or the number of an error's code and its message.
+Reply Catalogue::execute(const Command& command) {
+  state_.index = command.index;
+  const auto request = decode_record<Request>(command.bytes);
+  const Result<void> result =
+      request ? carry_out(*request) : fail(ErrorCode::invalid, "a host takes commands only for a group");
+  if (changed_) changed_();
+  return result ? Reply() : static_cast<char>(wire::number_of(result.error().code)) + result.error().message;
+}
+
+Result<void> Catalogue::result_in(const Reply& reply) {
+  if (reply.empty()) return {};
+  return fail(wire::error_code_of(static_cast<std::uint8_t>(reply.front())).value_or(ErrorCode::failed),
+              reply.substr(1));
+}
+
+bool Catalogue::load(std::string_view state) {
+  auto loaded = decode_record<Listings>(bytes_in(state));
+  if (!loaded) return false;
+  state_ = std::move(*loaded);
+  changing_.clear();
+  for (const auto& [id, listing] : state_.groups)
+    touch(listing);
+  touched_.insert(state_.removed.begin(), state_.removed.end());
+  if (changed_) changed_();
+  return true;
+}
+
+const Listing* Catalogue::find(GroupId group) const {
+  const auto found = state_.groups.find(group);
+  return found == state_.groups.end() ? nullptr : &found->second;
+}
+
+Error Catalogue::why_missing(GroupId group) const {
+  return {ErrorCode::not_found, state_.removed.contains(group) ? fmt::format("group {} was removed", group.value())
+                                                               : fmt::format("there is no group {}", group.value())};
+}
+
+void Catalogue::touch(const Listing& listing) {
+  touched_.insert(listing.origin.group);
+  if (listing.is_changing()) {
+    changing_.insert(listing.origin.group);
+  } else {
+    changing_.erase(listing.origin.group);
+  }
+}
+
+Result<void> Catalogue::carry_out(const Request& request) {
+  using enum Request::Kind;
+  if (request.kind == enrol) return this->enrol(request.from, request.number), Result<void>();
+  if (request.kind == create && request.parent != GroupId())
+    return fail(ErrorCode::invalid, "only a split has a parent");
+  if (request.kind == create) return this->create(request, request.voters);
+  if (request.kind == split) return this->split(request);
+  if (request.kind == remove && state_.removed.contains(request.group)) return {};
+  const auto found = state_.groups.find(request.group);
+  if (found == state_.groups.end()) return std::unexpected(why_missing(request.group));
+  Listing& listing = found->second;
+  if (request.kind == move) return this->move(listing, request.from, request.to);
+  if (request.kind == remove) return this->remove(listing);
+  if (request.kind == settle && request.version == listing.changed_at) {
+    std::erase_if(listing.holders, [&](const auto& holder) { return !has_host(listing.voters, holder.first); });
+    listing.changed_at = {};
+    touch(listing);
+  }
+  if (!listing.is_unborn || request.version != listing.origin.created) return {};
+  if (request.kind == born) this->born(listing, request);
+  if (request.kind == refuse) this->refuse(listing, request);
+  return {};
+}
+
+// A host with another log has lost its replicas. Their successors join like new members, so none votes a second time.
+void Catalogue::enrol(NodeId host, std::uint64_t log) {
+  const auto [known, is_first] = state_.logs.try_emplace(host, log);
+  const bool has_lost = std::exchange(known->second, log) != log;
+  if (!is_first && !has_lost) return;
+  for (auto& [id, listing] : state_.groups) {
+    if (!listing.holders.contains(host)) continue;
+    if (has_lost) {
+      listing.holders[host] = listing.changed_at = state_.index;
+      std::erase(listing.born_on, host);
+    }
+    touch(listing);
+  }
+}
+
+Result<void> Catalogue::create(const Request& request, Hosts founders) {
+  if (auto valid = check_new(request, founders); !valid) return valid;
+  const std::uint64_t id = request.group.value();
+  if (const Listing* same = find(request.group)) {
+    const Origin& origin = same->origin;
+    const bool has_same_start =
+        origin.parent == request.parent && (origin.parent != GroupId() || origin.founders == founders);
+    if (has_same_start && origin.data == request.data) return {};
+    return fail(ErrorCode::exists, fmt::format("there is another group {} already: choose a new id", id));
+  }
+  if (state_.removed.contains(request.group))
+    return fail(ErrorCode::exists,
+                fmt::format("group {} was removed, and an id is never used again: choose a new one", id));
+  if (state_.groups.size() >= request.number) {
+    return fail(
+        ErrorCode::overloaded,
+        fmt::format("the cluster has {} groups, which is the limit (max_groups): remove some", state_.groups.size()));
+  }
+  if (state_.groups.size() + state_.removed.size() >= max_ids)
+    return fail(ErrorCode::overloaded, fmt::format("the cluster has had {} groups, which is the limit", max_ids));
+
+  Listing& listing = state_.groups[request.group];
+  listing.origin = {request.group, request.data, request.parent, founders, state_.index};
+  for (const NodeId host : founders)
+    listing.holders[host] = state_.index;
+  listing.voters = std::move(founders);
+  listing.is_unborn = request.parent != GroupId();
+  state_.refusals.erase(request.group);
+  touch(listing);
+  return {};
+}
+
+Result<void> Catalogue::split(const Request& request) {
+  const auto found = state_.groups.find(request.parent);
+  if (found == state_.groups.end()) return std::unexpected(why_missing(request.parent));
+  Listing& parent = found->second;
+  if (find(request.group) != nullptr) return create(request, parent.voters);  // a repetition, or an error
+  if (parent.is_changing()) return busy(parent);
+  if (auto created = create(request, parent.voters); !created) return created;
+  parent.child = request.group;
+  touch(parent);
+  return {};
+}
+
+Result<void> Catalogue::move(Listing& listing, NodeId from, NodeId to) {
+  const std::uint64_t id = listing.origin.group.value();
+  if (from != nobody && listing.moved_from == from && listing.moved_to == to) return {};
+  // Another move replaces the one in progress if it takes away that one's target. Without a move in progress, a replica that was
+  // lost may be moved instead of being replaced.
+  const bool is_moving = listing.holders.size() > listing.voters.size();
+  if (listing.child != GroupId() || listing.is_unborn || (is_moving && from != listing.moved_to)) return busy(listing);
+  if (!has_host(listing.voters, from))
+    return fail(ErrorCode::invalid, fmt::format("host {} has no replica of group {}", from.value(), id));
+  if (to == nobody || has_host(listing.voters, to))
+    return fail(ErrorCode::invalid, fmt::format("host {} has a replica of group {} already", to.value(), id));
+  std::erase(listing.voters, from);
+  add_host(listing.voters, to);
+  listing.holders.try_emplace(to, state_.index);
+  listing.changed_at = state_.index;
+  listing.moved_from = from;
+  listing.moved_to = to;
+  touch(listing);
+  return {};
+}
+
+Result<void> Catalogue::remove(const Listing& listing) {
+  if (listing.child != GroupId() || listing.is_unborn) return busy(listing);
+  const GroupId id = listing.origin.group;
+  state_.groups.erase(id);
+  state_.removed.insert(id);
+  changing_.erase(id);
+  touched_.insert(id);
+  return {};
+}
+
+void Catalogue::born(Listing& child, const Request& request) {
+  const auto holder = child.holders.find(request.from);
+  if (holder == child.holders.end() || holder->second != child.origin.created || has_host(child.born_on, request.from))
+    return;
+  add_host(child.born_on, request.from);
+  child.birth = request.birth;
+  if (child.born_on.size() <= child.origin.founders.size() / 2) return;
+  child.is_unborn = false;
+  child.born_on = {};
+  touch(child);
+  Listing& parent = state_.groups.at(child.origin.parent);
+  parent.child = {};
+  touch(parent);
+}
+
+void Catalogue::refuse(const Listing& child, const Request& request) {
+  const GroupId id = child.origin.group;
+  Listing& parent = state_.groups.at(child.origin.parent);
+  parent.child = {};
+  touch(parent);
+  if (state_.refusals.size() == max_refusals)
+    state_.refusals.erase(
+        std::ranges::min_element(state_.refusals, {}, [](const auto& each) { return each.second.created; }));
+  const ErrorCode code = wire::error_code_of(static_cast<std::uint8_t>(request.number)).value_or(ErrorCode::failed);
+  state_.refusals[id] = {child.origin.created, {code, request.data.substr(0, max_data_bytes)}};
+  state_.groups.erase(id);
+  changing_.erase(id);
+}
+
+}  // namespace keel::multi

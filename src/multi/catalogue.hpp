@@ -1,0 +1,52 @@
+#pragma once
+
+#include <set>
+
+#include "keel/port/simple_machine.hpp"
+#include "multi/records.hpp"
+
+namespace keel::multi {
+
+// The state machine that all hosts replicate: which groups there are, where each should be, and what is unfinished. It only says what
+// should be. Each host makes its own replicas agree (Steward), and each leader its group (Driver).
+class Catalogue final : public SimpleMachine {
+ public:
+  static constexpr std::size_t max_data_bytes = 1u << 10;
+  static constexpr std::size_t max_ids = 1'000'000;  // of groups, with the removed ones
+  static constexpr std::size_t max_refusals = 64;
+
+  // `changed` is called from `execute` and `load`.
+  explicit Catalogue(std::function<void()> changed = {}) : changed_(std::move(changed)) {}
+
+  Reply execute(const Command& command) override;
+  [[nodiscard]] std::optional<std::string> save() const override { return encode_record(state_); }
+  bool load(std::string_view state) override;
+
+  // What `execute` has replied.
+  [[nodiscard]] static Result<void> result_in(const Reply& reply);
+
+  [[nodiscard]] const Listings& state() const { return state_; }
+  [[nodiscard]] const Listing* find(GroupId group) const;
+  [[nodiscard]] Error why_missing(GroupId group) const;
+  [[nodiscard]] const std::set<GroupId>& changing() const { return changing_; }
+  // The groups whose holders may have changed since the last call.
+  [[nodiscard]] std::set<GroupId> take_touched() { return std::exchange(touched_, {}); }
+
+ private:
+  Result<void> carry_out(const Request& request);
+  void enrol(NodeId host, std::uint64_t log);
+  Result<void> create(const Request& request, Hosts founders);
+  Result<void> split(const Request& request);
+  Result<void> move(Listing& listing, NodeId from, NodeId to);
+  Result<void> remove(const Listing& listing);
+  void born(Listing& child, const Request& request);
+  void refuse(const Listing& child, const Request& request);
+  void touch(const Listing& listing);
+
+  const std::function<void()> changed_;
+  Listings state_;
+  std::set<GroupId> changing_;
+  std::set<GroupId> touched_;
+};
+
+}  // namespace keel::multi

@@ -1,0 +1,52 @@
+#pragma once
+
+#include <map>
+
+#include "multi/steward.hpp"
+
+namespace keel::multi {
+
+// Carries on what the catalogue lists as unfinished, as far as that is this host's part: as a group's leader, or as a founder of a child.
+// It keeps nothing that another host would need to take over.
+class Driver {
+ public:
+  static constexpr std::size_t max_steps = 64;  // in progress, and so groups that this host sends to new members
+
+  struct Needs {
+    Executor& executor;
+    const HostOptions& options;
+    const Catalogue& catalogue;
+    CallQueue& catalogue_calls;
+    const Steward& steward;
+    const HostLinks& links;
+  };
+  explicit Driver(const Needs& needs) : needs_(needs) {}
+
+  void run();
+
+ private:
+  // At most one step is in progress for each, and after one that has failed there is a pause.
+  struct Goal {
+    GroupId group;
+    Request::Kind kind;
+    Index version;
+
+    auto operator<=>(const Goal&) const = default;
+  };
+
+  [[nodiscard]] bool begin(const Goal& goal);
+  void end(const Goal& goal, bool has_worked);
+  void report(const Goal& goal, const Request& request);
+  void check_members(const Goal& goal, Term term);
+  void change_members(const Goal& goal, const Listing& listing, Node& node);
+  [[nodiscard]] bool can_be_added(NodeId host, const Listing& listing) const;
+  void append_split(const Listing& child, HostedGroup& parent);
+  void report_birth(const Listing& child);
+  [[nodiscard]] Node* leader_in(GroupId group, Term term) const;
+
+  const Needs needs_;
+  std::map<Goal, Instant> busy_until_;
+  std::size_t steps_ = 0;
+};
+
+}  // namespace keel::multi

@@ -1,0 +1,107 @@
+#include "multi/host_links.hpp"
+
+#include <algorithm>
+
+namespace keel::multi {
+namespace {
+
+// A beat is the name in a DataRequest of this group, which travels in order with the groups' heartbeats.
+constexpr GroupId group_of_beats{~std::uint64_t{1}};
+
+}  // namespace
+
+void HostLinks::start(Transport& connections, NodeId self, std::uint64_t run) {
+  connections_ = &connections;
+  self_ = self;
+  run_ = run;
+  ticked_at_ = executor_.now();
+}
+
+bool HostLinks::is_up(NodeId host) const {
+  const auto peer = peers_.find(host);
+  return host == self_ || (peer != peers_.end() && peer->second.is_up);
+}
+
+// While this host's own loop was held up, it could not hear anybody.
+void HostLinks::tick(std::span<const Member> hosts, Duration timeout) {
+  const Instant now = executor_.now();
+  const Duration pause = now - std::exchange(ticked_at_, now);
+  for (const Member& host : hosts) {
+    if (host.id != self_) peers_.try_emplace(host.id);
+  }
+  for (auto& [id, peer] : peers_) {
+    if (pause > timeout / 2) peer.heard_at = std::min(now, peer.heard_at + pause);
+    if (now >= peer.heard_at + timeout) on_stopped(id);
+  }
+  std::erase_if(peers_, [&](const auto& peer) {
+    return !peer.second.is_up && std::ranges::find(hosts, peer.first, &Member::id) == hosts.end();
+  });
+}
+
+void HostLinks::beat(const Beat& own) {
+  for (auto& [id, peer] : peers_) {
+    const Beat beat{.run = run_,
+                    .lapses = peer.next.lapses,
+                    .leads = own.leads,
+                    .followed = own.followed,
+                    .is_draining = own.is_draining,
+                    .sleep = std::exchange(peer.next.sleep, {}),
+                    .wake = std::exchange(peer.next.wake, {})};
+    send({group_of_beats, self_, id, DataRequest{.name = Payload::copy_of(bytes_in(encode_record(beat)))}});
+  }
+  flush();
+}
+
+void HostLinks::lapse() {
+  for (auto& [id, peer] : peers_)
+    ++peer.next.lapses;
+}
+
+void HostLinks::send(PeerMessage message) {
+  if (connections_ != nullptr) connections_->send(std::move(message));
+}
+
+void HostLinks::flush() {
+  if (std::exchange(is_flush_posted_, true)) return;
+  executor_.post([this] {
+    is_flush_posted_ = false;
+    if (connections_ != nullptr) connections_->flush();
+  });
+}
+
+void HostLinks::on_message(PeerMessage message) {
+  if (connections_ == nullptr) return;
+  if (message.group != group_of_beats) return listener_.on_group_message(std::move(message));
+  const auto* carrier = std::get_if<DataRequest>(&message.body);
+  if (carrier == nullptr) return;
+  if (auto beat = decode_record<Beat>(carrier->name.bytes())) take_beat(message.from, std::move(*beat));
+}
+
+void HostLinks::take_beat(NodeId host, Beat beat) {
+  PeerHost& peer = peers_[host];
+  if (peer.last.run != beat.run) on_stopped(host);
+  const bool has_lapsed = peer.is_up && peer.last.lapses != beat.lapses;
+  if (!std::exchange(peer.is_up, true)) listener_.on_host_back(host);
+  peer.heard_at = executor_.now();
+  if (has_lapsed) listener_.on_lapse(host);
+  listener_.on_notes(host, beat);
+  beat.sleep = {};
+  beat.wake = {};
+  peer.last = std::move(beat);
+}
+
+// What was lost may have been the last sign of a leader that has stepped down since.
+void HostLinks::on_unreachable(NodeId peer) {
+  const auto found = peers_.find(peer);
+  if (connections_ == nullptr || found == peers_.end()) return;
+  ++found->second.next.lapses;
+  if (found->second.is_up) listener_.on_lost_messages(peer);
+}
+
+void HostLinks::on_stopped(NodeId peer) {
+  const auto found = peers_.find(peer);
+  if (connections_ != nullptr && found != peers_.end() && std::exchange(found->second.is_up, false))
+    listener_.on_host_gone(peer);
+}
+
+}  // namespace keel::multi

@@ -1,0 +1,134 @@
+#include "multi/hosted_group.hpp"
+
+#include <fmt/format.h>
+
+#include "client/node_source.hpp"
+#include "machine/has_sessions.hpp"
+
+namespace keel::multi {
+
+// Twice, because the tasks that were posted before may post others.
+std::shared_ptr<HostedGroup> HostedGroup::make(const Shared& shared, Label label) {
+  return {new HostedGroup(shared, std::move(label)), [&executor = shared.executor](HostedGroup* group) {
+            executor.post([&executor, last = std::unique_ptr<HostedGroup>(group)]() mutable {
+              executor.post([last = std::move(last)] {});
+            });
+          }};
+}
+
+std::shared_ptr<client::ConsumerHub> HostedGroup::make_consumers() {
+  return std::make_shared<client::ConsumerHub>(
+      shared_.executor, [this] { return std::make_unique<client::NodeSource>(*node_, calls_.has_sessions()); });
+}
+
+Result<CallQueue*> HostedGroup::calls() {
+  const State state = state_;
+  if (state == State::stopped) return std::unexpected(why_stopped_);
+  if (state == State::waiting) calls_.post([this] { start(); });
+  return &calls_;
+}
+
+Consumer HostedGroup::follow(Index from, FollowOptions options) {
+  if (is_waiting()) shared_.executor.post([this] { start(); });
+  return consumers_->follow(from, std::move(options));
+}
+
+void HostedGroup::start() {
+  if (!is_waiting()) return;
+  Result<void> started = make_machine();
+  if (started) started = start_node();
+  if (!is_waiting()) return;  // the machine has closed the host
+  if (!started) {
+    stop({ErrorCode::stopping,
+          fmt::format("group {} has not started on this host: {}", id().value(), started.error().message)});
+    return shared_.listener.on_event(*this, NodeFailed{started.error()});
+  }
+  calls_.serve(*node_, has_sessions(*machine_));
+  calls_.run_queries_on(*machine_);
+  state_ = State::running;
+  shared_.listener.on_started(*this);
+}
+
+Result<void> HostedGroup::make_machine() {
+  std::unique_ptr<StateMachine> own;
+  try {
+    own = shared_.options.make_machine(info_);
+  } catch (const std::exception& thrown) {
+    return fail(ErrorCode::failed, std::string("make_machine threw: ") + thrown.what());
+  } catch (...) {
+    return fail(ErrorCode::failed, "make_machine threw an unknown exception");
+  }
+  if (own == nullptr) return fail(ErrorCode::invalid, "make_machine has returned null");
+  if (own->durable_part() != nullptr)
+    return fail(ErrorCode::unsupported, "a group's state machine cannot be a DurableMachine, such as a database store");
+  machine_ = SplitMachine::around(std::move(own), shared_.options.sessions, id(), shared_.nursery);
+  return {};
+}
+
+// The label is written before anything else, and stays. So an empty log has never had a vote.
+Result<void> HostedGroup::start_node() {
+  const bool is_new = shared_.log->groups().at(id()).entries().last == Index();
+  NodeOptions options = shared_.listener.node_options();
+  options.raft.group = id();
+  options.asks_to_join = !label_.is_founder();
+  options.start = !label_.is_founder() ? Start::existing : is_new ? Start::new_cluster : Start::automatic;
+  options.snapshot_policy = [this](const SnapshotSituation& now) { return is_worth_a_snapshot(now); };
+  const Pilot pilot{.transport = shared_.transport,
+                    .log = log_.emplace(*shared_.log, id()),
+                    .machine = *machine_,
+                    .snapshots = &snapshots_.emplace(*shared_.log, id()),
+                    .observer = this};
+  const auto first_start = label_.is_founder() ? Node::bootstrap : Node::join;
+  auto node = is_new ? first_start(genesis_of_group(label_.origin, shared_.cluster), options, pilot, shared_.executor)
+                     : Node::start(options, pilot, shared_.executor);
+  if (!node) return std::unexpected(std::move(node).error());
+  node_ = std::move(*node);
+  return {};
+}
+
+bool HostedGroup::is_worth_a_snapshot(const SnapshotSituation& now) const {
+  constexpr std::uint64_t least_bytes = 16u << 10;
+  const bool is_short_of_space = now.log.free_bytes < shared_.options.log_bytes / 4;
+  const std::uint64_t enough = std::max(now.snapshot_bytes, is_short_of_space ? 0 : shared_.listener.share_of_log());
+  return now.log_bytes >= std::max(least_bytes, enough) && machine_->may_save();
+}
+
+void HostedGroup::stop(Error why) {
+  if (state_ == State::stopped) return;
+  why_stopped_ = std::move(why);
+  state_ = State::stopped;
+  calls_.stop();
+  if (node_ != nullptr) node_->stop();
+  consumers_->stop();
+}
+
+void HostedGroup::release() {
+  node_.reset();
+  snapshots_.reset();
+  log_.reset();
+  machine_.reset();
+}
+
+std::optional<Error> HostedGroup::problem() const {
+  if (is_waiting()) return Error{ErrorCode::no_leader, "this replica has not started yet"};
+  return node() == nullptr ? why_stopped_ : node_->status().not_ready;
+}
+
+// One founder campaigns as soon as it has met a majority. Groups take turns, which spreads the leaders.
+void HostedGroup::hurry_first_election() {
+  const Raft* const raft = this->raft();
+  if (raft == nullptr || !label_.is_founder() || raft->leader() != nobody) return;
+  const Hosts& founders = label_.origin.founders;
+  const bool is_first = raft->term() == std::max(Term(1), label_.birth.position.term) &&
+                        raft->log().last().index == std::max(Index(1), label_.birth.position.index);
+  if (is_first && founders[id().value() % founders.size()] == raft->options().id &&
+      node_->status().peers_met >= founders.size() / 2)
+    node_->expire(Timer::election);
+}
+
+void HostedGroup::on_event(const Event& event) {
+  has_failed_ = has_failed_ || std::holds_alternative<NodeFailed>(event.what);
+  shared_.listener.on_event(*this, event.what);
+}
+
+}  // namespace keel::multi

@@ -1,0 +1,194 @@
+#include "multi/management.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+namespace keel::multi {
+namespace {
+
+std::unexpected<Error> host_is_closed() {
+  return fail(ErrorCode::stopping, "this host is closed; a change that it has begun may still be completed");
+}
+
+}  // namespace
+
+Instant Management::deadline_after(Duration timeout) const {
+  return needs_.executor.now() + std::clamp<Duration>(timeout, Duration(), std::chrono::years(1));
+}
+
+void Management::create(NewGroup group, Duration timeout, Completion<void> done) {
+  Hosts voters;
+  for (const std::uint64_t host : group.voters)
+    voters.emplace_back(host);
+  std::ranges::sort(voters);
+  group.data.resize(std::min(group.data.size(), 2 * Catalogue::max_data_bytes));  // the catalogue refuses it
+  Request request{.kind = Request::Kind::create,
+                  .group = GroupId(group.id),
+                  .voters = voters,
+                  .data = std::move(group.data),
+                  .number = needs_.options.max_groups};
+  check_hosts({std::move(request), deadline_after(timeout), std::move(done)}, voters);
+}
+
+void Management::move(GroupId group, GroupMove move, Duration timeout, Completion<void> done) {
+  const Request request{.kind = Request::Kind::move, .group = group, .from = NodeId(move.from), .to = NodeId(move.to)};
+  check_hosts({request, deadline_after(timeout), std::move(done)}, {request.to});
+}
+
+void Management::split(GroupId group, GroupSplit split, Duration timeout, Completion<void> done) {
+  HostedGroup* const parent = find_in(needs_.steward.groups(), group);
+  if (parent == nullptr)
+    return done(fail(ErrorCode::not_found, fmt::format("group {} is not on this host", group.value())));
+  parent->start();
+  if (parent->node() == nullptr) return done(std::unexpected(parent->problem().value_or(host_is_closed().error())));
+  if (auto able = parent->machine().check_splittable(); !able) return done(std::move(able));
+  Request request{.kind = Request::Kind::split,
+                  .group = GroupId(split.child),
+                  .parent = group,
+                  .data = std::move(split.data),
+                  .number = needs_.options.max_groups};
+  submit({std::move(request), deadline_after(timeout), std::move(done)});
+}
+
+void Management::remove(GroupId group, Duration timeout, Completion<void> done) {
+  submit({Request{.kind = Request::Kind::remove, .group = group}, deadline_after(timeout), std::move(done)});
+}
+
+void Management::drain(Duration timeout, Completion<void> done) {
+  needs_.balancer.drain();
+  wait({std::nullopt, deadline_after(timeout), std::move(done)});
+}
+
+// A host that this one does not know may have joined a moment ago.
+void Management::check_hosts(Call call, const Hosts& hosts) {
+  const auto unknown_in = [this](const Hosts& all) {
+    return std::ranges::find_if(all, [this](NodeId host) { return !needs_.catalogue_raft.cluster().is_member(host); });
+  };
+  if (unknown_in(hosts) == hosts.end()) return submit(std::move(call));
+  const ReadOptions options{.timeout = call.deadline - needs_.executor.now()};
+  needs_.catalogue_calls.read(
+      options, [this, hosts, unknown_in, call = std::move(call)](const Result<ReadPoint>& fresh) mutable {
+        if (!fresh) return call.done(std::unexpected(fresh.error()));
+        const auto unknown = unknown_in(hosts);
+        if (unknown == hosts.end()) return submit(std::move(call));
+        call.done(fail(ErrorCode::invalid,
+                       fmt::format("there is no host {}: let it join the cluster first", unknown->value())));
+      });
+}
+
+void Management::submit(Call call) {
+  if (is_stopped_) return call.done(host_is_closed());
+  std::string command = encode_record(call.request.value_or(Request()));
+  const Duration left = call.deadline - needs_.executor.now();
+  needs_.catalogue_calls.submit(
+      std::move(command), left, [this, call = std::move(call)](const Result<Applied>& applied) mutable {
+        if (applied) {
+          const Result<void> result = Catalogue::result_in(applied->reply);
+          return result ? wait(std::move(call)) : call.done(result);
+        }
+        const ErrorCode code = applied.error().code;
+        if (is_stopped_ || code == ErrorCode::stopping) return call.done(host_is_closed());
+        if (needs_.executor.now() >= call.deadline)
+          return call.done(
+              fail(ErrorCode::timed_out, "the catalogue needs a majority of all hosts: " + applied.error().message));
+        if (code == ErrorCode::timed_out || code == ErrorCode::leadership_lost) return submit(std::move(call));
+        call.done(std::unexpected(applied.error()));
+      });
+}
+
+void Management::wait(Call call) {
+  if (is_stopped_) return call.done(host_is_closed());
+  if (waiting_.size() >= max_waiting)
+    return call.done(fail(ErrorCode::timed_out, "the change has begun, but too many callers wait for theirs"));
+  waiting_.push_back(std::move(call));
+}
+
+// Empty while the change goes on.
+std::optional<Result<void>> Management::outcome_of(const Request& request) const {
+  const Listing* const listing = needs_.catalogue.find(request.group);
+  if (request.kind == Request::Kind::create || request.kind == Request::Kind::remove) return Result<void>();
+  if (listing == nullptr) {
+    const auto& refusals = needs_.catalogue.state().refusals;
+    const auto refusal = refusals.find(request.group);
+    return std::unexpected(refusal == refusals.end() ? needs_.catalogue.why_missing(request.group)
+                                                     : refusal->second.error);
+  }
+  if (request.kind == Request::Kind::split) return listing->is_unborn ? std::nullopt : std::optional(Result<void>());
+  if (!std::ranges::binary_search(listing->voters, request.to))
+    return fail(ErrorCode::conflict,
+                fmt::format("another move of group {} has replaced this one", request.group.value()));
+  return listing->changed_at != Index() ? std::nullopt : std::optional(Result<void>());
+}
+
+// The caller's next step may be on another host. But one that is up and does not follow must not hold up every call.
+std::optional<Result<void>> Management::result_of(Call& call) const {
+  const Instant now = needs_.executor.now();
+  if (!call.request) {
+    if (needs_.balancer.is_drained()) return Result<void>();
+  } else if (call.finished_at == Index()) {
+    auto outcome = outcome_of(*call.request);
+    if (outcome && !*outcome) return outcome;
+    if (outcome) call.finished_at = needs_.catalogue.state().index;
+    call.patience_ends = now + 2 * needs_.options.election_timeout;
+  }
+  if (call.finished_at != Index() && needs_.steward.followed() >= call.finished_at) {
+    const auto lags = [&](const auto& peer) {
+      return peer.second.is_up && peer.second.last.followed < call.finished_at;
+    };
+    if (now >= call.patience_ends || std::ranges::none_of(needs_.links.peers(), lags)) return Result<void>();
+  }
+  if (now < call.deadline) return std::nullopt;
+  return fail(ErrorCode::timed_out, call.request
+                                        ? "the change goes on: are a majority of the group and its new host up?"
+                                        : "some groups have no other voter that can lead now");
+}
+
+void Management::run() {
+  std::vector<std::pair<Completion<void>, Result<void>>> answers;
+  waiting_.remove_if([&](Call& call) {
+    auto result = result_of(call);
+    if (result) answers.emplace_back(std::move(call.done), std::move(*result));
+    return result.has_value();
+  });
+  for (auto& [done, result] : answers)
+    done(std::move(result));
+}
+
+void Management::stop() {
+  is_stopped_ = true;
+  for (Call& call : std::exchange(waiting_, {}))
+    call.done(host_is_closed());
+}
+
+std::optional<GroupStatus> Management::status_of(const Listing& listing, GroupFilter only) const {
+  const HostedGroup* const group = find_in(needs_.steward.groups(), listing.origin.group);
+  if (only != GroupFilter::all && (group == nullptr || (only == GroupFilter::led_here && !group->leads())))
+    return std::nullopt;
+  GroupStatus status{
+      .info = listing.origin.info(), .voters = {}, .is_changing = listing.is_changing(), .is_here = group != nullptr};
+  if (group != nullptr) status.problem = group->problem();
+  for (const NodeId host : listing.voters) {
+    status.voters.push_back(host.value());
+    if (group != nullptr && !status.problem && !needs_.links.is_up(host))
+      status.problem =
+          Error{ErrorCode::no_quorum, fmt::format("host {} is down, so one failure less is tolerated", host.value())};
+  }
+  if (const Raft* const raft = group == nullptr ? nullptr : group->raft()) {
+    status.leader = raft->leader().value();
+    status.is_asleep = raft->is_asleep();
+  }
+  return only != GroupFilter::unhealthy || status.problem ? std::optional(std::move(status)) : std::nullopt;
+}
+
+std::vector<GroupStatus> Management::list(const GroupQuery& query) const {
+  std::vector<GroupStatus> page;
+  const auto& groups = needs_.catalogue.state().groups;
+  for (auto each = groups.upper_bound(GroupId(query.after));
+       each != groups.end() && page.size() < std::min(query.limit, max_listed); ++each) {
+    if (auto status = status_of(each->second, query.only)) page.push_back(std::move(*status));
+  }
+  return page;
+}
+
+}  // namespace keel::multi

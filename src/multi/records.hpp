@@ -1,0 +1,153 @@
+// What hosts write down about groups: in the catalogue, in a parent's log, and beside each replica. The bytes are described in
+// docs/formats-storage.md.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "keel/raft/write.hpp"
+#include "keel/replica/groups.hpp"
+
+namespace keel::multi {
+
+using Hosts = std::vector<NodeId>;  // ascending
+
+// All that the first replicas of a group must agree on. It never changes.
+struct Origin {
+  GroupId group;
+  std::string data = {};
+  GroupId parent = {};
+  Hosts founders = {};
+  Index created = {};  // by this entry of the catalogue
+
+  [[nodiscard]] GroupInfo info() const { return {group.value(), data, parent.value()}; }
+  bool operator==(const Origin&) const = default;
+};
+
+// The entry of the parent's log that has made a child. The child's log continues after it, so the ids of its sessions stay unique.
+struct Birth {
+  LogPosition position;
+  WallTime time{};
+  std::uint32_t machine_version = 1;
+
+  bool operator==(const Birth&) const = default;
+};
+
+// A replica's label in the shared log. It stays when the replica is removed, so that nothing can create the same one again, with a
+// fresh vote.
+struct Label {
+  enum class State : std::uint8_t { unborn, live, removed };  // unborn: the child's state is being saved
+
+  State state = State::live;
+  Index since;  // the entry of the catalogue that has put this replica here
+  Origin origin = {};
+  Birth birth = {};  // only of a child's first replicas
+
+  [[nodiscard]] bool is_founder() const { return since == origin.created; }
+  bool operator==(const Label&) const = default;
+};
+
+// A group in the catalogue.
+struct Listing {
+  Origin origin;
+  Hosts voters = {};  // that it should have
+  std::map<NodeId, Index> holders =
+      {};                  // Label::since of each host that must keep a replica: the voters, and those that are leaving
+  Index changed_at = {};   // of `voters` or `holders`; 0 once the group's own members agree
+  NodeId moved_from = {};  // the last move, to recognize its repetition
+  NodeId moved_to = {};
+  GroupId child = {};  // that is being split off
+  // Of a child, until a majority of its founders has its state.
+  bool is_unborn = false;
+  Hosts born_on = {};
+  Birth birth = {};
+
+  [[nodiscard]] bool is_changing() const { return changed_at != Index() || child != GroupId() || is_unborn; }
+  bool operator==(const Listing&) const = default;
+};
+
+// A command for the catalogue. Each can be repeated.
+struct Request {
+  enum class Kind : std::uint8_t {
+    enrol,   // host `from` has the shared log with the id `number`
+    create,  // `number` is the limit on groups
+    move,
+    settle,  // the members are those of `version`
+    split,   // `group` is the child; `number` as for `create`
+    born,    // host `from` has the child that was created at `version`
+    refuse,  // the parent's machine has refused that child: `number` is the error's code, and `data` its message
+    remove,
+  };
+
+  Kind kind = Kind::enrol;
+  GroupId group = {};
+  GroupId parent = {};
+  NodeId from = {};
+  NodeId to = {};
+  Hosts voters = {};
+  std::string data = {};
+  Index version = {};
+  std::uint64_t number = 0;
+  Birth birth = {};
+
+  bool operator==(const Request&) const = default;
+};
+
+// A split that the parent's machine has refused.
+struct Refusal {
+  Index created;
+  Error error;
+
+  bool operator==(const Refusal&) const = default;
+};
+
+// The state of the catalogue.
+struct Listings {
+  Index index;                           // of the last request
+  std::map<NodeId, std::uint64_t> logs;  // the id of each host's shared log
+  std::map<GroupId, Listing> groups;
+  std::set<GroupId> removed;
+  std::map<GroupId, Refusal> refusals;  // the last few, by child
+
+  bool operator==(const Listings&) const = default;
+};
+
+// What a host tells each other host with every heartbeat interval, and when it has notes.
+struct Beat {
+  struct Sleeper {
+    GroupId group;
+    LogPosition last;  // of the log, in the leader's term
+
+    bool operator==(const Sleeper&) const = default;
+  };
+
+  std::uint64_t run = 0;     // drawn at each start
+  std::uint64_t lapses = 0;  // rises when the receiver may have missed that a sleeping group has lost its leader
+  std::uint64_t leads = 0;   // so many groups
+  Index followed;            // its replicas are as this entry of the catalogue says
+  bool is_draining = false;
+  std::vector<Sleeper> sleep = {};  // groups that the sender leads, and has put to sleep
+  std::vector<GroupId> wake = {};   // groups that the receiver leads, and in which the sender is awake
+
+  bool operator==(const Beat&) const = default;
+};
+
+// For Origin, Label, Request, Listings and Beat.
+template <class Record>
+[[nodiscard]] std::string encode_record(const Record& record);
+// Errors: `corrupt`, `wrong_version`.
+template <class Record>
+[[nodiscard]] Result<Record> decode_record(ByteView bytes);
+
+[[nodiscard]] inline ByteView bytes_in(std::string_view text) { return std::as_bytes(std::span(text)); }
+
+// The first entry of the group's log. `cluster` is the catalogue's.
+[[nodiscard]] Genesis genesis_of_group(const Origin& origin, ClusterId cluster);
+// Member::data is Label::since, so a leader knows a replica that was lost from its successor on the same host.
+[[nodiscard]] Member member_on(NodeId host, Index since);
+
+}  // namespace keel::multi

@@ -1,0 +1,139 @@
+#include "multi/sleepers.hpp"
+
+#include <algorithm>
+
+namespace keel::multi {
+namespace {
+
+// A group that is awake for so long is busy or lacks a quorum, and must not keep the others waiting.
+constexpr int longest_settling_ticks = 30;
+
+}  // namespace
+
+void Sleepers::add(GroupId group) {
+  awake_[group].ticks_to_settle = longest_settling_ticks;
+  ++settling_;
+}
+
+void Sleepers::tick() {
+  settling_ = 0;
+  for (auto each = awake_.begin(); each != awake_.end();) {
+    HostedGroup& group = *groups_.at(each->first);
+    Awake& seen = each->second;
+    const Raft* const raft = group.raft();
+    if (raft == nullptr) {
+      ++each;
+      continue;
+    }
+    group.hurry_first_election();
+    const LogPosition last = raft->log().last();
+    if (std::exchange(seen.last, last.index) != last.index || !may_sleep(*raft) || !sleep(group)) {
+      seen.ticks_to_settle = std::max(seen.ticks_to_settle - 1, 0);
+      if (seen.ticks_to_settle > 0) ++settling_;
+      ++each;
+      continue;
+    }
+    for (const NodeId member : raft->cluster().members()) {
+      if (member != links_.self() && links_.is_up(member)) links_.tell_to_sleep(member, {group.id(), last});
+    }
+    each = awake_.erase(each);
+  }
+  while (!alarms_.empty() && has_room()) {
+    const auto alarm = alarms_.extract(alarms_.begin());
+    ring(alarm.key(), alarm.mapped());
+  }
+}
+
+bool Sleepers::may_sleep(const Raft& raft) const {
+  const auto* leader = std::get_if<Leader>(&raft.role_state());
+  return leader != nullptr && raft.cluster().is_quorum([this](NodeId id) { return links_.is_up(id); }) &&
+         std::ranges::all_of(leader->peers, [&](const Progress& peer) {
+           const bool is_current = peer.match == raft.commit() && peer.commit_sent == raft.commit();
+           return !peer.leaves && (is_current || !links_.is_up(peer.id));
+         });
+}
+
+bool Sleepers::sleep(HostedGroup& group) {
+  return group.node()->sleep([this, id = group.id()] { woken(id); });
+}
+
+// Whoever has woken it waits, so its alarm need not.
+void Sleepers::woken(GroupId id) {
+  if (find_in(groups_, id) == nullptr) return;
+  awake_.try_emplace(id);
+  if (const auto alarm = alarms_.extract(id)) ring(id, alarm.mapped());
+}
+
+void Sleepers::ring(GroupId id, Alarm alarm) {
+  const HostedGroup* const group = find_in(groups_, id);
+  if (group == nullptr || group->raft() == nullptr) return;
+  const NodeId leader = group->raft()->leader();
+  if (group->raft()->is_asleep()) add(id);
+  group->node()->wake(alarm == Alarm::leader_is_gone);
+  if (alarm == Alarm::check && leader != links_.self() && leader != nobody) links_.tell_to_wake(leader, id);
+}
+
+// Another follower may have come to this group first, and needs this one's vote. Any other message may be of a new leader, which an
+// alarm must not be held against.
+void Sleepers::before_message(HostedGroup& group, const PeerMessage& message) {
+  if (alarms_.empty() || !std::holds_alternative<Message>(message.body)) return;
+  if (const auto alarm = alarms_.extract(group.id())) ring(group.id(), alarm.mapped());
+}
+
+void Sleepers::on_notes(NodeId host, const Beat& beat) {
+  for (const auto& [id, last] : beat.sleep) {
+    HostedGroup* const group = find_in(groups_, id);
+    const Raft* const raft = group == nullptr ? nullptr : group->raft();
+    if (raft == nullptr) continue;
+    const bool agrees = raft->leader() == host && raft->term() == last.term && raft->log().last() == last;
+    if (agrees && (raft->is_asleep() || sleep(*group))) {
+      awake_.erase(id);
+    } else {
+      links_.tell_to_wake(host, id);
+    }
+  }
+  for (const GroupId id : beat.wake) {
+    const HostedGroup* const group = find_in(groups_, id);
+    if (group != nullptr && group->leads()) group->node()->wake();
+  }
+}
+
+void Sleepers::on_lost_messages(NodeId host) {
+  for (const auto& [id, seen] : awake_) {
+    const HostedGroup& group = *groups_.at(id);
+    if (group.leads() && group.raft()->cluster().is_member(host)) links_.report_unreachable(id, host);
+  }
+}
+
+void Sleepers::on_host_gone(NodeId host) {
+  for (const auto& [id, group] : groups_) {
+    const Raft* const raft = group->raft();
+    if (raft == nullptr || !raft->cluster().is_member(host)) continue;
+    if (raft->leader() == host) {
+      raft->is_asleep() ? void(alarms_[id] = Alarm::leader_is_gone) : ring(id, Alarm::leader_is_gone);
+    } else if (group->leads() && !raft->cluster().is_quorum([this](NodeId each) { return links_.is_up(each); })) {
+      alarms_.try_emplace(id, Alarm::check);
+    }
+  }
+}
+
+// A follower that lags may not know that it is a voter, or who the others are, so it cannot wake the leader itself.
+void Sleepers::on_host_back(NodeId host) {
+  for (const auto& [id, group] : groups_) {
+    if (!group->leads() || !group->raft()->is_asleep()) continue;
+    const auto lags = [&, commit = group->raft()->commit()](const Progress& peer) {
+      return peer.id == host && peer.match < commit;
+    };
+    if (std::ranges::any_of(std::get<Leader>(group->raft()->role_state()).peers, lags))
+      alarms_.try_emplace(id, Alarm::check);
+  }
+}
+
+void Sleepers::on_lapse(NodeId host) {
+  for (const auto& [id, group] : groups_) {
+    const Raft* const raft = group->raft();
+    if (raft != nullptr && raft->is_asleep() && raft->leader() == host) alarms_.try_emplace(id, Alarm::check);
+  }
+}
+
+}  // namespace keel::multi

@@ -1,0 +1,59 @@
+#pragma once
+
+#include <map>
+#include <set>
+
+#include "multi/host_links.hpp"
+#include "multi/hosted_group.hpp"
+
+namespace keel::multi {
+
+// Puts idle groups to sleep, and wakes those that Raft::sleep asks to be woken.
+//
+// A leader sleeps at once, and only tells its followers. One that misses the note, or cannot sleep, wakes the leader again, at the
+// latest by its pre-vote. So a lost note costs a few messages, and none needs an answer.
+class Sleepers {
+ public:
+  // No more groups are started or woken for an election while so many have not gone back to sleep. Otherwise their messages would
+  // delay the heartbeats of the others, and cause more elections.
+  static constexpr std::size_t max_settling = 512;
+
+  Sleepers(const HostedGroups& groups, HostLinks& links) : groups_(groups), links_(links) {}
+
+  void add(GroupId group);
+  void remove(GroupId group) { awake_.erase(group); }
+  // With each heartbeat interval, before the beat.
+  void tick();
+  // Whether another group may begin to elect now.
+  [[nodiscard]] bool has_room() const { return settling_ < max_settling; }
+  [[nodiscard]] std::size_t awake() const { return awake_.size(); }
+
+  // As in HostLinks::Listener.
+  void before_message(HostedGroup& group, const PeerMessage& message);
+  void on_notes(NodeId host, const Beat& beat);
+  void on_lost_messages(NodeId host);
+  void on_host_gone(NodeId host);
+  void on_host_back(NodeId host);
+  void on_lapse(NodeId host);
+
+ private:
+  struct Awake {
+    Index last;               // of its log at the last tick
+    int ticks_to_settle = 0;  // it counts towards `max_settling` for so long
+  };
+  // Why a sleeping group waits to be woken.
+  enum class Alarm : std::uint8_t { check, leader_is_gone };
+
+  [[nodiscard]] bool may_sleep(const Raft& raft) const;
+  bool sleep(HostedGroup& group);
+  void woken(GroupId id);
+  void ring(GroupId id, Alarm alarm);
+
+  const HostedGroups& groups_;
+  HostLinks& links_;
+  std::map<GroupId, Awake> awake_;
+  std::map<GroupId, Alarm> alarms_;
+  std::size_t settling_ = 0;
+};
+
+}  // namespace keel::multi

@@ -1,0 +1,63 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+
+#include "keel/port/forwarding_machine.hpp"
+#include "multi/records.hpp"
+
+namespace keel::multi {
+
+// All that a host puts around a user's machine: the sessions, and the entries that split the group.
+//
+// A split entry may be in the log twice, so the last one that was applied is part of the state.
+class SplitMachine final : public ForwardingMachine {
+ public:
+  // What a split needs of the host.
+  class Nursery {
+   public:
+    virtual ~Nursery() = default;
+    // Gives this host's replica of the child its state, unless it has or had one. Nothing is applied until `done`, which may run at once.
+    virtual void deliver(GroupId parent, const Origin& child, const Birth& birth, std::unique_ptr<SnapshotSource> state,
+                         Completion<void> done) = 0;
+    // Whether a majority is known to have the child that was created by this entry of the catalogue.
+    [[nodiscard]] virtual bool is_safe(GroupId child, Index created) const = 0;
+  };
+
+  static std::unique_ptr<SplitMachine> around(std::unique_ptr<StateMachine> own,
+                                              const std::optional<SessionLimits>& sessions, GroupId group,
+                                              Nursery& nursery);
+  ~SplitMachine() override;
+  SplitMachine(const SplitMachine&) = delete;
+  SplitMachine& operator=(const SplitMachine&) = delete;
+
+  [[nodiscard]] const StateMachine& own() const;
+  // Error: `unsupported`.
+  [[nodiscard]] Result<void> check_splittable() const;
+  // Origin::created of the last child, and the machine's answer if it has refused that one.
+  [[nodiscard]] Index last_split() const { return last_split_; }
+  [[nodiscard]] const std::optional<Error>& refusal() const { return refusal_; }
+  // A replica that got a snapshot from after a split would never make the child. So there is none until a majority has.
+  [[nodiscard]] bool may_save() const;
+
+  void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
+  Result<std::unique_ptr<SnapshotSource>> snapshot() override;
+  void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
+
+ private:
+  struct Stack;
+  struct Batch;
+
+  SplitMachine(std::unique_ptr<Stack> stack, GroupId group, Nursery& nursery);
+  void go_on(const std::shared_ptr<Batch>& batch);
+  void split(const Command& command, Completion<void> done);
+
+  const std::unique_ptr<Stack> stack_;
+  const GroupId group_;
+  Nursery& nursery_;
+  Index last_split_;
+  GroupId open_child_;  // of that split, if it was applied here
+  std::optional<Error> refusal_;
+};
+
+}  // namespace keel::multi

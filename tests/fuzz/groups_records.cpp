@@ -1,0 +1,63 @@
+// The heads of a shared log, and the records of a host of groups, from any bytes. What decodes is applied, and must encode as it was.
+#include <cstdlib>
+
+#include "multi/catalogue.hpp"
+#include "storage/shared/stored_group.hpp"
+
+namespace {
+
+using namespace keel;
+
+template <class Record>
+void check_record(ByteView bytes) {
+  const auto record = multi::decode_record<Record>(bytes);
+  if (record && multi::decode_record<Record>(multi::bytes_in(multi::encode_record(*record))) != *record) std::abort();
+}
+
+void replay_head(ByteView bytes) {
+  const auto head = shared::decode_head(bytes);
+  if (!head) return;
+  shared::StoredGroup group;
+  for (const shared::Change& change : head->changes)
+    group.apply(change, head->first, 0);
+  group.drop_unfinished();
+  (void)group.recovered();
+  std::vector<std::byte> summary;
+  encode(group.summary(GroupId(1)), summary);
+  if (!shared::decode_head(encode(*head, summary).bytes())) std::abort();
+}
+
+// Each eight bytes are a request, with small numbers so that they meet.
+void run_catalogue(ByteView bytes) {
+  multi::Catalogue catalogue;
+  for (Index index(1); bytes.size() >= 8; bytes = bytes.subspan(8), ++index) {
+    const auto small = [&](std::size_t at, unsigned below) { return std::to_integer<unsigned>(bytes[at]) % below; };
+    const std::string request =
+        multi::encode_record(multi::Request{.kind = static_cast<multi::Request::Kind>(small(0, 8)),
+                                            .group = GroupId(small(1, 5)),
+                                            .parent = GroupId(small(2, 5)),
+                                            .from = NodeId(small(3, 5)),
+                                            .to = NodeId(small(4, 5)),
+                                            .voters = {NodeId(small(5, 3)), NodeId(3)},
+                                            .version = Index(small(6, 32)),
+                                            .number = small(7, 5)});
+    (void)catalogue.execute({index, Term(1), EntryKind::command, multi::bytes_in(request), {}, nullptr});
+  }
+  multi::Catalogue loaded;
+  if (!loaded.load(catalogue.save().value_or("")) || loaded.state() != catalogue.state() ||
+      loaded.changing() != catalogue.changing())
+    std::abort();
+}
+
+}  // namespace
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  const ByteView bytes = std::as_bytes(std::span(data, size));
+  check_record<multi::Label>(bytes);
+  check_record<multi::Request>(bytes);
+  check_record<multi::Listings>(bytes);
+  check_record<multi::Beat>(bytes);
+  replay_head(bytes);
+  run_catalogue(bytes);
+  return 0;
+}
