@@ -8,5 +8,7 @@ void add_node_bench(CLI::App& app);
 void add_catchup_bench(CLI::App& app);
 void add_check_bench(CLI::App& app);
 void add_c_bench(CLI::App& app);
+void add_groups_bench(CLI::App& app);
+void add_group_server(CLI::App& app);  // a process of that one
 void add_sim_bench(CLI::App& app);
 void add_peer_benches(CLI::App& app);

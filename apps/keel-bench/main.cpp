@@ -15,6 +15,8 @@ int main(int argc, char** argv) {
   add_catchup_bench(app);
   add_check_bench(app);
   add_c_bench(app);
+  add_groups_bench(app);
+  add_group_server(app);
   add_sim_bench(app);
   add_peer_benches(app);
   try {

@@ -1,0 +1,276 @@
+// Measures three hosts with many groups against their aims. This process is host 1, and makes all calls.
+#include <atomic>
+#include <condition_variable>
+#include <functional>
+#include <mutex>
+#include <thread>
+
+#include <fmt/format.h>
+
+#include "keel-bench/bench.hpp"
+#include "keel-bench/group_hosts.hpp"
+#include "keel-bench/interrupt.hpp"
+#include "keel-bench/stats.hpp"
+
+namespace bench::groups {
+namespace {
+
+using namespace std::chrono_literals;
+using Submit = std::function<void(keel::Completion<keel::Applied>)>;
+using Groups = std::vector<keel::Group>;
+
+constexpr keel::CallOptions patient{.timeout = 2min};
+
+struct GroupOptions {
+  std::uint64_t groups = 10'000;
+  double seconds = 0.25;
+  int rounds = 11;
+  std::string folder;
+};
+
+double seconds_of(const std::function<void()>& work) {
+  const auto began = std::chrono::steady_clock::now();
+  work();
+  return std::chrono::duration<double>(std::chrono::steady_clock::now() - began).count();
+}
+
+// Keeps so many commands in flight while `goes_on` says so, and returns how many were answered.
+std::size_t keep_in_flight(const Submit& submit, std::size_t in_flight,
+                           const std::function<bool(std::size_t sent)>& goes_on) {
+  std::mutex mutex;
+  std::condition_variable changed;
+  std::size_t answered = 0;
+  std::optional<keel::Error> failure;
+  const auto count = [&](const keel::Result<keel::Applied>& result) {
+    const std::scoped_lock lock(mutex);
+    ++answered;
+    if (!result) failure = result.error();
+    changed.notify_one();
+  };
+  std::size_t sent = 0;
+  for (std::size_t seen = 0; seen < sent || goes_on(sent);) {
+    for (; sent < seen + in_flight && goes_on(sent); ++sent)
+      submit(count);
+    std::unique_lock lock(mutex);
+    changed.wait(lock, [&] { return answered > seen || answered == sent; });
+    seen = answered;
+  }
+  if (failure) throw std::runtime_error(failure->message);
+  value_or_throw(go_on());
+  return sent;
+}
+
+class GroupBench {
+ public:
+  explicit GroupBench(GroupOptions options) : options_(std::move(options)) {}
+
+  void run() {
+    create_up_to(3);
+    compare_with_replica();
+    const Usage few = others_.usage_of(2);
+    const std::uint64_t tenth = options_.groups / 10;
+    const double creating_tenth = create_up_to(tenth);
+    const double restarting_tenth = restart();
+    const Usage some = others_.usage_of(2);
+    const double creating_all = creating_tenth + create_up_to(options_.groups);
+    measure_idle(few, some, options_.groups - tenth);
+    measure_first_write();
+    others_.kill(3);
+    const double failover = seconds_of([&] { write_to_each(); });
+    fmt::print("a host is killed: all groups have accepted a write after {:.1f} election timeouts; aim: at most 3\n",
+               failover);
+    const double restarting_all = restart();
+    fmt::print("creating {} and {} groups: {:.2f} and {:.2f} s; aim: linear\n", tenth, options_.groups, creating_tenth,
+               creating_all);
+    fmt::print("restarting a host with them: {:.2f} and {:.2f} s; aim: linear\n", restarting_tenth, restarting_all);
+    compare_with_one_group(tenth);
+    measure_fairness();
+  }
+
+ private:
+  // Until each has accepted a write.
+  double create_up_to(std::uint64_t count) {
+    fmt::print(stderr, "creating {} groups\n", count);
+    const double seconds = seconds_of([&] {
+      std::vector<std::future<keel::Result<void>>> created;
+      for (std::uint64_t id = all_.size() + 1; id <= count; ++id)
+        created.push_back(host_.create_group({.id = id, .voters = {1, 2, 3}}, patient));
+      const std::size_t first = all_.size();
+      for (auto& each : created) {
+        value_or_throw(each.get());
+        all_.push_back(value_or_throw(host_.group(all_.size() + 1)));
+      }
+      write_to_each(first);
+    });
+    settle();
+    return seconds;
+  }
+
+  void write_to_each(std::size_t first = 0) {
+    keep_in_flight(to_each_of(all_, first), 1024, [&](std::size_t sent) { return first + sent < all_.size(); });
+  }
+
+  double restart() {
+    fmt::print(stderr, "restarting a host\n");
+    others_.kill(3);
+    settle();
+    const double seconds = seconds_of([&] { others_.start(3); });
+    settle();
+    return seconds;
+  }
+
+  // Until all groups sleep, and no leadership moves.
+  void settle() {
+    for (int quiet = 0; quiet < 10; std::this_thread::sleep_for(40ms)) {
+      value_or_throw(go_on());
+      quiet = value_or_throw(host_.groups({.limit = 0}).get()).awake == 0 ? quiet + 1 : 0;
+    }
+  }
+
+  Groups led_here(std::size_t most) {
+    Groups groups;
+    for (const keel::GroupStatus& each :
+         value_or_throw(host_.groups({.only = keel::GroupFilter::led_here, .limit = most}).get()).groups)
+      groups.push_back(all_.at(each.info.id - 1));
+    if (groups.empty()) throw std::runtime_error("this host leads no group");
+    return groups;
+  }
+
+  [[nodiscard]] Submit to_each_of(const Groups& groups, std::size_t next = 0) const {
+    return [this, &groups, next](keel::Completion<keel::Applied> done) mutable {
+      groups.at(next++ % groups.size()).submit(command_, patient, std::move(done));
+    };
+  }
+
+  [[nodiscard]] double rate_of(const Submit& submit, std::size_t in_flight) const {
+    const auto end = std::chrono::steady_clock::now() + std::chrono::duration<double>(options_.seconds);
+    std::size_t count = 0;
+    const double seconds = seconds_of([&] {
+      count = keep_in_flight(submit, in_flight, [&](std::size_t) { return std::chrono::steady_clock::now() < end; });
+    });
+    return static_cast<double>(count) / seconds;
+  }
+
+  // In alternating rounds, after one that warms up.
+  void compare(std::string_view what, const Submit& one, const Submit& base, std::string_view aim) const {
+    std::vector<double> ratios;
+    std::vector<double> rates;
+    for (int round = 0; round <= options_.rounds; ++round) {
+      const double base_rate = rate_of(base, 256);
+      const double rate = rate_of(one, 256);
+      if (round == 0) continue;
+      rates.push_back(rate);
+      ratios.push_back(rate / base_rate);
+    }
+    fmt::print("{}, 256 in flight: {:.2f} (min {:.2f}, max {:.2f}; {:.0f} commands/s); aim: at least {}\n", what,
+               median(ratios).value_or(0), std::ranges::min(ratios), std::ranges::max(ratios),
+               median(rates).value_or(0), aim);
+  }
+
+  void compare_with_replica() {
+    const OtherServers replicas(options_.folder, true);
+    Stateless machine;
+    keel::Replica replica = replicas.own_seat().open_replica(machine);
+    value_or_throw(replica.submit(command_, patient).get());
+    while (value_or_throw(replica.status().get()).raft.role != keel::RoleName::leader) {
+      auto [done, transferred] = keel::make_future<void>();
+      replica.post([&] { replica.node().transfer_leadership(keel::NodeId(1), std::move(done)); });
+      transferred.wait();
+    }
+    const Groups one = led_here(1);
+    compare(
+        "a host with one group / Replica", to_each_of(one),
+        [&](keel::Completion<keel::Applied> done) { replica.submit(command_, patient, std::move(done)); }, "0.95");
+    settle();
+  }
+
+  void compare_with_one_group(std::size_t count) {
+    settle();
+    const Groups many = led_here(count);
+    const Groups one = led_here(1);
+    compare(fmt::format("{} groups / one group", many.size()), to_each_of(many), to_each_of(one), "0.6");
+  }
+
+  void measure_idle(const Usage& few, const Usage& some, std::uint64_t added) {
+    const Usage before = others_.usage_of(2);
+    const double seconds = seconds_of([] { std::this_thread::sleep_for(3s); });
+    const Usage after = others_.usage_of(2);
+    fmt::print("{} idle groups: {:.2f} % of a core, {:.1f} KiB per group; aim: under 1 %, 20 KiB\n", all_.size(),
+               100 * (after.cpu_seconds - before.cpu_seconds) / seconds,
+               (after.resident_bytes - some.resident_bytes) / 1024 / static_cast<double>(added));
+    fmt::print("with 3 and {} groups: {} and {} threads, {} and {} descriptors; aim: none per group\n", all_.size(),
+               few.threads, after.threads, few.descriptors, after.descriptors);
+  }
+
+  double latency_of(const keel::Group& group) {
+    return seconds_of([&] { value_or_throw(group.submit(command_, patient).get()); });
+  }
+
+  void measure_first_write() {
+    std::vector<double> first;
+    std::vector<double> second;
+    for (const keel::Group& group : led_here(200)) {
+      first.push_back(latency_of(group));
+      second.push_back(latency_of(group));
+    }
+    fmt::print("the first write to a sleeping group / the next: {:.2f}; aim: at most 2\n",
+               median(first).value_or(0) / median(second).value_or(1));
+    settle();
+  }
+
+  void measure_fairness() {
+    settle();
+    const Groups two = led_here(2);
+    const Groups busy{two.back()};
+    Histogram alone;
+    Histogram beside;
+    const auto sample = [&](Histogram& times) {
+      for (int count = 0; count < 100; ++count)
+        times.add(static_cast<std::int64_t>(latency_of(two.front()) * 1e9));
+    };
+    for (int round = 0; round < options_.rounds; ++round) {
+      sample(alone);
+      std::atomic<bool> saturates = true;
+      auto load = std::async(std::launch::async, [&] {
+        keep_in_flight(to_each_of(busy), 256, [&](std::size_t) { return saturates.load(); });
+      });
+      const std::shared_ptr<void> stop(nullptr, [&](void*) { saturates = false; });
+      sample(beside);
+      saturates = false;
+      load.get();
+    }
+    fmt::print("p99 of a quiet group beside a busy one / alone: {:.1f} ({:.0f} µs); aim: at most 5\n",
+               beside.quantile(0.99) / alone.quantile(0.99), beside.quantile(0.99) / 1000);
+  }
+
+  const GroupOptions options_;
+  const std::string command_ = std::string(256, 'x');
+  OtherServers others_{options_.folder, false};
+  keel::Host host_ = others_.own_seat().open_host();
+  Groups all_;
+};
+
+}  // namespace
+}  // namespace bench::groups
+
+void add_groups_bench(CLI::App& app) {
+  auto options = std::make_shared<bench::groups::GroupOptions>();
+  CLI::App* groups =
+      app.add_subcommand("groups", "Three hosts with many groups: idle cost, throughput, failover, fairness");
+  groups->add_option("--groups", options->groups, "Number of groups")
+      ->check(CLI::Range(100, 100'000))
+      ->capture_default_str();
+  groups->add_option("--seconds", options->seconds, "Seconds per round")
+      ->check(CLI::PositiveNumber)
+      ->capture_default_str();
+  groups->add_option("--runs", options->rounds, "Number of rounds; the median is reported")
+      ->check(CLI::Range(1, 1000))
+      ->capture_default_str();
+  groups->add_option("--folder", options->folder, "Directory for the data, on a disk; default: a temporary directory")
+      ->type_name("DIR");
+  groups->callback([options] {
+    bench::end_on_signals();
+    std::setvbuf(stdout, nullptr, _IOLBF, 0);
+    bench::groups::GroupBench(*options).run();
+  });
+}
