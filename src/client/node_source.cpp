@@ -33,12 +33,13 @@ LogPart part_of(AppliedEntries applied) {
 
 }  // namespace
 
-// One call of `read_snapshot`. A stored snapshot has the timers, then the sessions, then the state machine's own bytes.
+// One call of `read_snapshot`. A stored snapshot has the timers, a host's bytes, the sessions, and then the state machine's own bytes.
 class NodeSource::SnapshotRead : public std::enable_shared_from_this<SnapshotRead> {
  public:
   SnapshotRead(const NodeSource& source, std::size_t max_bytes, Completion<SnapshotBytes> done)
       : node_(source.node_),
         has_sessions_(source.has_sessions_),
+        host_bytes_(source.host_bytes_),
         own_bytes_(source.own_bytes_),
         max_bytes_(std::clamp<std::size_t>(max_bytes, 1, max_batch_bytes)),
         done_(std::move(done)) {}
@@ -65,10 +66,12 @@ class NodeSource::SnapshotRead : public std::enable_shared_from_this<SnapshotRea
     place_ = {snapshot.base.position.index, snapshot.checksum, offset};
     size_ = snapshot.bytes;
     if (own_bytes_->snapshot != place_.index || own_bytes_->checksum != place_.checksum)
-      return skip(timers_head_size, size_of_timers, &SnapshotRead::skip_sessions);
+      return skip(timers_head_size, size_of_timers, &SnapshotRead::skip_host_bytes);
     begin_ = own_bytes_->begin;
     read_own_bytes();
   }
+
+  void skip_host_bytes() { advance(host_bytes_, &SnapshotRead::skip_sessions); }
 
   void skip_sessions() {
     has_sessions_ ? skip(sessions_head_size, size_of_sessions, &SnapshotRead::read_own_bytes) : read_own_bytes();
@@ -78,15 +81,18 @@ class NodeSource::SnapshotRead : public std::enable_shared_from_this<SnapshotRea
   void skip(std::size_t head_size, SizeOf size_of, Step then) {
     if (head_.size() == std::min<std::uint64_t>(head_size, size_ - begin_)) {
       const auto size = size_of(std::exchange(head_, {}));
-      if (!size) return done_(std::unexpected(size.error()));
-      if (*size > size_ - begin_) return done_(fail(ErrorCode::corrupt, "the snapshot ends before the state"));
-      begin_ += *size;
-      return (this->*then)();
+      return size ? advance(*size, then) : done_(std::unexpected(size.error()));
     }
     read(begin_ + head_.size(), head_size - head_.size(), [=, this](const Bytes& bytes) {
       head_.insert(head_.end(), bytes.begin(), bytes.end());
       skip(head_size, size_of, then);
     });
+  }
+
+  void advance(std::uint64_t bytes, Step then) {
+    if (bytes > size_ - begin_) return done_(fail(ErrorCode::corrupt, "the snapshot ends before the state"));
+    begin_ += bytes;
+    (this->*then)();
   }
 
   void read_own_bytes() {
@@ -110,6 +116,7 @@ class NodeSource::SnapshotRead : public std::enable_shared_from_this<SnapshotRea
 
   Node& node_;
   const bool has_sessions_;
+  const std::size_t host_bytes_;
   const std::shared_ptr<OwnBytes> own_bytes_;
   const std::size_t max_bytes_;
   Completion<SnapshotBytes> done_;
@@ -119,7 +126,8 @@ class NodeSource::SnapshotRead : public std::enable_shared_from_this<SnapshotRea
   Bytes head_;
 };
 
-NodeSource::NodeSource(Node& node, bool has_sessions) : node_(node), has_sessions_(has_sessions) {}
+NodeSource::NodeSource(Node& node, bool has_sessions, std::size_t host_bytes)
+    : node_(node), has_sessions_(has_sessions), host_bytes_(host_bytes) {}
 
 void NodeSource::read(Index from, std::size_t max_bytes, Duration wait, Duration /*timeout*/,
                       Completion<LogPart> done) {

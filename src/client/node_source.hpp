@@ -10,8 +10,8 @@ namespace keel::client {
 // The log and the snapshots of a node on this executor. May be destroyed while calls are pending.
 class NodeSource final : public LogSource {
  public:
-  // `has_sessions`: the state machine is a SessionMachine.
-  NodeSource(Node& node, bool has_sessions);
+  // `has_sessions`: the state machine is a SessionMachine. `host_bytes`: what a keel::Host puts before the sessions in a snapshot.
+  NodeSource(Node& node, bool has_sessions, std::size_t host_bytes = 0);
 
   void read(Index from, std::size_t max_bytes, Duration wait, Duration timeout, Completion<LogPart> done) override;
   void hold(const std::string& name, Index from, Duration timeout, Completion<void> done) override;
@@ -29,6 +29,7 @@ class NodeSource final : public LogSource {
 
   Node& node_;
   const bool has_sessions_;
+  const std::size_t host_bytes_;
   const std::shared_ptr<OwnBytes> own_bytes_ = std::make_shared<OwnBytes>();
 };
 

@@ -17,8 +17,9 @@ std::shared_ptr<HostedGroup> HostedGroup::make(const Shared& shared, Label label
 }
 
 std::shared_ptr<client::ConsumerHub> HostedGroup::make_consumers() {
-  return std::make_shared<client::ConsumerHub>(
-      shared_.executor, [this] { return std::make_unique<client::NodeSource>(*node_, calls_.has_sessions()); });
+  return std::make_shared<client::ConsumerHub>(shared_.executor, [this] {
+    return std::make_unique<client::NodeSource>(*node_, calls_.has_sessions(), SplitMachine::head_bytes);
+  });
 }
 
 Result<CallQueue*> HostedGroup::calls() {

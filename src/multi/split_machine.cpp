@@ -11,7 +11,7 @@ namespace {
 
 using SnapshotPiece = std::vector<std::byte>;
 
-// A snapshot begins with the last split's Origin::created, as a u64.
+// `rest`, after the head if there is one.
 class AfterSplitHead final : public SnapshotSource {
  public:
   AfterSplitHead(std::optional<Index> last_split, std::shared_ptr<SnapshotSource> rest) : rest_(std::move(rest)) {
@@ -155,7 +155,7 @@ Result<std::unique_ptr<SnapshotSource>> SplitMachine::snapshot() {
 
 void SplitMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
   const std::shared_ptr<SnapshotSource> all = std::move(source);
-  read_beginning(all, sizeof(std::uint64_t),
+  read_beginning(all, head_bytes,
                  [this, all, index, done = std::move(done)](const Result<SnapshotPiece>& head) mutable {
                    if (!head) return done(std::unexpected(head.error()));
                    last_split_ = ByteReader(*head).id<Index>();

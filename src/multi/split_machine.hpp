@@ -13,6 +13,9 @@ namespace keel::multi {
 // A split entry may be in the log twice, so the last one that was applied is part of the state.
 class SplitMachine final : public ForwardingMachine {
  public:
+  // A snapshot begins with the last split's Origin::created.
+  static constexpr std::size_t head_bytes = sizeof(std::uint64_t);
+
   // What a split needs of the host.
   class Nursery {
    public:

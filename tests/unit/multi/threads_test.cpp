@@ -65,9 +65,23 @@ TEST_F(RealHosts, GroupsHaveSessionsConsumersAndChecksOverTls) {
       followed += command.text();
   }
   EXPECT_EQ(followed, "za");
+  Consumer of_child = hosts[0].group(8)->follow(Index(1));
+  EXPECT_EQ(of_child.next().get().error().code, ErrorCode::compacted);
+  EXPECT_EQ(of_child.read_snapshot().get().value().bytes, "~ z 1");
   EXPECT_TRUE(group.verify(patient).get());
   EXPECT_TRUE(hosts[1].drain(patient).get());
   EXPECT_EQ(hosts[0].groups().get().value().in_cluster, 2u);
+}
+
+TEST_F(RealHosts, AConsumerReadsOnlyTheMachinesOwnBytesOfASnapshot) {
+  HostOptions options = options_of(1, 1);
+  options.sessions.reset();
+  Host host = Host::open(options).value();
+  ASSERT_TRUE(host.create_group({.id = 1, .voters = {1}}, patient).get());
+  const Group group = host.group(1).value();
+  ASSERT_TRUE(group.submit("a", patient).get());
+  ASSERT_EQ(group.submit("b 3600000", patient).get().value().reply, "later");
+  EXPECT_EQ(group.follow(Index(1)).read_snapshot().get().value().bytes, "~ a 1");
 }
 
 TEST_F(RealHosts, HandlesOutliveTheirGroupAndTheirHost) {
