@@ -2,6 +2,7 @@
 """Runs clang-tidy, flake8, mypy and shellcheck on the files that .ci/lint-exempt.txt does not list.
 
 Usage, in the root of the checkout: .ci/lint.py [PATH...]
+With KEEL_LINT_TURN=0 or 1 and no paths, clang-tidy reads the files that have changed lately, and half of the others.
 """
 import json
 import os
@@ -102,6 +103,23 @@ def units_for(files: set[Path]) -> list[Unit]:
     return sorted((unit for unit in units if unit.files), key=lambda unit: -len(unit.files))  # the slowest start first
 
 
+def changed_lately() -> set[Path]:
+    """What is not committed, or was committed within a day of the last commit. Without history, that is every file."""
+    def git(*arguments: str) -> list[str]:
+        return subprocess.run(["git", *arguments], text=True, capture_output=True).stdout.splitlines()
+    times = git("log", "-1", "--format=%ct")
+    if not times:
+        return set(listed_files([]))
+    committed = git("log", f"--max-age={int(times[0]) - 24 * 3600}", "--name-only", "--format=")
+    edited = git("diff", "--name-only", "HEAD") + git("ls-files", "--others", "--exclude-standard")
+    return {Path(name) for name in committed + edited}
+
+
+def files_of_turn(files: list[Path], turn: int) -> list[Path]:
+    chosen = changed_lately().union(*(unit.files for unit in units_for(set(files))[turn::2]))
+    return [file for file in files if file in chosen]
+
+
 def c_checks(files: list[Path]) -> list[Check]:
     """No target of the project compiles C."""
     return [Check("clang-tidy-22", ["--quiet", str(file), "--", "-std=c99", "-Iinclude"])
@@ -161,7 +179,10 @@ def main(paths: list[str]) -> int:
         exempt -= {file for file in named if file.parts[0] == "apps"}
     files = [file for file in named if file not in exempt]
     covered = [file for file in listed_files([]) if file not in exempt]
-    checks = tidy_checks([file for file in files if file.suffix in SOURCES | HEADERS], covered)
+    compiled = [file for file in files if file.suffix in SOURCES | HEADERS]
+    if not paths and os.environ.get("KEEL_LINT_TURN") in ("0", "1"):
+        compiled = files_of_turn(compiled, int(os.environ["KEEL_LINT_TURN"]))
+    checks = tidy_checks(compiled, covered)
     checks += c_checks(files) + script_checks(files)
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         failed = {check.tool for check, passed in zip(checks, pool.map(passes, checks)) if not passed}
