@@ -31,6 +31,13 @@ class CompletionQueue {
   // Delivers everything, including what a `run` further up the stack has not reached yet.
   void run_all();
 
+  void release_memory() {
+    queued_.shrink_to_fit();
+    if (next_ < running_.size()) return;
+    running_ = std::vector<Item>();
+    next_ = 0;
+  }
+
   // Exceptions thrown by completions.
   [[nodiscard]] std::uint64_t caught() const { return caught_; }
 

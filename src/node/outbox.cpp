@@ -23,8 +23,9 @@ void Outbox::send(PeerMessage message, const Route* route) {
 void Outbox::send_after(WriteId after, PeerMessage message, const Route* route) {
   auto path = reply_path(message, route);
   if (held_.size() == max_held) held_.pop_front();
-  const auto at = std::ranges::upper_bound(held_, after, {}, &Outgoing::after);
-  held_.insert(at, {after, std::move(message), std::move(path)});
+  const auto before =
+      std::find_if(held_.rbegin(), held_.rend(), [after](const Outgoing& each) { return each.after <= after; });
+  held_.insert(before.base(), {after, std::move(message), std::move(path)});
 }
 
 void Outbox::set_durable(WriteId id) { durable_ = std::max(durable_, id); }

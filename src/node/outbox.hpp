@@ -1,7 +1,6 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <list>
 #include <memory>
 #include <span>
@@ -62,7 +61,7 @@ class Outbox {
   void guarded(Call call);
 
   Transport& transport_;
-  std::deque<Outgoing> held_;      // ascending by `after`
+  std::list<Outgoing> held_;       // ascending by `after`
   std::vector<Outgoing> replies_;  // for reply paths; sent at the end of the turn
   WriteId durable_;
   bool unflushed_ = false;  // something was sent since the transport was last flushed

@@ -13,9 +13,19 @@ void Node::Impl::wake() {
   });
 }
 
+// On a thread with many nodes, most are not in the processor's cache. A turn visits every job, and would wait for each in turn.
+void Node::Impl::prefetch() const {
+  constexpr std::size_t line_bytes = 64;
+  thread_local const Impl* last = nullptr;
+  if (std::exchange(last, this) == this) return;
+  for (std::size_t offset = 0; offset < sizeof(Impl); offset += line_bytes)
+    __builtin_prefetch(reinterpret_cast<const char*>(this) + offset);
+}
+
 // Commands submitted from inside completions are handled in a second turn at once. They are sent together with the
 // commit notices of the first: one write per peer instead of two.
 void Node::Impl::pump() {
+  prefetch();
   if (state() == NodeState::stopped) return;
   run_turn();
   if (runs() && raft().has_output()) run_turn();
@@ -33,6 +43,8 @@ bool Node::Impl::sleep(Task woken) {
   if (raft().is_asleep()) woken_ = std::move(woken);
   jobs_.catch_up.leader_committed(raft().commit(), true, now());  // a follower sleeps only with its leader's whole log
   jobs_.output.release_memory();
+  jobs_.applier.release_memory();
+  completions().release_memory();
   events().release_memory();
   cancel_timer();
   wake();

@@ -63,6 +63,7 @@ Configuration read_configuration(ByteReader& in) {
   configuration.format_level = in.take<std::uint32_t>();
   configuration.joint = in.flag();
   const auto count = in.take<std::uint8_t>();
+  configuration.members.reserve(count);
   for (std::size_t i = 0; i < count && in.ok(); ++i) {
     Member member;
     member.id = in.id<NodeId>();

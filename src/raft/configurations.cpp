@@ -38,6 +38,12 @@ Result<void> Configurations::append(const Entry& entry) {
   return {};
 }
 
+void Configurations::append_from(const Configurations& other, Index index) {
+  KEEL_ASSERT(known_.empty() || known_.back().index < index, "configuration indexes must ascend");
+  known_.push_back({index, other.at(index)});
+  in_force_changed();
+}
+
 bool Configurations::truncate_from(Index index) {
   const auto gone = std::ranges::lower_bound(known_, index, {}, &Known::index);
   if (gone == known_.end()) return false;

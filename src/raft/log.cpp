@@ -95,6 +95,7 @@ void Log::evict(Index up_to, std::size_t limit) {
     // A later turn evicts the next entry, which by now has left the CPU cache.
     if (!entries_.empty()) entries_.front().payload.prefetch();
   }
+  if (limit == 0 && entries_.empty()) entries_ = {};
 }
 
 }  // namespace keel

@@ -20,12 +20,13 @@ bool Raft::is_idle() const {
 void Raft::sleep() {
   if (!is_idle()) return;
   is_asleep_ = true;
-  log_.evict(applied_, 0);
+  trim_cache(0);
   // It would follow the news of the sleep, and wake the followers again.
   std::erase_if(out_.send, [](const Message& message) { return std::holds_alternative<Heartbeat>(message.body); });
   out_.send.shrink_to_fit();
   out_.send_after_write.shrink_to_fit();
   out_.events.shrink_to_fit();
+  writes_.release_memory();
 }
 
 // The leader's first heartbeat wakes its followers. They give it a whole timeout for that.

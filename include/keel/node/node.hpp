@@ -350,6 +350,8 @@ class Node final : private TransportReceiver {
   [[nodiscard]] bool sleep(Task woken);
   // `leader_is_gone`: as TransportReceiver::on_stopped for a follower's leader, also if the node is awake.
   void wake(bool leader_is_gone = false);
+  // For nodes that share a budget of memory: as Raft::trim_cache.
+  void trim_cache(std::size_t bytes);
 
   // Handles a message from a peer. The attached Transport calls this too; call it yourself only for messages that
   // arrive in another way.

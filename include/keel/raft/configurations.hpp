@@ -35,6 +35,8 @@ class Configurations {
 
   // Adds a genesis or configuration entry. Fails with `corrupt` if it cannot be decoded; then nothing has changed.
   Result<void> append(const Entry& entry);
+  // Adds the one that `other` has for this entry, and shares its memory.
+  void append_from(const Configurations& other, Index index);
   // Returns whether a different configuration is in force now.
   bool truncate_from(Index index);
   // Earlier configurations than the one in force at `index` are no longer needed.

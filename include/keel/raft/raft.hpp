@@ -165,6 +165,8 @@ class Raft {
   // leader that cannot reach a quorum; otherwise the group may stay without a leader. No mistake in that is unsafe.
   void sleep();
   void wake();
+  // Drops applied entries from the cache until it has at most `bytes`.
+  void trim_cache(std::size_t bytes) { log_.evict(applied_, bytes); }
   // Acts as if this timer had expired, whether it is armed or not. For tests.
   void expire(Timer timer);
 

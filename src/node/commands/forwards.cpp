@@ -135,17 +135,12 @@ bool SeenForwards::first_time(NodeId origin, std::uint64_t tag) {
   Run& run = run_of(origin, tag >> forward_count_bits);
   run.last_used = ++uses_;
   if (number + window <= run.highest) return false;
-  if (number > run.highest) {
-    if (number - run.highest >= window) {
-      run.seen.reset();
-    } else {
-      for (std::uint64_t i = run.highest + 1; i <= number; ++i)
-        run.seen.reset(i % window);
-    }
-    run.highest = number;
-  }
-  if (run.seen.test(number % window)) return false;
-  run.seen.set(number % window);
+  if (number >= run.seen.size()) run.seen.resize(std::min<std::uint64_t>(number + 1, window));
+  for (std::uint64_t i = number; i > run.highest && i + window > number; --i)
+    run.seen[i % window] = false;
+  run.highest = std::max(run.highest, number);
+  if (run.seen[number % window]) return false;
+  run.seen[number % window] = true;
   return true;
 }
 

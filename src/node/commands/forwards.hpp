@@ -1,6 +1,5 @@
 #pragma once
 
-#include <bitset>
 #include <map>
 #include <optional>
 #include <vector>
@@ -109,7 +108,7 @@ class SeenForwards {
     NodeId origin;
     std::uint64_t run = 0;
     std::uint64_t highest = 0;
-    std::bitset<window> seen;
+    std::vector<bool> seen;  // by number, modulo the window; it grows up to that
     std::uint64_t last_used = 0;
   };
   Run& run_of(NodeId origin, std::uint64_t run);

@@ -94,6 +94,8 @@ bool LogSpace::has_space_to_lead() {
 
 // Reports a full disk before the first command is refused, and reports when there is space again.
 void LogSpace::check_free_bytes() {
+  // What was refused may have been a duplicate, and then no append request follows.
+  if (drops_entries() && free_bytes_for_commands() >= free_bytes_wanted_) free_bytes_wanted_ = 0;
   if (disk_full_) {
     if (has_space_to_lead()) set_full(false);
   } else if (raft.role() == RoleName::leader && free_bytes_for_commands() < options.min_free_bytes) {

@@ -31,7 +31,7 @@ Retention::Retention(const RetentionNeeds& needs, Index covered, WallTime time) 
   begin_at(last, time);
   if (last == base) return;
   marks_.back().bytes = last_.bytes = share_of(stats_of(log).bytes, last - base, end - base);
-  marks_.push_front({base, 0, time});
+  marks_.insert(marks_.begin(), {base, 0, time});
 }
 
 void Retention::begin_at(Index index, WallTime time) {
@@ -45,7 +45,10 @@ void Retention::applied(const Entry& entry) {
   if (entry.index <= last_.index) return;
   if (entry.index != last_.index.next()) begin_at(entry.index.previous(), marks_.back().time);  // after a snapshot
   if (entry.kind == EntryKind::genesis || entry.kind == EntryKind::configuration) {
-    (void)configurations_.append(entry);  // Raft has decoded it before
+    // Raft has decoded it before, and still has it unless a snapshot has replaced the log meanwhile.
+    const bool is_known = entry.index > std::max(raft.log().base().index, raft.status().applied) &&
+                          raft.log().has({entry.term, entry.index});
+    is_known ? configurations_.append_from(raft.configurations(), entry.index) : void(configurations_.append(entry));
     forget_compacted();
   }
   last_.index = entry.index;
@@ -59,7 +62,7 @@ void Retention::applied(const Entry& entry) {
 
 void Retention::forget_compacted() {
   while (marks_.size() > 1 && marks_[1].index <= raft.log().base().index)
-    marks_.pop_front();
+    marks_.erase(marks_.begin());
   if (marks_.size() > max_marks) marks_.erase(std::next(marks_.begin()));  // makes the oldest estimate coarser
   configurations_.forget_before(std::max(marks_.front().index, raft.log().base().index));
 }

@@ -1,7 +1,7 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
+#include <vector>
 
 #include "node/follow/holds.hpp"
 #include "node/runtime.hpp"
@@ -46,7 +46,7 @@ class Retention : private RetentionNeeds {
   [[nodiscard]] Index first_affordable(Index last) const;
 
   Configurations configurations_;  // from the first mark to `last_`
-  std::deque<Mark> marks_;         // never empty
+  std::vector<Mark> marks_;        // never empty
   Mark last_;                      // the last applied entry; without a time
 };
 

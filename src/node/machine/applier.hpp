@@ -57,6 +57,12 @@ class Applier {
   // machine may have entries that are not yet known to be committed.
   [[nodiscard]] Index applied() const { return std::max(position_, machine_start_); }
   void stop() { stopped_ = true; }
+  void release_memory() {
+    if (busy_) return;
+    batch_.shrink_to_fit();
+    commands_.clear();
+    commands_.shrink_to_fit();
+  }
   // The entries from `first` on, none of which is applied or being applied, will be added again by `extend`.
   void give_up_from(Index first);
   // The next entry cannot be read until `data_arrived`.

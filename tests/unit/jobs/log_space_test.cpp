@@ -36,6 +36,17 @@ TEST_F(LogSpaceTest, AFullFollowerTakesRaftsOwnEntriesAndAnswersNoEmptyRequest) 
   EXPECT_TRUE(space().drops_entries());
 }
 
+TEST_F(LogSpaceTest, AFollowerWithSpaceAgainNeedsNoRequestToNoticeIt) {
+  set_free(400);
+  EXPECT_FALSE(admits({entry(6)}, 5));
+  space().check_free_bytes();
+  EXPECT_TRUE(space().drops_entries());
+  EXPECT_FALSE(jobs().are_idle());
+  set_free(5000);
+  space().check_free_bytes();
+  EXPECT_FALSE(space().drops_entries());
+}
+
 TEST_F(LogSpaceTest, AFullFollowerLetsOnlyACommitIndexThroughThatItCanUse) {
   commit(4);
   set_free(400);
