@@ -34,7 +34,7 @@ else()
        # The same server with other networks, directories or clients.
        "process/keelkv_(directory|network|log|clients)_" "process/(name_server|routed_cluster)"
        # Crashes of databases, whose libraries are not instrumented.
-       "process/store_power_" "unit/(rocksdb|sqlite)/[a-z]+_crash_"
+       "process/(host|store)_power_" "unit/(rocksdb|sqlite)/[a-z]+_crash_"
        # A flipped bit at every byte; the fuzzers and the random runs damage files too.
        "sim/damage_")
   # CI runs half of the rest, by turns. The variable counts when the tree is configured.

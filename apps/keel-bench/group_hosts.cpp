@@ -41,7 +41,8 @@ keel::Host Seat::open_host() const {
                         .hosts = addresses_at(ports),
                         .directory = fmt::format("{}/{}", folder, id),
                         .make_machine = [](const keel::GroupInfo&) { return std::make_unique<Stateless>(); },
-                        .start = keel::Start::new_cluster}));
+                        .start = keel::Start::new_cluster,
+                        .threads = threads}));
 }
 
 keel::Replica Seat::open_replica(Stateless& machine) const {
@@ -53,9 +54,9 @@ keel::Replica Seat::open_replica(Stateless& machine) const {
                                             machine));
 }
 
-OtherServers::OtherServers(const std::string& parent, bool are_replicas)
+OtherServers::OtherServers(const std::string& parent, bool are_replicas, std::size_t threads)
     : folder_(value_or_throw(Folder::make(data_folder(parent)))),
-      seat_{1, value_or_throw(held_.take(3)), folder_.path()},
+      seat_{1, value_or_throw(held_.take(3)), folder_.path(), threads},
       are_replicas_(are_replicas) {
   start(2);
   start(3);
@@ -65,6 +66,7 @@ void OtherServers::start(std::uint64_t id) {
   std::vector<std::string> command{built_program("keel-bench"), "group-server", std::to_string(id), seat_.folder};
   for (const int port : seat_.ports)
     command.push_back(std::to_string(port));
+  command.push_back(fmt::format("--threads={}", seat_.threads));
   if (are_replicas_) command.emplace_back("--replica");
   value_or_throw(
       children_.at(id - 2).start(command, fmt::format("{}/{}.log", seat_.folder, id), std::chrono::minutes(1)));
@@ -92,6 +94,7 @@ void add_group_server(CLI::App& app) {
   server->add_option("id", seat->id)->required();
   server->add_option("folder", seat->folder)->required();
   server->add_option("ports", seat->ports)->required();
+  server->add_option("--threads", seat->threads);
   const CLI::Option* is_replica = server->add_flag("--replica");
   server->callback([seat, is_replica] {
     const auto serve = [](const auto& /*opened*/) {

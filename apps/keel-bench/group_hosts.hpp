@@ -31,6 +31,7 @@ struct Seat {
   std::uint64_t id = 1;
   std::vector<int> ports;
   std::string folder;
+  std::size_t threads = 1;
 
   [[nodiscard]] keel::Host open_host() const;
   [[nodiscard]] keel::Replica open_replica(Stateless& machine) const;
@@ -47,7 +48,7 @@ struct Usage {
 // Servers 2 and 3, each in a process of its own. This process is server 1.
 class OtherServers {
  public:
-  OtherServers(const std::string& parent, bool are_replicas);
+  OtherServers(const std::string& parent, bool are_replicas, std::size_t threads = 1);
 
   [[nodiscard]] const Seat& own_seat() const { return seat_; }
   // Returns when it has opened, and all its groups can serve.

@@ -25,6 +25,7 @@ struct GroupOptions {
   std::uint64_t groups = 10'000;
   double seconds = 0.25;
   int rounds = 11;
+  std::size_t threads = 1;
   std::string folder;
 };
 
@@ -245,7 +246,7 @@ class GroupBench {
 
   const GroupOptions options_;
   const std::string command_ = std::string(256, 'x');
-  OtherServers others_{options_.folder, false};
+  OtherServers others_{options_.folder, false, options_.threads};
   keel::Host host_ = others_.own_seat().open_host();
   Groups all_;
 };
@@ -265,6 +266,9 @@ void add_groups_bench(CLI::App& app) {
       ->capture_default_str();
   groups->add_option("--runs", options->rounds, "Number of rounds; the median is reported")
       ->check(CLI::Range(1, 1000))
+      ->capture_default_str();
+  groups->add_option("--threads", options->threads, "HostOptions::threads of each host")
+      ->check(CLI::Range(1, 256))
       ->capture_default_str();
   groups->add_option("--folder", options->folder, "Directory for the data, on a disk; default: a temporary directory")
       ->type_name("DIR");

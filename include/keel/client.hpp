@@ -65,6 +65,51 @@ class Client {
   class Core;
 
  public:
+  // One group on hosts (keel/host.hpp): see `group`. Its calls are those of the client, which must outlive it. They have one more
+  // error: `not_found` if the group was removed, or never created.
+  class Group {
+   public:
+    [[nodiscard]] std::future<Result<Applied>> submit(std::string_view command, CallOptions options = {}) const {
+      auto [done, future] = make_future<Applied>();
+      begin_submit(*core_, id_, std::string(command), options, std::move(done));
+      return std::move(future);
+    }
+    template <class Token>
+    auto submit(std::string_view command, CallOptions options, Token&& token) const {
+      return start_call<Applied>(
+          loop_of(*core_), share(*core_),
+          [id = id_, command = std::string(command), options](Core& core, Completion<Applied> done) mutable {
+            begin_submit(core, id, std::move(command), options, std::move(done));
+          },
+          std::forward<Token>(token));
+    }
+
+    // Asks HostOptions::answer.
+    [[nodiscard]] std::future<Result<std::string>> read(std::string_view query, ReadOptions options = {}) const {
+      auto [done, future] = make_future<std::string>();
+      begin_read(*core_, id_, std::string(query), options, std::move(done));
+      return std::move(future);
+    }
+    template <class Token>
+    auto read(std::string_view query, ReadOptions options, Token&& token) const {
+      return start_call<std::string>(
+          loop_of(*core_), share(*core_),
+          [id = id_, query = std::string(query), options](Core& core, Completion<std::string> done) mutable {
+            begin_read(core, id, std::move(query), options, std::move(done));
+          },
+          std::forward<Token>(token));
+    }
+
+    [[nodiscard]] Consumer follow(Index from, FollowOptions options = {}) const;
+
+   private:
+    friend class Client;
+    Group(Core& core, GroupId id) : core_(&core), id_(id) {}
+
+    Core* core_;
+    GroupId id_;  // 0: the servers are replicas
+  };
+
   // Connects at the first call, so it does not matter which servers run now. Errors: `invalid` options; `unsupported`: no TLS in this build.
   static Result<Client> open(ClientOptions options);
   // Runs on your own event loop instead of a new thread. One thread must run the loop; it must outlive the client.
@@ -84,47 +129,41 @@ class Client {
   // - `timed_out`, `io` (connection lost), `leadership_lost`: unknown. With `exactly_once` the command was repeated until
   //   the timeout.
   [[nodiscard]] std::future<Result<Applied>> submit(std::string_view command, CallOptions options = {}) {
-    auto [done, future] = make_future<Applied>();
-    begin_submit(*core_, std::string(command), options, std::move(done));
-    return std::move(future);
+    return group(0).submit(command, options);
   }
   template <class Token>
   auto submit(std::string_view command, CallOptions options, Token&& token) {
-    return start_call<Applied>(
-        loop_of(*core_), core_,
-        [command = std::string(command), options](Core& core, Completion<Applied> done) mutable {
-          begin_submit(core, std::move(command), options, std::move(done));
-        },
-        std::forward<Token>(token));
+    return group(0).submit(command, options, std::forward<Token>(token));
   }
 
   // Asks ClientPortOptions::answer on a replica, and returns what it returns. Unless `options` ask for less, its state holds
   // every write that was acknowledged before this call. Errors: as for `submit`; repeating a read is always safe.
   [[nodiscard]] std::future<Result<std::string>> read(std::string_view query, ReadOptions options = {}) {
-    auto [done, future] = make_future<std::string>();
-    begin_read(*core_, std::string(query), options, std::move(done));
-    return std::move(future);
+    return group(0).read(query, options);
   }
   template <class Token>
   auto read(std::string_view query, ReadOptions options, Token&& token) {
-    return start_call<std::string>(
-        loop_of(*core_), core_,
-        [query = std::string(query), options](Core& core, Completion<std::string> done) mutable {
-          begin_read(core, std::move(query), options, std::move(done));
-        },
-        std::forward<Token>(token));
+    return group(0).read(query, options, std::forward<Token>(token));
   }
 
   // Follows the commands that the cluster executes, from the index `from` on; 0 and 1 both mean the beginning. Any server will
   // do, and another one takes over when it is lost. Each consumer has a connection of its own. Errors come from its calls.
   [[nodiscard]] Consumer follow(Index from, FollowOptions options = {});
 
+  // If the servers are hosts: `client.group(7).submit("buy 3")`. The client finds each group's leader among `servers`, also after a move,
+  // and has one connection to a host for all groups. With `exactly_once` it keeps a session with each group. Costs nothing, and checks
+  // nothing.
+  [[nodiscard]] Group group(std::uint64_t id) { return {*core_, GroupId(id)}; }
+
  private:
   explicit Client(std::shared_ptr<Core> core);
   static Result<Client> open_on(boost::asio::io_context* loop, ClientOptions options);
-  static void begin_submit(Core& core, std::string command, CallOptions options, Completion<Applied> done);
-  static void begin_read(Core& core, std::string query, const ReadOptions& options, Completion<std::string> done);
+  static void begin_submit(Core& core, GroupId group, std::string command, CallOptions options,
+                           Completion<Applied> done);
+  static void begin_read(Core& core, GroupId group, std::string query, const ReadOptions& options,
+                         Completion<std::string> done);
   static boost::asio::io_context::executor_type loop_of(const Core& core);
+  static std::shared_ptr<Core> share(Core& core);
   void close();
 
   std::shared_ptr<Core> core_;

@@ -1,8 +1,9 @@
-// Many Raft groups in one process, which share a thread, a log and their connections.
+// Many Raft groups in one process, which share threads, a log and their connections.
 #pragma once
 
 #include <cstdint>
 #include <exception>
+#include <filesystem>
 #include <future>
 #include <memory>
 #include <optional>
@@ -15,7 +16,10 @@
 #include "keel/node/node.hpp"
 #include "keel/port/call_options.hpp"
 #include "keel/port/future.hpp"
+#include "keel/replica/backup.hpp"
+#include "keel/replica/fencing.hpp"
 #include "keel/replica/groups.hpp"
+#include "keel/replica/leader_task.hpp"
 
 namespace keel {
 
@@ -77,9 +81,14 @@ class Group {
   // Needs HostOptions::sessions.
   [[nodiscard]] std::future<Result<Session>> open_session(CallOptions options = {}) const;
 
+  // The consumer ends with `stopping` when this replica is removed or moved away. One from Client::group follows the group instead.
   [[nodiscard]] Consumer follow(Index from, FollowOptions options = {}) const;
   [[nodiscard]] std::future<Result<StateCheck>> verify(CallOptions options = management_call) const;
   [[nodiscard]] std::future<Result<NodeStatus>> status() const;
+  // Each run has a thread of its own, so register tasks for few groups. A task ends for good when this replica is removed or moved away.
+  LeaderTask while_leading(LeaderFunction task) const;
+  // For Host::import_group. The file does not have GroupInfo::data. A host makes eight backups at a time.
+  [[nodiscard]] std::future<Result<BackupInfo>> backup(std::filesystem::path path, BackupOptions options = {}) const;
 
   // As Host::move_group.
   [[nodiscard]] std::future<Result<void>> move(GroupMove move, CallOptions options = management_call) const;
@@ -129,15 +138,15 @@ class Group {
 //   host->create_group({.id = 7, .voters = {1, 2, 3}}).get();
 //   host->group(7)->submit("buy 3").get();
 //
-// Every call is safe from any thread. Callbacks and state machines run on the host's thread, so they must not block; never wait for a
-// future there.
+// Every call is safe from any thread. A group's state machine and callbacks run on one of the host's threads, so they must not block;
+// never wait for a future there.
 //
 // Calls that change the catalogue work on any host, and need a majority of all hosts. They are done when the hosts that are up have
 // followed. After `timed_out` or `stopping` the change may still be completed: repeat the call, which does no harm. Any other error
 // means that nothing has changed.
 class Host {
  public:
-  // Starts a host on its own thread, and reads its log. Errors: as for Replica::open.
+  // Starts a host on threads of its own, and reads its log. Errors: as for Replica::open.
   static Result<Host> open(HostOptions options);
 
   Host(Host&&) noexcept = default;
@@ -147,6 +156,14 @@ class Host {
 
   // Errors: `exists` (another group has or had this id), `invalid` (id, voters or data), `overloaded` (HostOptions::max_groups).
   [[nodiscard]] std::future<Result<void>> create_group(NewGroup group, CallOptions options = management_call);
+  // Creates a group with the state in a backup of a group or of a Replica: the machine's, and its timers and sessions. This host must be
+  // among the voters. The group continues at `fenced_position`. Done when all voters have it; until then this host alone is its majority.
+  // To repeat the call, use the same host. Errors, besides those of `create_group` and `fenced_position`: `not_found`, `corrupt`,
+  // `wrong_version` and `io` (the file); `unsupported` (it has sessions, and the host has none); `invalid` (the machine cannot load it);
+  // `overloaded` (no space).
+  [[nodiscard]] std::future<Result<void>> import_group(NewGroup group, std::filesystem::path backup,
+                                                       FencingOptions fencing = {},
+                                                       CallOptions options = management_call);
   // Replaces the replica on one host, which may be down, by one on another. The group serves meanwhile. A move that does not finish,
   // because `to` is down, is cancelled by the opposite one. Errors: `not_found`, `invalid` (`from` has no replica, or `to` has one or is
   // no host), `conflict` (a split or another move is in progress).
@@ -164,12 +181,16 @@ class Host {
   // Hands over all leaderships, and keeps doing so until this host is opened again. Done when it leads no group that has another
   // voter. Error: `timed_out`.
   [[nodiscard]] std::future<Result<void>> drain(CallOptions options = management_call);
-  // Drains for two election timeouts at most, and stops: all pending calls are answered, and the state machines are destroyed. On the
-  // host's own thread it stops at once.
+  // Drains for two election timeouts at most, and stops: all pending calls are answered, the state machines are destroyed, and the
+  // tasks of `while_leading` have returned. On one of the host's own threads it neither drains nor waits.
   void close();
 
-  // The numeric address of the admin port; empty if there is none.
+  // As Replica::change_user. Users and their roles count for all groups.
+  [[nodiscard]] std::future<Result<void>> change_user(UserChange change, CallOptions options = {});
+
+  // The numeric addresses of these ports; empty if there is none.
   [[nodiscard]] std::string admin_address() const;
+  [[nodiscard]] std::string client_address() const;
 
  private:
   explicit Host(std::shared_ptr<HostThread> thread) : thread_(std::move(thread)) {}

@@ -190,7 +190,7 @@ Result<void> Guard::authorize(const AccessRequest& request, UserRole needed) con
   } catch (...) {  // its text may quote the request, which the audit log must not
     return fail(ErrorCode::denied, "ReplicaOptions::authorize threw an exception");
   }
-  return fail(ErrorCode::denied, "ReplicaOptions::authorize does not allow this");
+  return fail(ErrorCode::denied, "the option `authorize` does not allow this");
 }
 
 Guard::Subscription Guard::subscribe(std::function<void()> recheck) {

@@ -95,4 +95,11 @@ Result<bool> CommandBody::flag(std::string_view name) const {
   return fail(ErrorCode::invalid, fmt::format("'{}' must be true or false", name));
 }
 
+Result<Duration> CommandBody::timeout(Duration usual) const {
+  constexpr std::uint64_t longest_ms = 86'400'000;
+  const auto given = number("timeout_ms");
+  if (!given) return std::unexpected(given.error());
+  return *given ? std::chrono::milliseconds(std::min(**given, longest_ms)) : usual;
+}
+
 }  // namespace keel

@@ -10,6 +10,7 @@
 
 #include "keel/base/error.hpp"
 #include "keel/base/ids.hpp"
+#include "keel/base/time.hpp"
 
 namespace keel {
 
@@ -28,6 +29,8 @@ class CommandBody {
   [[nodiscard]] Result<std::optional<std::string>> text(std::string_view name) const;
   // False if there is no such field.
   [[nodiscard]] Result<bool> flag(std::string_view name) const;
+  // The field "timeout_ms", but a day at most, because a connection is occupied meanwhile.
+  [[nodiscard]] Result<Duration> timeout(Duration usual) const;
 
  private:
   std::map<std::string, std::variant<std::uint64_t, std::string, bool>, std::less<>> fields_;

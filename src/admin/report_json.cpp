@@ -77,6 +77,7 @@ void for_each_field(Report& report, Field&& field) {
   field("differs_at", report.differs_at);
   field("tls", report.tls);
   field("certificate_expires_ms", report.certificate_expires_ms);
+  field("groups", report.groups);
 }
 
 namespace {

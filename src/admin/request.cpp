@@ -87,18 +87,21 @@ std::optional<AdminAnswer> refusal_of_change(const AdminRequest& request) {
 
 }  // namespace
 
-std::uint64_t AdminRequest::number(std::string_view name) const {
+std::string_view AdminRequest::parameter(std::string_view name) const {
   std::string_view query = std::string_view(target).substr(std::min(path().size() + 1, target.size()));
   while (!query.empty()) {
     const std::string_view part = query.substr(0, query.find('&'));
     query.remove_prefix(std::min(part.size() + 1, query.size()));
-    if (!part.starts_with(name) || part.substr(name.size(), 1) != "=") continue;
-    const std::string_view digits = part.substr(name.size() + 1);
-    std::uint64_t value = 0;
-    const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), value);
-    return error == std::errc() && end == digits.data() + digits.size() ? value : 0;
+    if (part.starts_with(name) && part.substr(name.size(), 1) == "=") return part.substr(name.size() + 1);
   }
-  return 0;
+  return {};
+}
+
+std::uint64_t AdminRequest::number(std::string_view name) const {
+  const std::string_view digits = parameter(name);
+  std::uint64_t value = 0;
+  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), value);
+  return error == std::errc() && end == digits.data() + digits.size() ? value : 0;
 }
 
 AdminAnswer refuse(unsigned status, std::string_view why, std::optional<ErrorCode> code) {

@@ -30,7 +30,9 @@ struct AdminRequest {
   // "/events"
   [[nodiscard]] std::string_view path() const { return std::string_view(target).substr(0, target.find('?')); }
   [[nodiscard]] bool is_health_check() const { return path() == "/health" || path() == "/ready"; }
-  // The value of `after` in "/events?after=5&run=7"; 0 if it is absent or not a number.
+  // The value of `after` in "/events?after=5&run=7"; empty if it is absent.
+  [[nodiscard]] std::string_view parameter(std::string_view name) const;
+  // The same; 0 if it is absent or not a number.
   [[nodiscard]] std::uint64_t number(std::string_view name) const;
 };
 

@@ -9,6 +9,7 @@
 #include "asio/callbacks.hpp"
 #include "client/connector.hpp"
 #include "client/consumer_hub.hpp"
+#include "client/group_router.hpp"
 #include "client/remote_source.hpp"
 #include "keel/asio/executor.hpp"
 #include "net/system/system_network.hpp"
@@ -65,12 +66,16 @@ class Client::Core final : public std::enable_shared_from_this<Core> {
   void call(client::Request request, Duration timeout, Completion<client::Answer> done) {
     const bool is_command = request.kind == client::RequestKind::command;
     Task task = [this, request = std::move(request), timeout, done = std::move(done)]() mutable {
-      connector_.call(std::move(request), timeout, std::move(done));
+      request.group == GroupId() ? connector_.call(std::move(request), timeout, std::move(done))
+                                 : groups().call(std::move(request), timeout, std::move(done));
     };
     is_command ? intake_->add_commands(std::move(task)) : intake_->add_urgent(std::move(task));
   }
   void answered() { intake_->answered(); }
-  [[nodiscard]] client::ConsumerHub& consumers() const { return *consumers_; }
+  [[nodiscard]] Consumer follow(GroupId group, Index from, FollowOptions options) {
+    return consumers_->follow(from, std::move(options),
+                              [this, group] { return std::make_unique<client::RemoteSource>(connector_, group); });
+  }
   // Gives up the caller's reference.
   static void end(std::shared_ptr<Core> core);
 
@@ -79,6 +84,10 @@ class Client::Core final : public std::enable_shared_from_this<Core> {
 
  private:
   void close();
+  client::GroupRouter& groups() {
+    if (!groups_) groups_.emplace(connector_, executor_, options_.exactly_once, std::random_device()());
+    return *groups_;
+  }
   void log(std::string_view line) const {
     try {
       if (options_.log) options_.log(line);
@@ -93,15 +102,16 @@ class Client::Core final : public std::enable_shared_from_this<Core> {
   const ClientOptions options_;
   net::SystemNetwork network_{executor_};
   client::Connector connector_;
+  std::optional<client::GroupRouter> groups_;  // from the first call for a group on
   const std::shared_ptr<Intake> intake_ = std::make_shared<Intake>(executor_);
-  const std::shared_ptr<client::ConsumerHub> consumers_ = std::make_shared<client::ConsumerHub>(
-      executor_, [this] { return std::make_unique<client::RemoteSource>(connector_); });
+  const std::shared_ptr<client::ConsumerHub> consumers_ = std::make_shared<client::ConsumerHub>(executor_);
 };
 
 void Client::Core::close() {
   intake_->close();
   intake_->visit();
   consumers_->stop();
+  if (groups_) groups_->close();
   connector_.close();
   executor_.close();
   if (own_loop_) loop_.stop();
@@ -149,8 +159,9 @@ void Client::close() {
   if (core_) Core::end(std::exchange(core_, nullptr));
 }
 
-void Client::begin_submit(Core& core, std::string command, CallOptions options, Completion<Applied> done) {
-  core.call({.kind = client::RequestKind::command, .body = std::move(command)}, options.timeout,
+void Client::begin_submit(Core& core, GroupId group, std::string command, CallOptions options,
+                          Completion<Applied> done) {
+  core.call({.kind = client::RequestKind::command, .body = std::move(command), .group = group}, options.timeout,
             [&core, done = std::move(done)](Result<client::Answer> answer) mutable {
               core.answered();
               done(answer ? Result<Applied>(Applied{std::move(answer->body), answer->position})
@@ -158,21 +169,27 @@ void Client::begin_submit(Core& core, std::string command, CallOptions options, 
             });
 }
 
-void Client::begin_read(Core& core, std::string query, const ReadOptions& options, Completion<std::string> done) {
+void Client::begin_read(Core& core, GroupId group, std::string query, const ReadOptions& options,
+                        Completion<std::string> done) {
   Duration timeout = options.timeout.value_or(CallOptions().timeout);
   if (options.deadline) timeout = std::min(timeout, *options.deadline - core.now());
   core.call({.kind = client::RequestKind::read,
              .level = options.level,
              .max_age = std::max(options.max_age, Duration()),
-             .body = std::move(query)},
+             .body = std::move(query),
+             .group = group},
             timeout, [done = std::move(done)](Result<client::Answer> answer) mutable {
               done(answer ? Result<std::string>(std::move(answer->body)) : std::unexpected(std::move(answer).error()));
             });
 }
 
-Consumer Client::follow(Index from, FollowOptions options) {
-  return core_->consumers().follow(from, std::move(options));
+Consumer Client::follow(Index from, FollowOptions options) { return group(0).follow(from, std::move(options)); }
+
+Consumer Client::Group::follow(Index from, FollowOptions options) const {
+  return core_->follow(id_, from, std::move(options));
 }
+
+std::shared_ptr<Client::Core> Client::share(Core& core) { return core.shared_from_this(); }
 
 boost::asio::io_context::executor_type Client::loop_of(const Core& core) { return core.loop().get_executor(); }
 

@@ -76,12 +76,21 @@ void Connector::use(ReadCredentials read, Credentials first, net::Worker::Kind k
   worker_ = std::make_shared<net::Worker>(network_.executor(), kind);
 }
 
-std::unique_ptr<Connector> Connector::make_for_consumer() {
+std::unique_ptr<Connector> Connector::make_for_consumer(GroupId group) {
+  return make_other({.servers = servers_, .is_for_consumer = true},
+                    group == GroupId() ? version_with_following : version_with_groups);
+}
+
+std::unique_ptr<Connector> Connector::make_for_host(std::size_t server) {
+  return make_other({.servers = {servers_[server]}, .tries_once = true}, version_with_groups);
+}
+
+std::unique_ptr<Connector> Connector::make_other(Dispatcher::Options options, std::uint32_t version) {
+  options.seed = seeds_.next();
+  options.log = log_;
   Hello hello = hello_;
-  hello.version = version_with_following;
-  auto other = std::make_unique<Connector>(
-      network_, Dispatcher::Options{.servers = servers_, .seed = seeds_.next(), .log = log_, .is_for_consumer = true},
-      std::move(hello));
+  hello.version = version;
+  auto other = std::make_unique<Connector>(network_, options, std::move(hello));
   other->read_ = read_;
   other->credentials_ = credentials_;
   other->worker_ = worker_;

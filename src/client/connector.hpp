@@ -28,12 +28,16 @@ class Connector final : private Connections {
     dispatcher_.call(std::move(request), timeout, std::move(done));
   }
   void close() { dispatcher_.close(); }
-  // Another client of the same servers, with the same credentials, for one consumer.
-  [[nodiscard]] std::unique_ptr<Connector> make_for_consumer();
+  [[nodiscard]] std::optional<NodeId> answering() const { return dispatcher_.answering(); }
+  [[nodiscard]] std::size_t servers() const { return servers_.size(); }
+  // Another client with the same credentials: of all servers for one consumer, or of one server for a GroupRouter.
+  [[nodiscard]] std::unique_ptr<Connector> make_for_consumer(GroupId group);
+  [[nodiscard]] std::unique_ptr<Connector> make_for_host(std::size_t server);
 
  private:
   class Line;
 
+  [[nodiscard]] std::unique_ptr<Connector> make_other(Dispatcher::Options options, std::uint32_t version);
   void connect(std::size_t server) override;
   void dial(std::size_t server);
   void send(std::size_t server, const Request& request) override;

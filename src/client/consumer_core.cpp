@@ -54,8 +54,10 @@ bool hold_may_succeed_later(ErrorCode code) {
 
 }  // namespace
 
-ConsumerCore::ConsumerCore(std::shared_ptr<ConsumerHub> hub, Index from, FollowOptions options)
+ConsumerCore::ConsumerCore(std::shared_ptr<ConsumerHub> hub, Index from, FollowOptions options,
+                           ConsumerHub::MakeSource make_source)
     : hub_(std::move(hub)),
+      make_source_(std::move(make_source)),
       options_(within_bounds(std::move(options))),
       position_(std::max(from, Index(1))),
       needed_(position_.load()) {}
@@ -121,7 +123,7 @@ Completion<T> ConsumerCore::later(Then then) {
 void ConsumerCore::begin(Wanted wanted) {
   if (has_ended_) return;
   if (auto valid = check_options(options_, wanted == Wanted::release); !valid) return failed(valid.error(), false);
-  if (source_ == nullptr) source_ = hub_->make_source();
+  if (source_ == nullptr) source_ = make_source_();
   wanted_ = wanted;
   wait_ends_ = now() + (wanted == Wanted::batch ? options_.wait : Duration());
   deadline_ = wait_ends_ + options_.timeout;

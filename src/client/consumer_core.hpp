@@ -23,7 +23,8 @@ class ConsumerCore : public std::enable_shared_from_this<ConsumerCore> {
   // Its type says what is asked: `next`, `read_snapshot` or `release`.
   using Call = std::variant<Completion<FollowedBatch>, Completion<SnapshotPiece>, Completion<void>>;
 
-  ConsumerCore(std::shared_ptr<ConsumerHub> hub, Index from, FollowOptions options);
+  ConsumerCore(std::shared_ptr<ConsumerHub> hub, Index from, FollowOptions options,
+               ConsumerHub::MakeSource make_source);
 
   // From any thread.
   void call(Call call);
@@ -51,6 +52,7 @@ class ConsumerCore : public std::enable_shared_from_this<ConsumerCore> {
   [[nodiscard]] Instant now() const { return hub_->executor().now(); }
 
   const std::shared_ptr<ConsumerHub> hub_;
+  const ConsumerHub::MakeSource make_source_;
   const FollowOptions options_;
   std::atomic<Index> position_;
 

@@ -6,8 +6,9 @@
 
 namespace keel::client {
 
-Consumer ConsumerHub::follow(Index from, FollowOptions options) {
-  auto consumer = std::make_shared<ConsumerCore>(shared_from_this(), from, std::move(options));
+Consumer ConsumerHub::follow(Index from, FollowOptions options, MakeSource make_source) {
+  if (!make_source) make_source = make_source_;
+  auto consumer = std::make_shared<ConsumerCore>(shared_from_this(), from, std::move(options), std::move(make_source));
   const std::scoped_lock lock(mutex_);
   if (!is_stopped_) consumers_.push_back(consumer);
   return Consumer(std::move(consumer));

@@ -16,10 +16,11 @@ class ConsumerHub : public std::enable_shared_from_this<ConsumerHub> {
   // Called on the executor, at a consumer's first call.
   using MakeSource = std::function<std::unique_ptr<LogSource>()>;
   // Hold it in a shared_ptr.
-  ConsumerHub(Executor& executor, MakeSource make_source) : executor_(executor), make_source_(std::move(make_source)) {}
+  explicit ConsumerHub(Executor& executor, MakeSource make_source = {})
+      : executor_(executor), make_source_(std::move(make_source)) {}
 
-  // From any thread.
-  [[nodiscard]] Consumer follow(Index from, FollowOptions options = {});
+  // From any thread. `make_source` replaces the hub's own.
+  [[nodiscard]] Consumer follow(Index from, FollowOptions options = {}, MakeSource make_source = {});
   // From any thread. False if the hub has stopped; `task` is then left as it is.
   [[nodiscard]] bool post(Task& task);
 
@@ -28,7 +29,6 @@ class ConsumerHub : public std::enable_shared_from_this<ConsumerHub> {
 
   // For consumers, on the executor and before `stop`.
   [[nodiscard]] Executor& executor() const { return executor_; }
-  [[nodiscard]] std::unique_ptr<LogSource> make_source() const { return make_source_(); }
   void remove(const std::shared_ptr<ConsumerCore>& consumer);
 
  private:

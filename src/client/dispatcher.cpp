@@ -6,35 +6,12 @@
 
 #include <fmt/format.h>
 
+#include "client/retry_rules.hpp"
+
 namespace keel::client {
 namespace {
 
-// After this a call that may be repeated is sent again, most likely to another server: this one may be cut off.
-constexpr Duration longest_attempt = std::chrono::seconds(3);
-constexpr Duration shortest_pause = std::chrono::milliseconds(10);
-constexpr Duration longest_pause = std::chrono::seconds(1);
-constexpr Duration longest_pause_in_election = std::chrono::milliseconds(100);  // it ends soon, and asking costs little
 constexpr int failures_to_leave = 3;
-
-// Another attempt may succeed.
-bool is_temporary(ErrorCode code) {
-  switch (code) {
-    case ErrorCode::not_leader:
-    case ErrorCode::no_leader:
-    case ErrorCode::overloaded:
-    case ErrorCode::wrong_term:
-    case ErrorCode::stopping:
-    case ErrorCode::discarded:
-    case ErrorCode::timed_out:
-    case ErrorCode::leadership_lost:
-    case ErrorCode::storage_failed:
-    case ErrorCode::failed:
-    case ErrorCode::io: return true;
-    default: return false;
-  }
-}
-
-bool is_unknown(const Error& error) { return outcome_of(error.code) == Outcome::unknown; }
 
 // Members differ in how much of the log they have, and in what they can read.
 bool is_lack_of_one_server(RequestKind kind, ErrorCode code) {
@@ -47,6 +24,7 @@ bool is_lack_of_one_server(RequestKind kind, ErrorCode code) {
 Dispatcher::Dispatcher(const Options& options, Connections& connections, Executor& executor)
     : exactly_once_(options.exactly_once),
       is_for_consumer_(options.is_for_consumer),
+      tries_once_(options.tries_once),
       servers_(options.servers.size()),
       log_(options.log ? options.log : [](std::string_view) {}),
       executor_(executor),
@@ -55,13 +33,16 @@ Dispatcher::Dispatcher(const Options& options, Connections& connections, Executo
 
 void Dispatcher::call(Request request, Duration timeout, Completion<Answer> done) {
   if (is_closed_) return done(fail(ErrorCode::stopping, "this client is closed"));
-  const std::size_t size = request.body.size();
-  if (calls_.size() >= max_calls || (bytes_ + size > max_bytes && bytes_ > 0)) {
-    return done(fail(ErrorCode::overloaded,
-                     fmt::format("{} calls with {} bytes are pending (limits: {} calls, {} bytes); try again later",
-                                 calls_.size(), bytes_, max_calls, max_bytes)));
-  }
+  if (auto room = check_room(calls_.size(), bytes_, request.body.size()); !room)
+    return done(std::unexpected(std::move(room).error()));
   start(std::move(request), timeout, std::move(done));
+}
+
+Result<void> Dispatcher::check_room(std::size_t calls, std::size_t bytes, std::size_t more_bytes) {
+  if (calls < max_calls && (bytes + more_bytes <= max_bytes || bytes == 0)) return {};
+  return fail(ErrorCode::overloaded,
+              fmt::format("{} calls with {} bytes are pending (limits: {} calls, {} bytes); try again later", calls,
+                          bytes, max_calls, max_bytes));
 }
 
 void Dispatcher::start(Request request, Duration timeout, Completion<Answer> done) {
@@ -113,7 +94,7 @@ Dispatcher::Progress Dispatcher::send_first(std::set<std::uint64_t>& queue, std:
 
 void Dispatcher::send(Call& call, std::size_t server) {
   call.request.timeout = std::max(call.deadline - executor_.now(), Duration(1));
-  if (may_repeat(call)) call.request.timeout = std::min(call.request.timeout, longest_attempt);
+  if (may_repeat(call.request)) call.request.timeout = std::min(call.request.timeout, longest_attempt);
   call.server = server;
   router_.send(server, call.request);
 }
@@ -147,13 +128,13 @@ void Dispatcher::on_session(const Result<Answer>& opened) {
 }
 
 void Dispatcher::on_welcome(std::size_t server, Welcome welcome) {
-  if (is_for_consumer_) welcome.leader = nobody;
+  if (!follows_leader()) welcome.leader = nobody;
   router_.on_welcome(server, welcome);
   proceed();
 }
 
 void Dispatcher::on_answer(std::size_t server, Answer answer) {
-  router_.on_leader(server, is_for_consumer_ ? nobody : answer.leader);
+  router_.on_leader(server, follows_leader() ? answer.leader : nobody);
   const auto found = calls_.find(answer.id);
   if (found == calls_.end() || found->second.server != server) return proceed();  // a ping, or too late
   found->second.server.reset();
@@ -187,6 +168,7 @@ void Dispatcher::on_lost(std::size_t server, Error why) {
   if (router_.all_refuse() && is_for_consumer_ && why.code == ErrorCode::wrong_version)
     fail_all({why.code, "no server is new enough to follow its log; " + why.message});
   if (router_.all_refuse()) fail_all({ErrorCode::invalid, "no server accepts this client; " + why.message});
+  if (tries_once_) return fail_all({ErrorCode::no_leader, why.message});
   if (!router_.chosen()) back_off(std::move(why));
   proceed();
 }
@@ -194,12 +176,25 @@ void Dispatcher::on_lost(std::size_t server, Error why) {
 void Dispatcher::on_silent(std::size_t server, Duration silence) {
   log_(fmt::format("{}: no answer for {:.1f} s; looking for another server", router_.address(server),
                    std::chrono::duration<double>(silence).count()));
+  if (tries_once_) abandon(server);
+}
+
+// Its owner has other servers. Commands that cannot be repeated wait for this one.
+void Dispatcher::abandon(std::size_t server) {
+  for (auto next = calls_.begin(); next != calls_.end();) {
+    const auto call = next++;
+    const bool was_sent = call->second.server.has_value();
+    if (was_sent && !may_repeat(call->second.request)) continue;
+    if (was_sent) router_.end_request(server, call->second.request.body.size());
+    finish(call,
+           fail(was_sent ? ErrorCode::timed_out : ErrorCode::no_leader, router_.address(server) + " does not answer"));
+  }
 }
 
 // The silent server may still apply what it has received.
 void Dispatcher::on_bypassed(std::size_t server) {
   for (auto& [id, call] : calls_) {
-    if (call.server != server || !may_repeat(call)) continue;
+    if (call.server != server || !may_repeat(call.request)) continue;
     call.server.reset();
     call.is_uncertain |= call.request.kind == RequestKind::command;
     router_.end_request(server, call.request.body.size());
@@ -209,6 +204,7 @@ void Dispatcher::on_bypassed(std::size_t server) {
 
 // The last attempt has ended with an error.
 void Dispatcher::refuse(Calls::iterator found, Error why) {
+  if (tries_once_) return finish(found, std::unexpected(std::move(why)));
   Call& call = found->second;
   if (why.code == ErrorCode::session_expired && call.number != 0) {
     if (call.request.session == session_) session_ = 0;
@@ -216,7 +212,7 @@ void Dispatcher::refuse(Calls::iterator found, Error why) {
     call.number = 0;  // it was not applied, and gets a number of the next session
     call.request.session = 0;
     wait(call);
-  } else if (!is_temporary(why.code) || (is_unknown(why) && !may_repeat(call))) {
+  } else if (!is_temporary(why.code) || (is_unknown(why) && !may_repeat(call.request))) {
     finish(found, std::unexpected(std::move(why)));
   } else {
     call.is_uncertain |= is_unknown(why) && call.request.kind == RequestKind::command;
@@ -238,15 +234,12 @@ void Dispatcher::ask_another(Calls::iterator found, std::size_t server, Error wh
   router_.leave();
 }
 
-// Waits before anything is sent again, for longer after each failure, and for a random time: clients that lost the same
-// server must not come back all at once.
+// Waits before anything is sent again.
 void Dispatcher::back_off(Error why) {
   last_failure_ = std::move(why);
   if (pause_ != TimerId() || is_closed_) return;
-  const Duration limit = last_failure_.code == ErrorCode::no_leader ? longest_pause_in_election : longest_pause;
-  const Duration longest = std::min(shortest_pause * (1 << std::min(failures_, 10)), limit);
+  pause_for(pause_after(failures_, last_failure_.code, random_));
   if (++failures_ % failures_to_leave == 0 && last_failure_.code != ErrorCode::overloaded) router_.leave();
-  pause_for(longest / 2 + random_.below(longest / 2));
 }
 
 void Dispatcher::pause_for(Duration time) {
@@ -301,9 +294,7 @@ void Dispatcher::finish(Calls::iterator found, Result<Answer> result) {
   executor_.cancel(call.timer);
   bytes_ -= call.request.body.size();
   if (call.number != 0 && call.request.session == session_) numbers_.end(call.number);
-  if (!result && call.is_uncertain && !is_unknown(result.error())) {
-    result = fail(ErrorCode::leadership_lost, "an earlier attempt may have been applied; " + result.error().message);
-  }
+  if (!result && call.is_uncertain) result = std::unexpected(as_unknown(result.error()));
   call.done(std::move(result));
 }
 

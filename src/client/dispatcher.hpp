@@ -30,14 +30,20 @@ class Dispatcher : private Router::Owner {
     std::function<void(std::string_view line)> log = {};  // must neither throw nor call this object
     // Any server will do, so it does not look for the leader. What one server cannot give, it asks of the others.
     bool is_for_consumer = false;
+    // For an owner that chooses among several such objects, each with one server: no call is repeated.
+    bool tries_once = false;
   };
   // `connections` reports to this object.
   Dispatcher(const Options& options, Connections& connections, Executor& executor);
 
   // `done` gets an answer without `Answer::error`, or an error. It must not call this object.
   void call(Request request, Duration timeout, Completion<Answer> done);
+  // Whether another call may join those that are pending. Error: `overloaded`.
+  [[nodiscard]] static Result<void> check_room(std::size_t calls, std::size_t bytes, std::size_t more_bytes);
   // Ends all calls, the session and the connections.
   void close();
+  // The node that new calls go to, if it is connected and not silent.
+  [[nodiscard]] std::optional<NodeId> answering() const { return router_.answering(); }
 
   void on_welcome(std::size_t server, Welcome welcome);
   void on_answer(std::size_t server, Answer answer);
@@ -61,9 +67,7 @@ class Dispatcher : private Router::Owner {
   enum class Progress : std::uint8_t { made, no_room, no_number };
   using Calls = std::map<std::uint64_t, Call>;  // by id, which is the order in which they were made
 
-  [[nodiscard]] static bool may_repeat(const Call& call) {
-    return call.request.kind != RequestKind::command || call.request.session != 0;
-  }
+  [[nodiscard]] bool follows_leader() const { return !is_for_consumer_ && !tries_once_; }
   void on_silent(std::size_t server, Duration silence) override;
   void on_bypassed(std::size_t server) override;
   void on_given_up(std::size_t server, std::string why) override { on_lost(server, {ErrorCode::io, std::move(why)}); }
@@ -77,6 +81,7 @@ class Dispatcher : private Router::Owner {
   bool give_number(Call& call);
   void open_session();
   void on_session(const Result<Answer>& opened);
+  void abandon(std::size_t server);
   void refuse(Calls::iterator found, Error why);
   void ask_another(Calls::iterator found, std::size_t server, Error why);
   void back_off(Error why);
@@ -87,6 +92,7 @@ class Dispatcher : private Router::Owner {
 
   const bool exactly_once_;
   const bool is_for_consumer_;
+  const bool tries_once_;
   const std::size_t servers_;
   const std::function<void(std::string_view)> log_;
   Executor& executor_;

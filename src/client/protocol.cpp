@@ -29,11 +29,14 @@ void fields(auto& io, Of<Welcome> auto& welcome) {
 }
 
 void fields(auto& io, Of<Request> auto& request) {
-  auto kind = static_cast<std::uint8_t>(request.kind);
+  constexpr std::uint8_t names_group = 0x80;
+  auto kind = static_cast<std::uint8_t>(static_cast<std::uint8_t>(request.kind) |
+                                        (request.group == GroupId() ? 0 : names_group));
   auto level = static_cast<std::uint8_t>(request.level);
   io(request.id, kind, request.timeout, request.session, request.sequence, level, request.max_age);
+  if ((kind & names_group) != 0) io(request.group);
   if constexpr (!std::is_const_v<std::remove_reference_t<decltype(request)>>) {
-    request.kind = static_cast<RequestKind>(kind);
+    request.kind = static_cast<RequestKind>(request.group == GroupId() ? kind : kind - names_group);
     request.level = static_cast<ReadLevel>(level);
   }
 }
@@ -60,11 +63,11 @@ std::unexpected<Error> corrupt(const char* what) { return fail(ErrorCode::corrup
 Result<void> check_version(ByteView fields) {
   if (fields.size() < sizeof(std::uint32_t)) return corrupt("a message is too short");
   const auto version = wire::load<std::uint32_t>(fields.data());
-  if (version == protocol_version || version == version_with_following) return {};
+  if (version >= protocol_version && version <= version_with_groups) return {};
   return fail(ErrorCode::wrong_version,
               fmt::format("the client speaks version {} of the protocol for clients, this server version {}: upgrade "
                           "the older one",
-                          version, version_with_following));
+                          version, version_with_groups));
 }
 
 }  // namespace

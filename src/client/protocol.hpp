@@ -17,6 +17,8 @@ namespace keel::client {
 inline constexpr std::uint32_t protocol_version = 1;
 // Has the requests of consumers too. Only their connections ask for it, so that older servers serve all others.
 inline constexpr std::uint32_t version_with_following = 2;
+// Likewise for requests that name a group.
+inline constexpr std::uint32_t version_with_groups = 3;
 
 // The first message of a connection, from the client.
 struct Hello {
@@ -57,6 +59,7 @@ struct Request {
   ReadLevel level = ReadLevel::linearizable;
   Duration max_age{};  // for ReadLevel::bounded
   std::string body = {};
+  GroupId group = {};  // on a keel::Host
   bool operator==(const Request&) const = default;
 };
 

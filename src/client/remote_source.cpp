@@ -15,7 +15,7 @@ std::uint32_t bounded(std::size_t max_bytes) {
 template <class T, class Decode>
 void RemoteSource::ask(RequestKind kind, const FollowRequest& request, Duration timeout, Decode decode,
                        Completion<T> done) {
-  connector_->call({.kind = kind, .body = encode_body(request)}, timeout,
+  connector_->call({.kind = kind, .body = encode_body(request), .group = group_}, timeout,
                    [decode, done = std::move(done)](Result<Answer> answer) mutable {
                      done(answer ? decode(answer->body) : Result<T>(std::unexpected(std::move(answer).error())));
                    });

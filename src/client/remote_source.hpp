@@ -12,7 +12,9 @@ namespace keel::client {
 // with any server.
 class RemoteSource final : public LogSource {
  public:
-  explicit RemoteSource(Connector& client) : connector_(client.make_for_consumer()) {}
+  // `group`: 0 unless the servers are hosts.
+  explicit RemoteSource(Connector& client, GroupId group = {})
+      : group_(group), connector_(client.make_for_consumer(group)) {}
   ~RemoteSource() override { connector_->close(); }
   RemoteSource(const RemoteSource&) = delete;
   RemoteSource& operator=(const RemoteSource&) = delete;
@@ -26,6 +28,7 @@ class RemoteSource final : public LogSource {
   template <class T, class Decode>
   void ask(RequestKind kind, const FollowRequest& request, Duration timeout, Decode decode, Completion<T> done);
 
+  const GroupId group_;
   const std::unique_ptr<Connector> connector_;
 };
 

@@ -69,6 +69,9 @@ class Router {
   [[nodiscard]] const std::string& address(std::size_t server) const { return servers_[server].address; }
   [[nodiscard]] std::uint64_t max_request_bytes(std::size_t server) const { return servers_[server].max_request_bytes; }
   [[nodiscard]] std::optional<std::size_t> chosen() const { return chosen_; }
+  [[nodiscard]] std::optional<NodeId> answering() const {
+    return chosen_ && servers_[*chosen_].answers() ? std::optional(servers_[*chosen_].node) : std::nullopt;
+  }
   // Each server has refused this client, for reasons that do not pass by themselves.
   [[nodiscard]] bool all_refuse() const;
 

@@ -22,12 +22,12 @@ Result<std::string> ask_user(const Service::AnswerQuery& answer, std::string_vie
 
 }  // namespace
 
-Service::Service(Node& node, StateMachine& machine, AnswerQuery answer)
+Service::Service(Node& node, StateMachine& machine, AnswerQuery answer, std::size_t host_bytes)
     : node_(node),
       machine_(machine),
       has_sessions_(has_sessions(machine)),
       answer_(std::make_shared<const AnswerQuery>(std::move(answer))),
-      source_(node, has_sessions_) {}
+      source_(node, has_sessions_, host_bytes) {}
 
 void Service::handle(Request request, Reply reply) {
   switch (request.kind) {
@@ -45,9 +45,12 @@ void Service::submit(const Request& request, Reply reply) {
   const bool opens_or_closes = request.kind == RequestKind::session;
   const bool has_session = opens_or_closes || request.session != 0;
   if (has_session && !has_sessions_) {
-    return reply(refusal(request.id, {ErrorCode::invalid,
-                                      "this cluster's state machine has no sessions: open every replica with a "
-                                      "SessionMachine around it, or clients without `exactly_once`"}));
+    const char* const why =
+        request.group == GroupId()
+            ? "this cluster's state machine has no sessions: open every replica with a "
+              "SessionMachine around it, or clients without `exactly_once`"
+            : "groups have no sessions: set HostOptions::sessions, or open clients without `exactly_once`";
+    return reply(refusal(request.id, {ErrorCode::invalid, why}));
   }
   SubmitOptions options{.kind = opens_or_closes ? EntryKind::session : EntryKind::command,
                         .timeout = std::min(request.timeout, longest_timeout),
@@ -64,7 +67,8 @@ void Service::submit(const Request& request, Reply reply) {
 
 void Service::read(Request request, Reply reply) {
   if (!*answer_) {
-    return reply(refusal(request.id, {ErrorCode::invalid, "this server answers no reads: ClientPortOptions::answer"}));
+    const std::string options = request.group == GroupId() ? "ClientPortOptions" : "HostOptions";
+    return reply(refusal(request.id, {ErrorCode::invalid, "this server answers no reads: " + options + "::answer"}));
   }
   node_.read(
       {.level = request.level, .max_age = request.max_age, .timeout = std::min(request.timeout, longest_timeout)},

@@ -11,19 +11,26 @@
 
 namespace keel::client {
 
-// Answers the requests of clients with a node. Without sockets, so that the simulator can run it too.
-class Service {
+// Answers the requests of clients. Without sockets, so that the simulator can run it too.
+class Responder {
  public:
   using Reply = std::move_only_function<void(Answer)>;
+
+  virtual ~Responder() = default;
+  // Each attempt is made once: if it cannot be served now, the client knows best where to try next. `reply` may be called at once.
+  virtual void handle(Request request, Reply reply) = 0;
+  [[nodiscard]] virtual NodeId leader() const = 0;
+};
+
+// Does so with a node, whose calls it must outlive.
+class Service final : public Responder {
+ public:
   using AnswerQuery = std::function<std::string(std::string_view)>;
-  // `machine` is the node's. `answer` is ClientPortOptions::answer.
-  Service(Node& node, StateMachine& machine, AnswerQuery answer);
+  // `machine` is the node's. `answer` is ClientPortOptions::answer. `host_bytes`: as for a NodeSource.
+  Service(Node& node, StateMachine& machine, AnswerQuery answer, std::size_t host_bytes = 0);
 
-  // Each attempt is made once: if this node cannot serve it now, the client knows best where to try next. `reply` may be
-  // called at once. This object must outlive the node's calls.
-  void handle(Request request, Reply reply);
-
-  [[nodiscard]] NodeId leader() const { return node_.raft().leader(); }
+  void handle(Request request, Reply reply) override;
+  [[nodiscard]] NodeId leader() const override { return node_.raft().leader(); }
 
  private:
   void submit(const Request& request, Reply reply);

@@ -11,7 +11,7 @@ Result<void> Admission::enter(std::size_t bytes, std::size_t calls) {
   const std::size_t pending = calls_.fetch_add(calls) + calls;
   const std::size_t held = bytes_.fetch_add(bytes) + bytes;
   Result<void> of_whole = whole_ == nullptr ? Result<void>() : whole_->enter(bytes, calls);
-  if (pending <= shares_ * max_calls && (held <= shares_ * max_bytes || (held == bytes && calls == 1))) return of_whole;
+  if (pending <= most_calls_ && (held <= most_bytes_ || (held == bytes && calls == 1))) return of_whole;
   if (calls > max_calls || (calls > 1 && bytes > max_bytes)) {
     return fail(ErrorCode::too_large,
                 fmt::format("{} commands with {} bytes are too many for one call (limits: {} commands, {} bytes); "
@@ -22,7 +22,7 @@ Result<void> Admission::enter(std::size_t bytes, std::size_t calls) {
       ErrorCode::overloaded,
       fmt::format("{} calls with {} bytes of commands are pending, which leaves no room for {} more with {} bytes "
                   "(limits: {} calls, {} bytes); try again later",
-                  pending - calls, held - bytes, calls, bytes, shares_ * max_calls, shares_ * max_bytes));
+                  pending - calls, held - bytes, calls, bytes, most_calls_, most_bytes_));
 }
 
 bool Admission::leave(std::size_t bytes, std::size_t calls) {

@@ -14,8 +14,10 @@ class Admission {
   static constexpr std::size_t max_calls = 1u << 16;
   static constexpr std::size_t max_bytes = 128u << 20;
 
-  // `whole` bounds this one and others together, and must outlive them. It allows `shares` times as much.
-  explicit Admission(Admission* whole = nullptr, std::size_t shares = 1) : whole_(whole), shares_(shares) {}
+  // `whole` bounds this one and others together, and must outlive them.
+  explicit Admission(Admission* whole = nullptr) : whole_(whole) {}
+  // Such a whole.
+  Admission(std::size_t calls, std::size_t bytes) : most_calls_(calls), most_bytes_(bytes) {}
 
   // From any thread. Error: `overloaded`. Each `enter` needs a `leave`, also after an error.
   Result<void> enter(std::size_t bytes, std::size_t calls = 1);
@@ -31,8 +33,9 @@ class Admission {
  private:
   [[nodiscard]] bool has_room() const { return calls_ <= max_calls / 2 && bytes_ <= max_bytes / 2; }
 
-  Admission* const whole_;
-  const std::size_t shares_;
+  Admission* const whole_ = nullptr;
+  const std::size_t most_calls_ = max_calls;
+  const std::size_t most_bytes_ = max_bytes;
   std::atomic<std::size_t> calls_ = 0;
   std::atomic<std::size_t> bytes_ = 0;
   std::atomic<bool> is_awaited_ = false;  // set before the waiting side looks for room, so that no `leave` is missed

@@ -18,15 +18,6 @@ constexpr int election_timeouts_until_told = 10;
 constexpr Duration start_grace = std::chrono::seconds(10);  // for the other members to start too
 constexpr Duration shortest_watch_interval = std::chrono::milliseconds(100);
 
-Result<BackupInfo> backup_at(const Node& node, Index index) {
-  const RaftOptions& self = node.raft().options();
-  for (const SnapshotInfo& info : node.snapshots()) {
-    if (info.base.position.index == index)
-      return BackupInfo{info, {info.base.genesis->cluster_id(), self.group, self.id}};
-  }
-  return fail(ErrorCode::not_found, "newer snapshots have replaced the one for the backup");
-}
-
 std::unexpected<Error> other_genesis() {
   return fail(ErrorCode::wrong_cluster,
               "this directory was created for a cluster with other initial members or addresses, and has no log. "
@@ -159,27 +150,13 @@ std::string GroupCore::first_members() const {
 
 void GroupCore::save_for_backup(const BackupOptions& options, Completion<BackupInfo> done) {
   if (node_->raft().options().group == catalogue_group)
-    return done(fail(ErrorCode::unsupported, "this is a keel::Host: a backup would have none of its groups"));
+    return done(fail(ErrorCode::unsupported, "this is a keel::Host: name the group to back up (BackupOptions::group)"));
   if (has_gate_ && !options.without_gate_data) {
     return done(fail(ErrorCode::unsupported,
                      "this replica has a gate, and a backup does not contain the data that the gate keeps: save that "
                      "too (docs/backup-and-recovery.md), and say so with BackupOptions::without_gate_data"));
   }
-  calls_.read({.level = options.local ? ReadLevel::local : ReadLevel::linearizable, .timeout = options.timeout},
-              [this, done = std::move(done)](Result<ReadPoint> point) mutable {
-                // A durable machine is ahead of the commit index until a leader is heard, and the node takes no snapshot there.
-                if (point && (point->applied <= Index(1) ||
-                              point->applied > std::max(node_->raft().commit(), node_->status().snapshot))) {
-                  point = fail(
-                      ErrorCode::no_leader,
-                      "this replica has not learned since its start how far the log is committed: use another one, or "
-                      "recover it (docs/backup-and-recovery.md)");
-                }
-                if (!point) return done(std::unexpected(std::move(point).error()));
-                node_->take_snapshot([this, done = std::move(done)](const Result<Index>& saved) mutable {
-                  done(saved ? backup_at(*node_, *saved) : std::unexpected(saved.error()));
-                });
-              });
+  take_snapshot_for_backup(*node_, calls_, options, std::move(done));
 }
 
 void GroupCore::hand_over(Task done) {

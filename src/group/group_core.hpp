@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "group/announcer.hpp"
+#include "group/backup_call.hpp"
 #include "group/call_queue.hpp"
 #include "group/cluster_watch.hpp"
 #include "group/joiner.hpp"
@@ -22,9 +23,6 @@ namespace keel {
 // Lives on the platform's executor.
 class GroupCore {
  public:
-  // The bytes that one request for a part of a backup gets at most.
-  static constexpr std::size_t backup_piece_bytes = 1u << 20;
-
   // What the host has opened for the group. Disk, transport and machine must outlive the group.
   struct Parts {
     Disk& disk;

@@ -22,12 +22,13 @@ constexpr PortNames admin_port{.users = "admin requests",
                                .token_role = UserRole::admin,
                                .scheme = "http"};
 
+Error has_no_groups() { return {ErrorCode::invalid, "this node is no keel::Host, and has no groups"}; }
+
 // Anyone may ask for this, so it names nothing.
 constexpr std::string_view has_failed = "this node has failed; its log and its status say why";
 
 constexpr std::size_t max_admin_handshakes = 128;
 constexpr Duration usual_verify_timeout = std::chrono::minutes(1);
-constexpr std::uint64_t longest_timeout_ms = 86'400'000;  // a connection is occupied meanwhile
 
 std::string keel_version() {
   return fmt::format("{}.{}.{}", KEEL_VERSION_MAJOR, KEEL_VERSION_MINOR, KEEL_VERSION_PATCH);
@@ -73,17 +74,12 @@ Completion<bool> telling_change(HttpServer::Answer answer) {
 std::string audit_text_of(const AdminRequest& request) {
   if (request.path() != "/users") {
     const auto body = CommandBody::parse(
-        request.body, {"changes", "settings", "expected", "to", "node", "user", "issued_until_ms", "undo", "require"});
+        request.body, {"changes", "settings", "expected", "to", "node", "user", "issued_until_ms", "undo", "require",
+                       "id", "voters", "data", "from", "file", "above", "keep_position", "group", "timeout_ms"});
     return body ? " " + request.body : "";
   }
   const auto body = CommandBody::parse(request.body, {"name", "role", "password", "enabled", "remove", "force"});
   return body ? " for user " + body->text("name").value_or(std::nullopt).value_or("") : "";
-}
-
-Result<Duration> timeout_in(const CommandBody& body, Duration usual) {
-  const auto given = body.number("timeout_ms");
-  if (!given) return std::unexpected(given.error());
-  return *given ? std::chrono::milliseconds(std::min(**given, longest_timeout_ms)) : usual;
 }
 
 // A digest is a text, because JSON readers round large numbers.
@@ -107,6 +103,7 @@ struct Admin::Route {
   UserRole role = UserRole::admin;
   AdminAnswer (Admin::*query)(const AdminRequest& request) = nullptr;
   void (Admin::*command)(const AdminRequest& request, Answer answer) = nullptr;
+  bool shows_groups = false;
 };
 
 void Admin::handle(const AdminRequest& request, Answer answer) {
@@ -115,7 +112,8 @@ void Admin::handle(const AdminRequest& request, Answer answer) {
       {.path = "/health", .role = UserRole::none, .query = &Admin::health},
       {.path = "/ready", .role = UserRole::none, .query = &Admin::ready},
       {.path = "/status", .role = UserRole::read, .query = &Admin::status},
-      {.path = "/metrics", .role = UserRole::read, .query = &Admin::metrics},
+      {.path = "/metrics", .role = UserRole::read, .query = &Admin::metrics, .shows_groups = true},
+      {.path = "/groups", .role = UserRole::read, .query = &Admin::groups, .shows_groups = true},
       {.path = "/events", .role = UserRole::read, .query = &Admin::events},
       {.path = "/join", .query = &Admin::join},
       {.path = "/access", .query = &Admin::access},
@@ -127,6 +125,11 @@ void Admin::handle(const AdminRequest& request, Answer answer) {
       {.path = "/verify", .command = &Admin::verify},
       {.path = "/backup", .command = &Admin::backup},
       {.path = "/backup/part", .command = &Admin::backup_part},
+      {.path = "/groups/create", .command = &Admin::change_groups},
+      {.path = "/groups/move", .command = &Admin::change_groups},
+      {.path = "/groups/remove", .command = &Admin::change_groups},
+      {.path = "/groups/import", .command = &Admin::change_groups},
+      {.path = "/groups/drain", .command = &Admin::change_groups},
   };
   const Route* route = std::ranges::find(routes, request.path(), &Route::path);
   if (route == std::end(routes)) route = nullptr;
@@ -164,6 +167,10 @@ void Admin::serve(const Route* route, const AdminRequest& request, const Caller&
           fmt::format("{} at {} asks for {}{}", who_is(caller), caller.address, route->path, audit_text_of(request)));
     return (this->*route->command)(request, std::move(answer));
   }
+  if (route->shows_groups && parts_.groups != nullptr && request.method == Method::get) {
+    return parts_.groups->survey(
+        [this, route, request, answer = std::move(answer)]() mutable { answer((this->*route->query)(request)); });
+  }
   if (!is_command && request.method == Method::get) return answer((this->*route->query)(request));
 
   AdminAnswer other = refuse(405, is_command ? "use POST" : "use GET");
@@ -185,12 +192,17 @@ AdminAnswer Admin::health(const AdminRequest&) {
 
 AdminAnswer Admin::ready(const AdminRequest&) { return yes_or_no(why_not_ready(node_.status())); }
 
-AdminAnswer Admin::status(const AdminRequest&) { return {.body = to_json(report_of(view())) + "\n"}; }
+AdminAnswer Admin::status(const AdminRequest&) {
+  NodeReport report = report_of(view());
+  if (parts_.groups != nullptr) report.groups = parts_.groups->count();
+  return {.body = to_json(report) + "\n"};
+}
 
 AdminAnswer Admin::metrics(const AdminRequest&) {
   MetricsText text;
   add_metrics(view(), parts_.events, text);
   parts_.guard.add_metrics(text);
+  if (parts_.groups != nullptr) parts_.groups->add_metrics(text);
   if (parts_.clients != nullptr)
     text.gauge("keel_clients", "Clients that are connected.", static_cast<double>(parts_.clients->clients()));
   try {
@@ -223,6 +235,18 @@ AdminAnswer Admin::join(const AdminRequest& request) {
 }
 
 AdminAnswer Admin::access(const AdminRequest&) { return {.body = access_routes_.json() + "\n"}; }
+
+AdminAnswer Admin::groups(const AdminRequest& request) {
+  const auto json = parts_.groups == nullptr ? std::unexpected(has_no_groups()) : parts_.groups->list(request);
+  return json ? AdminAnswer{.body = *json + "\n"} : answer_to(json.error());
+}
+
+void Admin::change_groups(const AdminRequest& request, Answer answer) {
+  if (parts_.groups == nullptr) return answer(answer_to(has_no_groups()));
+  parts_.groups->change(request, [answer = std::move(answer)](const Result<void>& done) mutable {
+    answer(done ? yes_or_no("") : answer_to(done.error()));
+  });
+}
 
 void Admin::users(const AdminRequest& request, Answer answer) {
   access_routes_.change_user(request.body, telling_change(std::move(answer)));
@@ -267,6 +291,7 @@ void Admin::members(const AdminRequest& request, Answer answer) {
   Result<std::vector<MemberChange>> changes;
   if (*text || !*settings) changes = parse_member_changes(text->value_or(""));
   if (!changes) return answer(answer_to(changes.error()));
+  if (const auto allowed = check_removals(*changes); !allowed) return answer(answer_to(allowed.error()));
   if (*settings) {
     const Configurations& known = node_.raft().configurations();
     auto changed = change_settings(known.current()->settings, **settings);
@@ -285,55 +310,78 @@ void Admin::members(const AdminRequest& request, Answer answer) {
       });
 }
 
+Result<void> Admin::check_removals(const std::vector<MemberChange>& changes) const {
+  for (const MemberChange& change : changes) {
+    if (parts_.groups == nullptr || change.role != MemberRole::none) continue;
+    if (auto allowed = parts_.groups->check_removal(change.id); !allowed) return allowed;
+  }
+  return {};
+}
+
 // {"timeout_ms": 60000}
 void Admin::verify(const AdminRequest& request, Answer answer) {
-  const auto body = CommandBody::parse(request.body, {"timeout_ms"});
+  const auto body = CommandBody::parse(request.body, {"timeout_ms", "group"});
   if (!body) return answer(answer_to(body.error()));
-  const auto timeout = timeout_in(*body, usual_verify_timeout);
+  const auto timeout = body->timeout(usual_verify_timeout);
   if (!timeout) return answer(answer_to(timeout.error()));
-  node_.verify(*timeout, [answer = std::move(answer)](const Result<StateCheck>& check) mutable {
+  const auto group = body->number("group");
+  if (!group) return answer(answer_to(group.error()));
+  if (*group && parts_.groups == nullptr) return answer(answer_to(has_no_groups()));
+  auto report = [answer = std::move(answer)](const Result<StateCheck>& check) mutable {
     answer(check ? AdminAnswer{.body = json_of(*check) + "\n"} : answer_to(check.error()));
-  });
+  };
+  *group ? parts_.groups->verify(GroupId(**group), *timeout, std::move(report))
+         : node_.verify(*timeout, std::move(report));
 }
 
 // {"local": false, "without_gate_data": false, "timeout_ms": 10000}
 void Admin::backup(const AdminRequest& request, Answer answer) {
-  const auto body = CommandBody::parse(request.body, {"local", "without_gate_data", "timeout_ms"});
+  const auto body = CommandBody::parse(request.body, {"local", "without_gate_data", "timeout_ms", "group"});
   if (!body) return answer(answer_to(body.error()));
   const auto local = body->flag("local");
   if (!local) return answer(answer_to(local.error()));
   const auto without_gate_data = body->flag("without_gate_data");
   if (!without_gate_data) return answer(answer_to(without_gate_data.error()));
-  const auto timeout = timeout_in(*body, BackupOptions().timeout);
+  const auto timeout = body->timeout(BackupOptions().timeout);
   if (!timeout) return answer(answer_to(timeout.error()));
-  const BackupOptions options{.local = *local, .without_gate_data = *without_gate_data, .timeout = *timeout};
-  parts_.group.save_for_backup(options, [answer = std::move(answer)](const Result<BackupInfo>& saved) mutable {
+  const auto group = body->number("group");
+  if (!group) return answer(answer_to(group.error()));
+  if (*group && parts_.groups == nullptr) return answer(answer_to(has_no_groups()));
+  const BackupOptions options{
+      .local = *local, .without_gate_data = *without_gate_data, .timeout = *timeout, .group = group->value_or(0)};
+  auto offer = [answer = std::move(answer)](const Result<BackupInfo>& saved) mutable {
     answer(saved ? AdminAnswer{.body = backup_offer_json(*saved) + "\n"} : answer_to(saved.error()));
-  });
+  };
+  *group ? parts_.groups->save_for_backup(options, std::move(offer))
+         : parts_.group.save_for_backup(options, std::move(offer));
 }
 
 // {"index": 7175, "offset": 0}. The node keeps nothing for the client, so an abandoned backup costs nothing.
 void Admin::backup_part(const AdminRequest& request, Answer answer) {
-  const auto body = CommandBody::parse(request.body, {"index", "offset"});
+  const auto body = CommandBody::parse(request.body, {"index", "offset", "group"});
   if (!body) return answer(answer_to(body.error()));
   const auto index = body->number("index");
   if (!index) return answer(answer_to(index.error()));
   const auto offset = body->number("offset");
   if (!offset) return answer(answer_to(offset.error()));
   if (!*index) return answer(answer_to({ErrorCode::invalid, "'index' is required: POST /backup returns it"}));
-  parts_.group.read_backup(Index(**index), offset->value_or(0),
-                           [answer = std::move(answer)](const Result<std::vector<std::byte>>& bytes) mutable {
-                             if (!bytes) return answer(answer_to(bytes.error()));
-                             answer({.body = std::string(reinterpret_cast<const char*>(bytes->data()), bytes->size()),
-                                     .type = "application/octet-stream"});
-                           });
+  const auto group = body->number("group");
+  if (!group) return answer(answer_to(group.error()));
+  if (*group && parts_.groups == nullptr) return answer(answer_to(has_no_groups()));
+  auto send = [answer = std::move(answer)](const Result<std::vector<std::byte>>& bytes) mutable {
+    if (!bytes) return answer(answer_to(bytes.error()));
+    answer({.body = std::string(reinterpret_cast<const char*>(bytes->data()), bytes->size()),
+            .type = "application/octet-stream"});
+  };
+  *group ? parts_.groups->read_backup(GroupId(**group), Index(**index), offset->value_or(0), std::move(send))
+         : parts_.group.read_backup(Index(**index), offset->value_or(0), std::move(send));
 }
 
 // Whether to send clients here.
 std::string Admin::why_not_ready(const NodeStatus& status) const {
   if (status.failure) return std::string(has_failed);
   if (is_closing_ || status.state != NodeState::running) return "this node is stopping";
-  if (!status.not_ready) return "";
+  if (!status.not_ready) return parts_.groups == nullptr ? "" : parts_.groups->why_not_ready();
   // What follows a semicolon is advice for a client, and may name the leader's address.
   return status.not_ready->message.substr(0, status.not_ready->message.find(';'));
 }
@@ -352,6 +400,7 @@ NodeView Admin::view() {
   view.requires_tls = parts_.guard.requires_tls();
   if (const auto keys = parts_.guard.context()) view.certificate_expires = keys->own()->expires;
   view.not_ready = why_not_ready(view.status);
+  if (parts_.groups != nullptr && view.status.redundancy) parts_.groups->limit(*view.status.redundancy);
   return view;
 }
 

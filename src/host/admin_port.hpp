@@ -11,6 +11,7 @@
 #include "host/admin_door.hpp"
 #include "host/client_port.hpp"
 #include "host/event_record.hpp"
+#include "host/group_desk.hpp"
 #include "host/node_view.hpp"
 #include "keel/node/node.hpp"
 #include "keel/replica/admin.hpp"
@@ -31,6 +32,7 @@ class Admin {
     Guard& guard;
     AccessEditor& editor;
     const ClientPort* clients;  // null without a port for clients
+    GroupDesk* groups;          // null unless this is a keel::Host
   };
   // Error: `invalid`, for the person who chose the address.
   static Result<std::unique_ptr<Admin>> open(AdminOptions options, Parts parts);
@@ -61,6 +63,8 @@ class Admin {
   AdminAnswer events(const AdminRequest& request);
   AdminAnswer join(const AdminRequest& request);
   AdminAnswer access(const AdminRequest& request);
+  AdminAnswer groups(const AdminRequest& request);
+  void change_groups(const AdminRequest& request, Answer answer);
   void users(const AdminRequest& request, Answer answer);
   void revoke(const AdminRequest& request, Answer answer);
   void require_tls(const AdminRequest& request, Answer answer);
@@ -70,6 +74,7 @@ class Admin {
   void backup(const AdminRequest& request, Answer answer);
   void backup_part(const AdminRequest& request, Answer answer);
 
+  [[nodiscard]] Result<void> check_removals(const std::vector<MemberChange>& changes) const;
   [[nodiscard]] std::string why_not_ready(const NodeStatus& status) const;
   [[nodiscard]] NodeView view();
 

@@ -166,13 +166,15 @@ Result<void> ClientPort::Connection::authorize(const client::Request& request) {
   if (request.kind == Kind::hold)
     name = client::decode_follow_request(request.body).value_or(client::FollowRequest()).name;
   const std::string& text = client::is_of_consumer(request.kind) ? name : request.body;
-  const AccessRequest asked{caller_, right.kind, text};
+  const AccessRequest asked{caller_, right.kind, text, request.group.value()};
   auto allowed =
       request.kind == Kind::session ? check_role(caller_, right.role) : port_.parts_.guard.authorize(asked, right.role);
   if (!allowed) {
     port_.parts_.guard.audit().refusal(
         client_port_name, login_.from,
-        fmt::format("a {} of {}: {}", right.name, who_is(caller_), allowed.error().message));
+        fmt::format("a {} of {}{}: {}", right.name, who_is(caller_),
+                    request.group == GroupId() ? "" : fmt::format(" in group {}", request.group.value()),
+                    allowed.error().message));
   }
   return allowed;
 }
@@ -188,6 +190,8 @@ void ClientPort::Connection::handle(client::Request request) {
   if (port_.is_closing_ && request.kind != client::RequestKind::ping)
     return answer(pending, {.id = request.id, .error = ErrorCode::stopping, .body = "this replica is closing"});
   if (auto allowed = authorize(request); !allowed) return refuse(ErrorCode::denied, allowed.error().message);
+  if (request.group != GroupId() && port_.parts_.responder == nullptr)
+    return refuse(ErrorCode::invalid, "this server is no keel::Host, and has no groups");
   if (pending.is_of_consumer && pending_of_consumers_ > client::max_consumer_requests)
     return refuse(ErrorCode::overloaded, "earlier requests of this consumer are pending");
   port_.service_.handle(std::move(request), [weak = weak_from_this(), pending](client::Answer answer) {
@@ -223,7 +227,7 @@ ClientPort::ClientPort(const ClientPortOptions& options, Parts parts, const Port
         for (const auto& connection : connections_)
           connection->recheck();
       })),
-      service_(parts_.node, parts_.machine, options.answer) {}
+      own_service_(parts_.node, parts_.machine, options.answer) {}
 
 Result<std::unique_ptr<ClientPort>> ClientPort::open(const ClientPortOptions& options, Parts parts) {
   if (options.max_request_bytes == 0 || options.max_request_bytes > client::max_body_bytes) {

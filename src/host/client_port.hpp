@@ -23,6 +23,7 @@ class ClientPort {
     Platform& platform;
     Guard& guard;
     StateMachine& machine;
+    client::Responder* responder;  // null: the node answers
   };
   // Error: `invalid`, for the person who chose the options.
   static Result<std::unique_ptr<ClientPort>> open(const ClientPortOptions& options, Parts parts);
@@ -52,7 +53,8 @@ class ClientPort {
   const Parts parts_;
   const PortRules& rules_;
   Guard::Subscription subscription_;
-  client::Service service_;
+  client::Service own_service_;
+  client::Responder& service_ = parts_.responder != nullptr ? *parts_.responder : own_service_;
   std::unique_ptr<net::Listener> listener_;  // null once stopped
   std::string address_;
   std::list<std::shared_ptr<Connection>> connections_;  // the oldest first

@@ -126,13 +126,14 @@ void HostCore::prefer_changed_addresses(const MemberAddresses& given) {
 
 Result<void> HostCore::open_ports(const ReplicaOptions& options, StateMachine& machine) {
   if (!options.clients.listen.empty()) {
-    auto clients = ClientPort::open(options.clients, {options.cluster, group_.node(), platform_, *guard_, machine});
+    auto clients = ClientPort::open(options.clients,
+                                    {options.cluster, group_.node(), platform_, *guard_, machine, parts_.responder});
     if (!clients) return std::unexpected(clients.error());
     clients_ = std::move(*clients);
   }
   if (options.admin.listen.empty()) return {};
-  auto admin = Admin::open(
-      options.admin, {options.cluster, group_, *peers_.hub, *events_, platform_, *guard_, *editor_, clients_.get()});
+  auto admin = Admin::open(options.admin, {options.cluster, group_, *peers_.hub, *events_, platform_, *guard_, *editor_,
+                                           clients_.get(), parts_.groups});
   if (!admin) return std::unexpected(admin.error());
   admin_ = std::move(*admin);
   return {};

@@ -36,7 +36,10 @@ class HostCore {
     Platform& platform;
     std::function<Peers(TcpOptions)> open_peers;
     std::function<void()> stopped = {};  // called once, before the callers of `close` are answered
+    // The rest only for a keel::Host, whose catalogue this is.
     GroupId group = {};
+    client::Responder* responder = nullptr;
+    GroupDesk* groups = nullptr;
   };
 
   explicit HostCore(Parts parts) : parts_(std::move(parts)) {}

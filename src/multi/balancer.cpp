@@ -4,6 +4,11 @@
 
 namespace keel::multi {
 
+void Balancer::set_leading(GroupId group, bool leads) {
+  leads ? void(led_.insert(group)) : void(led_.erase(group));
+  leads_ = led_.size();
+}
+
 bool Balancer::is_drained() const {
   return std::ranges::all_of(led_, [this](GroupId id) {
     const HostedGroup* const group = find_in(groups_, id);
@@ -11,23 +16,22 @@ bool Balancer::is_drained() const {
   });
 }
 
-bool Balancer::takes_more(const PeerHost& peer, std::uint64_t own) const {
-  return peer.is_up && !peer.last.is_draining &&
-         (is_draining_ || peer.last.leads + std::max(tolerance, own / 20) < own);
+bool Balancer::takes_more(const PeerState& peer, std::uint64_t own) const {
+  return peer.is_up && !peer.is_draining && (is_draining_ || peer.leads + std::max(tolerance, own / 20) < own);
 }
 
 // A peer that has every committed entry takes over at once. A busy group's peers often have not, and a later tick finds it again.
 NodeId Balancer::successor_in(const Raft& raft, std::uint64_t own) const {
   const auto& leader = std::get<Leader>(raft.role_state());
   if (!leader.ready || leader.transfer || raft.cluster().joint()) return nobody;
-  const PeerHost* best = nullptr;
+  const PeerState* best = nullptr;
   NodeId successor = nobody;
   for (const Progress& peer : leader.peers) {
     const auto host = links_.peers().find(peer.id);
     if (host == links_.peers().end() || !takes_more(host->second, own)) continue;
     const bool answers = raft.now() < peer.last_heard + raft.options().election_timeout / 2;
     if (!raft.cluster().can_lead(peer.id) || !peer.is_fit || !answers || peer.match < raft.commit()) continue;
-    if (best == nullptr || host->second.last.leads < best->last.leads) {
+    if (best == nullptr || host->second.leads < best->leads) {
       best = &host->second;
       successor = peer.id;
     }
@@ -35,8 +39,9 @@ NodeId Balancer::successor_in(const Raft& raft, std::uint64_t own) const {
   return successor;
 }
 
-void Balancer::tick() {
-  std::uint64_t own = led_.size();
+void Balancer::tick(std::uint64_t on_other_loops, bool is_draining) {
+  is_draining_ = is_draining;
+  std::uint64_t own = led_.size() + on_other_loops;
   if (std::ranges::none_of(links_.peers(), [&](const auto& peer) { return takes_more(peer.second, own); })) return;
   std::size_t left = is_draining_ ? transfers_per_tick_of_drain : transfers_per_tick;
   for (std::size_t looks = std::min(led_.size(), 4 * left); looks > 0 && left > 0; --looks) {

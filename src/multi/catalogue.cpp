@@ -14,10 +14,14 @@ constexpr GroupId first_reserved_group{std::uint64_t{1} << 63};
 bool has_host(const Hosts& hosts, NodeId host) { return std::ranges::binary_search(hosts, host); }
 void add_host(Hosts& hosts, NodeId host) { hosts.insert(std::ranges::lower_bound(hosts, host), host); }
 
+bool is_imported(const Listing& listing) { return listing.is_unborn && listing.origin.parent == GroupId(); }
+
 std::unexpected<Error> busy(const Listing& listing) {
   return fail(ErrorCode::conflict,
               fmt::format("group {} is being {}: try again when that is done", listing.origin.group.value(),
-                          listing.changed_at == Index() ? "split" : "moved"));
+                          listing.changed_at != Index() ? "moved"
+                          : is_imported(listing)        ? "imported"
+                                                        : "split"));
 }
 
 Result<void> check_new(const Request& request, const Hosts& founders) {
@@ -52,6 +56,14 @@ Result<void> Catalogue::result_in(const Reply& reply) {
               reply.substr(1));
 }
 
+Request Catalogue::refusal(const Origin& origin, const Error& why) {
+  return {.kind = Request::Kind::refuse,
+          .group = origin.group,
+          .data = why.message.substr(0, max_data_bytes),
+          .version = origin.created,
+          .number = wire::number_of(why.code)};
+}
+
 bool Catalogue::load(std::string_view state) {
   auto loaded = decode_record<Listings>(bytes_in(state));
   if (!loaded) return false;
@@ -60,6 +72,8 @@ bool Catalogue::load(std::string_view state) {
   for (const auto& [id, listing] : state_.groups)
     touch(listing);
   touched_.insert(state_.removed.begin(), state_.removed.end());
+  for (const auto& [id, refusal] : state_.refusals)
+    touched_.insert(id);
   if (changed_) changed_();
   return true;
 }
@@ -86,9 +100,10 @@ void Catalogue::touch(const Listing& listing) {
 Result<void> Catalogue::carry_out(const Request& request) {
   using enum Request::Kind;
   if (request.kind == enrol) return this->enrol(request.from, request.number), Result<void>();
-  if (request.kind == create && request.parent != GroupId())
+  if ((request.kind == create || request.kind == import_backup) && request.parent != GroupId())
     return fail(ErrorCode::invalid, "only a split has a parent");
   if (request.kind == create) return this->create(request, request.voters);
+  if (request.kind == import_backup) return this->import_backup(request);
   if (request.kind == split) return this->split(request);
   if (request.kind == remove && state_.removed.contains(request.group)) return {};
   const auto found = state_.groups.find(request.group);
@@ -128,7 +143,8 @@ Result<void> Catalogue::create(const Request& request, Hosts founders) {
   if (const Listing* same = find(request.group)) {
     const Origin& origin = same->origin;
     const bool has_same_start =
-        origin.parent == request.parent && (origin.parent != GroupId() || origin.founders == founders);
+        origin.parent == request.parent &&
+        (origin.parent != GroupId() || (origin.founders == founders && same->birth == request.birth));
     if (has_same_start && origin.data == request.data) return {};
     return fail(ErrorCode::exists, fmt::format("there is another group {} already: choose a new id", id));
   }
@@ -150,6 +166,24 @@ Result<void> Catalogue::create(const Request& request, Hosts founders) {
   listing.voters = std::move(founders);
   listing.is_unborn = request.parent != GroupId();
   state_.refusals.erase(request.group);
+  touch(listing);
+  return {};
+}
+
+// The other voters join when the first has the state.
+Result<void> Catalogue::import_backup(const Request& request) {
+  if (auto valid = check_new(request, request.voters); !valid) return valid;
+  if (!has_host(request.voters, request.from) || request.birth == Birth()) {
+    return fail(ErrorCode::invalid, fmt::format("host {} is not among the voters of group {}: import on one that is",
+                                                request.from.value(), request.group.value()));
+  }
+  if (const Listing* same = find(request.group))  // a repetition, or an error
+    return create(request, same->is_unborn ? Hosts{request.from} : same->origin.founders);
+  if (auto created = create(request, {request.from}); !created) return created;
+  Listing& listing = state_.groups.at(request.group);
+  listing.voters = request.voters;
+  listing.birth = request.birth;
+  listing.is_unborn = true;
   touch(listing);
   return {};
 }
@@ -188,7 +222,7 @@ Result<void> Catalogue::move(Listing& listing, NodeId from, NodeId to) {
 }
 
 Result<void> Catalogue::remove(const Listing& listing) {
-  if (listing.child != GroupId() || listing.is_unborn) return busy(listing);
+  if (listing.child != GroupId() || (listing.is_unborn && !is_imported(listing))) return busy(listing);
   const GroupId id = listing.origin.group;
   state_.groups.erase(id);
   state_.removed.insert(id);
@@ -206,17 +240,23 @@ void Catalogue::born(Listing& child, const Request& request) {
   if (child.born_on.size() <= child.origin.founders.size() / 2) return;
   child.is_unborn = false;
   child.born_on = {};
+  for (const NodeId voter : child.voters) {
+    if (child.holders.try_emplace(voter, state_.index).second) child.changed_at = state_.index;
+  }
   touch(child);
-  Listing& parent = state_.groups.at(child.origin.parent);
-  parent.child = {};
-  touch(parent);
+  end_split(child.origin.parent);
+}
+
+void Catalogue::end_split(GroupId parent) {
+  if (parent == GroupId()) return;
+  Listing& listing = state_.groups.at(parent);
+  listing.child = {};
+  touch(listing);
 }
 
 void Catalogue::refuse(const Listing& child, const Request& request) {
   const GroupId id = child.origin.group;
-  Listing& parent = state_.groups.at(child.origin.parent);
-  parent.child = {};
-  touch(parent);
+  end_split(child.origin.parent);
   if (state_.refusals.size() == max_refusals)
     state_.refusals.erase(
         std::ranges::min_element(state_.refusals, {}, [](const auto& each) { return each.second.created; }));
@@ -224,6 +264,7 @@ void Catalogue::refuse(const Listing& child, const Request& request) {
   state_.refusals[id] = {child.origin.created, {code, request.data.substr(0, max_data_bytes)}};
   state_.groups.erase(id);
   changing_.erase(id);
+  touched_.insert(id);
 }
 
 }  // namespace keel::multi

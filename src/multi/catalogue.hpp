@@ -25,6 +25,9 @@ class Catalogue final : public SimpleMachine {
   // What `execute` has replied.
   [[nodiscard]] static Result<void> result_in(const Reply& reply);
 
+  // Takes back the split or the import that has created this group.
+  [[nodiscard]] static Request refusal(const Origin& origin, const Error& why);
+
   [[nodiscard]] const Listings& state() const { return state_; }
   [[nodiscard]] const Listing* find(GroupId group) const;
   [[nodiscard]] Error why_missing(GroupId group) const;
@@ -36,11 +39,13 @@ class Catalogue final : public SimpleMachine {
   Result<void> carry_out(const Request& request);
   void enrol(NodeId host, std::uint64_t log);
   Result<void> create(const Request& request, Hosts founders);
+  Result<void> import_backup(const Request& request);
   Result<void> split(const Request& request);
   Result<void> move(Listing& listing, NodeId from, NodeId to);
   Result<void> remove(const Listing& listing);
   void born(Listing& child, const Request& request);
   void refuse(const Listing& child, const Request& request);
+  void end_split(GroupId parent);
   void touch(const Listing& listing);
 
   const std::function<void()> changed_;

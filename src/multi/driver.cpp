@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "keel/port/call_options.hpp"
-#include "wire/error_code.hpp"
 
 namespace keel::multi {
 namespace {
@@ -28,6 +27,27 @@ std::vector<MemberChange> changes_towards(const Listing& listing, const Configur
   return lost.empty() ? others : lost;
 }
 
+std::unexpected<Error> not_now() { return fail(ErrorCode::no_leader, "not now"); }
+
+bool leads_in(const HostedGroup& group, Term term) { return group.leads() && group.raft()->term() == term; }
+
+// On the leader's loop. The result says whether the members were right already. `unready`: hosts that cannot be added yet.
+void approach(const Listing& listing, const Hosts& unready, Node& node, Completion<bool> done) {
+  const Configurations& known = node.raft().configurations();
+  if (known.current()->joint || node.raft().commit() < known.current_index()) return done(not_now());
+  std::vector<MemberChange> changes = changes_towards(listing, *known.current());
+  if (changes.empty()) return done(true);
+  const auto waits = [&](const MemberChange& each) {
+    return each.role == MemberRole::voter && std::ranges::binary_search(unready, each.id);
+  };
+  if (std::ranges::any_of(changes, waits)) return done(not_now());
+  // A large state takes long to send, and a learner that is removed would begin again.
+  node.change_members(std::move(changes), {.expected = known.changed_at(), .timeout = std::chrono::hours(1)},
+                      [done = std::move(done)](const Result<Index>& changed) mutable {
+                        done(changed ? Result<bool>(false) : not_now());
+                      });
+}
+
 }  // namespace
 
 void Driver::run() {
@@ -42,11 +62,17 @@ void Driver::run() {
   for (const GroupId id : needs_.catalogue.changing()) {
     const Listing& listing = *needs_.catalogue.find(id);
     if (listing.is_unborn) report_birth(listing);
-    HostedGroup* const group = find_in(steward.groups(), id);
-    if (group == nullptr || !group->leads()) continue;
-    if (listing.child != GroupId()) append_split(*needs_.catalogue.find(listing.child), *group);
+    const auto group = steward.find(id);
+    if (group == nullptr || !group->seems_to_lead()) continue;
+    if (listing.child != GroupId()) append_split(*needs_.catalogue.find(listing.child));
     const Goal goal{id, Request::Kind::settle, listing.changed_at};
-    if (listing.changed_at != Index() && begin(goal)) check_members(goal, group->raft()->term());
+    if (listing.changed_at == Index() || listing.is_unborn || !begin(goal)) continue;
+    needs_.loops.ask<Term>(
+        id,
+        [](HostedGroup& own, Completion<Term> done) {
+          done(own.leads() ? Result<Term>(own.raft()->term()) : not_now());
+        },
+        [this, goal](const Result<Term>& term) { term ? check_members(goal, *term) : end(goal, false); });
   }
 }
 
@@ -66,39 +92,35 @@ void Driver::report(const Goal& goal, const Request& request) {
                                 [this, goal](const Result<Applied>& applied) { end(goal, applied.has_value()); });
 }
 
-Node* Driver::leader_in(GroupId group, Term term) const {
-  const HostedGroup* const found = find_in(needs_.steward.groups(), group);
-  return found != nullptr && found->leads() && found->raft()->term() == term ? found->node() : nullptr;
-}
-
 // This copy of the catalogue may lag, and this leader may be deposed. Either could undo a later move, or report members that the group
 // no longer has, and so have a voter deleted. So both are confirmed first, in this order: any later leader then reads the same goal.
 void Driver::check_members(const Goal& goal, Term term) {
   needs_.catalogue_calls.read({}, [this, goal, term](const Result<ReadPoint>& fresh) {
-    Node* const node = leader_in(goal.group, term);
-    if (!fresh || node == nullptr) return end(goal, false);
-    node->read({.timeout = CallOptions().timeout}, [this, goal, term](const Result<Index>& confirmed) {
-      Node* const leader = leader_in(goal.group, term);
+    if (!fresh) return end(goal, false);
+    const auto confirm = [term](HostedGroup& group, Completion<Index> done) {
+      leads_in(group, term) ? group.node()->read({.timeout = CallOptions().timeout}, std::move(done)) : done(not_now());
+    };
+    needs_.loops.ask<Index>(goal.group, confirm, [this, goal, term](const Result<Index>& confirmed) {
       const Listing* const listing = needs_.catalogue.find(goal.group);
-      if (!confirmed || leader == nullptr || listing == nullptr || listing->changed_at != goal.version)
-        return end(goal, false);
-      change_members(goal, *listing, *leader);
+      if (!confirmed || listing == nullptr || listing->changed_at != goal.version) return end(goal, false);
+      change_members(goal, term, *listing);
     });
   });
 }
 
-void Driver::change_members(const Goal& goal, const Listing& listing, Node& node) {
-  const Configurations& known = node.raft().configurations();
-  if (known.current()->joint || node.raft().commit() < known.current_index()) return end(goal, false);
-  std::vector<MemberChange> changes = changes_towards(listing, *known.current());
-  if (changes.empty()) return report(goal, {.kind = goal.kind, .group = goal.group, .version = goal.version});
-  const auto waits = [&](const MemberChange& each) {
-    return each.role == MemberRole::voter && !can_be_added(each.id, listing);
-  };
-  if (std::ranges::any_of(changes, waits)) return end(goal, false);
-  // A large state takes long to send, and a learner that is removed would begin again.
-  node.change_members(std::move(changes), {.expected = known.changed_at(), .timeout = std::chrono::hours(1)},
-                      [this, goal](const Result<Index>& changed) { end(goal, changed.has_value()); });
+// The loop takes this step before any step towards a later goal, because its tasks stay in order.
+void Driver::change_members(const Goal& goal, Term term, const Listing& listing) {
+  Hosts unready = listing.voters;
+  std::erase_if(unready, [&](NodeId host) { return can_be_added(host, listing); });
+  needs_.loops.ask<bool>(
+      goal.group,
+      [term, listing, unready](HostedGroup& group, Completion<bool> done) {
+        leads_in(group, term) ? approach(listing, unready, *group.node(), std::move(done)) : done(not_now());
+      },
+      [this, goal](const Result<bool>& is_reached) {
+        if (!is_reached.value_or(false)) return end(goal, is_reached.has_value());
+        report(goal, {.kind = goal.kind, .group = goal.group, .version = goal.version});
+      });
 }
 
 // A host that lags may still have an earlier replica of the group, which would answer as the new member, and be deleted afterwards.
@@ -107,36 +129,47 @@ bool Driver::can_be_added(NodeId host, const Listing& listing) const {
   return peer != needs_.links.peers().end() && peer->second.last.followed >= listing.holders.at(host);
 }
 
-void Driver::append_split(const Listing& child, HostedGroup& parent) {
-  const Goal goal{parent.id(), Request::Kind::split, child.origin.created};
-  if (parent.machine().last_split() >= goal.version || !begin(goal)) return;
-  parent.node()->submit(bytes_in(encode_record(child.origin)),
-                        {.kind = EntryKind::split, .timeout = CallOptions().timeout},
-                        [this, goal](const Result<Applied>& applied) { end(goal, applied.has_value()); });
+void Driver::append_split(const Listing& child) {
+  const Goal goal{child.origin.parent, Request::Kind::split, child.origin.created};
+  if (!begin(goal)) return;
+  needs_.loops.ask<Applied>(
+      goal.group,
+      [origin = child.origin](HostedGroup& parent, Completion<Applied> done) {
+        if (!parent.leads() || parent.machine().last_split() >= origin.created) return done(not_now());
+        parent.node()->submit(bytes_in(encode_record(origin)),
+                              {.kind = EntryKind::split, .timeout = CallOptions().timeout}, std::move(done));
+      },
+      [this, goal](const Result<Applied>& applied) { end(goal, applied.has_value()); });
 }
 
 void Driver::report_birth(const Listing& child) {
   const Origin& origin = child.origin;
   const NodeId self(needs_.options.id);
-  const HostedGroup* const parent = find_in(needs_.steward.groups(), origin.parent);
-  if (parent != nullptr && parent->node() != nullptr && parent->machine().last_split() == origin.created) {
+  if (const Error* const refusal = needs_.steward.refusal_of(origin)) {
     const Goal goal{origin.group, Request::Kind::refuse, origin.created};
-    const std::optional<Error>& refusal = parent->machine().refusal();
-    if (refusal && begin(goal)) {
-      report(goal, {.kind = goal.kind,
-                    .group = goal.group,
-                    .data = refusal->message.substr(0, Catalogue::max_data_bytes),
-                    .version = goal.version,
-                    .number = wire::number_of(refusal->code)});
-    }
+    if (begin(goal)) report(goal, Catalogue::refusal(origin, *refusal));
   }
-  const HostedGroup* const here = find_in(needs_.steward.groups(), origin.group);
+  const auto here = needs_.steward.find(origin.group);
   const Goal goal{origin.group, Request::Kind::born, origin.created};
   if (here == nullptr || here->label().since != origin.created || !needs_.steward.is_durable(origin.group) ||
       std::ranges::binary_search(child.born_on, self) || !begin(goal))
     return;
-  report(goal,
-         {.kind = goal.kind, .group = goal.group, .from = self, .version = goal.version, .birth = here->label().birth});
+  const Request born{
+      .kind = goal.kind, .group = goal.group, .from = self, .version = goal.version, .birth = here->label().birth};
+  origin.parent == GroupId() ? report_import(goal, born, origin) : report(goal, born);
+}
+
+// Only the machine can tell whether a backup is one of its own. If it is not, the import is taken back.
+void Driver::report_import(const Goal& goal, const Request& born, const Origin& origin) {
+  needs_.loops.ask<NodeStatus>(
+      goal.group, [](HostedGroup& group, Completion<NodeStatus> done) { done(group.node()->status()); },
+      [this, goal, born, origin](const Result<NodeStatus>& status) {
+        if (status && !status->not_ready) return report(goal, born);
+        const bool has_not_started = !status && status.error().code == ErrorCode::stopping;
+        const std::optional<Error> failure = status ? status->failure : status.error();
+        if (!failure || (!status && !has_not_started)) return end(goal, false);
+        report(goal, Catalogue::refusal(origin, {ErrorCode::invalid, "cannot import the backup: " + failure->message}));
+      });
 }
 
 }  // namespace keel::multi

@@ -7,7 +7,7 @@
 namespace keel::multi {
 
 // Carries on what the catalogue lists as unfinished, as far as that is this host's part: as a group's leader, or as a founder of a child.
-// It keeps nothing that another host would need to take over.
+// It keeps nothing that another host would need to take over. Lives on the host's executor.
 class Driver {
  public:
   static constexpr std::size_t max_steps = 64;  // in progress, and so groups that this host sends to new members
@@ -19,6 +19,7 @@ class Driver {
     CallQueue& catalogue_calls;
     const Steward& steward;
     const HostLinks& links;
+    Loops& loops;
   };
   explicit Driver(const Needs& needs) : needs_(needs) {}
 
@@ -38,11 +39,11 @@ class Driver {
   void end(const Goal& goal, bool has_worked);
   void report(const Goal& goal, const Request& request);
   void check_members(const Goal& goal, Term term);
-  void change_members(const Goal& goal, const Listing& listing, Node& node);
+  void change_members(const Goal& goal, Term term, const Listing& listing);
   [[nodiscard]] bool can_be_added(NodeId host, const Listing& listing) const;
-  void append_split(const Listing& child, HostedGroup& parent);
+  void append_split(const Listing& child);
   void report_birth(const Listing& child);
-  [[nodiscard]] Node* leader_in(GroupId group, Term term) const;
+  void report_import(const Goal& goal, const Request& born, const Origin& origin);
 
   const Needs needs_;
   std::map<Goal, Instant> busy_until_;

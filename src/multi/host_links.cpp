@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "transport/tcp/bulk.hpp"
+
 namespace keel::multi {
 namespace {
 
@@ -10,8 +12,11 @@ constexpr GroupId group_of_beats{~std::uint64_t{1}};
 
 }  // namespace
 
-void HostLinks::start(Transport& connections, NodeId self, std::uint64_t run) {
+void HostLinks::start(TcpHub& connections, NodeId self, std::uint64_t run) {
   connections_ = &connections;
+  connections.when_bulk_is_written([this] {
+    if (!queues_.empty()) flush();
+  });
   self_ = self;
   run_ = run;
   ticked_at_ = executor_.now();
@@ -58,14 +63,45 @@ void HostLinks::lapse() {
 }
 
 void HostLinks::send(PeerMessage message) {
-  if (connections_ != nullptr) connections_->send(std::move(message));
+  if (connections_ == nullptr) return;
+  ++sent_messages_;
+  const bool waits =
+      is_bulk(message) && (queues_.contains(message.to) || connections_->bulk_backlog(message.to) >= window_bytes);
+  waits ? enqueue(std::move(message)) : connections_->enqueue(message);
+}
+
+// The group that loses its messages may be the sender, which is in the middle of its turn. So it is told later.
+void HostLinks::enqueue(PeerMessage message) {
+  FairQueue& queue = queues_[message.to];
+  queue.push(std::move(message));
+  std::size_t bytes = 0;
+  for (const auto& [host, each] : queues_)
+    bytes += each.bytes();
+  if (bytes <= max_queued_bytes_) return;
+  const auto fullest = std::ranges::max_element(queues_, {}, [](const auto& each) { return each.second.bytes(); });
+  ++dropped_queues_;
+  executor_.post([this, host = fullest->first, group = fullest->second.drop_largest()] {
+    if (connections_ != nullptr) listener_.on_dropped_queue(host, group);
+  });
+  if (fullest->second.empty()) queues_.erase(fullest);
+}
+
+void HostLinks::fill_windows() {
+  for (auto each = queues_.begin(); each != queues_.end();) {
+    auto& [host, queue] = *each;
+    while (!queue.empty() && connections_->bulk_backlog(host) < window_bytes)
+      connections_->enqueue(queue.pop());
+    each = queue.empty() ? queues_.erase(each) : std::next(each);
+  }
 }
 
 void HostLinks::flush() {
   if (std::exchange(is_flush_posted_, true)) return;
   executor_.post([this] {
     is_flush_posted_ = false;
-    if (connections_ != nullptr) connections_->flush();
+    if (connections_ == nullptr) return;
+    fill_windows();
+    connections_->flush();
   });
 }
 
@@ -92,6 +128,7 @@ void HostLinks::take_beat(NodeId host, Beat beat) {
 
 // What was lost may have been the last sign of a leader that has stepped down since.
 void HostLinks::on_unreachable(NodeId peer) {
+  queues_.erase(peer);
   const auto found = peers_.find(peer);
   if (connections_ == nullptr || found == peers_.end()) return;
   ++found->second.next.lapses;

@@ -2,9 +2,9 @@
 
 #include <map>
 
-#include "keel/port/executor.hpp"
-#include "keel/port/transport.hpp"
+#include "multi/fair_queue.hpp"
 #include "multi/records.hpp"
+#include "transport/tcp/tcp_hub.hpp"
 
 namespace keel::multi {
 
@@ -16,26 +16,32 @@ struct PeerHost {
   Beat next = {};  // the notes for it, and the lapses so far
 };
 
-// The transport of all groups of a host, over the connections of its catalogue, and the beats between the hosts. The beats stand in
-// for the heartbeats of all sleeping groups.
-class HostLinks final : public Transport, public TransportReceiver {
+// Carries the messages of all groups of a host over the connections of its catalogue, and the beats between the hosts. The beats stand in
+// for the heartbeats of all sleeping groups. Lives on the host's executor.
+class HostLinks final : public TransportReceiver {
  public:
+  // A connection gets no more than this at a time. The rest waits here, where a quiet group can pass a busy one.
+  static constexpr std::size_t window_bytes = 256u << 10;
+
   class Listener {
    public:
     virtual ~Listener() = default;
-    virtual void on_group_message(PeerMessage message) = 0;
+    virtual void on_group_message(PeerMessage&& message) = 0;
     virtual void on_notes(NodeId host, const Beat& beat) = 0;
     virtual void on_lost_messages(NodeId host) = 0;
+    virtual void on_dropped_queue(NodeId host, GroupId group) = 0;
     // It is silent, or has restarted.
     virtual void on_host_gone(NodeId host) = 0;
     virtual void on_host_back(NodeId host) = 0;
     virtual void on_lapse(NodeId host) = 0;
   };
 
-  HostLinks(Executor& executor, Listener& listener) : executor_(executor), listener_(listener) {}
+  // `max_queued_bytes`: for all hosts together.
+  HostLinks(Executor& executor, Listener& listener, std::size_t max_queued_bytes)
+      : executor_(executor), listener_(listener), max_queued_bytes_(max_queued_bytes) {}
 
   // Until then, nothing is delivered. `run` is a new random number.
-  void start(Transport& connections, NodeId self, std::uint64_t run);
+  void start(TcpHub& connections, NodeId self, std::uint64_t run);
   void stop() { connections_ = nullptr; }
 
   // With each heartbeat interval. `hosts`: all that there are.
@@ -53,16 +59,12 @@ class HostLinks final : public Transport, public TransportReceiver {
   // A leadership is on its way there, which its next beat will count.
   void count_transfer(NodeId host) { ++peers_[host].last.leads; }
 
-  // Passes that hint on to one group.
-  void report_unreachable(GroupId group, NodeId host) const { receivers_.at(group)->on_unreachable(host); }
-
-  // The listener delivers the messages, and the catalogue names the peers.
-  void attach(GroupId group, TransportReceiver& receiver) override { receivers_[group] = &receiver; }
-  void detach(GroupId group) override { receivers_.erase(group); }
-  void members(GroupId /*group*/, std::span<const Member> /*members*/) override {}
-  void send(PeerMessage message) override;
+  void send(PeerMessage message);
   // After the turns of all groups that are ready now.
-  void flush() override;
+  void flush();
+  // To other hosts since the start, with the beats.
+  [[nodiscard]] std::uint64_t sent_messages() const { return sent_messages_; }
+  [[nodiscard]] std::uint64_t dropped_queues() const { return dropped_queues_; }
 
   void on_message(PeerMessage message) override;
   void on_unreachable(NodeId peer) override;
@@ -70,14 +72,19 @@ class HostLinks final : public Transport, public TransportReceiver {
 
  private:
   void take_beat(NodeId host, Beat beat);
+  void enqueue(PeerMessage message);
+  void fill_windows();
 
   Executor& executor_;
   Listener& listener_;
-  Transport* connections_ = nullptr;
+  const std::size_t max_queued_bytes_;
+  TcpHub* connections_ = nullptr;
   NodeId self_;
   std::uint64_t run_ = 0;
   std::map<NodeId, PeerHost> peers_;
-  std::map<GroupId, TransportReceiver*> receivers_;
+  std::map<NodeId, FairQueue> queues_;  // none is empty
+  std::uint64_t sent_messages_ = 0;
+  std::uint64_t dropped_queues_ = 0;
   Instant ticked_at_{};
   bool is_flush_posted_ = false;
 };

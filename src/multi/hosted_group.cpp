@@ -6,10 +6,16 @@
 #include "machine/has_sessions.hpp"
 
 namespace keel::multi {
+namespace {
+
+Error not_started() { return {ErrorCode::no_leader, "this replica has not started yet"}; }
+
+}  // namespace
 
 // Twice, because the tasks that were posted before may post others.
-std::shared_ptr<HostedGroup> HostedGroup::make(const Shared& shared, Label label) {
-  return {new HostedGroup(shared, std::move(label)), [&executor = shared.executor](HostedGroup* group) {
+std::shared_ptr<HostedGroup> HostedGroup::make(const Shared& shared, Label label, std::shared_ptr<GroupStores> stores) {
+  return {new HostedGroup(shared, std::move(label), std::move(stores)),
+          [&executor = shared.executor](HostedGroup* group) {
             executor.post([&executor, last = std::unique_ptr<HostedGroup>(group)]() mutable {
               executor.post([last = std::move(last)] {});
             });
@@ -32,6 +38,26 @@ Result<CallQueue*> HostedGroup::calls() {
 Consumer HostedGroup::follow(Index from, FollowOptions options) {
   if (is_waiting()) shared_.executor.post([this] { start(); });
   return consumers_->follow(from, std::move(options));
+}
+
+std::shared_ptr<LeaderWork> HostedGroup::leader_work() {
+  const std::scoped_lock lock(mutex_);
+  if (leader_work_ != nullptr) return leader_work_;
+  leader_work_ = std::make_shared<LeaderWork>(shared_.executor, shared_.log);
+  shared_.executor.post([this, work = leader_work_] {
+    start();
+    node() == nullptr ? work->close() : work->serve(*node_);
+  });
+  return leader_work_;
+}
+
+client::Service& HostedGroup::service() {
+  if (service_ != nullptr) return *service_;
+  client::Service::AnswerQuery answer;
+  if (shared_.options.answer)
+    answer = [this](std::string_view query) { return shared_.options.answer(info_, machine_->own(), query); };
+  service_ = std::make_unique<client::Service>(*node_, *machine_, std::move(answer), SplitMachine::head_bytes);
+  return *service_;
 }
 
 void HostedGroup::start() {
@@ -62,28 +88,33 @@ Result<void> HostedGroup::make_machine() {
   if (own == nullptr) return fail(ErrorCode::invalid, "make_machine has returned null");
   if (own->durable_part() != nullptr)
     return fail(ErrorCode::unsupported, "a group's state machine cannot be a DurableMachine, such as a database store");
-  machine_ = SplitMachine::around(std::move(own), shared_.options.sessions, id(), shared_.nursery);
+  machine_ = SplitMachine::around(std::move(own), shared_.options.sessions, id(), shared_.listener);
   return {};
 }
 
 // The label is written before anything else, and stays. So an empty log has never had a vote.
 Result<void> HostedGroup::start_node() {
-  const bool is_new = shared_.log->groups().at(id()).entries().last == Index();
+  const bool is_new = stores_->is_new;
   NodeOptions options = shared_.listener.node_options();
   options.raft.group = id();
   options.asks_to_join = !label_.is_founder();
   options.start = !label_.is_founder() ? Start::existing : is_new ? Start::new_cluster : Start::automatic;
   options.snapshot_policy = [this](const SnapshotSituation& now) { return is_worth_a_snapshot(now); };
-  const Pilot pilot{.transport = shared_.transport,
-                    .log = log_.emplace(*shared_.log, id()),
-                    .machine = *machine_,
-                    .snapshots = &snapshots_.emplace(*shared_.log, id()),
-                    .observer = this};
+  LogStore* log = &stores_->log;
+  SnapshotStore* snapshots = &stores_->snapshots;
+  if (!shared_.bridge.to_host.is_direct()) {
+    log = (bridged_log_ = std::make_unique<BridgedLog>(shared_.bridge, shared_.gauge, stores_)).get();
+    snapshots = (bridged_snapshots_ = std::make_unique<BridgedSnapshots>(shared_.bridge, stores_)).get();
+  }
+  const Pilot pilot{
+      .transport = shared_.transport, .log = *log, .machine = *machine_, .snapshots = snapshots, .observer = this};
   const auto first_start = label_.is_founder() ? Node::bootstrap : Node::join;
   auto node = is_new ? first_start(genesis_of_group(label_.origin, shared_.cluster), options, pilot, shared_.executor)
                      : Node::start(options, pilot, shared_.executor);
+  stores_->contents.reset();
   if (!node) return std::unexpected(std::move(node).error());
   node_ = std::move(*node);
+  raft_ = &node_->raft();
   return {};
 }
 
@@ -98,6 +129,11 @@ void HostedGroup::stop(Error why) {
   if (state_ == State::stopped) return;
   why_stopped_ = std::move(why);
   state_ = State::stopped;
+  seems_to_lead_ = false;
+  std::unique_lock lock(mutex_);
+  const std::shared_ptr<LeaderWork> work = leader_work_;
+  lock.unlock();
+  if (work != nullptr) work->close();
   calls_.stop();
   if (node_ != nullptr) node_->stop();
   consumers_->stop();
@@ -105,14 +141,40 @@ void HostedGroup::stop(Error why) {
 
 void HostedGroup::release() {
   node_.reset();
-  snapshots_.reset();
-  log_.reset();
+  service_.reset();
+  bridged_snapshots_.reset();
+  bridged_log_.reset();
+  stores_.reset();
   machine_.reset();
 }
 
 std::optional<Error> HostedGroup::problem() const {
-  if (is_waiting()) return Error{ErrorCode::no_leader, "this replica has not started yet"};
-  return node() == nullptr ? why_stopped_ : node_->status().not_ready;
+  if (is_waiting()) return not_started();
+  if (node() == nullptr) return why_stopped_;
+  const NodeStatus status = node_->status();
+  if (status.not_ready || !status.check || status.check->outcome != CheckOutcome::differ) return status.not_ready;
+  return Error{ErrorCode::failed, fmt::format("the states differ at entry {}: verify this group to see where",
+                                              status.check->index.value())};
+}
+
+bool HostedGroup::sleep(Task woken) {
+  is_published_ = false;
+  return node_->sleep(std::move(woken));
+}
+
+void HostedGroup::publish() {
+  const Raft* const raft = this->raft();
+  const bool is_asleep = raft != nullptr && raft->is_asleep();
+  if (is_published_ && is_asleep) return;
+  ReplicaState now{raft == nullptr ? nobody : raft->leader(), leads(), is_asleep, problem()};
+  is_published_ = is_asleep && !now.problem;
+  const std::scoped_lock lock(mutex_);
+  published_ = std::move(now);
+}
+
+ReplicaState HostedGroup::published() const {
+  const std::scoped_lock lock(mutex_);
+  return published_ ? *published_ : ReplicaState{.problem = not_started()};
 }
 
 // One founder campaigns as soon as it has met a majority. Groups take turns, which spreads the leaders.
@@ -129,6 +191,8 @@ void HostedGroup::hurry_first_election() {
 
 void HostedGroup::on_event(const Event& event) {
   has_failed_ = has_failed_ || std::holds_alternative<NodeFailed>(event.what);
+  seems_to_lead_ = leads();
+  is_published_ = false;
   shared_.listener.on_event(*this, event.what);
 }
 

@@ -3,56 +3,73 @@
 #include <atomic>
 #include <map>
 #include <memory>
+#include <mutex>
 
 #include "client/consumer_hub.hpp"
+#include "client/service.hpp"
 #include "group/call_queue.hpp"
+#include "group/leader_work.hpp"
+#include "multi/bridged_stores.hpp"
 #include "multi/split_machine.hpp"
-#include "storage/shared/group_log.hpp"
-#include "storage/shared/group_snapshots.hpp"
 
 namespace keel::multi {
 
+// What other threads may know of a replica.
+struct ReplicaState {
+  NodeId leader = nobody;
+  bool leads = false;
+  bool is_asleep = false;
+  std::optional<Error> problem = {};
+};
+
 // One replica on a host: its machine, its part of the shared log, its node and its callers. It owns no thread, descriptor or file.
-// Lives on the executor. Users' handles share it, so it outlives its node.
+// Lives on its loop's executor. Users' handles share it, so it outlives its node.
 class HostedGroup final : private Observer {
  public:
-  // What a replica tells its host.
-  class Listener {
+  // What a replica tells its loop.
+  class Listener : public SplitMachine::Nursery {
    public:
-    virtual ~Listener() = default;
     virtual void on_started(HostedGroup& group) = 0;
     virtual void on_event(HostedGroup& group, const NodeEvent& event) = 0;
     [[nodiscard]] virtual NodeOptions node_options() = 0;
     [[nodiscard]] virtual std::uint64_t share_of_log() const = 0;
   };
-  // What all replicas of a host use. It must outlive them.
+  // What all replicas of a loop use. It must outlive them.
   struct Shared {
     Executor& executor;
     const HostOptions& options;
+    ClusterId cluster;
     Transport& transport;
-    SplitMachine::Nursery& nursery;
     Listener& listener;
     Admission& admission;
-    std::shared_ptr<shared::SharedLog> log = {};
-    ClusterId cluster = {};
+    Bridge& bridge;
+    LogGauge& gauge;
+    const EventLog& log;
   };
 
-  // The log must have the group. Tasks refer to the result, so its last owner destroys it on the executor.
-  static std::shared_ptr<HostedGroup> make(const Shared& shared, Label label);
+  // From any thread.
+
+  // Tasks refer to the result, so its last owner destroys it on the executor.
+  static std::shared_ptr<HostedGroup> make(const Shared& shared, Label label, std::shared_ptr<GroupStores> stores);
   ~HostedGroup() override = default;
   HostedGroup(const HostedGroup&) = delete;
   HostedGroup& operator=(const HostedGroup&) = delete;
 
-  // From any thread.
-
   [[nodiscard]] GroupId id() const { return label_.origin.group; }
   [[nodiscard]] const Label& label() const { return label_; }
   [[nodiscard]] const GroupInfo& info() const { return info_; }
+  [[nodiscard]] Executor& executor() const { return shared_.executor; }
   // Starts the replica first, if its turn has not come yet. Errors: why it has not started, or has stopped.
   [[nodiscard]] Result<CallQueue*> calls();
   [[nodiscard]] Consumer follow(Index from, FollowOptions options);
+  // Use it on the executor, in tasks that are posted after this call. It is closed with the replica.
+  [[nodiscard]] std::shared_ptr<LeaderWork> leader_work();
+  // As of the last `publish`.
+  [[nodiscard]] ReplicaState published() const;
+  // As of its last event.
+  [[nodiscard]] bool seems_to_lead() const { return seems_to_lead_; }
   // Where a query may run.
-  [[nodiscard]] const SplitMachine& machine() const { return *machine_; }
+  [[nodiscard]] SplitMachine& machine() const { return *machine_; }
 
   // On the executor.
 
@@ -66,19 +83,26 @@ class HostedGroup final : private Observer {
   // Null unless it has started, and has not been stopped.
   [[nodiscard]] Node* node() const { return state_ == State::running ? node_.get() : nullptr; }
   // Null also if the node has failed.
-  [[nodiscard]] const Raft* raft() const { return node() == nullptr || has_failed_ ? nullptr : &node_->raft(); }
+  [[nodiscard]] const Raft* raft() const { return node() == nullptr || has_failed_ ? nullptr : raft_; }
   [[nodiscard]] bool leads() const { return raft() != nullptr && raft()->role() == RoleName::leader; }
   [[nodiscard]] std::optional<Error> problem() const;
+  // Costs nothing if the replica has slept since the last call.
+  void publish();
   // Shortens the first election of a new group. Call it now and then while the replica is awake.
   void hurry_first_election();
+  // These two only with a node.
+  [[nodiscard]] bool sleep(Task woken);
+  [[nodiscard]] client::Service& service();
 
  private:
   enum class State : std::uint8_t { waiting, running, stopped };
 
-  HostedGroup(const Shared& shared, Label label) : shared_(shared), label_(std::move(label)) {}
+  HostedGroup(const Shared& shared, Label label, std::shared_ptr<GroupStores> stores)
+      : shared_(shared), label_(std::move(label)), stores_(std::move(stores)) {}
   Result<void> make_machine();
   Result<void> start_node();
   [[nodiscard]] bool is_worth_a_snapshot(const SnapshotSituation& now) const;
+  [[nodiscard]] std::shared_ptr<client::ConsumerHub> make_consumers();
   [[nodiscard]] EventMask wants() const override { return bit_of<RoleChanged>(); }
   void on_event(const Event& event) override;
 
@@ -86,16 +110,24 @@ class HostedGroup final : private Observer {
   const Label label_;
   const GroupInfo info_ = label_.origin.info();
   std::atomic<State> state_ = State::waiting;
-  Error why_stopped_{};  // set before the state says so
+  std::atomic<bool> seems_to_lead_ = false;
   bool has_failed_ = false;
+  bool is_published_ = false;  // and has slept since
+  Error why_stopped_{};        // set before the state says so
+
+  mutable std::mutex mutex_;  // guards this group
+  std::optional<ReplicaState> published_;
+  std::shared_ptr<LeaderWork> leader_work_;  // null until it is needed
+
   CallQueue calls_{shared_.executor, &shared_.admission};  // before the node, which holds calls
   const std::shared_ptr<client::ConsumerHub> consumers_ = make_consumers();
   std::unique_ptr<SplitMachine> machine_;
-  std::optional<shared::GroupLog> log_;
-  std::optional<shared::GroupSnapshots> snapshots_;
+  std::shared_ptr<GroupStores> stores_;
+  std::unique_ptr<BridgedLog> bridged_log_;  // both null if the stores are on this executor
+  std::unique_ptr<BridgedSnapshots> bridged_snapshots_;
+  std::unique_ptr<client::Service> service_;  // null until a client comes
   std::unique_ptr<Node> node_;
-
-  [[nodiscard]] std::shared_ptr<client::ConsumerHub> make_consumers();
+  const Raft* raft_ = nullptr;  // the node's
 };
 
 using HostedGroups = std::map<GroupId, std::shared_ptr<HostedGroup>>;

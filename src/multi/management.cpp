@@ -17,18 +17,42 @@ Instant Management::deadline_after(Duration timeout) const {
   return needs_.executor.now() + std::clamp<Duration>(timeout, Duration(), std::chrono::years(1));
 }
 
-void Management::create(NewGroup group, Duration timeout, Completion<void> done) {
+Request Management::request_for(NewGroup group) const {
   Hosts voters;
   for (const std::uint64_t host : group.voters)
     voters.emplace_back(host);
   std::ranges::sort(voters);
   group.data.resize(std::min(group.data.size(), 2 * Catalogue::max_data_bytes));  // the catalogue refuses it
-  Request request{.kind = Request::Kind::create,
-                  .group = GroupId(group.id),
-                  .voters = voters,
-                  .data = std::move(group.data),
-                  .number = needs_.options.max_groups};
-  check_hosts({std::move(request), deadline_after(timeout), std::move(done)}, voters);
+  return {.kind = Request::Kind::create,
+          .group = GroupId(group.id),
+          .voters = voters,
+          .data = std::move(group.data),
+          .number = needs_.options.max_groups};
+}
+
+void Management::create(NewGroup group, Duration timeout, Completion<void> done) {
+  const Request request = request_for(std::move(group));
+  check_hosts({request, deadline_after(timeout), std::move(done)}, request.voters);
+}
+
+void Management::import_backup(NewGroup group, const Birth& birth, Duration timeout, Listed listed,
+                               Completion<void> done) {
+  Request request = request_for(std::move(group));
+  request.kind = Request::Kind::import_backup;
+  request.from = NodeId(needs_.options.id);
+  request.birth = birth;
+  const auto tell = [waiting = std::make_shared<Listed>(std::move(listed))](const Listing* listing) {
+    if (*waiting) std::exchange(*waiting, nullptr)(listing);
+  };
+  auto end = [tell, done = std::move(done)](Result<void> result) mutable {
+    tell(nullptr);
+    done(std::move(result));
+  };
+  check_hosts({request, deadline_after(timeout), std::move(end), tell}, request.voters);
+}
+
+void Management::refuse(const Origin& origin, const Error& why) {
+  submit({Catalogue::refusal(origin, why), deadline_after(std::chrono::minutes(1)), [](const Result<void>&) {}});
 }
 
 void Management::move(GroupId group, GroupMove move, Duration timeout, Completion<void> done) {
@@ -37,18 +61,16 @@ void Management::move(GroupId group, GroupMove move, Duration timeout, Completio
 }
 
 void Management::split(GroupId group, GroupSplit split, Duration timeout, Completion<void> done) {
-  HostedGroup* const parent = find_in(needs_.steward.groups(), group);
-  if (parent == nullptr)
-    return done(fail(ErrorCode::not_found, fmt::format("group {} is not on this host", group.value())));
-  parent->start();
-  if (parent->node() == nullptr) return done(std::unexpected(parent->problem().value_or(host_is_closed().error())));
-  if (auto able = parent->machine().check_splittable(); !able) return done(std::move(able));
   Request request{.kind = Request::Kind::split,
                   .group = GroupId(split.child),
                   .parent = group,
                   .data = std::move(split.data),
                   .number = needs_.options.max_groups};
-  submit({std::move(request), deadline_after(timeout), std::move(done)});
+  needs_.loops.ask<void>(
+      group, [](HostedGroup& parent, Completion<void> checked) { checked(parent.machine().check_splittable()); },
+      [this, call = Call{std::move(request), deadline_after(timeout), std::move(done)}](Result<void> able) mutable {
+        able ? submit(std::move(call)) : call.done(std::move(able));
+      });
 }
 
 void Management::remove(GroupId group, Duration timeout, Completion<void> done) {
@@ -56,8 +78,10 @@ void Management::remove(GroupId group, Duration timeout, Completion<void> done) 
 }
 
 void Management::drain(Duration timeout, Completion<void> done) {
-  needs_.balancer.drain();
-  wait({std::nullopt, deadline_after(timeout), std::move(done)});
+  is_draining_ = true;
+  needs_.loops.survey(false, [this, call = Call{std::nullopt, deadline_after(timeout), std::move(done)}]() mutable {
+    !is_stopped_&& needs_.loops.totals().is_drained ? call.done({}) : wait(std::move(call));
+  });
 }
 
 // A host that this one does not know may have joined a moment ago.
@@ -85,6 +109,7 @@ void Management::submit(Call call) {
       std::move(command), left, [this, call = std::move(call)](const Result<Applied>& applied) mutable {
         if (applied) {
           const Result<void> result = Catalogue::result_in(applied->reply);
+          if (result && call.listed) call.listed(needs_.catalogue.find(call.request.value_or(Request()).group));
           return result ? wait(std::move(call)) : call.done(result);
         }
         const ErrorCode code = applied.error().code;
@@ -115,17 +140,17 @@ std::optional<Result<void>> Management::outcome_of(const Request& request) const
                                                      : refusal->second.error);
   }
   if (request.kind == Request::Kind::split) return listing->is_unborn ? std::nullopt : std::optional(Result<void>());
-  if (!std::ranges::binary_search(listing->voters, request.to))
+  if (request.kind == Request::Kind::move && !std::ranges::binary_search(listing->voters, request.to))
     return fail(ErrorCode::conflict,
                 fmt::format("another move of group {} has replaced this one", request.group.value()));
-  return listing->changed_at != Index() ? std::nullopt : std::optional(Result<void>());
+  return listing->is_unborn || listing->changed_at != Index() ? std::nullopt : std::optional(Result<void>());
 }
 
 // The caller's next step may be on another host. But one that is up and does not follow must not hold up every call.
 std::optional<Result<void>> Management::result_of(Call& call) const {
   const Instant now = needs_.executor.now();
   if (!call.request) {
-    if (needs_.balancer.is_drained()) return Result<void>();
+    if (needs_.loops.totals().is_drained) return Result<void>();
   } else if (call.finished_at == Index()) {
     auto outcome = outcome_of(*call.request);
     if (outcome && !*outcome) return outcome;
@@ -159,36 +184,6 @@ void Management::stop() {
   is_stopped_ = true;
   for (Call& call : std::exchange(waiting_, {}))
     call.done(host_is_closed());
-}
-
-std::optional<GroupStatus> Management::status_of(const Listing& listing, GroupFilter only) const {
-  const HostedGroup* const group = find_in(needs_.steward.groups(), listing.origin.group);
-  if (only != GroupFilter::all && (group == nullptr || (only == GroupFilter::led_here && !group->leads())))
-    return std::nullopt;
-  GroupStatus status{
-      .info = listing.origin.info(), .voters = {}, .is_changing = listing.is_changing(), .is_here = group != nullptr};
-  if (group != nullptr) status.problem = group->problem();
-  for (const NodeId host : listing.voters) {
-    status.voters.push_back(host.value());
-    if (group != nullptr && !status.problem && !needs_.links.is_up(host))
-      status.problem =
-          Error{ErrorCode::no_quorum, fmt::format("host {} is down, so one failure less is tolerated", host.value())};
-  }
-  if (const Raft* const raft = group == nullptr ? nullptr : group->raft()) {
-    status.leader = raft->leader().value();
-    status.is_asleep = raft->is_asleep();
-  }
-  return only != GroupFilter::unhealthy || status.problem ? std::optional(std::move(status)) : std::nullopt;
-}
-
-std::vector<GroupStatus> Management::list(const GroupQuery& query) const {
-  std::vector<GroupStatus> page;
-  const auto& groups = needs_.catalogue.state().groups;
-  for (auto each = groups.upper_bound(GroupId(query.after));
-       each != groups.end() && page.size() < std::min(query.limit, max_listed); ++each) {
-    if (auto status = status_of(each->second, query.only)) page.push_back(std::move(*status));
-  }
-  return page;
 }
 
 }  // namespace keel::multi

@@ -2,16 +2,14 @@
 
 #include <list>
 
-#include "multi/balancer.hpp"
 #include "multi/steward.hpp"
 
 namespace keel::multi {
 
-// The calls of keel::Host that change the catalogue or wait for it, and the list of the groups. All on the executor.
+// The calls of keel::Host that change the catalogue or wait for it. All on the host's executor.
 class Management {
  public:
   static constexpr std::size_t max_waiting = 1u << 16;
-  static constexpr std::size_t max_listed = 10'000;
 
   struct Needs {
     Executor& executor;
@@ -21,7 +19,7 @@ class Management {
     const Raft& catalogue_raft;
     const Steward& steward;
     const HostLinks& links;
-    Balancer& balancer;
+    Loops& loops;
   };
   explicit Management(const Needs& needs) : needs_(needs) {}
 
@@ -30,7 +28,12 @@ class Management {
   void split(GroupId group, GroupSplit split, Duration timeout, Completion<void> done);
   void remove(GroupId group, Duration timeout, Completion<void> done);
   void drain(Duration timeout, Completion<void> done);
-  [[nodiscard]] std::vector<GroupStatus> list(const GroupQuery& query) const;
+  [[nodiscard]] bool is_draining() const { return is_draining_; }
+  // `listed` runs when the catalogue has the group, or before `done` gets an error. It gets null in that case.
+  using Listed = std::move_only_function<void(const Listing*)>;
+  void import_backup(NewGroup group, const Birth& birth, Duration timeout, Listed listed, Completion<void> done);
+  // Takes an import back, so that its caller gets this error.
+  void refuse(const Origin& origin, const Error& why);
 
   // When the catalogue has changed, a beat has come, or time has passed.
   void run();
@@ -41,20 +44,22 @@ class Management {
     std::optional<Request> request;  // none: a drain
     Instant deadline;
     Completion<void> done;
+    Listed listed = {};
     Index finished_at = {};  // the catalogue's index when it first said so
     Instant patience_ends{};
   };
 
   [[nodiscard]] Instant deadline_after(Duration timeout) const;
+  [[nodiscard]] Request request_for(NewGroup group) const;
   void check_hosts(Call call, const Hosts& hosts);
   void submit(Call call);
   void wait(Call call);
   [[nodiscard]] std::optional<Result<void>> outcome_of(const Request& request) const;
   [[nodiscard]] std::optional<Result<void>> result_of(Call& call) const;
-  [[nodiscard]] std::optional<GroupStatus> status_of(const Listing& listing, GroupFilter only) const;
 
   const Needs needs_;
   std::list<Call> waiting_;
+  bool is_draining_ = false;
   bool is_stopped_ = false;
 };
 

@@ -11,22 +11,35 @@ namespace keel::multi {
 namespace {
 
 constexpr std::string_view prefix_of_shared_log = "groups.";
+// A group may always receive this much at a time, however much others have waiting for the disk.
+constexpr std::size_t least_append_bytes = 4u << 10;
 
-Result<void> check_host_options(const HostOptions& options) {
+}  // namespace
+
+Result<void> MultiHost::check(const HostOptions& options) {
   if (!options.make_machine)
     return fail(ErrorCode::invalid, "make_machine is empty: a host needs it for each of its groups");
   if (options.segment_bytes < 64u << 10 || options.segment_bytes > 1u << 30 || options.segment_bytes % 4096 != 0) {
     return fail(ErrorCode::invalid, fmt::format("segment_bytes is {}; it must be 64 KiB to 1 GiB, a multiple of 4 KiB",
                                                 options.segment_bytes));
   }
+  if (options.heartbeat_interval < std::chrono::milliseconds(1))
+    return fail(ErrorCode::invalid, "heartbeat_interval is too short; it must be 1 ms or more");
+  if (options.threads == 0 || options.threads > max_threads)
+    return fail(ErrorCode::invalid, fmt::format("threads is {}; it must be 1 to {}", options.threads, max_threads));
+  if (options.memory_bytes < Budget::least_bytes)
+    return fail(ErrorCode::invalid,
+                fmt::format("memory_bytes is {}; it must be 128 MiB or more", options.memory_bytes));
+  if (options.clients.answer)
+    return fail(ErrorCode::invalid, "clients.answer cannot tell the groups apart: set HostOptions::answer instead");
   return {};
 }
 
-}  // namespace
-
-MultiHost::MultiHost(Platform& platform, HostOptions options, std::function<void()> stopped)
+MultiHost::MultiHost(Platform& platform, HostOptions options, std::vector<Executor*> loops,
+                     std::function<void()> stopped)
     : platform_(platform),
       options_(std::move(options)),
+      executors_(loops.empty() ? std::vector{&executor_} : std::move(loops)),
       stopped_(std::move(stopped)),
       core_({.platform = platform,
              .open_peers =
@@ -37,10 +50,12 @@ MultiHost::MultiHost(Platform& platform, HostOptions options, std::function<void
                    return HostCore::Peers{hub, hub_};
                  },
              .stopped = [this] { on_core_stopped(); },
-             .group = catalogue_group}) {}
+             .group = catalogue_group,
+             .responder = &service_,
+             .groups = &routes_}) {}
 
 Result<void> MultiHost::open_catalogue() {
-  if (auto valid = check_host_options(options_); !valid) return valid;
+  if (auto valid = check(options_); !valid) return valid;
   const auto tune = [](ReplicaSettings& settings) {
     settings.log.segment_bytes = 4u << 20;
     settings.node.snapshot_log_bytes = 4u << 20;
@@ -55,33 +70,35 @@ Result<void> MultiHost::open_catalogue() {
                      .join_through = options_.join_through,
                      .listen = options_.listen,
                      .election_timeout = options_.election_timeout,
-                     .heartbeat_interval = options_.heartbeat_interval,
+                     .heartbeat_interval = heartbeat_interval_of_groups(options_),
                      .admin = options_.admin,
+                     .clients = options_.clients,
                      .log = options_.log,
                      .log_levels = options_.log_levels,
                      .observer = &watch_,
                      .tune = tune,
                      .start = options_.start,
-                     .tls = options_.tls},
+                     .tls = options_.tls,
+                     .authorize = options_.authorize},
                     catalogue_);
 }
 
 void MultiHost::open(Completion<void> done) {
   if (auto opened = open_catalogue(); !opened) return done(std::move(opened));
-  shared_.cluster = core_.group().node().raft().genesis()->cluster_id();
+  const ClusterId cluster = core_.group().node().raft().genesis()->cluster_id();
   const WriteAheadLogOptions log{.segment_bytes = options_.segment_bytes,
-                                 .salt_seed = random_.next(),
+                                 .salt_seed = platform_.random_number(),
                                  .first_segment_bytes = std::min<std::uint64_t>(options_.segment_bytes, 1u << 20)};
-  shared_.log = std::make_shared<shared::SharedLog>(
+  log_ = std::make_shared<shared::SharedLog>(
       disk_.emplace(core_.disk(), std::string(prefix_of_shared_log)), executor_, log,
-      LogIdentity{shared_.cluster, GroupId(), NodeId(options_.id)}, [this](const Error& why) {
+      LogIdentity{cluster, GroupId(), NodeId(options_.id)}, [this](const Error& why) {
         core_.log().write(LogSubject::log, LogLevel::error,
                           "this host has stopped, because the log of its groups has failed: " + why.message);
         stop();
       });
   opened_ = std::move(done);
-  shared_.log->open([this](Result<void> opened) {
-    if (opened) opened = start();
+  log_->open([this, cluster](Result<void> opened) {
+    if (opened) opened = start(cluster);
     if (!opened) {
       Error& why = opened.error();
       why.message = fmt::format("{}*: {}", (options_.directory / prefix_of_shared_log).string(), why.message);
@@ -91,13 +108,20 @@ void MultiHost::open(Completion<void> done) {
   });
 }
 
-Result<void> MultiHost::start() {
-  if (auto opened = steward_.open(); !opened) return opened;
-  GroupCore& catalogue = core_.group();
-  driver_.emplace(Driver::Needs{executor_, options_, catalogue_, catalogue.calls(), steward_, links_});
-  management_.emplace(Management::Needs{executor_, options_, catalogue_, catalogue.calls(), catalogue.node().raft(),
-                                        steward_, links_, balancer_});
-  links_.start(*hub_, NodeId(options_.id), random_.next());
+Result<void> MultiHost::start(ClusterId cluster) {
+  gauge_.set(log_->stats());
+  // NOLINTNEXTLINE(modernize-make-unique): it cannot pass braces on
+  parts_.reset(new HostParts{platform_,
+                             {options_, cluster, links_, *this, admission_, gauge_},
+                             executors_,
+                             catalogue_,
+                             core_.group(),
+                             *log_,
+                             [this] { follow_soon(); }});
+  if (auto opened = parts_->steward.open(); !opened) return opened;
+  links_.start(*hub_, NodeId(options_.id), platform_.random_number());
+  service_.serve(parts_.get());
+  routes_.serve(parts_.get());
   is_running_ = true;
   next_tick_ = executor_.at(executor_.now(), [this] { tick(); });
   return {};
@@ -105,18 +129,20 @@ Result<void> MultiHost::start() {
 
 void MultiHost::tick() {
   next_tick_ = executor_.at(executor_.now() + options_.heartbeat_interval, [this] { tick(); });
-  if (const std::size_t lines = std::exchange(lines_, 0); lines > max_lines_per_tick)
-    warn(fmt::format("{} more problems of groups are not shown", lines - max_lines_per_tick));
   links_.tick(core_.group().node().raft().configurations().current()->members, options_.election_timeout);
-  sleepers_.tick();
-  balancer_.tick();
+  gauge_.set(log_->stats());
+  parts_->disk_watch.tick();
+  const bool is_stalled = parts_->disk_watch.is_stalled();
+  if (!std::exchange(was_disk_stalled_, is_stalled) && is_stalled)
+    on_line(LogSubject::log, LogLevel::warn, "the disk is not responding: handing over all leaderships");
+  parts_->loops.tick(parts_->management.is_draining() || is_stalled);
   beat();
   follow_soon();
 }
 
 void MultiHost::beat() {
-  beaten_followed_ = steward_.followed();
-  links_.beat({.leads = balancer_.leads(), .followed = beaten_followed_, .is_draining = balancer_.is_draining()});
+  beaten_followed_ = parts_->steward.followed();
+  links_.beat({.leads = parts_->loops.leads(), .followed = beaten_followed_, .is_draining = is_draining()});
 }
 
 // Not from inside a callback of a node, which the steward may destroy.
@@ -124,74 +150,49 @@ void MultiHost::follow_soon() {
   if (!is_running_ || std::exchange(is_posted_, true)) return;
   executor_.post([this] {
     is_posted_ = false;
-    if (is_running_) steward_.run();
-    if (is_running_) driver_->run();
-    if (is_running_ && steward_.followed() != beaten_followed_) beat();
-    if (is_running_) management_->run();
+    if (is_running_) parts_->steward.run();
+    if (is_running_) parts_->driver.run();
+    if (is_running_ && parts_->steward.followed() != beaten_followed_) beat();
+    if (is_running_) parts_->imports.run();
+    if (is_running_) parts_->management.run();
   });
 }
 
-void MultiHost::on_group_message(PeerMessage message) {
-  HostedGroup* const group = find_in(steward_.groups(), message.group);
-  if (group == nullptr) return;
-  group->start();
-  if (group->node() == nullptr) return;
-  sleepers_.before_message(*group, message);
-  group->node()->receive(std::move(message));
+// For its leader, a dropped append is lost on the way.
+void MultiHost::on_group_message(PeerMessage&& message) {
+  const bool must_wait = log_->waiting_bytes() > budget_.incoming && std::holds_alternative<Message>(message.body) &&
+                         weight_of(message) > least_append_bytes;
+  if (!must_wait) parts_->loops.deliver(std::move(message));
 }
 
 void MultiHost::on_notes(NodeId host, const Beat& beat) {
-  sleepers_.on_notes(host, beat);
+  parts_->loops.deliver_notes(host, beat);
   if (links_.peers().at(host).last.followed != beat.followed) follow_soon();
 }
 
-void MultiHost::on_event(HostedGroup& group, const NodeEvent& event) {
-  balancer_.set_leading(group.id(), group.leads());
-  if (std::holds_alternative<NodeFailed>(event)) links_.lapse();
-  if (is_error(event) && ++lines_ <= max_lines_per_tick)
-    warn(fmt::format("group {}: {}", group.id().value(), describe_what(event)));
+void MultiHost::on_dropped_queue(NodeId host, GroupId group) {
+  parts_->loops.tell(group, [host, group](GroupLoop& loop) { loop.on_dropped_queue(host, group); });
 }
 
-void MultiHost::warn(const std::string& line) { core_.log().write(LogSubject::replication, LogLevel::warn, line); }
-
-// A group gets less of the connections and of a turn than a Replica has, so that a busy one leaves room for the others.
-NodeOptions MultiHost::node_options() {
-  NodeOptions node{.raft = {.id = NodeId(options_.id),
-                            .seed = random_.next(),
-                            .election_timeout = options_.election_timeout,
-                            .heartbeat_interval = options_.heartbeat_interval}};
-  node.raft.max_append_bytes = 256u << 10;
-  node.raft.max_inflight_bytes = 2u << 20;
-  node.raft.log_cache_bytes = 1u << 20;
-  node.max_forwarded_bytes = 8u << 20;
-  node.max_apply_bytes = 256u << 10;
-  node.max_apply_entries = 512;
-  node.min_free_bytes = options_.segment_bytes / 8;
-  return node;
+void MultiHost::tell_loops(void (GroupLoop::*news)(NodeId), NodeId host) {
+  parts_->loops.tell_all([news, host](GroupLoop& loop) { (loop.*news)(host); });
 }
 
-std::uint64_t MultiHost::share_of_log() const {
-  return std::min<std::uint64_t>(options_.log_bytes / std::max<std::size_t>(steward_.groups().size(), 1), 64u << 20);
+void MultiHost::on_split(AppliedSplit split, Completion<void> done) {
+  if (is_running_) parts_->steward.deliver(std::move(split), std::move(done));
+}
+
+void MultiHost::on_line(LogSubject subject, LogLevel level, const std::string& line) {
+  core_.log().write(subject, level, line);
 }
 
 Result<std::shared_ptr<HostedGroup>> MultiHost::group(GroupId id) const {
   if (!is_running_) return fail(ErrorCode::stopping, "this host is closed, or has failed: see its log");
-  if (auto found = steward_.find(id)) return found;
+  if (auto found = parts_->steward.find(id)) return found;
   return fail(ErrorCode::not_found,
               fmt::format("host {} has no replica of group {}: it was not created, was removed, or "
                           "is on other hosts",
                           options_.id, id.value()));
-}
-
-GroupList MultiHost::list(const GroupQuery& query) const {
-  const LogStats log = shared_.log->stats();
-  return {.groups = management_->list(query),
-          .in_cluster = catalogue_.state().groups.size(),
-          .here = steward_.groups().size(),
-          .led_here = balancer_.leads(),
-          .awake = sleepers_.awake(),
-          .log_bytes = log.bytes,
-          .syncs = log.syncs};
 }
 
 void MultiHost::CatalogueWatch::on_event(const Event& event) {
@@ -205,19 +206,26 @@ void MultiHost::CatalogueWatch::on_event(const Event& event) {
 void MultiHost::close() {
   if (std::exchange(is_closing_, true)) return;
   const auto takes_over = [](const auto& peer) { return peer.second.is_up && !peer.second.last.is_draining; };
-  if (!is_running_ || balancer_.is_drained() || std::ranges::none_of(links_.peers(), takes_over))
-    return core_.close({});
-  management_->drain(2 * options_.election_timeout, [this](const Result<void>&) { core_.close({}); });
-  balancer_.tick();
+  if (!is_running_ || std::ranges::none_of(links_.peers(), takes_over)) return core_.close({});
+  parts_->management.drain(2 * options_.election_timeout, [this](const Result<void>&) { core_.close({}); });
+  if (!is_running_) return;
+  executor_.cancel(next_tick_);
+  tick();
 }
 
 void MultiHost::stop() {
   is_running_ = false;
   executor_.cancel(std::exchange(next_tick_, TimerId()));
-  steward_.stop();
-  if (management_) management_->stop();
+  service_.serve(nullptr);
+  routes_.serve(nullptr);
+  if (parts_ != nullptr) {
+    parts_->imports.stop();
+    parts_->steward.stop();
+    parts_->management.stop();
+    parts_->loops.stop();
+  }
   links_.stop();
-  if (shared_.log != nullptr) shared_.log->close();
+  if (log_ != nullptr) log_->close();
   core_.stop();
 }
 
@@ -226,6 +234,10 @@ void MultiHost::on_core_stopped() {
   if (stopped_) stopped_();
 }
 
-void MultiHost::release() { steward_.release(); }
+void MultiHost::release(Task then) {
+  if (parts_ == nullptr) return then ? then() : void();
+  parts_->steward.release();
+  parts_->loops.release(std::move(then));
+}
 
 }  // namespace keel::multi

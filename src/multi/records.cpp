@@ -40,7 +40,7 @@ auto parts_of(Of<Beat> auto& each) {
 }
 
 constexpr auto last_of(Label::State /*any*/) { return Label::State::removed; }
-constexpr auto last_of(Request::Kind /*any*/) { return Request::Kind::remove; }
+constexpr auto last_of(Request::Kind /*any*/) { return Request::Kind::import_backup; }
 
 template <class T>
 concept IsId = requires(T id) { T(id.value()); };

@@ -29,6 +29,7 @@ struct Origin {
 };
 
 // The entry of the parent's log that has made a child. The child's log continues after it, so the ids of its sessions stay unique.
+// An imported group has one too.
 struct Birth {
   LogPosition position;
   WallTime time{};
@@ -61,7 +62,7 @@ struct Listing {
   NodeId moved_from = {};  // the last move, to recognize its repetition
   NodeId moved_to = {};
   GroupId child = {};  // that is being split off
-  // Of a child, until a majority of its founders has its state.
+  // Of a child or an imported group, until a majority of its founders has its state.
   bool is_unborn = false;
   Hosts born_on = {};
   Birth birth = {};
@@ -79,8 +80,9 @@ struct Request {
     settle,  // the members are those of `version`
     split,   // `group` is the child; `number` as for `create`
     born,    // host `from` has the child that was created at `version`
-    refuse,  // the parent's machine has refused that child: `number` is the error's code, and `data` its message
+    refuse,  // a machine has refused to give or take that group's state: `number` is the error's code, and `data` its message
     remove,
+    import_backup,  // as `create`, but host `from` alone begins the group, at `birth`
   };
 
   Kind kind = Kind::enrol;

@@ -5,8 +5,10 @@
 namespace keel::multi {
 namespace {
 
-// A group that is awake for so long is busy or lacks a quorum, and must not keep the others waiting.
-constexpr int longest_settling_ticks = 30;
+// A group that is busy, or stuck, must not keep the others waiting forever. But one that is only slow shows that some host is overloaded,
+// and more groups would make that worse.
+constexpr int longest_settling_ticks = 200;
+constexpr int ticks_without_hope = 10;  // a tick with new entries, or without a quorum, counts as so many
 
 }  // namespace
 
@@ -27,8 +29,11 @@ void Sleepers::tick() {
     }
     group.hurry_first_election();
     const LogPosition last = raft->log().last();
-    if (std::exchange(seen.last, last.index) != last.index || !may_sleep(*raft) || !sleep(group)) {
-      seen.ticks_to_settle = std::max(seen.ticks_to_settle - 1, 0);
+    const bool has_grown = std::exchange(seen.last, last.index) != last.index;
+    const bool lingers = std::exchange(seen.has_grown, has_grown) && seen.ticks_to_settle == 0;
+    if (has_grown || lingers || !may_sleep(*raft) || !sleep(group)) {
+      seen.ticks_to_settle =
+          std::max(seen.ticks_to_settle - (has_grown || !has_quorum(*raft) ? ticks_without_hope : 1), 0);
       if (seen.ticks_to_settle > 0) ++settling_;
       ++each;
       continue;
@@ -44,17 +49,20 @@ void Sleepers::tick() {
   }
 }
 
+bool Sleepers::has_quorum(const Raft& raft) const {
+  return raft.cluster().is_quorum([this](NodeId id) { return links_.is_up(id); });
+}
+
 bool Sleepers::may_sleep(const Raft& raft) const {
   const auto* leader = std::get_if<Leader>(&raft.role_state());
-  return leader != nullptr && raft.cluster().is_quorum([this](NodeId id) { return links_.is_up(id); }) &&
-         std::ranges::all_of(leader->peers, [&](const Progress& peer) {
+  return leader != nullptr && has_quorum(raft) && std::ranges::all_of(leader->peers, [&](const Progress& peer) {
            const bool is_current = peer.match == raft.commit() && peer.commit_sent == raft.commit();
            return !peer.leaves && (is_current || !links_.is_up(peer.id));
          });
 }
 
 bool Sleepers::sleep(HostedGroup& group) {
-  return group.node()->sleep([this, id = group.id()] { woken(id); });
+  return group.sleep([this, id = group.id()] { woken(id); });
 }
 
 // Whoever has woken it waits, so its alarm need not.
@@ -70,6 +78,7 @@ void Sleepers::ring(GroupId id, Alarm alarm) {
   const NodeId leader = group->raft()->leader();
   if (group->raft()->is_asleep()) add(id);
   group->node()->wake(alarm == Alarm::leader_is_gone);
+  if (group->leads()) group->node()->expire(Timer::heartbeat);
   if (alarm == Alarm::check && leader != links_.self() && leader != nobody) links_.tell_to_wake(leader, id);
 }
 
@@ -111,7 +120,7 @@ void Sleepers::on_host_gone(NodeId host) {
     if (raft == nullptr || !raft->cluster().is_member(host)) continue;
     if (raft->leader() == host) {
       raft->is_asleep() ? void(alarms_[id] = Alarm::leader_is_gone) : ring(id, Alarm::leader_is_gone);
-    } else if (group->leads() && !raft->cluster().is_quorum([this](NodeId each) { return links_.is_up(each); })) {
+    } else if (group->leads() && !has_quorum(*raft)) {
       alarms_.try_emplace(id, Alarm::check);
     }
   }

@@ -1,10 +1,10 @@
 #pragma once
 
 #include <map>
-#include <set>
+#include <ranges>
 
-#include "multi/host_links.hpp"
 #include "multi/hosted_group.hpp"
+#include "multi/loop_links.hpp"
 
 namespace keel::multi {
 
@@ -18,7 +18,7 @@ class Sleepers {
   // delay the heartbeats of the others, and cause more elections.
   static constexpr std::size_t max_settling = 512;
 
-  Sleepers(const HostedGroups& groups, HostLinks& links) : groups_(groups), links_(links) {}
+  Sleepers(const HostedGroups& groups, LoopLinks& links) : groups_(groups), links_(links) {}
 
   void add(GroupId group);
   void remove(GroupId group) { awake_.erase(group); }
@@ -26,7 +26,7 @@ class Sleepers {
   void tick();
   // Whether another group may begin to elect now.
   [[nodiscard]] bool has_room() const { return settling_ < max_settling; }
-  [[nodiscard]] std::size_t awake() const { return awake_.size(); }
+  [[nodiscard]] auto awake() const { return std::views::keys(awake_); }
 
   // As in HostLinks::Listener.
   void before_message(HostedGroup& group, const PeerMessage& message);
@@ -39,18 +39,20 @@ class Sleepers {
  private:
   struct Awake {
     Index last;               // of its log at the last tick
+    bool has_grown = false;   // before the last tick: it is in use, and a sleep would be too short to pay
     int ticks_to_settle = 0;  // it counts towards `max_settling` for so long
   };
   // Why a sleeping group waits to be woken.
   enum class Alarm : std::uint8_t { check, leader_is_gone };
 
+  [[nodiscard]] bool has_quorum(const Raft& raft) const;
   [[nodiscard]] bool may_sleep(const Raft& raft) const;
   bool sleep(HostedGroup& group);
   void woken(GroupId id);
   void ring(GroupId id, Alarm alarm);
 
   const HostedGroups& groups_;
-  HostLinks& links_;
+  LoopLinks& links_;
   std::map<GroupId, Awake> awake_;
   std::map<GroupId, Alarm> alarms_;
   std::size_t settling_ = 0;

@@ -135,16 +135,14 @@ void SplitMachine::split(const Command& command, Completion<void> done) {
   if (state && *state == nullptr)
     return done(fail(ErrorCode::failed, "the state machine has returned no state from `split`"));
   last_split_ = child->created;
-  open_child_ = child->group;
-  refusal_ = state ? std::nullopt : std::optional(state.error());
-  if (!state) return done({});
-  stack_->source.hand_in(std::move(*state));
+  is_split_open_ = true;
+  if (state) {
+    stack_->source.hand_in(std::move(*state));
+    state = std::make_unique<AfterSplitHead>(Index(), inner().snapshot().value());
+  }
   const Birth birth{{command.term, command.index}, command.time(), command.version};
-  nursery_.deliver(group_, *child, birth, std::make_unique<AfterSplitHead>(Index(), inner().snapshot().value()),
-                   std::move(done));
+  nursery_.deliver(group_, *child, birth, std::move(state), std::move(done));
 }
-
-bool SplitMachine::may_save() const { return open_child_ == GroupId() || nursery_.is_safe(open_child_, last_split_); }
 
 Result<std::unique_ptr<SnapshotSource>> SplitMachine::snapshot() {
   if (!may_save()) return fail(ErrorCode::conflict, "the group is being split");
@@ -159,8 +157,7 @@ void SplitMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, 
                  [this, all, index, done = std::move(done)](const Result<SnapshotPiece>& head) mutable {
                    if (!head) return done(std::unexpected(head.error()));
                    last_split_ = ByteReader(*head).id<Index>();
-                   open_child_ = {};
-                   refusal_.reset();
+                   is_split_open_ = false;
                    inner().restore(std::make_unique<AfterSplitHead>(std::nullopt, all), index, std::move(done));
                  });
 }

@@ -20,11 +20,10 @@ class SplitMachine final : public ForwardingMachine {
   class Nursery {
    public:
     virtual ~Nursery() = default;
-    // Gives this host's replica of the child its state, unless it has or had one. Nothing is applied until `done`, which may run at once.
-    virtual void deliver(GroupId parent, const Origin& child, const Birth& birth, std::unique_ptr<SnapshotSource> state,
-                         Completion<void> done) = 0;
-    // Whether a majority is known to have the child that was created by this entry of the catalogue.
-    [[nodiscard]] virtual bool is_safe(GroupId child, Index created) const = 0;
+    // Gives this host's replica of the child its state, unless it has or had one. An error in place of the state is the machine's
+    // refusal. Nothing is applied until `done`, which may run at once. `confirm_split` follows later.
+    virtual void deliver(GroupId parent, const Origin& child, const Birth& birth,
+                         Result<std::unique_ptr<SnapshotSource>> state, Completion<void> done) = 0;
   };
 
   static std::unique_ptr<SplitMachine> around(std::unique_ptr<StateMachine> own,
@@ -37,11 +36,12 @@ class SplitMachine final : public ForwardingMachine {
   [[nodiscard]] const StateMachine& own() const;
   // Error: `unsupported`.
   [[nodiscard]] Result<void> check_splittable() const;
-  // Origin::created of the last child, and the machine's answer if it has refused that one.
+  // Origin::created of the last child.
   [[nodiscard]] Index last_split() const { return last_split_; }
-  [[nodiscard]] const std::optional<Error>& refusal() const { return refusal_; }
   // A replica that got a snapshot from after a split would never make the child. So there is none until a majority has.
-  [[nodiscard]] bool may_save() const;
+  [[nodiscard]] bool may_save() const { return !is_split_open_; }
+  // The catalogue knows that a majority has the child that was created by this entry, or that it was refused.
+  void confirm_split(Index created) { is_split_open_ = is_split_open_ && created != last_split_; }
 
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
@@ -59,8 +59,7 @@ class SplitMachine final : public ForwardingMachine {
   const GroupId group_;
   Nursery& nursery_;
   Index last_split_;
-  GroupId open_child_;  // of that split, if it was applied here
-  std::optional<Error> refusal_;
+  bool is_split_open_ = false;  // that split was applied here, and is not confirmed
 };
 
 }  // namespace keel::multi

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include <fmt/format.h>
-
 #include "keel/node/restore.hpp"
 #include "keel/raft/random.hpp"
 #include "raft/bytes.hpp"
@@ -25,7 +23,7 @@ std::vector<std::byte> label_bytes(const Label& label) {
 
 // The log's id is the label of the catalogue's group, which has nothing else there.
 Result<void> Steward::open() {
-  for (const auto& [id, stored] : shared_.log->groups()) {
+  for (const auto& [id, stored] : log_.groups()) {
     if (id == catalogue_group) {
       log_id_ = ByteReader(stored.label()).take<std::uint64_t>();
       continue;
@@ -36,10 +34,10 @@ Result<void> Steward::open() {
     due_.insert(id);
   }
   if (log_id_ != 0) return {};
-  const std::uint64_t drawn = random_number_() | 1;
+  const std::uint64_t drawn = needs_.random.next() | 1;
   std::vector<std::byte> label;
   ByteWriter(label).put(drawn);
-  shared_.log->begin_group(catalogue_group, std::move(label), [this, drawn](const Result<void>& written) {
+  log_.begin_group(catalogue_group, std::move(label), [this, drawn](const Result<void>& written) {
     if (written) log_id_ = drawn;
   });
   return {};
@@ -47,18 +45,23 @@ Result<void> Steward::open() {
 
 std::shared_ptr<HostedGroup> Steward::find(GroupId group) const {
   const std::scoped_lock lock(mutex_);
-  const auto found = groups_.find(group);
-  return found == groups_.end() ? nullptr : found->second;
+  const auto found = replicas_.find(group);
+  return found == replicas_.end() ? nullptr : found->second.group;
+}
+
+const HostedGroup* Steward::next_after(GroupId group) const {
+  const auto found = replicas_.upper_bound(group);
+  return found == replicas_.end() ? nullptr : found->second.group.get();
 }
 
 bool Steward::is_enrolled() const {
-  const auto known = catalogue_.state().logs.find(NodeId(shared_.options.id));
+  const auto known = catalogue_.state().logs.find(needs_.self);
   return known != catalogue_.state().logs.end() && known->second == log_id_;
 }
 
 std::optional<Label> Steward::label_of(GroupId id) const {
-  const auto stored = shared_.log->groups().find(id);
-  if (stored == shared_.log->groups().end()) return std::nullopt;
+  const auto stored = log_.groups().find(id);
+  if (stored == log_.groups().end()) return std::nullopt;
   return decode_record<Label>(stored->second.label()).value();
 }
 
@@ -69,17 +72,31 @@ void Steward::run() {
       follow(due_.extract(due_.begin()).value());
     if (due_.empty() && births_.empty()) confirm(catalogue_.state().index);
   }
-  const auto has_room = [this] { return sleepers_.has_room() && shared_.log->reads_waiting() < max_replaying; };
-  for (; !unstarted_.empty() && has_room() && !is_stopped_; unstarted_.pop_front()) {
-    if (HostedGroup* const group = find_in(groups_, unstarted_.front())) group->start();
-  }
+  confirm_splits();
+  const std::size_t room = max_replaying - std::min(max_replaying, log_.reads_waiting());
+  needs_.loops.tell_all([room](GroupLoop& loop) { loop.start_waiting(room); });
+}
+
+void Steward::confirm_splits() {
+  std::erase_if(splits_, [this](const auto& each) {
+    const auto& [parent, split] = each;
+    const Listing* const child = catalogue_.find(split.child);
+    if (catalogue_.state().index < split.created ||
+        (child != nullptr && child->is_unborn && child->origin.created == split.created))
+      return false;
+    needs_.loops.tell(parent, [id = parent, created = split.created](GroupLoop& loop) {
+      const HostedGroup* const group = loop.find_started(id);
+      if (group != nullptr && group->node() != nullptr) group->machine().confirm_split(created);
+    });
+    return true;
+  });
 }
 
 void Steward::confirm(Index index) {
   if (std::exchange(following_, index) == index || is_stopped_) return;
-  shared_.log->when_durable([this, index](const Result<void>& written) {
+  log_.when_durable([this, index](const Result<void>& written) {
     if (written) followed_ = index;
-    moved_on_();
+    needs_.moved_on();
   });
 }
 
@@ -88,7 +105,7 @@ void Steward::follow(GroupId id) {
   const std::optional<Label> label = label_of(id);
   if (label && label->since > catalogue_.state().index) return;
   const Listing* const listing = catalogue_.find(id);
-  const NodeId self(shared_.options.id);
+  const NodeId self = needs_.self;
   const Index wanted = listing != nullptr && listing->holders.contains(self) ? listing->holders.at(self) : Index();
   if (label && label->state != Label::State::removed && label->since != wanted) remove(id, label->since);
   const bool is_new =
@@ -100,78 +117,91 @@ void Steward::follow(GroupId id) {
 // then begins at the same position, so it never takes the child for an empty group.
 void Steward::create(const Listing& listing, Index since) {
   const Label label{.since = since, .origin = listing.origin};
-  if (listing.origin.parent == GroupId() || !label.is_founder()) {
-    shared_.log->begin_group(label.origin.group, label_bytes(label));
+  if ((!listing.is_unborn && listing.birth == Birth()) || !label.is_founder()) {
+    log_.begin_group(label.origin.group, label_bytes(label));
     return add(label);
   }
   if (listing.is_unborn) return;
   const Label unborn{Label::State::unborn, since, listing.origin, listing.birth};
-  shared_.log->begin_group(label.origin.group, label_bytes(unborn));
+  log_.begin_group(label.origin.group, label_bytes(unborn));
   finish_birth(unborn, {});
 }
 
 void Steward::remove(GroupId id, Index since) {
   std::unique_lock lock(mutex_);
-  auto removed = groups_.extract(id);
+  const auto removed = replicas_.extract(id);
   lock.unlock();
   if (removed) {
-    sleepers_.remove(id);
-    removed.mapped()->stop({ErrorCode::not_found, fmt::format("group {} was removed from this host", id.value())});
-    removed.mapped()->release();
+    needs_.loops.tell(id, [id](GroupLoop& loop) { loop.remove(id); });
+    removed.mapped().stores->close();
   }
-  shared_.log->begin_group(id, label_bytes({.state = Label::State::removed, .since = since, .origin = {.group = id}}));
+  log_.begin_group(id, label_bytes({.state = Label::State::removed, .since = since, .origin = {.group = id}}));
 }
 
 void Steward::add(Label label) {
   const GroupId id = label.origin.group;
-  auto group = HostedGroup::make(shared_, std::move(label));
-  unstarted_.push_back(id);
+  auto stores = std::make_shared<GroupStores>(log_, id, needs_.loops.are_bridged());
+  Replica replica{needs_.loops.add(std::move(label), stores), stores};
   const std::scoped_lock lock(mutex_);
-  groups_.emplace(id, std::move(group));
+  replicas_.emplace(id, std::move(replica));
 }
 
 // A replica of the parent that came here after the split only replays it. This host's part in the child, if any, is in the past.
-void Steward::deliver(GroupId parent, const Origin& child, const Birth& birth, std::unique_ptr<SnapshotSource> state,
-                      Completion<void> done) {
-  const std::optional<Label> known = label_of(child.group);
-  const bool is_founder = std::ranges::binary_search(child.founders, NodeId(shared_.options.id)) &&
-                          groups_.at(parent)->label().since < child.created;
-  const bool was_born = known && (known->since > child.created || known->state != Label::State::unborn);
-  if (!is_founder || was_born || births_.contains(child.group)) return done({});
+void Steward::deliver(AppliedSplit split, Completion<void> done) {
+  const Origin& child = split.child;
+  splits_[split.parent] = {child.group, child.created, split.state ? std::nullopt : std::optional(split.state.error())};
+  needs_.moved_on();
+  const bool is_founder = std::ranges::binary_search(child.founders, needs_.self) && split.parent_since < child.created;
+  is_founder&& split.state ? bear(child, split.birth, std::move(*split.state), std::move(done)) : done({});
+}
 
-  const Label label{Label::State::unborn, child.created, child, birth};
-  shared_.log->begin_group(child.group, label_bytes(label));
-  auto& store = births_[child.group] = std::make_unique<shared::GroupSnapshots>(*shared_.log, child.group);
+const Error* Steward::refusal_of(const Origin& child) const {
+  const auto found = splits_.find(child.parent);
+  if (found == splits_.end() || found->second.created != child.created) return nullptr;
+  const std::optional<Error>& refusal = found->second.refusal;
+  return refusal ? &*refusal : nullptr;
+}
+
+void Steward::bear(const Origin& origin, const Birth& birth, std::unique_ptr<SnapshotSource> state,
+                   Completion<void> done) {
+  if (is_stopped_) return done(fail(ErrorCode::stopping, "this host is closed"));
+  const std::optional<Label> known = label_of(origin.group);
+  const bool was_born = known && (known->since > origin.created ||
+                                  (known->since == origin.created && known->state != Label::State::unborn));
+  if (was_born || births_.contains(origin.group)) return done({});
+
+  if (known && known->state == Label::State::live) remove(origin.group, known->since);  // of an import that was refused
+  const Label label{Label::State::unborn, origin.created, origin, birth};
+  log_.begin_group(origin.group, label_bytes(label));
+  // An import can be taken back, but the parent's machine has given the child's state away.
+  using IfFull = shared::GroupSnapshots::IfFull;
+  auto& store = births_[origin.group] = std::make_unique<shared::GroupSnapshots>(
+      log_, origin.group, origin.parent == GroupId() ? IfFull::fail : IfFull::wait);
   store->save(base_of(label), std::move(state),
-              [this, label, parent = std::weak_ptr(groups_.at(parent)),
-               done = std::move(done)](const Result<SnapshotInfo>& saved) mutable {
+              [this, label, done = std::move(done)](const Result<SnapshotInfo>& saved) mutable {
                 births_.erase(label.origin.group);
                 due_.insert(label.origin.group);
-                Completion<void> resume = [parent, done = std::move(done)](Result<void> born) mutable {
-                  if (const auto group = parent.lock(); group != nullptr && group->node() != nullptr)
-                    done(std::move(born));
-                };
-                saved ? finish_birth(label, std::move(resume)) : resume(std::unexpected(saved.error()));
+                saved ? finish_birth(label, std::move(done)) : done(std::unexpected(saved.error()));
               });
 }
 
 // The label comes last, so a crash leaves a whole child or none.
 void Steward::finish_birth(Label label, Completion<void> done) {
   const GroupId id = label.origin.group;
-  const std::uint64_t founding = Random(shared_.cluster.value() ^ label.origin.created.value()).next() | 1;
-  shared::GroupLog(*shared_.log, id).write(first_write_of_restored(base_of(label), founding, random_number_()), {});
+  const std::uint64_t founding = Random(needs_.cluster.value() ^ label.origin.created.value()).next() | 1;
+  shared::GroupLog(log_, id).write(first_write_of_restored(base_of(label), founding, needs_.random.next()), {});
   label.state = Label::State::live;
   unwritten_.insert(id);
-  shared_.log->relabel(id, label_bytes(label), [this, id, done = std::move(done)](Result<void> written) mutable {
+  log_.relabel(id, label_bytes(label), [this, id, done = std::move(done)](Result<void> written) mutable {
     if (written) unwritten_.erase(id);
-    moved_on_();
+    needs_.moved_on();
     if (done) done(std::move(written));
   });
   add(std::move(label));
 }
 
 LogBase Steward::base_of(const Label& child) const {
-  const auto genesis = std::make_shared<const Genesis>(genesis_of_group(child.origin, shared_.cluster));
+  const auto genesis = std::make_shared<const Genesis>(genesis_of_group(child.origin, needs_.cluster));
   Configuration members = genesis->configuration;
   members.format_level = format_with_directories;
   members.machine_version = child.birth.machine_version;
@@ -179,26 +209,18 @@ LogBase Steward::base_of(const Label& child) const {
   return {child.birth.position, child.birth.time, genesis, std::make_shared<const Configuration>(std::move(members))};
 }
 
-bool Steward::is_safe(GroupId child, Index created) const {
-  const Listing* const listing = catalogue_.find(child);
-  return catalogue_.state().index >= created &&
-         (listing == nullptr || !listing->is_unborn || listing->origin.created != created);
-}
-
 void Steward::stop() {
   if (std::exchange(is_stopped_, true)) return;
   for (const auto& [id, store] : births_)
     store->close();
-  for (const auto& [id, group] : groups_)
-    group->stop({ErrorCode::stopping, "this host is closed"});
+  for (const auto& [id, replica] : replicas_)
+    replica.stores->close();
 }
 
 void Steward::release() {
   births_.clear();
-  for (const auto& [id, group] : groups_)
-    group->release();
   const std::scoped_lock lock(mutex_);
-  groups_.clear();
+  replicas_.clear();
 }
 
 }  // namespace keel::multi

@@ -1,5 +1,6 @@
 #include "offline/restore.hpp"
 
+#include "group/backup_call.hpp"
 #include "group/genesis.hpp"
 #include "keel/node/restore.hpp"
 #include "keel/raft/random.hpp"
@@ -20,6 +21,8 @@ std::uint64_t founding_of(const LogBase& base, std::uint64_t checksum) {
 
 Result<void> restore_directory(Platform& platform, const ReplicaOptions& options, const BackupInfo& backup,
                                std::unique_ptr<SnapshotSource> state, const FencingOptions& fencing) {
+  if (is_backup_of_group(backup))
+    return fail(ErrorCode::unsupported, "this is a backup of a group: import it on a keel::Host (docs/groups.md)");
   const auto genesis = genesis_of(options);
   if (!genesis) return std::unexpected(genesis.error());
   LogBase base = backup.snapshot.base;

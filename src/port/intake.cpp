@@ -1,7 +1,6 @@
 #include "port/intake.hpp"
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 
 namespace keel {
@@ -66,7 +65,8 @@ void Intake::visit() {
     is_posted_ = false;
     if (keeps_waiting()) return;
     was_complete_ = is_waiting_ && are_all_here();
-    std::ranges::move(queued_, std::back_inserter(due_));
+    for (Task& task : queued_)
+      due_.push_back(std::move(task));
     queued_.clear();
     in_flight_ += std::exchange(queued_commands_, 0);
     away_ = 0;

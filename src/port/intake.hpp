@@ -2,12 +2,12 @@
 
 #include <chrono>
 #include <cstddef>
-#include <deque>
 #include <memory>
 #include <mutex>
 #include <vector>
 
 #include "keel/port/executor.hpp"
+#include "keel/raft/ring.hpp"
 
 namespace keel {
 
@@ -64,7 +64,7 @@ class Intake : public std::enable_shared_from_this<Intake> {
   bool is_urgent_ = false;
   bool is_posted_ = false;  // a Visit
 
-  std::deque<Task> due_;
+  Ring<Task> due_;
   TimerId timer_;
   Instant wait_ends_{};
   Instant distrust_ends_{};

@@ -22,7 +22,7 @@ class AdminBackupSource final : public BackupSource {
 
   Result<BackupInfo> begin() override {
     const auto timeout = std::chrono::ceil<std::chrono::milliseconds>(std::max(options_.timeout, Duration()));
-    JsonObject request;
+    JsonObject request = for_group();
     request.add("local", options_.local).add("without_gate_data", options_.without_gate_data);
     const auto body = post("/backup", request.add("timeout_ms", timeout.count()), longest_save);
     if (!body) return std::unexpected(body.error());
@@ -34,13 +34,17 @@ class AdminBackupSource final : public BackupSource {
 
   Result<std::vector<std::byte>> read(Index index, std::uint64_t offset) override {
     const auto body =
-        post("/backup/part", JsonObject().add("index", index.value()).add("offset", offset), longest_piece);
+        post("/backup/part", for_group().add("index", index.value()).add("offset", offset), longest_piece);
     if (!body) return std::unexpected(body.error());
     const ByteView bytes = std::as_bytes(std::span(*body));
     return std::vector(bytes.begin(), bytes.end());
   }
 
  private:
+  // Older nodes refuse the field.
+  [[nodiscard]] JsonObject for_group() const {
+    return options_.group == 0 ? JsonObject() : JsonObject().add("group", options_.group);
+  }
   Result<std::string> post(std::string_view target, const JsonObject& request, Duration timeout) const {
     auto reply = ask_admin(address_, target, request.text(), timeout);
     if (!reply) {

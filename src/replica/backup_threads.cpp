@@ -23,16 +23,13 @@ std::unexpected<Error> backup_abandoned() {
 // The node, as a backup's thread sees it.
 class BackupThreads::Source final : public BackupSource {
  public:
-  Source(Executor& executor, GroupCore& group, const BackupOptions& options, std::stop_token stop)
-      : executor_(executor), group_(group), options_(options), stop_(std::move(stop)) {}
+  Source(Executor& executor, Target target, std::stop_token stop)
+      : executor_(executor), target_(std::move(target)), stop_(std::move(stop)) {}
 
-  Result<BackupInfo> begin() override {
-    return ask<BackupInfo>(
-        [&group = group_, options = options_](auto done) { group.save_for_backup(options, std::move(done)); });
-  }
+  Result<BackupInfo> begin() override { return ask<BackupInfo>(target_.save); }
   Result<std::vector<std::byte>> read(Index index, std::uint64_t offset) override {
     return ask<std::vector<std::byte>>(
-        [&group = group_, index, offset](auto done) { group.read_backup(index, offset, std::move(done)); });
+        [read = target_.read, index, offset](auto done) { read(index, offset, std::move(done)); });
   }
 
  private:
@@ -48,8 +45,7 @@ class BackupThreads::Source final : public BackupSource {
   }
 
   Executor& executor_;
-  GroupCore& group_;
-  const BackupOptions options_;
+  const Target target_;
   const std::stop_token stop_;
 };
 
@@ -58,28 +54,29 @@ struct BackupThreads::Job {
   std::jthread thread;
 };
 
-BackupThreads::BackupThreads(Executor& executor, GroupCore& group) : executor_(executor), group_(group) {}
+BackupThreads::BackupThreads(Executor& executor) : executor_(executor) {}
 BackupThreads::~BackupThreads() = default;
 
-void BackupThreads::start(std::filesystem::path path, const BackupOptions& options, Completion<BackupInfo> done) {
+void BackupThreads::start(std::filesystem::path path, Target target, Completion<BackupInfo> done) {
   if (is_stopped_) return done(backup_abandoned());
   if (jobs_.size() == most_at_once) {
     return done(fail(ErrorCode::overloaded,
-                     fmt::format("{} backups are in progress on this replica; wait for one of them", most_at_once)));
+                     fmt::format("{} backups are in progress here; wait for one of them", most_at_once)));
   }
   const auto job = jobs_.emplace(jobs_.end());
   job->done = std::move(done);
   try {
-    job->thread = start_thread<std::jthread>([this, job, path = std::move(path), options](std::stop_token stop) {
-      Result<BackupInfo> result;
-      try {
-        Source source(executor_, group_, options, std::move(stop));
-        result = write_backup(source, path);
-      } catch (const std::exception& thrown) {
-        result = fail(ErrorCode::failed, fmt::format("cannot write {}: {}", path.string(), thrown.what()));
-      }
-      executor_.post([this, job, result = std::move(result)]() mutable { finish(job, std::move(result)); });
-    });
+    job->thread = start_thread<std::jthread>(
+        [this, job, path = std::move(path), target = std::move(target)](std::stop_token stop) {
+          Result<BackupInfo> result;
+          try {
+            Source source(executor_, target, std::move(stop));
+            result = write_backup(source, path);
+          } catch (const std::exception& thrown) {
+            result = fail(ErrorCode::failed, fmt::format("cannot write {}: {}", path.string(), thrown.what()));
+          }
+          executor_.post([this, job, result = std::move(result)]() mutable { finish(job, std::move(result)); });
+        });
   } catch (const std::system_error& thrown) {
     finish(job, fail(ErrorCode::overloaded, fmt::format("cannot start a thread for the backup: {}", thrown.what())));
   }

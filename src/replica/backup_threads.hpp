@@ -2,26 +2,33 @@
 
 #include <cstddef>
 #include <filesystem>
+#include <functional>
 #include <list>
 
-#include "group/group_core.hpp"
+#include "keel/port/executor.hpp"
 #include "keel/replica/backup.hpp"
 
 namespace keel {
 
-// The calls of Replica::backup that are in progress. Each has a thread that writes the file, and asks the node for one piece
-// after the other. Used on the replica's thread.
+// The calls of `backup` that are in progress. Each has a thread that writes the file, and asks the node for one piece
+// after the other. Used on the executor.
 class BackupThreads {
  public:
   static constexpr std::size_t most_at_once = 8;
 
-  BackupThreads(Executor& executor, GroupCore& group);
+  // The node's part of one backup. Both are called on the executor.
+  struct Target {
+    std::function<void(Completion<BackupInfo>)> save;
+    std::function<void(Index, std::uint64_t offset, Completion<std::vector<std::byte>>)> read;
+  };
+
+  explicit BackupThreads(Executor& executor);
   // Waits for the threads, each of which ends after its current system call.
   ~BackupThreads();
   BackupThreads(const BackupThreads&) = delete;
   BackupThreads& operator=(const BackupThreads&) = delete;
 
-  void start(std::filesystem::path path, const BackupOptions& options, Completion<BackupInfo> done);
+  void start(std::filesystem::path path, Target target, Completion<BackupInfo> done);
   // Answers all calls, and every later one, with `stopping`.
   void stop();
 
@@ -31,7 +38,6 @@ class BackupThreads {
   void finish(std::list<Job>::iterator job, Result<BackupInfo> result);
 
   Executor& executor_;
-  GroupCore& group_;
   bool is_stopped_ = false;
   std::list<Job> jobs_;
 };

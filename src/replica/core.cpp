@@ -50,7 +50,12 @@ void Replica::Core::run() {
 
 void Replica::Core::backup(std::filesystem::path path, const BackupOptions& options, Completion<BackupInfo> done) {
   post([this, path = std::move(path), options, done = std::move(done)]() mutable {
-    backups_.start(std::move(path), options, std::move(done));
+    GroupCore& group = host_.group();
+    backups_.start(
+        std::move(path),
+        {[&group, options](Completion<BackupInfo> saved) { group.save_for_backup(options, std::move(saved)); },
+         std::bind_front(&GroupCore::read_backup, &group)},
+        std::move(done));
   });
 }
 

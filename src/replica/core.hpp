@@ -53,7 +53,7 @@ class Replica::Core : public std::enable_shared_from_this<Core> {
   std::thread thread_;
   TcpTransport* transport_ = nullptr;  // the host owns it
   HostCore host_;
-  BackupThreads backups_{platform_.executor(), host_.group()};
+  BackupThreads backups_{platform_.executor()};
   const std::shared_ptr<LeaderThreads> leader_threads_ =
       std::make_shared<LeaderThreads>(platform_.executor(), host_.leader_work(), [this] {
         return platform_.owns_loop() ? loop().get_executor().running_in_this_thread() : platform_.executor().is_here();

@@ -1,5 +1,6 @@
 #include "keel/host.hpp"
 
+#include "keel/base/assert.hpp"
 #include "replica/host_thread.hpp"
 
 namespace keel {
@@ -12,29 +13,32 @@ std::future<Result<T>> future_of(Begin begin) {
   return std::move(future);
 }
 
+template <class T, class Call>
+std::future<Result<T>> with_parts(HostThread& thread, Call call) {
+  return future_of<T>([&](Completion<T> done) { thread.with_parts(std::move(done), std::move(call)); });
+}
+
 template <class Call>
 std::future<Result<void>> manage(const std::shared_ptr<HostThread>& thread, Call call) {
-  return future_of<void>([&](Completion<void> done) {
-    thread->post(std::move(done), [&host = thread->host(), call = std::move(call)](Completion<void> answer) mutable {
-      if (!host.is_running()) return answer(fail(ErrorCode::stopping, "this host is closed"));
-      call(host.management(), std::move(answer));
-    });
+  return with_parts<void>(*thread, [call = std::move(call)](multi::HostParts& parts, Completion<void> done) {
+    call(parts.management, std::move(done));
   });
 }
 
-// A refusal is delivered on the host's thread, like every other result.
+// A refusal is delivered on the group's thread, like every other result.
 template <class T, class Call>
-void with_calls(HostThread& thread, multi::HostedGroup& group, Completion<T> done, Call call) {
+void with_calls(multi::HostedGroup& group, Completion<T> done, Call call) {
   if (!done) done = [](const Result<T>&) {};
   const auto calls = group.calls();
   if (calls) return call(**calls, std::move(done));
-  thread.post(std::move(done), [why = calls.error()](Completion<T> answer) { answer(std::unexpected(why)); });
+  HostThread::post(group.executor(), std::move(done),
+                   [why = calls.error()](Completion<T> answer) { answer(std::unexpected(why)); });
 }
 
 template <class T, class Call>
-std::future<Result<T>> with_node(HostThread& thread, const std::shared_ptr<multi::HostedGroup>& group, Call call) {
+std::future<Result<T>> with_node(const std::shared_ptr<multi::HostedGroup>& group, Call call) {
   return future_of<T>([&](Completion<T> done) {
-    thread.post(std::move(done), [group, call](Completion<T> answer) {
+    HostThread::post(group->executor(), std::move(done), [group, call](Completion<T> answer) {
       group->start();
       const auto calls = group->calls();
       calls ? call(*group->node(), std::move(answer)) : answer(std::unexpected(calls.error()));
@@ -57,14 +61,14 @@ std::future<Result<Applied>> Group::submit(std::string_view command, CallOptions
 }
 
 void Group::submit(std::string_view command, CallOptions options, Completion<Applied> done) const {
-  with_calls(*host_, *group_, std::move(done), [&](CallQueue& calls, Completion<Applied> answer) {
+  with_calls(*group_, std::move(done), [&](CallQueue& calls, Completion<Applied> answer) {
     calls.submit(std::string(command), options.timeout, std::move(answer));
   });
 }
 
 void Group::begin_read(const ReadOptions& options, std::move_only_function<void(const StateMachine&)> query,
                        Completion<void> done) const {
-  with_calls(*host_, *group_, std::move(done), [&](CallQueue& calls, Completion<void> answer) {
+  with_calls(*group_, std::move(done), [&](CallQueue& calls, Completion<void> answer) {
     calls.query(
         options, [&group = *group_, query = std::move(query)](ReadPoint) mutable { query(group.machine().own()); },
         std::move(answer));
@@ -77,13 +81,13 @@ std::future<Result<Applied>> Group::Session::submit(std::string_view command, Ca
 
 void Group::Session::submit(std::string_view command, CallOptions options, Completion<Applied> done) const {
   const Group& group = session_->group;
-  with_calls(*group.host_, *group.group_, std::move(done), [&](CallQueue& calls, Completion<Applied> answer) {
+  with_calls(*group.group_, std::move(done), [&](CallQueue& calls, Completion<Applied> answer) {
     calls.submit(session_->client, std::string(command), options.timeout, std::move(answer));
   });
 }
 
 std::future<Result<Group::Session>> Group::open_session(CallOptions options) const {
-  return with_node<Session>(*host_, group_, [group = *this, options](Node&, Completion<Session> done) {
+  return with_node<Session>(group_, [group = *this, options](Node&, Completion<Session> done) {
     CallQueue& calls = *group.group_->calls().value();
     if (!calls.has_sessions())
       return done(fail(ErrorCode::unsupported, "groups have no sessions: set HostOptions::sessions"));
@@ -98,14 +102,22 @@ std::future<Result<Group::Session>> Group::open_session(CallOptions options) con
 Consumer Group::follow(Index from, FollowOptions options) const { return group_->follow(from, std::move(options)); }
 
 std::future<Result<StateCheck>> Group::verify(CallOptions options) const {
-  return with_node<StateCheck>(*host_, group_, [options](Node& node, Completion<StateCheck> done) {
-    node.verify(options.timeout, std::move(done));
-  });
+  return with_node<StateCheck>(
+      group_, [options](Node& node, Completion<StateCheck> done) { node.verify(options.timeout, std::move(done)); });
 }
 
 std::future<Result<NodeStatus>> Group::status() const {
-  return with_node<NodeStatus>(*host_, group_,
-                               [](const Node& node, Completion<NodeStatus> done) { done(node.status()); });
+  return with_node<NodeStatus>(group_, [](const Node& node, Completion<NodeStatus> done) { done(node.status()); });
+}
+
+LeaderTask Group::while_leading(LeaderFunction task) const {
+  KEEL_ASSERT(task, "the task of `while_leading` must not be empty");
+  return LeaderTask(host_->while_leading(*group_, std::move(task)));
+}
+
+std::future<Result<BackupInfo>> Group::backup(std::filesystem::path path, BackupOptions options) const {
+  return future_of<BackupInfo>(
+      [&](Completion<BackupInfo> done) { host_->backup(group_->id(), std::move(path), options, std::move(done)); });
 }
 
 std::future<Result<void>> Group::move(GroupMove move, CallOptions options) const {
@@ -122,6 +134,7 @@ std::future<Result<void>> Group::split(GroupSplit split, CallOptions options) co
 }
 
 Result<Host> Host::open(HostOptions options) {
+  if (auto valid = multi::MultiHost::check(options); !valid) return std::unexpected(std::move(valid).error());
   try {
     auto thread = std::make_shared<HostThread>(std::move(options));
     if (auto opened = thread->open(); !opened) return std::unexpected(opened.error());
@@ -146,6 +159,14 @@ Host::~Host() {
 std::future<Result<void>> Host::create_group(NewGroup group, CallOptions options) {
   return manage(thread_, [group = std::move(group), options](multi::Management& management, Completion<void> done) {
     management.create(group, options.timeout, std::move(done));
+  });
+}
+
+std::future<Result<void>> Host::import_group(NewGroup group, std::filesystem::path backup, FencingOptions fencing,
+                                             CallOptions options) {
+  return with_parts<void>(*thread_, [group = std::move(group), backup = std::move(backup), fencing, options](
+                                        multi::HostParts& parts, Completion<void> done) {
+    parts.imports.add(group, backup, fencing, options.timeout, std::move(done));
   });
 }
 
@@ -174,10 +195,16 @@ Result<Group> Host::group(std::uint64_t id) const {
 }
 
 std::future<Result<GroupList>> Host::groups(GroupQuery query) const {
-  return future_of<GroupList>([&](Completion<GroupList> done) {
-    thread_->post(std::move(done), [&host = thread_->host(), query](Completion<GroupList> answer) {
-      answer(host.is_running() ? Result<GroupList>(host.list(query))
-                               : fail(ErrorCode::stopping, "this host is closed"));
+  return with_parts<GroupList>(*thread_, [query](multi::HostParts& parts, Completion<GroupList> done) {
+    parts.loops.survey(query.limit > 0, [&parts, query, done = std::move(done)]() mutable { done(parts.list(query)); });
+  });
+}
+
+std::future<Result<void>> Host::change_user(UserChange change, CallOptions options) {
+  return with_parts<void>(*thread_, [&core = thread_->host().core(), change = std::move(change), options](
+                                        multi::HostParts& /*parts*/, Completion<void> done) {
+    core.editor().change_user(change, options.timeout, [done = std::move(done)](const Result<bool>& changed) mutable {
+      done(changed ? Result<void>() : std::unexpected(changed.error()));
     });
   });
 }
@@ -185,5 +212,6 @@ std::future<Result<GroupList>> Host::groups(GroupQuery query) const {
 void Host::close() { thread_->close_and_wait(); }
 
 std::string Host::admin_address() const { return thread_->host().core().admin_address(); }
+std::string Host::client_address() const { return thread_->host().core().client_address(); }
 
 }  // namespace keel

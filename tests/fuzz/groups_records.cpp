@@ -33,14 +33,15 @@ void run_catalogue(ByteView bytes) {
   for (Index index(1); bytes.size() >= 8; bytes = bytes.subspan(8), ++index) {
     const auto small = [&](std::size_t at, unsigned below) { return std::to_integer<unsigned>(bytes[at]) % below; };
     const std::string request =
-        multi::encode_record(multi::Request{.kind = static_cast<multi::Request::Kind>(small(0, 8)),
+        multi::encode_record(multi::Request{.kind = static_cast<multi::Request::Kind>(small(0, 9)),
                                             .group = GroupId(small(1, 5)),
                                             .parent = GroupId(small(2, 5)),
                                             .from = NodeId(small(3, 5)),
                                             .to = NodeId(small(4, 5)),
                                             .voters = {NodeId(small(5, 3)), NodeId(3)},
                                             .version = Index(small(6, 32)),
-                                            .number = small(7, 5)});
+                                            .number = small(7, 5),
+                                            .birth = {{Term(), Index(small(7, 2))}}});
     (void)catalogue.execute({index, Term(1), EntryKind::command, multi::bytes_in(request), {}, nullptr});
   }
   multi::Catalogue loaded;

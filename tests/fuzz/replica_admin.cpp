@@ -6,6 +6,7 @@
 
 #include "admin/backup_offer.hpp"
 #include "admin/command_body.hpp"
+#include "admin/group_change.hpp"
 #include "admin/request.hpp"
 #include "group/invitation.hpp"
 #include "replay/accepted.hpp"
@@ -67,6 +68,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (body) check(body->node("to").value_or(std::nullopt) != keel::nobody);
   if (body) (void)body->text("at");
   if (body) (void)body->flag("at");
+  const auto change = keel::parse_group_change(request.path(), request.body);
+  if (change) check(change->timeout <= std::chrono::hours(24));
   const auto offer = keel::parse_backup_offer(request.body);
   if (offer) check(offer->snapshot.base.genesis != nullptr && offer->snapshot.base.configuration != nullptr);
   const auto invitation = keel::Invitation::parse(request.body);

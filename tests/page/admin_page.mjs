@@ -101,6 +101,14 @@ const tests = {
     writeFileSync(`${folder}/admin.png`, await browser.screenshot());
   },
 
+  async 'shows no groups for a replica, and those of a host as text'() {
+    assert.equal(await browser.value('document.querySelector("#groups").hidden'), true);
+    const totals = {in_cluster: 12000, changing: 0, here: 9, led_here: 3, awake: 1, unavailable: 1, degraded: 0, log_bytes: 5, log_free_bytes: 9};
+    await browser.value('showGroups(arguments[0])', {...totals, groups: [{id: '9007199254740993', voters: [1, 2], leader: 0, problem: '<b>no</b>'}]});
+    assert.match(await text('#totals'), /In the cluster12,000/);
+    assert.equal(await text('#worst tbody'), '90071992547409931, 2–<b>no</b>');
+  },
+
   async 'says that there is no leader, and that the node is gone'() {
     nodes[1].node.kill('SIGKILL');
     await untilText('#state', /^no leader known$/);

@@ -41,7 +41,8 @@ struct AccessRequest {
   };
   const Caller& caller;
   Kind kind;
-  std::string_view text;  // the query, the command, the path ("/status"), or the name for `hold`
+  std::string_view text;    // the query, the command, the path ("/status"), or the name for `hold`
+  std::uint64_t group = 0;  // that a client names on a keel::Host; otherwise 0, also for `admin`
 };
 
 // Adds, changes or removes a user. What is not set stays as it is.

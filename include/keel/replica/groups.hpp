@@ -9,13 +9,16 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "keel/port/event_log.hpp"
 #include "keel/port/session_machine.hpp"
 #include "keel/port/start.hpp"
 #include "keel/port/state_machine.hpp"
+#include "keel/replica/access.hpp"
 #include "keel/replica/admin.hpp"
+#include "keel/replica/client_port.hpp"
 #include "keel/transport/tls_options.hpp"
 
 namespace keel {
@@ -48,7 +51,7 @@ struct HostOptions {
   std::filesystem::path directory;
   TlsOptions tls = {};
   // Makes an empty state machine for a replica on this host: when a group is created, split off or moved here, and after each restart.
-  // Called on the host's thread. If it throws, or returns null or a DurableMachine, that replica fails.
+  // Called on the group's thread. If it throws, or returns null or a DurableMachine, that replica fails.
   std::function<std::unique_ptr<StateMachine>(const GroupInfo&)> make_machine = {};
   // If set, each machine gets a SessionMachine around it. It must be the same on all hosts, from the cluster's beginning.
   std::optional<SessionLimits> sessions = {};
@@ -57,7 +60,7 @@ struct HostOptions {
   Duration election_timeout = std::chrono::seconds(1);
   Duration heartbeat_interval = std::chrono::milliseconds(100);
   Start start = Start::automatic;
-  AdminOptions admin = {};  // for joining, and for the members, health and metrics of the hosts as a cluster
+  AdminOptions admin = {};  // for joining, keelctl, health checks and metrics
   LogSink log = {};
   LogLevels log_levels = LogLevel::info;
   // Of the whole cluster. This host refuses to create or split a group beyond it.
@@ -66,9 +69,21 @@ struct HostOptions {
   std::uint64_t log_bytes = 256u << 20;
   // Of the files of the log that all groups share: 64 KiB to 1 GiB, a multiple of 4 KiB. Commands need five times this free on the disk.
   std::uint64_t segment_bytes = 32u << 20;
+  // That run the groups: 1 to 256. Each group stays on one, which its id decides; the number may change with a restart. With more than
+  // one, a further thread has the log, the connections and the ports, and `make_machine` and `answer` run on several threads at once.
+  std::size_t threads = 1;
+  // For what waits or is cached, in all groups together: half for the commands of this program's calls, a quarter for applied entries,
+  // an eighth each for messages to and from other hosts. At least 128 MiB. State machines and each group's fixed cost come on top.
+  std::uint64_t memory_bytes = 1u << 30;
+  // For Client::group. Leave its `answer` empty, and set the next member.
+  ClientPortOptions clients = {};
+  // As ClientPortOptions::answer. `machine` is the one that `make_machine` has returned for this group.
+  std::function<std::string(const GroupInfo& group, const StateMachine& machine, std::string_view query)> answer = {};
+  // AccessRequest::group names the group.
+  std::function<bool(const AccessRequest&)> authorize = {};
 };
 
-// For Host::create_group.
+// For Host::create_group and Host::import_group.
 struct NewGroup {
   std::uint64_t id = 0;               // 1 to 2^63 - 1. An id is never used again, even after its group was removed
   std::vector<std::uint64_t> voters;  // the hosts that get a replica
@@ -91,11 +106,11 @@ struct GroupSplit {
 struct GroupStatus {
   GroupInfo info;
   std::vector<std::uint64_t> voters;  // after the move, if one is in progress
-  bool is_changing = false;           // a move, a split or the replacement of a lost replica is in progress
-  bool is_here = false;               // otherwise the rest is not set
+  bool is_changing = false;           // a move, a split, an import or the replacement of a lost replica is in progress
+  bool is_here = false;               // otherwise the next two are not set
   std::uint64_t leader = 0;           // 0: not known
   bool is_asleep = false;
-  std::optional<Error> problem = {};  // why this replica cannot serve, or a voter's host is down
+  std::optional<Error> problem = {};  // this replica cannot serve, replicas differ, or voters' hosts are down
 };
 
 // Which groups Host::groups lists.
@@ -118,6 +133,9 @@ struct GroupList {
   std::uint64_t awake = 0;
   std::uint64_t log_bytes = 0;  // of the log that they share, with their snapshots
   std::uint64_t syncs = 0;      // of that log, since the start
+  // Why this host's copy of the catalogue may be old: after a start without a majority it may be empty. Replicas that it lacks are
+  // listed all the same, with this host as their only voter.
+  std::optional<Error> catalogue_problem = {};
 };
 
 }  // namespace keel

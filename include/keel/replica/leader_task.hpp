@@ -43,6 +43,7 @@ class [[nodiscard]] LeaderTask {
   void detach() { thread_.reset(); }
 
  private:
+  friend class Group;
   friend class Replica;
   explicit LeaderTask(std::shared_ptr<LeaderThread> thread) : thread_(std::move(thread)) {}
 

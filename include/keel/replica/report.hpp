@@ -86,6 +86,7 @@ struct NodeReport {
   std::optional<std::uint64_t> differs_at = {};
   std::optional<std::string> tls = {};  // these two only with TLS
   std::optional<std::uint64_t> certificate_expires_ms = {};
+  std::optional<std::uint64_t> groups = {};  // in the cluster; only a keel::Host has this
 
   bool operator==(const NodeReport&) const = default;
 };

@@ -26,7 +26,7 @@ namespace keel {
 // A replica refuses to start on a directory that is not complete, and after an error the directory is empty again.
 //
 // `progress` gets the number of bytes of the state read so far. Errors: `invalid` options; `exists`: the directory or the log
-// store is not empty, or the old cluster has the same id; `corrupt`: the file is damaged; `locked`, `overloaded` (no space),
+// store is not empty, or the old cluster has the same id; `corrupt`: the file is damaged; `unsupported`: it is a group's; `locked`, `overloaded` (no space),
 // `io`; those of `fenced_position`.
 Result<void> restore_replica(const ReplicaOptions& options, const SnapshotFile& from,
                              std::function<void(std::uint64_t)> progress = {}, const FencingOptions& fencing = {});

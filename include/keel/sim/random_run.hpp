@@ -53,7 +53,8 @@ struct RunOptions {
   // so it refuses `check`, `make_log` and `make_gate`, and the machine must keep nothing outside itself.
   std::function<std::string(StateMachine&)> check_machine = {};
   // Set this if `machine` calls Command::schedule. Then every cluster has format level 2 from its beginning, and the simulator never
-  // keeps the state of a machine in memory over a restart (WorldOptions::durable_machine), which would lose its timers.
+  // keeps the state of a machine in memory over a restart (WorldOptions::durable_machine), which would lose its timers. Each timer
+  // that fires is a call of `apply`, so the simulated machine takes at most 2 ms for a call.
   bool uses_timers = false;
 };
 

@@ -49,6 +49,13 @@ struct GroupLog::Reading {
 };
 
 void GroupLog::read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done) {
+  // No peer can replace entry 1, but the heads have it too.
+  if (range.first == Index(1)) {
+    done = [this, done = std::move(done)](Result<std::vector<Entry>> found) mutable {
+      const bool is_damaged = !found && found.error().code == ErrorCode::corrupt;
+      done(is_damaged && !group_.first_frame().empty() ? decode_frames(group_.first_frame()) : std::move(found));
+    };
+  }
   read_more(std::make_unique<Reading>(Reading{range, max_bytes, std::move(done), rewrites_}));
 }
 

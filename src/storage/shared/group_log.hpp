@@ -20,7 +20,11 @@ class GroupLog final : public LogStore {
   void read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done) override;
   // Syncs and free bytes are those of all groups together.
   [[nodiscard]] LogStats stats() const override;
-  void close() override { *is_open_ = false; }
+  // Once it is closed, any thread may destroy it.
+  void close() override {
+    if (*is_open_) *is_open_ = false;
+  }
+  [[nodiscard]] bool is_open() const { return *is_open_; }
 
  private:
   struct Reading;

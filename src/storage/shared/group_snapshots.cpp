@@ -19,11 +19,13 @@ struct GroupSnapshots::Save {
   wire::RunningChecksum checksum = {};
 };
 
-GroupSnapshots::GroupSnapshots(SharedLog& log, GroupId group) : log_(log), id_(group), group_(log.groups().at(group)) {}
+GroupSnapshots::GroupSnapshots(SharedLog& log, GroupId group, IfFull if_full)
+    : log_(log), id_(group), group_(log.groups().at(group)), if_full_(if_full) {}
 
 GroupSnapshots::~GroupSnapshots() { close(); }
 
 void GroupSnapshots::close() {
+  if (!*is_open_) return;
   *is_open_ = false;
   save_.reset();
 }
@@ -46,15 +48,22 @@ void GroupSnapshots::read_source() {
              });
 }
 
-// The first change drops what a save that a crash interrupted has left at this index.
 void GroupSnapshots::took(const Result<std::vector<std::byte>>& bytes) {
   if (!bytes) return end_save(std::unexpected(bytes.error()));
+  save_->piece.insert(save_->piece.end(), bytes->begin(), bytes->end());
+  bytes->empty() || save_->piece.size() >= SharedLog::carrier_bytes ? write_piece(bytes->empty()) : read_source();
+}
+
+// The first change drops what a save that a crash interrupted has left at this index.
+void GroupSnapshots::write_piece(bool is_last) {
   auto& [info, source, done, piece, checksum] = *save_;
-  piece.insert(piece.end(), bytes->begin(), bytes->end());
-  const bool is_last = bytes->empty();
-  if (!is_last && piece.size() < SharedLog::carrier_bytes) return read_source();
-  if (!log_.has_room_for_snapshot(piece.size()))
-    return end_save(fail(ErrorCode::overloaded, "the disk has no space for a snapshot"));
+  if (!log_.has_room_for_snapshot(piece.size())) {
+    if (if_full_ == IfFull::fail) return end_save(fail(ErrorCode::overloaded, "the disk has no space for a snapshot"));
+    log_.executor().at(log_.executor().now() + std::chrono::seconds(1), [this, is_open = is_open_, is_last] {
+      if (*is_open) write_piece(is_last);
+    });
+    return;
+  }
 
   const Index index = info.base.position.index;
   Change change{.group = id_};

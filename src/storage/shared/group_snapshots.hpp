@@ -11,7 +11,10 @@ namespace keel::shared {
 // flight, so it delays others' writes by no more than that. Damage is found when a piece is read.
 class GroupSnapshots final : public SnapshotStore {
  public:
-  GroupSnapshots(SharedLog& log, GroupId group);
+  // What a save does when the disk is full.
+  enum class IfFull : std::uint8_t { fail, wait };
+
+  GroupSnapshots(SharedLog& log, GroupId group, IfFull if_full = IfFull::fail);
   ~GroupSnapshots() override;
   GroupSnapshots(const GroupSnapshots&) = delete;
   GroupSnapshots& operator=(const GroupSnapshots&) = delete;
@@ -20,18 +23,22 @@ class GroupSnapshots final : public SnapshotStore {
   void save(LogBase base, std::unique_ptr<SnapshotSource> source, Completion<SnapshotInfo> done) override;
   void read(Index index, std::uint64_t offset, std::size_t max_bytes, Completion<std::vector<std::byte>> done) override;
   void drop(Index index, Completion<void> done) override;
+  // Once it is closed, any thread may destroy it.
   void close() override;
+  [[nodiscard]] bool is_open() const { return *is_open_; }
 
  private:
   struct Save;
 
   void read_source();
   void took(const Result<std::vector<std::byte>>& bytes);
+  void write_piece(bool is_last);
   void end_save(const Result<void>& result);
 
   SharedLog& log_;
   const GroupId id_;
   const StoredGroup& group_;
+  const IfFull if_full_;
   std::unique_ptr<Save> save_;
   const std::shared_ptr<bool> is_open_ = std::make_shared<bool>(true);
 };

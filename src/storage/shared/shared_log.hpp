@@ -59,6 +59,9 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   [[nodiscard]] bool has_room_for_snapshot(std::size_t bytes) const;
   // Of the disk, which does one after the other.
   [[nodiscard]] std::size_t reads_waiting() const { return reads_waiting_; }
+  // Of the carriers that wait for the write in progress.
+  [[nodiscard]] std::uint64_t waiting_bytes() const { return waiting_bytes_; }
+  [[nodiscard]] bool is_writing() const { return is_writing_; }
 
  private:
   struct Waiter {

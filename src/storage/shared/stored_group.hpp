@@ -33,6 +33,12 @@ class StoredGroup {
   [[nodiscard]] IndexRange entries() const { return {base_.position.index.next(), last_}; }
   [[nodiscard]] const std::vector<SnapshotInfo>& snapshots() const { return snapshots_; }
   [[nodiscard]] const SnapshotInfo* snapshot_at(Index index) const;
+  // The frame of entry 1; empty if that was compacted.
+  [[nodiscard]] ByteView first_frame() const {
+    return configurations_.empty() || configurations_.front().index != Index(1)
+               ? ByteView()
+               : ByteView(configurations_.front().frame);
+  }
   // Null if no place is known.
   [[nodiscard]] const PlacedRun* run_with(Index entry) const;
   [[nodiscard]] const PlacedPiece* piece_with(Index snapshot, std::uint64_t offset) const;

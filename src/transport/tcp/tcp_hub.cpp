@@ -129,6 +129,11 @@ void TcpHub::enqueue(const PeerMessage& message) {
   report_unreachable(message.to);
 }
 
+std::size_t TcpHub::bulk_backlog(NodeId peer) const {
+  const auto found = peers_.find(peer);
+  return found == peers_.end() ? 0 : found->second->bulk_backlog();
+}
+
 void TcpHub::flush() {
   for (const auto& [id, peer] : peers_)
     peer->flush();

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -43,6 +44,10 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   void attach_others(TransportReceiver& receiver) { other_groups_ = &receiver; }
   [[nodiscard]] bool has_other_groups() const { return other_groups_ != nullptr; }
   [[nodiscard]] bool identifies(GroupId group) const { return other_groups_ == nullptr || receivers_.contains(group); }
+  // For a sender with queues of its own: the bytes that wait for the next write on the bulk connection to `peer`, and a function that
+  // is called when a write on any has ended. That function must not call this object.
+  [[nodiscard]] std::size_t bulk_backlog(NodeId peer) const;
+  void when_bulk_is_written(std::function<void()> call) { bulk_written_ = std::move(call); }
   void detach(GroupId group) override;
   void send(PeerMessage message) override { enqueue(message); }
   void enqueue(const PeerMessage& message);
@@ -81,6 +86,9 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   [[nodiscard]] TcpPeerStats& counters(NodeId peer);
   // Receivers are notified later, not from inside this call.
   void report_unreachable(NodeId peer);
+  void bulk_written() const {
+    if (bulk_written_) bulk_written_();
+  }
   // The peer's machine has refused a connection.
   void nobody_listens(NodeId peer);
 
@@ -118,6 +126,7 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   PeerGuard* guard_ = nullptr;
   std::map<GroupId, TransportReceiver*> receivers_;
   TransportReceiver* other_groups_ = nullptr;
+  std::function<void()> bulk_written_;
   std::map<GroupId, std::map<NodeId, Member>> members_;  // without this node
   std::map<NodeId, std::string> guests_;                 // connected nodes that no group names, but that are answered
   std::string own_address_;                              // as a group has named it

@@ -109,6 +109,7 @@ void TcpLink::written() {
   writing_ = false;
   peer_.counters().sent_messages += std::exchange(writing_messages_, 0);
   peer_.counters().sent_bytes += std::exchange(writing_bytes_, 0);
+  if (bulk_) hub_.bulk_written();
   wants_renewal_ ? renew() : flush();
 }
 

@@ -39,6 +39,8 @@ class TcpLink {
   void send(const PeerMessage& message);
   void flush();
   [[nodiscard]] bool is_up() const { return up_; }
+  // The bytes that wait for the next write.
+  [[nodiscard]] std::size_t backlog() const { return queue_.size(); }
   void add_queued(TcpPeerStats& stats) const;
 
   // Called by the connection.

@@ -2,28 +2,13 @@
 
 #include <algorithm>
 #include <utility>
-#include <variant>
 
 #include <fmt/format.h>
 
+#include "transport/tcp/bulk.hpp"
 #include "transport/tcp/tcp_hub.hpp"
 
 namespace keel {
-
-namespace {
-
-// By kind, not by size, so that messages of one kind stay in order: a follower refuses appends that are out of order,
-// and the commands of one caller must arrive in order too. "Campaign now" follows the entries that were sent before it: a
-// target without them would lose the election to a node that has them.
-bool is_bulk(const PeerMessage& message) {
-  if (const auto* raft = std::get_if<Message>(&message.body)) {
-    return std::holds_alternative<AppendRequest>(raft->body) || std::holds_alternative<TimeoutNow>(raft->body);
-  }
-  return std::holds_alternative<ForwardRequest>(message.body) || std::holds_alternative<SnapshotPart>(message.body) ||
-         std::holds_alternative<DataPart>(message.body);
-}
-
-}  // namespace
 
 TcpPeer::TcpPeer(TcpHub& hub, NodeId id)
     : hub_(hub), counters_{.peer = id, .address = {}}, urgent_(hub, *this, false), bulk_(hub, *this, true) {}

@@ -1,20 +1,27 @@
-// keel::Host with its thread, real disks and loopback.
+// keel::Host with its threads, real disks and loopback.
 #include <array>
+#include <fstream>
 #include <future>
 
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include "certificates.hpp"
-#include "counters.hpp"
+#include "golden_data.hpp"
+#include "keel/client.hpp"
 #include "keel/host.hpp"
+#include "keel/port/threaded_machine.hpp"
 #include "keel/replica.hpp"
+#include "keel/replica/restore.hpp"
+#include "key_counters.hpp"
 #include "reserved_port.hpp"
 #include "temporary_directory.hpp"
 
 namespace keel::test {
 namespace {
 
-class RealHosts : public testing::Test {
+// The parameter is HostOptions::threads.
+class RealHosts : public testing::TestWithParam<std::size_t> {
  protected:
   static constexpr CallOptions patient{.timeout = std::chrono::minutes(2)};
 
@@ -27,6 +34,11 @@ class RealHosts : public testing::Test {
     options.start = Start::new_cluster;
     options.log_levels = LogLevel::off;
     options.segment_bytes = 1u << 20;
+    options.threads = GetParam();
+    options.clients.listen = "127.0.0.1:0";
+    options.answer = [](const GroupInfo&, const StateMachine& machine, std::string_view key) {
+      return dynamic_cast<const Counters&>(machine).get(std::string(key));
+    };
     return options;
   }
   static Result<std::string> count_of(const Group& group, const std::string& key) {
@@ -39,7 +51,7 @@ class RealHosts : public testing::Test {
   std::array<ReservedPort, 3> ports_;
 };
 
-TEST_F(RealHosts, GroupsHaveSessionsConsumersAndChecksOverTls) {
+TEST_P(RealHosts, GroupsHaveSessionsConsumersAndChecksOverTls) {
   const Authority authority("shop");
   const std::filesystem::path certificates = folder_.path() / "certs";
   authority.trust_in(certificates);
@@ -70,10 +82,23 @@ TEST_F(RealHosts, GroupsHaveSessionsConsumersAndChecksOverTls) {
   EXPECT_EQ(of_child.read_snapshot().get().value().bytes, "~ z 1");
   EXPECT_TRUE(group.verify(patient).get());
   EXPECT_TRUE(hosts[1].drain(patient).get());
+
+  ASSERT_TRUE(
+      hosts[0].change_user({.name = "root", .role = UserRole::admin, .password = "of the root"}, patient).get());
+  ASSERT_TRUE(hosts[0].change_user({.name = "ann", .role = UserRole::read, .password = "of a reader"}, patient).get());
+  std::ofstream(folder_.path() / "password") << "of a reader";
+  Client client = Client::open({.servers = {hosts[0].client_address()},
+                                .cluster = "shop",
+                                .tls = {.directory = certificates},
+                                .user = "ann",
+                                .password_file = folder_.path() / "password"})
+                      .value();
+  EXPECT_EQ(client.group(8).read("z", {.timeout = patient.timeout}).get(), "1");
+  EXPECT_EQ(client.group(8).submit("z", patient).get().error().code, ErrorCode::denied);
   EXPECT_EQ(hosts[0].groups().get().value().in_cluster, 2u);
 }
 
-TEST_F(RealHosts, AConsumerReadsOnlyTheMachinesOwnBytesOfASnapshot) {
+TEST_P(RealHosts, AConsumerReadsOnlyTheMachinesOwnBytesOfASnapshot) {
   HostOptions options = options_of(1, 1);
   options.sessions.reset();
   Host host = Host::open(options).value();
@@ -84,7 +109,7 @@ TEST_F(RealHosts, AConsumerReadsOnlyTheMachinesOwnBytesOfASnapshot) {
   EXPECT_EQ(group.follow(Index(1)).read_snapshot().get().value().bytes, "~ a 1");
 }
 
-TEST_F(RealHosts, HandlesOutliveTheirGroupAndTheirHost) {
+TEST_P(RealHosts, HandlesOutliveTheirGroupAndTheirHost) {
   std::optional<Host> host = Host::open(options_of(1, 1)).value();
   ASSERT_TRUE(host->create_group({.id = 1, .voters = {1}}).get());
   ASSERT_TRUE(host->create_group({.id = 2, .voters = {1}}).get());
@@ -114,18 +139,141 @@ TEST_F(RealHosts, HandlesOutliveTheirGroupAndTheirHost) {
   destroyed.get_future().wait();
 }
 
-TEST_F(RealHosts, RefuseBadOptionsAndAReplicasDirectory) {
+TEST_P(RealHosts, RefuseBadOptionsAndAReplicasDirectory) {
   HostOptions options = options_of(1, 1);
   options.make_machine = {};
   EXPECT_EQ(Host::open(options).error().code, ErrorCode::invalid);
-  options = options_of(1, 1);
-  options.segment_bytes = 1000;
-  EXPECT_EQ(Host::open(options).error().code, ErrorCode::invalid);
+  for (const auto spoil :
+       {+[](HostOptions& bad) { bad.segment_bytes = 1000; }, +[](HostOptions& bad) { bad.threads = 0; },
+        +[](HostOptions& bad) { bad.threads = ~std::size_t{0}; }, +[](HostOptions& bad) { bad.memory_bytes = 1000; },
+        +[](HostOptions& bad) { bad.clients.answer = [](std::string_view) { return ""; }; }}) {
+    options = options_of(1, 1);
+    spoil(options);
+    EXPECT_EQ(Host::open(options).error().code, ErrorCode::invalid);
+  }
   Counters machine;
   ASSERT_TRUE(
       Replica::open({.cluster = "shop", .id = 1, .members = options.hosts, .directory = options.directory}, machine));
   EXPECT_EQ(Host::open(options_of(1, 1)).error().code, ErrorCode::wrong_node);
 }
+
+TEST_P(RealHosts, AClientWritesReadsAndFollowsManyGroups) {
+  constexpr std::uint64_t groups = 8;
+  std::vector<Host> hosts;
+  ClientOptions options{.servers = {}, .cluster = "shop", .exactly_once = true};
+  for (std::uint64_t id = 1; id <= 3; ++id)
+    options.servers.push_back(hosts.emplace_back(Host::open(options_of(id, 3)).value()).client_address());
+  for (std::uint64_t id = 1; id <= groups; ++id)
+    ASSERT_TRUE(hosts[0].create_group({.id = id, .voters = {id % 3 + 1, (id + 1) % 3 + 1}}, patient).get());
+  Client client = Client::open(options).value();
+  std::vector<std::future<Result<Applied>>> calls;
+  for (std::uint64_t count = 0; count < 20 * groups; ++count)
+    calls.push_back(client.group(count % groups + 1).submit("a", patient));
+  for (auto& call : calls)
+    ASSERT_TRUE(call.get());
+  for (std::uint64_t id = 1; id <= groups; ++id)
+    EXPECT_EQ(client.group(id).read("a", {.timeout = patient.timeout}).get(), "20");
+  EXPECT_EQ(client.group(5).follow(Index(1), {.timeout = patient.timeout}).next().get().value().begin()->text(), "a");
+  std::promise<Result<Applied>> answered;
+  client.group(99).submit("a", patient, [&](Result<Applied> result) { answered.set_value(std::move(result)); });
+  EXPECT_EQ(answered.get_future().get().error().code, ErrorCode::not_found);
+  EXPECT_EQ(client.submit("a", patient).get().error().code, ErrorCode::invalid);
+}
+
+TEST_P(RealHosts, ABackupOfAReplicaBecomesAGroupAndThatOfAGroupNoReplica) {
+  const std::filesystem::path of_replica = folder_.path() / "replica.backup";
+  const std::filesystem::path of_group = folder_.path() / "group.backup";
+  ReplicaOptions old{.cluster = "old", .id = 1, .members = options_of(1, 1).hosts, .directory = folder_.path() / "old"};
+  old.start = Start::new_cluster;
+  old.clients.listen = "127.0.0.1:0";
+  {
+    Counters counters;
+    SessionMachine sessions(counters);
+    Replica replica = Replica::open(old, sessions).value();
+    ASSERT_TRUE(replica.submit("a", patient).get());
+    ASSERT_EQ(replica.submit("b 3600000", patient).get().value().reply, "later");
+    ASSERT_TRUE(replica.backup(of_replica, {.timeout = patient.timeout}).get());
+    Client client = Client::open({.servers = {replica.client_address()}, .cluster = "old"}).value();
+    EXPECT_EQ(client.group(1).submit("a", patient).get().error().code, ErrorCode::invalid);
+  }
+  Host host = Host::open(options_of(1, 1)).value();
+  ASSERT_TRUE(host.import_group({.id = 1, .voters = {1}}, of_replica, {}, patient).get());
+  EXPECT_EQ(host.group(1)->submit("a", patient).get().value().reply, "2");
+  ASSERT_TRUE(host.group(1)->backup(of_group, {.timeout = patient.timeout}).get());
+  EXPECT_EQ(host.group(1)->backup(of_group).get().error().code, ErrorCode::exists);
+  ASSERT_TRUE(host.import_group({.id = 2, .voters = {1}}, of_group, {}, patient).get());
+  EXPECT_EQ(count_of(host.group(2).value(), "a"), "2");
+  EXPECT_EQ(host.group(2)->status().get().value().timers, 1u);
+  old.directory = folder_.path() / "new";
+  EXPECT_EQ(restore_replica(old, SnapshotFile::open(of_group).value()).error().code, ErrorCode::unsupported);
+}
+
+TEST_P(RealHosts, ATaskRunsWhileItsGroupIsLedHereAndEndsWithTheReplicaOrTheHost) {
+  Host host = Host::open(options_of(1, 1)).value();
+  std::array<std::promise<std::uint64_t>, 2> started;
+  std::array<std::promise<void>, 2> ended;
+  std::vector<LeaderTask> tasks;
+  for (std::uint64_t id = 1; id <= 2; ++id) {
+    ASSERT_TRUE(host.create_group({.id = id, .voters = {1}}, patient).get());
+    const Group group = host.group(id).value();
+    tasks.push_back(group.while_leading([&, group, id](const std::stop_token& stop, const Leadership& lead) {
+      std::promise<void> stopped;
+      const std::stop_callback on_stop(stop, [&] { stopped.set_value(); });
+      EXPECT_TRUE(group.submit("a", patient).get());
+      started.at(id - 1).set_value(lead.token);
+      stopped.get_future().wait();
+      ended.at(id - 1).set_value();
+    }));
+    EXPECT_GT(started.at(id - 1).get_future().get(), 0u);
+  }
+  const Group removed = host.group(1).value();
+  ASSERT_TRUE(host.remove_group(1, patient).get());
+  ended[0].get_future().wait();
+  tasks.push_back(removed.while_leading([](const std::stop_token&, const Leadership&) { FAIL(); }));
+  auto second = ended[1].get_future();
+  EXPECT_EQ(second.wait_for(Duration()), std::future_status::timeout);
+  host.close();
+  EXPECT_EQ(second.wait_for(Duration()), std::future_status::ready);
+}
+
+TEST_P(RealHosts, AGroupsMachineMayHaveAThreadOfItsOwn) {
+  struct Parts {
+    Counters counters;
+    ThreadedMachine threaded{counters};
+  };
+  struct OnThread final : Parts, ForwardingMachine {
+    OnThread() : ForwardingMachine(threaded) {}
+  };
+  HostOptions options = options_of(1, 1);
+  options.make_machine = [](const GroupInfo&) { return std::make_unique<OnThread>(); };
+  for (int count = 1; count <= 2; ++count) {
+    Host host = Host::open(options).value();
+    ASSERT_TRUE(host.create_group({.id = 1, .voters = {1}}, patient).get());
+    const Group group = host.group(1).value();
+    ASSERT_TRUE(group.open_session(patient).get().value().submit("a", patient).get());
+    EXPECT_EQ(group.read<OnThread>([](const OnThread& own) { return own.counters.get("a"); }).get(),
+              std::to_string(count));
+    EXPECT_TRUE(group.backup(folder_.path() / fmt::format("backup-{}", count)).get());
+    EXPECT_EQ(group.split({.child = 2, .data = "m"}).get().error().code, ErrorCode::unsupported);
+  }
+}
+
+// tests/golden/writers/host.cpp has written it.
+TEST_P(RealHosts, OpenADirectoryOfTheFirstFormat) {
+  unpack_golden("host", "format-1", folder_.path());
+  HostOptions options = options_of(1, 1);
+  options.directory = folder_.path() / "host";
+  options.segment_bytes = 64u << 10;
+  Host host = Host::open(options).value();
+  EXPECT_EQ(count_of(host.group(1).value(), "a"), "60");
+  EXPECT_EQ(count_of(host.group(1).value(), "z"), "elsewhere");
+  EXPECT_EQ(host.group(1)->status().get().value().timers, 1u);
+  EXPECT_EQ(count_of(host.group(2).value(), "z"), "2");
+  EXPECT_EQ(host.group(2)->info().data, "m");
+  EXPECT_EQ(host.create_group({.id = 3, .voters = {1}}, patient).get().error().code, ErrorCode::exists);
+}
+
+INSTANTIATE_TEST_SUITE_P(Threads, RealHosts, testing::Values(std::size_t{1}, std::size_t{3}));
 
 }  // namespace
 }  // namespace keel::test

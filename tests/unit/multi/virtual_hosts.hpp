@@ -10,7 +10,10 @@
 #include <fmt/ranges.h>
 #include <gmock/gmock.h>
 
-#include "counters.hpp"
+#include "client/group_router.hpp"
+#include "group/invitation.hpp"
+#include "key_counters.hpp"
+#include "lagging_loop.hpp"
 #include "multi/multi_host.hpp"
 #include "sim/operator/sim_platform.hpp"
 
@@ -21,19 +24,59 @@ using namespace std::chrono_literals;
 class VirtualHosts {
  public:
   struct Process {
-    Process(sim::Computer& computer, const HostOptions& options) : platform(computer), host(platform, options) {}
+    Process(sim::Computer& computer, const HostOptions& options)
+        : platform(computer), host(platform, options, make_loops(computer, options.threads)) {}
     ~Process() {
       host.stop();
       host.release();
-      platform.executor().drop();
-      platform.executor().drop();
-      platform.executor().drop();
+      for (LaggingLoop& loop : loops) {
+        loop.run_round();
+        loop.run_round();
+      }
+      for (int round = 0; round < 3; ++round) {
+        platform.executor().drop();
+        std::ranges::for_each(loops, &LaggingLoop::drop);
+      }
     }
     Process(const Process&) = delete;
     Process& operator=(const Process&) = delete;
 
+    std::vector<Executor*> make_loops(sim::Computer& computer, std::size_t threads) {
+      std::vector<Executor*> executors;
+      while (threads > 1 && loops.size() < threads)
+        executors.push_back(&loops.emplace_back(computer));
+      return executors;
+    }
+    void on_each_thread(void (sim::SimExecutor::*call)()) {
+      (platform.executor().*call)();
+      for (LaggingLoop& loop : loops)
+        (loop.timers().*call)();
+    }
+
     sim::SimPlatform platform;
+    std::deque<LaggingLoop> loops;
     multi::MultiHost host;
+  };
+  // A keel::Client on a computer of its own.
+  struct Remote {
+    Remote(sim::Computer own, const std::vector<std::string>& servers, bool exactly_once)
+        : computer(std::move(own)),
+          connector(platform.network(), {.servers = servers, .seed = computer.random.next()},
+                    {.cluster = "shop", .token = std::string(sim::simulated_token)}),
+          router(connector, platform.executor(), exactly_once, computer.random.next()) {}
+
+    void call(client::RequestKind kind, std::uint64_t group, std::string body, Duration timeout,
+              Completion<std::string> done) {
+      router.call({.kind = kind, .body = std::move(body), .group = GroupId(group)}, timeout,
+                  [done = std::move(done)](Result<client::Answer> answer) mutable {
+                    done(answer ? Result<std::string>(answer->body) : std::unexpected(answer.error()));
+                  });
+    }
+
+    sim::Computer computer;
+    sim::SimPlatform platform{computer};
+    client::Connector connector;
+    client::GroupRouter router;
   };
   struct Server {
     sim::Computer computer;
@@ -41,8 +84,10 @@ class VirtualHosts {
     std::unique_ptr<Process> process = {};
   };
 
-  explicit VirtualHosts(std::uint64_t seed = 1) : seed_(seed) {}
+  explicit VirtualHosts(std::uint64_t seed = 1, std::size_t threads = 1, net::MemoryFabric::Options network = {})
+      : seed_(seed), threads_(threads), fabric_(wires_, network) {}
   ~VirtualHosts() {
+    remotes_.clear();
     for (Server& server : servers_)
       server.process.reset();
   }
@@ -71,9 +116,31 @@ class VirtualHosts {
       log += fmt::format("{:.3f} host {}: {}\n", std::chrono::duration<double>(now().time_since_epoch()).count(), id,
                          line.text);
     };
+    server.options.threads = threads_;
+    server.options.clients = {.listen = address_of(id) + ":7201", .token_file = "token"};
+    server.options.answer = [](const GroupInfo&, const StateMachine& machine, std::string_view key) {
+      return dynamic_cast<const Counters&>(machine).get(std::string(key));
+    };
     server.options.log_bytes = 0;
     server.options.segment_bytes = 64u << 10;
     return server;
+  }
+  // It knows all hosts.
+  Remote& add_client(bool exactly_once) {
+    std::vector<std::string> addresses;
+    for (const Server& each : servers_)
+      addresses.push_back(each.options.clients.listen);
+    const std::uint64_t id = 200 + remotes_.size();
+    return remotes_.emplace_back(sim::Computer(surroundings_, address_of(id), sim::Random(seed_ + id)), addresses,
+                                 exactly_once);
+  }
+  // The status and the body of the reply.
+  std::string ask(std::uint64_t id, std::string_view target, std::optional<std::string_view> body = {}) {
+    sim::Computer computer(surroundings_, address_of(199), sim::Random(seed_));
+    sim::SimPlatform platform(computer);
+    const auto reply =
+        call_admin(platform, {{address_of(id), "9101", std::string(sim::simulated_token)}}, target, body, 2min);
+    return reply ? fmt::format("{} {}", reply->status, reply->body) : reply.error().message;
   }
   // With an empty disk, through the others.
   void join(std::uint64_t id) {
@@ -128,9 +195,10 @@ class VirtualHosts {
   }
   // For conditions that take long to check.
   bool poll_until(const std::function<bool()>& ended, Duration longest = 1min) {
-    for (const sim::SimTime end = now() + longest; !ended() && now() < end;)
-      run_for(20ms);
-    return ended();
+    for (const sim::SimTime end = now() + longest; !ended(); run_for(20ms)) {
+      if (now() >= end) return false;
+    }
+    return true;
   }
   template <class T, class Begin>
   Result<T> wait(Begin begin) {
@@ -141,7 +209,14 @@ class VirtualHosts {
   Server& server(std::uint64_t id) { return servers_.at(id - 1); }
   bool is_up(std::uint64_t id) { return server(id).process != nullptr; }
   multi::MultiHost& host(std::uint64_t id) { return server(id).process->host; }
-  multi::Management& on(std::uint64_t id) { return host(id).management(); }
+  multi::Management& on(std::uint64_t id) { return host(id).parts().management; }
+  GroupList list(std::uint64_t id, const GroupQuery& query = {}) {
+    multi::HostParts& parts = host(id).parts();
+    return wait<GroupList>([&](Completion<GroupList> done) {
+             parts.loops.survey(query.limit > 0, [&, done = std::move(done)]() mutable { done(parts.list(query)); });
+           })
+        .value();
+  }
   // Null if that host is down, or has no replica.
   std::shared_ptr<multi::HostedGroup> replica(std::uint64_t id, std::uint64_t group) {
     return is_up(id) ? host(id).group(GroupId(group)).value_or(nullptr) : nullptr;
@@ -156,8 +231,9 @@ class VirtualHosts {
     return best.second;
   }
   bool is_quiet() {
-    return std::ranges::all_of(
-        servers_, [](const Server& each) { return !each.process || each.process->host.list({.limit = 0}).awake == 0; });
+    return std::ranges::all_of(servers_, [this](const Server& each) {
+      return !each.process || list(each.options.id, {.limit = 0}).awake == 0;
+    });
   }
 
   Result<void> create(NewGroup group, std::uint64_t through = 1) {
@@ -212,6 +288,14 @@ class VirtualHosts {
   std::string get(std::uint64_t id, std::uint64_t group, const std::string& key, Duration timeout = 10s) {
     return text_of(wait<std::string>([&](auto done) { begin_get(id, group, key, timeout, std::move(done)); }));
   }
+  std::string add(Remote& client, std::uint64_t group, const std::string& key, Duration timeout = 10s) {
+    return text_of(wait<std::string>(
+        [&](auto done) { client.call(client::RequestKind::command, group, key, timeout, std::move(done)); }));
+  }
+  std::string get(Remote& client, std::uint64_t group, const std::string& key) {
+    return text_of(wait<std::string>(
+        [&](auto done) { client.call(client::RequestKind::read, group, key, 10s, std::move(done)); }));
+  }
 
   std::string log;
 
@@ -222,17 +306,21 @@ class VirtualHosts {
   }
 
   const std::uint64_t seed_;
+  const std::size_t threads_;
   sim::Timeline timeline_;
   sim::Clock wires_clock_{timeline_, Instant(), WallTime()};
   sim::SimExecutor wires_{timeline_, wires_clock_, 0};
-  net::MemoryFabric fabric_{wires_, {}};
+  net::MemoryFabric fabric_;
   sim::Surroundings surroundings_{timeline_, fabric_,
                                   [this](const std::function<bool()>& ended) { run_until(ended, 10min); }};
   std::deque<Server> servers_;
+  std::deque<Remote> remotes_;
 };
 
-class HostsTest : public testing::Test, protected VirtualHosts {
+// The parameter is HostOptions::threads.
+class HostsTest : public testing::TestWithParam<std::size_t>, protected VirtualHosts {
  protected:
+  explicit HostsTest(net::MemoryFabric::Options network = {}) : VirtualHosts(1, GetParam(), network) {}
   void TearDown() override {
     if (HasFailure()) fmt::print("{}", log.substr(log.size() - std::min<std::size_t>(log.size(), 3000)));
   }
@@ -245,5 +333,7 @@ class HostsTest : public testing::Test, protected VirtualHosts {
       ASSERT_THAT(add(id, group, "0" + std::string(5000, ' ')), testing::MatchesRegex("[0-9]+"));
   }
 };
+
+inline const auto one_thread_and_three = testing::Values(std::size_t{1}, std::size_t{3});
 
 }  // namespace keel::test

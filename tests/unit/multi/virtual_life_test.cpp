@@ -5,9 +5,9 @@ namespace keel::test {
 namespace {
 
 using testing::HasSubstr;
-using GroupLife = HostsTest;
+class GroupLife : public HostsTest {};
 
-TEST_F(GroupLife, AGroupServesOnEachHostAsSoonAsItIsCreatedAndAfterAPowerCut) {
+TEST_P(GroupLife, AGroupServesOnEachHostAsSoonAsItIsCreatedAndAfterAPowerCut) {
   found(3);
   const sim::SimTime began = now();
   ASSERT_TRUE(create({7, {1, 2, 3}, "a-m"}));
@@ -24,7 +24,7 @@ TEST_F(GroupLife, AGroupServesOnEachHostAsSoonAsItIsCreatedAndAfterAPowerCut) {
   EXPECT_GT(replica(2, 7)->raft()->log().first(), Index(5));
 }
 
-TEST_F(GroupLife, BadInputGetsANamedErrorAndChangesNothing) {
+TEST_P(GroupLife, BadInputGetsANamedErrorAndChangesNothing) {
   found(4, [](HostOptions& options) { options.max_groups = 2; });
   ASSERT_TRUE(create({1, {1, 2, 3}}));
   EXPECT_TRUE(create({1, {3, 2, 1}}, 4));
@@ -46,13 +46,13 @@ TEST_F(GroupLife, BadInputGetsANamedErrorAndChangesNothing) {
   EXPECT_TRUE(remove(2));
   EXPECT_EQ(code_of(create({2, {4}})), ErrorCode::exists);
   EXPECT_EQ(host(4).group(GroupId(2)).error().code, ErrorCode::not_found);
-  const GroupList all = host(4).list({});
+  const GroupList all = list(4);
   ASSERT_EQ(all.groups.size(), 1u);
   EXPECT_EQ(all.groups[0].voters, (std::vector<std::uint64_t>{1, 2, 3}));
   EXPECT_FALSE(all.groups[0].is_here || all.groups[0].is_changing);
 }
 
-TEST_F(GroupLife, GroupsServeAndElectWithoutTheCatalogue) {
+TEST_P(GroupLife, GroupsServeAndElectWithoutTheCatalogue) {
   found(5);
   ASSERT_TRUE(create({1, {1, 2, 3}}));
   EXPECT_EQ(add(1, 1, "a"), "1");
@@ -64,7 +64,7 @@ TEST_F(GroupLife, GroupsServeAndElectWithoutTheCatalogue) {
   EXPECT_EQ(code_of(create({2, {1, 2}})), ErrorCode::timed_out);
 }
 
-TEST_F(GroupLife, AReplicaMovesToAHostThatHasJoinedAndBack) {
+TEST_P(GroupLife, AReplicaMovesToAHostThatHasJoinedAndBack) {
   found(3);
   ASSERT_TRUE(create({1, {1, 2, 3}}));
   EXPECT_EQ(add(1, 1, "a"), "1");
@@ -85,7 +85,7 @@ TEST_F(GroupLife, AReplicaMovesToAHostThatHasJoinedAndBack) {
   EXPECT_EQ(get(leader, 1, "a"), "2");
 }
 
-TEST_F(GroupLife, AMoveToAHostThatIsDownIsCancelledByTheOppositeOne) {
+TEST_P(GroupLife, AMoveToAHostThatIsDownIsCancelledByTheOppositeOne) {
   found(5);
   ASSERT_TRUE(create({1, {1, 2, 3}}));
   kill(4);
@@ -100,7 +100,7 @@ TEST_F(GroupLife, AMoveToAHostThatIsDownIsCancelledByTheOppositeOne) {
   EXPECT_EQ(replica(3, 1)->node()->status().members->members.size(), 3u);
 }
 
-TEST_F(GroupLife, AnEarlierReplicaNeverAnswersForTheOneThatComesBack) {
+TEST_P(GroupLife, AnEarlierReplicaNeverAnswersForTheOneThatComesBack) {
   found(5);
   ASSERT_TRUE(create({1, {1, 2, 3}}));
   run_for(1s);
@@ -115,18 +115,18 @@ TEST_F(GroupLife, AnEarlierReplicaNeverAnswersForTheOneThatComesBack) {
   EXPECT_EQ(add(3, 1, "a"), "1");
 }
 
-TEST_F(GroupLife, AHostThatWasDownDeletesWhatWasRemovedOrMovedAway) {
+TEST_P(GroupLife, AHostThatWasDownDeletesWhatWasRemovedOrMovedAway) {
   found(4);
   create_many(2);
   kill(3);
   ASSERT_TRUE(remove(1));
   ASSERT_TRUE(move(2, {3, 4}));
   start(3);
-  EXPECT_TRUE(poll_until([&] { return host(3).list({}).here == 0; }));
+  EXPECT_TRUE(poll_until([&] { return list(3).here == 0; }));
   EXPECT_EQ(add(4, 2, "a"), "1");
 }
 
-TEST_F(GroupLife, AHostThatLostItsDiskGetsItsReplicasBackWithoutVotingTwice) {
+TEST_P(GroupLife, AHostThatLostItsDiskGetsItsReplicasBackWithoutVotingTwice) {
   found(3);
   create_many(4);
   ASSERT_TRUE(split(1, {9, "m"}));
@@ -136,13 +136,13 @@ TEST_F(GroupLife, AHostThatLostItsDiskGetsItsReplicasBackWithoutVotingTwice) {
   join(3);
   ASSERT_TRUE(poll_until([&] { return replica(3, 9) != nullptr; }));
   EXPECT_FALSE(replica(3, 9)->label().is_founder());
-  ASSERT_TRUE(poll_until([&] { return std::ranges::none_of(host(1).list({}).groups, &GroupStatus::is_changing); }));
+  ASSERT_TRUE(poll_until([&] { return std::ranges::none_of(list(1).groups, &GroupStatus::is_changing); }));
   kill(1);
   EXPECT_EQ(add(3, 9, "z"), "2");
   EXPECT_EQ(add(3, 4, "a"), "1");
 }
 
-TEST_F(GroupLife, ASplitGivesTheChildItsKeysOnceAlsoIfItIsReplayed) {
+TEST_P(GroupLife, ASplitGivesTheChildItsKeysOnceAlsoIfItIsReplayed) {
   found(3, [](HostOptions& options) { options.sessions.emplace(); });
   ASSERT_TRUE(create({1, {1, 2, 3}}));
   EXPECT_EQ(add(1, 1, "a"), "1");
@@ -162,7 +162,23 @@ TEST_F(GroupLife, ASplitGivesTheChildItsKeysOnceAlsoIfItIsReplayed) {
   EXPECT_GT(replica(1, 2)->raft()->term(), term);
 }
 
-TEST_F(GroupLife, ASplitThatTheMachineRefusesChangesNothing) {
+TEST_P(GroupLife, ASplitWaitsForDiskSpace) {
+  found(1);
+  ASSERT_TRUE(create({1, {1}}));
+  for (char key = 'n'; key <= 'z'; ++key)
+    ASSERT_EQ(add(1, 1, std::string(40'000, key)), "1");
+  run_for(10s);
+  sim::SimMedia& media = server(1).computer.media;
+  media.set_capacity(media.used_bytes() + (200u << 10));
+  run_for(10s);
+  EXPECT_EQ(code_of(split(1, {2, "m"})), ErrorCode::timed_out);
+  media.heal();
+  EXPECT_TRUE(split(1, {2, "m"}));
+  EXPECT_EQ(get(1, 2, std::string(40'000, 'z')), "1");
+  EXPECT_EQ(add(1, 1, "a"), "1");
+}
+
+TEST_P(GroupLife, ASplitThatTheMachineRefusesChangesNothing) {
   found(3);
   ASSERT_TRUE(create({1, {1, 2, 3}}));
   const auto refused = split(1, {2, "~~"});
@@ -171,7 +187,7 @@ TEST_F(GroupLife, ASplitThatTheMachineRefusesChangesNothing) {
   EXPECT_TRUE(split(1, {2, "m"}));
 }
 
-TEST_F(GroupLife, AHostThatSkippedASplitThroughASnapshotGetsTheChildFromItsPeers) {
+TEST_P(GroupLife, AHostThatSkippedASplitThroughASnapshotGetsTheChildFromItsPeers) {
   found(3);
   create_many(1);
   EXPECT_EQ(add(1, 1, "z"), "1");
@@ -184,10 +200,10 @@ TEST_F(GroupLife, AHostThatSkippedASplitThroughASnapshotGetsTheChildFromItsPeers
   EXPECT_EQ(get(3, 1, "z"), "elsewhere");
 }
 
-TEST_F(GroupLife, APowerCutAtEachStepOfASplitOrARemovalLosesNothing) {
+TEST_P(GroupLife, APowerCutAtEachStepOfASplitOrARemovalLosesNothing) {
   for (std::uint64_t nth = 1; nth <= 40 && !HasFailure(); ++nth) {
     SCOPED_TRACE(nth);
-    VirtualHosts hosts(nth);
+    VirtualHosts hosts(nth, GetParam());
     hosts.found(1);
     ASSERT_TRUE(hosts.create({1, {1}}));
     ASSERT_EQ(hosts.add(1, 1, "z"), "1");
@@ -205,7 +221,7 @@ TEST_F(GroupLife, APowerCutAtEachStepOfASplitOrARemovalLosesNothing) {
   }
 }
 
-TEST_F(GroupLife, AMachineThatCannotBeMadeStopsOnlyItsReplica) {
+TEST_P(GroupLife, AMachineThatCannotBeMadeStopsOnlyItsReplica) {
   found(3, [](HostOptions& options) {
     options.make_machine = [id = options.id](const GroupInfo& info) {
       if (id == 3 && info.id == 2) throw std::runtime_error("out of cheese");
@@ -217,12 +233,35 @@ TEST_F(GroupLife, AMachineThatCannotBeMadeStopsOnlyItsReplica) {
   EXPECT_THAT(add(3, 2, "a"), HasSubstr("out of cheese"));
   EXPECT_EQ(add(1, 2, "a"), "1");
   EXPECT_EQ(add(3, 1, "a"), "1");
-  const GroupList sick = host(3).list({.only = GroupFilter::unhealthy});
+  const GroupList sick = list(3, {.only = GroupFilter::unhealthy});
   ASSERT_EQ(sick.groups.size(), 1u);
   EXPECT_EQ(sick.groups[0].info.id, 2u);
 }
 
-TEST_F(GroupLife, TwoHostsWithDamageInDifferentGroupsBothRecover) {
+// Returns in how many files the text is.
+int flip_first(sim::SimMedia& media, std::string_view text) {
+  int flipped = 0;
+  for (const std::string& file : media.files()) {
+    const auto bytes = media.contents(file);
+    const auto found = std::ranges::search(bytes, multi::bytes_in(text));
+    if (!found.empty()) media.flip(file, static_cast<std::uint64_t>(found.begin() - bytes.begin()), 0), ++flipped;
+  }
+  return flipped;
+}
+
+TEST_P(GroupLife, AReplicaWhoseFirstEntryIsDamagedServes) {
+  found(3);
+  create_many(1);
+  EXPECT_EQ(add(1, 1, "a"), "1");
+  const ClusterId cluster = host(1).core().group().node().raft().genesis()->cluster_id();
+  kill(1);
+  ASSERT_EQ(flip_first(server(1).computer.media, fmt::format("{:x}/1", cluster.value())), 1);
+  start(1);
+  run_for(5s);
+  EXPECT_EQ(get(1, 1, "a"), "1");
+}
+
+TEST_P(GroupLife, TwoHostsWithDamageInDifferentGroupsBothRecover) {
   found(3);
   create_many(2);
   const std::vector<std::string> keys{"first-damaged-key", "second-damaged-key"};
@@ -231,14 +270,7 @@ TEST_F(GroupLife, TwoHostsWithDamageInDifferentGroupsBothRecover) {
   run_for(1s);
   for (std::uint64_t id = 1; id <= 2; ++id) {
     kill(id);
-    sim::SimMedia& media = server(id).computer.media;
-    int flipped = 0;
-    for (const std::string& file : media.files()) {
-      const auto bytes = media.contents(file);
-      const auto found = std::ranges::search(bytes, multi::bytes_in(keys[id - 1]));
-      if (!found.empty()) media.flip(file, static_cast<std::uint64_t>(found.begin() - bytes.begin()), 0), ++flipped;
-    }
-    ASSERT_EQ(flipped, 1);
+    ASSERT_EQ(flip_first(server(id).computer.media, keys[id - 1]), 1);
   }
   start(1);
   start(2);
@@ -247,7 +279,7 @@ TEST_F(GroupLife, TwoHostsWithDamageInDifferentGroupsBothRecover) {
     EXPECT_EQ(get(id, id, keys[id - 1]), "1");
 }
 
-TEST_F(GroupLife, AFailedSyncStopsTheHostAndTheOthersGoOn) {
+TEST_P(GroupLife, AFailedSyncStopsTheHostAndTheOthersGoOn) {
   found(3);
   create_many(3);
   server(1).computer.media.fail_all(sim::DiskOp::sync, true);
@@ -258,7 +290,7 @@ TEST_F(GroupLife, AFailedSyncStopsTheHostAndTheOthersGoOn) {
     EXPECT_EQ(add(2, group, "a"), "1");
 }
 
-TEST_F(GroupLife, AReplicaRefusesAHostsDirectory) {
+TEST_P(GroupLife, AReplicaRefusesAHostsDirectory) {
   found(1);
   kill(1);
   sim::SimPlatform platform(server(1).computer);
@@ -271,6 +303,8 @@ TEST_F(GroupLife, AReplicaRefusesAHostsDirectory) {
   ASSERT_EQ(code_of(opened), ErrorCode::wrong_node);
   EXPECT_THAT(opened.error().message, HasSubstr("belongs to a keel::Host"));
 }
+
+INSTANTIATE_TEST_SUITE_P(Threads, GroupLife, one_thread_and_three);
 
 }  // namespace
 }  // namespace keel::test

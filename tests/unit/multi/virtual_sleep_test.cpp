@@ -1,4 +1,5 @@
 // Sleeping groups, and who leads them.
+#include "seeds.hpp"
 #include "virtual_hosts.hpp"
 
 namespace keel::test {
@@ -22,21 +23,21 @@ class GroupSleep : public HostsTest {
         },
         within);
   }
-  std::uint64_t leads(std::uint64_t id) { return host(id).list({.limit = 0}).led_here; }
+  std::uint64_t leads(std::uint64_t id) { return list(id, {.limit = 0}).led_here; }
   Term term_of(std::uint64_t group) { return replica(leader_of(group), group)->raft()->term(); }
 };
 
-TEST_F(GroupSleep, IdleGroupsCostNoWork) {
+TEST_P(GroupSleep, IdleGroupsCostNoWork) {
   found(3);
   const std::uint64_t without = steps_of(10s);
   create_many(100);
   run_for(3s);
-  const std::uint64_t syncs = host(1).list({}).syncs;
+  const std::uint64_t syncs = list(1).syncs;
   EXPECT_LT(steps_of(10s), without + 200);
-  EXPECT_EQ(host(1).list({}).syncs, syncs);
+  EXPECT_LE(list(1).syncs, syncs + 4);  // two probes, and perhaps a new file
 }
 
-TEST_F(GroupSleep, AWriteOrAReadOnAnyHostNeedsNoElection) {
+TEST_P(GroupSleep, AWriteOrAReadOnAnyHostNeedsNoElection) {
   found(3);
   create_many(1);
   const Term term = term_of(1);
@@ -52,7 +53,8 @@ TEST_F(GroupSleep, AWriteOrAReadOnAnyHostNeedsNoElection) {
   EXPECT_EQ(term_of(1), term);
 }
 
-TEST_F(GroupSleep, AHeartbeatThatIsDueDoesNotFollowTheSleep) {
+TEST_P(GroupSleep, AHeartbeatThatIsDueDoesNotFollowTheSleep) {
+  if (GetParam() > 1) GTEST_SKIP() << "the test calls a node between two exact steps";
   found(3);
   create_many(1);
   const auto leader = replica(leader_of(1), 1);
@@ -64,7 +66,7 @@ TEST_F(GroupSleep, AHeartbeatThatIsDueDoesNotFollowTheSleep) {
   EXPECT_FALSE(run_until([&] { return !follower->raft()->is_asleep(); }, 50ms));
 }
 
-TEST_F(GroupSleep, ATimerFiresInASleepingGroup) {
+TEST_P(GroupSleep, ATimerFiresInASleepingGroup) {
   found(3);
   create_many(1);
   EXPECT_EQ(add(1, 1, "a 5000"), "later");
@@ -74,14 +76,14 @@ TEST_F(GroupSleep, ATimerFiresInASleepingGroup) {
   EXPECT_EQ(dynamic_cast<const Counters&>(replica(2, 1)->machine().own()).get("a"), "1");
 }
 
-TEST_F(GroupSleep, LeadersReturnWhenAHostIsKilledAndTheGroupsSleepWithoutIt) {
+TEST_P(GroupSleep, LeadersReturnWhenAHostIsKilledAndTheGroupsSleepWithoutIt) {
   found(3);
   create_many(60);
   kill(1);
   EXPECT_TRUE(all_get_leaders(60, 1s));
   run_for(5s);
   EXPECT_TRUE(is_quiet());
-  EXPECT_EQ(host(2).list({.only = GroupFilter::unhealthy}).groups.size(), 60u);
+  EXPECT_EQ(list(2, {.only = GroupFilter::unhealthy}).groups.size(), 60u);
   EXPECT_EQ(add(2, 60, "a"), "1");
   run_for(1s);
   start(1);
@@ -91,7 +93,7 @@ TEST_F(GroupSleep, LeadersReturnWhenAHostIsKilledAndTheGroupsSleepWithoutIt) {
   EXPECT_GE(leads(1), 17u);
 }
 
-TEST_F(GroupSleep, LeadersReturnWhenAHostIsCutOffAndTheOldOnesServeNothing) {
+TEST_P(GroupSleep, LeadersReturnWhenAHostIsCutOffAndTheOldOnesServeNothing) {
   found(3);
   create_many(30);
   const std::uint64_t old = leader_of(1);
@@ -106,7 +108,7 @@ TEST_F(GroupSleep, LeadersReturnWhenAHostIsCutOffAndTheOldOnesServeNothing) {
   EXPECT_TRUE(poll_until([&] { return is_quiet(); }, 10s));
 }
 
-TEST_F(GroupSleep, LeadersReturnWhenAHostRestartsWithinTheTimeout) {
+TEST_P(GroupSleep, LeadersReturnWhenAHostRestartsWithinTheTimeout) {
   found(3);
   create_many(30);
   set_isolated(1, true);  // so that no connection is seen to close
@@ -116,7 +118,7 @@ TEST_F(GroupSleep, LeadersReturnWhenAHostRestartsWithinTheTimeout) {
   EXPECT_TRUE(all_get_leaders(30, 2s));
 }
 
-TEST_F(GroupSleep, ALeaderReturnsWhenItsReplicaFailsWhileItsHostLives) {
+TEST_P(GroupSleep, ALeaderReturnsWhenItsReplicaFailsWhileItsHostLives) {
   found(3);
   create_many(1);
   const std::uint64_t old = leader_of(1);
@@ -124,7 +126,7 @@ TEST_F(GroupSleep, ALeaderReturnsWhenItsReplicaFailsWhileItsHostLives) {
   EXPECT_TRUE(all_get_leaders(1, 4s, old));
 }
 
-TEST_F(GroupSleep, ASleepingFollowerWinsIfNoOtherCan) {
+TEST_P(GroupSleep, ASleepingFollowerWinsIfNoOtherCan) {
   found(3);
   create_many(1);
   const std::uint64_t leader = leader_of(1);
@@ -139,7 +141,7 @@ TEST_F(GroupSleep, ASleepingFollowerWinsIfNoOtherCan) {
   EXPECT_EQ(get(lagging, 1, "a"), "1");
 }
 
-TEST_F(GroupSleep, AReturningHostCatchesUpInAGroupWhoseOtherMembersAreAllNew) {
+TEST_P(GroupSleep, AReturningHostCatchesUpInAGroupWhoseOtherMembersAreAllNew) {
   found(5);
   create_many(1);
   kill(3);
@@ -150,7 +152,7 @@ TEST_F(GroupSleep, AReturningHostCatchesUpInAGroupWhoseOtherMembersAreAllNew) {
   EXPECT_TRUE(poll_until([&] { return !replica(3, 1)->problem(); }, 5s));
 }
 
-TEST_F(GroupSleep, APartialPartitionDoesNotKeepTheOthersAwake) {
+TEST_P(GroupSleep, APartialPartitionDoesNotKeepTheOthersAwake) {
   found(3);
   create_many(1);
   const std::uint64_t leader = leader_of(1);
@@ -163,7 +165,7 @@ TEST_F(GroupSleep, APartialPartitionDoesNotKeepTheOthersAwake) {
   EXPECT_EQ(term_of(1), term);
 }
 
-TEST_F(GroupSleep, AHostThatIsDrainedLeadsNothing) {
+TEST_P(GroupSleep, AHostThatIsDrainedLeadsNothing) {
   found(3);
   create_many(30);
   ASSERT_TRUE(create({31, {1}}));
@@ -174,6 +176,71 @@ TEST_F(GroupSleep, AHostThatIsDrainedLeadsNothing) {
   EXPECT_NEAR(static_cast<double>(leads(2)), 15, 2);
   EXPECT_TRUE(is_quiet());
 }
+
+TEST_P(GroupSleep, AHostWhoseIdleDiskHangsHandsOverUntilItAnswersAgain) {
+  found(3);
+  create_many(30);
+  server(1).computer.media.hang(true);
+  EXPECT_TRUE(all_get_leaders(30, 12s, 1));
+  EXPECT_THAT(ask(1, "/ready"), testing::HasSubstr("disk is not responding"));
+  server(1).computer.media.hang(false);
+  run_for(5s);
+  EXPECT_GE(leads(1), 8u);
+  EXPECT_THAT(ask(1, "/ready"), testing::StartsWith("200"));
+}
+
+TEST_P(GroupSleep, ManyGroupsElectABatchAtATimeAndEachOnce) {
+  constexpr std::uint64_t groups = 600;
+  if (GetParam() > 1 || !all_seeds) GTEST_SKIP() << "each loop has batches of its own";
+  found(3);
+  create_many(3 * groups);
+  ASSERT_GT(leads(1), groups - 40);
+  std::vector<Term> terms;
+  for (std::uint64_t group = 1; group <= 3 * groups; ++group)
+    terms.push_back(term_of(group));
+  kill(1);
+  std::uint64_t most_awake = 0;
+  for (int look = 0; look < 60; ++look) {
+    run_for(10ms);
+    most_awake = std::max(most_awake, list(2, {.limit = 0}).awake);
+  }
+  EXPECT_LE(most_awake, multi::Sleepers::max_settling + multi::Balancer::transfers_per_tick);
+  ASSERT_TRUE(all_get_leaders(3 * groups, 1s));
+  for (std::uint64_t group = 1; group <= 3 * groups; ++group)
+    ASSERT_LE(term_of(group), terms[group - 1] + 2) << group;  // one more if the leadership was balanced
+}
+
+TEST(GroupThreads, LeadersReturnWhenOneThreadHangsWhileItsHostLives) {
+  VirtualHosts hosts(1, 2);
+  hosts.found(3);
+  hosts.create_many(30);
+  hosts.server(1).process->loops[0].timers().pause();
+  hosts.run_for(4s);
+  for (std::uint64_t group = 1; group <= 30; ++group)
+    EXPECT_EQ(hosts.add(2, group, "a", 100ms), "1") << group;
+  EXPECT_THAT(hosts.ask(1, "/groups"), testing::HasSubstr("a thread of this host does not respond"));
+  EXPECT_THAT(hosts.ask(1, "/ready"), testing::StartsWith("503"));
+  hosts.server(1).process->loops[0].timers().resume();
+  for (std::uint64_t group = 1; group <= 30; ++group)
+    EXPECT_EQ(hosts.get(1, group, "a"), "1");
+  EXPECT_TRUE(hosts.poll_until([&] { return hosts.is_quiet(); }));
+}
+
+TEST(GroupThreads, TheirNumberMayChangeWithEachRestart) {
+  VirtualHosts hosts;
+  hosts.found(1);
+  hosts.create_many(8, {1});
+  int count = 0;
+  for (const std::size_t threads : {4u, 2u, 1u}) {
+    hosts.server(1).options.threads = threads;
+    hosts.start(1);
+    ++count;
+    for (std::uint64_t group = 1; group <= 8; ++group)
+      EXPECT_EQ(hosts.add(1, group, "a" + std::string(20'000, ' ')), std::to_string(count));
+  }
+}
+
+INSTANTIATE_TEST_SUITE_P(Threads, GroupSleep, one_thread_and_three);
 
 }  // namespace
 }  // namespace keel::test

@@ -298,7 +298,10 @@ TEST(SharedLog, AFullDiskIsFreedWithoutNewSpace) {
   }
   ASSERT_GT(last, Index(100));
   shared.log->begin_group(GroupId(2), {});
-  EXPECT_TRUE(shared.executor->run_until([&] { return kept.stats().free_bytes > 50'000; }));
+  const Instant end = shared.executor->now() + std::chrono::minutes(1);
+  ASSERT_TRUE(
+      shared.executor->run_until([&] { return kept.stats().free_bytes > 50'000 || shared.executor->now() > end; }));
+  EXPECT_GT(kept.stats().free_bytes, 50'000u);
   EXPECT_TRUE(
       shared.wait<std::vector<Entry>>([&](auto done) { kept.read({Index(1), last}, 1u << 20, std::move(done)); }));
 }

@@ -1,0 +1,76 @@
+#pragma once
+
+#include <map>
+#include <set>
+
+#include "client/host_lines.hpp"
+
+namespace keel::client {
+
+// What a Dispatcher does for one cluster, for the many groups of hosts. It learns each group's leader from the answers, and keeps a
+// session with each group. A group that cannot serve delays no other.
+class GroupRouter {
+ public:
+  // Beyond this, the groups without calls are forgotten. Their sessions expire by themselves.
+  static constexpr std::size_t max_routes = 100'000;
+
+  GroupRouter(Connector& client, Executor& executor, bool exactly_once, std::uint64_t seed);
+  ~GroupRouter() { close(); }
+  GroupRouter(const GroupRouter&) = delete;
+  GroupRouter& operator=(const GroupRouter&) = delete;
+
+  // As in Dispatcher, with its limits. The request names its group.
+  void call(Request request, Duration timeout, Completion<Answer> done);
+  void close();
+
+ private:
+  struct Call {
+    Request request;
+    Instant deadline;
+    TimerId timer;
+    Completion<Answer> done;
+    std::uint64_t number = 0;   // within its session; 0: none yet
+    bool is_uncertain = false;  // an earlier attempt may have been applied
+  };
+  using Calls = std::map<std::uint64_t, Call>;  // by id, which is the order in which they were made
+  struct Route {
+    NodeId leader = nobody;  // or a host that was said to have the group
+    std::size_t server = 0;  // where to begin if that does not answer
+    std::size_t calls = 0;
+    std::set<std::uint64_t> waiting = {};  // ids of the calls that are to be sent
+    int failures = 0;                      // since the last success
+    std::optional<Error> last_failure = {};
+    TimerId pause = {};         // nothing is sent before it fires
+    std::uint64_t session = 0;  // 0: none is open
+    SessionNumbers numbers = {};
+    bool is_opening = false;
+  };
+
+  void start(Request request, Duration timeout, Completion<Answer> done);
+  void proceed(GroupId group);
+  [[nodiscard]] bool needs_number(const Call& call) const;
+  void open_session(GroupId group, Route& route);
+  void send(Call& call, Route& route, std::size_t server);
+  void answered(std::uint64_t id, std::size_t server, Result<Answer> answer);
+  static void leave(Route& route, std::size_t server, const Error& why);
+  void try_again(Call& call, std::size_t server, Error why);
+  void pause(GroupId group, Duration time);
+  void resume_unconnected();
+  void expire(std::uint64_t id);
+  void fail_waiting(Route& route, const Error& why, bool only_numberless);
+  void finish(std::uint64_t id, Result<Answer> result);
+
+  Executor& executor_;
+  const bool exactly_once_;
+  Random random_;
+  HostLines lines_;
+  std::map<GroupId, Route> routes_;
+  std::set<GroupId> unconnected_;  // groups that wait for any server
+  TimerId resume_;
+  Calls calls_;
+  std::uint64_t last_id_ = 0;
+  std::size_t bytes_ = 0;
+  bool is_closed_ = false;
+};
+
+}  // namespace keel::client

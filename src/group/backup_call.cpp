@@ -1,0 +1,45 @@
+#include "group/backup_call.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+namespace keel {
+namespace {
+
+Result<BackupInfo> backup_at(const Node& node, Index index) {
+  const RaftOptions& self = node.raft().options();
+  for (const SnapshotInfo& info : node.snapshots()) {
+    if (info.base.position.index == index)
+      return BackupInfo{info, {info.base.genesis->cluster_id(), self.group, self.id}};
+  }
+  return fail(ErrorCode::not_found, "newer snapshots have replaced the one for the backup");
+}
+
+}  // namespace
+
+void take_snapshot_for_backup(Node& node, CallQueue& calls, const BackupOptions& options, Completion<BackupInfo> done) {
+  calls.read(
+      {.level = options.local ? ReadLevel::local : ReadLevel::linearizable, .timeout = options.timeout},
+      [&node, done = std::move(done)](Result<ReadPoint> point) mutable {
+        // A durable machine is ahead of the commit index until a leader is heard, and the node takes no snapshot there.
+        if (point &&
+            (point->applied <= Index(1) || point->applied > std::max(node.raft().commit(), node.status().snapshot))) {
+          point = fail(ErrorCode::no_leader,
+                       "this replica has not learned since its start how far the log is committed: use another one, or "
+                       "recover it (docs/backup-and-recovery.md); a group of a keel::Host needs its majority back");
+        }
+        if (!point) return done(std::unexpected(std::move(point).error()));
+        node.take_snapshot([&node, done = std::move(done)](const Result<Index>& saved) mutable {
+          done(saved ? backup_at(node, *saved) : std::unexpected(saved.error()));
+        });
+      });
+}
+
+// A group's cluster is named after the hosts' cluster and its id.
+bool is_backup_of_group(const BackupInfo& backup) {
+  return backup.from.group != GroupId() &&
+         backup.snapshot.base.genesis->cluster_name.ends_with(fmt::format("/{}", backup.from.group.value()));
+}
+
+}  // namespace keel

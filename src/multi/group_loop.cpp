@@ -1,0 +1,180 @@
+#include "multi/group_loop.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "multi/budget.hpp"
+
+namespace keel::multi {
+
+GroupLoop::GroupLoop(const Common& common, Executor& executor, Bridge& bridge, std::uint64_t seed)
+    : options_(common.options),
+      owner_(common.owner),
+      bridge_(bridge),
+      random_(seed),
+      log_(
+          [this](const LogLine& line) {
+            bridge_.to_host.send([&owner = owner_, subject = line.subject, level = line.level,
+                                  text = std::string(line.text)] { owner.on_line(subject, level, text); });
+          },
+          options_.log_levels),
+      links_(NodeId(options_.id), bridge.to_host, common.links),
+      shared_{executor, options_, common.cluster, links_, *this, common.admission, bridge, common.gauge, log_} {}
+
+void GroupLoop::add(std::shared_ptr<HostedGroup> group) {
+  const GroupId id = group->id();
+  unstarted_.push_back(id);
+  groups_.emplace(id, std::move(group));
+}
+
+void GroupLoop::remove(GroupId id) {
+  const auto removed = groups_.extract(id);
+  if (!removed) return;
+  sleepers_.remove(id);
+  removed.mapped()->stop({ErrorCode::not_found, fmt::format("group {} was removed from this host", id.value())});
+  balancer_.set_leading(id, false);
+  deliveries_.erase(id);
+  removed.mapped()->release();
+}
+
+void GroupLoop::start_waiting(std::size_t most) {
+  for (; most > 0 && !unstarted_.empty() && sleepers_.has_room(); --most) {
+    const GroupId id = unstarted_.front();
+    unstarted_.pop_front();
+    (void)find_started(id);
+  }
+}
+
+HostedGroup* GroupLoop::find_started(GroupId id) {
+  HostedGroup* const group = find_in(groups_, id);
+  if (group != nullptr) group->start();
+  return group;
+}
+
+void GroupLoop::tick(Tick tick) {
+  if (const std::size_t lines = std::exchange(lines_, 0); lines > max_lines_per_tick)
+    warn(fmt::format("{} more problems of groups are not shown", lines - max_lines_per_tick));
+  links_.set_peers(std::move(tick.peers));
+  sleepers_.tick();
+  if (tick.balances || tick.is_draining) balancer_.tick(tick.leads_on_other_loops, tick.is_draining);
+  trim_caches();
+}
+
+// Sleeping groups have no cache. Those below an equal share keep theirs.
+void GroupLoop::trim_caches() {
+  const std::size_t budget = Budget(options_.memory_bytes).caches / options_.threads;
+  std::vector<Node*> nodes;
+  std::size_t bytes = 0;
+  for (const GroupId id : sleepers_.awake()) {
+    const HostedGroup& group = *groups_.at(id);
+    if (group.raft() == nullptr) continue;
+    nodes.push_back(group.node());
+    bytes += group.raft()->log().cache_bytes();
+  }
+  if (bytes <= budget) return;
+  for (Node* const node : nodes)
+    node->trim_cache(budget / nodes.size());
+}
+
+void GroupLoop::publish() {
+  for (const auto& [id, group] : groups_)
+    group->publish();
+}
+
+GroupLoop::Totals GroupLoop::totals() const { return {sleepers_.awake().size(), balancer_.is_drained()}; }
+
+void GroupLoop::on_group_message(PeerMessage&& message) {
+  HostedGroup* const group = find_started(message.group);
+  if (group == nullptr || group->node() == nullptr) return;
+  const auto* offer = std::get_if<SnapshotOffer>(&message.body);
+  if (offer != nullptr && !has_room_for(*offer, message.group)) return;
+  sleepers_.before_message(*group, message);
+  group->node()->receive(std::move(message));
+}
+
+bool GroupLoop::has_room_for(const SnapshotOffer& offer, GroupId id) {
+  if (offer.bytes <= shared::SharedLog::carrier_bytes || receiving_.contains(id)) return true;
+  std::erase_if(receiving_, [this](GroupId each) {
+    const HostedGroup* const group = find_in(groups_, each);
+    return group == nullptr || group->raft() == nullptr || group->node()->status().snapshot_bytes_wanted == 0;
+  });
+  return receiving_.size() < max_receiving && receiving_.insert(id).second;
+}
+
+void GroupLoop::on_host_gone(NodeId host) {
+  links_.set_up(host, false);
+  sleepers_.on_host_gone(host);
+}
+
+void GroupLoop::on_host_back(NodeId host) {
+  links_.set_up(host, true);
+  sleepers_.on_host_back(host);
+}
+
+// The state and the completion stay here, and end with the parent.
+void GroupLoop::deliver(GroupId parent, const Origin& child, const Birth& birth,
+                        Result<std::unique_ptr<SnapshotSource>> state, Completion<void> done) {
+  const auto delivery = deliveries_[parent] = std::make_shared<Delivery>(Delivery{{}, std::move(done)});
+  if (state) {
+    delivery->state = std::move(*state);
+    state = source_across(bridge_, delivery->state);
+  }
+  auto resume = [this, parent, weak = std::weak_ptr(delivery)](Result<void> born) {
+    bridge_.to_loop.send([this, parent, weak, born = std::move(born)] {
+      const auto waiting = weak.lock();
+      if (waiting == nullptr) return;
+      deliveries_.erase(parent);
+      if (groups_.at(parent)->node() != nullptr) waiting->done(born);
+    });
+  };
+  AppliedSplit split{parent, groups_.at(parent)->label().since, child, birth, std::move(state)};
+  bridge_.to_host.send([&owner = owner_, split = std::move(split), resume = std::move(resume)]() mutable {
+    owner.on_split(std::move(split), std::move(resume));
+  });
+}
+
+void GroupLoop::on_event(HostedGroup& group, const NodeEvent& event) {
+  balancer_.set_leading(group.id(), group.leads());
+  if (std::holds_alternative<NodeFailed>(event)) links_.lapse();
+  if ((is_error(event) || std::holds_alternative<OptionsWarning>(event)) && ++lines_ <= max_lines_per_tick)
+    warn(fmt::format("group {}: {}", group.id().value(), describe_what(event)));
+}
+
+// A group gets less of the connections, the disk and a turn than a Replica has, so that a busy one leaves room for the others.
+NodeOptions GroupLoop::node_options() {
+  NodeOptions node{.raft = {.id = NodeId(options_.id),
+                            .seed = random_.next(),
+                            .election_timeout = options_.election_timeout,
+                            .heartbeat_interval = heartbeat_interval_of_groups(options_)}};
+  node.raft.max_append_bytes = 256u << 10;
+  node.raft.max_inflight_bytes = 2u << 20;
+  node.raft.max_uncommitted_bytes = 8u << 20;
+  node.raft.log_cache_bytes = 1u << 20;
+  node.max_forwarded_bytes = 8u << 20;
+  node.max_apply_bytes = 256u << 10;
+  node.max_apply_entries = 512;
+  node.min_free_bytes = options_.segment_bytes / 8;
+  return node;
+}
+
+std::uint64_t GroupLoop::share_of_log() const {
+  const std::uint64_t groups = std::max<std::size_t>(groups_.size() * options_.threads, 1);
+  return std::min<std::uint64_t>(options_.log_bytes / groups, 64u << 20);
+}
+
+void GroupLoop::stop() {
+  for (const auto& [id, group] : groups_)
+    group->stop({ErrorCode::stopping, "this host is closed"});
+}
+
+void GroupLoop::release() {
+  deliveries_.clear();
+  for (const auto& [id, group] : groups_) {
+    sleepers_.remove(id);
+    group->release();
+  }
+  groups_.clear();
+}
+
+}  // namespace keel::multi

@@ -1,0 +1,41 @@
+#include "multi/host_parts.hpp"
+
+namespace keel::multi {
+
+GroupList HostParts::list(const GroupQuery& query) const {
+  const LogStats stats = log.stats();
+  const GroupLoop::Totals totals = loops.totals();
+  return {.groups = roll.page(query),
+          .in_cluster = catalogue.state().groups.size(),
+          .here = steward.replicas(),
+          .led_here = loops.leads(),
+          .awake = totals.awake,
+          .log_bytes = stats.bytes,
+          .syncs = stats.syncs,
+          .catalogue_problem = catalogue_replica.node().status().not_ready};
+}
+
+std::optional<Error> HostParts::stall() const {
+  if (disk_watch.is_stalled()) return Error{ErrorCode::no_leader, "this host's disk is not responding"};
+  return loops.stalled() > 0 ? std::optional(Loops::stall_error()) : std::nullopt;
+}
+
+void HostParts::save_for_backup(GroupId group, const BackupOptions& backup, Completion<BackupInfo> done) {
+  loops.ask<BackupInfo>(
+      group,
+      [backup](HostedGroup& replica, Completion<BackupInfo> saved) {
+        take_snapshot_for_backup(*replica.node(), *replica.calls().value(), backup, std::move(saved));
+      },
+      std::move(done));
+}
+
+void HostParts::read_backup(GroupId group, Index index, std::uint64_t offset, Completion<std::vector<std::byte>> done) {
+  loops.ask<std::vector<std::byte>>(
+      group,
+      [index, offset](HostedGroup& replica, Completion<std::vector<std::byte>> read) {
+        replica.node()->read_snapshot(index, offset, backup_piece_bytes, std::move(read));
+      },
+      std::move(done));
+}
+
+}  // namespace keel::multi

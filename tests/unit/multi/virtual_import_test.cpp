@@ -1,0 +1,162 @@
+// Backups of groups, and groups that begin with a backup. Only the files of the backups are real.
+#include <fstream>
+
+#include "temporary_directory.hpp"
+#include "virtual_hosts.hpp"
+
+namespace keel::test {
+namespace {
+
+class VirtualBackup final : public BackupSource {
+ public:
+  VirtualBackup(VirtualHosts& hosts, std::uint64_t id, std::uint64_t group, const BackupOptions& options)
+      : hosts_(hosts), parts_(hosts.host(id).parts()), group_(group), options_(options) {}
+
+  Result<BackupInfo> begin() override {
+    return hosts_.wait<BackupInfo>([&](auto done) { parts_.save_for_backup(group_, options_, std::move(done)); });
+  }
+  Result<std::vector<std::byte>> read(Index index, std::uint64_t offset) override {
+    return hosts_.wait<std::vector<std::byte>>(
+        [&](auto done) { parts_.read_backup(group_, index, offset, std::move(done)); });
+  }
+
+ private:
+  VirtualHosts& hosts_;
+  multi::HostParts& parts_;
+  const GroupId group_;
+  const BackupOptions options_;
+};
+
+class GroupImport : public HostsTest {
+ protected:
+  Result<BackupInfo> back_up(std::uint64_t id, std::uint64_t group, const BackupOptions& options = {}) {
+    VirtualBackup source(*this, id, group, options);
+    return write_backup(source, file_);
+  }
+  Result<void> import_on(VirtualHosts& hosts, std::uint64_t id, const NewGroup& group) const {
+    return hosts.wait<void>(
+        [&](auto done) { hosts.host(id).parts().imports.add(group, file_, {}, 20s, std::move(done)); });
+  }
+  // Several pieces of a snapshot.
+  void grow(std::uint64_t group) {
+    for (char key = 'b'; key < 'j'; ++key)
+      ASSERT_EQ(add(1, group, std::string(40'000, key)), "1");
+  }
+
+  const TemporaryDirectory folder_;
+  const std::filesystem::path file_ = folder_.path() / "backup";
+};
+
+TEST_P(GroupImport, AnotherClusterGetsTheStateAndTimersOfAGroupThatWasSplitAndCanSplitItAgain) {
+  found(3);
+  create_many(5);
+  EXPECT_EQ(add(1, 1, "a"), "1");
+  ASSERT_TRUE(split(1, {9, "x"}));
+  grow(1);
+  EXPECT_EQ(add(1, 1, "t 20000"), "later");
+  const BackupInfo backup = back_up(2, 1).value();
+
+  VirtualHosts other(2, GetParam());
+  other.found(3, [](HostOptions& options) { options.sessions.emplace(); });
+  ASSERT_EQ(code_of(import_on(other, 2, {7, {1, 2, 3}, "a"})), std::nullopt) << other.log;
+  EXPECT_TRUE(import_on(other, 3, {7, {1, 2, 3}, "a"}));
+  other.kill(2);
+  EXPECT_EQ(other.add(other.add_client(true), 7, "a"), "2");
+  EXPECT_EQ(other.get(3, 7, std::string(40'000, 'i')), "1");
+  EXPECT_GT(other.replica(1, 7)->raft()->commit(), backup.snapshot.base.position.index + fencing_index_step);
+  ASSERT_TRUE(other.split(7, {8, "u"}));
+  EXPECT_EQ(other.get(1, 7, "v"), "elsewhere");
+  other.run_for(40s);
+  EXPECT_EQ(other.get(1, 7, "t"), "1");
+}
+
+TEST_P(GroupImport, AGroupThatHasLostItsMajorityContinuesFromItsLastReplica) {
+  found(5);
+  create_many(1);
+  EXPECT_EQ(add(1, 1, "a"), "1");
+  kill(2);
+  kill(3);
+  run_for(5s);
+  EXPECT_EQ(back_up(1, 1, {.timeout = 1s}).error().code, ErrorCode::no_leader);
+  ASSERT_TRUE(back_up(1, 1, {.local = true}));
+  ASSERT_TRUE(import_on(*this, 1, {2, {1, 4, 5}}));
+  ASSERT_TRUE(remove(1));
+  EXPECT_EQ(add(5, 2, "a"), "2");
+}
+
+TEST_P(GroupImport, BadInputGetsANamedErrorAndChangesNothing) {
+  struct Picky final : SimpleMachine {
+    Reply execute(const Command& /*command*/) override { return {}; }
+    bool load(std::string_view /*state*/) override { return false; }
+  };
+  found(3, [](HostOptions& options) {
+    options.sessions.emplace();
+    options.make_machine = [](const GroupInfo& info) -> std::unique_ptr<StateMachine> {
+      if (info.data == "picky") return std::make_unique<Picky>();
+      return info.data == "none" ? nullptr : std::make_unique<Counters>();
+    };
+  });
+  create_many(1);
+  grow(1);
+  EXPECT_EQ(code_of(import_on(*this, 1, {2, {1}})), ErrorCode::not_found);
+  EXPECT_EQ(back_up(1, 2).error().code, ErrorCode::not_found);
+  ASSERT_TRUE(back_up(1, 1));
+  EXPECT_EQ(code_of(import_on(*this, 1, {1, {1, 2, 3}})), ErrorCode::exists);
+  for (const NewGroup& bad : {NewGroup{2, {2, 3}}, NewGroup{2, {1, 9}}, NewGroup{0, {1}}, NewGroup{2, {1, 2}, "picky"},
+                              NewGroup{2, {1}, "none"}})
+    EXPECT_EQ(code_of(import_on(*this, 1, bad)), ErrorCode::invalid) << bad.data;
+  EXPECT_TRUE(poll_until([&] { return list(1).here == 1 && list(1).in_cluster == 1; }, 1s));
+  EXPECT_TRUE(import_on(*this, 1, {2, {1}}));
+  EXPECT_EQ(code_of(create({2, {1}})), ErrorCode::exists);
+
+  VirtualHosts without_sessions;
+  without_sessions.found(1);
+  EXPECT_EQ(code_of(import_on(without_sessions, 1, {1, {1}})), ErrorCode::unsupported);
+  std::fstream(file_).seekp(200'000).put('!');
+  EXPECT_EQ(code_of(import_on(*this, 1, {3, {1}})), ErrorCode::corrupt);
+  EXPECT_EQ(list(1).in_cluster, 2u);
+}
+
+TEST_P(GroupImport, ADiskWithoutSpaceRefusesItAndTheIdStaysFree) {
+  found(1);
+  create_many(1, {1});
+  grow(1);
+  ASSERT_TRUE(back_up(1, 1));
+  VirtualHosts other(2, GetParam());
+  other.found(1);
+  sim::SimMedia& media = other.server(1).computer.media;
+  media.set_capacity(media.used_bytes() + (128u << 10));
+  other.run_for(10s);
+  EXPECT_EQ(code_of(import_on(other, 1, {1, {1}})), ErrorCode::overloaded);
+  media.heal();
+  other.run_for(10s);
+  EXPECT_EQ(code_of(import_on(other, 1, {1, {1}})), std::nullopt);
+}
+
+TEST_P(GroupImport, AfterAPowerCutAtEachStepItIsWholeOrCanBeRepeated) {
+  found(1);
+  create_many(1, {1});
+  EXPECT_EQ(add(1, 1, "a"), "1");
+  EXPECT_EQ(add(1, 1, std::string(140'000, 'b')), "1");
+  ASSERT_TRUE(back_up(1, 1));
+  for (std::uint64_t nth = 1; nth <= 50 && !HasFailure(); ++nth) {
+    SCOPED_TRACE(nth);
+    VirtualHosts hosts(nth, GetParam());
+    hosts.found(1);
+    hosts.server(1).computer.media.crash_at(nth);
+    hosts.host(1).parts().imports.add({1, {1}}, file_, {}, 5s, [](const Result<void>&) {});
+    hosts.run_for(1s);
+    hosts.server(1).computer.media.crash_at(0);
+    hosts.cut_power(1);
+    hosts.start(1);
+    hosts.run_for(3s);
+    EXPECT_TRUE(hosts.replica(1, 1) == nullptr || hosts.get(1, 1, "a") == "1");
+    EXPECT_EQ(code_of(import_on(hosts, 1, {1, {1}})), std::nullopt);
+    EXPECT_EQ(hosts.add(1, 1, "a"), "2") << hosts.log;
+  }
+}
+
+INSTANTIATE_TEST_SUITE_P(Threads, GroupImport, one_thread_and_three);
+
+}  // namespace
+}  // namespace keel::test
