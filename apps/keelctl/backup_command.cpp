@@ -9,10 +9,12 @@
 
 #include "base/words.hpp"
 #include "client/credentials.hpp"
+#include "common/command_line.hpp"
 #include "keel/raft/configuration.hpp"
 #include "keel/replica/backup.hpp"
 #include "keelctl/admin_nodes.hpp"
 #include "keelctl/commands.hpp"
+#include "keelctl/groups_command.hpp"
 #include "keelctl/output.hpp"
 #include "keelkv/config/settings.hpp"
 #include "keelkv/data/numbers.hpp"
@@ -203,7 +205,8 @@ Result<BackupInfo> copy(const BackupFlags& flags) {
     return keel::fail(ErrorCode::invalid, "name a node: --admin for any program, or --from for keelkv's client port");
   const auto nodes = AdminNodes::of(flags.admin);
   if (!nodes) return std::unexpected(nodes.error());
-  const auto node = choose_node(*nodes, flags.backup.local);
+  const auto node =
+      flags.backup.group == 0 ? choose_node(*nodes, flags.backup.local) : choose_host_of(*nodes, flags.backup.group);
   if (!node) return std::unexpected(node.error());
   auto copied = keel::back_up_through(nodes->address(*node), flags.file, flags.backup, progress);
   if (!copied && !flags.backup.local &&
@@ -216,9 +219,10 @@ int backup(const BackupFlags& flags) {
   const auto copied = copy(flags);
   if (!copied) return print_error(copied.error());
   const keel::SnapshotInfo& info = copied->snapshot;
-  say_line(fmt::format("{}: backup of cluster \"{}\" up to entry {} of term {}, {}", flags.file,
-                       info.base.genesis->cluster_name, info.base.position.index.value(),
-                       info.base.position.term.value(), size_text(info.bytes)));
+  const std::string what = flags.backup.group == 0 ? fmt::format("cluster \"{}\"", info.base.genesis->cluster_name)
+                                                   : fmt::format("group {}", flags.backup.group);
+  say_line(fmt::format("{}: backup of {} up to entry {} of term {}, {}", flags.file, what,
+                       info.base.position.index.value(), info.base.position.term.value(), size_text(info.bytes)));
   return 0;
 }
 
@@ -234,6 +238,10 @@ void add_backup_command(CLI::App& app, Chosen& chosen) {
                   "Admin ports, of which one is used; default: the environment variable KEELCTL_ADMIN");
   command->add_option("--from", options->from, "Instead of --admin: the client address of any keelkv node")
       ->option_text("HOST:PORT");
+  command->add_option("--group", options->backup.group, "If the nodes are hosts of many groups: the one to back up")
+      ->check(keel::apps::whole_number(1))
+      ->excludes("--from")
+      ->option_text("ID");
   command->add_flag("--local", options->backup.local,
                     "Back up what this node has, which may be old, without asking the others: for a cluster without a "
                     "leader");

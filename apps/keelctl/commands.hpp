@@ -21,6 +21,7 @@ void add_verify_command(CLI::App& app, Chosen& chosen);
 void add_settings_command(CLI::App& app, Chosen& chosen);
 void add_transfer_command(CLI::App& app, Chosen& chosen);
 void add_members_commands(CLI::App& app, Chosen& chosen);
+void add_groups_commands(CLI::App& app, Chosen& chosen);
 void add_events_command(CLI::App& app, Chosen& chosen);
 void add_user_commands(CLI::App& app, Chosen& chosen);
 void add_tls_commands(CLI::App& app, Chosen& chosen);

@@ -21,6 +21,7 @@ int main(int argc, char** argv) {
   keelctl::add_verify_command(app, chosen);
   keelctl::add_transfer_command(app, chosen);
   keelctl::add_members_commands(app, chosen);
+  keelctl::add_groups_commands(app, chosen);
   keelctl::add_settings_command(app, chosen);
   keelctl::add_events_command(app, chosen);
   keelctl::add_cert_commands(app, chosen);

@@ -121,8 +121,9 @@ int say_if_can_stop(const NodeReport& leader, std::uint64_t id, bool json) {
   std::string_view why = "no leader has answered; name all admin ports in --admin";
   if (leader.leader == leader.id) why = "the leader's version does not say; check that every other voter is up to date";
   if (member->can_stop)
-    why = can_stop ? "a majority remains without it"
-                   : "too few of the other voters are up to date and have space to spare";
+    why = can_stop        ? "a majority remains without it"
+          : leader.groups ? "the catalogue or a group needs it for its majority, or for a change in progress"
+                          : "too few of the other voters are up to date and have space to spare";
   say_line(json ? keel::JsonObject().add("id", id).add("can_stop", can_stop).add("why", why).text()
                 : fmt::format("node {} {} be stopped now: {}", id, can_stop ? "can" : "must not", why));
   return can_stop ? 0 : found_problem;

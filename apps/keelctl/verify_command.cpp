@@ -8,9 +8,11 @@
 
 #include "base/text.hpp"
 #include "base/units.hpp"
+#include "common/command_line.hpp"
 #include "keel/base/json.hpp"
 #include "keelctl/admin_nodes.hpp"
 #include "keelctl/commands.hpp"
+#include "keelctl/groups_command.hpp"
 #include "keelctl/output.hpp"
 
 namespace keelctl {
@@ -21,6 +23,7 @@ constexpr auto verify_margin = std::chrono::seconds(30);  // for the node to ans
 struct VerifyFlags {
   AdminFlags admin;
   double timeout_seconds = 60;
+  std::uint64_t group = 0;
 };
 
 struct Verdict {
@@ -90,12 +93,14 @@ std::string check_verify_timeout(const std::string& text) {
 int verify_states(const VerifyFlags& flags) {
   const auto nodes = AdminNodes::of(flags.admin);
   if (!nodes) return print_error(nodes.error());
-  const auto member = nodes->find_member();
+  const auto member = flags.group == 0 ? nodes->find_member() : choose_host_of(*nodes, flags.group);
   if (!member) return print_error(member.error());
   const auto timeout =
       std::chrono::round<std::chrono::milliseconds>(std::chrono::duration<double>(flags.timeout_seconds));
-  const std::string request = keel::JsonObject().add("timeout_ms", timeout.count()).text();
-  const AdminAnswer check = nodes->ask(*member, "/verify", request, timeout + verify_margin);
+  keel::JsonObject request;
+  request.add("timeout_ms", timeout.count());
+  if (flags.group != 0) request.add("group", flags.group);
+  const AdminAnswer check = nodes->ask(*member, "/verify", request.text(), timeout + verify_margin);
   if (!check.text) return print_error(check.text.error());
   const std::vector<Verdict> verdicts = verdicts_in(check.fields);
   const std::string_view outcome = word_in(check.fields, "outcome");
@@ -105,6 +110,8 @@ int verify_states(const VerifyFlags& flags) {
     show_verdicts(verdicts);
     if (outcome == "equal") say_line(fmt::format("all members have the same state at entry {}", check.number("index")));
     if (outcome == "differ") explain_difference(verdicts, check.number("index"));
+    if (const auto node = nodes->report(*member); flags.group == 0 && node && node->groups)
+      say_line("these nodes are hosts, so that was their catalogue; --group compares the replicas of a group");
   }
   if (outcome == "equal") return 0;
   return outcome == "differ" ? found_problem : print_error(incomplete_check(verdicts));
@@ -119,6 +126,9 @@ void add_verify_command(CLI::App& app, Chosen& chosen) {
   command->add_option("--timeout", flags->timeout_seconds, "How long to wait for the members' digests; default: 60")
       ->check(check_verify_timeout)
       ->option_text("SECONDS");
+  command->add_option("--group", flags->group, "If the nodes are hosts of many groups: the one to compare")
+      ->check(keel::apps::whole_number(1))
+      ->option_text("ID");
   command->footer("Exit status: 0 all are equal; 1 some differ; 2 some could not be compared.");
   command->callback([flags, &chosen] { chosen = [flags] { return verify_states(*flags); }; });
 }

@@ -1,0 +1,297 @@
+// keelctl groups: shows and changes the groups of running hosts.
+#include "keelctl/groups_command.hpp"
+
+#include <algorithm>
+#include <map>
+
+#include <boost/json/serialize.hpp>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "common/command_line.hpp"
+#include "keel/base/json.hpp"
+#include "keelctl/commands.hpp"
+#include "keelctl/fencing_flags.hpp"
+#include "keelctl/output.hpp"
+
+namespace keelctl {
+namespace {
+
+using keel::ErrorCode;
+using keel::JsonObject;
+using keel::Result;
+
+constexpr std::uint64_t largest_group_id = std::numeric_limits<std::int64_t>::max();
+constexpr std::uint64_t worst_shown = 20;
+constexpr std::uint64_t groups_per_page = 1000;
+
+struct GroupsFlags {
+  AdminFlags admin;
+  bool all = false;
+  std::uint64_t id = 0;
+  std::uint64_t host = 0;
+  std::uint64_t from = 0;
+  std::uint64_t to = 0;
+  std::string voters;
+  std::string data;
+  std::string file;
+  keel::FencingOptions fencing;
+  double timeout_seconds = 60;
+};
+
+std::string voters_in(const boost::json::object& group) {
+  std::vector<std::uint64_t> voters;
+  const auto* const list = group.if_contains("voters");
+  boost::system::error_code not_a_number;
+  for (const boost::json::value& each : list != nullptr && list->is_array() ? list->get_array() : boost::json::array())
+    voters.push_back(each.to_number<std::uint64_t>(not_a_number));
+  return fmt::format("{}", fmt::join(voters, ","));
+}
+
+// Those that have answered. Error: the most useful one, if none has.
+Result<std::vector<AdminAnswer>> answering(const std::vector<AdminAnswer>& answers) {
+  std::vector<AdminAnswer> good;
+  std::ranges::copy_if(answers, std::back_inserter(good),
+                       [](const AdminAnswer& each) { return each.text.has_value(); });
+  if (!good.empty()) return good;
+  const auto is_refusal = [](const AdminAnswer& each) {
+    return each.text.error().code == ErrorCode::denied || each.text.error().code == ErrorCode::failed;
+  };
+  const auto refusal = std::ranges::find_if(answers, is_refusal);
+  return std::unexpected((refusal == answers.end() ? answers.front() : *refusal).text.error());
+}
+
+// Returns whether it has warned.
+bool warn_if_catalogue_is_old(const AdminAnswer& host) {
+  const std::string_view problem = word_in(host.fields, "catalogue_problem");
+  if (problem.empty()) return false;
+  (void)print_error({ErrorCode::no_leader,
+                     fmt::format("the catalogue of host {} may be old, and lack groups that are not on that host: {}",
+                                 host.number("host"), problem)});
+  return true;
+}
+
+void show_totals(const std::vector<AdminAnswer>& hosts) {
+  constexpr std::string_view row = "{:>5} {:>9} {:>8} {:>8} {:>12} {:>9} {:>10}{}";
+  say_line(fmt::format(row, "host", "replicas", "leads", "awake", "unavailable", "degraded", "log", ""));
+  for (const AdminAnswer& each : hosts) {
+    if (!each.text) continue;
+    say_line(fmt::format(row, each.number("host"), each.number("here"), each.number("led_here"), each.number("awake"),
+                         each.number("unavailable"), each.number("degraded"), size_text(each.number("log_bytes")),
+                         is_true_in(each.fields, "draining") ? "  drained" : ""));
+  }
+  for (const AdminAnswer& each : hosts) {
+    if (!each.text) say_line(each.text.error().message);
+  }
+}
+
+// Each group once, as the host sees it for which it is worst.
+void show_worst(const std::vector<AdminAnswer>& hosts) {
+  std::vector<std::pair<int, std::string>> lines;
+  std::map<std::string, std::size_t> places;
+  for (const AdminAnswer& host : hosts) {
+    for (const boost::json::object& group : host.objects("groups")) {
+      const std::string_view problem = word_in(group, "problem");
+      const int rank = problem.empty() ? 2 : word_in(group, "code") == "no_quorum" ? 1 : 0;
+      const std::string line =
+          fmt::format("group {} on {}: {}", word_in(group, "id"), voters_in(group),
+                      rank == 0 ? fmt::format("seen from host {}: {}", host.number("host"), problem)
+                                : std::string(rank == 1 ? problem : "a change is in progress"));
+      const auto [place, is_new] = places.try_emplace(std::string(word_in(group, "id")), lines.size());
+      if (is_new) lines.emplace_back(rank, line);
+      lines[place->second] = std::min(lines[place->second], {rank, line});
+    }
+  }
+  std::ranges::stable_sort(lines, {}, [](const auto& each) { return each.first; });
+  lines.resize(std::min(lines.size(), worst_shown));
+  if (!lines.empty()) say("\nworst groups:");
+  for (const auto& [rank, line] : lines)
+    say_line("  " + line);
+}
+
+int show_summary(const AdminNodes& nodes, bool json) {
+  const std::vector<AdminAnswer> all = nodes.ask_all(fmt::format("/groups?only=worst&limit={}", worst_shown));
+  const auto hosts = answering(all);
+  if (!hosts) return print_error(hosts.error());
+  if (json) {
+    for (const AdminAnswer& each : all)
+      say_line(each.text ? *each.text
+                         : JsonObject().add("admin", each.from).add("error", each.text.error().message).text());
+  } else {
+    const AdminAnswer& first = hosts->front();
+    say_line(fmt::format("{} groups, {} being changed", first.number("in_cluster"), first.number("changing")));
+    show_totals(all);
+    show_worst(*hosts);
+  }
+  if (std::ranges::any_of(*hosts, warn_if_catalogue_is_old)) return found_problem;
+  const auto is_well = [](const AdminAnswer& each) {
+    return each.text && each.number("unavailable") + each.number("degraded") == 0;
+  };
+  return std::ranges::all_of(all, is_well) ? 0 : found_problem;
+}
+
+// The first node that answers as a host, and as this one unless `host` is 0.
+Result<std::size_t> find_host(const AdminNodes& nodes, std::uint64_t host) {
+  const std::vector<AdminAnswer> all = nodes.ask_all("/groups?only=all&limit=0");
+  if (const auto any = answering(all); !any) return std::unexpected(any.error());
+  const auto found = std::ranges::find_if(
+      all, [host](const AdminAnswer& each) { return each.text && (host == 0 || each.number("host") == host); });
+  if (found != all.end()) return found - all.begin();
+  return keel::fail(ErrorCode::not_found, fmt::format("host {} does not answer at any address in --admin", host));
+}
+
+int show_all(const AdminNodes& nodes, bool json) {
+  const auto node = find_host(nodes, 0);
+  if (!node) return print_error(node.error());
+  constexpr std::string_view row = "{:>8}  {:<12} {:>6}  {}";
+  if (!json) say_line(fmt::format(row, "group", "voters", "leader", "data"));
+  for (std::string after = "0";;) {
+    const AdminAnswer page =
+        nodes.ask(*node, fmt::format("/groups?only=all&limit={}&after={}", groups_per_page, after));
+    if (!page.text) return print_error(page.text.error());
+    const std::vector<boost::json::object> groups = page.objects("groups");
+    for (const boost::json::object& group : groups) {
+      const std::uint64_t leader = number_in(group, "leader");
+      say_line(json ? boost::json::serialize(group)
+                    : fmt::format(row, word_in(group, "id"),
+                                  voters_in(group) + (is_true_in(group, "changing") ? "*" : ""),
+                                  leader == 0 ? "-" : std::to_string(leader), word_in(group, "data")));
+    }
+    if (groups.size() < groups_per_page) return warn_if_catalogue_is_old(page) ? found_problem : 0;
+    after = word_in(groups.back(), "id");
+  }
+}
+
+int show_groups(const GroupsFlags& flags) {
+  if (flags.admin.addresses.empty())
+    return print_error({ErrorCode::invalid, "--admin is required; or set the environment variable KEELCTL_ADMIN"});
+  const auto nodes = AdminNodes::of(flags.admin);
+  if (!nodes) return print_error(nodes.error());
+  return flags.all ? show_all(*nodes, flags.admin.json) : show_summary(*nodes, flags.admin.json);
+}
+
+int change_groups(const GroupsFlags& flags, std::string_view verb, JsonObject body, std::string_view what) {
+  const auto nodes = AdminNodes::of(flags.admin);
+  if (!nodes) return print_error(nodes.error());
+  const auto node = find_host(*nodes, flags.host);
+  if (!node) return print_error(node.error());
+  const auto timeout =
+      std::chrono::round<std::chrono::milliseconds>(std::chrono::duration<double>(flags.timeout_seconds));
+  body.add("timeout_ms", timeout.count());
+  return say_done(nodes->ask(*node, fmt::format("/groups/{}", verb), body.text(), timeout + std::chrono::seconds(30)),
+                  flags.admin, what);
+}
+
+JsonObject new_group_in(const GroupsFlags& flags) {
+  return JsonObject().add("id", flags.id).add("voters", flags.voters).add("data", flags.data);
+}
+
+class GroupsCommand {
+ public:
+  GroupsCommand(CLI::App& app, Chosen& chosen, const char* name, const char* help, int (*run)(const GroupsFlags&))
+      : command_(*app.add_subcommand(name, help)) {
+    add_admin_flags(command_, flags_->admin);
+    command_.add_option("--timeout", flags_->timeout_seconds, "How long to wait; default: 60. The change goes on")
+        ->check(CLI::Range(0.001, 86'400.0))
+        ->option_text("SECONDS");
+    command_.callback([flags = flags_, &chosen, run] { chosen = [flags, run] { return run(*flags); }; });
+  }
+
+  GroupsCommand& number(const char* name, std::uint64_t GroupsFlags::* member, const char* help) {
+    command_.add_option(name, (*flags_).*member, help)
+        ->required()
+        ->check(keel::apps::whole_number(1, largest_group_id))
+        ->option_text(*name == '-' ? "ID" : " ");
+    return *this;
+  }
+  GroupsCommand& group() { return number("GROUP", &GroupsFlags::id, "The group's id"); }
+  GroupsCommand& new_group() {
+    group();
+    command_.add_option("--voters", flags_->voters, "The hosts that get a replica (required)")
+        ->required()
+        ->option_text("ID,...");
+    command_.add_option("--data", flags_->data, "What the program gets with the group's id")->option_text("TEXT");
+    return *this;
+  }
+  void backup() {
+    command_.add_option("BACKUP", flags_->file, "The path of the backup on that host")->required()->option_text(" ");
+    add_fencing_flags(command_, flags_->fencing);
+  }
+
+ private:
+  CLI::App& command_;
+  const std::shared_ptr<GroupsFlags> flags_ = std::make_shared<GroupsFlags>();
+};
+
+int create_group(const GroupsFlags& flags) {
+  return change_groups(flags, "create", new_group_in(flags), fmt::format("created group {}", flags.id));
+}
+
+int import_group(const GroupsFlags& flags) {
+  JsonObject body = new_group_in(flags);
+  body.add("file", flags.file)
+      .add("above", flags.fencing.above.value())
+      .add("keep_position", flags.fencing.keep_position);
+  return change_groups(flags, "import", body, fmt::format("imported group {}", flags.id));
+}
+
+int move_group(const GroupsFlags& flags) {
+  return change_groups(flags, "move", JsonObject().add("id", flags.id).add("from", flags.from).add("to", flags.to),
+                       fmt::format("moved group {} from host {} to host {}", flags.id, flags.from, flags.to));
+}
+
+int remove_group(const GroupsFlags& flags) {
+  return change_groups(flags, "remove", JsonObject().add("id", flags.id), fmt::format("removed group {}", flags.id));
+}
+
+int drain_host(const GroupsFlags& flags) {
+  return change_groups(flags, "drain", {},
+                       fmt::format("host {} hands over its leaderships until it restarts", flags.host));
+}
+
+}  // namespace
+
+// Best one that can serve and does not lead, which spares the leader.
+Result<std::size_t> choose_host_of(const AdminNodes& nodes, std::uint64_t group) {
+  const std::vector<AdminAnswer> all = nodes.ask_all(fmt::format("/groups?only=here&limit=1&after={}", group - 1));
+  if (const auto any = answering(all); !any) return std::unexpected(any.error());
+  const auto rank = [group](const AdminAnswer& host) {
+    const std::vector<boost::json::object> found = host.objects("groups");
+    if (found.empty() || word_in(found.front(), "id") != std::to_string(group)) return 0;
+    const std::string_view code = word_in(found.front(), "code");
+    if (!code.empty() && code != "no_quorum") return 1;
+    return number_in(found.front(), "leader") == host.number("host") ? 2 : 3;
+  };
+  const auto best = std::ranges::max_element(all, {}, rank);
+  if (rank(*best) > 0) return best - all.begin();
+  return keel::fail(ErrorCode::not_found,
+                    fmt::format("no host in --admin has group {}: keelctl groups --all lists its hosts", group));
+}
+
+void add_groups_commands(CLI::App& app, Chosen& chosen) {
+  const auto flags = std::make_shared<GroupsFlags>();
+  CLI::App& groups = *app.add_subcommand("groups", "Show the totals and the worst groups of running hosts");
+  add_admin_ports(groups, flags->admin,
+                  "Admin ports of the hosts to ask; default: the environment variable KEELCTL_ADMIN");
+  groups.add_flag("--json", flags->admin.json, "Print JSON, one object per line");
+  groups.add_flag("--all", flags->all, "List every group instead");
+  groups.require_subcommand(0, 1);
+  groups.footer("Exit status: 0 all is well; 1 a host does not answer, or a group cannot serve or lacks a host.");
+  groups.callback([flags, &groups, &chosen] {
+    if (groups.get_subcommands().empty()) chosen = [flags] { return show_groups(*flags); };
+  });
+  GroupsCommand(groups, chosen, "create", "Create an empty group", create_group).new_group();
+  GroupsCommand(groups, chosen, "import", "Create a group from a backup of a group or a replica", import_group)
+      .new_group()
+      .number("--host", &GroupsFlags::host, "The voter that has the file (required)")
+      .backup();
+  GroupsCommand(groups, chosen, "move", "Move one replica of a group to another host", move_group)
+      .group()
+      .number("--from", &GroupsFlags::from, "The host that has it (required)")
+      .number("--to", &GroupsFlags::to, "The host that gets it (required)");
+  GroupsCommand(groups, chosen, "remove", "Delete a group and its data on all hosts", remove_group).group();
+  GroupsCommand(groups, chosen, "drain", "Make a host hand over all leaderships", drain_host)
+      .number("HOST", &GroupsFlags::host, "The host's id");
+}
+
+}  // namespace keelctl
