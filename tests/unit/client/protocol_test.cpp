@@ -75,9 +75,9 @@ TEST(ClientProtocol, DecodesWhatWasEncodedAndNothingElse) {
 }
 
 TEST(ClientProtocol, NamesAnotherVersion) {
-  const auto newer = decode<Hello>(without_size(encode(Hello{.version = 3, .cluster = "shop", .token = {}})));
+  const auto newer = decode<Hello>(without_size(encode(Hello{.version = 4, .cluster = "shop", .token = {}})));
   EXPECT_EQ(newer.error().code, ErrorCode::wrong_version);
-  EXPECT_THAT(newer.error().message, HasSubstr("version 3 of the protocol for clients, this server version 2"));
+  EXPECT_THAT(newer.error().message, HasSubstr("version 4 of the protocol for clients, this server version 3"));
 }
 
 TEST(FrameReader, SplitsAStreamThatArrivesInAnyPieces) {

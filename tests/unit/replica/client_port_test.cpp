@@ -251,7 +251,7 @@ TEST_F(ClientPortTest, ClosesWhatDoesNotSpeakItsProtocol) {
 TEST_F(ClientPortTest, TellsANewerClientItsVersion) {
   start(0);
   tcp::socket newer = connect();
-  boost::asio::write(newer, boost::asio::buffer(client::encode(client::Hello{.version = 3, .cluster = "shop"})));
+  boost::asio::write(newer, boost::asio::buffer(client::encode(client::Hello{.version = 4, .cluster = "shop"})));
   client::FrameReader reader;
   std::optional<ByteView> frame;
   while (!frame) {
