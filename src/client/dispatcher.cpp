@@ -1,7 +1,6 @@
 #include "client/dispatcher.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include <fmt/format.h>
@@ -22,51 +21,38 @@ bool is_lack_of_one_server(RequestKind kind, ErrorCode code) {
 }  // namespace
 
 Dispatcher::Dispatcher(const Options& options, Connections& connections, Executor& executor)
-    : exactly_once_(options.exactly_once),
-      is_for_consumer_(options.is_for_consumer),
+    : is_for_consumer_(options.is_for_consumer),
       tries_once_(options.tries_once),
       servers_(options.servers.size()),
       log_(options.log ? options.log : [](std::string_view) {}),
       executor_(executor),
       random_(options.seed),
-      router_(options.servers, random_.below(options.servers.size()), connections, executor, *this) {}
+      router_(options.servers, random_.below(options.servers.size()), connections, executor, *this),
+      session_(options.exactly_once) {}
 
 void Dispatcher::call(Request request, Duration timeout, Completion<Answer> done) {
   if (is_closed_) return done(fail(ErrorCode::stopping, "this client is closed"));
-  if (auto room = check_room(calls_.size(), bytes_, request.body.size()); !room)
-    return done(std::unexpected(std::move(room).error()));
+  if (auto room = calls_.check_room(request); !room) return done(std::unexpected(std::move(room).error()));
   start(std::move(request), timeout, std::move(done));
 }
 
-Result<void> Dispatcher::check_room(std::size_t calls, std::size_t bytes, std::size_t more_bytes) {
-  if (calls < max_calls && (bytes + more_bytes <= max_bytes || bytes == 0)) return {};
-  return fail(ErrorCode::overloaded,
-              fmt::format("{} calls with {} bytes are pending (limits: {} calls, {} bytes); try again later", calls,
-                          bytes, max_calls, max_bytes));
-}
-
 void Dispatcher::start(Request request, Duration timeout, Completion<Answer> done) {
-  const std::uint64_t id = ++last_id_;
-  request.id = id;
-  bytes_ += request.body.size();
-  const Instant deadline = executor_.now() + std::clamp(timeout, Duration(), longest_timeout);
-  const TimerId timer = executor_.at(deadline, [this, id] { expire(id); });
-  const auto [call, is_new] = calls_.emplace(id, Call{std::move(request), deadline, timer, std::move(done)});
-  wait(call->second);
+  wait(calls_.add(std::move(request), timeout, std::move(done), [this](std::uint64_t id) { expire(id); }));
   proceed();
 }
 
 void Dispatcher::wait(const Call& call) {
-  const bool needs_number = exactly_once_ && call.request.kind == RequestKind::command && call.number == 0;
-  (needs_number ? numberless_ : waiting_).insert(call.request.id);
+  (session_.needs_number(call) ? numberless_ : waiting_).insert(call.request.id);
 }
 
 // Sends what waits, in the order in which it was submitted. Commands that cannot get a number yet let the others pass:
 // they may be waiting for one of those. Every event that can make room ends with this.
 void Dispatcher::proceed() {
-  if (session_ == 0 && !numberless_.empty()) open_session();
+  if (!numberless_.empty() && session_.begin_opening())
+    start({.kind = RequestKind::session}, longest_timeout,
+          [this](const Result<Answer>& opened) { on_session(opened); });
   while (pause_ == TimerId()) {
-    const bool may_number = session_ != 0 && !numberless_.empty();
+    const bool may_number = session_.id() != 0 && !numberless_.empty();
     if (waiting_.empty() && !may_number) return;
     const auto server = router_.choose();
     if (!server) return;
@@ -86,45 +72,22 @@ Dispatcher::Progress Dispatcher::send_first(std::set<std::uint64_t>& queue, std:
     return Progress::made;
   }
   if (!router_.has_room(server, size)) return Progress::no_room;
-  if (!give_number(found->second)) return Progress::no_number;
+  if (!session_.prepare(found->second)) return Progress::no_number;
   queue.erase(queue.begin());
   send(found->second, server);
   return Progress::made;
 }
 
 void Dispatcher::send(Call& call, std::size_t server) {
-  call.request.timeout = std::max(call.deadline - executor_.now(), Duration(1));
-  if (may_repeat(call.request)) call.request.timeout = std::min(call.request.timeout, longest_attempt);
+  call.request.timeout = call.time_for_attempt(executor_.now());
   call.server = server;
   router_.send(server, call.request);
 }
 
-// A command of a session keeps its number in all attempts: by it the state machines know that it is the same. False if an
-// earlier command has waited for too long.
-bool Dispatcher::give_number(Call& call) {
-  if (!exactly_once_ || call.request.kind != RequestKind::command) return true;
-  if (call.number == 0) {
-    const auto number = numbers_.begin();
-    if (!number) return false;
-    call.number = *number;
-    call.request.session = session_;
-  }
-  if (call.request.session == session_) call.request.sequence = numbers_.sequence_of(call.number);
-  return true;
-}
-
-void Dispatcher::open_session() {
-  if (std::exchange(is_opening_, true)) return;
-  start({.kind = RequestKind::session}, longest_timeout, [this](const Result<Answer>& opened) { on_session(opened); });
-}
-
 void Dispatcher::on_session(const Result<Answer>& opened) {
-  is_opening_ = false;
+  session_.end_opening(opened);
   while (!opened && !numberless_.empty())
     finish(calls_.find(*numberless_.begin()), std::unexpected(opened.error()));
-  if (!opened) return;
-  std::from_chars(opened->body.data(), opened->body.data() + opened->body.size(), session_);
-  numbers_ = {};
 }
 
 void Dispatcher::on_welcome(std::size_t server, Welcome welcome) {
@@ -203,26 +166,16 @@ void Dispatcher::on_bypassed(std::size_t server) {
 }
 
 // The last attempt has ended with an error.
-void Dispatcher::refuse(Calls::iterator found, Error why) {
+void Dispatcher::refuse(Calls::Iterator found, Error why) {
   if (tries_once_) return finish(found, std::unexpected(std::move(why)));
-  Call& call = found->second;
-  if (why.code == ErrorCode::session_expired && call.number != 0) {
-    if (call.request.session == session_) session_ = 0;
-    if (call.is_uncertain) return finish(found, std::unexpected(std::move(why)));
-    call.number = 0;  // it was not applied, and gets a number of the next session
-    call.request.session = 0;
-    wait(call);
-  } else if (!is_temporary(why.code) || (is_unknown(why) && !may_repeat(call.request))) {
-    finish(found, std::unexpected(std::move(why)));
-  } else {
-    call.is_uncertain |= is_unknown(why) && call.request.kind == RequestKind::command;
-    wait(call);
-    back_off(std::move(why));
-  }
+  const ClientSession::Next next = session_.after_failure(found->second, why);
+  if (next == ClientSession::Next::finish) return finish(found, std::unexpected(std::move(why)));
+  wait(found->second);
+  if (next == ClientSession::Next::repeat) back_off(std::move(why));
 }
 
 // The router takes the servers in turn, so one that comes again shows that the rest cannot be reached.
-void Dispatcher::ask_another(Calls::iterator found, std::size_t server, Error why) {
+void Dispatcher::ask_another(Calls::Iterator found, std::size_t server, Error why) {
   Call& call = found->second;
   const auto rank = [](const Error& error) {
     return std::pair(error.code != ErrorCode::compacted, error.first_available);
@@ -259,7 +212,7 @@ void Dispatcher::expire(std::uint64_t id) {
     if (is_for_consumer_ && call.request.kind == RequestKind::follow) router_.leave();  // its disk may hang
     return finish(found, fail(ErrorCode::timed_out, router_.address(*server) + " has not answered in time"));
   }
-  const bool lacks_session = session_ == 0 && numberless_.contains(id);
+  const bool lacks_session = session_.id() == 0 && numberless_.contains(id);
   if (const auto server = router_.chosen(); server && failures_ == 0 && !lacks_session) {
     return finish(found, fail(ErrorCode::overloaded,
                               "timed out unsent: " + router_.address(*server) + " was busy with earlier calls"));
@@ -280,22 +233,15 @@ void Dispatcher::close() {
   if (std::exchange(is_closed_, true)) return;
   executor_.cancel(std::exchange(pause_, TimerId()));
   fail_all({ErrorCode::stopping, "this client was closed"});
-  if (const auto server = router_.chosen(); server && session_ != 0)
-    router_.send(*server, {.kind = RequestKind::session, .timeout = longest_attempt, .session = session_});
+  if (const auto server = router_.chosen(); server && session_.id() != 0)
+    router_.send(*server, {.kind = RequestKind::session, .timeout = longest_attempt, .session = session_.id()});
   router_.close();
 }
 
-// Whatever became of the last attempt, an earlier one may have been applied.
-void Dispatcher::finish(Calls::iterator found, Result<Answer> result) {
-  Call call = std::move(found->second);
-  calls_.erase(found);
-  waiting_.erase(call.request.id);
-  numberless_.erase(call.request.id);
-  executor_.cancel(call.timer);
-  bytes_ -= call.request.body.size();
-  if (call.number != 0 && call.request.session == session_) numbers_.end(call.number);
-  if (!result && call.is_uncertain) result = std::unexpected(as_unknown(result.error()));
-  call.done(std::move(result));
+void Dispatcher::finish(Calls::Iterator found, Result<Answer> result) {
+  waiting_.erase(found->first);
+  numberless_.erase(found->first);
+  calls_.finish(found, session_, std::move(result));
 }
 
 }  // namespace keel::client

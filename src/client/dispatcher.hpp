@@ -1,15 +1,14 @@
 #pragma once
 
 #include <functional>
-#include <map>
 #include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "client/pending_calls.hpp"
 #include "client/router.hpp"
 #include "keel/raft/random.hpp"
-#include "machine/session_numbers.hpp"
 
 namespace keel::client {
 
@@ -20,9 +19,6 @@ namespace keel::client {
 // that is safe: a read, or a command of a session.
 class Dispatcher : private Router::Owner {
  public:
-  static constexpr std::size_t max_calls = 10'000;
-  static constexpr std::size_t max_bytes = 64u << 20;  // of their commands and queries
-
   struct Options {
     std::vector<std::string> servers;  // their addresses, for messages
     bool exactly_once = false;         // each command belongs to this client's session
@@ -38,8 +34,6 @@ class Dispatcher : private Router::Owner {
 
   // `done` gets an answer without `Answer::error`, or an error. It must not call this object.
   void call(Request request, Duration timeout, Completion<Answer> done);
-  // Whether another call may join those that are pending. Error: `overloaded`.
-  [[nodiscard]] static Result<void> check_room(std::size_t calls, std::size_t bytes, std::size_t more_bytes);
   // Ends all calls, the session and the connections.
   void close();
   // The node that new calls go to, if it is connected and not silent.
@@ -53,19 +47,13 @@ class Dispatcher : private Router::Owner {
   void on_lost(std::size_t server, Error why);
 
  private:
-  struct Call {
-    Request request;
-    Instant deadline;
-    TimerId timer;
-    Completion<Answer> done;
+  struct Call : PendingCall {
     std::optional<std::size_t> server = {};  // that has not answered the last attempt yet
-    std::uint64_t number = 0;                // within its session; 0: none yet
-    bool is_uncertain = false;               // an earlier attempt may have been applied
     std::set<std::size_t> lacking = {};      // servers that do not have what a consumer asks for
     std::optional<Error> lack = {};          // the most useful of their errors
   };
   enum class Progress : std::uint8_t { made, no_room, no_number };
-  using Calls = std::map<std::uint64_t, Call>;  // by id, which is the order in which they were made
+  using Calls = PendingCalls<Call>;
 
   [[nodiscard]] bool follows_leader() const { return !is_for_consumer_ && !tries_once_; }
   void on_silent(std::size_t server, Duration silence) override;
@@ -78,19 +66,16 @@ class Dispatcher : private Router::Owner {
   Progress send_first(std::set<std::uint64_t>& queue, std::size_t server);
   void wait(const Call& call);
   void send(Call& call, std::size_t server);
-  bool give_number(Call& call);
-  void open_session();
   void on_session(const Result<Answer>& opened);
   void abandon(std::size_t server);
-  void refuse(Calls::iterator found, Error why);
-  void ask_another(Calls::iterator found, std::size_t server, Error why);
+  void refuse(Calls::Iterator found, Error why);
+  void ask_another(Calls::Iterator found, std::size_t server, Error why);
   void back_off(Error why);
   void pause_for(Duration time);
   void expire(std::uint64_t id);
   void fail_all(const Error& why);
-  void finish(Calls::iterator found, Result<Answer> result);
+  void finish(Calls::Iterator found, Result<Answer> result);
 
-  const bool exactly_once_;
   const bool is_for_consumer_;
   const bool tries_once_;
   const std::size_t servers_;
@@ -99,20 +84,15 @@ class Dispatcher : private Router::Owner {
   Random random_;
   Router router_;
 
-  Calls calls_;
+  ClientSession session_;
+  Calls calls_{executor_};
   std::set<std::uint64_t> waiting_;     // ids of the calls that are to be sent
   std::set<std::uint64_t> numberless_;  // and of the commands that first need a number in an open session
-  std::uint64_t last_id_ = 0;
-  std::size_t bytes_ = 0;
   bool is_closed_ = false;
 
   int failures_ = 0;  // since the last success
   Error last_failure_{ErrorCode::no_leader, "no server has answered yet"};
   TimerId pause_;  // nothing is sent before it fires
-
-  std::uint64_t session_ = 0;  // 0: none is open
-  SessionNumbers numbers_;
-  bool is_opening_ = false;
 };
 
 }  // namespace keel::client

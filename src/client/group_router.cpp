@@ -1,8 +1,5 @@
 #include "client/group_router.hpp"
 
-#include <algorithm>
-#include <charconv>
-
 #include "client/retry_rules.hpp"
 
 namespace keel::client {
@@ -15,8 +12,7 @@ GroupRouter::GroupRouter(Connector& client, Executor& executor, bool exactly_onc
 
 void GroupRouter::call(Request request, Duration timeout, Completion<Answer> done) {
   if (is_closed_) return done(fail(ErrorCode::stopping, "this client is closed"));
-  if (auto room = Dispatcher::check_room(calls_.size(), bytes_, request.body.size()); !room)
-    return done(std::unexpected(std::move(room).error()));
+  if (auto room = calls_.check_room(request); !room) return done(std::unexpected(std::move(room).error()));
   if (routes_.size() >= max_routes) {
     std::erase_if(routes_, [](const auto& each) { return each.second.calls == 0 && each.second.pause == TimerId(); });
   }
@@ -26,19 +22,12 @@ void GroupRouter::call(Request request, Duration timeout, Completion<Answer> don
 }
 
 void GroupRouter::start(Request request, Duration timeout, Completion<Answer> done) {
-  const std::uint64_t id = request.id = ++last_id_;
-  const auto [route, is_new] = routes_.try_emplace(request.group);
-  if (is_new) route->second.server = static_cast<std::uint32_t>(random_.next());
-  ++route->second.calls;
-  route->second.waiting.insert(id);
-  bytes_ += request.body.size();
-  const Instant deadline = executor_.now() + std::clamp(timeout, Duration(), longest_timeout);
-  calls_.emplace(
-      id, Call{std::move(request), deadline, executor_.at(deadline, [this, id] { expire(id); }), std::move(done)});
-}
-
-bool GroupRouter::needs_number(const Call& call) const {
-  return exactly_once_ && call.request.kind == RequestKind::command && call.number == 0;
+  const auto [found, is_new] = routes_.try_emplace(request.group, Route{ClientSession(exactly_once_)});
+  Route& route = found->second;
+  if (is_new) route.server = static_cast<std::uint32_t>(random_.next());
+  ++route.calls;
+  const Call& call = calls_.add(std::move(request), timeout, std::move(done), [this](std::uint64_t id) { expire(id); });
+  route.waiting.insert(call.request.id);
 }
 
 // Sends what waits, in the order in which it was submitted. Commands that cannot get a number yet let the others pass.
@@ -57,12 +46,8 @@ void GroupRouter::proceed(GroupId group) {
         resume_ = executor_.at(executor_.now() + HostLines::dial_pause, [this] { resume_unconnected(); });
       return;
     }
-    if (needs_number(call) && route.session == 0) open_session(group, route);
-    if (needs_number(call) && route.session != 0) {
-      call.number = route.numbers.begin().value_or(0);
-      call.request.session = call.number == 0 ? 0 : route.session;
-    }
-    if (!needs_number(call) && executor_.now() < call.deadline) send(call, route, *server);
+    if (route.session.needs_number(call) && route.session.begin_opening()) open_session(group);
+    if (executor_.now() < call.deadline && route.session.prepare(call)) send(call, route, *server);
     next = route.waiting.upper_bound(id);
   }
 }
@@ -74,27 +59,19 @@ void GroupRouter::resume_unconnected() {
 }
 
 // If it times out, the next command that waits begins again.
-void GroupRouter::open_session(GroupId group, Route& route) {
-  if (std::exchange(route.is_opening, true)) return;
+void GroupRouter::open_session(GroupId group) {
   start({.kind = RequestKind::session, .group = group}, 2 * longest_attempt,
         [this, group](const Result<Answer>& opened) {
-          Route& same = routes_.at(group);
-          same.is_opening = false;
-          if (!opened && !is_temporary(opened.error().code)) return fail_waiting(same, opened.error(), true);
-          if (!opened) return;
-          std::from_chars(opened->body.data(), opened->body.data() + opened->body.size(), same.session);
-          same.numbers = {};
+          Route& route = routes_.at(group);
+          route.session.end_opening(opened);
+          if (!opened && !is_temporary(opened.error().code)) fail_waiting(route, opened.error(), true);
         });
 }
 
 void GroupRouter::send(Call& call, Route& route, std::size_t server) {
   route.waiting.erase(call.request.id);
   route.server = server;
-  if (call.number != 0 && call.request.session == route.session)
-    call.request.sequence = route.numbers.sequence_of(call.number);
-  Duration timeout = call.deadline - executor_.now();
-  if (may_repeat(call.request)) timeout = std::min(timeout, longest_attempt);
-  lines_.call(server, call.request, timeout,
+  lines_.call(server, call.request, call.time_for_attempt(executor_.now()),
               [this, id = call.request.id, server](Result<Answer> answer) { answered(id, server, std::move(answer)); });
 }
 
@@ -103,21 +80,17 @@ void GroupRouter::answered(std::uint64_t id, std::size_t server, Result<Answer> 
   Call& call = calls_.at(id);
   const GroupId group = call.request.group;
   Route& route = routes_.at(group);
-  const bool has_expired = !answer && answer.error().code == ErrorCode::session_expired && call.number != 0;
-  if (has_expired && call.request.session == route.session) route.session = 0;
+  using Next = ClientSession::Next;
   if (answer) {
     if (answer->leader != nobody) route.leader = answer->leader;
     route.failures = 0;
     route.last_failure.reset();
     finish(id, std::move(answer));
-  } else if (has_expired && !call.is_uncertain && !is_closed_) {
-    call.number = call.request.session = 0;  // it was not applied, and gets a number of the next session
-    try_again(call, server, {ErrorCode::overloaded, answer.error().message});
-  } else if (is_closed_ || !is_temporary(answer.error().code) ||
-             (is_unknown(answer.error()) && !may_repeat(call.request))) {
+  } else if (const auto next = route.session.after_failure(call, answer.error()); next == Next::finish || is_closed_) {
     if (is_temporary(answer.error().code)) leave(route, server, answer.error());
     finish(id, std::move(answer));
   } else {
+    if (next == Next::renumber) answer.error().code = ErrorCode::overloaded;  // the same server will do
     try_again(call, server, std::move(answer).error());
   }
   if (!route.waiting.empty()) pause(group, Duration());
@@ -132,7 +105,6 @@ void GroupRouter::leave(Route& route, std::size_t server, const Error& why) {
 
 void GroupRouter::try_again(Call& call, std::size_t server, Error why) {
   Route& route = routes_.at(call.request.group);
-  call.is_uncertain |= is_unknown(why) && call.request.kind == RequestKind::command;
   leave(route, server, why);
   route.waiting.insert(call.request.id);
   if (route.pause == TimerId()) {
@@ -141,8 +113,11 @@ void GroupRouter::try_again(Call& call, std::size_t server, Error why) {
     pause(call.request.group, is_first_hint ? Duration() : pause_after(route.failures, kind, random_));
     ++route.failures;
   }
-  // A hint says less than the refusal of a host that has the group.
-  if (!route.last_failure || why.code != ErrorCode::not_leader) route.last_failure = std::move(why);
+  // A hint says less than a recent refusal of a host that has the group.
+  if (!route.last_failure || why.code != ErrorCode::not_leader || executor_.now() > route.failed_at + longest_attempt) {
+    route.last_failure = std::move(why);
+    route.failed_at = executor_.now();
+  }
   if (executor_.now() >= call.deadline) expire(call.request.id);
 }
 
@@ -168,21 +143,17 @@ void GroupRouter::expire(std::uint64_t id) {
 
 void GroupRouter::fail_waiting(Route& route, const Error& why, bool only_numberless) {
   for (const std::uint64_t id : std::set(route.waiting)) {
-    if (route.waiting.contains(id) && (!only_numberless || needs_number(calls_.at(id))))
+    if (route.waiting.contains(id) && (!only_numberless || route.session.needs_number(calls_.at(id))))
       finish(id, std::unexpected(why));
   }
 }
 
 void GroupRouter::finish(std::uint64_t id, Result<Answer> result) {
-  Call call = std::move(calls_.extract(id).mapped());
-  Route& route = routes_.at(call.request.group);
-  --route.calls;
+  const auto call = calls_.find(id);
+  Route& route = routes_.at(call->second.request.group);
+  if (--route.calls == 0) route.last_failure.reset();
   route.waiting.erase(id);
-  executor_.cancel(call.timer);
-  bytes_ -= call.request.body.size();
-  if (call.number != 0 && call.request.session == route.session) route.numbers.end(call.number);
-  if (!result && call.is_uncertain) result = std::unexpected(as_unknown(result.error()));
-  call.done(std::move(result));
+  calls_.finish(call, route.session, std::move(result));
 }
 
 void GroupRouter::close() {
@@ -190,10 +161,10 @@ void GroupRouter::close() {
   for (auto& [group, route] : routes_) {
     executor_.cancel(route.pause);
     fail_waiting(route, {ErrorCode::stopping, "this client was closed"}, false);
-    if (route.session == 0) continue;
+    if (route.session.id() == 0) continue;
     if (const auto server = lines_.choose(nobody, route.server)) {
-      lines_.call(*server, {.kind = RequestKind::session, .session = route.session, .group = group}, longest_attempt,
-                  [](const Result<Answer>&) {});
+      lines_.call(*server, {.kind = RequestKind::session, .session = route.session.id(), .group = group},
+                  longest_attempt, [](const Result<Answer>&) {});
     }
   }
   lines_.close();

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "client/host_lines.hpp"
+#include "client/pending_calls.hpp"
 
 namespace keel::client {
 
@@ -24,32 +25,22 @@ class GroupRouter {
   void close();
 
  private:
-  struct Call {
-    Request request;
-    Instant deadline;
-    TimerId timer;
-    Completion<Answer> done;
-    std::uint64_t number = 0;   // within its session; 0: none yet
-    bool is_uncertain = false;  // an earlier attempt may have been applied
-  };
-  using Calls = std::map<std::uint64_t, Call>;  // by id, which is the order in which they were made
+  using Call = PendingCall;
   struct Route {
+    ClientSession session;
     NodeId leader = nobody;  // or a host that was said to have the group
     std::size_t server = 0;  // where to begin if that does not answer
     std::size_t calls = 0;
     std::set<std::uint64_t> waiting = {};  // ids of the calls that are to be sent
     int failures = 0;                      // since the last success
     std::optional<Error> last_failure = {};
-    TimerId pause = {};         // nothing is sent before it fires
-    std::uint64_t session = 0;  // 0: none is open
-    SessionNumbers numbers = {};
-    bool is_opening = false;
+    Instant failed_at = {};
+    TimerId pause = {};  // nothing is sent before it fires
   };
 
   void start(Request request, Duration timeout, Completion<Answer> done);
   void proceed(GroupId group);
-  [[nodiscard]] bool needs_number(const Call& call) const;
-  void open_session(GroupId group, Route& route);
+  void open_session(GroupId group);
   void send(Call& call, Route& route, std::size_t server);
   void answered(std::uint64_t id, std::size_t server, Result<Answer> answer);
   static void leave(Route& route, std::size_t server, const Error& why);
@@ -67,9 +58,7 @@ class GroupRouter {
   std::map<GroupId, Route> routes_;
   std::set<GroupId> unconnected_;  // groups that wait for any server
   TimerId resume_;
-  Calls calls_;
-  std::uint64_t last_id_ = 0;
-  std::size_t bytes_ = 0;
+  PendingCalls<Call> calls_{executor_};
   bool is_closed_ = false;
 };
 

@@ -45,10 +45,4 @@ inline constexpr Duration longest_attempt = std::chrono::seconds(3);
   return longest / 2 + random.below(longest / 2);
 }
 
-// The error for the caller, if an earlier attempt may have been applied.
-[[nodiscard]] inline Error as_unknown(const Error& last) {
-  if (is_unknown(last)) return last;
-  return {ErrorCode::leadership_lost, "an earlier attempt may have been applied; " + last.message};
-}
-
 }  // namespace keel::client

@@ -284,7 +284,7 @@ TEST_F(DispatcherTest, RefusesWhatIsTooMuch) {
   const auto too_long = submit(std::string(101, 'x'));
   welcome();
   EXPECT_EQ(too_long->value().error().code, ErrorCode::too_large);
-  for (std::size_t i = 0; i < Dispatcher::max_calls; ++i)
+  for (std::size_t i = 0; i < max_pending_calls; ++i)
     submit("x");
   EXPECT_EQ(submit("x")->value().error().code, ErrorCode::overloaded);
 }
