@@ -23,9 +23,9 @@ std::pair<std::string, std::string> forgotten_value(std::string_view prefix, Ind
 
 void PassedOver::add(Index index) {
   const std::scoped_lock lock(mutex_);
-  if (index <= (indexes_.empty() ? forgotten_ : indexes_.back())) return;
+  if (index <= (known().empty() ? forgotten_ : indexes_.back())) return;
   indexes_.push_back(index);
-  if (indexes_.size() > capacity) forget_locked(indexes_.front());
+  if (known().size() > capacity) forget_locked(known().front());
 }
 
 void PassedOver::forget(Index up_to) {
@@ -35,14 +35,16 @@ void PassedOver::forget(Index up_to) {
 
 void PassedOver::forget_locked(Index up_to) {
   forgotten_ = std::max(forgotten_, up_to);
-  for (; !indexes_.empty() && indexes_.front() <= forgotten_; indexes_.pop_front()) {
-    if (indexes_.front() <= stored_) to_remove_.push_back(indexes_.front());
+  for (; !known().empty() && known().front() <= forgotten_; ++first_known_) {
+    if (known().front() <= stored_) to_remove_.push_back(known().front());
   }
+  if (first_known_ < known().size()) return;
+  indexes_.erase(indexes_.begin(), indexes_.begin() + static_cast<std::ptrdiff_t>(std::exchange(first_known_, 0)));
 }
 
 bool PassedOver::contains(Index index) const {
   const std::scoped_lock lock(mutex_);
-  return std::ranges::binary_search(indexes_, index);
+  return std::ranges::binary_search(known(), index);
 }
 
 Index PassedOver::forgotten() const {
@@ -52,12 +54,13 @@ Index PassedOver::forgotten() const {
 
 bool PassedOver::empty() const {
   const std::scoped_lock lock(mutex_);
-  return indexes_.empty() && forgotten_ == Index();
+  return known().empty() && forgotten_ == Index();
 }
 
 void PassedOver::clear() {
   const std::scoped_lock lock(mutex_);
   indexes_.clear();
+  first_known_ = 0;
   to_remove_.clear();
   forgotten_ = stored_ = stored_forgotten_ = Index();
 }
@@ -65,6 +68,7 @@ void PassedOver::clear() {
 void PassedOver::assign(const PassedOver& other) {
   const std::scoped_lock lock(mutex_, other.mutex_);
   indexes_ = other.indexes_;
+  first_known_ = other.first_known_;
   forgotten_ = other.forgotten_;
 }
 
@@ -72,8 +76,8 @@ void PassedOver::assign(const PassedOver& other) {
 void PassedOver::save(ByteWriter& out) const {
   const std::scoped_lock lock(mutex_);
   out.put(forgotten_);
-  out.put(static_cast<std::uint32_t>(indexes_.size()));
-  for (const Index index : indexes_)
+  out.put(static_cast<std::uint32_t>(known().size()));
+  for (const Index index : known())
     out.put(index);
 }
 
@@ -94,7 +98,7 @@ void PassedOver::load(ByteReader& in) {
 void PassedOver::add_values(std::string_view prefix, DurableMachine::Values& values) const {
   const std::scoped_lock lock(mutex_);
   if (forgotten_ != Index()) values.push_back(forgotten_value(prefix, forgotten_));
-  for (const Index index : indexes_)
+  for (const Index index : known())
     values.emplace_back(name_of_passed(prefix, index), "1");
 }
 
@@ -103,7 +107,7 @@ void PassedOver::take_changes(std::string_view prefix, DurableMachine::Values& v
   for (const Index index : std::exchange(to_remove_, {}))
     values.emplace_back(name_of_passed(prefix, index), "");
   if (std::exchange(stored_forgotten_, forgotten_) != forgotten_) values.push_back(forgotten_value(prefix, forgotten_));
-  for (auto each = std::ranges::upper_bound(indexes_, stored_); each != indexes_.end(); ++each)
+  for (auto each = std::ranges::upper_bound(known(), stored_); each != known().end(); ++each)
     values.emplace_back(name_of_passed(prefix, stored_ = *each), "1");
 }
 
@@ -120,7 +124,7 @@ bool PassedOver::load_value(std::string_view name, std::string_view value) {
     indexes_.insert(std::ranges::upper_bound(indexes_, index), index);
     stored_ = std::max(stored_, index);
   }
-  return indexes_.size() <= capacity;
+  return known().size() <= capacity;
 }
 
 }  // namespace keel

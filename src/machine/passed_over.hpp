@@ -2,8 +2,8 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <mutex>
+#include <span>
 #include <string_view>
 #include <vector>
 
@@ -43,9 +43,11 @@ class PassedOver {
 
  private:
   void forget_locked(Index up_to);
+  [[nodiscard]] std::span<const Index> known() const { return std::span(indexes_).subspan(first_known_); }
 
   mutable std::mutex mutex_;
-  std::deque<Index> indexes_;
+  std::vector<Index> indexes_;  // a deque would allocate even while it is empty, as it is in most groups of a host
+  std::size_t first_known_ = 0;
   Index forgotten_;
   // What a DurableMachine has: the indexes up to `stored_`, with `stored_forgotten_`, and still those in `to_remove_`.
   Index stored_;

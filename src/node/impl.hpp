@@ -15,8 +15,6 @@ struct Node::Impl final : Runtime {
 
   [[nodiscard]] Jobs& jobs() { return jobs_; }
   void wake() override;
-  // Call this before input or a turn.
-  void prefetch() const;
   void begin();
   void stop();
   [[nodiscard]] bool sleep(Task woken);

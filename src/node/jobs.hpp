@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -28,7 +29,9 @@ struct FoundAtStart {
 // that is declared above it here. The four callbacks and the applier's sink are the only calls in the other direction.
 struct Jobs {
   Jobs(Runtime& runtime, Pilot parts, FoundAtStart at_start)
-      : node(runtime), pilot(parts), found(std::move(at_start)) {}
+      : node(runtime), pilot(parts), found(std::make_unique<FoundAtStart>(std::move(at_start))) {
+    found.reset();
+  }
 
   // Lets each job do its work for this turn, after Raft's output was carried out.
   void run();
@@ -48,10 +51,11 @@ struct Jobs {
 
   Runtime& node;
   const Pilot pilot;
-  FoundAtStart found;  // the jobs take what they need from it
+  std::unique_ptr<FoundAtStart> found;  // null once the jobs have taken what they need
+  const std::shared_ptr<TimerMachine> around_machine = found->timed;
 
   // Parts that several jobs share.
-  TimerMachine& timed = *found.timed;
+  TimerMachine& timed = *around_machine;
   Outbox outbox{pilot.transport};
   LogClock clock{node.executor(), node.options().raft.id, node.options().let_time_go_back};
   Applier applier{
@@ -59,7 +63,7 @@ struct Jobs {
       pilot.machine,
       {node.options().max_apply_bytes, node.options().before_command ? 1 : node.options().max_apply_entries},
       node.raft().log().base().index,
-      found.applied};
+      found->applied};
   MachineDigester digester{pilot.machine, node.executor(),
                            [this](const DigestAt& digest) { checker.digest_finished(digest); }};
   MachineReports reports{node.options().raft.seed.drawn};
@@ -67,11 +71,11 @@ struct Jobs {
   SnapshotSpace room;
 
   // Who this node is.
-  Notebook notebook{{node, pilot.log}, std::move(found.notes)};
+  Notebook notebook{{node, pilot.log}, std::move(found->notes)};
   Messenger messenger{{node, notebook, outbox}};
   PeerFormats formats{{node}};
   Founding founding{{node, pilot.log, notebook, formats, applier}};
-  MachineState state{{node, notebook, applier, digester}, found.applied, found.log_time, [this](const Error& why) {
+  MachineState state{{node, notebook, applier, digester}, found->applied, found->log_time, [this](const Error& why) {
                        machine_stopped(why);
                      }};
   Standing standing{{node, notebook, outbox, applier}};
@@ -81,13 +85,13 @@ struct Jobs {
   Holds holds{{node, notebook}};
   Retention retention{
       {node, pilot.log, holds},
-      std::max(found.applied, found.snapshots.empty() ? Index() : found.snapshots.back().base.position.index),
-      found.log_time};
+      std::max(found->applied, found->snapshots.empty() ? Index() : found->snapshots.back().base.position.index),
+      found->log_time};
   SnapshotShelf shelf{{node, pilot.log, pilot.snapshots, state, retention},
-                      std::move(found.snapshots),
+                      std::move(found->snapshots),
                       [this](Index index, const Error& why) { return snapshotter.removal_failed(index, why); }};
   LogSpace space{{node, pilot.log, pilot.machine, room}};
-  Versions versions{{node, pilot.machine, applier, reports, catch_up, founding, state}, found.machine_version};
+  Versions versions{{node, pilot.machine, applier, reports, catch_up, founding, state}, found->machine_version};
   DataExchange exchange{{node, pilot.gate, messenger}};
   DataGate gate{{node, pilot.log, pilot.gate, messenger, applier},
                 [this](Message request) { inbox.receive_raft_message(std::move(request), nullptr); }};

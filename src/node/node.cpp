@@ -51,7 +51,6 @@ Node::Node(std::shared_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Node::~Node() { impl_->stop(); }
 
 void Node::submit(ByteView command, SubmitOptions options, Completion<Applied> done) {
-  impl_->prefetch();
   if (!accepts_call(*impl_, done)) return;
   options.deadline = earliest_end(options, impl_->executor());
   impl_->jobs().submitter.submit(command, std::move(options), std::move(done));
@@ -147,7 +146,6 @@ void Node::trim_cache(std::size_t bytes) {
 }
 
 void Node::receive(PeerMessage message, ReplyPath reply_path) {
-  impl_->prefetch();
   check_thread(impl_->executor());
   const auto self = impl_;  // a callback may destroy the node
   self->jobs().inbox.receive(std::move(message), std::move(reply_path));

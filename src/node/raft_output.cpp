@@ -57,7 +57,7 @@ void RaftOutput::handle(Output& out, const Route* route) {
   if (out.write) start_write(*out.write);
   if (!node.runs()) return;
   if (out.members != nullptr) {
-    membership.changed(*out.members);
+    membership.changed(out.members);
     follow_settings();
   }
   for (const Fetch& wanted : out.fetch)

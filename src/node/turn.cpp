@@ -13,19 +13,9 @@ void Node::Impl::wake() {
   });
 }
 
-// On a thread with many nodes, most are not in the processor's cache. A turn visits every job, and would wait for each in turn.
-void Node::Impl::prefetch() const {
-  constexpr std::size_t line_bytes = 64;
-  thread_local const Impl* last = nullptr;
-  if (std::exchange(last, this) == this) return;
-  for (std::size_t offset = 0; offset < sizeof(Impl); offset += line_bytes)
-    __builtin_prefetch(reinterpret_cast<const char*>(this) + offset);
-}
-
 // Commands submitted from inside completions are handled in a second turn at once. They are sent together with the
 // commit notices of the first: one write per peer instead of two.
 void Node::Impl::pump() {
-  prefetch();
   if (state() == NodeState::stopped) return;
   run_turn();
   if (runs() && raft().has_output()) run_turn();

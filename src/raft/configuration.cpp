@@ -75,6 +75,7 @@ Configuration read_configuration(ByteReader& in) {
     member.priority = in.take<std::uint8_t>();
     configuration.members.push_back(std::move(member));
   }
+  configuration.members.shrink_to_fit();
   configuration.settings = read_settings(in);
   return configuration;
 }

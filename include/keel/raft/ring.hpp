@@ -56,7 +56,7 @@ class Ring {
 
  private:
   [[gnu::noinline]] void grow() {
-    std::vector<T> larger(slots_.empty() ? 8 : slots_.size() * 2);
+    std::vector<T> larger(slots_.empty() ? 2 : slots_.size() * 2);
     for (std::size_t i = 0; i < size_; ++i)
       larger[i] = std::move((*this)[i]);
     slots_ = std::move(larger);

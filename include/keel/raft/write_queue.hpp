@@ -29,7 +29,10 @@ class WriteQueue {
   [[nodiscard]] std::optional<Write> issue(Instant now);
   // Takes back the memory of a completed write for the next one.
   void reuse(std::vector<Entry>&& memory);
-  void release_memory() { spare_.shrink_to_fit(); }
+  void release_memory() {
+    spare_.shrink_to_fit();
+    if (issued_.empty()) issued_ = {};
+  }
   // Returns the last durable index: the last index of write `id`, but below every truncation that is not durable yet.
   // So a late notification never covers entries that were overwritten since (H42; see docs/design/hazards.md).
   Index written(WriteId id, Instant now);

@@ -63,12 +63,13 @@ std::optional<Instant> Membership::next_deadline() const {
 }
 
 // A new configuration is in force.
-void Membership::changed(const Configuration& configuration) {
+void Membership::changed(std::shared_ptr<const Configuration> in_force) {
+  const Configuration& configuration = *in_force;
   const Instant until = node.now() + farewell * raft.options().election_timeout;
-  for (const Member& member : known_members_) {
+  for (const Member& member : known_members()) {
     if (configuration.find(member.id) == nullptr) former_members_.push_back({member, until});
   }
-  known_members_ = configuration.members;
+  in_force_ = std::move(in_force);
   std::erase_if(former_members_,
                 [&](const FormerMember& former) { return configuration.find(former.member.id) != nullptr; });
   notebook.follow_directories();
@@ -128,7 +129,7 @@ void Membership::connect_members() {
   const bool is_new = notebook.notes().joining || !raft.cluster().is_member(options.raft.id);
   const bool has_only_founders = raft.configurations().changed_at() == Index(1);
   if (is_new && has_only_founders) std::ranges::for_each(contacts_, add);
-  std::ranges::for_each(known_members_, add);
+  std::ranges::for_each(known_members(), add);
   for (const FormerMember& former : former_members_)
     add(former.member);
   if (is_new) std::ranges::for_each(contacts_, add);

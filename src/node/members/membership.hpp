@@ -36,12 +36,16 @@ class Membership : private MembershipNeeds {
   void start();
   void run();
   [[nodiscard]] std::optional<Instant> next_deadline() const;
-  void changed(const Configuration& configuration);
+  void changed(std::shared_ptr<const Configuration> in_force);
   // See NodeOptions::contacts.
   void set_contacts(std::vector<Member> members);
   [[nodiscard]] Records records();
 
  private:
+  [[nodiscard]] std::span<const Member> known_members() const {
+    return in_force_ == nullptr ? std::span<const Member>() : in_force_->members;
+  }
+
   // Members that have left are still connected for a while, so that they learn of it.
   struct FormerMember {
     Member member;
@@ -52,7 +56,7 @@ class Membership : private MembershipNeeds {
   void warn_of_options();
   void connect_members();
 
-  std::vector<Member> known_members_;  // of the configuration in force
+  std::shared_ptr<const Configuration> in_force_;  // null until Raft has named one
   std::vector<FormerMember> former_members_;
   std::vector<Member> contacts_ = options.contacts;
   bool was_joining_ = false;  // in the last turn
