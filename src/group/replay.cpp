@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "group/first_start.hpp"
+#include "group/no_peers.hpp"
 #include "keel/raft/configurations.hpp"
 #include "machine/timer_table.hpp"
 #include "node/repair/repair.hpp"
@@ -16,15 +17,6 @@ namespace {
 
 constexpr std::uint64_t next_index_seed = 0x3158444e'4c45454bULL;  // "KEELNDX1"
 constexpr std::size_t next_index_bytes = 16;                       // the index, and its checksum
-
-class NoPeers final : public Transport {
- public:
-  void attach(GroupId /*group*/, TransportReceiver& /*receiver*/) override {}
-  void detach(GroupId /*group*/) override {}
-  void send(PeerMessage /*message*/) override {}
-  void flush() override {}
-  void members(GroupId /*group*/, std::span<const Member> /*members*/) override {}
-};
 
 // Without peers, data that a gate lacks never arrives.
 class MissingData final : public Observer {

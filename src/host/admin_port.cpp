@@ -336,7 +336,8 @@ void Admin::verify(const AdminRequest& request, Answer answer) {
 
 // {"local": false, "without_gate_data": false, "timeout_ms": 10000}
 void Admin::backup(const AdminRequest& request, Answer answer) {
-  const auto body = CommandBody::parse(request.body, {"local", "without_gate_data", "timeout_ms", "group"});
+  const auto body = CommandBody::parse(
+      request.body, {"local", "without_gate_data", "timeout_ms", "group", "whole_log", "last_index"});
   if (!body) return answer(answer_to(body.error()));
   const auto local = body->flag("local");
   if (!local) return answer(answer_to(local.error()));
@@ -347,8 +348,16 @@ void Admin::backup(const AdminRequest& request, Answer answer) {
   const auto group = body->number("group");
   if (!group) return answer(answer_to(group.error()));
   if (*group && parts_.groups == nullptr) return answer(answer_to(has_no_groups()));
-  const BackupOptions options{
-      .local = *local, .without_gate_data = *without_gate_data, .timeout = *timeout, .group = group->value_or(0)};
+  const auto whole_log = body->flag("whole_log");
+  if (!whole_log) return answer(answer_to(whole_log.error()));
+  const auto last_index = body->number("last_index");
+  if (!last_index) return answer(answer_to(last_index.error()));
+  const BackupOptions options{.local = *local,
+                              .without_gate_data = *without_gate_data,
+                              .timeout = *timeout,
+                              .group = group->value_or(0),
+                              .whole_log = *whole_log,
+                              .last_index = last_index->value_or(0)};
   auto offer = [answer = std::move(answer)](const Result<BackupInfo>& saved) mutable {
     answer(saved ? AdminAnswer{.body = backup_offer_json(*saved) + "\n"} : answer_to(saved.error()));
   };
@@ -356,7 +365,7 @@ void Admin::backup(const AdminRequest& request, Answer answer) {
          : parts_.group.save_for_backup(options, std::move(offer));
 }
 
-// {"index": 7175, "offset": 0}. The node keeps nothing for the client, so an abandoned backup costs nothing.
+// {"index": 7175, "offset": 0}. The client need not say that it has abandoned a backup.
 void Admin::backup_part(const AdminRequest& request, Answer answer) {
   const auto body = CommandBody::parse(request.body, {"index", "offset", "group"});
   if (!body) return answer(answer_to(body.error()));

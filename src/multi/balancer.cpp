@@ -17,7 +17,8 @@ bool Balancer::is_drained() const {
 }
 
 bool Balancer::takes_more(const PeerState& peer, std::uint64_t own) const {
-  return peer.is_up && !peer.is_draining && (is_draining_ || peer.leads + std::max(tolerance, own / 20) < own);
+  if (!peer.is_up || peer.is_draining) return false;
+  return is_draining_ || peer.rank > 0 || (peer.rank == 0 && peer.leads + std::max(tolerance, own / 20) < own);
 }
 
 // A peer that has every committed entry takes over at once. A busy group's peers often have not, and a later tick finds it again.
@@ -31,7 +32,7 @@ NodeId Balancer::successor_in(const Raft& raft, std::uint64_t own) const {
     if (host == links_.peers().end() || !takes_more(host->second, own)) continue;
     const bool answers = raft.now() < peer.last_heard + raft.options().election_timeout / 2;
     if (!raft.cluster().can_lead(peer.id) || !peer.is_fit || !answers || peer.match < raft.commit()) continue;
-    if (best == nullptr || host->second.leads < best->leads) {
+    if (best == nullptr || std::pair(-host->second.rank, host->second.leads) < std::pair(-best->rank, best->leads)) {
       best = &host->second;
       successor = peer.id;
     }

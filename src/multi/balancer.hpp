@@ -8,7 +8,8 @@
 
 namespace keel::multi {
 
-// Hands the leaderships of one loop to hosts that have fewer, a few at a time, and all of them if this host is draining.
+// Hands the leaderships of one loop to hosts that have a higher priority, or the same and fewer leaderships. It does so a few at a time,
+// and for all of them if this host is draining.
 class Balancer {
  public:
   // A host may lead so many more groups than another, or a twentieth more. Less would pass a leadership back and forth.

@@ -72,8 +72,14 @@ void BridgedLog::write(WriteBatch batch, Completion<void> done) {
   for (const Entry& entry : batch.entries)
     bytes += entry.payload.frame().size();
   gauge_.sent(bytes);
+  if (batch.reset_to) stats_.last = batch.reset_to->position.index;
+  if (batch.truncate_from) stats_.last = std::min(stats_.last, batch.truncate_from->previous());
+  stats_.last += batch.entries.size();
   auto written = held_.hold<LogStats>([this, done = std::move(done)](Result<LogStats> after) mutable {
-    if (after) stats_ = *after;
+    if (after) {
+      after->last = stats_.last;
+      stats_ = *after;
+    }
     done(after ? Result<void>() : std::unexpected(std::move(after).error()));
   });
   bridge_.to_host.send(

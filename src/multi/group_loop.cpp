@@ -52,6 +52,22 @@ HostedGroup* GroupLoop::find_started(GroupId id) {
   return group;
 }
 
+void GroupLoop::replay(GroupId id, LogCopy copy, Completion<BackupInMemory> done) {
+  auto answer = [this, done = std::move(done)](Result<BackupInMemory> result) mutable {
+    shared_.executor.post([ended = std::move(replay_)] {});  // its node is in the middle of a turn
+    bridge_.to_host.send([done = std::move(done), result = std::move(result)]() mutable { done(std::move(result)); });
+  };
+  const HostedGroup* const group = find_started(id);
+  if (group == nullptr) return answer(fail(ErrorCode::not_found, "the group was removed from this host"));
+  if (!group->may_be_copied()) {
+    return answer(fail(ErrorCode::unsupported,
+                       "a backup of the whole log needs a second state machine, which could overwrite the files of the "
+                       "first. If it has none, let its state_is_in_memory return true"));
+  }
+  replay_ = std::make_unique<CopyReplay>(shared_.executor, std::move(copy));
+  replay_->start(options_, group->info(), node_options(), std::move(answer));
+}
+
 void GroupLoop::tick(Tick tick) {
   if (const std::size_t lines = std::exchange(lines_, 0); lines > max_lines_per_tick)
     warn(fmt::format("{} more problems of groups are not shown", lines - max_lines_per_tick));
@@ -137,6 +153,9 @@ void GroupLoop::deliver(GroupId parent, const Origin& child, const Birth& birth,
 void GroupLoop::on_event(HostedGroup& group, const NodeEvent& event) {
   balancer_.set_leading(group.id(), group.leads());
   if (std::holds_alternative<NodeFailed>(event)) links_.lapse();
+  // A child's replica that was too late for the split has no state yet, and has lost none.
+  const auto* repair = std::get_if<RepairStarted>(&event);
+  if (repair != nullptr && repair->error.code == ErrorCode::compacted && group.label().birth != Birth()) return;
   if ((is_error(event) || std::holds_alternative<OptionsWarning>(event)) && ++lines_ <= max_lines_per_tick)
     warn(fmt::format("group {}: {}", group.id().value(), describe_what(event)));
 }
@@ -164,6 +183,7 @@ std::uint64_t GroupLoop::share_of_log() const {
 }
 
 void GroupLoop::stop() {
+  if (replay_ != nullptr) replay_->stop();
   for (const auto& [id, group] : groups_)
     group->stop({ErrorCode::stopping, "this host is closed"});
 }

@@ -5,6 +5,7 @@
 
 #include "keel/raft/random.hpp"
 #include "multi/balancer.hpp"
+#include "multi/copy_replay.hpp"
 #include "multi/sleepers.hpp"
 
 namespace keel::multi {
@@ -72,6 +73,8 @@ class GroupLoop final : private HostedGroup::Listener {
   void start_waiting(std::size_t most);
   // Starts it first, if its turn has not come yet. Null if there is none.
   [[nodiscard]] HostedGroup* find_started(GroupId id);
+  // One at a time. `done` runs on the host's executor.
+  void replay(GroupId id, LogCopy copy, Completion<BackupInMemory> done);
   void tick(Tick tick);
   void publish();
   [[nodiscard]] Totals totals() const;
@@ -118,7 +121,8 @@ class GroupLoop final : private HostedGroup::Listener {
   std::deque<GroupId> unstarted_;
   std::set<GroupId> receiving_;                              // a large snapshot, perhaps not any more
   std::map<GroupId, std::shared_ptr<Delivery>> deliveries_;  // by parent
-  std::size_t lines_ = 0;                                    // since the last tick
+  std::unique_ptr<CopyReplay> replay_;
+  std::size_t lines_ = 0;  // since the last tick
 };
 
 }  // namespace keel::multi

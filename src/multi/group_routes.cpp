@@ -25,7 +25,10 @@ JsonObject json_of(const GroupStatus& group) {
   json.add("id", std::to_string(group.info.id)).add("data", group.info.data);
   if (group.info.parent != 0) json.add("parent", std::to_string(group.info.parent));
   json.add("voters", group.voters).add("changing", group.is_changing).add("here", group.is_here);
-  if (group.is_here) json.add("leader", group.leader).add("asleep", group.is_asleep);
+  if (group.is_here) {
+    json.add("leader", group.leader).add("asleep", group.is_asleep);
+    json.add("last_term", group.last.term.value()).add("last_index", group.last.index.value());
+  }
   if (group.problem) json.add("problem", group.problem->message).add("code", to_string(group.problem->code));
   return json;
 }

@@ -31,8 +31,9 @@ bool HostLinks::is_up(NodeId host) const {
 void HostLinks::tick(std::span<const Member> hosts, Duration timeout) {
   const Instant now = executor_.now();
   const Duration pause = now - std::exchange(ticked_at_, now);
+  const auto own = std::ranges::find(hosts, self_, &Member::id);
   for (const Member& host : hosts) {
-    if (host.id != self_) peers_.try_emplace(host.id);
+    if (host.id != self_) peers_[host.id].rank = host.priority - (own == hosts.end() ? 0 : own->priority);
   }
   for (auto& [id, peer] : peers_) {
     if (pause > timeout / 2) peer.heard_at = std::min(now, peer.heard_at + pause);

@@ -13,6 +13,7 @@ struct PeerHost {
   Beat last = {};  // without its notes
   Instant heard_at{};
   bool is_up = false;
+  int rank = 0;    // its priority, less that of this host
   Beat next = {};  // the notes for it, and the lapses so far
 };
 

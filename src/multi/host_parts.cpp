@@ -21,6 +21,7 @@ std::optional<Error> HostParts::stall() const {
 }
 
 void HostParts::save_for_backup(GroupId group, const BackupOptions& backup, Completion<BackupInfo> done) {
+  if (backup.whole_log) return log_backups.save(group, Index(backup.last_index), std::move(done));
   loops.ask<BackupInfo>(
       group,
       [backup](HostedGroup& replica, Completion<BackupInfo> saved) {
@@ -30,6 +31,7 @@ void HostParts::save_for_backup(GroupId group, const BackupOptions& backup, Comp
 }
 
 void HostParts::read_backup(GroupId group, Index index, std::uint64_t offset, Completion<std::vector<std::byte>> done) {
+  if (log_backups.has(group, index)) return done(log_backups.read(offset));
   loops.ask<std::vector<std::byte>>(
       group,
       [index, offset](HostedGroup& replica, Completion<std::vector<std::byte>> read) {

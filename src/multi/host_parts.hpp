@@ -4,6 +4,7 @@
 #include "multi/disk_watch.hpp"
 #include "multi/driver.hpp"
 #include "multi/imports.hpp"
+#include "multi/log_backups.hpp"
 #include "multi/roll.hpp"
 
 namespace keel::multi {
@@ -38,6 +39,7 @@ struct HostParts {
   Management management{
       {executor, options, catalogue, catalogue_calls, catalogue_replica.node().raft(), steward, links, loops}};
   Imports imports{executor, platform.worker_kind(), options, management, steward};
+  LogBackups log_backups{options, log, steward, loops};
   Roll roll{catalogue, steward, links, loops};
 };
 

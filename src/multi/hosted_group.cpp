@@ -77,18 +77,9 @@ void HostedGroup::start() {
 }
 
 Result<void> HostedGroup::make_machine() {
-  std::unique_ptr<StateMachine> own;
-  try {
-    own = shared_.options.make_machine(info_);
-  } catch (const std::exception& thrown) {
-    return fail(ErrorCode::failed, std::string("make_machine threw: ") + thrown.what());
-  } catch (...) {
-    return fail(ErrorCode::failed, "make_machine threw an unknown exception");
-  }
-  if (own == nullptr) return fail(ErrorCode::invalid, "make_machine has returned null");
-  if (own->durable_part() != nullptr)
-    return fail(ErrorCode::unsupported, "a group's state machine cannot be a DurableMachine, such as a database store");
-  machine_ = SplitMachine::around(std::move(own), shared_.options.sessions, id(), shared_.listener);
+  auto machine = SplitMachine::make(shared_.options, info_, shared_.listener);
+  if (!machine) return std::unexpected(std::move(machine).error());
+  machine_ = std::move(*machine);
   return {};
 }
 

@@ -86,6 +86,8 @@ class HostedGroup final : private Observer {
   [[nodiscard]] const Raft* raft() const { return node() == nullptr || has_failed_ ? nullptr : raft_; }
   [[nodiscard]] bool leads() const { return raft() != nullptr && raft()->role() == RoleName::leader; }
   [[nodiscard]] std::optional<Error> problem() const;
+  // Whether a second machine for this group cannot get at the state of the first.
+  [[nodiscard]] bool may_be_copied() const { return machine_ == nullptr || machine_->own().state_is_in_memory(); }
   // Costs nothing if the replica has slept since the last call.
   void publish();
   // Shortens the first election of a new group. Call it now and then while the replica is awake.

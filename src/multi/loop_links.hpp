@@ -13,6 +13,7 @@ struct PeerState {
   bool is_up = false;
   bool is_draining = false;
   std::uint64_t leads = 0;
+  int rank = 0;  // its priority in the catalogue, less that of this host
 };
 using PeerStates = std::map<NodeId, PeerState>;
 

@@ -65,7 +65,7 @@ void Loops::deliver_notes(NodeId host, const Beat& beat) {
 void Loops::tick(bool is_draining) {
   GroupLoop::Tick tick{.peers = {}, .is_draining = is_draining};
   for (const auto& [id, peer] : links_.peers())
-    tick.peers[id] = {peer.is_up, peer.last.is_draining, peer.last.leads};
+    tick.peers[id] = {peer.is_up, peer.last.is_draining, peer.last.leads, peer.rank};
   const Lane& balancing = lanes_[ticks_++ % lanes_.size()];
   for (Lane& lane : lanes_) {
     if (lane.open_ticks == patience_) {

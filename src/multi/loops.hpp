@@ -47,6 +47,7 @@ class Loops {
   [[nodiscard]] std::size_t stalled() const;
   [[nodiscard]] bool is_stalled(GroupId group) const { return is_stalled(lanes_[place_of(group)]); }
   [[nodiscard]] static Error stall_error();
+  [[nodiscard]] static Error missing_error(GroupId group);
 
   // As for a HostedGroup. `then` runs when all loops have let go of their replicas.
   void stop();
@@ -72,7 +73,6 @@ class Loops {
   [[nodiscard]] std::size_t place_of(GroupId group) const;
   [[nodiscard]] Lane& lane_of(GroupId group) { return lanes_[place_of(group)]; }
   [[nodiscard]] bool is_stalled(const Lane& lane) const { return lane.open_ticks > patience_; }
-  [[nodiscard]] static Error missing_error(GroupId group);
   void end_surveys();
 
   HostLinks& links_;

@@ -220,6 +220,7 @@ void MultiHost::stop() {
   routes_.serve(nullptr);
   if (parts_ != nullptr) {
     parts_->imports.stop();
+    parts_->log_backups.stop();
     parts_->steward.stop();
     parts_->management.stop();
     parts_->loops.stop();

@@ -30,6 +30,7 @@ GroupStatus Roll::status_of(const Listing& listing, const std::optional<ReplicaS
   if (!here) return status;
   status.leader = here->leader.value();
   status.is_asleep = here->is_asleep;
+  status.last = steward_.last_entry_of(listing.origin.group);
   status.problem = here->problem;
   if (const NodeId host = absentee_in(listing); !status.problem && host != nobody)
     status.problem =
@@ -51,7 +52,7 @@ void Roll::for_each_after(GroupId after, Visit visit) const {
     if (next != listed.groups.end() && next->first == replica->id()) {
       goes_on = visit((next++)->second, state_of(*replica));
     } else if (replica->label().since > listed.index) {
-      goes_on = visit(Listing{replica->label().origin, {links_.self()}}, state_of(*replica));
+      goes_on = visit(Listing{replica->label().origin, steward_.voters_of(*replica)}, state_of(*replica));
     }
     replica = steward_.next_after(replica->id());
   }

@@ -30,8 +30,7 @@ void Sleepers::tick() {
     group.hurry_first_election();
     const LogPosition last = raft->log().last();
     const bool has_grown = std::exchange(seen.last, last.index) != last.index;
-    const bool lingers = std::exchange(seen.has_grown, has_grown) && seen.ticks_to_settle == 0;
-    if (has_grown || lingers || !may_sleep(*raft) || !sleep(group)) {
+    if (has_grown || !may_sleep(*raft) || !sleep(group)) {
       seen.ticks_to_settle =
           std::max(seen.ticks_to_settle - (has_grown || !has_quorum(*raft) ? ticks_without_hope : 1), 0);
       if (seen.ticks_to_settle > 0) ++settling_;
@@ -53,10 +52,11 @@ bool Sleepers::has_quorum(const Raft& raft) const {
   return raft.cluster().is_quorum([this](NodeId id) { return links_.is_up(id); });
 }
 
+// The balancer goes by what the peers have reported last, so one that has just restarted must report that it is fit again.
 bool Sleepers::may_sleep(const Raft& raft) const {
   const auto* leader = std::get_if<Leader>(&raft.role_state());
   return leader != nullptr && has_quorum(raft) && std::ranges::all_of(leader->peers, [&](const Progress& peer) {
-           const bool is_current = peer.match == raft.commit() && peer.commit_sent == raft.commit();
+           const bool is_current = peer.match == raft.commit() && peer.commit_sent == raft.commit() && peer.is_fit;
            return !peer.leaves && (is_current || !links_.is_up(peer.id));
          });
 }

@@ -39,7 +39,6 @@ class Sleepers {
  private:
   struct Awake {
     Index last;               // of its log at the last tick
-    bool has_grown = false;   // before the last tick: it is in use, and a sleep would be too short to pay
     int ticks_to_settle = 0;  // it counts towards `max_settling` for so long
   };
   // Why a sleeping group waits to be woken.

@@ -65,12 +65,22 @@ struct SplitMachine::Batch {
   Replies replies = {};
 };
 
-std::unique_ptr<SplitMachine> SplitMachine::around(std::unique_ptr<StateMachine> own,
-                                                   const std::optional<SessionLimits>& sessions, GroupId group,
-                                                   Nursery& nursery) {
+Result<std::unique_ptr<SplitMachine>> SplitMachine::make(const HostOptions& options, const GroupInfo& info,
+                                                         Nursery& nursery) {
+  std::unique_ptr<StateMachine> own;
+  try {
+    own = options.make_machine(info);
+  } catch (const std::exception& thrown) {
+    return fail(ErrorCode::failed, std::string("make_machine threw: ") + thrown.what());
+  } catch (...) {
+    return fail(ErrorCode::failed, "make_machine threw an unknown exception");
+  }
+  if (own == nullptr) return fail(ErrorCode::invalid, "make_machine has returned null");
+  if (own->durable_part() != nullptr)
+    return fail(ErrorCode::unsupported, "a group's state machine cannot be a DurableMachine, such as a database store");
   auto stack = std::make_unique<Stack>(std::move(own));
-  if (sessions) stack->sessions.emplace(stack->source, *sessions);
-  return std::unique_ptr<SplitMachine>(new SplitMachine(std::move(stack), group, nursery));
+  if (options.sessions) stack->sessions.emplace(stack->source, *options.sessions);
+  return std::unique_ptr<SplitMachine>(new SplitMachine(std::move(stack), GroupId(info.id), nursery));
 }
 
 SplitMachine::SplitMachine(std::unique_ptr<Stack> stack, GroupId group, Nursery& nursery)

@@ -26,9 +26,9 @@ class SplitMachine final : public ForwardingMachine {
                          Result<std::unique_ptr<SnapshotSource>> state, Completion<void> done) = 0;
   };
 
-  static std::unique_ptr<SplitMachine> around(std::unique_ptr<StateMachine> own,
-                                              const std::optional<SessionLimits>& sessions, GroupId group,
-                                              Nursery& nursery);
+  // Around what HostOptions::make_machine returns. Errors: `failed`, `invalid`, `unsupported`.
+  static Result<std::unique_ptr<SplitMachine>> make(const HostOptions& options, const GroupInfo& info,
+                                                    Nursery& nursery);
   ~SplitMachine() override;
   SplitMachine(const SplitMachine&) = delete;
   SplitMachine& operator=(const SplitMachine&) = delete;

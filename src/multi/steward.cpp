@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "keel/node/restore.hpp"
+#include "keel/raft/configurations.hpp"
 #include "keel/raft/random.hpp"
 #include "raft/bytes.hpp"
 #include "storage/catalogue_group.hpp"
@@ -52,6 +53,17 @@ std::shared_ptr<HostedGroup> Steward::find(GroupId group) const {
 const HostedGroup* Steward::next_after(GroupId group) const {
   const auto found = replicas_.upper_bound(group);
   return found == replicas_.end() ? nullptr : found->second.group.get();
+}
+
+Hosts Steward::voters_of(const HostedGroup& replica) const {
+  const auto stored = log_.groups().at(replica.id()).recovered();
+  const auto known = stored ? Configurations::recover(*stored) : std::unexpected(stored.error());
+  if (!known || !known->has_any()) return replica.label().origin.founders;
+  Hosts voters;
+  for (const Member& member : known->current()->members) {
+    if (member.role == MemberRole::voter) voters.push_back(member.id);
+  }
+  return voters;
 }
 
 bool Steward::is_enrolled() const {
@@ -153,6 +165,14 @@ void Steward::deliver(AppliedSplit split, Completion<void> done) {
   needs_.moved_on();
   const bool is_founder = std::ranges::binary_search(child.founders, needs_.self) && split.parent_since < child.created;
   is_founder&& split.state ? bear(child, split.birth, std::move(*split.state), std::move(done)) : done({});
+}
+
+// A replica that was to get the state from its peers has no snapshot until then.
+bool Steward::has_had_state_of(const Origin& child) const {
+  const std::optional<Label> label = label_of(child.group);
+  if (!label || label->since < child.created) return false;
+  return label->state == Label::State::removed ||
+         (label->state == Label::State::live && !log_.groups().at(child.group).snapshots().empty());
 }
 
 const Error* Steward::refusal_of(const Origin& child) const {

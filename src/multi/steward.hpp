@@ -41,6 +41,9 @@ class Steward {
   [[nodiscard]] std::shared_ptr<HostedGroup> find(GroupId group) const;
   // On the executor: the replica with the next higher id; null after the last.
   [[nodiscard]] const HostedGroup* next_after(GroupId group) const;
+  // What the log of a replica here says.
+  [[nodiscard]] LogPosition last_entry_of(GroupId group) const { return log_.groups().at(group).last_position(); }
+  [[nodiscard]] Hosts voters_of(const HostedGroup& replica) const;
   [[nodiscard]] std::size_t replicas() const { return replicas_.size(); }
   // Of the shared log; 0 until that is durable. The catalogue must have it before this host creates any replica.
   [[nodiscard]] std::uint64_t log_id() const { return log_id_; }
@@ -52,6 +55,8 @@ class Steward {
 
   // As SplitMachine::Nursery::deliver.
   void deliver(AppliedSplit split, Completion<void> done);
+  // Whether this host stores the state of that child, or has removed its replica.
+  [[nodiscard]] bool has_had_state_of(const Origin& child) const;
   // Null unless this host's replica of the parent has refused that child.
   [[nodiscard]] const Error* refusal_of(const Origin& child) const;
   // Gives the first replica of a group its state, unless it has or had one. `done` may run at once.

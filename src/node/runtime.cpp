@@ -41,7 +41,10 @@ Error Runtime::not_leader_error() const {
          fmt::format("node {} knows no leader; an election may be in progress, try again", options_.raft.id.value())});
   }
   const Member* member = raft_.configurations().current()->find(leader);
-  const std::string address = member != nullptr && !member->address.empty() ? " at " + member->address : "";
+  // In a group of a host, the address is the id.
+  const bool has_address =
+      member != nullptr && !member->address.empty() && member->address != std::to_string(leader.value());
+  const std::string address = has_address ? " at " + member->address : "";
   return {ErrorCode::not_leader, fmt::format("node {} leads{}; send the request there", leader.value(), address),
           leader.value()};
 }

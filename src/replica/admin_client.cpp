@@ -24,6 +24,8 @@ class AdminBackupSource final : public BackupSource {
     const auto timeout = std::chrono::ceil<std::chrono::milliseconds>(std::max(options_.timeout, Duration()));
     JsonObject request = for_group();
     request.add("local", options_.local).add("without_gate_data", options_.without_gate_data);
+    if (options_.whole_log) request.add("whole_log", true);
+    if (options_.last_index != 0) request.add("last_index", options_.last_index);
     const auto body = post("/backup", request.add("timeout_ms", timeout.count()), longest_save);
     if (!body) return std::unexpected(body.error());
     auto offer = parse_backup_offer(*body);

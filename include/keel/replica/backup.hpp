@@ -24,6 +24,14 @@ struct BackupOptions {
   Duration timeout = std::chrono::seconds(10);
   // Only for `back_up_through` the admin port of a keel::Host, which must have a replica of this group.
   std::uint64_t group = 0;
+  // Only for a group of a keel::Host, when its majority is lost: saves the effect of every entry in this replica's log, without asking
+  // the others. So it has the writes that were acknowledged at the last moment or before a restart, which `local` lacks, and perhaps some
+  // that never were. The replica does not change. A second machine applies them (GroupInfo::is_copy), so the state must be in memory
+  // (StateMachine::state_is_in_memory). Errors: `corrupt` if entries are damaged or known to be missing; `no_data`; `overloaded` if
+  // another such backup is in progress, or the group's log and snapshots exceed HostOptions::memory_bytes; `unsupported`.
+  bool whole_log = false;
+  // With `whole_log`: takes no entry after this one, and accepts that later ones are lost. 0: all. Error: `compacted`.
+  std::uint64_t last_index = 0;
 };
 
 // What a backup contains.

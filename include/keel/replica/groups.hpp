@@ -23,11 +23,14 @@
 
 namespace keel {
 
-// What a group was created with. It is the same on every host, and never changes.
+// What a group was created with. The first three members are the same on every host, and never change.
 struct GroupInfo {
   std::uint64_t id = 0;
   std::string data = {};     // yours: a range of keys, for example
   std::uint64_t parent = 0;  // the group that it was split from; 0: none
+  // Only for `make_machine`: this machine is for a backup with BackupOptions::whole_log. It runs for a moment beside the replica's, and
+  // may get commands that were never committed, so let it have no effects outside itself.
+  bool is_copy = false;
 };
 
 // A second base class for a state machine whose group can be split. The machine must keep its state in memory
@@ -51,7 +54,7 @@ struct HostOptions {
   std::filesystem::path directory;
   TlsOptions tls = {};
   // Makes an empty state machine for a replica on this host: when a group is created, split off or moved here, and after each restart.
-  // Called on the group's thread. If it throws, or returns null or a DurableMachine, that replica fails.
+  // See also GroupInfo::is_copy. Called on the group's thread. If it throws, or returns null or a DurableMachine, that replica fails.
   std::function<std::unique_ptr<StateMachine>(const GroupInfo&)> make_machine = {};
   // If set, each machine gets a SessionMachine around it. It must be the same on all hosts, from the cluster's beginning.
   std::optional<SessionLimits> sessions = {};
@@ -107,10 +110,11 @@ struct GroupStatus {
   GroupInfo info;
   std::vector<std::uint64_t> voters;  // after the move, if one is in progress
   bool is_changing = false;           // a move, a split, an import or the replacement of a lost replica is in progress
-  bool is_here = false;               // otherwise the next two are not set
+  bool is_here = false;               // otherwise `leader`, `is_asleep` and `last` are not set
   std::uint64_t leader = 0;           // 0: not known
   bool is_asleep = false;
   std::optional<Error> problem = {};  // this replica cannot serve, replicas differ, or voters' hosts are down
+  LogPosition last = {};              // of this replica's log; the highest among the survivors has the most
 };
 
 // Which groups Host::groups lists.
@@ -134,7 +138,7 @@ struct GroupList {
   std::uint64_t log_bytes = 0;  // of the log that they share, with their snapshots
   std::uint64_t syncs = 0;      // of that log, since the start
   // Why this host's copy of the catalogue may be old: after a start without a majority it may be empty. Replicas that it lacks are
-  // listed all the same, with this host as their only voter.
+  // listed all the same, with the voters in their own logs.
   std::optional<Error> catalogue_problem = {};
 };
 

@@ -31,6 +31,9 @@ class StoredGroup {
 
   [[nodiscard]] ByteView label() const { return label_; }
   [[nodiscard]] IndexRange entries() const { return {base_.position.index.next(), last_}; }
+  [[nodiscard]] LogPosition last_position() const {
+    return {terms_.empty() ? base_.position.term : terms_.back().term, last_};
+  }
   [[nodiscard]] const std::vector<SnapshotInfo>& snapshots() const { return snapshots_; }
   [[nodiscard]] const SnapshotInfo* snapshot_at(Index index) const;
   // The frame of entry 1; empty if that was compacted.
