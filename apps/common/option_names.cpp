@@ -31,6 +31,8 @@ std::string with_keelkv_flags(std::string message) {
 
 std::string with_keelctl_flags(std::string message) {
   return with_flags(std::move(message), {{"BackupOptions::group", "--group"},
+                                         {"BackupOptions::last_index", "--last-index"},
+                                         {"BackupOptions::whole_log", "--whole-log"},
                                          {"BackupOptions::without_gate_data", "--without-gate-data"},
                                          {"ClientOptions::password_file", "--password-file"},
                                          {"ClientOptions::user", "--user"},

@@ -194,6 +194,24 @@ Result<std::size_t> choose_node(const AdminNodes& nodes, bool local) {
   return static_cast<std::size_t>(best - reports.begin());
 }
 
+bool lacks_leader(const Result<BackupInfo>& copied) {
+  return !copied && (copied.error().code == ErrorCode::no_leader || copied.error().code == ErrorCode::timed_out);
+}
+
+// What is damaged on one host may be intact on another.
+Result<BackupInfo> copy_group(const AdminNodes& nodes, const BackupFlags& flags, const keel::BackupProgress& progress) {
+  const auto hosts = choose_hosts_of(nodes, flags.backup.group, flags.backup.whole_log);
+  if (!hosts) return std::unexpected(hosts.error());
+  Result<BackupInfo> copied;
+  for (const std::size_t host : *hosts) {
+    copied = keel::back_up_through(nodes.address(host), flags.file, flags.backup, progress);
+    if (copied || copied.error().code != ErrorCode::corrupt) break;
+  }
+  if (lacks_leader(copied) && !flags.backup.whole_log)
+    copied.error().message += "; if the group has lost its majority, use --whole-log";
+  return copied;
+}
+
 Result<BackupInfo> copy(const BackupFlags& flags) {
   Progress bar("copying");
   const auto progress = [&](std::uint64_t done, std::uint64_t total) { bar.show(done, total); };
@@ -205,13 +223,11 @@ Result<BackupInfo> copy(const BackupFlags& flags) {
     return keel::fail(ErrorCode::invalid, "name a node: --admin for any program, or --from for keelkv's client port");
   const auto nodes = AdminNodes::of(flags.admin);
   if (!nodes) return std::unexpected(nodes.error());
-  const auto node =
-      flags.backup.group == 0 ? choose_node(*nodes, flags.backup.local) : choose_host_of(*nodes, flags.backup.group);
+  if (flags.backup.group != 0) return copy_group(*nodes, flags, progress);
+  const auto node = choose_node(*nodes, flags.backup.local);
   if (!node) return std::unexpected(node.error());
   auto copied = keel::back_up_through(nodes->address(*node), flags.file, flags.backup, progress);
-  if (!copied && !flags.backup.local &&
-      (copied.error().code == ErrorCode::no_leader || copied.error().code == ErrorCode::timed_out))
-    copied.error().message += local_advice;
+  if (lacks_leader(copied) && !flags.backup.local) copied.error().message += local_advice;
   return copied;
 }
 
@@ -245,6 +261,17 @@ void add_backup_command(CLI::App& app, Chosen& chosen) {
   command->add_flag("--local", options->backup.local,
                     "Back up what this node has, which may be old, without asking the others: for a cluster without a "
                     "leader");
+  command
+      ->add_flag("--whole-log", options->backup.whole_log,
+                 "For a group that has lost its majority: back up all that the most complete replica has in its log, "
+                 "also writes that were never acknowledged")
+      ->needs("--group")
+      ->excludes("--local");
+  command
+      ->add_option("--last-index", options->backup.last_index, "With --whole-log: leave out all entries after this one")
+      ->check(keel::apps::whole_number(1))
+      ->needs("--whole-log")
+      ->option_text("INDEX");
   command->add_flag(
       "--without-gate-data", options->backup.without_gate_data,
       "For a program that keeps files beside the log: they are not in the backup, and you save them yourself");

@@ -252,20 +252,35 @@ int drain_host(const GroupsFlags& flags) {
 }  // namespace
 
 // Best one that can serve and does not lead, which spares the leader.
-Result<std::size_t> choose_host_of(const AdminNodes& nodes, std::uint64_t group) {
+Result<std::vector<std::size_t>> choose_hosts_of(const AdminNodes& nodes, std::uint64_t group, bool by_log) {
   const std::vector<AdminAnswer> all = nodes.ask_all(fmt::format("/groups?only=here&limit=1&after={}", group - 1));
   if (const auto any = answering(all); !any) return std::unexpected(any.error());
-  const auto rank = [group](const AdminAnswer& host) {
+  using Rank = std::tuple<std::uint64_t, std::uint64_t, int>;
+  const auto rank = [group, by_log](const AdminAnswer& host) -> Rank {
     const std::vector<boost::json::object> found = host.objects("groups");
-    if (found.empty() || word_in(found.front(), "id") != std::to_string(group)) return 0;
-    const std::string_view code = word_in(found.front(), "code");
-    if (!code.empty() && code != "no_quorum") return 1;
-    return number_in(found.front(), "leader") == host.number("host") ? 2 : 3;
+    if (found.empty() || word_in(found.front(), "id") != std::to_string(group)) return {};
+    const boost::json::object& replica = found.front();
+    if (by_log) return {number_in(replica, "last_term"), number_in(replica, "last_index"), 1};
+    const std::string_view code = word_in(replica, "code");
+    if (!code.empty() && code != "no_quorum") return {0, 0, 1};
+    return {0, 0, number_in(replica, "leader") == host.number("host") ? 2 : 3};
   };
-  const auto best = std::ranges::max_element(all, {}, rank);
-  if (rank(*best) > 0) return best - all.begin();
+  const Rank best = rank(*std::ranges::max_element(all, {}, rank));
+  std::vector<std::size_t> chosen;
+  for (std::size_t place = 0; place < all.size(); ++place) {
+    if (rank(all[place]) == best) chosen.push_back(place);
+  }
+  if (best != Rank()) return chosen;
   return keel::fail(ErrorCode::not_found,
                     fmt::format("no host in --admin has group {}: keelctl groups --all lists its hosts", group));
+}
+
+std::vector<std::uint64_t> hosts_that_cannot_serve(const AdminNodes& nodes) {
+  std::vector<std::uint64_t> hosts;
+  for (const AdminAnswer& host : nodes.ask_all("/groups?only=all&limit=0")) {
+    if (host.text && host.number("unavailable") > 0) hosts.push_back(host.number("host"));
+  }
+  return hosts;
 }
 
 void add_groups_commands(CLI::App& app, Chosen& chosen) {

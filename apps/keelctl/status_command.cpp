@@ -11,6 +11,7 @@
 #include "keel/node/state_check.hpp"
 #include "keelctl/admin_nodes.hpp"
 #include "keelctl/commands.hpp"
+#include "keelctl/groups_command.hpp"
 #include "keelctl/output.hpp"
 #include "keelctl/tls_state.hpp"
 
@@ -71,14 +72,20 @@ void print_table(const Nodes& nodes) {
   }
 }
 
-void print_redundancy(const NodeReport& leader) {
+// Of the hosts of many groups, the leader knows only that they are up. Returns another host whose groups need this one; 0: none.
+std::uint64_t host_that_needs(std::uint64_t id, const std::vector<std::uint64_t>& not_serving) {
+  const auto other = std::ranges::find_if(not_serving, [id](std::uint64_t host) { return host != id; });
+  return other == not_serving.end() ? 0 : *other;
+}
+
+void print_redundancy(const NodeReport& leader, const std::vector<std::uint64_t>& not_serving) {
   if (!leader.failures_tolerated) {
     if (leader.leader == 0) return say("\nno leader known: stop no node");
     return say(fmt::format("\nfailures tolerated: unknown; the leader, node {}, has not said", leader.leader));
   }
   std::vector<std::uint64_t> spare;
   for (const MemberReport& member : leader.members) {
-    if (member.can_stop.value_or(false)) spare.push_back(member.id);
+    if (member.can_stop.value_or(false) && host_that_needs(member.id, not_serving) == 0) spare.push_back(member.id);
   }
   say(fmt::format("\nfailures tolerated: {}", *leader.failures_tolerated));
   say_line(spare.empty() ? "can be stopped now: no node"
@@ -113,17 +120,22 @@ void print_json(const Nodes& nodes) {
 }
 
 // Without the leader's word the answer is no.
-int say_if_can_stop(const NodeReport& leader, std::uint64_t id, bool json) {
+int say_if_can_stop(const NodeReport& leader, const std::vector<std::uint64_t>& not_serving, std::uint64_t id,
+                    bool json) {
   const auto member = std::ranges::find(leader.members, id, &MemberReport::id);
   if (member == leader.members.end())
     return print_error({keel::ErrorCode::not_found, fmt::format("node {} is not a member", id)});
-  const bool can_stop = member->can_stop.value_or(false);
-  std::string_view why = "no leader has answered; name all admin ports in --admin";
+  bool can_stop = member->can_stop.value_or(false);
+  std::string why = "no leader has answered; name all admin ports in --admin";
   if (leader.leader == leader.id) why = "the leader's version does not say; check that every other voter is up to date";
   if (member->can_stop)
     why = can_stop        ? "a majority remains without it"
           : leader.groups ? "the catalogue or a group needs it for its majority, or for a change in progress"
                           : "too few of the other voters are up to date and have space to spare";
+  if (const std::uint64_t host = host_that_needs(id, not_serving); can_stop && host != 0) {
+    can_stop = false;
+    why = fmt::format("some groups cannot serve on host {}: see keelctl groups", host);
+  }
   say_line(json ? keel::JsonObject().add("id", id).add("can_stop", can_stop).add("why", why).text()
                 : fmt::format("node {} {} be stopped now: {}", id, can_stop ? "can" : "must not", why));
   return can_stop ? 0 : found_problem;
@@ -136,12 +148,13 @@ int show(const AdminNodes& admin, const StatusFlags& flags) {
   if (const auto leader = leader_among(nodes); leader && has_gaps) nodes[*leader] = admin.report(*leader);
   if (std::ranges::none_of(nodes, [](const auto& node) { return node.has_value(); }))
     return print_error(most_telling_error(nodes));
-  if (flags.can_stop != 0) return say_if_can_stop(best_informed(nodes), flags.can_stop, flags.admin.json);
+  const auto not_serving = best_informed(nodes).groups ? hosts_that_cannot_serve(admin) : std::vector<std::uint64_t>();
+  if (flags.can_stop != 0) return say_if_can_stop(best_informed(nodes), not_serving, flags.can_stop, flags.admin.json);
   if (flags.admin.json) {
     print_json(nodes);
   } else {
     print_table(nodes);
-    print_redundancy(best_informed(nodes));
+    print_redundancy(best_informed(nodes), not_serving);
     print_machines(nodes);
     if (const std::string tls = tls_summary(nodes); !tls.empty()) say_line(tls);
   }

@@ -93,7 +93,9 @@ std::string check_verify_timeout(const std::string& text) {
 int verify_states(const VerifyFlags& flags) {
   const auto nodes = AdminNodes::of(flags.admin);
   if (!nodes) return print_error(nodes.error());
-  const auto member = flags.group == 0 ? nodes->find_member() : choose_host_of(*nodes, flags.group);
+  const auto hosts = flags.group == 0 ? std::vector<std::size_t>() : choose_hosts_of(*nodes, flags.group);
+  if (!hosts) return print_error(hosts.error());
+  const auto member = hosts->empty() ? nodes->find_member() : hosts->front();
   if (!member) return print_error(member.error());
   const auto timeout =
       std::chrono::round<std::chrono::milliseconds>(std::chrono::duration<double>(flags.timeout_seconds));

@@ -1,5 +1,6 @@
 // keelctl with hosts of many groups, which run in this process.
 #include <array>
+#include <fstream>
 
 #include <gmock/gmock.h>
 
@@ -10,21 +11,36 @@
 namespace keel::test {
 namespace {
 
+using testing::AllOf;
+using testing::HasSubstr;
+using testing::StartsWith;
+
 class KeelctlGroups : public testing::Test {
  protected:
   void SetUp() override {
-    HostOptions options{.cluster = "shop", .hosts = {}, .directory = {}};
+    HostOptions& options = options_;
     for (const ReservedPort& port : ports_)
       options.hosts.emplace(options.hosts.size() + 1, "127.0.0.1:" + std::to_string(port.number()));
-    options.make_machine = [](const GroupInfo&) { return std::make_unique<Counters>(); };
     options.start = Start::new_cluster;
     options.admin.listen = "127.0.0.1:0";
     options.log_levels = LogLevel::off;
     options.segment_bytes = 1u << 20;
-    for (options.id = 1; options.id <= ports_.size(); ++options.id) {
-      options.directory = folder_.path() / std::to_string(options.id);
-      admin_ += hosts_.emplace_back(Host::open(options).value()).admin_address() + ",";
-    }
+    options.make_machine = [](const GroupInfo&) { return std::make_unique<Counters>(); };
+    for (std::uint64_t id = 1; id <= ports_.size(); ++id)
+      open(id);
+    options.start = Start::automatic;
+  }
+  void open(std::uint64_t id) {
+    options_.id = id;
+    options_.directory = folder_.path() / std::to_string(id);
+    admin_ += hosts_.emplace_back(Host::open(options_).value()).admin_address() + ",";
+  }
+  // Repeats the command until its output has this text.
+  [[nodiscard]] std::string await(const std::vector<std::string>& words, std::string_view text) const {
+    std::string shown;
+    for (const auto end = in(patience); !shown.contains(text) && std::chrono::steady_clock::now() < end;)
+      shown = tool(words);
+    return shown;
   }
   // The exit status, a blank, and all that it has printed.
   [[nodiscard]] std::string tool(std::vector<std::string> words) const {
@@ -34,20 +50,18 @@ class KeelctlGroups : public testing::Test {
     return std::to_string(ended.status.value_or(-1)) + " " + ended.out + ended.err;
   }
 
+  const CallOptions patient_{.timeout = patience};
   TemporaryDirectory folder_;
   std::array<ReservedPort, 3> ports_;
+  HostOptions options_{.cluster = "shop", .hosts = {}, .directory = {}};
   std::vector<Host> hosts_;
   std::string admin_;
 };
 
 TEST_F(KeelctlGroups, CreatesMovesBacksUpImportsShowsAndRemovesThem) {
-  using testing::AllOf;
-  using testing::HasSubstr;
-  using testing::StartsWith;
-  const CallOptions patient{.timeout = patience};
   const std::string file = folder_.path() / "backup";
   ASSERT_EQ(tool({"groups", "create", "7", "--voters", "1, 2", "--data", "a\x1b[2J"}), "0 done: created group 7\n");
-  ASSERT_TRUE(hosts_[0].group(7)->submit("a", patient).get());
+  ASSERT_TRUE(hosts_[0].group(7)->submit("a", patient_).get());
   EXPECT_THAT(tool({"groups", "move", "7", "--from", "1", "--to", "3", "--timeout", "2 min"}), StartsWith("0 done"));
   EXPECT_THAT(tool({"groups", "move", "8", "--from", "1", "--to", "3"}),
               AllOf(StartsWith("2"), HasSubstr("no group 8")));
@@ -55,7 +69,7 @@ TEST_F(KeelctlGroups, CreatesMovesBacksUpImportsShowsAndRemovesThem) {
   EXPECT_THAT(tool({"backup", file, "--group", "6"}), AllOf(StartsWith("2"), HasSubstr("has group 6")));
   EXPECT_THAT(tool({"backup", file, "--group", "7"}), AllOf(StartsWith("0"), HasSubstr("backup of group 7")));
   EXPECT_THAT(tool({"groups", "import", "8", file, "--host", "1", "--voters", "1,2,3"}), StartsWith("0 done"));
-  EXPECT_EQ(hosts_[0].group(8)->submit("a", patient).get().value().reply, "2");
+  EXPECT_EQ(hosts_[0].group(8)->submit("a", patient_).get().value().reply, "2");
   EXPECT_THAT(tool({"groups", "--all"}), AllOf(testing::ContainsRegex("7  2,3 .*8  1,2,3"), Not(HasSubstr("\x1b"))));
   EXPECT_THAT(tool({"verify", "--group", "8"}), AllOf(StartsWith("0"), Not(HasSubstr("catalogue"))));
   EXPECT_THAT(tool({"verify"}), HasSubstr("their catalogue"));
@@ -64,11 +78,71 @@ TEST_F(KeelctlGroups, CreatesMovesBacksUpImportsShowsAndRemovesThem) {
   EXPECT_THAT(tool({"remove", "3"}), AllOf(StartsWith("2"), HasSubstr("move them away")));
   EXPECT_THAT(tool({"groups", "drain", "3"}), StartsWith("0 done"));
   hosts_[2].close();
-  std::string shown;
-  for (const auto end = in(patience); !shown.contains("group 8") && std::chrono::steady_clock::now() < end;)
-    shown = tool({"groups"});
-  EXPECT_THAT(shown, AllOf(StartsWith("1 2 groups"), HasSubstr("worst groups:")));
+  EXPECT_THAT(await({"groups"}, "group 8"), AllOf(StartsWith("1 2 groups"), HasSubstr("worst groups:")));
   EXPECT_THAT(tool({"groups", "remove", "7"}), StartsWith("0 done"));
+}
+
+TEST_F(KeelctlGroups, BacksUpTheWholeLogOfTheMostCompleteReplicaAfterARestartWithoutAMajority) {
+  const std::string file = folder_.path() / "backup";
+  ASSERT_TRUE(hosts_[0].create_group({7, {1, 2, 3}}).get());
+  ASSERT_TRUE(hosts_[0].group(7)->submit("a", patient_).get());
+  hosts_[0].close();
+  ASSERT_TRUE(hosts_[1].group(7)->read<Counters>([](const Counters&) {}, {.timeout = patience}).get());
+  ASSERT_EQ(hosts_[1].group(7)->submit("a", patient_).get().value().reply, "2");
+  hosts_.clear();
+  admin_.clear();
+  options_.election_timeout = std::chrono::seconds(50);  // so the two do not bring each other up to date
+  open(1);
+  EXPECT_THAT(tool({"groups", "--all"}), AllOf(StartsWith("1"), HasSubstr("7  1,2,3"), HasSubstr("may be old")));
+  open(2);
+  EXPECT_THAT(tool({"backup", file, "--whole-log"}), AllOf(StartsWith("2"), HasSubstr("--group")));
+  ASSERT_THAT(tool({"backup", file, "--group", "7", "--whole-log"}), StartsWith("0"));
+
+  hosts_.clear();
+  options_.hosts.erase(std::next(options_.hosts.begin()), options_.hosts.end());
+  options_.election_timeout = std::chrono::seconds(1);
+  std::filesystem::remove_all(folder_.path() / "1");
+  open(1);
+  ASSERT_TRUE(hosts_[0].import_group({7, {1}}, file).get());
+  EXPECT_EQ(hosts_[0].group(7)->submit("a", patient_).get().value().reply, "3");
+}
+
+TEST_F(KeelctlGroups, TakesAnotherHostsLogIfTheFirstIsDamaged) {
+  ASSERT_TRUE(hosts_[0].create_group({7, {1, 2, 3}}).get());
+  ASSERT_TRUE(hosts_[0].group(7)->submit("damaged-key", patient_).get());
+  ASSERT_TRUE(
+      hosts_[0].group(7)->submit(std::string(300'000, 'a'), patient_).get());  // so its block is never written again
+  ASSERT_TRUE(hosts_[1].group(7)->read<Counters>([](const Counters&) {}, {.timeout = patience}).get());
+  ASSERT_TRUE(hosts_[0].create_group({8, {1}}).get());  // the first host has written both
+  for (const auto& file : std::filesystem::directory_iterator(folder_.path() / "1")) {
+    std::fstream stream(file.path(), std::ios::in | std::ios::out | std::ios::binary);
+    const std::size_t place = std::string(std::istreambuf_iterator<char>(stream), {}).find("damaged-key");
+    if (place != std::string::npos) stream.seekp(static_cast<std::streamoff>(place)).put('D');
+  }
+  const std::vector<std::string> words{"backup", folder_.path() / "backup", "--group", "7", "--whole-log"};
+  const std::string all = std::exchange(admin_, hosts_[0].admin_address());
+  EXPECT_THAT(tool(words), AllOf(StartsWith("1"), HasSubstr("--last-index")));
+  admin_ = all;
+  EXPECT_THAT(await(words, "backup of group 7"), StartsWith("0"));
+}
+
+TEST_F(KeelctlGroups, NoHostCanStopWhileGroupsCannotServeOnAnother) {
+  ASSERT_TRUE(hosts_[0].create_group({7, {1, 2, 3}}).get());
+  EXPECT_THAT(await({"status", "--can-stop", "2"}, "can be"), StartsWith("0"));
+  hosts_[0].close();
+  options_.make_machine = [](const GroupInfo&) { return nullptr; };
+  open(1);
+  EXPECT_THAT(await({"status", "--can-stop", "2"}, "cannot serve on host 1"),
+              AllOf(StartsWith("1"), HasSubstr("on host 1")));
+  EXPECT_THAT(await({"status", "--can-stop", "1"}, "can be"), StartsWith("0"));
+  EXPECT_THAT(await({"status"}, "one at a time: 1\n"), HasSubstr("one at a time: 1\n"));
+}
+
+TEST_F(KeelctlGroups, MarksAGroupThatIsBeingChanged) {
+  ASSERT_TRUE(hosts_[0].create_group({7, {1, 2}}).get());
+  hosts_[2].close();
+  (void)hosts_[0].move_group(7, {2, 3});
+  EXPECT_THAT(await({"groups", "--all"}, "1,3*"), HasSubstr("7  1,3*"));
 }
 
 }  // namespace
