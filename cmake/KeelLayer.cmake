@@ -90,11 +90,11 @@ function(keel_own_details)
   set(trace ${sources})
   list(FILTER trace INCLUDE REGEX "/sim/trace/")
   list(REMOVE_ITEM sources ${trace})
-  if(KEEL_WITH_ASIO)  # src/sim/operator/ runs whole replicas
+  if(KEEL_WITH_ASIO)  # src/sim/operator/ runs whole replicas, and src/sim/groups/ whole hosts
     target_link_libraries(keel_sim PUBLIC keel_replica)
     target_compile_definitions(keel_sim PRIVATE KEEL_SIM_WITH_REPLICAS)
   else()
-    list(FILTER sources EXCLUDE REGEX "/src/sim/operator/")
+    list(FILTER sources EXCLUDE REGEX "/src/sim/(operator|groups)/")
   endif()
   set_target_properties(keel_sim PROPERTIES SOURCES "${sources}")
   add_library(keel_trace ${trace})

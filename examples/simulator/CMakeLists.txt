@@ -1,5 +1,5 @@
-# Tests of your own state machine in the simulator: a scripted one, random runs that find a planted bug, and whole
-# replicas with an operator.
+# Tests of your own state machine in the simulator: a scripted one, random runs that find a planted bug, whole
+# replicas with an operator, and hosts with many groups.
 cmake_minimum_required(VERSION 3.25)
 project(simulator LANGUAGES CXX)
 
@@ -17,3 +17,10 @@ add_test(NAME counter COMMAND counter_test)
 add_test(NAME bank COMMAND bank_test)
 add_test(NAME operator COMMAND operator_test)
 set_tests_properties(counter bank operator PROPERTIES TIMEOUT 240)
+
+if(TARGET keel::keel)  # hosts need a Keel built with Asio
+  add_executable(groups_test groups_test.cpp)
+  target_link_libraries(groups_test PRIVATE keel::sim)
+  add_test(NAME groups COMMAND groups_test)
+  set_tests_properties(groups PROPERTIES TIMEOUT 240)
+endif()

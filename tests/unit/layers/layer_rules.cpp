@@ -46,6 +46,7 @@ const std::map<std::string, LayerNames> built_on = {
     {"c", {"c/headers", "replica"}},
     {"sim", {"node", "storage", "transport", "machine", "events"}},
     {"sim/operator", {"sim", "host", "offline"}},
+    {"sim/groups", {"sim/operator", "multi"}},
     {"apps", {"keelkv/server", "c/headers", "sqlite", "rocksdb", "lmdb"}},
     {"common", {"base"}},
     {"keelkv", {}},
@@ -89,10 +90,11 @@ std::string layer_of(const File& file) {
   if (std::regex_match(file, types)) return "replica/types";
   if (file == "include/keel/client.hpp" || file == "src/client/client.cpp") return "client/thread";
   if (file == "include/keel/host.hpp") return "replica";
+  if (file == "include/keel/sim/group_world.hpp") return "sim/groups";
   if (file == "include/keel/follow.hpp") return "client";
   if (file == "include/keel/keel.h" || file == "include/keel/keel17.hpp") return "c/headers";
   static const std::regex in_layer(
-      R"(^(?:include/keel|src/compat|src)/(net/system|sim/operator|[^/]+)/.+|^include/keel/(\w+)\.hpp|^apps/(keelkv/[^/]+|common)/.+|^apps/(keelkv)/.+hpp|^(apps)/.+)");
+      R"(^(?:include/keel|src/compat|src)/(net/system|sim/operator|sim/groups|[^/]+)/.+|^include/keel/(\w+)\.hpp|^apps/(keelkv/[^/]+|common)/.+|^apps/(keelkv)/.+hpp|^(apps)/.+)");
   std::smatch match;
   if (!std::regex_match(file, match, in_layer)) return {};
   return match.str(1) + match.str(2) + match.str(3) + match.str(4) + match.str(5);

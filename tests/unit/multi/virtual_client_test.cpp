@@ -155,11 +155,33 @@ TEST_P(GroupClients, NoHostCanStopThatAGroupNeedsAndAGroupWithoutHostsIsReported
   EXPECT_THAT(metrics(), AllOf(can_stop(1, 1), can_stop(4, 1)));
   ASSERT_TRUE(create({2, {5}}));
   EXPECT_THAT(metrics(), AllOf(can_stop(4, 1), can_stop(5, 0)));
+  kill(2);
+  EXPECT_EQ(code_of(move(1, {3, 2}, 3s)), ErrorCode::timed_out);
+  EXPECT_THAT(metrics(), AllOf(can_stop(1, 1), can_stop(3, 0), can_stop(4, 0)));
+  start(2);
+  ASSERT_TRUE(move(1, {2, 3}));
   kill(5);
   run_for(8s);
   EXPECT_THAT(metrics(), AllOf(can_stop(1, 1), can_stop(3, 0), can_stop(4, 0)));
   EXPECT_THAT(ask(1, "/groups"), AllOf(HasSubstr(R"("unavailable":1)"), HasSubstr("all of its hosts are down")));
   EXPECT_EQ(list(1, {.only = GroupFilter::unhealthy}).groups.at(0).info.id, 2u);
+}
+
+TEST_P(GroupClients, ATimeoutNamesNoCauseThatIsLongPast) {
+  found(3);
+  ASSERT_TRUE(create({1, {3}}));
+  Remote& client = add_client(false);
+  kill(3);
+  run_for(3s);
+  EXPECT_THAT(add(client, 1, "a", 1s), HasSubstr("none of its hosts is up"));
+  std::optional<Result<std::string>> reply;
+  client.call(client::RequestKind::read, 1, "a", 12s, [&](Result<std::string> each) { reply = std::move(each); });
+  run_for(1s);
+  server(3).options.clients = {};
+  start(3);
+  ASSERT_TRUE(run_until([&] { return reply.has_value(); }));
+  const Result<std::string> ended = reply.value_or("");
+  EXPECT_THAT(ended ? *ended : ended.error().message, HasSubstr("is on other hosts"));
 }
 
 TEST_P(GroupClients, AHostThatStartsWithoutAMajorityListsItsReplicas) {
@@ -176,6 +198,7 @@ TEST_P(GroupClients, AHostThatStartsWithoutAMajorityListsItsReplicas) {
   EXPECT_TRUE(listed.catalogue_problem);
   ASSERT_EQ(listed.groups.size(), 2u);
   EXPECT_TRUE(listed.groups[0].problem && !listed.groups[1].problem);
+  EXPECT_EQ(listed.groups[0].voters, (std::vector<std::uint64_t>{1, 2, 3}));
   EXPECT_EQ(listed.groups[1].info.data, "own");
   EXPECT_THAT(ask(1, "/groups?only=here&after=1"), AllOf(HasSubstr(R"("id":"2")"), HasSubstr("catalogue_problem")));
   EXPECT_THAT(ask(1, "/backup", R"({"group": 2})"), StartsWith("200"));

@@ -238,17 +238,6 @@ TEST_P(GroupLife, AMachineThatCannotBeMadeStopsOnlyItsReplica) {
   EXPECT_EQ(sick.groups[0].info.id, 2u);
 }
 
-// Returns in how many files the text is.
-int flip_first(sim::SimMedia& media, std::string_view text) {
-  int flipped = 0;
-  for (const std::string& file : media.files()) {
-    const auto bytes = media.contents(file);
-    const auto found = std::ranges::search(bytes, multi::bytes_in(text));
-    if (!found.empty()) media.flip(file, static_cast<std::uint64_t>(found.begin() - bytes.begin()), 0), ++flipped;
-  }
-  return flipped;
-}
-
 TEST_P(GroupLife, AReplicaWhoseFirstEntryIsDamagedServes) {
   found(3);
   create_many(1);

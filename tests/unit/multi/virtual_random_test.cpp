@@ -7,7 +7,7 @@
 #include <set>
 
 #include "seeds.hpp"
-#include "virtual_hosts.hpp"
+#include "virtual_backup.hpp"
 
 namespace keel::test {
 namespace {
@@ -77,7 +77,6 @@ class GroupStorm : private VirtualHosts {
     on(id).create({++last_single_, {first, first % size() + 1, (first + 1) % size() + 1}, "~"}, 5s,
                   [](const Result<void>&) {});
   }
-  bool runs(std::uint64_t id) { return is_up(id) && host(id).is_running(); }
 
   // As this host's catalogue has it.
   std::optional<GroupStatus> group_of(std::uint64_t id, const std::string& key) {
@@ -150,15 +149,21 @@ class GroupStorm : private VirtualHosts {
       case 3: return set_isolated(id, true);
       case 4: return set_cut(id, id % size() + 1, true);
       case 5: return pause(id);
-      case 6: return random_.chance(0.3) ? lose_disk(id) : heal();
+      case 6: return random_.chance(0.3) ? replace_disk(id) : heal();
       case 7: return random_.chance(0.3) ? flip_bit(id) : hang_thread(id);
       case 8: return random_.chance(0.5) ? computer.media.hang(true) : computer.media.slow_down(30ms);
       case 9:
         return computer.media.fail(random_.chance(0.5) ? sim::DiskOp::sync : sim::DiskOp::write, random_.between(1, 9));
       case 10: return computer.media.set_capacity(computer.media.used_bytes() + random_.below(200'000));
       case 11: return change_clock(id);
+      case 12: return random_.chance(0.5) ? change_priority(id) : heal();
       default: return heal();
     }
+  }
+
+  void change_priority(std::uint64_t id) {
+    const MemberChange change{.id = NodeId(any_host()), .priority = random_.chance(0.5) ? 50 : 200};
+    host(id).core().group().calls().change_members({change}, {}, [](const Result<Index>&) {});
   }
 
   void pause(std::uint64_t id) {
@@ -205,7 +210,7 @@ class GroupStorm : private VirtualHosts {
   }
 
   // Only while all others have everything.
-  void lose_disk(std::uint64_t id) {
+  void replace_disk(std::uint64_t id) {
     heal();
     ASSERT_TRUE(settles());
     kill(id);
@@ -242,6 +247,8 @@ class GroupStorm : private VirtualHosts {
   }
 
   void check_end() {
+    (void)remove(first_single -
+                 1);  // an idle catalogue learns only with its next write that one in the background has failed
     ASSERT_TRUE(settles());
     EXPECT_TRUE(poll_until([&] { return is_quiet(); }));
     for (const auto& [key, counted] : keys_) {
@@ -252,12 +259,19 @@ class GroupStorm : private VirtualHosts {
         const std::string value = get(id, group.info.id, key);
         ASSERT_THAT(value, testing::MatchesRegex("[0-9]+")) << key;
         EXPECT_TRUE(counted.seen <= std::stol(value) && std::stol(value) <= counted.possible) << key;
+        if (value != "0" && random_.chance(0.05)) check_whole_log(id, group.info.id, fmt::format(" {} {}", key, value));
       }
     }
     for (std::uint64_t id = 1; id <= size(); ++id)
       EXPECT_LT(list(id).log_bytes, 2u << 20);
     // A split fails with the disk, like its host.
     EXPECT_THAT(log, testing::Not(testing::ContainsRegex("MachineFailed at [0-9]+ [^i]|invariant|violation")));
+  }
+
+  void check_whole_log(std::uint64_t id, std::uint64_t group, const std::string& counter) {
+    const auto state = whole_log_of(*this, id, group);
+    ASSERT_TRUE(state) << "group " << group << " on " << id << ": " << state.error().message;
+    EXPECT_THAT(*state + " ", testing::HasSubstr(counter + " ")) << "group " << group << " on " << id;
   }
 
   std::string describe() {

@@ -191,7 +191,7 @@ TEST_P(GroupSleep, AHostWhoseIdleDiskHangsHandsOverUntilItAnswersAgain) {
 
 TEST_P(GroupSleep, ManyGroupsElectABatchAtATimeAndEachOnce) {
   constexpr std::uint64_t groups = 600;
-  if (GetParam() > 1 || !all_seeds) GTEST_SKIP() << "each loop has batches of its own";
+  if (!all_seeds) GTEST_SKIP() << "too slow with sanitizers";
   found(3);
   create_many(3 * groups);
   ASSERT_GT(leads(1), groups - 40);
@@ -204,10 +204,25 @@ TEST_P(GroupSleep, ManyGroupsElectABatchAtATimeAndEachOnce) {
     run_for(10ms);
     most_awake = std::max(most_awake, list(2, {.limit = 0}).awake);
   }
-  EXPECT_LE(most_awake, multi::Sleepers::max_settling + multi::Balancer::transfers_per_tick);
+  EXPECT_LE(most_awake, GetParam() * multi::Sleepers::max_settling + multi::Balancer::transfers_per_tick);
   ASSERT_TRUE(all_get_leaders(3 * groups, 1s));
   for (std::uint64_t group = 1; group <= 3 * groups; ++group)
     ASSERT_LE(term_of(group), terms[group - 1] + 2) << group;  // one more if the leadership was balanced
+}
+
+TEST_P(GroupSleep, TheHostWithTheHighestPriorityLeadsAndEqualOnesShare) {
+  found(3);
+  create_many(60);
+  ASSERT_THAT(ask(1, "/members", R"({"changes": "2 priority=200"})"), testing::StartsWith("200"));
+  EXPECT_TRUE(poll_until([&] { return leads(2) == 60 && is_quiet(); }));
+  kill(2);
+  EXPECT_TRUE(poll_until([&] { return leads(1) >= 28 && leads(3) >= 28; }));
+  start(2);
+  EXPECT_TRUE(poll_until([&] { return leads(2) == 60; }));
+  EXPECT_TRUE(wait<void>([&](Completion<void> done) { on(2).drain(10s, std::move(done)); }));
+  run_for(5s);
+  EXPECT_EQ(leads(2), 0u);
+  EXPECT_TRUE(is_quiet());
 }
 
 TEST(GroupThreads, LeadersReturnWhenOneThreadHangsWhileItsHostLives) {

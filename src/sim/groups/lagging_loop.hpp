@@ -4,12 +4,12 @@
 
 #include "sim/operator/sim_platform.hpp"
 
-namespace keel::test {
+namespace keel::sim {
 
 // Another thread of a simulated process. Its tasks run in order, but a little late, and now and then much later than the host's.
 class LaggingLoop final : public Executor {
  public:
-  explicit LaggingLoop(sim::Computer& computer)
+  explicit LaggingLoop(Computer& computer)
       : inner_(computer.surroundings.timeline, computer.clock, ++computer.surroundings.last_owner),
         random_(computer.random.next()) {}
   ~LaggingLoop() override { drop(); }
@@ -27,7 +27,7 @@ class LaggingLoop final : public Executor {
   [[nodiscard]] Instant now() const override { return inner_.now(); }
   [[nodiscard]] WallTime wall_now() const override { return inner_.wall_now(); }
 
-  sim::SimExecutor& timers() { return inner_; }
+  SimExecutor& timers() { return inner_; }
   void run_round() {
     is_due_ = false;
     for (Task& task : std::exchange(tasks_, {}))
@@ -40,10 +40,10 @@ class LaggingLoop final : public Executor {
   }
 
  private:
-  sim::SimExecutor inner_;
-  sim::Random random_;
+  SimExecutor inner_;
+  Random random_;
   std::deque<Task> tasks_;
   bool is_due_ = false;
 };
 
-}  // namespace keel::test
+}  // namespace keel::sim

@@ -1,0 +1,232 @@
+#include "keel/sim/group_world.hpp"
+
+#include <algorithm>
+#include <exception>
+#include <ranges>
+
+#include <fmt/format.h>
+
+#include "sim/groups/host_farm.hpp"
+
+namespace keel::sim {
+
+class GroupWorld::Impl {
+ public:
+  explicit Impl(const GroupWorldOptions& options)
+      : farm_(options.seed, [this, options](HostOptions& host) {
+          host.make_machine = options.make_machine;
+          host.threads = options.loops;
+          host.log = [this, id = host.id](const LogLine& line) { note(id, line.text); };
+          if (options.tune) options.tune(host);
+        }) {}
+  ~Impl() { farm_.kill_all(); }  // their callers may still come here
+  Impl(const Impl&) = delete;
+  Impl& operator=(const Impl&) = delete;
+
+  [[nodiscard]] HostFarm& farm() { return farm_; }
+  [[nodiscard]] const std::string& log() const { return log_; }
+
+  void found(std::uint64_t hosts, std::uint64_t groups) {
+    if (hosts == 0 || hosts > max_members)
+      throw Failed("options", fmt::format("hosts is {}; it must be 1 to 64", hosts));
+    if (const auto founded = farm_.try_found(hosts); !founded) throw Failed("options", founded.error().message);
+    for (std::uint64_t first = 1; first <= groups; first += created_at_once)
+      create(first, std::min(groups, first + created_at_once - 1));
+  }
+
+  // Returns the same id.
+  [[nodiscard]] std::uint64_t checked(std::uint64_t host) const {
+    if (host >= 1 && host <= farm_.size()) return host;
+    throw Failed("script", fmt::format("there is no host {}: expected 1 to {}", host, farm_.size()));
+  }
+
+  // 0: the one that a Group chooses.
+  [[nodiscard]] std::uint64_t host_for(std::uint64_t group, std::uint64_t host) {
+    if (host == 0) host = farm_.leader_of(group);
+    for (std::uint64_t each = 1; host == 0 && each <= farm_.size(); ++each)
+      host = farm_.replica(each, group) != nullptr ? each : 0;
+    return host;
+  }
+
+  // Runs `call(HostedGroup&, CallQueue&, done)`, or answers why it cannot.
+  template <class T, class Call>
+  void on_replica(std::uint64_t group, std::uint64_t wanted, Completion<T> done, Call call) {
+    const std::uint64_t host = host_for(group, wanted);
+    if (host == 0) return done(fail(ErrorCode::not_found, fmt::format("no host that is up has group {}", group)));
+    if (!farm_.runs(host)) return done(down(host));
+    const auto replica = farm_.host(host).group(GroupId(group));
+    const auto calls = replica ? (*replica)->calls() : std::unexpected(replica.error());
+    calls ? call(**replica, **calls, std::move(done)) : done(std::unexpected(calls.error()));
+  }
+
+  // Runs `call(Management&, done)`, and waits. 0: any host.
+  template <class Call>
+  Result<void> manage(std::uint64_t host, Call call) {
+    if (host == 0) host = manager();
+    if (!farm_.runs(host)) return down(host);
+    return farm_.wait<void>([&](Completion<void> done) { call(farm_.on(host), std::move(done)); });
+  }
+
+  static std::unexpected<Error> down(std::uint64_t host) {
+    return fail(ErrorCode::stopping, fmt::format("host {} is down", host));
+  }
+
+ private:
+  static constexpr std::uint64_t created_at_once = 1000;
+  static constexpr std::size_t max_log_bytes = 1u << 20;
+
+  void create(std::uint64_t first, std::uint64_t last) {
+    const auto results = std::make_shared<std::vector<Result<void>>>();
+    for (std::uint64_t id = first; id <= last; ++id) {
+      NewGroup group{id, {}};
+      while (group.voters.size() < std::min<std::uint64_t>(3, farm_.size()))
+        group.voters.push_back((id - 1 + group.voters.size()) % farm_.size() + 1);
+      farm_.on(1).create(std::move(group), std::chrono::minutes(1),
+                         [results](Result<void> done) { results->push_back(std::move(done)); });
+    }
+    farm_.run_until([&] { return results->size() > last - first; }, std::chrono::minutes(2));
+    for (const Result<void>& result : *results) {
+      if (!result) throw Failed("options", result.error().message);
+    }
+    for (std::uint64_t id = first; id <= last; ++id) {
+      if (!farm_.poll_until([&] { return farm_.leader_of(id) != 0; }, 20 * farm_.server(1).options.election_timeout))
+        throw Failed("progress", fmt::format("group {} has no leader\n{}", id, log_));
+    }
+  }
+
+  std::uint64_t manager() {
+    const auto rank = [this](std::uint64_t id) {
+      if (!farm_.runs(id)) return std::pair(false, Term());
+      const Raft& catalogue = farm_.host(id).core().group().node().raft();
+      return std::pair(true, catalogue.role() == RoleName::leader ? catalogue.term() : Term());
+    };
+    return std::ranges::max(std::views::iota(std::uint64_t{1}, farm_.size() + 1), {}, rank);
+  }
+
+  void note(std::uint64_t host, std::string_view line) {
+    if (log_.size() > max_log_bytes) log_.erase(0, log_.rfind('\n', log_.size() - max_log_bytes / 2 - 1) + 1);
+    const std::chrono::duration<double> time = farm_.now().time_since_epoch();
+    log_ += fmt::format("{:.3f} host {}: {}\n", time.count(), host, line);
+  }
+
+  std::string log_;
+  HostFarm farm_;
+};
+
+std::uint64_t GroupWorld::Group::leader() const { return world_->farm().leader_of(id_); }
+
+GroupWorld::Group GroupWorld::Group::on(std::uint64_t host) const {
+  Group same = *this;
+  same.host_ = world_->checked(host);
+  return same;
+}
+
+Result<Applied> GroupWorld::Group::submit(std::string_view command, CallOptions options) const {
+  return world_->farm().wait<Applied>([&](Completion<Applied> done) { submit(command, options, std::move(done)); });
+}
+
+void GroupWorld::Group::submit(std::string_view command, CallOptions options, Completion<Applied> done) const {
+  world_->on_replica(id_, host_, std::move(done),
+                     [&](multi::HostedGroup&, CallQueue& calls, Completion<Applied> answer) {
+                       calls.submit(std::string(command), options.timeout, std::move(answer));
+                     });
+}
+
+// The call may outlast the wait, but the query does not.
+Result<void> GroupWorld::Group::visit(const ReadOptions& options,
+                                      const std::function<void(const StateMachine&)>& query) const {
+  const auto thrown = std::make_shared<std::exception_ptr>();
+  const auto begin = [&](multi::HostedGroup& replica, CallQueue& calls, Completion<void> done) {
+    const auto run = [&replica, &query, weak = std::weak_ptr(thrown)](ReadPoint) {
+      const auto caller = weak.lock();
+      try {
+        if (caller != nullptr) query(replica.machine().own());
+      } catch (...) {
+        *caller = std::current_exception();
+      }
+    };
+    calls.query(options, run, std::move(done));
+  };
+  auto ran =
+      world_->farm().wait<void>([&](Completion<void> done) { world_->on_replica(id_, host_, std::move(done), begin); });
+  if (*thrown) std::rethrow_exception(*thrown);
+  return ran;
+}
+
+Result<StateCheck> GroupWorld::Group::verify(CallOptions options) const {
+  return world_->farm().wait<StateCheck>([&](Completion<StateCheck> done) {
+    world_->on_replica(
+        id_, host_, std::move(done), [&](multi::HostedGroup& replica, CallQueue& calls, Completion<StateCheck> answer) {
+          calls.post([&replica, options, answer = std::move(answer)]() mutable {
+            if (replica.node() == nullptr) return answer(std::unexpected(replica.calls().error()));
+            replica.node()->verify(std::min<Duration>(options.timeout, std::chrono::hours(1)), std::move(answer));
+          });
+        });
+  });
+}
+
+Result<void> GroupWorld::Group::move(GroupMove move, CallOptions options) const {
+  return world_->manage(host_, [&](multi::Management& host, Completion<void> done) {
+    host.move(GroupId(id_), move, options.timeout, std::move(done));
+  });
+}
+
+Result<void> GroupWorld::Group::split(GroupSplit split, CallOptions options) const {
+  return world_->manage(world_->host_for(id_, host_), [&](multi::Management& host, Completion<void> done) {
+    host.split(GroupId(id_), std::move(split), options.timeout, std::move(done));
+  });
+}
+
+GroupWorld::GroupWorld(const GroupWorldOptions& options) : impl_(std::make_unique<Impl>(options)) {
+  impl_->found(options.hosts, options.groups);
+}
+
+GroupWorld::~GroupWorld() = default;
+
+Result<void> GroupWorld::create_group(NewGroup group, CallOptions options) {
+  return impl_->manage(0, [&](multi::Management& host, Completion<void> done) {
+    host.create(std::move(group), options.timeout, std::move(done));
+  });
+}
+
+Result<void> GroupWorld::remove_group(std::uint64_t id, CallOptions options) {
+  return impl_->manage(0, [&](multi::Management& host, Completion<void> done) {
+    host.remove(GroupId(id), options.timeout, std::move(done));
+  });
+}
+
+Result<GroupList> GroupWorld::groups(std::uint64_t host, const GroupQuery& query) {
+  if (!is_up(host)) return Impl::down(host);
+  return impl_->farm().list(host, query);
+}
+
+void GroupWorld::crash(std::uint64_t host) { is_up(host) ? impl_->farm().cut_power(host) : impl_->farm().kill(host); }
+
+Result<void> GroupWorld::restart(std::uint64_t host) { return impl_->farm().try_start(impl_->checked(host)); }
+
+bool GroupWorld::is_up(std::uint64_t host) const { return impl_->farm().runs(impl_->checked(host)); }
+
+SimMedia& GroupWorld::disk(std::uint64_t host) { return impl_->farm().server(impl_->checked(host)).computer.media; }
+
+void GroupWorld::cut(std::uint64_t from, std::uint64_t to) {
+  impl_->farm().set_cut(impl_->checked(from), impl_->checked(to), true);
+}
+
+void GroupWorld::isolate(std::uint64_t host) { impl_->farm().set_isolated(impl_->checked(host), true); }
+
+void GroupWorld::heal() {
+  for (std::uint64_t host = 1; host <= impl_->farm().size(); ++host)
+    impl_->farm().set_isolated(host, false);
+}
+
+SimTime GroupWorld::now() const { return impl_->farm().now(); }
+
+void GroupWorld::run_for(Duration time) { impl_->farm().run_for(time); }
+
+bool GroupWorld::holds_within(const std::function<bool()>& condition, Duration budget) {
+  return impl_->farm().poll_until(condition, budget);
+}
+
+const std::string& GroupWorld::log() const { return impl_->log(); }
+
+}  // namespace keel::sim

@@ -1,0 +1,146 @@
+#include "sim/groups/host_farm.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+namespace keel::sim {
+
+HostFarm::Process::Process(Computer& computer, const HostOptions& options)
+    : platform(computer), host(platform, options, make_loops(computer, options.threads)) {}
+
+// As when a real host closes: the loops let go of their replicas, and tasks that are destroyed may post others.
+HostFarm::Process::~Process() {
+  host.stop();
+  host.release();
+  for (LaggingLoop& loop : loops) {
+    loop.run_round();
+    loop.run_round();
+  }
+  for (int round = 0; round < 3; ++round) {
+    platform.executor().drop();
+    std::ranges::for_each(loops, &LaggingLoop::drop);
+  }
+}
+
+std::vector<Executor*> HostFarm::Process::make_loops(Computer& computer, std::size_t threads) {
+  std::vector<Executor*> executors;
+  while (threads > 1 && loops.size() < std::min(threads, multi::MultiHost::max_threads))
+    executors.push_back(&loops.emplace_back(computer));
+  return executors;
+}
+
+void HostFarm::Process::on_each_thread(void (SimExecutor::*call)()) {
+  (platform.executor().*call)();
+  for (LaggingLoop& loop : loops)
+    (loop.timers().*call)();
+}
+
+std::string HostFarm::address_of(std::uint64_t id) { return fmt::format("10.0.0.{}", id); }
+
+Result<void> HostFarm::try_found(std::uint64_t size, const Tune& change) {
+  for (std::uint64_t id = 1; id <= size; ++id) {
+    HostOptions& options = add_server().options;
+    for (std::uint64_t each = 1; each <= size; ++each)
+      options.hosts[each] = address_of(each) + ":7101";
+    options.start = Start::new_cluster;
+    if (change) change(options);
+    if (auto started = try_start(id); !started) return started;
+    options.start = Start::automatic;
+  }
+  run_for(3 * server(1).options.election_timeout);
+  return {};
+}
+
+HostFarm::Server& HostFarm::add_server() {
+  const std::uint64_t id = servers_.size() + 1;
+  Server& server = servers_.emplace_back(Computer(surroundings_, address_of(id), Random(seed_ * 100 + id)));
+  server.options = {.cluster = "shop", .id = id, .hosts = {{id, address_of(id) + ":7101"}}, .directory = "data"};
+  server.options.admin = {.listen = address_of(id) + ":9101", .token_file = "token"};
+  server.options.log_bytes = 0;  // so that short runs have snapshots, and clean the log
+  server.options.segment_bytes = 64u << 10;
+  tune_(server.options);
+  return server;
+}
+
+void HostFarm::lose_disk(std::uint64_t id) {
+  kill(id);
+  for (const std::string& name : server(id).computer.media.files())
+    server(id).computer.media.erase(name);
+  server(id).options.join_through.clear();
+  for (std::uint64_t other = 1; other <= size(); ++other) {
+    if (other != id) server(id).options.join_through.push_back(address_of(other) + ":9101");
+  }
+}
+
+Result<void> HostFarm::try_start(std::uint64_t id) {
+  Server& each = server(id);
+  each.process.reset();
+  auto process = std::make_unique<Process>(each.computer, each.options);
+  auto opened = wait<void>([&](Completion<void> done) { process->host.open(std::move(done)); });
+  if (opened) each.process = std::move(process);
+  return opened;
+}
+
+void HostFarm::kill_all() {
+  for (Server& each : servers_)
+    each.process.reset();
+}
+
+void HostFarm::cut_power(std::uint64_t id) {
+  server(id).process->platform.cut_power();
+  kill(id);
+}
+
+void HostFarm::set_cut(std::uint64_t from, std::uint64_t to, bool is_cut) {
+  is_cut ? fabric_.cut(address_of(from), address_of(to)) : fabric_.heal(address_of(from), address_of(to));
+}
+
+void HostFarm::set_isolated(std::uint64_t id, bool is_cut) {
+  for (std::uint64_t other = 1; other <= size(); ++other) {
+    if (other == id) continue;
+    set_cut(id, other, is_cut);
+    set_cut(other, id, is_cut);
+  }
+}
+
+bool HostFarm::run_until(const std::function<bool()>& ended, Duration longest) {
+  const SimTime end = now() + longest;
+  later(longest, [] {});
+  while (!ended() && now() < end && timeline_.step()) {
+  }
+  return ended();
+}
+
+void HostFarm::run_for(Duration time) {
+  run_until([] { return false; }, time);
+}
+
+bool HostFarm::poll_until(const std::function<bool()>& ended, Duration longest) {
+  for (const SimTime end = now() + longest; !ended(); run_for(std::chrono::milliseconds(20))) {
+    if (now() >= end) return false;
+  }
+  return true;
+}
+
+GroupList HostFarm::list(std::uint64_t id, const GroupQuery& query) {
+  multi::HostParts& parts = host(id).parts();
+  return wait<GroupList>([&](Completion<GroupList> done) {
+           parts.loops.survey(query.limit > 0, [&, done = std::move(done)]() mutable { done(parts.list(query)); });
+         })
+      .value();
+}
+
+std::shared_ptr<multi::HostedGroup> HostFarm::replica(std::uint64_t id, std::uint64_t group) {
+  return is_up(id) ? host(id).group(GroupId(group)).value_or(nullptr) : nullptr;
+}
+
+std::uint64_t HostFarm::leader_of(std::uint64_t group) {
+  std::pair<Term, std::uint64_t> best;
+  for (std::uint64_t id = 1; id <= size(); ++id) {
+    if (const auto each = replica(id, group); each && each->leads()) best = std::max(best, {each->raft()->term(), id});
+  }
+  return best.second;
+}
+
+}  // namespace keel::sim

@@ -1,0 +1,96 @@
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "multi/multi_host.hpp"
+#include "sim/groups/lagging_loop.hpp"
+
+namespace keel::sim {
+
+// Whole hosts with their groups, on simulated computers. Ids begin at 1.
+class HostFarm {
+ public:
+  struct Process {
+    Process(Computer& computer, const HostOptions& options);
+    ~Process();
+    Process(const Process&) = delete;
+    Process& operator=(const Process&) = delete;
+
+    std::vector<Executor*> make_loops(Computer& computer, std::size_t threads);
+    void on_each_thread(void (SimExecutor::*call)());
+
+    SimPlatform platform;
+    std::deque<LaggingLoop> loops;
+    multi::MultiHost host;
+  };
+  struct Server {
+    Computer computer;
+    HostOptions options = {};
+    std::unique_ptr<Process> process = {};
+  };
+  using Tune = std::function<void(HostOptions&)>;
+
+  // `tune` completes the options of each new server.
+  HostFarm(std::uint64_t seed, Tune tune, net::MemoryFabric::Options network = {})
+      : seed_(seed), tune_(std::move(tune)), fabric_(wires_, network) {}
+  ~HostFarm() { kill_all(); }
+  HostFarm(const HostFarm&) = delete;
+  HostFarm& operator=(const HostFarm&) = delete;
+
+  [[nodiscard]] static std::string address_of(std::uint64_t id);
+  [[nodiscard]] Surroundings& surroundings() { return surroundings_; }
+
+  // Adds and starts the first servers.
+  [[nodiscard]] Result<void> try_found(std::uint64_t size, const Tune& change = {});
+  Server& add_server();
+  // Its next start joins through the others.
+  void lose_disk(std::uint64_t id);
+  [[nodiscard]] Result<void> try_start(std::uint64_t id);
+  void kill(std::uint64_t id) { server(id).process.reset(); }
+  void kill_all();
+  void cut_power(std::uint64_t id);
+  // In one direction.
+  void set_cut(std::uint64_t from, std::uint64_t to, bool is_cut);
+  void set_isolated(std::uint64_t id, bool is_cut);
+
+  [[nodiscard]] SimTime now() const { return timeline_.now(); }
+  [[nodiscard]] std::uint64_t steps() const { return timeline_.steps(); }
+  void later(Duration pause, Task task) { timeline_.post(0, now() + pause, std::move(task)); }
+  bool run_until(const std::function<bool()>& ended, Duration longest = std::chrono::minutes(1));
+  void run_for(Duration time);
+  // For conditions that take long to check, or that let time pass themselves.
+  bool poll_until(const std::function<bool()>& ended, Duration longest = std::chrono::minutes(1));
+  template <class T, class Begin>
+  Result<T> wait(Begin begin) {
+    return wait_for<T>(surroundings_.run, begin);
+  }
+
+  [[nodiscard]] std::uint64_t size() const { return servers_.size(); }
+  Server& server(std::uint64_t id) { return servers_.at(id - 1); }
+  bool is_up(std::uint64_t id) { return server(id).process != nullptr; }
+  // It is up, and has not stopped by itself.
+  bool runs(std::uint64_t id) { return is_up(id) && host(id).is_running(); }
+  multi::MultiHost& host(std::uint64_t id) { return server(id).process->host; }
+  multi::Management& on(std::uint64_t id) { return host(id).parts().management; }
+  GroupList list(std::uint64_t id, const GroupQuery& query = {});
+  // Null if that host is down, or has no replica.
+  std::shared_ptr<multi::HostedGroup> replica(std::uint64_t id, std::uint64_t group);
+  // The host that leads in the highest term; 0: none.
+  std::uint64_t leader_of(std::uint64_t group);
+
+ private:
+  const std::uint64_t seed_;
+  const Tune tune_;
+  Timeline timeline_;
+  Clock wires_clock_{timeline_, Instant(), WallTime()};
+  SimExecutor wires_{timeline_, wires_clock_, 0};
+  net::MemoryFabric fabric_;
+  Surroundings surroundings_{
+      timeline_, fabric_, [this](const std::function<bool()>& ended) { run_until(ended, std::chrono::minutes(10)); }};
+  std::deque<Server> servers_;
+};
+
+}  // namespace keel::sim
