@@ -164,9 +164,11 @@ std::optional<Result<void>> Management::result_of(Call& call) const {
     if (now >= call.patience_ends || std::ranges::none_of(needs_.links.peers(), lags)) return Result<void>();
   }
   if (now < call.deadline) return std::nullopt;
-  return fail(ErrorCode::timed_out, call.request
-                                        ? "the change goes on: are a majority of the group and its new host up?"
-                                        : "some groups have no other voter that can lead now");
+  return fail(
+      ErrorCode::timed_out,
+      call.request
+          ? "the change goes on: it needs a majority of the group, with working state machines, and its new host"
+          : "some groups have no other voter that can lead now");
 }
 
 void Management::run() {

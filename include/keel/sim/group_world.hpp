@@ -22,8 +22,9 @@ struct GroupWorldOptions {
   std::uint64_t groups = 0;  // likewise; each on three hosts in turn, or on all if there are fewer
   std::size_t loops = 1;     // HostOptions::threads. They are simulated too: all runs on the caller's thread
   std::uint64_t seed = 1;
+  // A machine must start no thread, so leave out a ThreadedMachine.
   std::function<std::unique_ptr<StateMachine>(const GroupInfo&)> make_machine = {};  // required; as in HostOptions
-  // Changes the options of each host, such as `sessions`. Leave its id, addresses and TLS alone. `log_bytes` and `segment_bytes` are as
+  // Changes the options of each host, such as `sessions`. Leave its id, addresses, TLS and `log` alone. `log_bytes` and `segment_bytes` are as
   // small as can be, so that short runs have snapshots.
   std::function<void(HostOptions&)> tune = {};
 };
@@ -50,8 +51,8 @@ class GroupWorld {
     [[nodiscard]] Group on(std::uint64_t host) const;
 
     [[nodiscard]] Result<Applied> submit(std::string_view command, CallOptions options = {}) const;
-    // Does not wait. `done` may run at once, or as late as in the world's destructor. It may submit in this way, but must call nothing
-    // else that changes the world.
+    // Does not wait. `done` runs while time advances, and what it throws leaves that call. It may submit in this way, but must call
+    // nothing else that changes the world. The world's destructor ends the pending calls, and ignores new ones.
     void submit(std::string_view command, CallOptions options, Completion<Applied> done) const;
     // `query` returns a value. What it throws is thrown here.
     template <class Machine, class Query>
@@ -94,7 +95,7 @@ class GroupWorld {
   void crash(std::uint64_t host);
   // Ends its process first, if there is one. Errors: those of Host::open.
   [[nodiscard]] Result<void> restart(std::uint64_t host);
-  // False also if it has stopped by itself, as after a failed write.
+  // False also if it has stopped by itself, as after a failed write, or if its disk has cut the power.
   [[nodiscard]] bool is_up(std::uint64_t host) const;
   [[nodiscard]] SimMedia& disk(std::uint64_t host);
   // In one direction.

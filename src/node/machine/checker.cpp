@@ -107,7 +107,9 @@ bool Checker::needs_check() {
 // Only the latest check is of interest. One from before this start is repeated if the others still have their digests.
 void Checker::check_state(Index index, std::uint32_t format_level) {
   const Index newest = results_.newest();
-  if (index < newest || (index <= node.last_index_at_start() && index != newest)) return state.passed_check(index);
+  // A later leader may have replaced the end of the log since.
+  const bool is_from_before = index <= node.last_index_at_start() && raft.log().term_at(index) <= last_term_at_start_;
+  if (index < newest || (is_from_before && index != newest)) return state.passed_check(index);
   if (digester.is_busy()) return digest_finished({.index = index});
   digester.begin(index, format_level, !shelf.is_saving());
   if (!digester.is_busy()) schedule_.finished(node.now(), digester.cost().total, digester.cost().blocking);

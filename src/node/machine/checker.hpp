@@ -81,6 +81,7 @@ class Checker : private CheckerNeeds {
   DigestAt own_digest_;                               // at the latest check that this node has digested
   Index last_skipped_;
   bool has_heard_leader_ = false;  // in this turn
+  const Term last_term_at_start_ = raft.log().last().term;
 };
 
 }  // namespace keel

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <exception>
+#include <map>
 #include <ranges>
 
 #include <fmt/format.h>
@@ -9,6 +10,11 @@
 #include "sim/groups/host_farm.hpp"
 
 namespace keel::sim {
+namespace {
+
+Duration bounded(Duration time) { return std::clamp<Duration>(time, Duration(), std::chrono::years(1)); }
+
+}  // namespace
 
 class GroupWorld::Impl {
  public:
@@ -19,9 +25,17 @@ class GroupWorld::Impl {
           host.log = [this, id = host.id](const LogLine& line) { note(id, line.text); };
           if (options.tune) options.tune(host);
         }) {}
-  ~Impl() { farm_.kill_all(); }  // their callers may still come here
-  Impl(const Impl&) = delete;
-  Impl& operator=(const Impl&) = delete;
+
+  void end() {
+    is_ending_ = true;
+    farm_.kill_all();
+    for (auto& [number, answer] : answers_) {
+      try {
+        answer();
+      } catch (...) {  // NOLINT(bugprone-empty-catch): a destructor cannot pass it on
+      }
+    }
+  }
 
   [[nodiscard]] HostFarm& farm() { return farm_; }
   [[nodiscard]] const std::string& log() const { return log_; }
@@ -40,9 +54,39 @@ class GroupWorld::Impl {
     throw Failed("script", fmt::format("there is no host {}: expected 1 to {}", host, farm_.size()));
   }
 
+  // A power cut that the disk has caused ends the process here.
+  [[nodiscard]] bool is_up(std::uint64_t host) {
+    if (farm_.runs(checked(host)) && !farm_.server(host).process->platform.has_power()) farm_.kill(host);
+    return farm_.runs(host);
+  }
+
+  template <class T, class Begin>
+  Result<T> wait(Begin begin) {
+    const auto result = std::make_shared<std::optional<Result<T>>>();
+    begin(Completion<T>([result](Result<T> ended) { *result = std::move(ended); }));
+    farm_.run_until([&] { return result->has_value(); }, std::chrono::minutes(10));
+    return std::move(*result).value_or(fail(ErrorCode::timed_out, "no answer within ten minutes of simulated time"));
+  }
+
+  // Runs `done` outside of all hosts. A caller that repeats each refused command must still let time pass.
+  [[nodiscard]] Completion<Applied> deferred(Completion<Applied> done) {
+    return [this, done = std::move(done)](Result<Applied> result) mutable {
+      if (!done) return;
+      const Duration pause = result ? Duration() : std::chrono::milliseconds(1);
+      answers_[++last_answer_] = [done = std::move(done), result = std::move(result)]() mutable {
+        done(std::move(result));
+      };
+      farm_.later(pause, [this, number = last_answer_] { answers_.extract(number).mapped()(); });
+    };
+  }
+  [[nodiscard]] bool is_ending() const { return is_ending_; }
+
   // 0: the one that a Group chooses.
   [[nodiscard]] std::uint64_t host_for(std::uint64_t group, std::uint64_t host) {
-    if (host == 0) host = farm_.leader_of(group);
+    if (host != 0) return host;
+    for (std::uint64_t each = 1; each <= farm_.size(); ++each)
+      (void)is_up(each);
+    host = farm_.leader_of(group);
     for (std::uint64_t each = 1; host == 0 && each <= farm_.size(); ++each)
       host = farm_.replica(each, group) != nullptr ? each : 0;
     return host;
@@ -52,8 +96,12 @@ class GroupWorld::Impl {
   template <class T, class Call>
   void on_replica(std::uint64_t group, std::uint64_t wanted, Completion<T> done, Call call) {
     const std::uint64_t host = host_for(group, wanted);
-    if (host == 0) return done(fail(ErrorCode::not_found, fmt::format("no host that is up has group {}", group)));
-    if (!farm_.runs(host)) return done(down(host));
+    if (host == 0) {
+      const bool are_all_up = std::ranges::all_of(ids(), [this](std::uint64_t each) { return is_up(each); });
+      return done(fail(are_all_up ? ErrorCode::not_found : ErrorCode::no_leader,
+                       fmt::format("no host that is up has group {}", group)));
+    }
+    if (!is_up(host)) return done(down(host));
     const auto replica = farm_.host(host).group(GroupId(group));
     const auto calls = replica ? (*replica)->calls() : std::unexpected(replica.error());
     calls ? call(**replica, **calls, std::move(done)) : done(std::unexpected(calls.error()));
@@ -63,8 +111,8 @@ class GroupWorld::Impl {
   template <class Call>
   Result<void> manage(std::uint64_t host, Call call) {
     if (host == 0) host = manager();
-    if (!farm_.runs(host)) return down(host);
-    return farm_.wait<void>([&](Completion<void> done) { call(farm_.on(host), std::move(done)); });
+    if (!is_up(host)) return down(host);
+    return wait<void>([&](Completion<void> done) { call(farm_.on(host), std::move(done)); });
   }
 
   static std::unexpected<Error> down(std::uint64_t host) {
@@ -74,6 +122,10 @@ class GroupWorld::Impl {
  private:
   static constexpr std::uint64_t created_at_once = 1000;
   static constexpr std::size_t max_log_bytes = 1u << 20;
+
+  [[nodiscard]] std::ranges::iota_view<std::uint64_t, std::uint64_t> ids() const {
+    return std::views::iota(std::uint64_t{1}, farm_.size() + 1);
+  }
 
   void create(std::uint64_t first, std::uint64_t last) {
     const auto results = std::make_shared<std::vector<Result<void>>>();
@@ -96,11 +148,11 @@ class GroupWorld::Impl {
 
   std::uint64_t manager() {
     const auto rank = [this](std::uint64_t id) {
-      if (!farm_.runs(id)) return std::pair(false, Term());
+      if (!is_up(id)) return std::pair(false, Term());
       const Raft& catalogue = farm_.host(id).core().group().node().raft();
       return std::pair(true, catalogue.role() == RoleName::leader ? catalogue.term() : Term());
     };
-    return std::ranges::max(std::views::iota(std::uint64_t{1}, farm_.size() + 1), {}, rank);
+    return std::ranges::max(ids(), {}, rank);
   }
 
   void note(std::uint64_t host, std::string_view line) {
@@ -110,6 +162,9 @@ class GroupWorld::Impl {
   }
 
   std::string log_;
+  std::map<std::uint64_t, Task> answers_;
+  std::uint64_t last_answer_ = 0;
+  bool is_ending_ = false;
   HostFarm farm_;
 };
 
@@ -122,11 +177,12 @@ GroupWorld::Group GroupWorld::Group::on(std::uint64_t host) const {
 }
 
 Result<Applied> GroupWorld::Group::submit(std::string_view command, CallOptions options) const {
-  return world_->farm().wait<Applied>([&](Completion<Applied> done) { submit(command, options, std::move(done)); });
+  return world_->wait<Applied>([&](Completion<Applied> done) { submit(command, options, std::move(done)); });
 }
 
 void GroupWorld::Group::submit(std::string_view command, CallOptions options, Completion<Applied> done) const {
-  world_->on_replica(id_, host_, std::move(done),
+  if (world_->is_ending()) return;
+  world_->on_replica(id_, host_, world_->deferred(std::move(done)),
                      [&](multi::HostedGroup&, CallQueue& calls, Completion<Applied> answer) {
                        calls.submit(std::string(command), options.timeout, std::move(answer));
                      });
@@ -147,14 +203,13 @@ Result<void> GroupWorld::Group::visit(const ReadOptions& options,
     };
     calls.query(options, run, std::move(done));
   };
-  auto ran =
-      world_->farm().wait<void>([&](Completion<void> done) { world_->on_replica(id_, host_, std::move(done), begin); });
+  auto ran = world_->wait<void>([&](Completion<void> done) { world_->on_replica(id_, host_, std::move(done), begin); });
   if (*thrown) std::rethrow_exception(*thrown);
   return ran;
 }
 
 Result<StateCheck> GroupWorld::Group::verify(CallOptions options) const {
-  return world_->farm().wait<StateCheck>([&](Completion<StateCheck> done) {
+  return world_->wait<StateCheck>([&](Completion<StateCheck> done) {
     world_->on_replica(
         id_, host_, std::move(done), [&](multi::HostedGroup& replica, CallQueue& calls, Completion<StateCheck> answer) {
           calls.post([&replica, options, answer = std::move(answer)]() mutable {
@@ -181,7 +236,7 @@ GroupWorld::GroupWorld(const GroupWorldOptions& options) : impl_(std::make_uniqu
   impl_->found(options.hosts, options.groups);
 }
 
-GroupWorld::~GroupWorld() = default;
+GroupWorld::~GroupWorld() { impl_->end(); }
 
 Result<void> GroupWorld::create_group(NewGroup group, CallOptions options) {
   return impl_->manage(0, [&](multi::Management& host, Completion<void> done) {
@@ -204,7 +259,7 @@ void GroupWorld::crash(std::uint64_t host) { is_up(host) ? impl_->farm().cut_pow
 
 Result<void> GroupWorld::restart(std::uint64_t host) { return impl_->farm().try_start(impl_->checked(host)); }
 
-bool GroupWorld::is_up(std::uint64_t host) const { return impl_->farm().runs(impl_->checked(host)); }
+bool GroupWorld::is_up(std::uint64_t host) const { return impl_->is_up(host); }
 
 SimMedia& GroupWorld::disk(std::uint64_t host) { return impl_->farm().server(impl_->checked(host)).computer.media; }
 
@@ -221,10 +276,10 @@ void GroupWorld::heal() {
 
 SimTime GroupWorld::now() const { return impl_->farm().now(); }
 
-void GroupWorld::run_for(Duration time) { impl_->farm().run_for(time); }
+void GroupWorld::run_for(Duration time) { impl_->farm().run_for(bounded(time)); }
 
 bool GroupWorld::holds_within(const std::function<bool()>& condition, Duration budget) {
-  return impl_->farm().poll_until(condition, budget);
+  return impl_->farm().poll_until(condition, bounded(budget));
 }
 
 const std::string& GroupWorld::log() const { return impl_->log(); }

@@ -73,6 +73,46 @@ TEST(GroupWorld, CallersThatDoNotWaitAreAnsweredAlsoAfterAFailedDiskAndAtTheEnd)
   EXPECT_EQ(answered, submitted);
 }
 
+TEST(GroupWorld, ACallerThatRepeatsEachRefusalOutlastsAPowerCutByTheDisk) {
+  int refusals = 0;
+  std::function<void()> call;
+  sim::GroupWorld world({.hosts = 1, .groups = 1, .make_machine = make_counters});
+  call = [&] {
+    world.group(1).submit("a", {}, [&](const Result<Applied>& applied) {
+      if (applied) throw std::range_error("applied");
+      ++refusals;
+      call();
+    });
+  };
+  world.disk(1).crash_at(1);
+  call();
+  EXPECT_TRUE(world.holds_within([&] { return !world.is_up(1) && refusals > 100; }, Duration::max()));
+  EXPECT_EQ(count_in(world.group(1), "a"), "no_leader");
+  const auto restart = [&] {
+    world.restart(1).value();
+    world.run_for(10s);
+  };
+  EXPECT_THROW(restart(), std::range_error);
+}
+
+// One that hears of a check before it applies that takes part in any case, so this tries several orders.
+TEST(GroupWorld, AReplicaWhoseLogWasCutBackAfterItsStartTakesPartInChecks) {
+  for (std::uint64_t seed = 1; seed <= 6; ++seed) {
+    sim::GroupWorld world({.groups = 1, .loops = 1 + seed % 2, .seed = seed, .make_machine = make_counters});
+    ASSERT_TRUE(world.group(1).submit("a"));
+    const std::uint64_t deposed = world.group(1).leader();
+    world.isolate(deposed);
+    for (int count = 0; count < 20; ++count)
+      world.group(1).on(deposed).submit("b", {}, {});
+    world.run_for(5s);
+    ASSERT_TRUE(world.restart(deposed));
+    world.heal();
+    world.run_for(5s);
+    for (std::uint64_t host = 1; host <= 3; ++host)
+      EXPECT_EQ(world.group(1).on(host).verify().value().outcome, CheckOutcome::equal) << seed;
+  }
+}
+
 TEST(GroupWorld, MistakesGetANamedErrorOrThrow) {
   EXPECT_THROW(sim::GroupWorld({}), sim::Failed);
   EXPECT_THROW(sim::GroupWorld({.hosts = 0, .make_machine = make_counters}), sim::Failed);
