@@ -9,7 +9,7 @@ class MembershipTest : public JobTest {
   void begin() {
     start({.members = 5});
     membership().start();
-    membership().changed(genesis->configuration);
+    membership().changed(std::make_shared<const Configuration>(genesis->configuration));
   }
   void remove_last() {
     configure([](Configuration& next) { next.members.pop_back(); });
@@ -68,7 +68,7 @@ TEST_F(MembershipTest, OnlyANewNodeUsesItsContactsAndOnlyUntilTheLogHasLaterAddr
   EXPECT_EQ(transport.connected.size(), 5u);
   EXPECT_EQ(address_of_two(), "host:2");
   jobs().notebook.edit().joining = true;
-  membership().changed(genesis->configuration);
+  membership().changed(std::make_shared<const Configuration>(genesis->configuration));
   EXPECT_EQ(transport.connected.size(), 6u);
   EXPECT_EQ(address_of_two(), "contact:2");
   jobs().notebook.edit().joining = false;
