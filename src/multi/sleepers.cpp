@@ -28,6 +28,7 @@ void Sleepers::tick() {
       continue;
     }
     group.hurry_first_election();
+    break_tie(group, seen);
     const LogPosition last = raft->log().last();
     const bool has_grown = std::exchange(seen.last, last.index) != last.index;
     if (has_grown || !may_sleep(*raft) || !sleep(group)) {
@@ -46,6 +47,24 @@ void Sleepers::tick() {
     const auto alarm = alarms_.extract(alarms_.begin());
     ring(alarm.key(), alarm.mapped());
   }
+}
+
+// Among thousands of elections some votes split, and Raft would wait a whole timeout for the hosts that are down. The candidates take
+// turns instead, two ticks apart.
+void Sleepers::break_tie(HostedGroup& group, Awake& seen) {
+  const Raft& raft = *group.raft();
+  const auto* candidate = std::get_if<Candidate>(&raft.role_state());
+  const auto is_awaited = [&](NodeId voter) {
+    return links_.is_up(voter) &&
+           std::ranges::find(candidate->ballots, voter, &Ballot::voter) == candidate->ballots.end();
+  };
+  const std::span<const NodeId> voters = raft.cluster().incoming();
+  if (candidate == nullptr || candidate->pre_vote || std::ranges::any_of(voters, is_awaited)) {
+    seen.tied_ticks = 0;
+    return;
+  }
+  const auto goes_first = [&](NodeId voter) { return voter < links_.self() && links_.is_up(voter); };
+  if (seen.tied_ticks++ >= 2 * std::ranges::count_if(voters, goes_first)) group.node()->expire(Timer::election);
 }
 
 bool Sleepers::has_quorum(const Raft& raft) const {

@@ -39,6 +39,7 @@ class Sleepers {
  private:
   struct Awake {
     Index last;               // of its log at the last tick
+    int tied_ticks = 0;       // since its election has ended without a winner
     int ticks_to_settle = 0;  // it counts towards `max_settling` for so long
   };
   // Why a sleeping group waits to be woken.
@@ -46,6 +47,7 @@ class Sleepers {
 
   [[nodiscard]] bool has_quorum(const Raft& raft) const;
   [[nodiscard]] bool may_sleep(const Raft& raft) const;
+  void break_tie(HostedGroup& group, Awake& seen);
   bool sleep(HostedGroup& group);
   void woken(GroupId id);
   void ring(GroupId id, Alarm alarm);

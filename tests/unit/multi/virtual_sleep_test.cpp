@@ -225,6 +225,18 @@ TEST_P(GroupSleep, TheHostWithTheHighestPriorityLeadsAndEqualOnesShare) {
   EXPECT_TRUE(is_quiet());
 }
 
+TEST(GroupElections, ASplitVoteIsRepeatedWithoutWaitingForTheTimeout) {
+  VirtualHosts hosts(1, 1, {.delay = 30ms});  // longer than the followers' turns are apart
+  hosts.found(3);
+  hosts.create_many(6);
+  const std::uint64_t leader = hosts.leader_of(1);
+  const auto survivor = hosts.replica(leader % 3 + 1, 1);
+  const Term term = survivor->raft()->term();
+  hosts.kill(leader);
+  EXPECT_TRUE(hosts.poll_until([&] { return hosts.leader_of(1) != 0; }, 800ms));
+  EXPECT_EQ(survivor->raft()->term(), term + 2);
+}
+
 TEST(GroupThreads, LeadersReturnWhenOneThreadHangsWhileItsHostLives) {
   VirtualHosts hosts(1, 2);
   hosts.found(3);
