@@ -66,7 +66,7 @@ class Log {
   Term last_term_;
   Index stable_;
   std::vector<TermRun> terms_;
-  Ring<Entry> entries_;
+  Ring<Entry, 8> entries_;  // an append ends where this wraps, so a smaller one would take more messages
   std::size_t cache_bytes_ = 0;
 };
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <bit>
 #include <cstddef>
 #include <span>
 #include <utility>
@@ -10,8 +11,10 @@ namespace keel {
 
 // A queue that grows to its high-water mark and then allocates no more. Its elements occupy at most two contiguous
 // runs. After a move it can only be assigned to or destroyed.
-template <class T>
+template <class T, std::size_t FirstCapacity = 2>
 class Ring {
+  static_assert(std::has_single_bit(FirstCapacity));
+
  public:
   [[nodiscard]] std::size_t size() const { return size_; }
   [[nodiscard]] bool empty() const { return size_ == 0; }
@@ -56,7 +59,7 @@ class Ring {
 
  private:
   [[gnu::noinline]] void grow() {
-    std::vector<T> larger(slots_.empty() ? 2 : slots_.size() * 2);
+    std::vector<T> larger(slots_.empty() ? FirstCapacity : slots_.size() * 2);
     for (std::size_t i = 0; i < size_; ++i)
       larger[i] = std::move((*this)[i]);
     slots_ = std::move(larger);
