@@ -14,7 +14,7 @@ if(KEEL_SANITIZE MATCHES "thread")
   list(APPEND left_out_sources
        # Only one thread.
        "sim/" "fuzz/" "unit/(wire|node|jobs|client|access|shared|timers)/" "unit/(background|multi)/virtual_"
-       "unit/follow/(executed|hosts|node)_"
+       "unit/follow/(executed|hosts|node)_" "unit/multi/group_world_"
        "unit/storage/(content_store|data_directory|log_check|memory|posix_io|sim_disk|snapshot|wal)_"
        "unit/asio/(limited_log|message_reader|stream_corpus|tcp_(bytes|conformance|options|refusal|silence))_"
        "unit/replica/(admin_request|admin_texts|cluster_watch|recover|report)_"
