@@ -33,7 +33,7 @@ inline constexpr CallOptions management_call{.timeout = std::chrono::minutes(1)}
 
 // One host's replica of a group: see Host::group. Calls that a Replica has too mean the same, and have the same rules for threads.
 // Copies refer to the same replica. Once that was removed or moved away, its calls fail with `not_found`; once the host is closed, with
-// `stopping`. A group may outlive its host.
+// `stopping`. Calls that are open at either moment end as those of a Replica that closes. A group may outlive its host.
 class Group {
   struct OpenSession;
 

@@ -104,12 +104,17 @@ void Steward::confirm_splits() {
   });
 }
 
+// A removed replica serves until the news has reached its loop.
 void Steward::confirm(Index index) {
   if (std::exchange(following_, index) == index || is_stopped_) return;
-  log_.when_durable([this, index](const Result<void>& written) {
-    if (written) followed_ = index;
-    needs_.moved_on();
-  });
+  const auto when_durable = [this, index] {
+    if (is_stopped_) return;
+    log_.when_durable([this, index](const Result<void>& written) {
+      if (written) followed_ = std::max(followed_, index);
+      needs_.moved_on();
+    });
+  };
+  followed_ < last_removal_ ? needs_.loops.survey(false, when_durable) : when_durable();
 }
 
 void Steward::follow(GroupId id) {
@@ -146,6 +151,7 @@ void Steward::remove(GroupId id, Index since) {
   if (removed) {
     needs_.loops.tell(id, [id](GroupLoop& loop) { loop.remove(id); });
     removed.mapped().stores->close();
+    last_removal_ = catalogue_.state().index;
   }
   log_.begin_group(id, label_bytes({.state = Label::State::removed, .since = since, .origin = {.group = id}}));
 }

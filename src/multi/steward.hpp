@@ -50,7 +50,8 @@ class Steward {
   [[nodiscard]] bool is_enrolled() const;
   // False while a crash could still undo the birth of this child here.
   [[nodiscard]] bool is_durable(GroupId child) const { return !unwritten_.contains(child); }
-  // The replicas are as this entry of the catalogue says, also after a crash.
+  // The replicas are as this entry of the catalogue says, also after a crash. Those that it removes have ended, unless their loop is
+  // stalled.
   [[nodiscard]] Index followed() const { return followed_; }
 
   // As SplitMachine::Nursery::deliver.
@@ -95,7 +96,8 @@ class Steward {
   std::set<GroupId> unwritten_;
   std::uint64_t log_id_ = 0;
   Index followed_;
-  Index following_;  // the same, without waiting for the disk
+  Index following_;     // the same, without waiting for the loops and the disk
+  Index last_removal_;  // how far the catalogue was when a replica last left this host
   bool is_stopped_ = false;
 };
 

@@ -253,6 +253,28 @@ TEST(GroupThreads, LeadersReturnWhenOneThreadHangsWhileItsHostLives) {
   EXPECT_TRUE(hosts.poll_until([&] { return hosts.is_quiet(); }));
 }
 
+TEST(GroupThreads, ARemovalWaitsForASlowThreadButNotForAStalledOne) {
+  VirtualHosts hosts(1, 2);
+  hosts.found(3);
+  hosts.create_many(3);
+  const auto for_loops = [&](void (sim::SimExecutor::*call)()) {
+    for (sim::LaggingLoop& loop : hosts.server(1).process->loops)
+      (loop.timers().*call)();
+  };
+  for (const std::uint64_t through : {1u, 2u}) {
+    const auto held = hosts.replica(1, through);
+    for_loops(&sim::SimExecutor::pause);
+    hosts.later(400ms, [&] { for_loops(&sim::SimExecutor::resume); });
+    ASSERT_TRUE(hosts.remove(through, through));
+    ASSERT_FALSE(held->calls());
+    EXPECT_EQ(held->calls().error().code, ErrorCode::not_found);
+    hosts.run_for(1s);
+  }
+  for_loops(&sim::SimExecutor::pause);
+  EXPECT_TRUE(hosts.remove(3));
+  for_loops(&sim::SimExecutor::resume);
+}
+
 TEST(GroupThreads, TheirNumberMayChangeWithEachRestart) {
   VirtualHosts hosts;
   hosts.found(1);
