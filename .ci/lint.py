@@ -2,7 +2,7 @@
 """Runs clang-tidy, flake8, mypy and shellcheck on the files that .ci/lint-exempt.txt does not list.
 
 Usage, in the root of the checkout: .ci/lint.py [PATH...]
-With KEEL_LINT_TURN=0 or 1 and no paths, clang-tidy reads the files that have changed lately, and half of the others.
+With KEEL_LINT_TURN=0 to 3 and no paths, clang-tidy reads the files that changed lately, and a quarter of the rest.
 """
 import json
 import os
@@ -116,7 +116,7 @@ def changed_lately() -> set[Path]:
 
 
 def files_of_turn(files: list[Path], turn: int) -> list[Path]:
-    chosen = changed_lately().union(*(unit.files for unit in units_for(set(files))[turn::2]))
+    chosen = changed_lately().union(*(unit.files for unit in units_for(set(files))[turn::4]))
     return [file for file in files if file in chosen]
 
 
@@ -180,7 +180,7 @@ def main(paths: list[str]) -> int:
     files = [file for file in named if file not in exempt]
     covered = [file for file in listed_files([]) if file not in exempt]
     compiled = [file for file in files if file.suffix in SOURCES | HEADERS]
-    if not paths and os.environ.get("KEEL_LINT_TURN") in ("0", "1"):
+    if not paths and os.environ.get("KEEL_LINT_TURN") in ("0", "1", "2", "3"):
         compiled = files_of_turn(compiled, int(os.environ["KEEL_LINT_TURN"]))
     checks = tidy_checks(compiled, covered)
     checks += c_checks(files) + script_checks(files)
