@@ -73,7 +73,7 @@ if(KEEL_SANITIZE)
 endif()
 
 # Tests run most code for much less time than it takes to optimize it. KEEL_COLD_OPTIONS are for that code.
-# docs/testing.md says what each group of options saves.
+# docs/internals/testing.md says what each group of options saves.
 set(KEEL_COLD_OPTIONS)
 if(KEEL_QUICK_BUILD AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   set(KEEL_COLD_OPTIONS ${keel_light_options})

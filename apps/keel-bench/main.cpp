@@ -1,4 +1,4 @@
-// keel-bench: benchmarks for Keel and its peers. Results are recorded in docs/performance.md.
+// keel-bench: benchmarks for Keel and its peers. Results are recorded in docs/reference/performance.md.
 #include <cstdio>
 #include <exception>
 

@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::chrono::milliseconds patience{2000};
 
-// The first word of an error reply says whether the command may still take effect; see docs/keelkv.md.
+// The first word of an error reply says whether the command may still take effect; see docs/reference/keelkv.md.
 bool surely_not_written(const std::string& error) {
   for (const char* word : {"MOVED", "CLUSTERDOWN", "TRYAGAIN", "LOADING", "BUSY"}) {
     if (error.starts_with(word)) return true;

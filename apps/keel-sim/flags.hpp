@@ -13,7 +13,7 @@
 
 namespace keel::sim {
 
-// The parsed command line. See docs/simulator.md for the meaning of each flag.
+// The parsed command line. See docs/reference/simulator.md for the meaning of each flag.
 struct Flags {
   // Many seeds.
   std::uint64_t seeds = 100;

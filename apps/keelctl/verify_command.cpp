@@ -67,7 +67,7 @@ void explain_difference(const std::vector<Verdict>& verdicts, std::uint64_t inde
   if (is_named) return;
   say_line(fmt::format(
       "the states differ at entry {}, and none has a majority: choose the one to keep, back up that node, and restore "
-      "the cluster from it (docs/state-machines.md)",
+      "the cluster from it (docs/guide/troubleshooting.md)",
       index));
 }
 

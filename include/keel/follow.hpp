@@ -1,4 +1,5 @@
-// Following the log: the commands that the state machine has executed, for consumers outside it. docs/following.md
+// Following the log: the commands that the state machine has executed, for consumers outside it.
+// docs/guide/following.md
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,5 @@
-// Keel for C99 and every language that can call it. Link libkeel-c: `pkg-config keel-c`, or CMake's keel::c. docs/c.md
+// Keel for C99 and every language that can call it. Link libkeel-c: `pkg-config keel-c`, or CMake's keel::c.
+// docs/reference/c.md
 //
 // Errors. A function that can fail returns NULL, or a keel_error that you free. After an error its output is NULL. A NULL or
 // invalid argument gives KEEL_INVALID. No C++ exception leaves the library.
@@ -36,7 +37,7 @@ int keel_in_callback(void);
 
 // ---- Errors
 
-// The values of keel_error::code. docs/errors.md says what each means, and what to do.
+// The values of keel_error::code. docs/reference/errors.md says what each means, and what to do.
 enum keel_code {
   KEEL_NOT_LEADER = 1,
   KEEL_NO_LEADER = 2,
@@ -183,7 +184,7 @@ typedef struct keel_member {
 
 // Whether an empty directory may found a cluster. In production: NEW_CLUSTER for the very first start, EXISTING ever after.
 enum keel_start { KEEL_START_AUTOMATIC = 0, KEEL_START_NEW_CLUSTER = 1, KEEL_START_EXISTING = 2 };
-// Whether a replica with certificates still speaks plain text: see docs/security.md.
+// Whether a replica with certificates still speaks plain text: see docs/guide/security.md.
 enum keel_tls_mode { KEEL_TLS_REQUIRED = 0, KEEL_TLS_OPTIONAL = 1, KEEL_TLS_OFF = 2 };
 // A healthy cluster has no lines above KEEL_LOG_INFO.
 enum keel_log_level {
@@ -199,8 +200,8 @@ typedef void (*keel_log)(void* user, int level, const char* subject, const char*
 // Turns off a time whose 0 means its default.
 enum keel_time { KEEL_NONE = -1 };
 
-// What `keel_replica_open` needs. `cluster`, `id`, `members` and `directory` are required. docs/options-and-limits.md has more
-// about each option, under ReplicaOptions.
+// What `keel_replica_open` needs. `cluster`, `id`, `members` and `directory` are required.
+// docs/reference/options-and-limits.md has more about each option, under ReplicaOptions.
 typedef struct keel_replica_options {
   size_t struct_size;
   const char* cluster;         // its name
@@ -386,7 +387,8 @@ typedef struct keel_member_change {
 } keel_member_change;
 
 // Makes an array of changes, all at once. Unless `expected` is 0, keel_status::members_index must still have that value, or the call
-// fails with KEEL_CONFLICT. The result has the `index` of the change. docs/membership.md has the other errors. Blocks.
+// fails with KEEL_CONFLICT. The result has the `index` of the change. docs/guide/membership.md has the other errors.
+// Blocks.
 keel_error* keel_replica_change_members(keel_replica* replica, const keel_member_change* changes, size_t count,
                                         uint64_t expected, const keel_call_options* options, keel_result** result);
 keel_error* keel_replica_change_members_async(keel_replica* replica, const keel_member_change* changes, size_t count,
@@ -412,7 +414,8 @@ keel_error* keel_replica_change_user_async(keel_replica* replica, const keel_use
 
 // Writes a backup into a new file, while the replica serves. It has every write that was acknowledged before; with KEEL_READ_LOCAL,
 // what this replica has applied, which needs no leader. The timeout does not limit the copying. The result has the `index` and `term`
-// of its last entry. Errors: KEEL_EXISTS, KEEL_UNSUPPORTED (no `save`), and more in docs/backup-and-recovery.md. Blocks.
+// of its last entry. Errors: KEEL_EXISTS, KEEL_UNSUPPORTED (no `save`), and more in docs/guide/backup-and-recovery.md.
+// Blocks.
 keel_error* keel_replica_backup(keel_replica* replica, const char* path, const keel_call_options* options,
                                 keel_result** result);
 keel_error* keel_replica_backup_async(keel_replica* replica, const char* path, const keel_call_options* options,

@@ -1,4 +1,5 @@
-// Keel for C++17: RAII and std::function over keel/keel.h, which has the full contract of each call. Link libkeel-c. docs/c.md
+// Keel for C++17: RAII and std::function over keel/keel.h, which has the full contract of each call. Link libkeel-c.
+// docs/reference/c.md
 //
 // Objects can be moved, and used from any thread. A call without a callback blocks, and fails with KEEL_INVALID inside a callback. A
 // callback is called exactly once: on Keel's thread, or before the call returns if that is refused at once.

@@ -1,4 +1,4 @@
-"""Keel, a Raft consensus engine, inside a Python program. docs/python.md is the manual.
+"""Keel, a Raft consensus engine, inside a Python program. docs/reference/python.md is the manual.
 
 All times are in seconds. Text is passed as UTF-8.
 """

@@ -1,4 +1,4 @@
-"""Keel's errors: a class for each code. docs/errors.md says what to do about each."""
+"""Keel's errors: a class for each code. docs/reference/errors.md says what to do about each."""
 import enum
 
 from . import _abi

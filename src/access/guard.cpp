@@ -240,7 +240,7 @@ void Guard::watch_time() {
     audit_.warn("plain text is still accepted: when all nodes and clients use TLS, run 'keelctl tls require'");
   if (!is_due) return;
   const WallTime expires = is_authority ? own_authority(keys).expires : keys.own()->expires;
-  audit_.warn(fmt::format("{} {} at {}: replace it (docs/security.md)",
+  audit_.warn(fmt::format("{} {} at {}: replace it (docs/guide/security.md)",
                           is_authority ? "the authority of this node's certificate" : keys.files().certificate.path,
                           expires > now ? "expires" : "expired", tls::time_text(expires)));
 }

@@ -78,7 +78,7 @@ Result<GroupChange> parse_group_change(std::string_view path, std::string_view b
     return in.finish({.kind = remove, .group = {in.number(in.required("id")), {}}});
   }
   if (path == "/groups/drain") return GroupFields(body, {"timeout_ms"}).finish({.kind = drain});
-  return fail(ErrorCode::invalid, "no such path; docs/admin.md lists them");
+  return fail(ErrorCode::invalid, "no such path; docs/reference/admin.md lists them");
 }
 
 }  // namespace keel

@@ -1,4 +1,5 @@
-// Numbers, times and sizes as people type them, in flags, in files and at the admin port. docs/options-and-limits.md has the forms.
+// Numbers, times and sizes as people type them, in flags, in files and at the admin port.
+// docs/reference/options-and-limits.md has the forms.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,5 @@
-// Lists, names and booleans as people type them, in flags, settings and requests. docs/options-and-limits.md has the forms.
+// Lists, names and booleans as people type them, in flags, settings and requests. docs/reference/options-and-limits.md
+// has the forms.
 #pragma once
 
 #include <algorithm>

@@ -5,7 +5,8 @@
 
 #include "client/log_source.hpp"
 
-// The bodies of a consumer's requests and of their answers: docs/formats.md. Errors of decoding are `corrupt`.
+// The bodies of a consumer's requests and of their answers: docs/internals/formats.md. Errors of decoding are
+// `corrupt`.
 namespace keel::client {
 
 // The body of each of the three kinds of requests. Each uses some of the fields.

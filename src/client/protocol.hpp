@@ -11,7 +11,7 @@
 #include "keel/wire/frame.hpp"
 #include "net/framer.hpp"
 
-// What a client and a replica say to each other: docs/formats.md.
+// What a client and a replica say to each other: docs/internals/formats.md.
 namespace keel::client {
 
 inline constexpr std::uint32_t protocol_version = 1;

@@ -131,8 +131,9 @@ inline constexpr EventRow<ClockDiffers> row<ClockDiffers>{
           const std::string whose = e.node == nobody ? "the log's time" : "the clock of node " + text(e.node);
           if (e.ahead.count() == 0) return whose + " agrees with the others again";
           const char* const advice =
-              e.node == nobody ? "it stands still until the clocks catch up; to repair it see docs/operating.md"
-                               : "correct it; the log's time follows the other clocks";
+              e.node == nobody
+                  ? "it stands still until the clocks catch up; to repair it see docs/guide/troubleshooting.md"
+                  : "correct it; the log's time follows the other clocks";
           return fmt::format("{} is {} s {} the other nodes' clocks: {}", whose, std::abs(e.ahead.count()) / 1000,
                              e.ahead.count() > 0 ? "ahead of" : "behind", advice);
         },
@@ -205,7 +206,7 @@ inline constexpr EventRow<StatesDiffer> row<StatesDiffer>{
         },
     .sentence =
         [](const auto& e) {
-          const char* const advice = "see 'Notice that replicas differ' in docs/state-machines.md";
+          const char* const advice = "see 'Replicas differ' in docs/guide/troubleshooting.md";
           if (e.member == nobody) {
             return fmt::format("the members' states differ at entry {}, and none has a majority: {}", e.index.value(),
                                advice);

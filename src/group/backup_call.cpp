@@ -22,7 +22,7 @@ void take_snapshot_for_backup(Node& node, CallQueue& calls, const BackupOptions&
   if (options.whole_log) {
     return done(fail(ErrorCode::unsupported,
                      "BackupOptions::whole_log is for a group of a keel::Host: stop this replica and recover it "
-                     "(docs/backup-and-recovery.md)"));
+                     "(docs/guide/backup-and-recovery.md)"));
   }
   if (options.last_index != 0)
     return done(fail(ErrorCode::invalid, "BackupOptions::last_index needs BackupOptions::whole_log"));
@@ -32,10 +32,10 @@ void take_snapshot_for_backup(Node& node, CallQueue& calls, const BackupOptions&
         // A durable machine is ahead of the commit index until a leader is heard, and the node takes no snapshot there.
         if (point &&
             (point->applied <= Index(1) || point->applied > std::max(node.raft().commit(), node.status().snapshot))) {
-          point = fail(
-              ErrorCode::no_leader,
-              "this replica has not learned since its start how far the log is committed: use another one, or "
-              "recover it (docs/backup-and-recovery.md); for a group of a keel::Host, use BackupOptions::whole_log");
+          point = fail(ErrorCode::no_leader,
+                       "this replica has not learned since its start how far the log is committed: use another one, or "
+                       "recover it (docs/guide/backup-and-recovery.md); for a group of a keel::Host, use "
+                       "BackupOptions::whole_log");
         }
         if (!point) return done(std::unexpected(std::move(point).error()));
         node.take_snapshot([&node, done = std::move(done)](const Result<Index>& saved) mutable {

@@ -159,7 +159,7 @@ bool Admin::asks_to_join(const AdminRequest& request, NodeId node) const {
 void Admin::serve(const Route* route, const AdminRequest& request, const Caller& caller, Answer answer) {
   using Method = AdminRequest::Method;
   if (request.path() == "*") return answer({.type = {}, .allow = "GET, HEAD, OPTIONS, POST"});
-  if (route == nullptr) return answer(refuse(404, "no such path; docs/admin.md lists them"));
+  if (route == nullptr) return answer(refuse(404, "no such path; docs/reference/admin.md lists them"));
   const bool is_command = route->command != nullptr;
   if (is_command && request.method == Method::post) {
     if (route->command != &Admin::backup_part)

@@ -1,4 +1,4 @@
-// What GET /metrics tells about a replica. docs/admin.md has a table of it.
+// What GET /metrics tells about a replica. docs/reference/admin.md has a table of it.
 #include <algorithm>
 
 #include <fmt/format.h>

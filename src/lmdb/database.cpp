@@ -30,7 +30,7 @@ Error error_of(int code, const LmdbOptions& options) {
       return {ErrorCode::overloaded, fmt::format("{}: no space left on the disk: free some and start again", file)};
     case MDB_INVALID:
       return {ErrorCode::invalid, fmt::format("{} is not an LMDB file: use another file or, if it was one, treat this "
-                                              "node's data as lost (docs/operating.md)",
+                                              "node's data as lost (docs/guide/troubleshooting.md)",
                                               file)};
     case MDB_INCOMPATIBLE: return {ErrorCode::invalid, file + " has data but no log of Keel: use another file"};
     case ENOMEM:
@@ -43,8 +43,8 @@ Error error_of(int code, const LmdbOptions& options) {
     case MDB_CORRUPTED:
     case MDB_PAGE_NOTFOUND:
     case MDB_PANIC:
-      return {ErrorCode::corrupt,
-              fmt::format("{}: {}: treat this node's data as lost (docs/operating.md)", file, mdb_strerror(code))};
+      return {ErrorCode::corrupt, fmt::format("{}: {}: treat this node's data as lost (docs/guide/troubleshooting.md)",
+                                              file, mdb_strerror(code))};
     default: return {ErrorCode::io, fmt::format("{}: {}", file, mdb_strerror(code))};
   }
 }
@@ -95,7 +95,7 @@ void LmdbDatabase::begin(Face) {
   usage_.has_other_data = found.has_other_data;
   if (found.entries == usage_.entries) return;
   fail({ErrorCode::corrupt, fmt::format("{}: another program has changed the log: treat this node's data as lost "
-                                        "(docs/operating.md)",
+                                        "(docs/guide/troubleshooting.md)",
                                         options_.file.string())});
 }
 

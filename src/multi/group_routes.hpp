@@ -5,7 +5,7 @@
 
 namespace keel::multi {
 
-// A host's groups on its admin port: docs/admin.md.
+// A host's groups on its admin port: docs/reference/admin.md.
 class GroupRoutes final : public GroupDesk {
  public:
   // Null while the host does not run.

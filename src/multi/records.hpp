@@ -1,5 +1,5 @@
 // What hosts write down about groups: in the catalogue, in a parent's log, and beside each replica. The bytes are described in
-// docs/formats-storage.md.
+// docs/internals/formats-storage.md.
 #pragma once
 
 #include <cstdint>

@@ -63,7 +63,7 @@ Result<void> check_bootstrap(bool first, const FoundLog& found) {
     return fail(
         ErrorCode::corrupt,
         "the log is missing, but this node has been a member of its cluster: restore the log; a node without its "
-        "log must not vote (docs/operating.md)");
+        "log must not vote (docs/guide/troubleshooting.md)");
   }
   if (!first && empty) {
     return fail(ErrorCode::not_found,
@@ -85,14 +85,14 @@ Result<Notes> read_notes(const NodeOptions& options, const Recovered& recovered,
   if (recovered.notes.empty()) {
     return fail(ErrorCode::corrupt,
                 "the log store returned a log but not this node's notes (WriteBatch::notes), and must keep "
-                "both; treat this node's data as lost (docs/operating.md)");
+                "both; treat this node's data as lost (docs/guide/troubleshooting.md)");
   }
   auto notes = decode_notes(recovered.notes);
   if (notes && notes->outdated) {
     return fail(
         ErrorCode::wrong_incarnation,
         "this is an older copy of the node's data directory: its later votes and acknowledged entries are missing; see "
-        "'A node that lost its directory' in docs/operating.md");
+        "'A node that lost its directory' in docs/guide/troubleshooting.md");
   }
   if (notes) {
     for (const NodeId peer : options.forget)

@@ -22,7 +22,8 @@ std::uint64_t founding_of(const LogBase& base, std::uint64_t checksum) {
 Result<void> restore_directory(Platform& platform, const ReplicaOptions& options, const BackupInfo& backup,
                                std::unique_ptr<SnapshotSource> state, const FencingOptions& fencing) {
   if (is_backup_of_group(backup))
-    return fail(ErrorCode::unsupported, "this is a backup of a group: import it on a keel::Host (docs/groups.md)");
+    return fail(ErrorCode::unsupported,
+                "this is a backup of a group: import it on a keel::Host (docs/guide/groups.md)");
   const auto genesis = genesis_of(options);
   if (!genesis) return std::unexpected(genesis.error());
   LogBase base = backup.snapshot.base;

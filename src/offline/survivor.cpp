@@ -64,8 +64,9 @@ Result<void> SurvivorData::open(const Progress& progress) {
   const auto identity = read_data_directory(disk_);
   if (!identity) return std::unexpected(identity.error());
   if (identity->group == catalogue_group)
-    return fail(ErrorCode::unsupported,
-                "this is the directory of a keel::Host: start it, and back up each of its groups (docs/groups.md)");
+    return fail(
+        ErrorCode::unsupported,
+        "this is the directory of a keel::Host: start it, and back up each of its groups (docs/guide/groups.md)");
   info_.cluster = identity->cluster_name;
   info_.owner = {identity->cluster, identity->group, identity->node};
   if (auto opened = open_log(); !opened) return opened;

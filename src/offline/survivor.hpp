@@ -16,7 +16,7 @@ namespace keel {
 
 inline constexpr std::string_view other_store_advice =
     "Only the node's own program can read another log store than the write-ahead log: call Survivor::open_replica with "
-    "its `make_log`, and then recover_replica (docs/backup-and-recovery.md).";
+    "its `make_log`, and then recover_replica (docs/guide/backup-and-recovery.md).";
 
 // Reads the data of a stopped replica from any disk, and writes it as that of a new cluster.
 class SurvivorData {

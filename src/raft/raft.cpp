@@ -49,7 +49,7 @@ constexpr std::uint64_t max_index_jump = std::uint64_t{1} << 48;
 
 std::unexpected<Error> contradiction(const std::string& what) {
   return fail(ErrorCode::corrupt, "the log store returned contradictory state: " + what +
-                                      "; treat this node's data as lost (docs/operating.md)");
+                                      "; treat this node's data as lost (docs/guide/troubleshooting.md)");
 }
 
 // The start time is part of the seed, so that a restart with the same configured seed draws different numbers. Only

@@ -84,8 +84,7 @@ Result<UpgradeReport> upgrade_directory(const std::filesystem::path& directory, 
   Error& error = report.error();
   error.message = fmt::format("{}: {}", directory.string(), error.message);
   if (error.code == ErrorCode::corrupt)
-    error.message +=
-        ". Nothing was changed; convert the other members, and let this one join (docs/upgrade-from-0.1.md)";
+    error.message += ". Nothing was changed; convert the other members, and let this one join (docs/guide/upgrades.md)";
   return report;
 }
 

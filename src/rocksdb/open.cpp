@@ -43,7 +43,7 @@ Result<void> check_unused(const std::filesystem::path& directory) {
     if (may_precede_database(each.path().filename().string())) continue;
     return fail(ErrorCode::invalid,
                 fmt::format("{} has files, but not the file CURRENT of a RocksDB database: use another directory or, "
-                            "if there was one, treat this node's data as lost (docs/operating.md)",
+                            "if there was one, treat this node's data as lost (docs/guide/troubleshooting.md)",
                             directory.string()));
   }
   return {};
@@ -90,9 +90,10 @@ Result<void> check_wal_is_found(const std::string& directory, const rocksdb::Opt
                     directory, before, now));
   }
   if (bytes || last.wal_dir.empty() || wal_bytes_in(*options.env, now)) return {};
-  return fail(ErrorCode::corrupt, fmt::format("{}: the write-ahead log is missing from {}: mount that directory or, if "
-                                              "the log is gone, treat this node's data as lost (docs/operating.md)",
-                                              directory, before));
+  return fail(ErrorCode::corrupt,
+              fmt::format("{}: the write-ahead log is missing from {}: mount that directory or, if "
+                          "the log is gone, treat this node's data as lost (docs/guide/troubleshooting.md)",
+                          directory, before));
 }
 
 // Returns the column families of the database; none if there is no database.
@@ -195,7 +196,7 @@ Error error_of(const rocksdb::Status& status, const std::filesystem::path& path)
   }
   if (status.IsCorruption()) {
     return {ErrorCode::corrupt,
-            fmt::format("{}: {}: treat this node's data as lost (docs/operating.md)", file, message)};
+            fmt::format("{}: {}: treat this node's data as lost (docs/guide/troubleshooting.md)", file, message)};
   }
   return {status.IsInvalidArgument() ? ErrorCode::invalid : ErrorCode::io, fmt::format("{}: {}", file, message)};
 }
@@ -242,7 +243,8 @@ Result<std::shared_ptr<OpenRocksdb>> open_rocksdb(const RocksdbOptions& wanted) 
   auto open = connect(wanted.directory, safe->options, names);
   if (!open) return open;
   for (const std::string& name : safe->ignored)
-    rocksdb::Warn((*open)->db->GetDBOptions().info_log, "Keel ignores the option %s (docs/stores.md)", name.c_str());
+    rocksdb::Warn((*open)->db->GetDBOptions().info_log, "Keel ignores the option %s (docs/reference/stores.md)",
+                  name.c_str());
   if (auto listed = find_families(**open); !listed) return std::unexpected(std::move(listed).error());
   return open;
 }

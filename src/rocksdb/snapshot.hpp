@@ -4,7 +4,8 @@
 #include "rocksdb/walk.hpp"
 #include "storage/database/database.hpp"
 
-// A snapshot of the application's column families: keys and values, ordered by family and key. docs/formats-storage.md
+// A snapshot of the application's column families: keys and values, ordered by family and key.
+// docs/internals/formats-storage.md
 // describes the bytes.
 namespace keel {
 

@@ -29,7 +29,7 @@ Error error_of(int code, std::string_view file, std::string_view message) {
     case SQLITE_CORRUPT:
     case SQLITE_NOTADB:
       return {ErrorCode::corrupt,
-              fmt::format("{}: {}: treat this node's data as lost (docs/operating.md)", file, message)};
+              fmt::format("{}: {}: treat this node's data as lost (docs/guide/troubleshooting.md)", file, message)};
     case SQLITE_BUSY:
       return {ErrorCode::locked,
               fmt::format("{}: another program keeps the database locked: end it, or raise SqliteOptions::lock_timeout",

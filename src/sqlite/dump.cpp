@@ -23,7 +23,7 @@ Error needs_level_2(std::string_view why) {
   return {
       ErrorCode::wrong_version,
       fmt::format("at format level 1 a snapshot is a list of SQL statements, which cannot rebuild this database ({}); "
-                  "the log grows until you upgrade all members and raise the format level (docs/compatibility.md)",
+                  "the log grows until you upgrade all members and raise the format level (docs/guide/upgrades.md)",
                   why)};
 }
 

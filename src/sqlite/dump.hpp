@@ -9,7 +9,8 @@
 #include "sqlite/settings.hpp"
 #include "storage/database/snapshot_records.hpp"
 
-// The snapshot of format level 1: SQL statements with parameters, to be run in order. docs/formats-storage.md describes the bytes.
+// The snapshot of format level 1: SQL statements with parameters, to be run in order. docs/internals/formats-storage.md
+// describes the bytes.
 namespace keel {
 
 class SqlDump final : public Dump {

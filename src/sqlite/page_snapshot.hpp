@@ -13,7 +13,7 @@
 
 // The snapshot from format level 2 on: the pages of the application's tables and indexes, tree by tree. No SQL of the
 // application runs on either side. Keel's tables, free pages and unused bytes are left out, and so are the numbers of the
-// pages: the order implies them. docs/sqlite.md describes the bytes.
+// pages: the order implies them. docs/internals/formats-storage.md describes the bytes.
 namespace keel {
 
 // What a database has besides its schema and its trees.

@@ -28,7 +28,7 @@ struct CommandTraces {
 };
 
 // SQLite's authorizer. It refuses what would end the transaction, touch Raft's data, or give other results on other
-// replicas. SQLite asks when it compiles a statement, not when it runs one. docs/sqlite.md lists the rules.
+// replicas. SQLite asks when it compiles a statement, not when it runs one. docs/reference/sqlite.md lists the rules.
 class CommandRules {
  public:
   CommandRules(Connection& db, ErrorWatch& errors, StatementWatch& statements, const ReplicatedPragmas& pragmas)

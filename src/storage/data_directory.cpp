@@ -84,7 +84,7 @@ Result<std::optional<DirectoryIdentity>> read_identity(Disk& disk) {
       return wrong(identity_file_name, known.error());
     return fail(ErrorCode::corrupt,
                 fmt::format("both copies in the file '{}' of the data directory are damaged: treat this node's data as "
-                            "lost (docs/operating.md)",
+                            "lost (docs/guide/troubleshooting.md)",
                             identity_file_name));
   }
   if (intact == 2) return found;

@@ -348,7 +348,7 @@ std::set<std::string> flags_in(const std::string& text, const std::string& befor
 }
 
 TEST_F(KeelSim, HasTheFlagsAndProfilesThatAreDocumented) {
-  const std::string documented = text_of(std::string(KEEL_SOURCE_DIR) + "/docs/simulator.md");
+  const std::string documented = text_of(std::string(KEEL_SOURCE_DIR) + "/docs/reference/simulator.md");
   const Ended help = run({"--help"});
   EXPECT_EQ(help.status, std::optional(0)) << help.err;
   const auto flags = flags_in(help.out, "(?:  | {10})");

@@ -110,7 +110,7 @@ testing::AssertionResult await_caught_up(KeelkvCluster& cluster, std::size_t nod
   return testing::AssertionSuccess();
 }
 
-// An upgrade as docs/operating.md describes it.
+// An upgrade as docs/guide/upgrades.md describes it.
 TEST(KeelkvKill, NodesRestartedOneAfterTheOtherLoseNothing) {
   KeelkvCluster cluster(3, quick);
   ASSERT_TRUE(cluster.start_all());

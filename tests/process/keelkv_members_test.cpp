@@ -1,4 +1,4 @@
-// Clusters of real processes that grow, replace their nodes and shrink, as docs/operating.md describes it.
+// Clusters of real processes that grow, replace their nodes and shrink, as docs/guide/membership.md describes it.
 #include <algorithm>
 #include <filesystem>
 #include <fstream>

@@ -305,7 +305,7 @@ std::set<std::string> names_after(const std::string& text, const std::string& ma
 TEST(KeelkvStart, HelpListsTheFlagsThatAreDocumented) {
   const Ended ended = run({KEEL_APP_KEELKV, "--help"});
   EXPECT_EQ(ended.status, std::optional(0));
-  std::ifstream file(KEEL_SOURCE_DIR "/docs/keelkv.md");
+  std::ifstream file(KEEL_SOURCE_DIR "/docs/reference/keelkv.md");
   auto documented = names_after({std::istreambuf_iterator<char>(file), {}}, "\n| `--");
   documented.insert({"help", "version"});
   EXPECT_EQ(names_after(ended.out, "--"), documented);

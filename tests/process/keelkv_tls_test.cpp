@@ -1,4 +1,4 @@
-// TLS and users with keelctl, curl and real nodes, as docs/security.md describes them.
+// TLS and users with keelctl, curl and real nodes, as docs/guide/security.md describes them.
 #include <algorithm>
 #include <filesystem>
 #include <fstream>

@@ -21,10 +21,10 @@
 
 // Scenario tests: situations that a Raft cluster must survive, produced with chosen messages at chosen moments.
 //
-// Each test is tagged with the scenario it checks (`// scenario: E-01`, see docs/design/scenarios.md) and the hazard it
-// guards against (`// hazard: H12`, see docs/design/hazards.md). Time is virtual: nothing sleeps, and equal runs have
-// equal results. A World checks all Raft invariants after every step, so that a test only checks what is special about
-// its scenario.
+// Each test is tagged with the scenario it checks (`// scenario: E-01`, see docs/internals/scenarios.md) and the hazard
+// it guards against (`// hazard: H12`, see docs/internals/hazards.md). Time is virtual: nothing sleeps, and equal runs
+// have equal results. A World checks all Raft invariants after every step, so that a test only checks what is special
+// about its scenario.
 //
 // By theme: election_test, prevote_test, partition_test, command_test, outcome_test, read_test, transfer_test,
 // time_test, message_test, event_test, disk_test, snapshot_test, figures_test; term_inflation_test runs one story with

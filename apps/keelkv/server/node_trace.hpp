@@ -12,7 +12,7 @@
 namespace keelkv {
 
 // Writes a running node's trace: its events, its state, and the messages it sends and receives. The format is the
-// simulator's (docs/formats-trace.md).
+// simulator's (docs/internals/formats-trace.md).
 class NodeTrace final : public Observer {
  public:
   // The first line of a run: when it began, in wall-clock time.

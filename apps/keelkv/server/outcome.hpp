@@ -10,7 +10,7 @@ namespace keelkv {
 // The error replies for commands that failed. The first word says whether the command may still take effect:
 //   CLUSTERDOWN, TRYAGAIN, LOADING, BUSY, MOVED, ERR   no, neither now nor later
 //   TIMEOUT                                            unknown: it may still be applied
-// docs/keelkv.md has the full table; a test checks it against every error code.
+// docs/reference/keelkv.md has the full table; a test checks it against every error code.
 [[nodiscard]] std::string write_failure(const Error& error);
 
 // A read changes nothing, so it can always be retried.

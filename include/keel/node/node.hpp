@@ -191,7 +191,7 @@ struct NodeOptions {
   Duration check_interval = std::chrono::minutes(5);
   // The index of a command that crashes every replica; 0: none. The node stops applying before it. When a majority of the voters
   // waits there, the leader records that in the log, and every member goes on after the command. See "Skip a command that
-  // crashes" in docs/state-machines.md.
+  // crashes" in docs/guide/troubleshooting.md.
   Index skip_entry = {};
   // To find that index: if set, commands are applied one at a time, and this is called before each.
   std::function<void(Index)> before_command = {};

@@ -1,4 +1,4 @@
-// What members find when they compare their states: see "Notice that replicas differ" in docs/state-machines.md.
+// What members find when they compare their states: see "Notice that replicas differ" in docs/guide/state-machines.md.
 #pragma once
 
 #include <cstdint>

@@ -47,7 +47,7 @@ struct LogStats {
 //
 // Errors. An error passed to a write's `done` is final: the node stops, and only `stats` and `close` are called after
 // it. A write or sync that failed must not be retried: the page cache may already call the lost page clean (H50, see
-// docs/design/hazards.md; Rebello et al., "Can applications recover from fsync failures?", 2020).
+// docs/internals/hazards.md; Rebello et al., "Can applications recover from fsync failures?", 2020).
 //
 // Frames. Every entry is framed, in `write` as in what `read` and `open` return: its payload lies inside its frame,
 // which has the entry's index, term, kind and checksums (wire/frame.hpp). Store the frame's bytes

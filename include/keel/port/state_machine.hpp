@@ -153,7 +153,7 @@ class StateMachine {
   // such a one, from its reserve: so a state that has outgrown the disk can be deleted. `command` may be any bytes.
   [[nodiscard]] virtual bool frees_space(ByteView command) const { return (void)command, false; }
 
-  // For upgrades: see docs/state-machines.md. A machine that wraps another passes on all of the following.
+  // For upgrades: see docs/guide/upgrades.md. A machine that wraps another passes on all of the following.
   //
   // The newest version of the machine that this program has, 1 or more; constant. When all members have a higher one than the
   // cluster, the cluster's version rises through the log, for good. A node with a lower one then fails with `wrong_version`.
@@ -162,8 +162,8 @@ class StateMachine {
   // refused with `wrong_version`, and is not appended. Must not depend on the state.
   [[nodiscard]] virtual std::uint32_t version_needed_for(ByteView command) const { return (void)command, 1; }
 
-  // For noticing that replicas differ: see docs/state-machines.md. A machine with neither function is compared by the hash of
-  // its snapshot, which raises an alarm but stops no member.
+  // For noticing that replicas differ: see docs/guide/state-machines.md. A machine with neither function is compared by
+  // the hash of its snapshot, which raises an alarm but stops no member.
   //
   // The digest of the state after the last applied batch, if that takes a few milliseconds at most. Called between two batches.
   // Each snapshot is also stored with it, and a restore must give the same one.

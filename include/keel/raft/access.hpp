@@ -1,4 +1,5 @@
-// Who may use a cluster. It is part of the configuration, so it travels with the log, snapshots and backups. docs/security.md
+// Who may use a cluster. It is part of the configuration, so it travels with the log, snapshots and backups.
+// docs/guide/security.md
 #pragma once
 
 #include <cstddef>

@@ -9,8 +9,8 @@
 namespace keel {
 
 // The last applied configuration and all later ones in the log, so that truncating a configuration entry restores
-// exactly the previous one (H27; see docs/design/hazards.md), and so that a snapshot can contain the configuration at
-// its index. The last one is in force (thesis 4.1).
+// exactly the previous one (H27; see docs/internals/hazards.md), and so that a snapshot can contain the configuration
+// at its index. The last one is in force (thesis 4.1).
 class Configurations {
  public:
   Configurations() = default;

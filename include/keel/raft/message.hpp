@@ -65,7 +65,7 @@ struct AppendRequest {
 // Accepted: `index` is the last index that the request verified (previous + number of entries).
 // Refused: `index` is the request's previous index. `hint` is the follower's last entry at or before `index` whose term
 // is not higher than the request's previous term. No entry after `hint` can match, so each probe skips a whole term
-// (H6; see docs/design/hazards.md).
+// (H6; see docs/internals/hazards.md).
 //
 //     index          1  2  3  4  5  6
 //     leader's terms 1  1  1  4  4  4      sends previous = 6@4 (index 6, term 4)

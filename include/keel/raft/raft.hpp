@@ -75,7 +75,7 @@ struct RaftStatus {
 //
 // A Raft is a value: a copy continues independently. Take the output before comparing or fingerprinting.
 //
-// Hazard ids such as (H13) refer to docs/design/hazards.md.
+// Hazard ids such as (H13) refer to docs/internals/hazards.md.
 class Raft {
  public:
   // Continues from what the store found; `now` is the current time. If entries are damaged, the log ends before the first

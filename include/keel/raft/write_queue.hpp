@@ -34,7 +34,7 @@ class WriteQueue {
     if (issued_.empty()) issued_ = {};
   }
   // Returns the last durable index: the last index of write `id`, but below every truncation that is not durable yet.
-  // So a late notification never covers entries that were overwritten since (H42; see docs/design/hazards.md).
+  // So a late notification never covers entries that were overwritten since (H42; see docs/internals/hazards.md).
   Index written(WriteId id, Instant now);
 
   [[nodiscard]] bool has_pending() const { return awaited_ || !pending_.empty(); }

@@ -1,4 +1,4 @@
-// Who calls a replica's ports, and changes of its users. docs/security.md
+// Who calls a replica's ports, and changes of its users. docs/guide/security.md
 #pragma once
 
 #include <cstdint>

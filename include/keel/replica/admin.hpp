@@ -9,7 +9,7 @@
 namespace keel {
 
 // A replica's admin port: health checks, metrics, status, events and commands over HTTP, and a page to watch them.
-// docs/admin.md lists what it answers, and to whom. It runs on the replica's thread.
+// docs/reference/admin.md lists what it answers, and to whom. It runs on the replica's thread.
 struct AdminOptions {
   // Where to listen: "127.0.0.1:9101"; port 0 picks a free port. Empty: there is no admin port.
   std::string listen = {};

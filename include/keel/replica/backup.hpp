@@ -18,7 +18,8 @@ struct BackupOptions {
   // Saves what this replica has applied, which may be old, without asking the others: for a cluster without a leader.
   bool local = false;
   // A backup has the state, but not the data that a gate keeps beside the log, such as the files of a ContentStore. So a
-  // replica with a gate refuses it, unless this says that you save that data yourself (docs/backup-and-recovery.md).
+  // replica with a gate refuses it, unless this says that you save that data yourself
+  // (docs/guide/backup-and-recovery.md).
   bool without_gate_data = false;
   // How long to wait for a leader, and for this replica to catch up. Saving and copying take as long as they need.
   Duration timeout = std::chrono::seconds(10);

@@ -12,8 +12,9 @@
 
 namespace keel {
 
-// What the admin port reports, as structs and as JSON. The fields have the same names in both, and docs/admin.md describes
-// them. Reading ignores unknown fields, which a newer version may have added, and leaves absent ones at their defaults.
+// What the admin port reports, as structs and as JSON. The fields have the same names in both, and
+// docs/reference/admin.md describes them. Reading ignores unknown fields, which a newer version may have added, and
+// leaves absent ones at their defaults.
 // Errors are `invalid` and name the field.
 
 // One member, as seen by the node that reports it. Only the leader knows `replication`, `match`, `lag`, `silent_ms` and

@@ -38,7 +38,7 @@ struct UpgradeReport {
 };
 
 // Converts a data directory of Keel 0.1 in place: identity, term and vote, the known peers, and every entry. Stop all members,
-// convert the directory of each, and start them as before (docs/upgrade-from-0.1.md). Blocks until everything is durable.
+// convert the directory of each, and start them as before (docs/guide/upgrades.md). Blocks until everything is durable.
 // A directory that needs no conversion stays as it is.
 //
 // The old files are removed only when the new ones are durable and have been read back, so the disk needs space for a second

@@ -62,7 +62,8 @@ struct RocksdbOptions {
   std::vector<std::string> column_families;
   RocksdbCommand execute;
   // Changes RocksDB's options before the database is opened: memory, compression, filters, threads. Replicas may differ in
-  // all but the comparator. Options that would change results or durability are ignored: docs/stores.md lists them.
+  // all but the comparator. Options that would change results or durability are ignored: docs/reference/stores.md lists
+  // them.
   std::function<void(rocksdb::Options&)> configure = {};
   StoreVersions versions = {};
 };

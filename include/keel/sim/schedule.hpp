@@ -107,7 +107,8 @@ struct PlannedOperation {
   bool own_term = false;  // only if it is appended in the node's current term
 };
 
-// What an operator does, in a run of whole replicas: procedures, then mistakes. docs/simulator.md describes them.
+// What an operator does, in a run of whole replicas: procedures, then mistakes. docs/reference/simulator.md describes
+// them.
 enum class StepKind : std::uint8_t {
   grow,
   remove,

@@ -10,8 +10,8 @@
 
 namespace keel::sim {
 
-// Writes traces that the TLA+ specification published by etcd/raft can validate; see docs/testing.md. One line of
-// JSON per event, for all nodes, in causal order (docs/formats-trace.md).
+// Writes traces that the TLA+ specification published by etcd/raft can validate; see docs/internals/testing.md. One
+// line of JSON per event, for all nodes, in causal order (docs/internals/formats-trace.md).
 //
 // In that specification a node persists and sends in one step, handles one input at a time, has neither PreVote nor
 // leader stickiness, and keeps its commit index over a crash. TlaWorld creates these conditions around unmodified

@@ -70,7 +70,7 @@ struct TraceEvent {
 
 // The event as one line of text, without a line break.
 [[nodiscard]] std::string text_line(const TraceEvent& event);
-// The event as one JSON object: docs/formats-trace.md.
+// The event as one JSON object: docs/internals/formats-trace.md.
 [[nodiscard]] std::string json_line(const TraceEvent& event);
 
 // The first and the last line of a JSON trace. `wall` is the wall time, since the Unix epoch, at which the events' time

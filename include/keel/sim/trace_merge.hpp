@@ -19,7 +19,8 @@ struct MergedTrace {
 // The maximum total size of the input files.
 inline constexpr std::uint64_t max_merged_bytes = 1ull << 30;
 
-// Reads traces in JSON lines (docs/formats-trace.md) and writes them as one trace, in the format `json` or `html`.
+// Reads traces in JSON lines (docs/internals/formats-trace.md) and writes them as one trace, in the format `json` or
+// `html`.
 // Traces of several servers are aligned by the wall time at which each began, and a message's events on sender and
 // receiver are matched. If clocks disagree, times are corrected so that no message arrives before it was sent. A single
 // trace is written unchanged.

@@ -14,7 +14,7 @@ namespace keel::sim {
 // How a trace is written.
 enum class TraceFormat : std::uint8_t {
   text,     // one line per event
-  json,     // one JSON object per line: docs/formats-trace.md
+  json,     // one JSON object per line: docs/internals/formats-trace.md
   table,    // the state of all nodes, one line per change
   mermaid,  // a sequence diagram, for short runs
   html,     // an interactive page for a browser

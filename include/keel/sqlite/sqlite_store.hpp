@@ -23,7 +23,8 @@ namespace keel {
 //
 // Tables and replies must depend on the commands alone, and the store sees to most of that: 'now' is the command's time in
 // the log, random() is seeded from the entry, and nothing that a command leaves in the connection depends on a restart.
-// What cannot be the same on all replicas is refused. docs/sqlite.md has the rules, and what remains your part.
+// What cannot be the same on all replicas is refused. docs/reference/sqlite.md has the rules, and what remains your
+// part.
 //
 // If this node lacks memory or cannot read its disk during a command, it stops, whatever this function returns.
 //

@@ -18,7 +18,8 @@ struct FileSnapshotOptions {
   std::uint64_t reserve_bytes = 64u << 20;
 };
 
-// A snapshot store over a Disk, in the same directory as the log. The bytes are described in docs/formats-storage.md.
+// A snapshot store over a Disk, in the same directory as the log. The bytes are described in
+// docs/internals/formats-storage.md.
 //
 // A snapshot is a series of part files with nothing but the state's bytes, and a small head file with everything else:
 // the owner, the log's position, and the size and checksum of each part. The head is written last, and gets its final

@@ -10,8 +10,8 @@
 
 namespace keel {
 
-// A snapshot in a single file of its own, for backups. The bytes are described in docs/formats-storage.md. All calls
-// block. For programs that wait, not for an event loop that serves.
+// A snapshot in a single file of its own, for backups. The bytes are described in docs/internals/formats-storage.md.
+// All calls block. For programs that wait, not for an event loop that serves.
 
 // Writes such a file. It has the name PATH.part until it is complete, checked and durable.
 class SnapshotFileWriter {

@@ -26,7 +26,7 @@ struct WriteAheadLogOptions {
   std::uint64_t max_log_bytes = ~std::uint64_t{0};
   // How many of the files freed by compaction are kept for reuse. A reused file need not be filled with zeros first, so more
   // of them make a busy log faster. But in such a file, damage to the last record before a crash looks like a torn write
-  // (docs/guarantees.md). None is kept while the disk has room for fewer than four segments.
+  // (docs/reference/guarantees.md). None is kept while the disk has room for fewer than four segments.
   std::uint32_t spare_segments = 1;
   // Source of the salts that mark the records of a segment. It must be secret, or a client could write a payload that
   // looks like a record.
@@ -36,7 +36,8 @@ struct WriteAheadLogOptions {
 };
 
 // A log store over a Disk. It has preallocated segment files, to which batches of unchanged frames are appended, the
-// file `vote` with a second copy of the vote, and the file `notes`. The bytes are described in docs/formats-storage.md.
+// file `vote` with a second copy of the vote, and the file `notes`. The bytes are described in
+// docs/internals/formats-storage.md.
 //
 // Group commit: one write is outstanding; the batches that arrive meanwhile form the next one, as a single record. A
 // record is in the log completely or not at all, so a prefix of the batches survives a crash.
@@ -54,7 +55,7 @@ struct WriteAheadLogOptions {
 // them is in the log. This needs no new space, and one damaged copy does no harm.
 //
 // Recovery. Damage must never look like a write that a crash interrupted: that one may be cut off, damaged data may
-// have been acknowledged (H51, see docs/design/hazards.md). What decides is whether the bytes are known to have been
+// have been acknowledged (H51, see docs/internals/hazards.md). What decides is whether the bytes are known to have been
 // synced. They are if they lie below an offset recorded in
 //  - any later record (each says how much of its segment was durable before it),
 //  - the footer of the segment, or the first record of the next one,

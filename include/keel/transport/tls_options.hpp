@@ -18,8 +18,9 @@ enum class TlsMode : std::uint8_t {
 
 // TLS 1.3 with the system's OpenSSL. A build without it (KEEL_WITH_TLS=OFF) refuses a directory with `unsupported`.
 struct TlsOptions {
-  // What `keelctl cert` has made: ca.crt, and node-ID.crt and .key, or user-NAME.crt and .key. docs/security.md has the names for
-  // other authorities. Files that change are read again; if the new ones are bad, the old ones stay in use. Empty: no TLS.
+  // What `keelctl cert` has made: ca.crt, and node-ID.crt and .key, or user-NAME.crt and .key. docs/reference/access.md
+  // has the names for other authorities. Files that change are read again; if the new ones are bad, the old ones stay
+  // in use. Empty: no TLS.
   std::filesystem::path directory = {};
   TlsMode mode = TlsMode::required;  // a client cannot have `optional`
 };

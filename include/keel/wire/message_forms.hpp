@@ -13,7 +13,7 @@ namespace keel {
 //
 // It is valid for any message, and shorter than 32 KiB. Numbers of 64 bits are strings, because many readers round
 // numbers above 2^53. Of a payload it has the size and the first 64 bytes, which may be users' data; of a list of entries,
-// the count and the first 32. See "Messages as JSON" in docs/formats-trace.md.
+// the count and the first 32. See "Messages as JSON" in docs/internals/formats-trace.md.
 [[nodiscard]] std::string json_form(const Message& message);
 // The same, with the `sender`. Only Raft's messages have a `term`.
 [[nodiscard]] std::string json_form(const PeerMessage& message);

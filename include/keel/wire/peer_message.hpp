@@ -125,7 +125,7 @@ struct DataPart {
 };
 
 // What a member tells the others about its state machine, from format level 2 on: see "Checks and versions" in
-// docs/architecture.md. Sent when it changes, and repeated to a member until that has confirmed it.
+// docs/internals/architecture.md. Sent when it changes, and repeated to a member until that has confirmed it.
 struct MachineReport {
   // A StateDigest, and the entry after which the sender's state had it. Index 0: there is none.
   struct Digest {
@@ -158,7 +158,7 @@ struct MachineReport {
 };
 
 // Identifies the sender of a message, and the receiver as the sender knows it. Part of every message, so that the
-// receiving node can check it whatever transport delivered it: see "Identity" in docs/concepts.md.
+// receiving node can check it whatever transport delivered it: see "Identity" in docs/reference/guarantees.md.
 struct Sender {
   ClusterId cluster;
   Incarnation incarnation;

@@ -94,7 +94,7 @@ Result<void> PeerBook::admit(NodeId peer, Incarnation incarnation) {
         ErrorCode::wrong_incarnation,
         fmt::format("node {} has another data directory than before (incarnation {:016x}, expected {:016x}), and "
                     "so not its votes and acknowledged entries: see 'A node that lost its directory' in "
-                    "docs/operating.md",
+                    "docs/guide/troubleshooting.md",
                     peer.value(), incarnation.value(), known.value()));
   }
   const auto kept = change_peer_file(*disk_, known_peers_file, peers_, peer, std::max(known, incarnation));

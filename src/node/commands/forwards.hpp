@@ -93,8 +93,8 @@ class Forwards {
 };
 
 // The forwarded commands that a leader has received, so that a message that the network duplicates is not appended
-// twice (H59: see docs/design/hazards.md). Bounded: it remembers the last `window` tags of each run of a node, and the
-// `max_runs` most recently used runs. A tag older than its window counts as seen.
+// twice (H59: see docs/internals/hazards.md). Bounded: it remembers the last `window` tags of each run of a node, and
+// the `max_runs` most recently used runs. A tag older than its window counts as seen.
 class SeenForwards {
  public:
   // Returns whether the tag is new, and remembers it.

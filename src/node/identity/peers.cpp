@@ -30,7 +30,7 @@ bool is_impossible(std::uint32_t starts, std::uint32_t known) {
   return starts > known && starts - known > max_starts_missed;
 }
 
-constexpr const char* advice = "see 'A node that lost its directory' in docs/operating.md";
+constexpr const char* advice = "see 'A node that lost its directory' in docs/guide/troubleshooting.md";
 
 // Leaves bytes unread if they are invalid.
 void read_holds(wire::Reader& reader, Notes& notes) {
@@ -109,7 +109,7 @@ Result<Notes> decode_notes(ByteView bytes) {
   if (whole && notes.incarnation != Incarnation()) return notes;
   return fail(ErrorCode::corrupt,
               "this node's notes, which its log store keeps, are damaged: treat this node's data as "
-              "lost (docs/operating.md)");
+              "lost (docs/guide/troubleshooting.md)");
 }
 
 Peers::Peers(ClusterId cluster, Notes notes, std::uint64_t drawn, std::vector<NodeId> forgotten)

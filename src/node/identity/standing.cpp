@@ -117,7 +117,7 @@ void Standing::refused_by(Peers::Verdict verdict, const PeerMessage& message) {
         {ErrorCode::wrong_incarnation,
          fmt::format("this data directory is new, but node {} belongs to a cluster of which this node "
                      "is a member already, so none was founded: let this node join that cluster "
-                     "(docs/operating.md), or start it with Start::new_cluster if that cluster is gone",
+                     "(docs/guide/troubleshooting.md), or start it with Start::new_cluster if that cluster is gone",
                      from.value())});
   }
   // They expect the directory that this id had before, until they hear that it was replaced.
@@ -139,8 +139,9 @@ void Standing::yield_to_earlier_cluster(const PeerMessage& message) {
                    fmt::format("node {} leads a cluster that began with the same name, members and addresses, and that "
                                "had another data directory as this member: this node has founded a second cluster, and "
                                "has stopped. Its files are kept, with writes that the other cluster lacks. Move them "
-                               "aside, and let this node join with an empty directory (docs/operating.md); or start it "
-                               "with Start::new_cluster if the other cluster is the wrong one",
+                               "aside, and let this node join with an empty directory "
+                               "(docs/guide/troubleshooting.md); or start it with Start::new_cluster if the other "
+                               "cluster is the wrong one",
                                message.from.value())});
 }
 

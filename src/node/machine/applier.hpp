@@ -31,7 +31,7 @@ class ApplySink {
 };
 
 // Feeds committed entries to the state machine: in order, in bounded batches, one batch at a time, from memory or from
-// the log store. Nothing else waits for the state machine, however slow it is (H54: see docs/design/hazards.md).
+// the log store. Nothing else waits for the state machine, however slow it is (H54: see docs/internals/hazards.md).
 class Applier {
  public:
   struct Limits {

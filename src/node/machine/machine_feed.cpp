@@ -81,7 +81,7 @@ void MachineFeed::warn_of_missing_sessions() {
   if (call_machine<bool>([this] { return has_sessions(machine); }).value_or(true)) return;
   node.record(OptionsWarning{
       "the leader has opened a session, and this node's state machine has taken that entry for a "
-      "command: put a SessionMachine around it on every replica, and rebuild this one (docs/clients.md)"});
+      "command: put a SessionMachine around it on every replica, and rebuild this one (docs/guide/clients.md)"});
 }
 
 void MachineFeed::skipped(const Entry& entry) {

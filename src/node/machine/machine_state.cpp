@@ -22,8 +22,9 @@ void MachineState::start() {
 Error MachineState::why_stopped() const {
   if (!differs()) return {ErrorCode::failed, "this node's state machine has failed: " + failure_->message};
   return {ErrorCode::failed,
-          fmt::format("this node's state differs from the majority's at entry {}: rebuild it (docs/state-machines.md)",
-                      notebook.notes().differs_at.value())};
+          fmt::format(
+              "this node's state differs from the majority's at entry {}: rebuild it (docs/guide/troubleshooting.md)",
+              notebook.notes().differs_at.value())};
 }
 
 void MachineState::stop_as_failed(Index first, Error error) {

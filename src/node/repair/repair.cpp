@@ -117,7 +117,7 @@ std::vector<Index> take_replaceable(FoundLog& found) {
 bool is_alone(const Raft& raft) { return !raft.lacks_entries() && !raft.doubt() && is_sole_voter(raft); }
 
 Error lost_for_good(Error damage) {
-  damage.message += "; treat this node's data as lost (docs/operating.md)";
+  damage.message += "; treat this node's data as lost (docs/guide/troubleshooting.md)";
   return damage;
 }
 

@@ -68,7 +68,7 @@ void Snapshotter::warn_of_growth() {
   warned_at_bytes_ = stats.bytes;
   node.record(OptionsWarning{fmt::format(
       "the state machine takes no snapshots, so the log ({} MiB) grows until it is full, and each start "
-      "replays all of it: implement `save` and `load`, or `snapshot` and `restore` (docs/state-machines.md)",
+      "replays all of it: implement `save` and `load`, or `snapshot` and `restore` (docs/guide/state-machines.md)",
       stats.bytes >> 20)});
 }
 

@@ -1,5 +1,5 @@
-// The bytes that Keel 0.1 wrote, where they differ from today's (docs/formats-storage.md). Segment headers, the slots of
-// `vote` and frames have not changed. Decoders accept any bytes.
+// The bytes that Keel 0.1 wrote, where they differ from today's (docs/internals/formats-storage.md). Segment headers,
+// the slots of `vote` and frames have not changed. Decoders accept any bytes.
 #pragma once
 
 #include <map>

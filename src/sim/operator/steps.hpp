@@ -6,7 +6,7 @@
 
 namespace keel::sim {
 
-// The procedures of docs/operating.md and docs/backup-and-recovery.md.
+// The procedures of docs/guide/membership.md and docs/guide/backup-and-recovery.md.
 void found_cluster(Crew& crew);
 bool grow(Crew& crew);
 bool remove_member(Crew& crew);
@@ -20,7 +20,8 @@ bool found_again(Crew& crew);
 bool restore_backup(Crew& crew);
 bool recover_survivor(Crew& crew);
 
-// Mistakes. They are those that docs/guarantees.md promises to survive, so some first wait for the faults to end.
+// Mistakes. They are those that docs/reference/guarantees.md promises to survive, so some first wait for the faults to
+// end.
 bool start_old_machine(Crew& crew);
 bool start_empty_directory(Crew& crew);
 bool found_second_cluster(Crew& crew);

@@ -179,8 +179,8 @@ void Losses::open_wall() {
   storm_.revive(reverted_->node);
 }
 
-// Follows docs/operating.md, "A node that lost its directory": when all others have everything, each of them restarts
-// with `forget`; then the node starts with an empty directory.
+// Follows docs/guide/troubleshooting.md, "A node that lost its directory": when all others have everything, each of
+// them restarts with `forget`; then the node starts with an empty directory.
 
 void Losses::wait_for_the_others(NodeId node) {
   const bool is_alone = letting_in_ == nobody && lost_.size() == 1 && storm_.rotten_.empty() && storm_.cut_.empty();

@@ -474,7 +474,8 @@ bool Storm::flip_at_end(NodeId node, const std::vector<std::string>& segments, R
     const auto last = std::find_if(bytes.rbegin(), bytes.rend(), [](std::byte b) { return b != std::byte{}; });
     const auto end = static_cast<std::uint64_t>(bytes.rend() - last);
     if (end <= segment_prefix) continue;  // no entries yet
-    // There a damaged last record looks like a torn write (docs/formats-storage.md), and its old records hide the end.
+    // There a damaged last record looks like a torn write (docs/internals/formats-storage.md), and its old records hide
+    // the end.
     if (const auto header = decode_segment_header(bytes); !header || header->recycled) return false;
     flip(node, *name, end - 1 - random.below(std::min(end - segment_prefix, longest_end)), random);
     count("bits flipped at a log's end");

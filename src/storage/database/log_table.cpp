@@ -80,8 +80,8 @@ Result<Recovered> LogTable::recover() {
 }
 
 std::unexpected<Error> LogTable::damage(std::string_view what) const {
-  return fail(ErrorCode::corrupt,
-              fmt::format("{}: {}: treat this node's data as lost (docs/operating.md)", db_.path().string(), what));
+  return fail(ErrorCode::corrupt, fmt::format("{}: {}: treat this node's data as lost (docs/guide/troubleshooting.md)",
+                                              db_.path().string(), what));
 }
 
 Result<void> LogTable::load_state() {

@@ -6,7 +6,8 @@
 #include "keel/base/error.hpp"
 #include "storage/fields.hpp"
 
-// A snapshot of a database: a sequence of records, each after its size. docs/formats-storage.md describes the bytes.
+// A snapshot of a database: a sequence of records, each after its size. docs/internals/formats-storage.md describes the
+// bytes.
 namespace keel {
 
 // Writes a snapshot in pieces. It shows the state at its construction, whatever is committed meanwhile.

@@ -15,7 +15,7 @@
 //   43  head     group 5: entries up to 9, in 41; group 6: a vote; group 8: a piece, in 42
 //   44  head     the same bytes
 //
-// Peers can replace what a carrier has, but not a head. The bytes are described in docs/formats-storage.md.
+// Peers can replace what a carrier has, but not a head. The bytes are described in docs/internals/formats-storage.md.
 namespace keel::shared {
 
 inline constexpr EntryKind carrier_kind = EntryKind::command;

@@ -8,7 +8,7 @@
 #include "keel/port/snapshot_store.hpp"
 #include "keel/storage/write_ahead_log.hpp"
 
-// Names and contents of the snapshot store's files, described in docs/formats-storage.md.
+// Names and contents of the snapshot store's files, described in docs/internals/formats-storage.md.
 namespace keel {
 
 inline constexpr std::uint32_t snapshot_format = 1;

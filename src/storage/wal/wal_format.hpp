@@ -8,8 +8,8 @@
 #include "keel/raft/write.hpp"
 #include "keel/storage/write_ahead_log.hpp"
 
-// Encoding and decoding of the write-ahead log's files, described in docs/formats-storage.md. Decoders accept any bytes
-// and reject those whose checksum does not match.
+// Encoding and decoding of the write-ahead log's files, described in docs/internals/formats-storage.md. Decoders accept
+// any bytes and reject those whose checksum does not match.
 namespace keel {
 
 inline constexpr std::uint32_t wal_format = 1;

@@ -23,7 +23,7 @@ std::string word_of(const std::string& error) { return error.substr(0, error.fin
 
 // The row for this word in the documentation's table.
 std::string row_of(const std::string& word) {
-  std::ifstream file(KEEL_SOURCE_DIR "/docs/keelkv.md");
+  std::ifstream file(KEEL_SOURCE_DIR "/docs/reference/keelkv.md");
   for (std::string line; std::getline(file, line);) {
     if (line.starts_with("| `" + word + "`")) return line;
   }

@@ -9,7 +9,7 @@ namespace {
 
 using Table = std::map<std::string, std::string>;
 
-constexpr const char* options_page = "docs/options-and-limits.md";
+constexpr const char* options_page = "docs/reference/options-and-limits.md";
 
 std::string code_of(const Path& file) {
   std::string code;
@@ -94,7 +94,7 @@ TEST(Reference, ValuesAreComparedByWhatTheyMean) {
 }
 
 TEST(Reference, ListsEveryErrorCodeWithItsOutcome) {
-  const Table table = documented("docs/errors.md", "Error codes");
+  const Table table = documented("docs/reference/errors.md", "Error codes");
   const std::string codes = between(code_of("include/keel/base/error.hpp"), "enum class ErrorCode", "};");
   expect_same(matches(codes, std::regex(R"((\w+),)")), names_of(table), "errors.md");
 
@@ -157,13 +157,13 @@ TEST(Reference, GivesTheLimitsThatTheCodeHas) {
       {"bytes of a handshake", {"src/tls/handshake.hpp", "max_bytes"}},
       {"time for a handshake", {"src/tls/acceptor.hpp", "longest_handshake"}},
       {"time for it while others wait", {"src/tls/acceptor.hpp", "patience_in_crowd"}},
-      {"memory of all [timers](timers.md#limits)", {"src/machine/timer_table.hpp", "max_total_bytes"}},
+      {"memory of all [timers](../guide/timers.md#limits)", {"src/machine/timer_table.hpp", "max_total_bytes"}},
       {"entries that wait for `appended` in a `ThreadedMachine`; further ones are not announced",
        {"src/machine/threaded_machine.cpp", "max_announced_bytes"}},
       {"runs of `while_leading` in one term; then the leader steps down",
        {"src/group/leader_work.hpp", "runs_per_term"}},
       {"events that the admin port keeps", {"src/host/event_record.hpp", "most_events"}},
-      {"ids of [groups](groups.md), with the removed ones", {"src/multi/catalogue.hpp", "max_ids"}},
+      {"ids of [groups](../guide/groups.md), with the removed ones", {"src/multi/catalogue.hpp", "max_ids"}},
       {"starts of a node while a peer is down", {"src/node/identity/peers.hpp", "max_draws"}},
       {"memory that small entries keep for later ones", {"src/wire/arena.hpp", "max_arena_bytes"}}};
   std::set<std::string> in_page;
@@ -184,7 +184,7 @@ TEST(Reference, ListsEveryEvent) {
   const std::string raft = between(code_of("include/keel/raft/event.hpp"), "using RaftEvent =", ";");
   std::set<std::string> events = matches(node + raft, name);
   events.erase("RaftEvent");
-  expect_same(events, names_of(documented("docs/events.md", "Events")), "events.md");
+  expect_same(events, names_of(documented("docs/reference/events.md", "Events")), "events.md");
 }
 
 TEST(Reference, ListsEveryMetric) {
@@ -195,12 +195,12 @@ TEST(Reference, ListsEveryMetric) {
       if (const std::string code = text_of(file); code.contains("\"keel")) metrics.merge(matches(code, call));
     }
   }
-  expect_same(metrics, names_of(documented("docs/admin.md", "Metrics")), "admin.md");
+  expect_same(metrics, names_of(documented("docs/reference/admin.md", "Metrics")), "admin.md");
 }
 
 TEST(Reference, ListsEveryCmakeOption) {
   expect_same(matches(text_of("CMakeLists.txt"), std::regex(R"(\n(?:option\(|set\((?=KEEL_WITH))(KEEL_\w+))")),
-              names_of(documented("docs/start.md", "CMake options")), "start.md");
+              names_of(documented("docs/guide/install.md", "CMake options")), "start.md");
 }
 
 }  // namespace

@@ -129,10 +129,10 @@ TEST_F(EventTable, WordsEveryEventOfTheNode) {
   expect(DataMissing{index, error}, "!log warn", "DataMissing for entry 4 io: why", "entry 4 waits for its data: why");
   expect(StatesDiffer{index, node, true}, "!log error", "StatesDiffer at 4 member 2 stops yes",
          "the state of node 2 differs from the majority's at entry 4; that node serves no more and must be rebuilt: "
-         "see 'Notice that replicas differ' in docs/state-machines.md");
+         "see 'Replicas differ' in docs/guide/troubleshooting.md");
   expect(StatesDiffer{index, nobody, false}, "!log error", "StatesDiffer at 4 member 0 stops no",
-         "the members' states differ at entry 4, and none has a majority: see 'Notice that replicas differ' in "
-         "docs/state-machines.md");
+         "the members' states differ at entry 4, and none has a majority: see 'Replicas differ' in "
+         "docs/guide/troubleshooting.md");
   EXPECT_EQ(types_seen(), std::variant_size_v<NodeEvent> - 1) << "all but RaftEvent";
 }
 

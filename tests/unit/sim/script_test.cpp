@@ -1,4 +1,4 @@
-// Tests each function for scripts separately; docs/simulator.md lists them in a table.
+// Tests each function for scripts separately; docs/reference/simulator.md lists them in a table.
 #include <algorithm>
 
 #include <gmock/gmock.h>

@@ -11,7 +11,7 @@
 namespace keel::sim {
 
 // Checks the lines of a trace (keel/sim/tla_trace.hpp) one by one: each must follow from the lines before it, by the
-// rules in docs/formats-trace.md and those of Raft. Uses no code of Keel.
+// rules in docs/internals/formats-trace.md and those of Raft. Uses no code of Keel.
 class TlaChecker {
  public:
   // Why the line is wrong; nullopt if it is valid.

@@ -96,7 +96,7 @@ class SqlGenerator {
         {"local",
          {"page_count", "freelist_count", "schema_version", "data_version", "database_list", "cache_size",
           "journal_mode", "synchronous", "optimize", "collation_list"}},
-        // At level 1, trusted_schema can make replicas differ: see docs/sqlite.md.
+        // At level 1, trusted_schema can make replicas differ: see docs/guide/upgrades.md.
         {"switch",
          {"case_sensitive_like", "recursive_triggers", "reverse_unordered_selects", "automatic_index",
           "legacy_alter_table", "count_changes", "ignore_check_constraints", "^trusted_schema",
