@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "keel/base/history.hpp"
 #include "keel/base/time.hpp"
 #include "keel/port/completion.hpp"
 #include "keel/raft/entry.hpp"
@@ -35,6 +36,9 @@ struct FollowOptions {
   // After a batch that was less than half full, the next one waits this long, so that a consumer that keeps up does not cost a
   // wake-up for each command. The first command after a pause comes at once.
   Duration linger = std::chrono::milliseconds(5);
+  // The history that the first index belongs to: `Consumer::history`, as you have stored it with the position. Without it, the
+  // consumer cannot notice a restore or recovery that happened while it was away.
+  HistoryId history = {};
 };
 
 // A command that the state machine has executed, or a timer that has fired. Cheap to copy, and valid on any thread for as long
@@ -88,7 +92,9 @@ class Consumer {
 
   // The next commands; none if FollowOptions::wait has passed without any. With a name, the call also says that you do not need the
   // earlier batches again. Errors:
-  // - `compacted`: the log begins later, at Error::first_available. Follow from there, or use `read_snapshot`.
+  // - `compacted`: the log begins later, at Error::first_available. Follow from there, or use `read_snapshot`. With
+  //   Error::other_history, the cluster was restored or recovered, and may lack commands that you have got: use `read_snapshot`.
+  // - `wrong_cluster`: the replica has an older history than FollowOptions::history. A Client tries others.
   // - `stopping`: the consumer, its replica or its client is closed.
   // - `failed`: the replica has failed, was removed, or its state differs. A Client tries others.
   // - `wrong_version`: the server is too old, or a name is used at format level 1.
@@ -110,6 +116,9 @@ class Consumer {
 
   // Where the next batch begins. Store it with the effects of the batches so far, and follow from there after a restart.
   [[nodiscard]] Index position() const;
+  // The history that `position` belongs to. Store it with the position, for FollowOptions::history. Its number is 0 until a
+  // server of Keel 0.4 or later has answered.
+  [[nodiscard]] HistoryId history() const;
 
   // Ends a pending call, and all later ones, with `stopping`. Does not block. A name stays in force.
   void close();

@@ -15,7 +15,7 @@ from ._replica import Replica, Session, restore
 from ._status import Member, MemberChange, Status, User
 from ._submitter import Applied
 
-__version__ = "0.3.0"
+__version__ = "0.4.0"
 __all__ = ["Applied", "Client", "Command", "CompactedError", "ConflictError", "Consumer", "CorruptError", "DeniedError",
            "DiscardedError", "Error", "ExistsError", "FailedError", "InvalidError", "IoError", "LeaderTask",
            "Leadership", "LeadershipLostError", "LockedError", "Machine", "Member", "MemberChange", "NoDataError",

@@ -403,6 +403,10 @@ void ThreadedMachine::use_format_level(std::uint32_t level) {
   impl_->tell([&machine = inner(), level] { machine.use_format_level(level); });
 }
 
+void ThreadedMachine::use_history(std::uint64_t number) {
+  impl_->tell([&machine = inner(), number] { machine.use_history(number); });
+}
+
 void ThreadedMachine::use_node_executor(Executor* executor) { impl_->use_node_executor(executor); }
 
 void ThreadedMachine::run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) {

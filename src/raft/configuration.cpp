@@ -19,8 +19,10 @@ namespace {
 constexpr std::uint8_t codec_version = 4;
 constexpr std::uint8_t codec_version_with_directories = 5;  // the same, followed by the fields of format level 2
 constexpr std::uint8_t codec_version_with_access = 6;       // and by an access list that is not empty
+constexpr std::uint8_t codec_version_with_history = 7;      // version 5, the history, a flag, and the list if it is set
 
 bool has_access(const Configuration& configuration) { return configuration.access != AccessList(); }
+bool has_history(const Configuration& configuration) { return configuration.history != HistoryRecord(); }
 
 bool needs_level_two(const Configuration& configuration) {
   if (configuration.machine_version != 1 || !configuration.skipped.empty() || has_access(configuration)) return true;
@@ -105,7 +107,24 @@ void read_level_two(ByteReader& in, Configuration& configuration) {
     configuration.skipped.push_back(in.id<Index>());
 }
 
+void write_history(ByteWriter& out, const HistoryRecord& history) {
+  out.put(history.id.number);
+  out.put(history.id.rank);
+  out.put(history.parent);
+  out.put(history.shared_until);
+}
+
+HistoryRecord read_history(ByteReader& in) {
+  HistoryRecord history;
+  history.id.number = in.take<std::uint64_t>();
+  history.id.rank = in.take<std::uint64_t>();
+  history.parent = in.take<std::uint64_t>();
+  history.shared_until = in.id<Index>();
+  return history;
+}
+
 std::uint8_t version_for(const Configuration& configuration) {
+  if (has_history(configuration)) return codec_version_with_history;
   if (has_access(configuration)) return codec_version_with_access;
   return needs_level_two(configuration) ? codec_version_with_directories : codec_version;
 }
@@ -244,6 +263,8 @@ Result<void> validate(const Configuration& configuration) {
   if (configuration.format_level < format_with_directories && needs_level_two(configuration))
     return bad(
         "directories, joins, machine versions, skipped entries and users are recorded only from format level 2 on");
+  if (configuration.format_level < format_with_histories && has_history(configuration))
+    return bad("the history is recorded only from format level 3 on");
   if (configuration.machine_version == 0) return bad("machine_version is 0; it must be 1 or more");
   const auto& skipped = configuration.skipped;
   if (skipped.size() > max_skipped_entries ||
@@ -313,6 +334,8 @@ Configuration with_records(Configuration configuration, const Records& records) 
   }
   configuration.machine_version = std::max(configuration.machine_version, records.machine_version);
   configuration.access.requires_tls = configuration.access.requires_tls || records.requires_tls;
+  if (configuration.format_level >= format_with_histories && records.history.number != 0)
+    configuration.history.id = records.history;
   std::vector<Index>& skipped = configuration.skipped;
   if (records.skipped != Index() && !std::ranges::binary_search(skipped, records.skipped)) {
     if (skipped.size() == max_skipped_entries) skipped.erase(skipped.begin());
@@ -327,6 +350,7 @@ Result<void> validate(const Genesis& genesis) {
   }
   if (genesis.configuration.joint) return bad("the first configuration cannot be joint");
   if (needs_level_two(genesis.configuration)) return bad("the first configuration cannot name directories");
+  if (has_history(genesis.configuration)) return bad("the first configuration cannot name a history");
   if (auto good = validate(genesis.configuration); !good) return good;
   const auto voters =
       static_cast<std::uint32_t>(std::ranges::count(genesis.configuration.members, MemberRole::voter, &Member::role));
@@ -345,7 +369,11 @@ Payload encode(const Configuration& configuration) {
   out.put(version);
   write(out, configuration);
   if (version >= codec_version_with_directories) write_level_two(out, configuration);
-  if (version >= codec_version_with_access) write(out, configuration.access);
+  if (version >= codec_version_with_history) {
+    write_history(out, configuration.history);
+    out.put(static_cast<std::uint8_t>(has_access(configuration)));
+  }
+  if (has_access(configuration)) write(out, configuration.access);
   return Payload::copy_of(bytes);
 }
 
@@ -362,12 +390,15 @@ Payload encode(const Genesis& genesis) {
 
 Result<Configuration> decode_configuration(ByteView bytes) {
   ByteReader in(bytes);
-  const auto version = read_version(in, "configuration", codec_version_with_access);
+  const auto version = read_version(in, "configuration", codec_version_with_history);
   if (!version) return std::unexpected(version.error());
   Configuration configuration = read_configuration(in);
   if (*version >= codec_version_with_directories) read_level_two(in, configuration);
-  if (*version >= codec_version_with_access) configuration.access = read_access(in);
-  in.require(*version == version_for(configuration));  // each configuration has one encoding
+  if (*version >= codec_version_with_history) configuration.history = read_history(in);
+  const bool lists_access = *version >= codec_version_with_history ? in.flag() : *version == codec_version_with_access;
+  if (lists_access) configuration.access = read_access(in);
+  // Each configuration has one encoding.
+  in.require(*version == version_for(configuration) && lists_access == has_access(configuration));
   if (auto good = check_read(in, "configuration"); !good) return std::unexpected(good.error());
   if (auto good = validate(configuration); !good) return fail(ErrorCode::corrupt, good.error().message);
   return configuration;

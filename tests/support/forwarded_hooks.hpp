@@ -68,6 +68,10 @@ class RecordedHooks : public Base {
   void run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) override {
     note("run_read_query"), query({point.applied.next(), point.time}), then();
   }
+  void use_history(std::uint64_t number) override {
+    if (number == 9) note("use_history");
+  }
+  [[nodiscard]] std::uint64_t applied_history() override { return note("applied_history"), 8; }
 
   [[nodiscard]] HookNames take_calls() { return std::exchange(calls_, {}); }
 
@@ -129,6 +133,8 @@ inline const std::map<std::string, bool (*)(StateMachine&)>& hook_calls() {
        [](StateMachine& machine) { return machine.commands_passed_over() == &hook_values().passed_over; }},
       {"use_node_executor",
        [](StateMachine& machine) { return machine.use_node_executor(&hook_values().executor), true; }},
+      {"use_history", [](StateMachine& machine) { return machine.use_history(9), true; }},
+      {"applied_history", [](StateMachine& machine) { return machine.applied_history() == 8; }},
       {"run_read_query",
        [](StateMachine& machine) {
          Index seen;

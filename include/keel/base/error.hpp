@@ -64,6 +64,8 @@ struct Error {
   std::uint64_t leader = 0;  // with `not_leader`: the leader's NodeId, 0 if not known
   std::uint64_t first_available =
       0;  // with `compacted`, for a consumer that follows the log: the lowest index that it can ask for
+  // With `compacted`: the consumer's position is from another history, so it may have got commands that this cluster lacks.
+  bool other_history = false;
 
   bool operator==(const Error&) const = default;
 };

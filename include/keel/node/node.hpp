@@ -126,6 +126,7 @@ struct NodeStatus {
   std::uint32_t machine_version = 1;            // of this node's program; the cluster's is in `members`
   std::uint64_t timers = 0;                     // of the state machine, which have not fired yet
   std::map<std::string, Index> consumers = {};  // that hold the log here, each with the first entry that it needs
+  HistoryRecord history = {};                   // see Node::history
 };
 
 // How many entries of a leader's log this peer does not have yet, as far as the leader knows.
@@ -210,6 +211,10 @@ struct NodeOptions {
 
   // Named consumers keep at most this many bytes of entries from compaction, and none when the log store is half full.
   std::uint64_t max_held_log_bytes = 1ull << 30;
+
+  // A state machine that has work and finishes none of it for this long counts as hung. The node is then not ready, and hands
+  // its leadership over. Set this above the time of your slowest batch of commands. 0: no limit.
+  Duration max_machine_stall = std::chrono::seconds(10);
 };
 
 // A part of the log, for a consumer that follows it.
@@ -366,6 +371,8 @@ class Node final : private TransportReceiver {
   [[nodiscard]] NodeStatus status() const;
   // The log's time at the last command applied since this node started; the epoch if there was none.
   [[nodiscard]] WallTime log_time() const;
+  // The history that this node's log belongs to. Its number is 0 until the node has heard that from a leader.
+  [[nodiscard]] HistoryRecord history() const;
   // The latest events that are errors (`is_error`), oldest first. Their number is bounded.
   [[nodiscard]] std::vector<Event> recent_errors() const;
   [[nodiscard]] const Raft& raft() const;

@@ -37,6 +37,8 @@ class ForwardedHooks : public Base {
   void run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) override {
     wrapped_.run_read_query(point, std::move(query), std::move(then));
   }
+  void use_history(std::uint64_t number) override { wrapped_.use_history(number); }
+  [[nodiscard]] std::uint64_t applied_history() override { return wrapped_.applied_history(); }
 
  protected:
   explicit ForwardedHooks(StateMachine& inner) : wrapped_(inner) {}

@@ -200,6 +200,15 @@ class StateMachine {
     query(point);
     then();
   }
+
+  // For machines that keep their state in files of their own, so that a node notices files from before a restore or recovery.
+  //
+  // Everything that the machine gets from now on belongs to this history (HistoryId::number). Store the number with the next
+  // batch or restored snapshot. Called between two batches, from format level 3 on.
+  virtual void use_history(std::uint64_t number) { (void)number; }
+  // The number that was stored with the state that `applied` has reported; 0 if there is none. Called once, after `applied`.
+  // A node does not serve a state from another history, and leaves its files as they are.
+  [[nodiscard]] virtual std::uint64_t applied_history() { return 0; }
 };
 
 }  // namespace keel

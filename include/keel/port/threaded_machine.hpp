@@ -77,6 +77,7 @@ class ThreadedMachine final : public detail::ForwardedHooks<DurableMachine> {
   void use_node_executor(Executor* executor) override;
   // If the machine has failed before the query's turn, only `then` runs. If the node stops first, neither does.
   void run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) override;
+  void use_history(std::uint64_t number) override;
 
  private:
   class Impl;

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "keel/base/error.hpp"
+#include "keel/base/history.hpp"
 #include "keel/base/ids.hpp"
 #include "keel/base/payload.hpp"
 #include "keel/base/time.hpp"
@@ -81,9 +82,11 @@ struct ClusterChange {
 };
 
 // The newest format that this version of Keel can read.
-inline constexpr std::uint16_t newest_format = 2;
+inline constexpr std::uint16_t newest_format = 3;
 // From this format level on, configurations record each member's directory and the joins that are in progress.
 inline constexpr std::uint16_t format_with_directories = 2;
+// From this format level on, configurations record the cluster's history.
+inline constexpr std::uint16_t format_with_histories = 3;
 
 // The members of the cluster. Replicated as a log entry and in force as soon as it is appended (thesis 4.1). While
 // `joint`, decisions need a majority of both halves (thesis 4.3).
@@ -101,6 +104,8 @@ struct Configuration {
   // Commands that no member applies (NodeOptions::skip_entry), ascending: the latest `max_skipped_entries`.
   std::vector<Index> skipped = {};
   AccessList access = {};
+  // Set from format level 3 on. A restore or recovery writes the source and the lowest rank, and the first leader the rest.
+  HistoryRecord history = {};
 
   [[nodiscard]] const Member* find(NodeId id) const;
   bool operator==(const Configuration&) const = default;
@@ -118,6 +123,7 @@ struct Records {
   std::uint32_t machine_version = 0;        // that all members have; ignored unless it is higher
   Index skipped = {};                       // a command that no member may apply; 0: none
   bool requires_tls = false;                // the cluster was founded with TLS
+  HistoryId history = {};                   // ignored if its number is 0, and below `format_with_histories`
 };
 [[nodiscard]] Configuration with_records(Configuration configuration, const Records& records);
 

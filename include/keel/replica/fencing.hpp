@@ -21,6 +21,9 @@ struct FencingOptions {
   // Continues with the source's own index and term, so tokens of the old cluster are given out again. For a state machine
   // that can load a snapshot only at the index at which it was taken.
   bool keep_position = false;
+  // Like `above`, but any term of the latest such cluster. Needed if that cluster was recovered without snapshots: its indexes
+  // did not rise, so they do not show how far its terms did.
+  Term above_term = {};
 };
 
 // The position after which a cluster continues that is made from data up to `source`: one step ahead, or as many as it takes

@@ -103,6 +103,8 @@ struct ReplicaOptions {
   // the replica's thread before anything is proposed, so it must not block, and members need not agree. Calls of this program's own
   // are not checked.
   std::function<bool(const AccessRequest&)> authorize = {};
+  // How long the state machine may make no progress before it counts as hung: see NodeOptions::max_machine_stall.
+  Duration max_machine_stall = std::chrono::seconds(10);
 };
 
 }  // namespace keel

@@ -88,6 +88,7 @@ struct NodeReport {
   std::optional<std::string> tls = {};  // these two only with TLS
   std::optional<std::uint64_t> certificate_expires_ms = {};
   std::optional<std::uint64_t> groups = {};  // in the cluster; only a keel::Host has this
+  std::optional<std::string> history = {};   // HistoryId::number in hexadecimal, once the node knows it
 
   bool operator==(const NodeReport&) const = default;
 };
