@@ -215,6 +215,9 @@ struct NodeOptions {
   // A state machine that has work and finishes none of it for this long counts as hung. The node is then not ready, and hands
   // its leadership over. Set this above the time of your slowest batch of commands. 0: no limit.
   Duration max_machine_stall = std::chrono::seconds(10);
+
+  // A new cluster whose first leader is this node gets at most this format level, so that older versions can still run in it.
+  std::uint16_t founding_format = keel::newest_format;
 };
 
 // A part of the log, for a consumer that follows it.

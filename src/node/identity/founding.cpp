@@ -9,7 +9,8 @@ namespace keel {
 
 // The level that all members read, as far as they were heard. One that starts later must be as new.
 std::uint64_t Founding::draw() const {
-  return make_founding(options.raft.seed.drawn, static_cast<std::uint8_t>(formats.common()));
+  return make_founding(options.raft.seed.drawn,
+                       static_cast<std::uint8_t>(std::min(formats.common(), options.founding_format)));
 }
 
 void Founding::learn(std::uint64_t founding) {
