@@ -10,7 +10,7 @@ Consumer ConsumerHub::follow(Index from, FollowOptions options, MakeSource make_
   if (!make_source) make_source = make_source_;
   auto consumer = std::make_shared<ConsumerCore>(shared_from_this(), from, std::move(options), std::move(make_source));
   const std::scoped_lock lock(mutex_);
-  if (!is_stopped_) consumers_.push_back(consumer);
+  if (!is_stopped_) places_[consumer.get()] = consumers_.insert(consumers_.end(), consumer);
   return Consumer(std::move(consumer));
 }
 
@@ -24,6 +24,7 @@ void ConsumerHub::stop() {
   std::unique_lock lock(mutex_);
   is_stopped_ = true;
   const auto consumers = std::exchange(consumers_, {});
+  places_.clear();
   lock.unlock();
   for (const auto& consumer : consumers)
     consumer->end();
@@ -31,7 +32,7 @@ void ConsumerHub::stop() {
 
 void ConsumerHub::remove(const std::shared_ptr<ConsumerCore>& consumer) {
   const std::scoped_lock lock(mutex_);
-  std::erase(consumers_, consumer);
+  if (const auto place = places_.extract(consumer.get())) consumers_.erase(place.mapped());
 }
 
 }  // namespace keel::client

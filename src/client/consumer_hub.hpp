@@ -1,9 +1,10 @@
 #pragma once
 
 #include <functional>
+#include <list>
 #include <memory>
 #include <mutex>
-#include <vector>
+#include <unordered_map>
 
 #include "client/log_source.hpp"
 #include "keel/port/executor.hpp"
@@ -32,12 +33,15 @@ class ConsumerHub : public std::enable_shared_from_this<ConsumerHub> {
   void remove(const std::shared_ptr<ConsumerCore>& consumer);
 
  private:
+  using Consumers = std::list<std::shared_ptr<ConsumerCore>>;
+
   Executor& executor_;
   const MakeSource make_source_;
 
   std::mutex mutex_;  // guards this group
   bool is_stopped_ = false;
-  std::vector<std::shared_ptr<ConsumerCore>> consumers_;
+  Consumers consumers_;  // the oldest first, so that they end in the same order in every run
+  std::unordered_map<const ConsumerCore*, Consumers::iterator> places_;
 };
 
 }  // namespace keel::client
