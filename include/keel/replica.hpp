@@ -260,8 +260,8 @@ class Replica {
   // Transfers leadership if this replica leads, which takes at most a few election timeouts, and stops: all pending
   // calls are answered, and the state machine is not called again. Returns when that is done, and the tasks of `while_leading` have
   // returned; in such a task it does not wait for them. On the replica's own thread, which must not block, it stops at once without
-  // transferring leadership, and inside a ThreadedMachine it only begins to close; there, use the second form, which calls `done` at
-  // the end. Callbacks go on until the replica is destroyed.
+  // transferring leadership, and inside a ThreadedMachine or a store's command it only begins to close; there, use the second form,
+  // which calls `done` at the end. Callbacks go on until the replica is destroyed.
   void close();
   void close(Completion<void> done);
 

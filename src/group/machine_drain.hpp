@@ -39,6 +39,7 @@ class MachineDrain final : public ForwardingMachine {
     inner().run_read_query(point, std::move(query), std::move(then));
   }
   void use_node_executor(Executor* executor) override;
+  [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
 
  private:
   void finish();

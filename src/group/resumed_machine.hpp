@@ -12,6 +12,7 @@ class ResumedMachine final : public ForwardingMachine {
       : ForwardingMachine(inner), applied_(applied), timers_(std::move(timers)) {}
 
   Index applied() override { return applied_; }
+  [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
   [[nodiscard]] std::shared_ptr<TimerTable> timers() const { return timers_; }
 
  private:

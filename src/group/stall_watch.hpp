@@ -34,6 +34,7 @@ class StallWatch final : public ForwardingMachine {
   void truncated(IndexRange range) override;
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override;
   void compute_digest(Completion<StateDigest> done) override;
+  [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
   void run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) override;
 
  private:

@@ -2,17 +2,9 @@
 
 #include <utility>
 
+#include "port/machine_thread.hpp"
+
 namespace keel {
-namespace {
-
-int& calls_on_this_thread() {
-  thread_local int calls = 0;
-  return calls;
-}
-
-}  // namespace
-
-bool Lane::is_in_a_call() { return calls_on_this_thread() > 0; }
 
 void Lane::add(Item item) {
   const std::scoped_lock lock(mutex_);
@@ -47,9 +39,11 @@ void Lane::run_one() {
   if (item.changes_hold) is_held_ = is_call;
   running_on_ = std::this_thread::get_id();
   lock.unlock();
-  ++calls_on_this_thread();
-  std::exchange(item.task, nullptr)();
-  --calls_on_this_thread();
+  {
+    const MachineThread mark;
+    std::exchange(item.task, nullptr)();
+  }
+  ++tasks_finished_;
   lock.lock();
   running_on_ = {};
   is_scheduled_ = false;

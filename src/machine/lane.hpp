@@ -1,9 +1,12 @@
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
+#include <cstdint>
 #include <deque>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <thread>
 
 #include "keel/port/executor.hpp"
@@ -29,15 +32,16 @@ class Lane : public std::enable_shared_from_this<Lane> {
   // Runs `task` on the node's executor.
   void answer(Task task);
 
-  // False if the worker is inside a call, or between `begin` and `end`. Otherwise the result of `question`, which runs here.
+  // Empty if the worker is inside a call, or between `begin` and `end`. Otherwise the result of `question`, which runs here.
   template <class Question>
-  bool if_idle(Question question) {
+  std::optional<bool> if_idle(Question question) {
     const std::scoped_lock lock(mutex_);
-    return running_on_ == std::thread::id() && !is_held_ && question();
+    if (running_on_ != std::thread::id() || is_held_) return std::nullopt;
+    return question();
   }
 
-  // Whether the caller is inside a task on the worker of any lane.
-  [[nodiscard]] static bool is_in_a_call();
+  // On the worker, so far.
+  [[nodiscard]] std::uint64_t tasks_finished() const { return tasks_finished_; }
 
   // Runs no further task, and waits for the one that another thread is running.
   void halt();
@@ -57,6 +61,7 @@ class Lane : public std::enable_shared_from_this<Lane> {
 
   Executor& node_;
   Executor& worker_;
+  std::atomic<std::uint64_t> tasks_finished_ = 0;
   std::mutex mutex_;
   std::condition_variable idle_;
   std::deque<Item> calls_;

@@ -25,7 +25,7 @@ Reply reply_of(Verdict verdict, Reply reply = {}) {
   return reply;
 }
 
-std::uint64_t block_of(Index index) { return index.value() / 256; }
+std::uint64_t block_of(Index index) { return index.value() / entries_per_session_block; }
 
 using Key = std::pair<std::uint64_t, std::uint64_t>;
 

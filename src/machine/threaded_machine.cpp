@@ -10,6 +10,8 @@
 #include <vector>
 
 #include "machine/lane_sources.hpp"
+#include "machine/late_answers.hpp"
+#include "port/machine_thread.hpp"
 #include "port/thread_executor.hpp"
 
 namespace keel {
@@ -67,6 +69,7 @@ class ThreadedMachine::Impl {
         durable_(dynamic_cast<DurableMachine*>(&inner)),
         stays_(dynamic_cast<detail::HasOwnThread*>(inner.durable_part()) != nullptr),
         thread_(given != nullptr ? nullptr : std::make_unique<ThreadExecutor>([this](Task& task) {
+          const MachineThread mark;
           if (auto ran = catching(task); !ran) abort_from_task(std::move(ran).error());
         })),
         worker_(given != nullptr ? *given : *thread_) {}
@@ -92,6 +95,7 @@ class ThreadedMachine::Impl {
     if (executor == nullptr) return;
     work_ = {};
     announced_bytes_ = 0;
+    late_answers_.clear();
     set_lane(std::make_shared<Lane>(*executor, worker_));
     inner_.use_node_executor(stays_ ? executor : &worker_);
   }
@@ -190,9 +194,24 @@ class ThreadedMachine::Impl {
     if (lane_ != nullptr) lane_->call([this, call] { tell_now(call); });
   }
 
-  [[nodiscard]] bool frees_space(ByteView command) const {
+  // Under load the thread is never idle.
+  [[nodiscard]] bool frees_space(ByteView command) {
     const auto ask = [&] { return inner_.frees_space(command); };
-    return stays_ || lane_ == nullptr ? ask() : lane_->if_idle(ask);
+    if (stays_ || lane_ == nullptr) return ask();
+    if (const std::optional<bool> answer = lane_->if_idle(ask)) return *answer;
+    if (late_answers_.take(command)) return true;
+    if (!late_answers_.begin_question(command)) return false;
+    lane_->call([this, copy = std::vector(command.begin(), command.end())] {
+      bool frees = false;
+      if (!work_.failure) (void)catching([&] { frees = inner_.frees_space(copy); });
+      late_answers_.answered(copy, frees);
+    });
+    return false;
+  }
+
+  [[nodiscard]] std::uint64_t steps_finished() const {
+    const std::scoped_lock lock(lane_mutex_);  // another ThreadedMachine may be around this one
+    return inner_.steps_finished() + (lane_ == nullptr ? 0 : lane_->tasks_finished());
   }
 
   [[nodiscard]] std::optional<StateDigest> quick_digest() const {
@@ -355,11 +374,12 @@ class ThreadedMachine::Impl {
   StateMachine& inner_;
   DurableMachine* const durable_;  // the inner machine, if it is one
   const bool stays_;               // it has a thread already, and is called on the node's executor. Only queries move
-  std::mutex lane_mutex_;          // for changing `lane_`, and for reading it elsewhere than on the node's executor
+  mutable std::mutex lane_mutex_;  // for changing `lane_`, and for reading it elsewhere than on the node's executor
   std::shared_ptr<Lane> lane_;     // null without a node
   Known known_;
   std::shared_ptr<SnapshotSource> restoring_;
   std::atomic<std::size_t> announced_bytes_ = 0;
+  LateAnswers late_answers_;
   Work work_;
   std::unique_ptr<ThreadExecutor> thread_;  // null with a given executor
   Executor& worker_;
@@ -406,6 +426,8 @@ void ThreadedMachine::use_format_level(std::uint32_t level) {
 void ThreadedMachine::use_history(std::uint64_t number) {
   impl_->tell([&machine = inner(), number] { machine.use_history(number); });
 }
+
+std::uint64_t ThreadedMachine::steps_finished() const { return impl_->steps_finished(); }
 
 void ThreadedMachine::use_node_executor(Executor* executor) { impl_->use_node_executor(executor); }
 

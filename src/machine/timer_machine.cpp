@@ -7,6 +7,8 @@
 
 #include <fmt/format.h>
 
+#include "machine/has_sessions.hpp"
+#include "machine/session_table.hpp"
 #include "machine/timer_snapshot.hpp"
 
 namespace keel {
@@ -50,8 +52,7 @@ void TimerMachine::apply(std::span<Command> commands, Index up_to, Completion<Re
   apply_parts();
 }
 
-// Any command may cancel a timer, so whether an entry fires is known only when all before it are done. Each timer entry therefore
-// begins a part. Parts that are answered at once follow in this loop, not in the completion, which would need ever more stack.
+// Parts that are answered at once follow in this loop, not in the completion, which would need ever more stack.
 void TimerMachine::apply_parts() {
   do {
     was_answered_ = false;
@@ -60,9 +61,7 @@ void TimerMachine::apply_parts() {
       for (; !left_.empty() && left_.front().is_timer() && !fires(left_.front()); left_ = left_.subspan(1))
         replies_.emplace_back();
       if (left_.empty()) break;
-      const auto end = std::ranges::find_if(left_.subspan(1), &Command::is_timer);
-      const std::span<Command> part(left_.begin(), end);
-      left_ = left_.subspan(part.size());
+      const std::span<Command> part = take_part();
       apply_part(part, left_.empty() ? up_to_ : left_.front().index.previous());
     } catch (const std::exception& thrown) {
       part_applied(0, fail(ErrorCode::failed, fmt::format("the state machine threw: {}", thrown.what())));
@@ -89,6 +88,26 @@ bool TimerMachine::fires(Command& entry) {
   return true;
 }
 
+// The first command that is left, which is sure to be executed, and all that can go with it. A timer that may not fire must not be the
+// first command that a SessionMachine gets in a block: its table would differ from that of a replica with other batches.
+std::span<Command> TimerMachine::take_part() {
+  const bool takes_batches = table_->was_claimed_from() && inner().takes_timer_batches();
+  const bool minds_blocks = takes_batches && has_sessions(inner());
+  std::optional<std::uint64_t> begun_block;
+  std::size_t size = 0;
+  for (; size < left_.size(); ++size) {
+    Command& command = left_[size];
+    const std::uint64_t block = command.index.value() / entries_per_session_block;
+    if (size == 0 || !command.is_timer()) {
+      if (command.kind != EntryKind::split) begun_block = block;  // no SessionMachine gets a split
+      continue;
+    }
+    const bool may_wait = takes_batches && !skipped_.contains(command.index) && (!minds_blocks || block == begun_block);
+    if (!may_wait || !table_->offer(command)) break;
+  }
+  return std::exchange(left_, left_.subspan(size)).first(size);
+}
+
 void TimerMachine::apply_part(std::span<Command> part, Index up_to) {
   table_->begin_batch();
   inner().apply(part, up_to, [weak = weak_from_this(), count = part.size()](Result<Replies> replies) mutable {
@@ -101,6 +120,12 @@ void TimerMachine::part_applied(std::size_t count, Result<Replies> replies) {
   if (replies && replies->size() != count) {
     replies = fail(ErrorCode::failed,
                    fmt::format("the state machine returned {} replies to {} commands", replies->size(), count));
+  }
+  if (!table_->end_offers() && replies) {
+    replies =
+        fail(ErrorCode::failed,
+             "the state machine takes batches of timers, but has not called Command::claim for each command: call "
+             "it, or override `takes_timer_batches` to return false");
   }
   if (!replies) return std::exchange(done_, nullptr)(std::move(replies));
   std::ranges::move(*replies, std::back_inserter(replies_));

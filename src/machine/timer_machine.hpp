@@ -19,6 +19,9 @@ namespace keel {
 //   10  command  schedule("a", 12:00)
 //   11  command  cancel("a")           appended, but not yet applied, when the leader sees that "a" is due
 //   12  timer    "a" of entry 10       passed over
+//
+// A machine that takes batches of timers asks for that verdict itself, right before each one (Command::claim). For any other, each
+// timer entry begins a part of the batch, and is judged here when the part before it is done.
 class TimerMachine final : public ForwardingMachine, public std::enable_shared_from_this<TimerMachine> {
  public:
   // `table`: the timers that belong to the machine's present state, if an earlier node of this process has run it. Otherwise null.
@@ -43,6 +46,7 @@ class TimerMachine final : public ForwardingMachine, public std::enable_shared_f
  private:
   void apply_parts();
   bool fires(Command& entry);
+  [[nodiscard]] std::span<Command> take_part();
   void apply_part(std::span<Command> part, Index up_to);
   void part_applied(std::size_t count, Result<Replies> replies);
 

@@ -8,7 +8,6 @@
 #include <fmt/format.h>
 
 #include "keel/raft/random.hpp"
-#include "machine/timer_entry.hpp"
 #include "wire/checksum.hpp"
 
 namespace keel {
@@ -17,6 +16,9 @@ namespace {
 // A value's name is this and the id in hexadecimal, because names are text. The value: u64 time, u64 index, the data.
 constexpr std::string_view timer_prefix = "timer.";
 constexpr std::string_view passed_timer_prefix = "timer-passed.";
+
+// Part of the replicated rules: `is_overtaken` looks at no more timers than these.
+constexpr std::size_t max_overtakers = 256;
 
 std::uint64_t ticks_of(WallTime time) { return static_cast<std::uint64_t>(time.time_since_epoch().count()); }
 
@@ -55,6 +57,8 @@ Result<void> Command::schedule(std::string_view id, WallTime when, std::string_v
 }
 
 bool Command::cancel(std::string_view id) const { return timers != nullptr && timers->cancel(index, id); }
+
+bool Command::claim_timer() { return timers == nullptr || timers->claim(*this); }
 
 Result<void> TimerTable::schedule(Index command, std::string_view id, WallTime when, std::string_view data) {
   if (id.empty()) return fail(ErrorCode::invalid, "a timer's id is empty");
@@ -98,8 +102,14 @@ void TimerTable::check_not_lost() const {
 
 void TimerTable::undo_from(Index command) {
   const std::scoped_lock lock(mutex_);
-  for (; !journal_.empty() && journal_.back().command >= command; journal_.pop_back())
+  const auto is_undone = [command](const Change& change) {
+    return change.is_firing ? change.command > command : change.command >= command;
+  };
+  for (; !journal_.empty() && is_undone(journal_.back()); journal_.pop_back())
     replace(journal_.back().id, std::move(journal_.back().before));
+  auto offer = std::ranges::upper_bound(offers_, command, {}, &Offer::index);
+  for (; offer != offers_.end() && offer->fired; ++offer)
+    offer->fired.reset();
 }
 
 void TimerTable::begin_batch() {
@@ -119,17 +129,97 @@ void TimerTable::mark_lost() {
   is_lost_ = true;
 }
 
-// The leader may have seen a timer in the middle of a command that has then set it again, so time and data are compared too. An
-// entry has no data if that would have made it too large.
 TimerRef TimerTable::take(const Command& entry) {
   const auto named = decode_timer_entry(entry.bytes);
   const std::scoped_lock lock(mutex_);
   check_not_lost();
-  TimerRef timer = named ? find(named->id) : nullptr;
-  if (timer == nullptr || timer->set_by != Index(named->serial) || timer->when > entry.time()) return nullptr;
-  if (!named->data.empty() && named->data != timer->data) return nullptr;
-  replace(timer->id, nullptr);
+  TimerRef timer = named ? timer_to_fire(*named, entry) : nullptr;
+  if (timer != nullptr) replace(timer->id, nullptr);
   return timer;
+}
+
+// The leader may have seen a timer in the middle of a command that has then set it again, so time and data are compared too. An
+// entry has no data if that would have made it too large.
+TimerRef TimerTable::timer_to_fire(const TimerEntry& named, const Command& entry) const {
+  TimerRef timer = find(named.id);
+  if (timer == nullptr || timer->set_by != Index(named.serial) || timer->when > entry.time()) return nullptr;
+  if (!named.data.empty() && named.data != timer->data) return nullptr;
+  return is_overtaken(timer, entry) ? nullptr : timer;
+}
+
+// Whether an earlier timer was set while the entry was on its way. The leader then appends both, in their order. Release 0.3 fires
+// the entry's timer in any case, so this rule begins with the format level that 0.3 cannot read.
+//
+//   20  timer "a", due at 1   sets "b" for the time 2
+//   21  timer "c", due at 3   overtaken
+//   22  timer "b"
+//   23  timer "c"
+//
+// Timers that were set before the entry in `origin_tag` do not count: see TimerTrigger.
+bool TimerTable::is_overtaken(const TimerRef& timer, const Command& entry) const {
+  if (entry.format_level < format_with_histories) return false;
+  auto earlier = by_time_.begin();
+  for (std::size_t seen = 0; *earlier != timer && seen < max_overtakers; ++earlier, ++seen) {
+    if ((*earlier)->set_by >= Index(entry.envelope.origin_tag)) return true;
+  }
+  return false;
+}
+
+bool TimerTable::offer(Command& entry) {
+  const auto named = decode_timer_entry(entry.bytes);
+  if (!named) return false;
+  entry.timer_id = named->id;
+  entry.bytes = std::as_bytes(std::span(named->data));
+  const std::scoped_lock lock(mutex_);
+  offers_.push_back({entry.index, *named});
+  return true;
+}
+
+bool TimerTable::claim(Command& command) {
+  const std::scoped_lock lock(mutex_);
+  was_claimed_from_ = true;
+  Offer* const offer = find_offer(command.index);
+  if (offer == nullptr) return true;
+  if (offer->fired) return complete(command, *offer);
+  check_not_lost();
+  const TimerRef timer = timer_to_fire(offer->named, command);
+  offer->fired = timer;
+  if (timer == nullptr) {
+    passed_over_.add(command.index);
+  } else {
+    if (is_durable_) journal_.push_back({command.index, timer->id, timer, true});
+    replace(timer->id, nullptr);
+  }
+  return complete(command, *offer);
+}
+
+bool TimerTable::recall(Command& command) {
+  const std::scoped_lock lock(mutex_);
+  const Offer* const offer = find_offer(command.index);
+  return offer == nullptr || complete(command, *offer);
+}
+
+// Returns whether the timer has fired, and adds its data if the entry has none.
+bool TimerTable::complete(Command& command, const Offer& offer) {
+  const TimerRef timer = offer.fired.value_or(nullptr);
+  if (timer != nullptr && offer.named.data.empty()) command.bytes = std::as_bytes(std::span(timer->data));
+  return timer != nullptr;
+}
+
+TimerTable::Offer* TimerTable::find_offer(Index index) {
+  const auto found = std::ranges::lower_bound(offers_, index, {}, &Offer::index);
+  return found != offers_.end() && found->index == index ? &*found : nullptr;
+}
+
+bool TimerTable::end_offers() {
+  const std::scoped_lock lock(mutex_);
+  const std::vector<Offer> offers = std::exchange(offers_, {});
+  return std::ranges::all_of(offers, [](const Offer& offer) { return offer.fired.has_value(); });
+}
+
+bool TimerTable::was_claimed_from() const {
+  const std::scoped_lock lock(mutex_);
+  return was_claimed_from_;
 }
 
 TimerRef TimerTable::find(std::string_view id) const {
@@ -192,6 +282,12 @@ std::vector<TimerRef> TimerTable::due(WallTime now, std::uint64_t max_bytes) con
   return timers;
 }
 
+std::size_t TimerTable::count_pending(const std::vector<TimerRef>& timers) const {
+  const std::scoped_lock lock(mutex_);
+  return static_cast<std::size_t>(
+      std::ranges::count_if(timers, [this](const TimerRef& timer) { return find(timer->id) == timer; }));
+}
+
 std::uint64_t TimerTable::digest() const {
   const std::scoped_lock lock(mutex_);
   return digest_;
@@ -238,6 +334,7 @@ void TimerTable::clear() {
   passed_over_.clear();
   newest_ = Index();
   is_lost_ = false;
+  offers_.clear();
   journal_.clear();
   changed_.clear();
 }

@@ -14,6 +14,7 @@
 
 #include "keel/port/durable_machine.hpp"
 #include "machine/passed_over.hpp"
+#include "machine/timer_entry.hpp"
 
 namespace keel {
 
@@ -56,8 +57,21 @@ class TimerTable {
   // The machine has kept its state over a restart, without the timers. Commands that use timers throw, until `clear`.
   void mark_lost();
 
-  // Removes the timer that this entry names and returns it. Null if that is gone, or not due at the entry's time.
+  // Removes the timer that this entry names and returns it. Null if that is gone, not due at the entry's time, or overtaken.
   TimerRef take(const Command& entry);
+
+  // For timer entries in the middle of a batch, whose fate depends on the commands before them.
+  //
+  // Turns the entry into the command that it may become. Call it in the order of the log. False if the entry is malformed.
+  [[nodiscard]] bool offer(Command& entry);
+  // For Command::claim: takes the timer of an offered entry. May be repeated. True for a timer that was taken before the batch.
+  [[nodiscard]] bool claim(Command& command);
+  // What `claim` has said or would say, for those who only watch.
+  [[nodiscard]] bool recall(Command& command);
+  // After the batch. False if the machine has not claimed all offered entries.
+  [[nodiscard]] bool end_offers();
+  // Whether a timer has ever reached `claim`. A machine that overrides `apply` may bypass its base class, which would call that.
+  [[nodiscard]] bool was_claimed_from() const;
   [[nodiscard]] PassedOver& passed_over() { return passed_over_; }
 
   // While this is set, a leader fires no timers. Only on the node's executor.
@@ -68,6 +82,8 @@ class TimerTable {
   [[nodiscard]] std::optional<WallTime> next_time() const;
   // The first timers that are due at `now`: at least one, unless there is none, and at most about `max_bytes`.
   [[nodiscard]] std::vector<TimerRef> due(WallTime now, std::uint64_t max_bytes) const;
+  // How many of these have neither fired nor been cancelled.
+  [[nodiscard]] std::size_t count_pending(const std::vector<TimerRef>& timers) const;
   // Of all timers; 0 without any.
   [[nodiscard]] std::uint64_t digest() const;
 
@@ -109,8 +125,18 @@ class TimerTable {
     Index command;
     std::string id;
     TimerRef before;
+    bool is_firing = false;  // not by the command, so it stays if only that command is rolled back
+  };
+  struct Offer {
+    Index index;
+    TimerEntry named;                    // refers to the batch
+    std::optional<TimerRef> fired = {};  // set by `claim`; null if the timer does not fire
   };
 
+  [[nodiscard]] TimerRef timer_to_fire(const TimerEntry& named, const Command& entry) const;
+  [[nodiscard]] bool is_overtaken(const TimerRef& timer, const Command& entry) const;
+  [[nodiscard]] Offer* find_offer(Index index);
+  static bool complete(Command& command, const Offer& offer);
   void check_not_lost() const;
   [[nodiscard]] TimerRef find(std::string_view id) const;
   void change(Index command, std::string_view id, TimerRef timer);
@@ -129,6 +155,8 @@ class TimerTable {
   Index newest_;  // no timer was set by a later command
   PassedOver passed_over_;
   std::vector<std::weak_ptr<Reader>> readers_;
+  std::vector<Offer> offers_;
+  bool was_claimed_from_ = false;
   bool is_lost_ = false;
   bool is_paused_ = false;
   bool is_loaded_ = false;

@@ -39,6 +39,7 @@ class ChildOrSelf final : public ForwardingMachine {
   using ForwardingMachine::ForwardingMachine;
 
   void hand_in(std::unique_ptr<SnapshotSource> child) { child_ = std::move(child); }
+  [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
   Result<std::unique_ptr<SnapshotSource>> snapshot() override {
     if (child_ != nullptr) return std::move(child_);
     return inner().snapshot();

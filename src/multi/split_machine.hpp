@@ -45,6 +45,7 @@ class SplitMachine final : public ForwardingMachine {
 
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
+  [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
 
  private:

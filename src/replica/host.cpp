@@ -1,6 +1,7 @@
 #include "keel/host.hpp"
 
 #include "keel/base/assert.hpp"
+#include "port/machine_thread.hpp"
 #include "replica/host_thread.hpp"
 
 namespace keel {
@@ -209,7 +210,8 @@ std::future<Result<void>> Host::change_user(UserChange change, CallOptions optio
   });
 }
 
-void Host::close() { thread_->close_and_wait(); }
+// A group waits for its machine's call when it stops, so that call cannot wait for the host.
+void Host::close() { MachineThread::is_here() ? thread_->close() : thread_->close_and_wait(); }
 
 std::string Host::admin_address() const { return thread_->host().core().admin_address(); }
 std::string Host::client_address() const { return thread_->host().core().client_address(); }

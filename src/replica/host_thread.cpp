@@ -131,11 +131,15 @@ void HostThread::stop_loops() {
   platform_.loop().stop();
 }
 
+void HostThread::close() {
+  platform_.executor().post([this] { host_.close(); });
+}
+
 // Two tasks that close must not wait for each other.
 void HostThread::close_and_wait() {
   if (is_on_own_executor()) return host_.stop();
   if (is_on_a_loop()) return platform_.executor().post([this] { host_.stop(); });
-  platform_.executor().post([this] { host_.close(); });
+  close();
   when_stopped_.wait();
   const auto tasks = leader_threads();
   if (std::ranges::none_of(tasks, &LeaderThreads::is_in_a_task)) std::ranges::for_each(tasks, &LeaderThreads::wait);

@@ -42,6 +42,7 @@ class HostThread : public std::enable_shared_from_this<HostThread> {
   }
   void backup(GroupId group, std::filesystem::path path, const BackupOptions& options, Completion<BackupInfo> done);
   [[nodiscard]] std::shared_ptr<LeaderThread> while_leading(multi::HostedGroup& group, LeaderFunction task);
+  void close();
   void close_and_wait();
   // Closes, and ends the threads.
   void end();

@@ -1,7 +1,7 @@
 #include "keel/replica.hpp"
 
 #include "keel/base/assert.hpp"
-#include "machine/lane.hpp"
+#include "port/machine_thread.hpp"
 #include "replica/core.hpp"
 
 namespace keel {
@@ -110,7 +110,7 @@ std::future<Result<NodeStatus>> Replica::status() const {
 }
 
 // The node waits for the machine's call when it stops, so that call cannot wait for the node.
-void Replica::close() { Lane::is_in_a_call() ? core_->close({}) : core_->close_and_wait(); }
+void Replica::close() { MachineThread::is_here() ? core_->close({}) : core_->close_and_wait(); }
 void Replica::close(Completion<void> done) { core_->close(std::move(done)); }
 void Replica::post(Task task) { core_->post(std::move(task)); }
 Node& Replica::node() const { return core_->host().group().node(); }

@@ -140,11 +140,12 @@ std::vector<std::string> RocksdbDatabase::names(std::string_view prefix) {
 }
 
 Reply RocksdbDatabase::run(const Command& command) {
-  if (error_) return {};
+  Command claimed = command;
+  if (error_ || !claimed.claim()) return {};
   const std::size_t before = pending_.GetDataSize();
   pending_.SetSavePoint();
   tables_->begin(command.format_level);
-  Result<Reply> reply = call([&] { return options_.execute(*tables_, command); });
+  Result<Reply> reply = call([&] { return options_.execute(*tables_, claimed); });
   if (auto failure = tables_->end()) {
     if (failure->is_local) fail(failure->error);
     reply = std::unexpected(std::move(failure->error));

@@ -65,6 +65,8 @@ class SlowMachine final : public ForwardingMachine {
   void compute_digest(Completion<StateDigest> done) override;
   // When the node stops, a batch that has not begun is dropped if it could set timers, whose table ends with the node.
   void use_node_executor(Executor* executor) override;
+  // An image would keep the timers that did not fire, too.
+  [[nodiscard]] bool takes_timer_batches() const override { return image_ == nullptr && inner().takes_timer_batches(); }
 
   // The node has stopped gracefully: finishes the current batch and replies.
   void stop();

@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "compat/node/old_log_store.hpp"
+#include "machine/timer_table.hpp"
 
 namespace keel::sim {
 namespace {
@@ -148,9 +149,11 @@ void WatchedMachine::apply(std::span<Command> commands, Index up_to, Completion<
   bare_ = without_marks(commands);
   inner_->apply(bare_, up_to, [this, commands, done = std::move(done)](Result<Replies> replies) mutable {
     if (replies) {
-      if (!commands.empty()) reached_ = commands.back().index;
       for (std::size_t i = 0; i < commands.size(); ++i) {
-        watcher_.applied(commands[i], i < replies->size() ? std::string_view((*replies)[i]) : std::string_view());
+        Command command = commands[i];
+        if (command.is_timer() && command.timers != nullptr && !command.timers->recall(command)) continue;
+        reached_ = command.index;
+        watcher_.applied(command, i < replies->size() ? std::string_view((*replies)[i]) : std::string_view());
       }
       watcher_.reached(reached_, *inner_);
     }

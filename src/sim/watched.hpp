@@ -113,6 +113,7 @@ class WatchedMachine final : public ForwardingMachine {
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
   void appended(std::span<Command> commands, IndexRange range) override;
+  [[nodiscard]] bool takes_timer_batches() const override { return inner_->takes_timer_batches(); }
   [[nodiscard]] bool frees_space(ByteView command) const override { return inner_->frees_space(bare(command)); }
   [[nodiscard]] std::uint32_t version_needed_for(ByteView command) const override {
     return inner_->version_needed_for(bare(command));

@@ -65,9 +65,10 @@ Replies SqliteCommands::run(std::span<const Command> commands, const Execute& ex
   std::size_t committed = 0;
   for (std::size_t next = 0; next < commands.size() && db_.ok();) {
     Progress& known = progress[next];
-    if (!known.has_failed) {
+    Command command = commands[next];
+    if (command.claim() && !known.has_failed) {  // in this order: a rollback has brought the timer of a failed one back
       const PragmaChanges before = pragmas_.changes();
-      Attempt result = attempt(commands[next], execute, known.rowids);
+      Attempt result = attempt(command, execute, known.rowids);
       if (result.must_repeat || !result.reply) undo_timers_from(commands[next]);
       if (result.must_repeat) {
         known.rowids = result.rowids;
@@ -86,7 +87,7 @@ Replies SqliteCommands::run(std::span<const Command> commands, const Execute& ex
       }
       if (result.must_repeat || result.lost_transaction) continue;
     }
-    if (known.pragmas != pragmas_.changes()) pragmas_.set(known.pragmas.value_or(PragmaChanges()));
+    if (known.pragmas && known.pragmas != pragmas_.changes()) pragmas_.set(*known.pragmas);
     const Index index = commands[next++].index;
     if (known.lost_transaction && commit_through && next < commands.size() && commands[next].index > index) {
       commit_through(index);

@@ -58,6 +58,8 @@ class RecordedHooks : public Base {
   }
   [[nodiscard]] std::string session_terms() const override { return note("session_terms"), "terms"; }
   [[nodiscard]] bool state_is_in_memory() const override { return note("state_is_in_memory"), true; }
+  [[nodiscard]] bool takes_timer_batches() const override { return note("takes_timer_batches"), true; }
+  [[nodiscard]] std::uint64_t steps_finished() const override { return note("steps_finished"), 2; }
   [[nodiscard]] DurableMachine* durable_part() override { return note("durable_part"), &hook_values().durable; }
   [[nodiscard]] const PassedOver* commands_passed_over() const override {
     return note("commands_passed_over"), &hook_values().passed_over;
@@ -128,6 +130,8 @@ inline const std::map<std::string, bool (*)(StateMachine&)>& hook_calls() {
       {"use_format_level", [](StateMachine& machine) { return machine.use_format_level(3), true; }},
       {"session_terms", [](StateMachine& machine) { return machine.session_terms() == "terms"; }},
       {"state_is_in_memory", [](StateMachine& machine) { return machine.state_is_in_memory(); }},
+      {"takes_timer_batches", [](StateMachine& machine) { return machine.takes_timer_batches(); }},
+      {"steps_finished", [](StateMachine& machine) { return machine.steps_finished() == 2; }},
       {"durable_part", [](StateMachine& machine) { return machine.durable_part() == &hook_values().durable; }},
       {"commands_passed_over",
        [](StateMachine& machine) { return machine.commands_passed_over() == &hook_values().passed_over; }},

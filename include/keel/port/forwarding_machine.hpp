@@ -31,6 +31,8 @@ class ForwardedHooks : public Base {
   void use_format_level(std::uint32_t level) override { wrapped_.use_format_level(level); }
   [[nodiscard]] std::string session_terms() const override { return wrapped_.session_terms(); }
   [[nodiscard]] bool state_is_in_memory() const override { return wrapped_.state_is_in_memory(); }
+  [[nodiscard]] bool takes_timer_batches() const override { return wrapped_.takes_timer_batches(); }
+  [[nodiscard]] std::uint64_t steps_finished() const override { return wrapped_.steps_finished(); }
   [[nodiscard]] DurableMachine* durable_part() override { return wrapped_.durable_part(); }
   [[nodiscard]] const PassedOver* commands_passed_over() const override { return wrapped_.commands_passed_over(); }
   void use_node_executor(Executor* executor) override { wrapped_.use_node_executor(executor); }
@@ -71,6 +73,9 @@ class ForwardingMachine : public detail::ForwardedHooks<StateMachine> {
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override {
     inner().restore(std::move(source), index, std::move(done));
   }
+  // The one function that is not passed on: in such a batch a wrapper sees timers that then do not fire, and not the same ones on
+  // every replica. If yours passes all timers on and keeps nothing of them, return `inner().takes_timer_batches()`.
+  [[nodiscard]] bool takes_timer_batches() const override { return false; }
 };
 
 }  // namespace keel

@@ -64,6 +64,7 @@ class SessionMachine final : public ForwardingMachine {
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override;
   void compute_digest(Completion<StateDigest> done) override;
   [[nodiscard]] std::string session_terms() const override;
+  [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
   [[nodiscard]] const PassedOver* commands_passed_over() const override;
 
  private:

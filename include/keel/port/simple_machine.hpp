@@ -1,5 +1,7 @@
 #pragma once
 
+#include <atomic>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -35,12 +37,23 @@ class SimpleMachine : public StateMachine {
   void apply(std::span<Command> commands, Index, Completion<Replies> done) override {
     Replies replies;
     replies.reserve(commands.size());
-    for (const Command& command : commands)
-      replies.push_back(execute(command));
+    const std::atomic_ref finished(commands_finished_);
+    for (Command& command : commands) {
+      replies.push_back(command.claim() ? execute(command) : Reply());
+      finished.store(finished.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
+    }
     done(std::move(replies));
   }
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
+  [[nodiscard]] bool takes_timer_batches() const override { return true; }
+  [[nodiscard]] std::uint64_t steps_finished() const override {
+    return std::atomic_ref(commands_finished_).load(std::memory_order_relaxed);
+  }
+
+ private:
+  // Not a std::atomic, so that a machine can still be copied.
+  alignas(std::atomic_ref<std::uint64_t>::required_alignment) mutable std::uint64_t commands_finished_ = 0;
 };
 
 }  // namespace keel

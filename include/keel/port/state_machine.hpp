@@ -67,6 +67,11 @@ struct Command {
   bool cancel(std::string_view id) const;
   // Whether this is a timer that fires. The timer is gone then, and its id is free again.
   [[nodiscard]] bool is_timer() const { return kind == EntryKind::timer; }
+  // For a machine whose `takes_timer_batches` is true: call this right before each command is executed, and before its bytes are
+  // read. False for a timer that an earlier command has cancelled or overtaken: do not execute that one, and give it an empty reply.
+  [[nodiscard]] bool claim() { return !is_timer() || claim_timer(); }
+  // Only `claim` calls this.
+  [[nodiscard]] bool claim_timer();
 };
 
 // The state that a read sees: the one after the command at `applied`. `time` is that command's time in the log (the
@@ -180,6 +185,14 @@ class StateMachine {
   // Whether the whole state ends with the process, so that `applied` always returns 0; constant. Timers need a machine that says
   // so, as a SimpleMachine does, or a DurableMachine: any other could keep its state over a restart and lose its timers.
   [[nodiscard]] virtual bool state_is_in_memory() const { return false; }
+
+  // Whether `apply` calls Command::claim for each command; constant. Then a batch may have many timers. Otherwise each timer begins
+  // a batch of its own, because any command before it may cancel it. A SimpleMachine and the database stores do so.
+  [[nodiscard]] virtual bool takes_timer_batches() const { return false; }
+  // For a machine that works beside the node's executor: a number that rises with each command or other piece of work that it
+  // finishes. While it rises, a long batch does not count as hung (NodeOptions::max_machine_stall). Called at any time, also while
+  // another thread runs the machine. A SimpleMachine counts its commands.
+  [[nodiscard]] virtual std::uint64_t steps_finished() const { return 0; }
 
   // For Keel's own machines.
   //

@@ -30,12 +30,14 @@ class HasOwnThread {};
 //
 // The inner machine needs no locks: it gets one call at a time, in the node's order, and the queries of `Replica::read` run
 // between two batches on the same thread. Look at its state only there. Commands and queries must not wait for the replica or
-// destroy it: use the calls that take a callback. `Replica::close` returns there before the replica has stopped.
+// destroy it: use the calls that take a callback. `Replica::close` and `Host::close` return there before all has stopped.
 //
 // These functions are still called on the node's executor, and must be quick:
 // - `applied`, during the start.
-// - `frees_space`, while the thread is idle. While it is busy, the answer is false, and a Replica repeats the command.
-// - `machine_version`, `version_needed_for`, `wants_appended` and `state_is_in_memory`, at any time. They must not use the state.
+// - `frees_space`, while the thread is idle. While it is busy, the answer is false, and the thread is asked in its turn: a Replica
+//   repeats the command, and then gets that answer.
+// - `machine_version`, `version_needed_for`, `wants_appended`, `state_is_in_memory`, `takes_timer_batches` and `steps_finished`, at
+//   any time. They must not use the state.
 //
 // Unless the machine has a quick digest, `compute_digest` is called once more, at the start, to learn whether it has any.
 // `quick_digest` is called after each batch, as far as that costs under 2 % of the time. `appended` leaves out entries while 64 MiB
@@ -74,6 +76,7 @@ class ThreadedMachine final : public detail::ForwardedHooks<DurableMachine> {
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override;
   void compute_digest(Completion<StateDigest> done) override;
   void use_format_level(std::uint32_t level) override;
+  [[nodiscard]] std::uint64_t steps_finished() const override;
   void use_node_executor(Executor* executor) override;
   // If the machine has failed before the query's turn, only `then` runs. If the node stops first, neither does.
   void run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) override;

@@ -57,6 +57,7 @@ class DatabaseStore : public DurableMachine, public detail::HasOwnThread {
   [[nodiscard]] std::uint32_t version_needed_for(ByteView command) const override;
   // Reads the whole state, in small steps between the rounds.
   void compute_digest(Completion<StateDigest> done) override;
+  [[nodiscard]] bool takes_timer_batches() const override { return true; }
   void use_format_level(std::uint32_t level) override { format_level_ = level; }
 
  protected:

@@ -35,6 +35,7 @@ class InMemoryOnly final : public ForwardingMachine {
  public:
   InMemoryOnly(StateMachine& inner, Journal& journal) : ForwardingMachine(inner), journal_(journal) {}
 
+  [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
   Index applied() override {
     const Index index = inner().applied();
     if (index == Index()) return index;

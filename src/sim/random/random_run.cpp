@@ -61,8 +61,6 @@ class Run {
     world.keep_events = false;
     world.node.raft.absent_member_wait = usual_wait_for_absent(world.node.raft.election_timeout);
     if (options.uses_timers) world.durable_machine = false;
-    // Each timer that fires is a call of its own, so a slow machine would not replay the log within recovery_bound.
-    if (options.uses_timers) world.machine_latency = std::min<Duration>(world.machine_latency, 2ms);
     if (schedule.automatic_start || options.uses_timers) world.node.start = Start::automatic;
     world.machine = options.machine;
     if (schedule.sessions && !options.machine)

@@ -19,6 +19,7 @@ class SessionRegisters final : private RegistersInSessions, public ForwardingMac
  public:
   SessionRegisters() : ForwardingMachine(sessions) {}
 
+  [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
   [[nodiscard]] std::uint64_t digest() const override { return registers.digest(); }
   [[nodiscard]] std::string get(std::string_view key) const { return registers.get(key); }
 };

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "machine/timer_table.hpp"
+#include "port/machine_thread.hpp"
 #include "port/thread.hpp"
 
 namespace keel {
@@ -135,6 +136,7 @@ void LogRounds::add(Face face, Job job) {
 }
 
 void LogRounds::run_rounds() {
+  const MachineThread mark;
   std::unique_lock lock(mutex_);
   while (true) {
     const auto pause = log_.has_compacted() && db_->status() ? removal_pause : space_pause;

@@ -33,10 +33,10 @@ TEST(Wrappers, AreTestedWithEveryFunctionOfStateMachine) {
   EXPECT_EQ(called, declared);
 }
 
-TEST(Wrappers, TheBasePassesOnEverything) {
+TEST(Wrappers, TheBasePassesOnEverythingButTakesNoBatchesOfTimers) {
   HookProbe probe;
   ForwardingMachine wrapper(probe);
-  EXPECT_EQ(hooks_not_forwarded(wrapper, probe), HookNames());
+  EXPECT_EQ(hooks_not_forwarded(wrapper, probe), HookNames{"takes_timer_batches"});
 }
 
 TEST(Wrappers, AroundAnotherWrapperDoNotBypassIt) {
@@ -55,7 +55,8 @@ TEST(Wrappers, ASwallowedCallAndAChangedAnswerAreNoticed) {
   };
   HookProbe probe;
   Careless wrapper(probe);
-  EXPECT_EQ(hooks_not_forwarded(wrapper, probe), (HookNames{"machine_version", "use_format_level"}));
+  EXPECT_EQ(hooks_not_forwarded(wrapper, probe),
+            (HookNames{"machine_version", "takes_timer_batches", "use_format_level"}));
 }
 
 TEST(Wrappers, AResumedMachineKeepsOnlyItsStart) {
