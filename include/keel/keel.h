@@ -250,6 +250,10 @@ typedef struct keel_replica_options {
   // Called once when the replica has closed, after all other callbacks, so it may free what they use. Not called if `open` fails.
   void (*closed)(void* user);
   void* user;  // for `log` and `closed`
+
+  // With `machine_thread`: a machine that has work and finishes none of it for this long counts as hung. The replica is then not
+  // ready, and hands its leadership over. Set it above the time of your slowest call, or to KEEL_NONE. Default: 10 s.
+  int64_t max_machine_stall_ms;
 } keel_replica_options;
 
 // Starts a replica. The machine's functions may be called before this returns. Blocks, for a few seconds at most besides reading the

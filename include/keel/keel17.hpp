@@ -279,6 +279,7 @@ struct ReplicaOptions {
   std::string tls_directory = {};
   Log log = {};
   std::function<void(keel_replica_options&)> tune = {};  // may not change `log`, `closed` and `user`
+  Duration max_machine_stall{};                          // or Duration(KEEL_NONE)
 };
 
 // The fields of keel_client_options.
@@ -513,6 +514,7 @@ class Replica : public Submitter<keel_replica, keel_replica_free, keel_replica_s
     all.admin_listen = given.admin_listen.c_str();
     all.client_listen = given.client_listen.c_str();
     all.tls_directory = given.tls_directory.c_str();
+    all.max_machine_stall_ms = given.max_machine_stall.count();
     if (given.tune) given.tune(all);
     return use(all);
   }

@@ -71,7 +71,7 @@ class ReplicaOptions(Sized):
         check_interval_ms=c_int64, snapshot_log_bytes=c_uint64, max_held_log_bytes=c_uint64, admin_listen=c_char_p,
         admin_token_file=c_char_p, client_listen=c_char_p, client_token_file=c_char_p, client_max_connections=c_size_t,
         client_max_request_bytes=c_size_t, tls_directory=c_char_p, tls_mode=c_int64, log_levels=c_char_p, log=Log,
-        closed=Ended, user=c_void_p)
+        closed=Ended, user=c_void_p, max_machine_stall_ms=c_int64)
 
 
 class MemberStatus(Structure):

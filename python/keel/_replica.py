@@ -96,7 +96,8 @@ class Replica(Owner):
                  admin_token_file: File | None = None, client_listen: str | None = None,
                  client_token_file: File | None = None, client_max_connections: int | None = None,
                  client_max_request_bytes: int | None = None, tls_directory: File | None = None,
-                 tls_mode: TlsMode = "required", log_levels: str | None = None) -> None:
+                 tls_mode: TlsMode = "required", log_levels: str | None = None,
+                 max_machine_stall: float | None = None) -> None:
         first, admin_ports = _members(first_members or {}, "first_members"), as_texts(join_through, "join_through")
         options = _abi.ReplicaOptions(
             **_required(cluster, id, members, directory),
@@ -109,6 +110,7 @@ class Replica(Owner):
             heartbeat_interval_ms=as_milliseconds(heartbeat_interval, "heartbeat_interval"),
             lease_ms=as_milliseconds(lease, "lease", _abi.NONE),
             check_interval_ms=as_milliseconds(check_interval, "check_interval", _abi.NONE),
+            max_machine_stall_ms=as_milliseconds(max_machine_stall, "max_machine_stall", _abi.NONE),
             snapshot_log_bytes=as_number(snapshot_log_bytes, "snapshot_log_bytes"),
             max_held_log_bytes=as_number(max_held_log_bytes, "max_held_log_bytes"),
             admin_listen=as_text(admin_listen, "admin_listen"),

@@ -43,6 +43,8 @@ ReplicaOptions options_of(const keel_replica_options& given) {
   options.heartbeat_interval =
       duration_of(given.heartbeat_interval_ms, options.heartbeat_interval, "heartbeat_interval_ms");
   options.check_interval = duration_or_none(given.check_interval_ms, options.check_interval, "check_interval_ms");
+  options.max_machine_stall =
+      duration_or_none(given.max_machine_stall_ms, options.max_machine_stall, "max_machine_stall_ms");
   options.admin.listen = text_or_empty(given.admin_listen);
   options.admin.token_file = text_or_empty(given.admin_token_file);
   options.clients.listen = text_or_empty(given.client_listen);

@@ -22,9 +22,9 @@ Result<std::string> ask_user(const Service::AnswerQuery& answer, std::string_vie
 
 }  // namespace
 
-Service::Service(Node& node, StateMachine& machine, AnswerQuery answer, std::size_t host_bytes)
+Service::Service(Node& node, StateMachine& machine, Executor& executor, AnswerQuery answer, std::size_t host_bytes)
     : node_(node),
-      machine_(machine),
+      queries_(std::make_shared<WaitingQueries>(node, machine, executor)),
       has_sessions_(has_sessions(machine)),
       answer_(std::make_shared<const AnswerQuery>(std::move(answer))),
       source_(node, has_sessions_, host_bytes) {}
@@ -80,11 +80,11 @@ void Service::read(Request request, Reply reply) {
 }
 
 void Service::run_query(ReadPoint point, std::uint64_t id, std::string query, Reply reply) {
-  const auto result = std::make_shared<Result<std::string>>(
-      fail(ErrorCode::stopping, "the state machine has stopped before the query"));
-  machine_.run_read_query(
-      point, [answer = answer_, query = std::move(query), result](ReadPoint) { *result = ask_user(*answer, query); },
-      [this, id, result, reply = std::move(reply)]() mutable { reply(answer_of(id, std::move(*result))); });
+  queries_->run(
+      point, [answer = answer_, query = std::move(query)] { return ask_user(*answer, query); },
+      [this, id, reply = std::move(reply)](Result<std::string> body) mutable {
+        reply(answer_of(id, std::move(body)));
+      });
 }
 
 void Service::serve_consumer(const Request& request, Reply reply) {

@@ -8,6 +8,7 @@
 #include "client/follow_protocol.hpp"
 #include "client/node_source.hpp"
 #include "client/protocol.hpp"
+#include "client/waiting_queries.hpp"
 
 namespace keel::client {
 
@@ -26,8 +27,8 @@ class Responder {
 class Service final : public Responder {
  public:
   using AnswerQuery = std::function<std::string(std::string_view)>;
-  // `machine` is the node's. `answer` is ClientPortOptions::answer. `host_bytes`: as for a NodeSource.
-  Service(Node& node, StateMachine& machine, AnswerQuery answer, std::size_t host_bytes = 0);
+  // `machine` and `executor` are the node's. `answer` is ClientPortOptions::answer. `host_bytes`: as for a NodeSource.
+  Service(Node& node, StateMachine& machine, Executor& executor, AnswerQuery answer, std::size_t host_bytes = 0);
 
   void handle(Request request, Reply reply) override;
   [[nodiscard]] NodeId leader() const override { return node_.raft().leader(); }
@@ -42,7 +43,7 @@ class Service final : public Responder {
   [[nodiscard]] Answer answer_of(std::uint64_t id, Result<std::string> body) const;
 
   Node& node_;
-  StateMachine& machine_;
+  const std::shared_ptr<WaitingQueries> queries_;
   const bool has_sessions_;
   const std::shared_ptr<const AnswerQuery> answer_;  // shared with queries on the machine's thread
   NodeSource source_;

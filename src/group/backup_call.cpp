@@ -39,7 +39,10 @@ void take_snapshot_for_backup(Node& node, CallQueue& calls, const BackupOptions&
         }
         if (!point) return done(std::unexpected(std::move(point).error()));
         node.take_snapshot([&node, done = std::move(done)](const Result<Index>& saved) mutable {
-          done(saved ? backup_at(node, *saved) : std::unexpected(saved.error()));
+          Result<BackupInfo> backup = saved ? backup_at(node, *saved) : std::unexpected(saved.error());
+          // A snapshot that is being read stays. Under load, newer ones could replace it before the backup's first read.
+          if (backup) node.read_snapshot(*saved, backup->snapshot.bytes, 1, {});
+          done(std::move(backup));
         });
       });
 }

@@ -161,10 +161,10 @@ void GroupCore::save_for_backup(const BackupOptions& options, Completion<BackupI
 
 void GroupCore::hand_over(Task done) {
   calls_.close();
-  const NodeId successor = node_->raft().best_successor();
-  if (successor == nobody) return done();
+  if (node_->raft().best_successor() == nobody) return done();
+  // The node chooses, because it passes over a member whose state machine hangs or has failed.
   node_->transfer_leadership(
-      successor, [this, done = std::move(done)](const Result<void>&) mutable { executor_.post(std::move(done)); });
+      nobody, [this, done = std::move(done)](const Result<void>&) mutable { executor_.post(std::move(done)); });
 }
 
 void GroupCore::stop() {

@@ -227,7 +227,7 @@ ClientPort::ClientPort(const ClientPortOptions& options, Parts parts, const Port
         for (const auto& connection : connections_)
           connection->recheck();
       })),
-      own_service_(parts_.node, parts_.machine, options.answer) {}
+      own_service_(parts_.node, parts_.machine, parts_.platform.executor(), options.answer) {}
 
 Result<std::unique_ptr<ClientPort>> ClientPort::open(const ClientPortOptions& options, Parts parts) {
   if (options.max_request_bytes == 0 || options.max_request_bytes > client::max_body_bytes) {

@@ -60,6 +60,7 @@ ReplicaSettings HostCore::settings_for(const ReplicaOptions& options) {
   node.raft.election_timeout = options.election_timeout;
   node.raft.heartbeat_interval = options.heartbeat_interval;
   node.check_interval = options.check_interval;
+  node.max_machine_stall = options.max_machine_stall;
   node.skip_entry = options.skip_entry;
   node.why_unreachable = [this] { return peers_.hub == nullptr ? std::string() : peers_.hub->why_unreachable(); };
   node.requires_tls = guard_->requires_tls();

@@ -173,6 +173,7 @@ NodeOptions GroupLoop::node_options() {
   node.max_forwarded_bytes = 8u << 20;
   node.max_apply_bytes = 256u << 10;
   node.max_apply_entries = 512;
+  node.max_machine_stall = options_.max_machine_stall;
   node.min_free_bytes = options_.segment_bytes / 8;
   return node;
 }

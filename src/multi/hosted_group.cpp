@@ -56,7 +56,8 @@ client::Service& HostedGroup::service() {
   client::Service::AnswerQuery answer;
   if (shared_.options.answer)
     answer = [this](std::string_view query) { return shared_.options.answer(info_, machine_->own(), query); };
-  service_ = std::make_unique<client::Service>(*node_, *machine_, std::move(answer), SplitMachine::head_bytes);
+  service_ = std::make_unique<client::Service>(*node_, *machine_, shared_.executor, std::move(answer),
+                                               SplitMachine::head_bytes);
   return *service_;
 }
 

@@ -79,7 +79,8 @@ Result<void> MultiHost::open_catalogue() {
                      .tune = tune,
                      .start = options_.start,
                      .tls = options_.tls,
-                     .authorize = options_.authorize},
+                     .authorize = options_.authorize,
+                     .max_machine_stall = options_.max_machine_stall},
                     catalogue_);
 }
 

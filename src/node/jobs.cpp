@@ -7,10 +7,11 @@ namespace {
 
 // The jobs that have work in each turn, in the order in which they run.
 auto in_order(auto& jobs) {
-  return std::tie(jobs.repair, jobs.standing, jobs.member_changes, jobs.versions, jobs.checker, jobs.membership,
-                  jobs.proposer, jobs.timer_trigger, jobs.holds, jobs.applied_reader, jobs.hold_requests,
-                  jobs.snapshotter, jobs.sender, jobs.receiver, jobs.gate, jobs.exchange, jobs.scrubber, jobs.hand_over,
-                  jobs.clock_watch, jobs.output, jobs.submitter, jobs.change_forwarder, jobs.reader, jobs.identity);
+  return std::tie(jobs.progress, jobs.repair, jobs.standing, jobs.member_changes, jobs.versions, jobs.checker,
+                  jobs.membership, jobs.proposer, jobs.timer_trigger, jobs.holds, jobs.applied_reader,
+                  jobs.hold_requests, jobs.snapshotter, jobs.sender, jobs.receiver, jobs.gate, jobs.exchange,
+                  jobs.scrubber, jobs.hand_over, jobs.clock_watch, jobs.output, jobs.submitter, jobs.change_forwarder,
+                  jobs.reader, jobs.identity);
 }
 
 std::optional<Instant> deadline_of(const auto& job) {
@@ -26,6 +27,13 @@ void Jobs::run() {
   catch_up.update(node.raft());
 }
 
+void Jobs::run_between_batches() {
+  checker.resume_applying();
+  if (!snapshotter.has_missed_turn()) return;
+  state.report_to_raft();
+  snapshotter.run();
+}
+
 std::optional<Instant> Jobs::next_deadline() const {
   std::optional<Instant> next;
   std::apply([&](const auto&... job) { ((next = earliest(next, deadline_of(job))), ...); }, in_order(*this));
@@ -38,8 +46,9 @@ bool Jobs::have_more() const {
 
 bool Jobs::are_idle() const {
   return submitter.waiting() == 0 && !member_changes.next_deadline() && !change_forwarder.next_deadline() &&
-         !checker.has_callers() && !state.is_broken() && restorer.has_state() && !shelf.is_receiving() &&
-         !repair.unreadable_from() && !outbox.is_paused() && !space.drops_entries() && !notebook.notes().joining &&
+         !checker.has_callers() && !progress.is_hung() && !state.is_broken() && restorer.has_state() &&
+         !shelf.is_receiving() && !repair.unreadable_from() && !outbox.is_paused() && !space.drops_entries() &&
+         !notebook.notes().joining &&
          (node.raft().role() == RoleName::leader || identity.is_known_to(node.raft().leader()));
 }
 

@@ -35,6 +35,8 @@ struct Jobs {
 
   // Lets each job do its work for this turn, after Raft's output was carried out.
   void run();
+  // Before a batch begins: runs the jobs that have waited for the state machine, which is never idle for longer under load.
+  void run_between_batches();
   // When the next job needs a turn, if nothing else causes one.
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   // Whether the next turn could do something at once.
@@ -98,10 +100,11 @@ struct Jobs {
   LogRepair repair{{node, pilot.log, notebook, outbox, messenger, formats, clock, applier, state, shelf, gate}};
   SnapshotDigests digests{{node, pilot.machine, notebook, reports, shelf}};
   Restorer restorer{{node, pilot.machine, pilot.snapshots, applier, digester, state, shelf, digests, repair}};
+  ProgressWatch progress{{node, pilot.machine, applier, digester, state, shelf, restorer}};
 
   // Members and leadership.
   Health health{{node, notebook, outbox, clock, applier, catch_up, founding, state, shelf, space, versions, gate,
-                 repair, restorer, identity}};
+                 repair, restorer, identity, progress}};
   Membership membership{{node, notebook, outbox, identity, founding, versions}};
   ChangeForwarder change_forwarder{{node, notebook, messenger}};
   MemberChanges member_changes{{node, formats, membership, change_forwarder}};
@@ -110,13 +113,13 @@ struct Jobs {
   ChangeServer change_server{{node, messenger, member_changes, hand_over}};
 
   // Commands and reads.
-  Proposer proposer{{node, pilot.machine, clock, founding, holds, space, gate}};
+  Proposer proposer{{node, pilot.machine, clock, founding, holds, space, gate, applier}};
   Submitter submitter{{node, notebook, messenger, space, versions, gate, health, proposer}};
   ForwardServer forward_server{{node, messenger, space, versions, gate, proposer, submitter}};
-  Reader reader{{node, applier, state, restorer, health}};
+  Reader reader{{node, applier, state, restorer, health, progress}};
 
   // Consumers of the log.
-  AppliedReader applied_reader{{node, pilot.log, timed, notebook, applier, state, repair, restorer}};
+  AppliedReader applied_reader{{node, pilot.log, timed, notebook, applier, state, repair, restorer, health}};
   HoldRequests hold_requests{{node, holds, shelf, space, proposer, submitter}};
 
   // Work beside them.
@@ -127,8 +130,8 @@ struct Jobs {
   SnapshotReceiver receiver{{node, pilot.snapshots, notebook, messenger, clock, applier, room, state, shelf, digests,
                              restorer, room_maker, snapshotter, member_changes, submitter}};
   Scrubber scrubber{{node, pilot.log, state, shelf, repair, restorer}};
-  Checker checker{
-      {node, notebook, messenger, digester, reports, founding, state, shelf, space, versions, digests, proposer}};
+  Checker checker{{node, notebook, messenger, digester, reports, founding, state, shelf, space, versions, digests,
+                   proposer, applier}};
   TimerTrigger timer_trigger{{node, timed, clock, applier, state, space, proposer}};
 
   // Input and output.

@@ -44,6 +44,8 @@ Result<void> validate(const NodeOptions& options) {
         at_most("raft.max_append_bytes", options.raft.max_append_bytes, wire::max_payload_bytes / 2)}) {
     if (!good) return good;
   }
+  if (options.max_machine_stall < Duration())
+    return fail(ErrorCode::invalid, "max_machine_stall is negative; it must be a time, or 0 for no limit");
   return {};
 }
 

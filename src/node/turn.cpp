@@ -61,9 +61,11 @@ void Node::Impl::do_work() {
   jobs_.reader.ask_raft();
   do {
     jobs_.output.carry_out();
+    if (runs()) jobs_.run_between_batches();
     if (runs()) jobs_.machine_feed.apply();
   } while (runs() && raft().has_output());
   jobs_.run();
+  if (runs() && raft().is_asleep() && jobs_.progress.is_hung()) raft().wake();  // the others must hear of it
 }
 
 // One timer for the earliest deadline. One that is armed too early is kept: it finds nothing to do and arms the next.

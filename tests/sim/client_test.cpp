@@ -110,8 +110,8 @@ class SimClient : private client::Connections {
     lines_[server] = std::make_shared<Line>(Line{NodeId(server + 1)});
     later(lines_[server], [this, line = lines_[server].get(), server] {
       Node& node = world_.node(line->node);
-      line->service =
-          services_.emplace_back(std::make_shared<client::Service>(node, world_.machine(line->node), nullptr));
+      line->service = services_.emplace_back(
+          std::make_shared<client::Service>(node, world_.machine(line->node), executor_, nullptr));
       dispatcher_.on_welcome(
           server, {.node = line->node, .leader = node.raft().leader(), .max_request_bytes = client::max_body_bytes});
     });

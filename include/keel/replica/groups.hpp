@@ -84,6 +84,8 @@ struct HostOptions {
   std::function<std::string(const GroupInfo& group, const StateMachine& machine, std::string_view query)> answer = {};
   // AccessRequest::group names the group.
   std::function<bool(const AccessRequest&)> authorize = {};
+  // How long a group's state machine may make no progress before it counts as hung: see NodeOptions::max_machine_stall.
+  Duration max_machine_stall = std::chrono::seconds(10);
 };
 
 // For Host::create_group and Host::import_group.

@@ -18,6 +18,8 @@ Result<LogPosition> Proposer::propose(EntryKind kind, Payload payload, Envelope 
   }
   if (founding.is_in_progress()) return fail(ErrorCode::no_leader, "the cluster is being founded; try again");
   if (auto refused = gate.check_command(kind)) return std::unexpected(std::move(*refused));
+  if (is_for_machine(kind) && is_far_ahead_of_machine())
+    return fail(ErrorCode::overloaded, "the leader's state machine is far behind its log; try again later");
   if (kind == EntryKind::session && envelope.session == 0 && has_level_two(raft)) {
     const auto terms = call_machine<std::string>([this] { return machine.session_terms(); });
     if (terms && !terms->empty()) {
@@ -42,7 +44,17 @@ Result<LogPosition> Proposer::propose(EntryKind kind, Payload payload, Envelope 
   }
   if (kind == EntryKind::hold) holds.proposed(*position, std::move(*table));
   space.appended(bytes);
+  backlog_.appended(*position, bytes);
   return position;
+}
+
+// Only applied entries can be compacted. The limits on waiting commands do not bound the others: callers give up, or wait on a
+// follower.
+bool Proposer::is_far_ahead_of_machine() {
+  constexpr std::uint64_t most_committed_bytes = 128u << 20;
+  const std::uint64_t bytes = backlog_.bytes_after(raft.term(), applier.position());
+  return raft.role() == RoleName::leader && bytes > most_committed_bytes &&
+         bytes - most_committed_bytes > raft.options().max_uncommitted_bytes;
 }
 
 bool Proposer::must_await_founding() const {

@@ -3,12 +3,14 @@
 #include <cstddef>
 #include <optional>
 
+#include "node/commands/backlog.hpp"
 #include "node/commands/founding_queue.hpp"
 #include "node/commands/log_space.hpp"
 #include "node/follow/holds.hpp"
 #include "node/gate/data_gate.hpp"
 #include "node/identity/founding.hpp"
 #include "node/log_clock.hpp"
+#include "node/machine/applier.hpp"
 #include "node/runtime.hpp"
 
 namespace keel {
@@ -21,6 +23,7 @@ struct ProposerNeeds {
   Holds& holds;
   LogSpace& space;
   const DataGate& gate;
+  const Applier& applier;
   Raft& raft = node.raft();
 };
 
@@ -40,7 +43,10 @@ class Proposer : private ProposerNeeds {
   void release_all() { founding_queue_.release(); }
 
  private:
+  [[nodiscard]] bool is_far_ahead_of_machine();
+
   FoundingQueue founding_queue_;
+  Backlog backlog_;
 };
 
 }  // namespace keel

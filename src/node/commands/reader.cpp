@@ -13,6 +13,8 @@ void Reader::read(const ReadOptions& wanted, Completion<Index> done) {
     refused = node.failed_error();
   } else if (state.is_broken()) {
     refused = state.why_stopped();
+  } else if (progress.is_hung() && (wanted.level != ReadLevel::local || progress.blocks_queries())) {
+    refused = health.why_hung();
   } else if (const char* why = health.why_not_applying(); why != nullptr && wanted.level != ReadLevel::local) {
     refused = Error{ErrorCode::failed, why};
   } else if (reads_.size() >= options.max_waiting_reads) {
@@ -21,6 +23,7 @@ void Reader::read(const ReadOptions& wanted, Completion<Index> done) {
         fmt::format("{} reads are already waiting (max_waiting_reads); try again later", options.max_waiting_reads)};
   }
   if (refused) return node.refuse(std::move(done), std::move(*refused));
+  progress.query_may_follow();
   const std::optional<Index> index = known_index(wanted);
   if (!index) return reads_.add(std::move(done), wanted.deadline);
   if (restorer.has_state() && applier.applied() >= *index)
@@ -56,6 +59,8 @@ void Reader::handle_ready(const ReadReady& ready) {
 }
 
 void Reader::run() {
+  if (reads_.size() > 0) progress.query_may_follow();
+  if (const auto hung = health.why_hung()) end_all(*hung);
   if (restorer.has_state()) reads_.applied(applier.applied(), node.completions());
   reads_.expire(node.now(), node.completions());
 }

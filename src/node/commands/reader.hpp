@@ -6,6 +6,7 @@
 #include "node/commands/reads.hpp"
 #include "node/machine/applier.hpp"
 #include "node/machine/machine_state.hpp"
+#include "node/machine/progress_watch.hpp"
 #include "node/members/health.hpp"
 #include "node/runtime.hpp"
 #include "node/snapshot/restorer.hpp"
@@ -18,6 +19,7 @@ struct ReaderNeeds {
   const MachineState& state;
   const Restorer& restorer;
   const Health& health;
+  ProgressWatch& progress;
   Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };

@@ -30,7 +30,9 @@ void AppliedReader::run() {
   if (calls_.empty()) return;
   const Instant now = node.now();
   const bool has_moved = std::exchange(looked_at_, last_readable()) != last_readable();
-  if (!has_moved && (!next_look_ || now < *next_look_)) return;
+  const bool is_hung = health.why_hung().has_value();
+  const bool begins_to_hang = !std::exchange(was_hung_, is_hung) && is_hung;
+  if (!has_moved && !begins_to_hang && (!next_look_ || now < *next_look_)) return;
   next_look_.reset();
   bytes_left_ = bytes_per_turn;
   for (auto call = calls_.begin(); call != calls_.end();) {
@@ -70,6 +72,7 @@ AppliedReader::Answer AppliedReader::serve(Call& call) {
       return fail(ErrorCode::failed,
                   "this node was removed from the cluster, and gets no more entries; follow another one");
     }
+    if (auto hung = health.why_hung()) return std::unexpected(std::move(*hung));
     if (node.now() < call.deadline) return std::nullopt;
     return AppliedEntries{{}, call.from};
   }

@@ -12,6 +12,7 @@
 #include "node/identity/notebook.hpp"
 #include "node/machine/applier.hpp"
 #include "node/machine/machine_state.hpp"
+#include "node/members/health.hpp"
 #include "node/repair/log_repair.hpp"
 #include "node/runtime.hpp"
 #include "node/snapshot/restorer.hpp"
@@ -27,6 +28,7 @@ struct AppliedReaderNeeds {
   const MachineState& state;
   LogRepair& repair;
   const Restorer& restorer;
+  const Health& health;
   const Raft& raft = node.raft();
 };
 
@@ -73,6 +75,7 @@ class AppliedReader : private AppliedReaderNeeds {
   // No call can go on before this time, unless the readable part of the log changes.
   std::optional<Instant> next_look_;
   Index looked_at_;
+  bool was_hung_ = false;
 };
 
 }  // namespace keel

@@ -20,6 +20,8 @@ void Checker::run() {
   if (!node.runs() || !has_level_two(raft) || raft.role() != RoleName::leader || !needs_check()) return;
   const auto position = proposer.propose(EntryKind::check, Payload::with_size(0), {}, std::nullopt);
   if (position) return schedule_.appended(*position, node.now());
+  if (position.error().code == ErrorCode::overloaded)
+    return;  // the turn after a commit has room, before the next commands
   schedule_.pause_until(node.now() + raft.options().heartbeat_interval);
 }
 
@@ -28,6 +30,7 @@ std::optional<Instant> Checker::next_deadline() const {
   // Reports to a member that is down would be repeated forever.
   std::optional<Instant> next =
       raft.is_asleep() ? std::nullopt : earliest(reports.next_deadline(), verifiers_.next_deadline());
+  if (waits_until_) next = earliest(next, node.if_ahead(*waits_until_));
   if (raft.role() != RoleName::leader) return next;
   for (const Instant moment : {schedule_.regular_at(), schedule_.retry_at(), patience_ends_at()})
     next = earliest(next, node.if_ahead(moment));
@@ -104,8 +107,25 @@ bool Checker::needs_check() {
          results_.is_settled(last, checked_members()) || node.now() >= patience_ends_at();
 }
 
+// A machine without a digest is checked through a snapshot, and has only one at a time. Under load the node may nearly always be
+// saving one. Commands wait meanwhile, so a large snapshot is not waited for to its end.
+bool Checker::waits_for_snapshot() {
+  if (!shelf.is_saving() || digester.has_own_digest() || !has_level_two(raft)) return false;
+  if (!waits_until_) {
+    waits_until_ = node.now() + raft.options().election_timeout / 2;
+    waits_after_ = applier.position();
+  }
+  return node.now() < *waits_until_;
+}
+
+void Checker::resume_applying() {
+  if (applier.position() != waits_after_) waits_until_.reset();  // a snapshot has replaced the entry
+  if (waits_until_ && !waits_for_snapshot()) applier.data_arrived();
+}
+
 // Only the latest check is of interest. One from before this start is repeated if the others still have their digests.
 void Checker::check_state(Index index, std::uint32_t format_level) {
+  waits_until_.reset();
   const Index newest = results_.newest();
   // A later leader may have replaced the end of the log since.
   const bool is_from_before = index <= node.last_index_at_start() && raft.log().term_at(index) <= last_term_at_start_;

@@ -35,6 +35,7 @@ struct CheckerNeeds {
   const Versions& versions;
   const SnapshotDigests& digests;
   Proposer& proposer;
+  Applier& applier;
   Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };
@@ -59,6 +60,9 @@ class Checker : private CheckerNeeds {
   // The latest check for which no more digests are expected.
   [[nodiscard]] std::optional<StateCheck> latest() const { return results_.latest(checked_members()); }
 
+  // Whether the check entry that comes next must wait for a snapshot. Then `resume_applying` tells the applier when it may go on.
+  [[nodiscard]] bool waits_for_snapshot();
+  void resume_applying();
   // The machine is idle, and has the state at this check entry.
   void check_state(Index index, std::uint32_t format_level);
   void digest_finished(const DigestAt& digest);
@@ -80,7 +84,9 @@ class Checker : private CheckerNeeds {
   std::shared_ptr<const Configuration> reported_to_;  // whose members `reports` informs
   DigestAt own_digest_;                               // at the latest check that this node has digested
   Index last_skipped_;
-  bool has_heard_leader_ = false;  // in this turn
+  std::optional<Instant> waits_until_;  // set while a check entry waits
+  Index waits_after_;                   // the entry before that one
+  bool has_heard_leader_ = false;       // in this turn
   const Term last_term_at_start_ = raft.log().last().term;
 };
 

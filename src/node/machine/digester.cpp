@@ -44,6 +44,7 @@ void MachineDigester::ask_machine(const std::shared_ptr<Job>& job, std::uint32_t
     if (current == nullptr || current != job_) return;
     current->has_none = !digest && digest.error().code == ErrorCode::unsupported && current->is_asking;
     if (current->has_none) return;
+    has_own_digest_ = has_own_digest_ || digest.has_value();
     digest && !current->is_abandoned ? finish(method_of(*digest), digest->value) : finish(MachineReport::no_digest, 0);
   });
   job->is_asking = false;

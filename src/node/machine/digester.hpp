@@ -32,6 +32,8 @@ class MachineDigester {
 
   [[nodiscard]] bool is_busy() const { return job_ != nullptr; }
   [[nodiscard]] bool holds_snapshot() const;
+  // Whether the machine has computed a digest itself, so that none needs a snapshot.
+  [[nodiscard]] bool has_own_digest() const { return has_own_digest_; }
   [[nodiscard]] const Cost& cost() const { return cost_; }
 
  private:
@@ -45,6 +47,7 @@ class MachineDigester {
   std::function<void(const DigestAt&)> done_;
   std::shared_ptr<Job> job_;  // completions hold it weakly
   Cost cost_;
+  bool has_own_digest_ = false;
 };
 
 // The machine's quick digest as that of `index`; `no_digest` if it has none, or throws.

@@ -53,6 +53,7 @@ void MachineFeed::truncated(IndexRange range) {
 }
 
 bool MachineFeed::is_ready(const Entry& entry) {
+  if (entry.kind == EntryKind::check && checker.waits_for_snapshot()) return false;
   return versions.may_apply(entry) && (versions.skips(entry.index) || gate.may_apply(entry));
 }
 

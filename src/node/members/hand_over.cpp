@@ -35,10 +35,9 @@ Result<void> HandOver::begin_transfer(NodeId& target) {
     if (target == nobody) return fail(ErrorCode::no_quorum, "no other member can lead now");
   }
   if (!is_broken(target)) return raft.transfer_leadership(target);
-  return fail(
-      ErrorCode::invalid,
-      fmt::format("node {} could not serve as leader: its state differs or has failed, or its disk does not respond",
-                  target.value()));
+  return fail(ErrorCode::invalid, fmt::format("node {} could not serve as leader: its state differs or has failed, or "
+                                              "its disk or its state machine does not respond",
+                                              target.value()));
 }
 
 void HandOver::run() {
@@ -88,7 +87,9 @@ NodeId HandOver::fitter_peer(Fitness own, const RaftStatus& status) const {
     const auto report = peer_fitness_.find(peer.id);
     if (report == peer_fitness_.end() || !raft.cluster().can_lead(peer.id)) continue;
     const bool is_alive = peer.last_heard && raft.now() < *peer.last_heard + raft.options().election_timeout;
-    if (!is_alive || peer.match < raft.commit()) continue;
+    // Under load a peer that is a little slower than the majority never has all committed entries.
+    const bool keeps_up = peer.synced_at && raft.now() < *peer.synced_at + raft.options().election_timeout / 2;
+    if (!is_alive || (peer.match < raft.commit() && !keeps_up)) continue;
     if (report->second > most || (best != nobody && report->second == most && peer.match > match)) {
       best = peer.id;
       most = report->second;

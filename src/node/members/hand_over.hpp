@@ -27,7 +27,7 @@ struct HandOverNeeds {
 // Moves the leadership: when a caller asks for it, and when this leader cannot serve.
 //
 // Each node reports with its heartbeat replies how well it could lead (Fitness). A leader that is less than fit hands
-// over to a peer that is fitter than itself and has all committed entries (thesis 3.10). So leadership only moves to
+// over to a peer that is fitter than itself and keeps up with the log (thesis 3.10). So leadership only moves to
 // fitter nodes, and settles: if all disks are full or all state machines have failed, it stays where it is.
 class HandOver : private HandOverNeeds {
  public:

@@ -1,13 +1,25 @@
 #include "node/members/health.hpp"
 
 #include <algorithm>
+#include <string>
 
 namespace keel {
+namespace {
+
+constexpr const char* machine_hangs = "this node's state machine makes no progress (max_machine_stall)";
+
+}  // namespace
 
 // A leader counts as full only when it must refuse commands, but other nodes count as full earlier, so that a new
 // leader can serve for a while. Otherwise leadership would alternate between nodes whose disks fill alike.
+//
+// Likewise a leader whose machine hangs ranks as loading, and other nodes do so earlier and for longer. A command that is slow
+// everywhere then moves no leadership, although the members begin and end it at different times.
 Fitness Health::fitness() {
   if (state.is_broken() || raft.is_stalled()) return Fitness::broken;
+  const bool leads = raft.role() == RoleName::leader;
+  if (progress.is_hung()) return leads ? Fitness::loading : Fitness::broken;
+  if (!leads && progress.is_faltering()) return Fitness::loading;
   if (!restorer.has_state() || !clock.known() ||
       applier.position() < std::min(node.last_index_at_start(), raft.commit()) || gate.lacks_data(applier.position()))
     return Fitness::loading;
@@ -31,7 +43,12 @@ const char* Health::why_not_applying() const {
   }
   if (raft.is_stalled()) return "this node's disk is not responding";
   if (space.drops_entries() && raft.role() != RoleName::leader) return "this node's log store is full";
-  return nullptr;
+  return progress.is_hung() ? machine_hangs : nullptr;
+}
+
+std::optional<Error> Health::why_hung() const {
+  if (!progress.is_hung()) return std::nullopt;
+  return Error{ErrorCode::no_leader, std::string(machine_hangs) + "; try again, or use another node"};
 }
 
 std::optional<Error> Health::why_not_ready() {

@@ -10,6 +10,7 @@
 #include "node/log_clock.hpp"
 #include "node/machine/applier.hpp"
 #include "node/machine/machine_state.hpp"
+#include "node/machine/progress_watch.hpp"
 #include "node/machine/versions.hpp"
 #include "node/members/catch_up.hpp"
 #include "node/outbox.hpp"
@@ -36,6 +37,7 @@ struct HealthNeeds {
   const LogRepair& repair;
   const Restorer& restorer;
   const Identity& identity;
+  const ProgressWatch& progress;
   const Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };
@@ -47,6 +49,8 @@ class Health : private HealthNeeds {
 
   [[nodiscard]] Fitness fitness();
   [[nodiscard]] const char* why_not_applying() const;
+  // For a caller who would wait for a hung machine. Another node may serve it, or this one later.
+  [[nodiscard]] std::optional<Error> why_hung() const;
   // For a node that would accept a command: what would refuse it later, or leave it waiting.
   [[nodiscard]] std::optional<Error> why_not_ready();
 };

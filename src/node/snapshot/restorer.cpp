@@ -50,6 +50,7 @@ std::unique_ptr<SnapshotSource> Restorer::source_for(const std::shared_ptr<Attem
     const auto at = offset.lock();
     if (self == nullptr || at == nullptr) return;
     if (bytes) *at += bytes->size();
+    ++pieces_read_;
     if (!bytes && bytes.error().code == ErrorCode::corrupt) attempt->is_damaged = true;
     const auto taken = call_machine<void>([&]() -> Result<void> {
       done(std::move(bytes));

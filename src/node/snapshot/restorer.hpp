@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <optional>
 
@@ -36,6 +37,8 @@ class Restorer : private RestorerNeeds {
   // Whether the state machine has a state that commands can be applied to.
   [[nodiscard]] bool has_state() const { return !installing_ && !state.is_lost(); }
   [[nodiscard]] bool is_installing() const { return installing_.has_value(); }
+  // By the state machine, in all restores.
+  [[nodiscard]] std::uint64_t pieces_read() const { return pieces_read_; }
 
   // This write replaces the log. The state machine is restored only when it is durable.
   void log_reset_begins(WriteId write) { reset_ = write; }
@@ -56,6 +59,7 @@ class Restorer : private RestorerNeeds {
   std::optional<SnapshotInfo> installing_;  // the state machine will be restored from it
   std::optional<WriteId> reset_;            // the write that replaces the log, which comes first
   std::shared_ptr<Attempt> restoring_;      // the state machine is reading it
+  std::uint64_t pieces_read_ = 0;
 };
 
 }  // namespace keel

@@ -27,6 +27,7 @@ bool is_worth_a_snapshot(const SnapshotSituation& now, std::size_t stored, const
 
 void Snapshotter::run() {
   if (store == nullptr) return;
+  found_busy_ = applier.is_applying();
   shelf.retry_removal();
   if (const auto entry = repair.unreadable_from(); entry && !keeps_for_consumers(*entry) && shelf.compact_past(*entry))
     repair.forget_unreadable(*entry);
@@ -44,7 +45,8 @@ void Snapshotter::run() {
 }
 
 std::optional<Instant> Snapshotter::next_deadline() const {
-  return earliest(earliest(room_maker.next_deadline(), shelf.next_removal()), node.if_ahead(next_try_));
+  return earliest(earliest(room_maker.next_deadline(), shelf.next_removal()),
+                  earliest(node.if_ahead(next_try_), node.if_ahead(leader_first_until_)));
 }
 
 // A peer's copy may repair the entry in a moment.
@@ -75,7 +77,7 @@ void Snapshotter::warn_of_growth() {
 bool Snapshotter::needs_snapshot() {
   if (shelf.is_saving() || shelf.is_receiving() || !restorer.has_state() || !shelf.is_supported() || state.is_broken())
     return false;
-  if (digester.holds_snapshot()) return false;
+  if (digester.holds_snapshot() || node.now() < leader_first_until_) return false;
   if (applier.is_applying() || applier.position() != applier.applied() || applier.position() <= shelf.newest())
     return false;
   if (applier.position() < state.reported()) return false;  // it was restored from an older snapshot
@@ -141,8 +143,11 @@ void Snapshotter::save_snapshot() {
              });
 }
 
+// The snapshot is still due afterwards. If it began again at once, every offer of the leader would find the store busy.
 void Snapshotter::abandon_save() {
-  if (shelf.is_saving()) *abandoned_ = true;
+  if (!shelf.is_saving()) return;
+  *abandoned_ = true;
+  leader_first_until_ = node.now() + raft.options().election_timeout;
 }
 
 void Snapshotter::snapshot_saved(const SnapshotInfo& saved) {

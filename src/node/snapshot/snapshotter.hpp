@@ -44,6 +44,8 @@ class Snapshotter : private SnapshotterNeeds {
 
   void run();
   [[nodiscard]] std::optional<Instant> next_deadline() const;
+  // Whether the last `run` found the machine at a batch, which has ended since.
+  [[nodiscard]] bool has_missed_turn() const { return found_busy_ && !applier.is_applying(); }
 
   // For Node::take_snapshot.
   void take(Completion<Index> done);
@@ -78,6 +80,8 @@ class Snapshotter : private SnapshotterNeeds {
   Index wanted_;
   std::optional<Index> skipped_in_log_;  // the latest skipped command, until a snapshot has replaced it
   Instant next_try_{};                   // after a failure
+  Instant leader_first_until_{};         // the store is left to a snapshot from the leader
+  bool found_busy_ = false;
   Instant next_space_report_{};
   std::optional<std::uint64_t> warned_at_bytes_;
 };
