@@ -135,7 +135,7 @@ void Raft::lose_from(Index first) {
   commit_ = std::min(commit_, first.previous());
   apply_until_ = std::min(apply_until_, first.previous());
   truncate_from(first);
-  emit(EntriesLost{log_.last().index, vote_floor_});
+  emit(EntriesLost{log_.last().index, vote_floor_, first});
 }
 
 // Deviation: in Raft a disk never loses data. Here the leader counts on entries that this log no longer has. It must

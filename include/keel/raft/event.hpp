@@ -143,6 +143,8 @@ struct FetchFailed {
 struct EntriesLost {
   Index last;
   LogPosition acknowledged;
+  Index given_up_from =
+      {};  // the node itself has cut its log here, at a damaged entry; 0: the entries were gone before
 };
 // This node has joined the cluster, and the leader had written to it for the first time when its log ended at `until`. The
 // node neither votes nor campaigns before it has that entry.
