@@ -311,6 +311,9 @@ list(FILTER examples EXCLUDE REGEX "/examples/(c|cpp17)/CMakeLists.txt$")  # the
 if(NOT KEEL_WITH_SQLITE)
   list(FILTER examples EXCLUDE REGEX "/bank/")
 endif()
+if(NOT TARGET keelctl)
+  list(FILTER examples EXCLUDE REGEX "/examples/tutorial/")
+endif()
 if(examples AND NOT KEEL_SANITIZE)
   set(prefix "${PROJECT_BINARY_DIR}/install-tree")
   add_test(NAME install_tree
@@ -339,6 +342,11 @@ if(examples AND NOT KEEL_SANITIZE)
     set_tests_properties(example_${name} PROPERTIES FIXTURES_REQUIRED install_tree FIXTURES_SETUP example_${name}
                                                     SKIP_RETURN_CODE 77 TIMEOUT 300 COST 8)
   endforeach()
+  if(TARGET keelctl)  # the install tree has neither it nor the Python package
+    set_property(TEST example_tutorial PROPERTY ENVIRONMENT_MODIFICATION
+                 "PATH=path_list_prepend:$<TARGET_FILE_DIR:keelctl>" "KEEL_LIBRARY=set:$<TARGET_FILE:keel_c>"
+                 "PYTHONPATH=set:${PROJECT_SOURCE_DIR}/python")
+  endif()
   include(releases/programs.cmake)
   add_test(NAME languages COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/c/languages" "${PROJECT_SOURCE_DIR}" "${prefix}"
                                   "${PROJECT_BINARY_DIR}/examples/hello/counter")
