@@ -72,6 +72,14 @@ TEST(Docs, TheReadmesProgramIsTheWholeExample) {
   EXPECT_EQ(between(text_of("README.md"), "```cpp\n", "```"), text_of("examples/hello/main.cpp"));
 }
 
+TEST(Docs, TheTutorialsShowWholePrograms) {
+  for (const Path& file : files_below("examples/tutorial", {".cpp", ".hpp", ".py"})) {
+    if (file.filename() == "steps_test.py") continue;
+    const char* const page = file.extension() == ".py" ? "docs/guide/tutorial-python.md" : "docs/guide/tutorial.md";
+    EXPECT_TRUE(text_of(page).contains(text_of(file))) << page << " lacks the present text of " << file;
+  }
+}
+
 TEST(Docs, EverySnippetIsPartOfAnExample) {
   std::string examples;
   for (const Path& file : files_below("examples", {".cpp", ".hpp", ".c", ".py", ".txt"}))
@@ -102,6 +110,24 @@ TEST(Docs, LinksLeadToFilesAndHeadings) {
     }
   }
   EXPECT_GT(checked_anchors, 50u);
+}
+
+// Messages and comments send their readers to the manual: "see 'Replicas differ' in docs/guide/troubleshooting.md".
+TEST(Docs, PagesAndHeadingsThatTheCodeNamesExist) {
+  const std::regex reference(R"((?:['"]([A-Z][\w ]+)['"] in )?(docs/[\w/-]+\.md))");
+  std::size_t count = 0;
+  for (const char* folder : {"include", "src", "apps", "python"}) {
+    for (const Path& file : files_below(folder, {".cpp", ".hpp", ".h", ".py"})) {
+      for (const std::string& line : split(text_of(file), '\n')) {
+        std::smatch found;
+        if (!line.contains("docs/") || !std::regex_search(line, found, reference)) continue;
+        const std::string heading = found[1].matched ? "# " + found.str(1) + "\n" : "# ";
+        EXPECT_TRUE(text_of(found.str(2)).contains(heading)) << file << " names " << found[0];
+        ++count;
+      }
+    }
+  }
+  EXPECT_GT(count, 50u);
 }
 
 TEST(Docs, TheReadmeLinksToEveryPage) {

@@ -150,20 +150,20 @@ TEST(Reference, GivesTheLimitsThatTheCodeHas) {
        {"include/keel/raft/access.hpp", "max_users_bytes"}},
       {"bytes of a user's name", {"include/keel/raft/access.hpp", "max_user_name_bytes"}},
       {"bytes of a password", {"src/access/passwords.hpp", "max_password_bytes"}},
-      {"revocations of users; likewise of nodes, where the oldest then goes",
+      {"revocations of users, and of nodes; a node's oldest is then dropped",
        {"include/keel/raft/access.hpp", "max_revocations"}},
       {"TLS handshakes in progress at one port", {"src/tls/acceptor.hpp", "max_handshakes"}},
-      {"of these, from one host", {"src/tls/acceptor.hpp", "max_handshakes_of_host"}},
+      {"TLS handshakes in progress from one host", {"src/tls/acceptor.hpp", "max_handshakes_of_host"}},
       {"bytes of a handshake", {"src/tls/handshake.hpp", "max_bytes"}},
       {"time for a handshake", {"src/tls/acceptor.hpp", "longest_handshake"}},
-      {"time for it while others wait", {"src/tls/acceptor.hpp", "patience_in_crowd"}},
-      {"memory of all [timers](../guide/timers.md#limits)", {"src/machine/timer_table.hpp", "max_total_bytes"}},
-      {"entries that wait for `appended` in a `ThreadedMachine`; further ones are not announced",
+      {"time for a handshake while others wait", {"src/tls/acceptor.hpp", "patience_in_crowd"}},
+      {"memory of all timers", {"src/machine/timer_table.hpp", "max_total_bytes"}},
+      {"entries that wait for `appended` in a `ThreadedMachine`",
        {"src/machine/threaded_machine.cpp", "max_announced_bytes"}},
       {"runs of `while_leading` in one term; then the leader steps down",
        {"src/group/leader_work.hpp", "runs_per_term"}},
       {"events that the admin port keeps", {"src/host/event_record.hpp", "most_events"}},
-      {"ids of [groups](../guide/groups.md), with the removed ones", {"src/multi/catalogue.hpp", "max_ids"}},
+      {"ids of groups, with the removed ones", {"src/multi/catalogue.hpp", "max_ids"}},
       {"starts of a node while a peer is down", {"src/node/identity/peers.hpp", "max_draws"}},
       {"memory that small entries keep for later ones", {"src/wire/arena.hpp", "max_arena_bytes"}}};
   std::set<std::string> in_page;
@@ -200,7 +200,7 @@ TEST(Reference, ListsEveryMetric) {
 
 TEST(Reference, ListsEveryCmakeOption) {
   expect_same(matches(text_of("CMakeLists.txt"), std::regex(R"(\n(?:option\(|set\((?=KEEL_WITH))(KEEL_\w+))")),
-              names_of(documented("docs/guide/install.md", "CMake options")), "start.md");
+              names_of(documented("docs/reference/building.md", "CMake options")), "building.md");
 }
 
 }  // namespace
