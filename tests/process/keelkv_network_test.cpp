@@ -8,6 +8,7 @@
 namespace keel::test {
 namespace {
 
+using testing::HasSubstr;
 using testing::StartsWith;
 
 class KeelkvNetwork : public testing::Test {
@@ -62,20 +63,50 @@ TEST_F(KeelkvNetwork, AFollowerThatReturnsAsTheLeaderDiesSoonHasALeader) {
 class KeelkvSlowLink : public KeelkvNetwork {
  protected:
   KeelkvSlowLink() : KeelkvNetwork({"--command-timeout", "30s"}) {}
-};
 
-// Each value takes three seconds on the leader's link, and heartbeats wait in the same queue.
-TEST_F(KeelkvSlowLink, ALargeEntryDeposesNobody) {
-  elect();
-  const std::string link = "tc qdisc replace dev wan root tbf burst 16k latency 10s rate ";
-  for (const auto& [rate, bytes] : {std::pair("1mbit", "200000"), std::pair("20mbit", "3000000")}) {
-    SCOPED_TRACE(rate);
-    ASSERT_EQ(RoutedCluster::in_network_of(leader_, link + rate).status, 0);
-    const std::string value = "head -c " + std::string(bytes) + " /dev/zero | tr '\\0' x | ";
+  // Each node's link drops what would wait in its queue for more than half a second, half the election timeout.
+  static void slow_down(const std::string& rate) {
+    for (const int node : {1, 2, 3}) {
+      const std::string queue = "tc qdisc replace dev wan root tbf burst 16k latency 500ms rate " + rate;
+      ASSERT_EQ(RoutedCluster::in_network_of(node, queue).status, 0);
+    }
+  }
+  static void expect_short_queues() {
+    for (const int node : {1, 2, 3})
+      EXPECT_THAT(RoutedCluster::in_network_of(node, "tc -s qdisc show dev wan").out, HasSubstr("(dropped 0,"));
+  }
+  // Whether one leader has led in one term from before the write until after it.
+  bool keeps_its_leader(const std::string& bytes) {
+    const std::string before = leadership();
+    const std::string value = "head -c " + bytes + " /dev/zero | tr '\\0' x | ";
     const Ended written = RoutedCluster::in_network_of(
         0, value + "redis-cli -h " + RoutedCluster::address(leader_) + " -p 6401 -x SET large");
-    EXPECT_EQ(written.out, "OK\n") << written.err;
-    EXPECT_EQ(cluster_.await_leader(term_, std::chrono::milliseconds(1)), 0);
+    if (written.out == "OK\n" && before.contains("raft_role:leader") && leadership() == before) return true;
+    if (const int next = cluster_.await_leader(term_, std::chrono::seconds(5)); next != 0) leader_ = next;
+    term_ = cluster_.led_term(leader_);
+    return false;
+  }
+
+ private:
+  [[nodiscard]] std::string leadership() const {
+    return RoutedCluster::ask(leader_, "INFO raft | grep -E '^raft_(role|term):'");
+  }
+};
+
+// Each value takes three seconds on the leader's link, and heartbeats wait in the same queue. The length of that queue does not
+// depend on the machine, so it must be short in every attempt. A busy machine can hold a process up for an election timeout,
+// so an attempt may be repeated; a leader that large entries depose fails all of them. On virtual time,
+// HealthyLeader.StaysWhileALargeEntryCrossesASlowLink has only one.
+TEST_F(KeelkvSlowLink, ALargeEntryDeposesNobody) {
+  elect();
+  for (const auto& [rate, bytes] : {std::pair("1mbit", "200000"), std::pair("20mbit", "3000000")}) {
+    SCOPED_TRACE(rate);
+    ASSERT_NO_FATAL_FAILURE(slow_down(rate));
+    bool has_kept = false;
+    for (const auto deadline = in(patience); !has_kept && std::chrono::steady_clock::now() < deadline;)
+      has_kept = keeps_its_leader(bytes);
+    EXPECT_TRUE(has_kept) << cluster_.process(leader_).err().text();
+    expect_short_queues();
   }
 }
 

@@ -17,8 +17,15 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::chrono::milliseconds between_looks{10};
-constexpr std::int64_t least_buffer = 8 << 10;       // with less in flight, a long round trip has other causes
+constexpr std::int64_t least_buffer = 4 << 10;       // with less in flight, a long round trip has other causes
+constexpr std::int64_t least_proof = 32 << 10;       // a slow link may pass a shorter burst at once
 constexpr std::int64_t greatest_buffer = 128 << 10;  // from here on the kernel chooses, until a queue builds up
+
+// Bytes that were written and are not acknowledged yet.
+std::int64_t unacknowledged(int socket) {
+  int left = 0;
+  return ::ioctl(socket, SIOCOUTQ, &left) == 0 ? left : 0;
+}
 
 }  // namespace
 
@@ -32,6 +39,13 @@ void SendLimit::begin(int socket) {
   if (segments > greatest_buffer / 2) return;
   least_ = std::max(least_buffer, segments);
   set(socket, least_);
+}
+
+// The kernel holds twice the size that is set. It adds to a packet that has not left yet without a look at that size, so by
+// itself it would take the more, the faster this thread writes. A socket without room is not writable, so nobody spins.
+std::size_t SendLimit::room(int socket) const {
+  if (buffer_ >= greatest_buffer) return static_cast<std::size_t>(buffer_);
+  return static_cast<std::size_t>(std::clamp<std::int64_t>(2 * buffer_ - unacknowledged(socket), 0, buffer_));
 }
 
 void SendLimit::adjust(int socket, Instant now, std::size_t written, bool more) {
@@ -48,14 +62,15 @@ void SendLimit::adjust(int socket, Instant now, std::size_t written, bool more) 
   const auto in_flight = static_cast<std::int64_t>(info.tcpi_unacked) * info.tcpi_snd_mss;
   const bool in_use = 2 * in_flight >= buffer_ || round_trip < 1ms;  // too short to see anything in flight
   // The kernel's round trip is an average, and stays short for a while after a queue has formed. So what is in flight must also be
-  // no more than the link has lately delivered in a short round trip.
+  // no more than the link has lately delivered in a short round trip. The same goes for the buffer, because a thread that
+  // seldom runs finds nothing in flight even on a slow link.
   const Duration short_round_trip = least_round_trip_ + most_delay_ / 2;
   const std::chrono::duration<double> elapsed = now - std::exchange(last_look_, now);
   const std::int64_t acknowledged = take_acknowledged(socket);
   delivered_ += acknowledged;
-  const bool is_proven = delivered_ >= 2 * buffer_;  // the kernel holds twice the size that is set
-  const bool drains =
-      is_proven && static_cast<double>(acknowledged) * short_round_trip >= static_cast<double>(in_flight) * elapsed;
+  const bool is_proven = delivered_ >= std::max(2 * buffer_, least_proof);
+  const bool drains = is_proven && static_cast<double>(acknowledged) * short_round_trip >=
+                                       static_cast<double>(std::max(in_flight, buffer_)) * elapsed;
   if (round_trip > allowed && in_flight > least_) {
     set(socket, in_flight * (allowed / 1us) / (round_trip / 1us));
   } else if (more && in_use && drains && buffer_ < greatest_buffer && round_trip < short_round_trip) {
@@ -66,8 +81,7 @@ void SendLimit::adjust(int socket, Instant now, std::size_t written, bool more) 
 
 // Since the last call.
 std::int64_t SendLimit::take_acknowledged(int socket) {
-  int left = 0;
-  if (::ioctl(socket, SIOCOUTQ, &left) != 0) left = 0;
+  const std::int64_t left = unacknowledged(socket);
   return std::exchange(outstanding_, left) - left;
 }
 

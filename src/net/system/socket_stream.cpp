@@ -82,7 +82,8 @@ Result<std::size_t> SocketStream::write(std::span<const ByteView> pieces) {
   if (!socket_) return std::unexpected(failure_);
   if (is_connecting_) return 0;
   if (!limit_) return socket_->write(pieces);
-  auto written = socket_->write(pieces, limit_->most_at_once());
+  // Without room the call writes nothing, but still reports a connection that is lost.
+  auto written = socket_->write(pieces, limit_->room(socket_->descriptor()));
   if (written && *written > 0)
     limit_->adjust(socket_->descriptor(), loop_.executor.now(), *written, has_more(pieces, *written));
   return written;

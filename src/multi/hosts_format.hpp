@@ -1,0 +1,27 @@
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+
+#include "keel/raft/raft.hpp"
+
+namespace keel::multi {
+
+// The format level of a cluster of hosts, which is that of its catalogue. No group gets a higher one: the members of a group do
+// not know all hosts that it may move to, nor whether the operator still wants a way back to an older version.
+class HostsFormat {
+ public:
+  // On the host's executor. A level that is not committed may still be taken back.
+  void follow(const Raft& catalogue) {
+    const Configurations& known = catalogue.configurations();
+    if (catalogue.commit() >= known.current_index() && known.current()->format_level > level_)
+      level_ = static_cast<std::uint16_t>(known.current()->format_level);
+  }
+  // From any thread. After a start it may lag.
+  [[nodiscard]] std::uint16_t level() const { return level_; }
+
+ private:
+  std::atomic<std::uint16_t> level_ = format_with_directories;  // every version that has hosts reads it
+};
+
+}  // namespace keel::multi
