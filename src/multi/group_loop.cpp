@@ -10,6 +10,7 @@ namespace keel::multi {
 
 GroupLoop::GroupLoop(const Common& common, Executor& executor, Bridge& bridge, std::uint64_t seed)
     : options_(common.options),
+      format_(common.format),
       owner_(common.owner),
       bridge_(bridge),
       random_(seed),
@@ -72,6 +73,8 @@ void GroupLoop::tick(Tick tick) {
   if (const std::size_t lines = std::exchange(lines_, 0); lines > max_lines_per_tick)
     warn(fmt::format("{} more problems of groups are not shown", lines - max_lines_per_tick));
   links_.set_peers(std::move(tick.peers));
+  for (const GroupId id : sleepers_.awake())
+    groups_.at(id)->raise_format(format_.level());
   sleepers_.tick();
   if (tick.balances || tick.is_draining) balancer_.tick(tick.leads_on_other_loops, tick.is_draining);
   trim_caches();
@@ -175,6 +178,7 @@ NodeOptions GroupLoop::node_options() {
   node.max_apply_entries = 512;
   node.max_machine_stall = options_.max_machine_stall;
   node.min_free_bytes = options_.segment_bytes / 8;
+  node.founding_format = format_.level();
   return node;
 }
 

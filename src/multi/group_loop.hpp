@@ -6,6 +6,7 @@
 #include "keel/raft/random.hpp"
 #include "multi/balancer.hpp"
 #include "multi/copy_replay.hpp"
+#include "multi/hosts_format.hpp"
 #include "multi/sleepers.hpp"
 
 namespace keel::multi {
@@ -47,6 +48,7 @@ class GroupLoop final : private HostedGroup::Listener {
     Owner& owner;
     Admission& admission;
     LogGauge& gauge;
+    const HostsFormat& format;
   };
   // From the host, with each heartbeat interval.
   struct Tick {
@@ -109,6 +111,7 @@ class GroupLoop final : private HostedGroup::Listener {
   [[nodiscard]] std::uint64_t share_of_log() const override;
 
   const HostOptions& options_;
+  const HostsFormat& format_;
   Owner& owner_;  // only for tasks on the bridge
   Bridge& bridge_;
   Random random_;

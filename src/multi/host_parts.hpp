@@ -38,7 +38,7 @@ struct HostParts {
   Driver driver{{executor, options, catalogue, catalogue_calls, steward, links, loops}};
   Management management{
       {executor, options, catalogue, catalogue_calls, catalogue_replica.node().raft(), steward, links, loops}};
-  Imports imports{executor, platform.worker_kind(), options, management, steward};
+  Imports imports{executor, platform.worker_kind(), options, catalogue_replica.node().raft(), management, steward};
   LogBackups log_backups{options, log, steward, loops};
   Roll roll{catalogue, steward, links, loops};
 };

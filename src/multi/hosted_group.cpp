@@ -181,6 +181,19 @@ void HostedGroup::hurry_first_election() {
     node_->expire(Timer::election);
 }
 
+// A new group is left to record the level that it was founded with. The node refuses while it has not heard from a member which
+// formats that one reads. The pause after each attempt lets such a group sleep.
+void HostedGroup::raise_format(std::uint32_t level) {
+  if (!leads()) return;
+  const Configurations& known = raft()->configurations();
+  const std::uint32_t current = known.current()->format_level;
+  if (current < format_with_directories || current >= level) return;
+  const Instant now = shared_.executor.now();
+  if (now < next_raise_ || known.current()->joint || raft()->commit() < known.current_index()) return;
+  next_raise_ = now + shared_.options.election_timeout;
+  node_->change_members({}, {.cluster = {.format_level = level}, .timeout = shared_.options.election_timeout}, {});
+}
+
 void HostedGroup::on_event(const Event& event) {
   has_failed_ = has_failed_ || std::holds_alternative<NodeFailed>(event.what);
   seems_to_lead_ = leads();

@@ -92,6 +92,8 @@ class HostedGroup final : private Observer {
   void publish();
   // Shortens the first election of a new group. Call it now and then while the replica is awake.
   void hurry_first_election();
+  // A leader raises its group to this format level. Call it now and then while the replica is awake.
+  void raise_format(std::uint32_t level);
   // These two only with a node.
   [[nodiscard]] bool sleep(Task woken);
   [[nodiscard]] client::Service& service();
@@ -115,7 +117,8 @@ class HostedGroup final : private Observer {
   std::atomic<bool> seems_to_lead_ = false;
   bool has_failed_ = false;
   bool is_published_ = false;  // and has slept since
-  Error why_stopped_{};        // set before the state says so
+  Instant next_raise_{};
+  Error why_stopped_{};  // set before the state says so
 
   mutable std::mutex mutex_;  // guards this group
   std::optional<ReplicaState> published_;

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include <fmt/format.h>
+
 namespace keel::multi {
 
 class Imports::Source final : public SnapshotSource {
@@ -48,11 +50,23 @@ void Imports::run() {
     done(fail(ErrorCode::timed_out, "the import has not begun: others are in progress, or too few hosts are up"));
 }
 
+// A state of a higher format level could reach a host that cannot read it.
+Result<LogPosition> Imports::first_position(const LogBase& backup, const FencingOptions& fencing) const {
+  const std::uint32_t own = catalogue_.configurations().current()->format_level;
+  if (const std::uint32_t level = backup.configuration->format_level; level > own) {
+    return fail(
+        ErrorCode::wrong_version,
+        fmt::format(
+            "the backup has format level {0}, and this cluster {1}: run `keelctl settings format_level={0}` first",
+            level, own));
+  }
+  return fenced_position(backup.position, fencing);
+}
+
 // However long the check has taken, the catalogue gets a moment. Otherwise a large file could never be imported with the usual timeout.
 void Imports::checked(Jobs::iterator job, const Result<std::shared_ptr<ImportedState>>& state) {
   Completion<void> done = std::exchange(job->done, nullptr);
-  const auto position =
-      state ? fenced_position((*state)->base().position, job->fencing) : std::unexpected(state.error());
+  const auto position = state ? first_position((*state)->base(), job->fencing) : std::unexpected(state.error());
   if (!position) {
     end(job);
     return done(std::unexpected(position.error()));

@@ -15,9 +15,14 @@ class Imports {
  public:
   static constexpr std::size_t max_active = 8;  // each has a file open
 
-  Imports(Executor& executor, net::Worker::Kind kind, const HostOptions& options, Management& management,
-          Steward& steward)
-      : executor_(executor), options_(options), management_(management), steward_(steward), worker_(executor, kind) {}
+  Imports(Executor& executor, net::Worker::Kind kind, const HostOptions& options, const Raft& catalogue,
+          Management& management, Steward& steward)
+      : executor_(executor),
+        options_(options),
+        catalogue_(catalogue),
+        management_(management),
+        steward_(steward),
+        worker_(executor, kind) {}
 
   void add(NewGroup group, std::filesystem::path path, const FencingOptions& fencing, Duration timeout,
            Completion<void> done);
@@ -37,12 +42,14 @@ class Imports {
   using Jobs = std::list<Job>;
   class Source;
 
+  [[nodiscard]] Result<LogPosition> first_position(const LogBase& backup, const FencingOptions& fencing) const;
   void checked(Jobs::iterator job, const Result<std::shared_ptr<ImportedState>>& state);
   void save(Jobs::iterator job, const Listing* listing, std::shared_ptr<ImportedState> state);
   void end(Jobs::iterator job);
 
   Executor& executor_;
   const HostOptions& options_;
+  const Raft& catalogue_;
   Management& management_;
   Steward& steward_;
   std::atomic<bool> is_stopped_ = false;  // before the worker, which reads it

@@ -113,7 +113,7 @@ Result<void> MultiHost::start(ClusterId cluster) {
   gauge_.set(log_->stats());
   // NOLINTNEXTLINE(modernize-make-unique): it cannot pass braces on
   parts_.reset(new HostParts{platform_,
-                             {options_, cluster, links_, *this, admission_, gauge_},
+                             {options_, cluster, links_, *this, admission_, gauge_, format_},
                              executors_,
                              catalogue_,
                              core_.group(),
@@ -151,6 +151,7 @@ void MultiHost::follow_soon() {
   if (!is_running_ || std::exchange(is_posted_, true)) return;
   executor_.post([this] {
     is_posted_ = false;
+    if (is_running_) format_.follow(core_.group().node().raft());
     if (is_running_) parts_->steward.run();
     if (is_running_) parts_->driver.run();
     if (is_running_ && parts_->steward.followed() != beaten_followed_) beat();

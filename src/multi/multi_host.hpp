@@ -97,6 +97,7 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   std::optional<PrefixedDisk> disk_;
   std::shared_ptr<shared::SharedLog> log_;
   LogGauge gauge_;
+  HostsFormat format_;
   Admission admission_{max_calls, budget_.calls};
   std::unique_ptr<HostParts> parts_;
   Completion<void> opened_;  // set while the shared log is read
