@@ -3,9 +3,9 @@
 
     write.py VERSION SOURCE BUILD
 
-SOURCE is the release's tree (git archive), BUILD its build folder with keelkv, keelctl and the stores. The data goes
-to tests/golden/VERSION. To add a release, run this, and add its version to `releases` in
-tests/support/golden_data.hpp.
+SOURCE is the release's tree (git archive), BUILD its build folder with keelkv, keelctl and the stores; or both are the
+folder in which it is installed. The data goes to tests/golden/VERSION. To add a release, run this, and add its version
+to `releases` in tests/support/golden_data.hpp.
 """
 import re
 import subprocess
@@ -113,11 +113,12 @@ def write_keelkv(version: str, programs: Path, folder: Path) -> None:
 
 def write_with_library(program: str, source: Path, build: Path, folder: Path) -> None:
     binary = folder.parent / "writer"
-    libraries = [path for path in sorted(build.glob("libkeel_*.a")) if not re.search("sim|trace", path.name)]
-    support = source / "tests/support"
+    libraries = [path for path in sorted([*build.glob("libkeel_*.a"), *build.glob("lib/libkeel_*.a")])
+                 if not re.search("sim|trace", path.name)]
+    support = source / "tests/support" if (source / "tests").exists() else HERE.parents[1] / "support"
     subprocess.run(["g++", "-std=c++23", "-w", f"-I{source}/include", f"-I{support}", HERE / program, "-o",
                     binary, "-Wl,--start-group", *libraries, "-Wl,--end-group", "-lfmt", "-lgtest", "-lboost_json",
-                    "-lsqlite3", "-lrocksdb", "-llmdb"], check=True)
+                    "-lsqlite3", "-lrocksdb", "-llmdb", "-lssl", "-lcrypto"], check=True)
     subprocess.run([binary, folder], check=True, timeout=300)
 
 
@@ -137,6 +138,9 @@ def main() -> None:
         pack(keelkv, version)
         write_with_library("log_of_0_1.cpp" if version == "0.1.0" else "stores.cpp", source, build, library)
         pack(library, version)
+        for name in () if version in ("0.1.0", "0.2.0") else ("features", "host"):
+            write_with_library(f"{name}.cpp", source, build, Path(scratch, name))
+            pack(Path(scratch, name), version)
 
 
 if __name__ == "__main__":

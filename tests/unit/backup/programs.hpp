@@ -30,10 +30,13 @@ enum class Wrapper { none, sessions, speculative, gate };
 inline constexpr CallOptions unhurried{.timeout = std::chrono::seconds(60)};
 
 // The commands "+ID" and "-ID" also set and cancel a timer that is due in a day, and "!ID" sets one that is due at once.
+// "*ID" sets one that is due in a hundred years, for data that is kept.
 inline std::string note_of(const Command& command) {
   const std::string_view text = command.text();
   if (command.is_timer()) return fmt::format("({}) ", command.timer_id);
   if (text.starts_with('-')) return command.cancel(text.substr(1)) ? "cancelled " : "none ";
+  if (text.starts_with('*'))
+    return command.schedule(text.substr(1), command.time() + std::chrono::years(100)) ? "" : "refused ";
   if (text.starts_with('+') || text.starts_with('!')) {
     const auto set = command.schedule(text.substr(1), command.time() + std::chrono::hours(text[0] == '+' ? 24 : 0));
     return set ? "" : fmt::format("{} ", to_string(set.error().code));

@@ -27,6 +27,18 @@ inline constexpr std::array released_kinds{
     ReleasedKind{"lmdb", Store::lmdb, Wrapper::none},
 };
 
+// Those with timers, consumers' names and users, from 0.3.0 on.
+inline constexpr std::array kinds_with_features{
+    ReleasedKind{"wal", Store::wal, Wrapper::none},
+    ReleasedKind{"wal_sessions", Store::wal, Wrapper::sessions},
+    ReleasedKind{"sqlite", Store::sqlite, Wrapper::none},
+    ReleasedKind{"sqlite_sessions", Store::sqlite, Wrapper::sessions},
+    ReleasedKind{"rocksdb", Store::rocksdb, Wrapper::none},
+    ReleasedKind{"rocksdb_sessions", Store::rocksdb, Wrapper::sessions},
+};
+
+inline std::string password_of(const std::string& user) { return "password of " + user; }
+
 // With the usual limits, a session in old data would have expired.
 inline void let_sessions_last(Program& program) {
   if (dynamic_cast<SessionMachine*>(program.machine) == nullptr) return;

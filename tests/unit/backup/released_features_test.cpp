@@ -1,0 +1,87 @@
+// Timers, consumers' names and users that 0.3.0 has stored (tests/golden/writers/features.cpp), opened by this build.
+#include <sstream>
+
+#include "clusters.hpp"
+#include "golden_data.hpp"
+#include "keel/replica/admin_client.hpp"
+#include "released_data.hpp"
+
+namespace keel::test {
+namespace {
+
+class ReleasedFeatures : public Clusters, public testing::WithParamInterface<ReleasedKind> {
+ protected:
+  ReleasedFeatures() {
+    store_ = GetParam().store;
+    wrapper_ = GetParam().wrapper;
+    unpack_golden("0.3.0", "features", path(""));
+    const std::filesystem::path from = path(std::string(GetParam().name));
+    std::filesystem::rename(from / "data", options("released").directory);
+    for (const auto& each : std::filesystem::directory_iterator(from)) {
+      const std::string name = each.path().filename();
+      if (name.starts_with("store")) std::filesystem::rename(each.path(), path("released-1-" + name));
+    }
+    std::filesystem::rename(from / "backup", path("backup"));
+    std::istringstream expected(whole_file(from / "expected"));
+    std::getline(expected, saved_);
+    std::getline(expected, last_);
+    for (const char* const name : {"saved", "logged"}) {
+      std::uint64_t held = 0;
+      expected >> held;
+      names_[name] = Index(held);
+    }
+  }
+
+  static NodeStatus status_of(const Program& program) { return program.replica->status().get().value(); }
+  static bool signs_in(const Program& program, const std::string& user, const std::string& password) {
+    const std::string address = program.replica->admin_address();
+    const AdminAddress port{
+        .host = "127.0.0.1", .port = address.substr(address.find(':') + 1), .user = user, .password = password};
+    return ask_admin(port, "/status", {}, unhurried.timeout).value().status == 200;
+  }
+  void expect_whole(Program& program, std::uint32_t level) const {
+    EXPECT_EQ(program.state(), last_) << "no timer fires again";
+    const NodeStatus status = status_of(program);
+    EXPECT_EQ(status.members->format_level, level);
+    EXPECT_EQ(status.timers, 2u);
+    EXPECT_EQ(status.consumers, names_);
+    EXPECT_EQ(status.members->access.users.size(), 2u);
+    for (const auto& [name, held] : names_)
+      EXPECT_EQ(program.replica->follow(held).next().get().value().at(0).text(), name);
+  }
+
+  std::string saved_;  // the state in the snapshot and the backup
+  std::string last_;
+  std::map<std::string, Index> names_;
+};
+
+TEST_P(ReleasedFeatures, AreWholeAtTheirOwnFormatLevelAndAtTheNewest) {
+  ASSERT_TRUE(saved_.contains("(fired-saved)") && last_.contains("(fired-logged)"));
+  auto opened = started(options("released"));
+  expect_whole(*opened, format_with_directories);
+  const ChangeOptions raise{.cluster = {.format_level = newest_format}};
+  ASSERT_TRUE(succeeds(opened->replica->change_members({}, raise).get()));
+  ASSERT_TRUE(succeeds(back_up(*opened, "raised")));  // for a snapshot of that level
+
+  opened.reset();
+  opened = started(options("released"));
+  expect_whole(*opened, newest_format);
+  EXPECT_TRUE(signs_in(*opened, "logged", password_of("logged")));
+  opened->submit("-saved");
+  EXPECT_EQ(opened->submit("-logged").reply, last_ + "cancelled cancelled ");
+}
+
+TEST_P(ReleasedFeatures, AreRestoredFromTheirBackup) {
+  ASSERT_TRUE(succeeds(restore(options("new"), "backup")));
+  const auto restored = started(options("new"));
+  EXPECT_EQ(restored->submit("-saved").reply, saved_ + "cancelled ");
+  EXPECT_EQ(status_of(*restored).members->format_level, format_with_directories);
+  EXPECT_TRUE(signs_in(*restored, "saved", password_of("saved")));
+  EXPECT_FALSE(signs_in(*restored, "logged", password_of("logged")));
+}
+
+INSTANTIATE_TEST_SUITE_P(, ReleasedFeatures, testing::ValuesIn(kinds_with_features),
+                         [](const auto& info) { return std::string(info.param.name); });
+
+}  // namespace
+}  // namespace keel::test
