@@ -1,28 +1,25 @@
 #!/usr/bin/python3
-"""Upgrades a cluster from version 0.2.0 under writes, takes it back, upgrades it again, and raises its format level.
+"""Upgrades a cluster from a release under writes, takes it back, upgrades it again, and raises its format level.
 
 Usage: check.py OLD NEW, two folders with keelkv and keelctl. KEEL_PORT: the first of 15 ports, instead of free ones.
 """
-import hashlib
 import shutil
-import signal
-import sys
-import tempfile
-from pathlib import Path
 
-from cluster import Cluster, Failure, Version, expect, wait_for
+from cluster import NEWEST_LEVEL, Node, expect, run_check, unchanged, wait_for
 from writers import Writers
 
 
-def files_of(node):
-    return {str(file.relative_to(node.data)): hashlib.sha256(file.read_bytes()).digest()
-            for file in node.data.rglob("*") if file.is_file()}
+def names_format(message):
+    return any(word in message for word in ("format", "version", "release"))
 
 
 class UpgradeCheck:
+    node_class = Node
+
     def __init__(self, old, new, cluster):
         self.old, self.new, self.cluster = old, new, cluster
         self.writers = None
+        self.level = None  # that all members must have
 
     def run(self):
         one, two, three = self.found()
@@ -47,20 +44,22 @@ class UpgradeCheck:
         for node in (two, five, one):
             self.switch(node, self.new, crash=node is five)
 
+        self.restore_with_old_version()
         self.raise_level()
         self.try_old_version(one)
         self.compact(self.cluster.members)  # now the level is in the snapshots
         self.try_old_version(two)
+        self.try_old_tools(two)
         self.restart_all()
 
-    def passed(self, what, level=1):
+    def passed(self, what):
         """After each step the cluster takes writes, and every member has all that were acknowledged."""
         self.cluster.settle()
         self.writers.wait_for_more()
         self.writers.verify()
         for node in self.cluster.members:
             found = node.status()["format_level"]
-            expect(found == level, f"{node} has format level {found}, expected {level}")
+            expect(found == self.level, f"{node} has format level {found}, expected {self.level}")
         print(f"ok  {what}; {self.writers.count()} writes", flush=True)
 
     def found(self):
@@ -69,7 +68,10 @@ class UpgradeCheck:
             node.flags = ["--cluster", ",".join(f"{each.id}={each.address}" for each in nodes)]
             node.start(self.old)
         self.writers = Writers(self.cluster)
-        self.passed("the old version founds a cluster")
+        self.writers.wait_for_more()
+        self.cluster.settle()
+        self.level = nodes[0].status()["format_level"]
+        self.passed(f"the old version founds a cluster of format level {self.level}")
         return list(nodes)
 
     def switch(self, node, version, crash=False):
@@ -83,7 +85,7 @@ class UpgradeCheck:
 
     def refuse_level(self, leader):
         self.cluster.make_leader(leader)
-        ended = self.new.try_keelctl("settings", "format_level=2", "--admin", leader.admin)
+        ended = self.new.try_keelctl("settings", f"format_level={self.level + 1}", "--admin", leader.admin)
         expect(ended.returncode != 0, "the format level was raised although members run the old version")
         self.passed("the format level cannot be raised yet")
 
@@ -136,28 +138,52 @@ class UpgradeCheck:
         node.kill()
         self.passed(f"{node} is removed through {through} while {leader} leads")
 
+    def try_old_restore(self):
+        """Of a backup that the new version makes now. Returns how that has ended, and the directory."""
+        node = self.cluster.members[0]
+        backup, restored = (node.data.with_name(f"{name}-{self.level}") for name in ("backup", "restored"))
+        self.new.keelctl("backup", "--from", f"127.0.0.1:{node.port}", backup)
+        return self.old.try_keelctl("restore", backup, restored, "--id", 1, "--name", "restored",
+                                    "--cluster", f"1={node.address}"), restored
+
+    def restore_with_old_version(self):
+        ended, _ = self.try_old_restore()
+        expect(ended.returncode == 0, f"the old version cannot restore a backup of its own level: {ended.stderr}")
+        self.passed("the old version restores a backup that the new one has made")
+
+    def try_old_tools(self, node):
+        ended, restored = self.try_old_restore()
+        expect(ended.returncode != 0 and not restored.exists(), "the old version restores a backup of a later level")
+        expect(names_format(ended.stderr), f"the old version takes a backup for damaged: {ended.stderr}")
+        node.stop()
+        with unchanged(node):
+            for subject in ("log", "snapshot"):
+                verified = self.old.try_keelctl(subject, "verify", node.data)
+                expect(verified.returncode != 0 and names_format(verified.stdout + verified.stderr),
+                       f"the old keelctl {subject} verify says: {verified.stdout}{verified.stderr}")
+        node.start(self.new)
+        self.passed(f"the old keelctl refuses the directory and the backup ({ended.stderr.strip()})")
+
     def raise_level(self):
-        self.cluster.command(self.new, self.cluster.members[0], "settings", "format_level=2")
-        self.passed("the format level is raised to 2", level=2)
+        self.cluster.command(self.new, self.cluster.members[0], "settings", f"format_level={NEWEST_LEVEL}")
+        self.level = NEWEST_LEVEL
+        self.passed(f"the format level is raised to {self.level}")
 
     def expect_refusal(self, node):
         """The old version does not start, and says why."""
         node.start(self.old)
         status = node.wait()
         reason = node.log.read_text().splitlines()[-1]
-        expect(status == 1 and ("format" in reason or "version" in reason),
-               f"{node} must refuse a directory of level 2 at its start, but ended with status {status}: {reason}")
+        expect(status == 1 and names_format(reason),
+               f"{node} must refuse a directory of level {self.level}, but ended with status {status}: {reason}")
         return reason
 
     def try_old_version(self, node):
         node.stop()
-        before = files_of(node)
-        reason = self.expect_refusal(node)
-        after = files_of(node)
-        changed = sorted(name for name in before | after if before.get(name) != after.get(name))
-        expect(not changed, f"{node} refused its directory, but changed {changed}")
+        with unchanged(node):
+            reason = self.expect_refusal(node)
         node.start(self.new)
-        self.passed(f"the old version refuses the directory of node {node.id} ({reason})", level=2)
+        self.passed(f"the old version refuses the directory of node {node.id} ({reason})")
 
     def restart_all(self):
         """With all nodes down, none could fetch from another what the old version had destroyed.
@@ -170,27 +196,10 @@ class UpgradeCheck:
             self.expect_refusal(node)
         for node in self.cluster.members:
             node.start(self.new)
-        self.passed("all nodes are killed, refused by the old version, and start with the new one", level=2)
+        self.passed("all nodes are killed, refused by the old version, and start with the new one")
         self.writers.stop()
         self.writers.verify()
 
 
-def main(old, new):
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the nodes are ended
-    folder = Path(tempfile.mkdtemp(prefix="keel-upgrade-"))
-    cluster = Cluster(folder)
-    check = UpgradeCheck(Version("old", Path(old).resolve()), Version("new", Path(new).resolve()), cluster)
-    try:
-        check.run()
-    except (Failure, OSError) as failure:
-        sys.exit(f"FAILED: {failure}\nThe nodes' logs and directories are in {folder}")
-    finally:
-        cluster.close()
-    shutil.rmtree(folder)
-    print(f"passed: all {check.writers.count()} acknowledged writes are on every member")
-
-
 if __name__ == "__main__":
-    if len(sys.argv) != 3:
-        sys.exit(__doc__)
-    main(*sys.argv[1:])
+    run_check(UpgradeCheck, __doc__)

@@ -1,15 +1,21 @@
 """keelkv processes on loopback, each of which runs one of two versions."""
+import contextlib
+import hashlib
 import json
 import os
+import shutil
 import signal
 import socket
 import subprocess
+import sys
+import tempfile
 import time
 import urllib.request
 from dataclasses import dataclass
 from pathlib import Path
 
 PATIENCE = 60  # seconds; only ends a check that hangs
+NEWEST_LEVEL = 3
 
 
 class Failure(Exception):
@@ -37,6 +43,20 @@ def wait_for(what, condition):
             last = f"; last error: {error}"
         expect(time.monotonic() < deadline, f"waited {PATIENCE} s for {what}{last}")
         time.sleep(0.05)
+
+
+@contextlib.contextmanager
+def unchanged(node):
+    """Nothing may change the directory of this node meanwhile."""
+    def files():
+        return {str(file.relative_to(node.data)): hashlib.sha256(file.read_bytes()).digest()
+                for file in node.data.rglob("*") if file.is_file()}
+
+    before = files()
+    yield
+    after = files()
+    changed = sorted(name for name in before | after if before.get(name) != after.get(name))
+    expect(not changed, f"the directory of {node} was refused, but these files have changed: {changed}")
 
 
 class Connection:
@@ -155,14 +175,15 @@ class Node:
 
 
 class Cluster:
-    def __init__(self, folder):
+    def __init__(self, folder, node_class):
         self._folder = folder
+        self._node_class = node_class
         self._ports = Ports()
         self._all = []
         self.members = []
 
     def new_node(self):
-        self._all.append(Node(len(self._all) + 1, self._folder, self._ports))
+        self._all.append(self._node_class(len(self._all) + 1, self._folder, self._ports))
         return self._all[-1]
 
     def close(self):
@@ -194,3 +215,22 @@ class Cluster:
 
     def make_leader(self, node):
         self.command(node.version, node, "transfer", "--to", node.id)
+
+
+def run_check(check_class, usage):
+    """The command line names the folders with the old and the new programs."""
+    if len(sys.argv) != 3:
+        sys.exit(usage)
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the nodes are ended
+    folder = Path(tempfile.mkdtemp(prefix="keel-upgrade-"))
+    cluster = Cluster(folder, check_class.node_class)
+    old, new = (Version(name, Path(programs).resolve()) for name, programs in zip(("old", "new"), sys.argv[1:]))
+    check = check_class(old, new, cluster)
+    try:
+        check.run()
+    except (Failure, Refused, OSError) as failure:
+        sys.exit(f"FAILED: {failure}\nThe nodes' logs and directories are in {folder}")
+    finally:
+        cluster.close()
+    shutil.rmtree(folder)
+    print(f"passed: all {check.writers.count()} acknowledged writes are on every member")
