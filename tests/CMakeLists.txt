@@ -340,7 +340,7 @@ if(examples AND NOT KEEL_SANITIZE)
                      -DCMAKE_PREFIX_PATH=${prefix} -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER} -DCMAKE_BUILD_TYPE=None
                      --test-command ${CMAKE_CTEST_COMMAND} --output-on-failure --no-tests=error)
     set_tests_properties(example_${name} PROPERTIES FIXTURES_REQUIRED install_tree FIXTURES_SETUP example_${name}
-                                                    SKIP_RETURN_CODE 77 TIMEOUT 300 COST 8)
+                                                    RESOURCE_LOCK ports_of_${name} SKIP_RETURN_CODE 77 TIMEOUT 300 COST 8)
   endforeach()
   if(TARGET keelctl)  # the install tree has neither it nor the Python package
     set_property(TEST example_tutorial PROPERTY ENVIRONMENT_MODIFICATION
@@ -351,13 +351,18 @@ if(examples AND NOT KEEL_SANITIZE)
   add_test(NAME languages COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/c/languages" "${PROJECT_SOURCE_DIR}" "${prefix}"
                                   "${PROJECT_BINARY_DIR}/examples/hello/counter")
   set_tests_properties(languages PROPERTIES FIXTURES_REQUIRED example_hello TIMEOUT 600 COST 8)
-  # These use the addresses of the README's counter.
-  set_property(TEST example_hello release_0.2.0_hello languages APPEND PROPERTY RESOURCE_LOCK counter_ports)
+  set_property(TEST languages APPEND PROPERTY RESOURCE_LOCK ports_of_hello)
   add_test(NAME package_version COMMAND ${CMAKE_COMMAND} "-DBUILD=${PROJECT_BINARY_DIR}" -DVERSION=${PROJECT_VERSION}
                                         -P "${CMAKE_CURRENT_SOURCE_DIR}/install/version.cmake")
   add_test(NAME other_project COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/install/check" "${PROJECT_SOURCE_DIR}"
                                       "${PROJECT_BINARY_DIR}/other-project" "${prefix}")
   set_tests_properties(other_project PROPERTIES FIXTURES_REQUIRED install_tree TIMEOUT 300)
+endif()
+
+if(TARGET keel_replica)  # for ./dev upgrade-check
+  add_executable(upgrade_host EXCLUDE_FROM_ALL upgrade/host.cpp)
+  target_include_directories(upgrade_host PRIVATE support)
+  target_link_libraries(upgrade_host PRIVATE keel_replica)
 endif()
 
 if(NOT KEEL_SANITIZE)

@@ -1,5 +1,6 @@
-# Programs of each release, built against the installed tree and run. <release>/examples/ is that release's folder, byte for
-# byte; <release>/programs/ uses what has changed since.
+# Programs of each release, built against the installed tree and run. The files in <release>/examples/, include/, python/ and
+# tests/ are that release's, byte for byte; an example that an earlier release has unchanged is not repeated. <release>/programs/
+# uses what has changed since.
 #
 # The examples take minutes to compile and differ little from today's. So a run has the first example of 0.1.0 and one other,
 # which KEEL_SEED_BASE selects. KEEL_ALL_EXAMPLES=1 in the environment runs them all.
@@ -8,6 +9,7 @@ file(GLOB always RELATIVE "${releases}" CONFIGURE_DEPENDS "${releases}/*/program
 file(GLOB in_turn RELATIVE "${releases}" CONFIGURE_DEPENDS "${releases}/*/examples/*/CMakeLists.txt")
 list(APPEND always 0.1.0/examples/hello/CMakeLists.txt)
 list(REMOVE_ITEM in_turn ${always})
+list(FILTER in_turn EXCLUDE REGEX "/examples/(c|cpp17)/")  # the script `languages` builds these
 if(NOT KEEL_WITH_SQLITE)
   list(FILTER in_turn EXCLUDE REGEX "/bank/")
 endif()
@@ -16,17 +18,29 @@ list(LENGTH in_turn turns)
 foreach(project IN LISTS always in_turn)
   list(FIND in_turn ${project} turn)
   cmake_path(GET project PARENT_PATH folder)
+  cmake_path(GET folder FILENAME example)  # has the same ports in every release
   string(REGEX REPLACE "/(examples/)?" "_" name "release_${folder}")
   add_test(NAME ${name}
            COMMAND "${releases}/in-turn" ${turn} ${turns}
                    ${CMAKE_CTEST_COMMAND} --build-and-test "${releases}/${folder}" "${PROJECT_BINARY_DIR}/releases/${folder}"
                    --build-generator ${CMAKE_GENERATOR} --build-options
                    -DCMAKE_PREFIX_PATH=${prefix} -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER} -DCMAKE_BUILD_TYPE=None
-                   -DCMAKE_CXX_FLAGS=-Werror
+                   -DCMAKE_CXX_FLAGS=-Werror -DKEEL_SOURCE=${PROJECT_SOURCE_DIR} --no-warn-unused-cli
                    --test-command ${CMAKE_CTEST_COMMAND} --output-on-failure --no-tests=error)
   set_tests_properties(${name} PROPERTIES FIXTURES_REQUIRED install_tree FIXTURES_SETUP ${name} SKIP_RETURN_CODE 77
-                                          ENVIRONMENT PYTHONDONTWRITEBYTECODE=1 TIMEOUT 300 COST 8)
+                                          ENVIRONMENT PYTHONDONTWRITEBYTECODE=1 RESOURCE_LOCK ports_of_${example}
+                                          TIMEOUT 300 COST 8)
 endforeach()
+
+# A run has one of the three ways in which a program in C or Python can be older than the library.
+set(ways binaries python_programs python_package)
+foreach(way IN LISTS ways)
+  list(FIND ways ${way} turn)
+  add_test(NAME release_0.3.0_${way} COMMAND "${releases}/in-turn" ${turn} 3 "${releases}/languages" ${way} "${releases}/0.3.0"
+                                             "$<TARGET_FILE:keel_c>")
+  set_tests_properties(release_0.3.0_${way} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 300 COST 8)
+endforeach()
+set_property(TEST release_0.3.0_binaries PROPERTY RESOURCE_LOCK ports_of_hello)
 
 add_test(NAME release_0.1.0_lost_disk COMMAND python3 -B "${releases}/0.1.0/lost_disk_test.py"
                                               "${PROJECT_BINARY_DIR}/releases/0.1.0/examples/hello/server")

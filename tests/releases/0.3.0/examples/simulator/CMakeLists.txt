@@ -1,0 +1,26 @@
+# Tests of your own state machine in the simulator: a scripted one, random runs that find a planted bug, whole
+# replicas with an operator, and hosts with many groups.
+cmake_minimum_required(VERSION 3.25)
+project(simulator LANGUAGES CXX)
+
+find_package(keel REQUIRED)
+
+add_executable(counter_test counter_test.cpp)
+target_link_libraries(counter_test PRIVATE keel::sim)
+add_executable(bank_test bank_test.cpp)
+target_link_libraries(bank_test PRIVATE keel::sim)
+add_executable(operator_test operator_test.cpp)
+target_link_libraries(operator_test PRIVATE keel::sim)
+
+enable_testing()
+add_test(NAME counter COMMAND counter_test)
+add_test(NAME bank COMMAND bank_test)
+add_test(NAME operator COMMAND operator_test)
+set_tests_properties(counter bank operator PROPERTIES TIMEOUT 240)
+
+if(TARGET keel::keel)  # hosts need a Keel built with Asio
+  add_executable(groups_test groups_test.cpp)
+  target_link_libraries(groups_test PRIVATE keel::sim)
+  add_test(NAME groups COMMAND groups_test)
+  set_tests_properties(groups PROPERTIES TIMEOUT 240)
+endif()

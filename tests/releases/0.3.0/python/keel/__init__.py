@@ -1,0 +1,25 @@
+"""Keel, a Raft consensus engine, inside a Python program. docs/python.md is the manual.
+
+All times are in seconds. Text is passed as UTF-8.
+"""
+from ._client import Client
+from ._consumer import Consumer, Snapshot
+from ._errors import (CompactedError, ConflictError, CorruptError, DeniedError, DiscardedError, Error, ExistsError,
+                      FailedError, InvalidError, IoError, LeadershipLostError, LockedError, NoDataError, NoLeaderError,
+                      NoQuorumError, NotFoundError, NotLeaderError, Outcome, OverloadedError, SessionExpiredError,
+                      StoppingError, StorageFailedError, TimedOutError, TooLargeError, UnsupportedError,
+                      WrongClusterError, WrongIncarnationError, WrongNodeError, WrongTermError, WrongVersionError)
+from ._leading import LeaderTask, Leadership
+from ._machine import Command, Machine
+from ._replica import Replica, Session, restore
+from ._status import Member, MemberChange, Status, User
+from ._submitter import Applied
+
+__version__ = "0.3.0"
+__all__ = ["Applied", "Client", "Command", "CompactedError", "ConflictError", "Consumer", "CorruptError", "DeniedError",
+           "DiscardedError", "Error", "ExistsError", "FailedError", "InvalidError", "IoError", "LeaderTask",
+           "Leadership", "LeadershipLostError", "LockedError", "Machine", "Member", "MemberChange", "NoDataError",
+           "NoLeaderError", "NoQuorumError", "NotFoundError", "NotLeaderError", "Outcome", "OverloadedError", "Replica",
+           "Session", "SessionExpiredError", "Snapshot", "Status", "StoppingError", "StorageFailedError",
+           "TimedOutError", "TooLargeError", "UnsupportedError", "User", "WrongClusterError", "WrongIncarnationError",
+           "WrongNodeError", "WrongTermError", "WrongVersionError", "restore"]

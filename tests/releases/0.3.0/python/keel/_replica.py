@@ -1,0 +1,230 @@
+"""The replica and its sessions."""
+from concurrent.futures import Future
+from typing import Any, Callable, Generic, Iterable, Literal, Mapping, TypeVar
+
+from . import _abi
+from ._arguments import File, ReadLevel, as_choice, as_flag, as_milliseconds, as_number, as_text, as_texts, call_options
+from ._calls import begin, converter_of, wait, wait_async
+from ._errors import StoppingError, check
+from ._handles import Handle, forget, keep, kept, log
+from ._leading import Leadership, LeaderTask
+from ._machine import Machine, functions_of
+from ._owner import Owner
+from ._status import MemberChange, Status, UserRole, change_of, status_of
+from ._submitter import Submitter, applied_at
+
+T = TypeVar("T")
+Start = Literal["automatic", "new_cluster", "existing"]
+TlsMode = Literal["required", "optional", "off"]
+
+
+class _Read(Generic[T]):
+    """Carries a query's value or exception from the machine's thread to the caller."""
+
+    def __init__(self, query: Callable[[], T]) -> None:
+        self._query = query
+        self._raised: BaseException | None = None
+
+    def run(self) -> None:
+        try:
+            self._value = self._query()
+        except BaseException as raised:
+            self._raised = raised
+
+    def __call__(self, _: int) -> T:
+        if self._raised is not None:
+            raise self._raised
+        return self._value
+
+
+@_abi.Query
+def _query(number: int, *_: object) -> int:
+    converter_of(number).run()
+    return 0
+
+
+def _index_at(address: int) -> int:
+    return applied_at(address).index
+
+
+def _members(members: Mapping[int, str], name: str) -> Any:
+    if not isinstance(members, Mapping):
+        raise TypeError(f"{name} must be a dict of ids and addresses, not {type(members).__name__}")
+    return (_abi.Member * len(members))(*(_abi.Member(as_number(id, "id"), as_text(address, "an address"))
+                                          for id, address in members.items()))
+
+
+def _required(cluster: str, id: int, members: Mapping[int, str], directory: File) -> dict[str, Any]:
+    return {"cluster": as_text(cluster, "cluster"), "id": as_number(id, "id"), "members": _members(members, "members"),
+            "member_count": len(members), "directory": as_text(directory, "directory")}
+
+
+class Session(Submitter):
+    """Commands that are applied exactly once: an attempt with an unknown outcome is repeated, until the timeout."""
+    _kind = "session"
+
+    def __init__(self, replica: "Replica", address: int) -> None:
+        """Only for `open_session`."""
+        self._replica = replica  # keeps it from the garbage collector
+        self._handle: Handle | None = Handle(self._kind, address)
+
+    def _open_handle(self) -> Handle:
+        handle = self._handle
+        if handle is None:
+            raise StoppingError("this session is closed")
+        return handle
+
+    def _close(self) -> None:
+        self._handle = None
+
+
+class Replica(Owner):
+    """One replica of a cluster, which runs `machine`. Every call is safe from any thread, and works on any member.
+
+    The options are those of keel_replica_options in keel/keel.h, with times in seconds; None selects the default.
+    The log goes to the logger "keel". Opening blocks, for a few seconds at most besides reading the log. Closing
+    hands over leadership, and answers all pending calls.
+    """
+    _kind = "replica"
+
+    def __init__(self, machine: Machine, *, cluster: str, id: int, members: Mapping[int, str], directory: File,
+                 start: Start = "automatic", sessions: bool = False, first_members: Mapping[int, str] | None = None,
+                 join_through: Iterable[str] = (), listen: str | None = None, election_timeout: float | None = None,
+                 heartbeat_interval: float | None = None, lease: float | None = None,
+                 check_interval: float | None = None, snapshot_log_bytes: int | None = None,
+                 max_held_log_bytes: int | None = None, admin_listen: str | None = None,
+                 admin_token_file: File | None = None, client_listen: str | None = None,
+                 client_token_file: File | None = None, client_max_connections: int | None = None,
+                 client_max_request_bytes: int | None = None, tls_directory: File | None = None,
+                 tls_mode: TlsMode = "required", log_levels: str | None = None) -> None:
+        first, admin_ports = _members(first_members or {}, "first_members"), as_texts(join_through, "join_through")
+        options = _abi.ReplicaOptions(
+            **_required(cluster, id, members, directory),
+            start=as_choice(start, Start, "start"),
+            sessions=as_flag(sessions, "sessions"),
+            first_members=first, first_member_count=len(first),
+            join_through=admin_ports, join_through_count=len(admin_ports),
+            listen=as_text(listen, "listen"),
+            election_timeout_ms=as_milliseconds(election_timeout, "election_timeout"),
+            heartbeat_interval_ms=as_milliseconds(heartbeat_interval, "heartbeat_interval"),
+            lease_ms=as_milliseconds(lease, "lease", _abi.NONE),
+            check_interval_ms=as_milliseconds(check_interval, "check_interval", _abi.NONE),
+            snapshot_log_bytes=as_number(snapshot_log_bytes, "snapshot_log_bytes"),
+            max_held_log_bytes=as_number(max_held_log_bytes, "max_held_log_bytes"),
+            admin_listen=as_text(admin_listen, "admin_listen"),
+            admin_token_file=as_text(admin_token_file, "admin_token_file"),
+            client_listen=as_text(client_listen, "client_listen"),
+            client_token_file=as_text(client_token_file, "client_token_file"),
+            client_max_connections=as_number(client_max_connections, "client_max_connections"),
+            client_max_request_bytes=as_number(client_max_request_bytes, "client_max_request_bytes"),
+            tls_directory=as_text(tls_directory, "tls_directory"),
+            tls_mode=as_choice(tls_mode, TlsMode, "tls_mode"),
+            log_levels=as_text(log_levels, "log_levels"), log=log, closed=forget,
+            machine_thread=True, callback_thread=True)  # so the thread that sends heartbeats never needs the GIL
+        functions = functions_of(machine)
+        options.user = functions.user = keep(machine)
+        try:
+            super().__init__(options, functions)
+        except Exception:
+            kept.pop(options.user, None)
+            raise
+
+    def read(self, query: Callable[[], T], *, level: ReadLevel = "linearizable", max_age: float | None = None,
+             timeout: float | None = None) -> T:
+        """Calls `query` between two commands, and returns its result or raises its exception.
+
+        By default the machine then has every write that was acknowledged anywhere before. It goes on afterwards, so
+        return a copy of anything that it changes. Retrying is always safe.
+        """
+        return wait(lambda: self._read(query, call_options(timeout, level, max_age)))
+
+    async def read_async(self, query: Callable[[], T], *, level: ReadLevel = "linearizable",
+                         max_age: float | None = None, timeout: float | None = None) -> T:
+        return await wait_async(lambda: self._read(query, call_options(timeout, level, max_age)))
+
+    def open_session(self, *, timeout: float | None = None) -> Session:
+        """Needs `sessions=True` on every replica."""
+        return wait(self._open_session, timeout)
+
+    async def open_session_async(self, *, timeout: float | None = None) -> Session:
+        return await wait_async(self._open_session, timeout)
+
+    def while_leading(self, function: Callable[[Leadership], object]) -> LeaderTask:
+        """Calls `function` on a thread of its own, each time this replica becomes ready to lead.
+
+        It may block and call the replica, and must return soon after its leadership has ended.
+        """
+        return LeaderTask(self._open_handle(), function)
+
+    def status(self) -> Status:
+        """Takes one turn of the replica's thread, and does not wait for the machine."""
+        handle = Handle("status")
+        check(_abi.library().keel_replica_status(self._open_handle(), handle.output))
+        return status_of(_abi.Status.from_address(handle.output.value or 0))
+
+    def change_members(self, changes: Iterable[MemberChange], *, expected: int | None = None,
+                       timeout: float | None = None) -> int:
+        """Makes all changes at once, and returns their index. New members add themselves, with `join_through`.
+
+        ConflictError if `Status.members_index` differs from `expected`.
+        """
+        return wait(self._change_members, changes, expected, timeout)
+
+    async def change_members_async(self, changes: Iterable[MemberChange], *, expected: int | None = None,
+                                   timeout: float | None = None) -> int:
+        return await wait_async(self._change_members, changes, expected, timeout)
+
+    def change_user(self, name: str, *, role: UserRole | None = None, password: str | None = None,
+                    is_enabled: bool | None = None, remove: bool = False, force: bool = False,
+                    timeout: float | None = None) -> None:
+        """Adds, changes or removes a user on all members. What is None stays as it is; a new user needs a role."""
+        wait(self._change_user, name, role, password, is_enabled, remove, force, timeout)
+
+    async def change_user_async(self, name: str, *, role: UserRole | None = None, password: str | None = None,
+                                is_enabled: bool | None = None, remove: bool = False, force: bool = False,
+                                timeout: float | None = None) -> None:
+        await wait_async(self._change_user, name, role, password, is_enabled, remove, force, timeout)
+
+    def backup(self, path: File, *, local: bool = False, timeout: float | None = None) -> int:
+        """Writes a backup into a new file, and returns the index of its last entry. A `local` one needs no leader."""
+        return wait(self._backup, path, local, timeout)
+
+    async def backup_async(self, path: File, *, local: bool = False, timeout: float | None = None) -> int:
+        return await wait_async(self._backup, path, local, timeout)
+
+    def _read(self, query: Callable[[], T], options: _abi.CallOptions) -> "Future[T]":
+        if not callable(query):
+            raise TypeError(f"the query must be a function, not {type(query).__name__}")
+        return begin(self, _Read(query), "replica_read", self._handle, _query, options)
+
+    def _open_session(self, timeout: float | None) -> "Future[Session]":
+        return begin(self, lambda address: Session(self, address), "session_open", self._handle, call_options(timeout))
+
+    def _change_members(self, changes: Iterable[MemberChange], expected: int | None,
+                        timeout: float | None) -> "Future[int]":
+        given = [change_of(change) for change in changes]
+        return begin(self, _index_at, "replica_change_members", self._handle, (_abi.MemberChange * len(given))(*given),
+                     len(given), as_number(expected, "expected"), call_options(timeout))
+
+    def _change_user(self, name: str, role: UserRole | None, password: str | None, is_enabled: bool | None,
+                     remove: bool, force: bool, timeout: float | None) -> "Future[int]":
+        change = _abi.UserChange(name=as_text(name, "name"), password=as_text(password, "password"),
+                                 role=0 if role is None else as_choice(role, UserRole, "role") + 1,
+                                 enabled=0 if is_enabled is None else 1 if is_enabled else -1, remove=bool(remove),
+                                 force=bool(force))
+        return begin(self, _index_at, "replica_change_user", self._handle, change, call_options(timeout))
+
+    def _backup(self, path: File, local: bool, timeout: float | None) -> "Future[int]":
+        return begin(self, _index_at, "replica_backup", self._handle, as_text(path, "path"),
+                     call_options(timeout, "local" if local else "linearizable"))
+
+
+def restore(path: File, *, cluster: str, id: int, members: Mapping[int, str], directory: File,
+            above: int | None = None) -> None:
+    """Makes the empty directory of one member of a new cluster from a backup. Open it with the same options.
+
+    Name or members must differ from the old cluster's. `above` is an index of the latest cluster that was restored
+    from this backup before, so that fencing tokens still rise.
+    """
+    options = _abi.ReplicaOptions(**_required(cluster, id, members, directory))
+    check(_abi.library().keel_restore(options, as_text(path, "path"), as_number(above, "above")))

@@ -1,0 +1,90 @@
+"""What replicas, sessions and clients have in common."""
+import abc
+import asyncio
+import ctypes
+import dataclasses
+from concurrent.futures import Future
+from typing import TypeVar
+
+from . import _abi
+from ._arguments import Data, as_bytes, call_options
+from ._calls import begin, wait, wait_async
+from ._handles import Handle, may_wait_for_an_end
+
+_Self = TypeVar("_Self", bound="Closing")
+
+
+@dataclasses.dataclass(frozen=True)
+class Applied:
+    """The machine's reply to a command, and the command's place in the log."""
+    reply: bytes
+    index: int
+    term: int
+
+    @property
+    def text(self) -> str:
+        """The reply as UTF-8."""
+        return self.reply.decode(errors="replace")
+
+
+def applied_at(address: int) -> Applied:
+    result = _abi.Result.from_address(address)
+    return Applied(ctypes.string_at(result.data, result.size), result.index, result.term)
+
+
+class Closing(abc.ABC):
+    """Works in `with` and in `async with`."""
+
+    @abc.abstractmethod
+    def _close(self) -> "Future[None] | None":
+        """Begins to close. None if that is done."""
+
+    def close(self) -> None:
+        """Closes it, and waits for that; but not in a machine, a query or a task. It may be repeated.
+
+        Later calls raise StoppingError.
+        """
+        closing = self._close()
+        if closing is not None and may_wait_for_an_end():
+            closing.result()
+
+    async def close_async(self) -> None:
+        closing = self._close()
+        if closing is not None and may_wait_for_an_end():
+            await asyncio.wrap_future(closing)
+
+    def __enter__(self: _Self) -> _Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    async def __aenter__(self: _Self) -> _Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close_async()
+
+
+class Submitter(Closing):
+    _kind: str  # as in the names of keel.h
+
+    @abc.abstractmethod
+    def _open_handle(self) -> Handle:
+        """The handle for a call."""
+
+    def submit(self, command: Data, *, timeout: float | None = None) -> Applied:
+        """Replicates a command, and waits for its reply: 10 s by default, the wait for a leader included.
+
+        After an Error, its `outcome` says whether the command may still be applied. After Ctrl-C it may.
+        """
+        return wait(self._submit, command, timeout)
+
+    async def submit_async(self, command: Data, *, timeout: float | None = None) -> Applied:
+        """Like `submit`. A command whose task is cancelled may still be applied."""
+        return await wait_async(self._submit, command, timeout)
+
+    def _submit(self, command: Data, timeout: float | None) -> "Future[Applied]":
+        data = as_bytes(command, "command")
+        return begin(self, applied_at, f"{self._kind}_submit", self._open_handle(), data, len(data),
+                     call_options(timeout))
