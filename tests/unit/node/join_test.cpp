@@ -10,7 +10,7 @@ TEST(Directories, NewClusterRecordsThemWithoutChangingTheMembersIndex) {
   TestCluster cluster(3, start_automatically);
   cluster.elect(1);
   cluster.run();
-  EXPECT_EQ(cluster.node(2).status().members->format_level, format_with_directories);
+  EXPECT_EQ(cluster.node(2).status().members->format_level, newest_format);
   for (const std::uint64_t id : {1, 2, 3})
     EXPECT_EQ(member_at(cluster, 2, id).directory, directory_of(cluster, id));
   const auto changed = cluster.change(2, {{.id = NodeId(3), .priority = 7}}, {.expected = Index(1)});

@@ -130,7 +130,7 @@ TEST_F(Versions, TheFirstCommandOfANewClusterWaitsForItsLevelAndVersion) {
   network().twice = nullptr;
   wait(1s);
   EXPECT_THAT(machine(1).text(), HasSubstr("v2"));
-  EXPECT_EQ(machine(1).lowest_level(), 2u);
+  EXPECT_EQ(machine(1).lowest_level(), newest_format);
 }
 
 TEST_F(Versions, ACommandThatTheFirstLeaderGetsEarlyWaitsForTheLevel) {
@@ -145,7 +145,7 @@ TEST_F(Versions, ACommandThatTheFirstLeaderGetsEarlyWaitsForTheLevel) {
   wait(1s);
   for (const Command1& command : early)
     EXPECT_TRUE(command->ok()) << command->text();
-  EXPECT_EQ(machine(1).lowest_level(), 2u);
+  EXPECT_EQ(machine(1).lowest_level(), newest_format);
 }
 
 TEST_F(Versions, MembersWithOtherSessionLimitsApplyTheSameCommands) {
