@@ -17,6 +17,12 @@ void add_fencing_flags(CLI::App& command, keel::FencingOptions& fencing) {
           "If another cluster was restored or recovered since this data was saved: any index of that cluster")
       ->check(keel::apps::whole_number(1, std::numeric_limits<std::int64_t>::max()))
       ->option_text("INDEX");
+  command
+      .add_option_function<std::uint64_t>(
+          "--above-term", [&fencing](std::uint64_t term) { fencing.above_term = keel::Term(term); },
+          "The same with any term of that cluster; needed if it was recovered without snapshots")
+      ->check(keel::apps::whole_number(1, std::numeric_limits<std::int64_t>::max()))
+      ->option_text("TERM");
   command.add_flag("--keep-position", fencing.keep_position,
                    "Continue with the old index and term, so that fencing tokens are given out again");
 }

@@ -14,6 +14,7 @@
 #include "keelctl/node_tls_flags.hpp"
 #include "keelctl/output.hpp"
 #include "keelkv/config/settings.hpp"
+#include "offline/recovery_fencing.hpp"
 
 namespace keelctl {
 namespace {
@@ -143,7 +144,7 @@ int recover(const RecoverOptions& options) {
                   "{} is unchanged. Never start a node on it again. Delete it when the new cluster has all its nodes.",
                   options.made, keel::escape_controls(replica->cluster), info.last.index.value(), replica->id,
                   replica->id, keel::escape_controls(replica->members.at(replica->id)), options.old));
-  explain_fencing({info.term, info.last.index}, options.recovery.fencing);
+  explain_fencing({info.term, info.last.index}, keel::fencing_for_recovery(info, options.recovery.fencing));
   explain_access(info.members->access);
   name_other_directories(options);
   return 0;

@@ -57,6 +57,10 @@ struct JsonFieldWriter {
     object.add(name, inner);
   }
   template <HasFields T>
+  void operator()(std::string_view name, const std::optional<T>& value) const {
+    if (value) object.add(name, object_of(*value));
+  }
+  template <HasFields T>
   void operator()(std::string_view name, const std::vector<T>& values) const {
     std::vector<JsonObject> objects;
     objects.reserve(values.size());

@@ -78,6 +78,7 @@ void for_each_field(Report& report, Field&& field) {
   field("tls", report.tls);
   field("certificate_expires_ms", report.certificate_expires_ms);
   field("groups", report.groups);
+  field("history", report.history);
 }
 
 namespace {
@@ -96,6 +97,12 @@ struct PlainMember {
   std::optional<std::string> wanted_role;
   std::optional<bool> replaced;
 };
+struct PlainHistory {
+  std::string number;  // hexadecimal, like `parent`
+  std::uint64_t rank = 0;
+  std::string parent;
+  std::uint64_t shared_until = 0;
+};
 struct PlainConfiguration {
   std::vector<PlainMember> members;
   bool joint = false;
@@ -104,7 +111,16 @@ struct PlainConfiguration {
   std::optional<std::uint64_t> changed_at = {};
   std::optional<std::uint32_t> machine_version = {};
   std::optional<std::vector<std::uint64_t>> skipped = {};
+  std::optional<PlainHistory> history = {};
 };
+
+template <SameAs<PlainHistory> Plain, class Field>
+void for_each_field(Plain& history, Field&& field) {
+  field("number", history.number);
+  field("rank", history.rank);
+  field("parent", history.parent);
+  field("shared_until", history.shared_until);
+}
 
 template <SameAs<PlainMember> Plain, class Field>
 void for_each_field(Plain& member, Field&& field) {
@@ -130,6 +146,7 @@ void for_each_field(Plain& configuration, Field&& field) {
   field("changed_at", configuration.changed_at);
   field("machine_version", configuration.machine_version);
   field("skipped", configuration.skipped);
+  field("history", configuration.history);
 }
 
 PlainMember plain_of(const Member& member, bool joint) {
@@ -188,6 +205,9 @@ std::string to_json(const Configuration& configuration) {
   if (!configuration.skipped.empty()) {
     std::ranges::transform(configuration.skipped, std::back_inserter(plain.skipped.emplace()), &Index::value);
   }
+  if (const HistoryRecord& history = configuration.history; history != HistoryRecord())
+    plain.history = {hex_number(history.id.number), history.id.rank, hex_number(history.parent),
+                     history.shared_until.value()};
   for (const Member& member : configuration.members)
     plain.members.push_back(plain_of(member, configuration.joint));
   return object_of(plain).text();
@@ -201,6 +221,12 @@ Result<Configuration> parse_configuration(std::string_view json) {
   configuration.machine_version = plain->machine_version.value_or(1);
   for (const std::uint64_t index : plain->skipped.value_or(std::vector<std::uint64_t>()))
     configuration.skipped.emplace_back(index);
+  if (const auto& history = plain->history) {
+    const auto number = parse_hex_number(history->number);
+    const auto parent = parse_hex_number(history->parent);
+    if (!number || !parent) return fail(ErrorCode::invalid, "history: 'number' and 'parent' must be hexadecimal");
+    configuration.history = {{*number, history->rank}, *parent, Index(history->shared_until)};
+  }
   for (const PlainMember& each : plain->members) {
     auto member = member_of(each);
     if (!member) return std::unexpected(member.error());

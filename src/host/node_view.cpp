@@ -90,6 +90,7 @@ NodeReport report_of(const NodeView& view) {
   if (status.redundancy) report.failures_tolerated = status.redundancy->failures_tolerated;
   report.can_stop = can_stop(raft.id, status);
   report.directory = directory_text(status.directory);
+  if (status.history.id.number != 0) report.history = hex_number(status.history.id.number);
   report.machine_version = status.machine_version;
   report.cluster_machine_version = status.members->machine_version;
   if (status.check) report.check_index = status.check->index.value();

@@ -43,8 +43,7 @@ void Inbox::receive(PeerMessage message, ReplyPath path) {
   bool admitted = false;
   node.guard([&] {
     admitted = identity.admits(message, through);
-    // A node that begins with a snapshot never applies the entry that has the founding.
-    if (admitted && from == raft.leader()) founding.learn(message.sender.founding);
+    if (admitted && from == raft.leader()) founding.learn_from_leader(message);
   });
   if (!admitted || !node.runs()) return;
   gate.observe(message);

@@ -11,7 +11,7 @@ auto in_order(auto& jobs) {
                   jobs.membership, jobs.proposer, jobs.timer_trigger, jobs.holds, jobs.applied_reader,
                   jobs.hold_requests, jobs.snapshotter, jobs.sender, jobs.receiver, jobs.gate, jobs.exchange,
                   jobs.scrubber, jobs.hand_over, jobs.clock_watch, jobs.output, jobs.submitter, jobs.change_forwarder,
-                  jobs.reader, jobs.identity);
+                  jobs.reader, jobs.identity, jobs.machine_history);
 }
 
 std::optional<Instant> deadline_of(const auto& job) {

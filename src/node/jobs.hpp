@@ -10,6 +10,7 @@
 #include "node/follow/applied_reader.hpp"
 #include "node/follow/hold_requests.hpp"
 #include "node/inbox.hpp"
+#include "node/machine/machine_history.hpp"
 #include "node/machine/timer_trigger.hpp"
 #include "node/repair/scrubber.hpp"
 
@@ -101,6 +102,7 @@ struct Jobs {
   SnapshotDigests digests{{node, pilot.machine, notebook, reports, shelf}};
   Restorer restorer{{node, pilot.machine, pilot.snapshots, applier, digester, state, shelf, digests, repair}};
   ProgressWatch progress{{node, pilot.machine, applier, digester, state, shelf, restorer}};
+  MachineHistory machine_history{{node, pilot.machine, notebook, state, restorer}};
 
   // Members and leadership.
   Health health{{node, notebook, outbox, clock, applier, catch_up, founding, state, shelf, space, versions, gate,

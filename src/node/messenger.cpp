@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "node/identity/proposals.hpp"
+
 namespace keel {
 
 void Messenger::send(NodeId to, Body body, const Route* route) { outbox.send(address(to, std::move(body)), route); }
@@ -22,6 +24,8 @@ PeerMessage Messenger::address(NodeId to, Body body) {
   Sender sender = peers.sender_to(to);
   sender.newest_format = options.newest_format;
   sender.founding = notebook.notes().founding;
+  if (const auto proposal = notebook.proposal(); proposal && may_carry_proposal(body))
+    sender.founding = proposal->founding;
   return {options.raft.group, options.raft.id, to, std::move(body), sender};
 }
 

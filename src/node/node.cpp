@@ -180,6 +180,10 @@ WallTime Node::log_time() const {
   check_thread(impl_->executor());
   return impl_->jobs().state.log_time();
 }
+HistoryRecord Node::history() const {
+  check_thread(impl_->executor());
+  return impl_->jobs().founding.history();
+}
 const Raft& Node::raft() const {
   check_thread(impl_->executor());
   return impl_->raft();

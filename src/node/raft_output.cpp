@@ -64,6 +64,7 @@ void RaftOutput::handle(Output& out, const Route* route) {
     start_fetch(wanted);
   for (const ReadReady& ready : out.reads_ready)
     reader.handle_ready(ready);
+  founding.confirm();
   if (!out.apply.empty()) applier.extend(out.apply);
 }
 
@@ -123,6 +124,7 @@ void RaftOutput::add_own_report(Message& message) {
 void RaftOutput::prepare_entries(std::vector<Entry>& entries) {
   if (entries.empty()) return;
   frame_entries(entries);
+  founding.observe(entries);
   const Entry& last = entries.back();
   submitter.issued({last.term, last.index});
   const bool leads = raft.role() == RoleName::leader;  // a leader knows the time of its own entries
@@ -140,8 +142,8 @@ void RaftOutput::frame_entries(std::vector<Entry>& entries) {
   for (Entry& entry : entries) {
     if (is_for_raft(entry.kind) && entry.kind != EntryKind::genesis && leads && clock.known() &&
         entry.term == raft.term()) {
-      const std::uint64_t number = entry.index == founding_index ? founding.draw() : 0;
-      wire::set_envelope(entry.payload, {.wall_time = clock.stamp(raft.cluster()), .origin_tag = number});
+      wire::set_envelope(entry.payload,
+                         {.wall_time = clock.stamp(raft.cluster()), .origin_tag = founding.tag_of_entry(entry.index)});
     }
     wire::frame(entry, node.cluster(), options.raft.group);
   }

@@ -39,7 +39,7 @@ struct RaftOutputNeeds {
   Messenger& messenger;
   LogClock& clock;
   Applier& applier;
-  const Founding& founding;
+  Founding& founding;
   Standing& standing;
   DataGate& gate;
   LogRepair& repair;

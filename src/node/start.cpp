@@ -214,7 +214,7 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   auto snapshots = open_snapshots(pilot.snapshots);
   if (!snapshots) return refuse(snapshots.error());
   if (auto left = give_up_damaged(*found, snapshots->snapshots, *notes); !left) return refuse(left.error());
-  const auto applied = call_part<Index>("the state machine", "when asked for its last applied entry", [&] {
+  auto applied = call_part<Index>("the state machine", "when asked for its last applied entry", [&] {
     machine.use_node_executor(&executor);
     return machine.applied();
   });
@@ -243,9 +243,20 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   notes->pledges = pledges_of(*raft, notes->pledges, !notes->peers.empty());
   raft->limit_promises(
       notes->pledges.longest_promise.value_or(Duration()));  // nothing is sent before the notes are durable
-  if (auto good = check_applied(*applied, found->recovered); !good) return refuse(good.error());
+  if (!notes->pledges.distrusts_machine) {
+    if (auto good = check_applied(*applied, found->recovered); !good) return refuse(good.error());
+  }
   const std::vector<Index> useless = take_useless(snapshots->snapshots, raft->log());
-  const std::optional<Error> lost_state = check_restorable(*applied, raft->log().base().index, *snapshots);
+  const Index newest = snapshots->snapshots.empty() ? Index() : snapshots->snapshots.back().base.position.index;
+  const auto judged = call_part<void>("the state machine", "when asked for its history", [&] {
+    return judge_machine_history(
+        {machine, *applied, *raft->configurations().current(), newest, pilot.snapshots != nullptr, first.joins},
+        *notes);
+  });
+  if (!judged) return refuse(judged.error());
+  if (notes->pledges.distrusts_machine) *applied = Index();
+  std::optional<Error> lost_state = check_restorable(*applied, raft->log().base().index, *snapshots);
+  if (notes->pledges.distrusts_machine && newest == Index()) lost_state = distrusted_machine_error();
   if (lost_state && (is_alone(*raft) || pilot.snapshots == nullptr)) return refuse(lost_for_good(*lost_state));
 
   auto impl = std::make_shared<Impl>(

@@ -64,6 +64,7 @@ NodeStatus Node::Impl::status() {
   status.is_joining = notes.joining;
   status.differs_at = notes.differs_at;
   status.consumers = jobs_.holds.table();
+  status.history = jobs_.founding.history();
   status.check = jobs_.checker.latest();
   status.machine_version = jobs_.versions.own();
   status.timers = jobs_.timed.table().size();

@@ -1,6 +1,7 @@
 #include <fmt/format.h>
 
 #include "group/genesis.hpp"
+#include "offline/recovery_fencing.hpp"
 #include "offline/survivor.hpp"
 
 namespace keel {
@@ -22,7 +23,7 @@ Result<void> recover_directory(Platform& platform, const ReplicaOptions& options
                     "is gone, accept that with RecoveryOptions::snapshot_only",
                     other_store_advice));
   }
-  const auto fenced = fenced_position({info.term, info.last.index}, recovery.fencing);
+  const auto fenced = fenced_position({info.term, info.last.index}, fencing_for_recovery(info, recovery.fencing));
   if (!fenced) return std::unexpected(fenced.error());
   return make_directory(platform, options, *genesis, info.owner.cluster, [&](NewDirectory& made) {
     auto copied = data.copy_to(made, *genesis, progress, fenced->term);

@@ -4,17 +4,19 @@
 #include "group/genesis.hpp"
 #include "keel/node/restore.hpp"
 #include "keel/raft/random.hpp"
+#include "node/identity/founding_number.hpp"
+#include "node/identity/history_rank.hpp"
 #include "offline/new_directory.hpp"
 
 namespace keel {
 namespace {
 
-// The same on every member, and different for another snapshot or position.
+// The same on every member, and different for another snapshot or position. The first leader completes it.
 std::uint64_t founding_of(const LogBase& base, std::uint64_t checksum) {
   std::uint64_t seed = base.genesis->cluster_id().value();
   for (const std::uint64_t part : {checksum, base.position.index.value(), base.position.term.value()})
     seed = Random(seed ^ part).next();
-  return seed == 0 ? 1 : seed;
+  return provisional_founding(seed);
 }
 
 }  // namespace
@@ -35,6 +37,8 @@ Result<void> restore_directory(Platform& platform, const ReplicaOptions& options
   members.machine_version = base.configuration->machine_version;
   members.access = base.configuration->access;
   if (members.format_level >= format_with_directories) members.changed_at = position->index;
+  if (members.format_level >= format_with_histories)
+    members.history = history_after(base.configuration->history.id, base.position.term, base.position.index);
   base.position = *position;
   base.genesis = std::make_shared<const Genesis>(*genesis);
   base.configuration = std::make_shared<const Configuration>(std::move(members));

@@ -11,6 +11,7 @@
 #include "keel/raft/log.hpp"
 #include "keel/wire/frame.hpp"
 #include "node/identity/founding_number.hpp"
+#include "node/identity/history_rank.hpp"
 #include "node/repair/repair.hpp"
 #include "storage/catalogue_group.hpp"
 #include "storage/log_base.hpp"
@@ -27,9 +28,10 @@ std::string range_text(Index first, Index last) {
                        : fmt::format("entries {} to {}", first.value(), last.value());
 }
 
-// Only the members are replaced. Each command must be applied with the format level and machine version that it had.
-Configuration with_members_of(const Genesis& genesis, const Configuration& old) {
+// Only the members and the history are replaced. Each command must be applied with the format level and machine version that it had.
+Configuration with_members_of(const Genesis& genesis, const HistoryRecord& history, const Configuration& old) {
   Configuration configuration = old;
+  if (old.format_level >= format_with_histories) configuration.history = history;
   configuration.joint = false;
   configuration.members = genesis.configuration.members;
   for (Member& member : configuration.members) {
@@ -251,16 +253,18 @@ Result<std::uint32_t> SurvivorData::level_at_founding() {
 Result<void> SurvivorData::copy_to(NewDirectory& made, const Genesis& genesis, const Progress& progress, Term term) {
   progress_ = progress;
   done_ = 0;
+  HistoryId source = info_.members->history.id;
+  if (source.number == 0) source.number = decode_notes(recovered_.notes).value_or(Notes()).founding;
+  const HistoryRecord history = history_after(source, info_.term, info_.last.index);
   LogBase base = info_.snapshot ? info_.snapshot->base : LogBase();
   base.position = start();
   base.genesis = std::make_shared<const Genesis>(genesis);
   base.configuration = std::make_shared<const Configuration>(
-      info_.snapshot ? with_members_of(genesis, *base.configuration) : genesis.configuration);
+      info_.snapshot ? with_members_of(genesis, history, *base.configuration) : genesis.configuration);
 
   const auto level = level_at_founding();
   if (!level) return std::unexpected(level.error());
-  const std::uint64_t founding =
-      std::max<std::uint64_t>(make_founding(made.random_number(), static_cast<std::uint8_t>(*level)), 1);
+  const std::uint64_t founding = make_founding(made.random_number() | 1, static_cast<std::uint8_t>(*level));
   WriteBatch first =
       first_write_of_restored(base, founding, made.random_number(), std::max(*level, info_.members->format_level));
   first.hard_state = HardState{std::max(term, info_.term), nobody};
@@ -273,7 +277,7 @@ Result<void> SurvivorData::copy_to(NewDirectory& made, const Genesis& genesis, c
       Result<Configuration> old;
       if (entry.kind == EntryKind::configuration) old = decode_configuration(entry.payload.bytes());
       if (!old) return std::unexpected(std::move(old).error());
-      entry = carried_over(entry, with_members_of(genesis, *old), founding);
+      entry = carried_over(entry, with_members_of(genesis, history, *old), founding);
       wire::frame(entry, made.owner().cluster, made.owner().group);
     }
     next = some->back().index.next();

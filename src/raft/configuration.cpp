@@ -124,7 +124,8 @@ HistoryRecord read_history(ByteReader& in) {
 }
 
 std::uint8_t version_for(const Configuration& configuration) {
-  if (has_history(configuration)) return codec_version_with_history;
+  // Also before the history is recorded: 0.3 then refuses a log of level 3 before it writes anything.
+  if (configuration.format_level >= format_with_histories) return codec_version_with_history;
   if (has_access(configuration)) return codec_version_with_access;
   return needs_level_two(configuration) ? codec_version_with_directories : codec_version;
 }

@@ -112,7 +112,8 @@ class StateMachine {
   virtual ~StateMachine() = default;
 
   // Called once, before anything else. Returns the index up to which the machine already holds all effects; those
-  // entries are not delivered again. A machine that keeps nothing on disk returns Index(0).
+  // entries are not delivered again. A machine that keeps nothing on disk returns Index(0). In a new data directory, a snapshot
+  // replaces any such state; a node that joins with a state, and whose machine has no snapshots, does not start.
   virtual Index applied() = 0;
 
   // Applies a batch of commands; only one batch is outstanding at a time. An error (or an exception) means that the
@@ -216,11 +217,11 @@ class StateMachine {
 
   // For machines that keep their state in files of their own, so that a node notices files from before a restore or recovery.
   //
-  // Everything that the machine gets from now on belongs to this history (HistoryId::number). Store the number with the next
-  // batch or restored snapshot. Called between two batches, from format level 3 on.
+  // Everything that the machine gets from now on belongs to this history (HistoryId::number). Store the number with each
+  // later batch or restored snapshot. Called soon after the start, and once more in a cluster that has just been restored.
   virtual void use_history(std::uint64_t number) { (void)number; }
   // The number that was stored with the state that `applied` has reported; 0 if there is none. Called once, after `applied`.
-  // A node does not serve a state from another history, and leaves its files as they are.
+  // From format level 3 on, a node whose log is of another history then fails to start, with `wrong_cluster`.
   [[nodiscard]] virtual std::uint64_t applied_history() { return 0; }
 };
 

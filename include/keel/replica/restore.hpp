@@ -21,7 +21,8 @@ namespace keel {
 //
 // The new cluster's id follows from its name, members and addresses. It must differ from that of the cluster in the
 // file, so that no member of the old cluster can join, or be joined by accident. If the same file is restored again with
-// the same name, members and `fencing`, the results belong to the same cluster.
+// the same name, members and `fencing`, the results belong to the same cluster until that has elected its first leader. A
+// majority that is restored again after that begins another history, which the remaining members refuse.
 //
 // A replica refuses to start on a directory that is not complete, and after an error the directory is empty again.
 //

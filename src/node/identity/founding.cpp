@@ -4,6 +4,8 @@
 
 #include "keel/wire/envelope.hpp"
 #include "node/identity/founding_number.hpp"
+#include "node/identity/history_rank.hpp"
+#include "node/identity/proposals.hpp"
 
 namespace keel {
 
@@ -13,15 +15,60 @@ std::uint64_t Founding::draw() const {
                        static_cast<std::uint8_t>(std::min(formats.common(), options.founding_format)));
 }
 
+// 0.3 refuses a peer whose founding is not exactly its own. A cluster that has begun with it keeps its provisional one.
+std::uint64_t Founding::tag_of_entry(Index index) const {
+  const std::uint64_t own = notebook.notes().founding;
+  if (!is_provisional(own)) return index == founding_index ? draw() : 0;
+  const bool has_begun = std::ranges::any_of(raft.configurations().current()->members,
+                                             [](const Member& member) { return member.directory != Incarnation(); });
+  if (index != raft.log().first() || has_begun || formats.common() < format_with_histories) return 0;
+  return complete_founding(own, options.raft.seed.drawn);
+}
+
+void Founding::observe(const std::vector<Entry>& entries) {
+  const std::uint64_t own = notebook.notes().founding;
+  if (!is_provisional(own) || entries.empty() || entries.front().index != raft.log().first()) return;
+  const Entry& first = entries.front();
+  const std::uint64_t tag = wire::envelope_of(first.payload).origin_tag;
+  if (first.kind == EntryKind::term_start && have_same_source(tag, own))
+    notebook.set_proposal({{first.term, first.index}, tag});
+}
+
+void Founding::confirm() {
+  if (!is_provisional(notebook.notes().founding) || notebook.awaits_proposal()) return;
+  if (const auto proposal = notebook.proposal()) {
+    if (raft.commit() >= proposal->entry.index) learn(proposal->founding);
+  } else if (leaders_founding_ != 0 && !is_provisional(leaders_founding_)) {
+    learn(leaders_founding_);
+  } else if (raft.commit() > raft.log().base().index) {
+    stays_provisional_ = true;
+  }
+}
+
 void Founding::learn(std::uint64_t founding) {
-  if (notebook.notes().founding != 0 || founding == 0) return;
+  const std::uint64_t own = notebook.notes().founding;
+  const bool completes = is_provisional(own) && founding != own && have_same_source(founding, own);
+  if (founding == 0 || (own != 0 && !completes)) return;
   notebook.edit().founding = founding;
   notebook.write();
+}
+
+// A proposal must not be taken for the founding. A node that has entries and no founding is not of a restored cluster, where it
+// would have begun with a snapshot. One with a proposal of its own waits until that is committed or replaced.
+void Founding::learn_from_leader(const PeerMessage& message) {
+  const std::uint64_t own = notebook.notes().founding;
+  if (own != 0 && (!is_provisional(own) || is_provisional(message.sender.founding))) return;
+  const bool is_committed = !may_carry_proposal(message.body) || has_committed_in_this_term() ||
+                            (own == 0 && raft.log().last().index > Index(1));
+  if (!is_committed) return;
+  leaders_founding_ = message.sender.founding;
+  if (!notebook.proposal()) learn(leaders_founding_);
 }
 
 // A durable state machine or a snapshot may have come past the entry with the founding before the notes had it. That entry is
 // then never applied again.
 void Founding::recall(Index snapshot) {
+  if (is_provisional(notebook.notes().founding)) return recall_proposal();
   const bool is_passed = std::max(applier.applied(), snapshot) >= founding_index;
   const bool is_in_log = raft.log().first() <= founding_index && founding_index <= raft.log().stable();
   if (notebook.notes().founding != 0 || !is_passed || !is_in_log) return;
@@ -31,9 +78,30 @@ void Founding::recall(Index snapshot) {
   }));
 }
 
+void Founding::recall_proposal() {
+  const Index first = raft.log().first();
+  if (first > raft.log().stable()) return;
+  notebook.set_awaits_proposal(true);
+  log.read({first, first}, 1, node.completion([this](const Result<std::vector<Entry>>& found) {
+    node.feed([&] {
+      notebook.set_awaits_proposal(false);
+      if (!found) return;  // the entry is repaired later, and a leader tells the founding too
+      observe(*found);
+      confirm();
+    });
+  }));
+}
+
+// Once a cluster has level 2, only an operator raises it.
 std::uint32_t Founding::level_to_record() const {
-  const std::uint32_t founded = level_of_founding(notebook.notes().founding);
-  return founded > raft.configurations().current()->format_level && founded <= formats.common() ? founded : 0;
+  if (has_level_two(raft)) return 0;
+  const std::uint32_t founded = founded_level();
+  return founded > raft.configurations().current()->format_level ? founded : 0;
+}
+
+// A founder with an older release may have been heard only after the first leader drew the founding.
+std::uint32_t Founding::founded_level() const {
+  return std::min<std::uint32_t>(level_of_founding(notebook.notes().founding), formats.common());
 }
 
 // A new cluster takes its first command only when it has the level that it was founded with. Otherwise the machine's rules for
@@ -47,9 +115,29 @@ bool Founding::is_in_progress() const {
 
 bool Founding::is_ahead_of_machine() const {
   if (!options.start) return false;
-  const std::uint32_t founded = level_of_founding(notebook.notes().founding);
+  const std::uint32_t founded = founded_level();
   if (raft.base_at(applier.position()).configuration->format_level >= founded) return false;
   return is_in_progress() || raft.configurations().current()->format_level >= founded;
+}
+
+HistoryRecord Founding::history() const {
+  const std::uint64_t number = notebook.notes().founding;
+  if (number == 0 || (is_provisional(number) && !stays_provisional_)) return {};
+  const HistoryRecord& recorded = raft.configurations().current()->history;
+  HistoryRecord history = recorded.id.number == 0 || recorded.id.number == number ? recorded : HistoryRecord();
+  history.id = {number, rank_of(recorded.id, raft.term())};
+  return history;
+}
+
+// A cluster that was raised to this level does not know when it began. The time of raising would make it newer than one that was
+// recovered from it before.
+HistoryId Founding::history_to_record(std::uint32_t level) const {
+  const HistoryRecord& recorded = raft.configurations().current()->history;
+  if (level < format_with_histories || recorded.id.number == notebook.notes().founding) return {};
+  HistoryId id = history().id;
+  const bool begins_now = recorded != HistoryRecord() || level_of_founding(id.number) >= format_with_histories;
+  if (begins_now) id.rank = std::max(id.rank, rank_of_time(node.executor().wall_now()));
+  return id;
 }
 
 }  // namespace keel

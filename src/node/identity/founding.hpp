@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <vector>
 
 #include "node/identity/notebook.hpp"
 #include "node/identity/peer_formats.hpp"
@@ -19,15 +20,20 @@ struct FoundingNeeds {
   const NodeOptions& options = node.options();
 };
 
-// Draws and learns the cluster's founding, and knows the format level that it asks for.
+// Draws and learns the cluster's founding, which is the number of its history, and knows the format level that it asks for.
 class Founding : private FoundingNeeds {
  public:
   explicit Founding(const FoundingNeeds& needs) : FoundingNeeds(needs) {}
 
-  // For the entry at `founding_index`.
-  [[nodiscard]] std::uint64_t draw() const;
-  // 0 is ignored, and so is everything after the first.
+  // The Envelope::origin_tag of an entry that Raft has made at this index: a founding if that is its place, otherwise 0.
+  [[nodiscard]] std::uint64_t tag_of_entry(Index index) const;
+  // Call this with all entries that enter the log, and `confirm` after each output of Raft.
+  void observe(const std::vector<Entry>& entries);
+  void confirm();
+  // `founding` is committed. 0 is ignored, and so is everything after the first complete one.
   void learn(std::uint64_t founding);
+  // A node that begins with a snapshot never applies the entry that has the founding.
+  void learn_from_leader(const PeerMessage& message);
   // Call this at the start, with the index of the newest snapshot.
   void recall(Index snapshot);
   // The level that the cluster was founded with, if the configuration does not have it yet; otherwise 0.
@@ -35,6 +41,20 @@ class Founding : private FoundingNeeds {
   [[nodiscard]] bool is_in_progress() const;
   // Whether the state that the machine has now is from before the cluster had that level.
   [[nodiscard]] bool is_ahead_of_machine() const;
+
+  // See Node::history.
+  [[nodiscard]] HistoryRecord history() const;
+  // The history, if the configuration should name it at this format level and does not; otherwise its number is 0.
+  [[nodiscard]] HistoryId history_to_record(std::uint32_t level) const;
+
+ private:
+  [[nodiscard]] std::uint64_t draw() const;
+  [[nodiscard]] std::uint32_t founded_level() const;
+  void recall_proposal();
+  [[nodiscard]] bool has_committed_in_this_term() const { return raft.log().has({raft.term(), raft.commit()}); }
+
+  std::uint64_t leaders_founding_ = 0;  // as it was last heard
+  bool stays_provisional_ = false;      // the first leader has drawn nothing, because 0.3 ran on it or on a member
 };
 
 }  // namespace keel

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "node/identity/founding_number.hpp"
+#include "node/identity/proposals.hpp"
+
 namespace keel {
 namespace {
 
@@ -54,7 +57,7 @@ void Identity::run() {
 
 // Whether to process a message that is addressed to this node.
 bool Identity::admits(const PeerMessage& message, const Route* route) {
-  if (standing.is_failing()) return false;
+  if (standing.is_failing() || notebook.awaits_proposal()) return false;
   const NodeId from = message.from;
   const auto* introduction = std::get_if<Introduction>(&message.body);
   const bool asks = introduction != nullptr && introduction->wants_answer;
@@ -69,6 +72,12 @@ bool Identity::admits(const PeerMessage& message, const Route* route) {
   const bool is_early = raft.doubt() && protocol != nullptr && std::holds_alternative<Heartbeat>(protocol->body) &&
                         !peers.knows_us(message.sender);
   Peers::Verdict verdict = peers.judge(message);
+  // The sender may be a member whose proposal has lost. If it is of another history, its other messages show that.
+  if (verdict == Peers::Verdict::other_founding && may_carry_proposal(message.body) &&
+      have_same_source(message.sender.founding, notebook.notes().founding))
+    return false;
+  if (const auto proposal = notebook.proposal(); proposal && contradicts(message, *proposal, raft.log()))
+    verdict = Peers::Verdict::other_founding;
   if (verdict == Peers::Verdict::lost_disk && peers.named(from) == Incarnation() && is_from_elected(message)) {
     notebook.edit().peers.erase(from);  // this node had met the wrong directory
     verdict = peers.judge(message);
@@ -129,7 +138,11 @@ bool Identity::knows_later_members(const PeerMessage& message) const {
 // compare, and nothing to lose.
 bool Identity::is_from_elected(const PeerMessage& message) const {
   const std::uint64_t founding = message.sender.founding;
-  const bool is_ours = founding != 0 && (founding == notebook.notes().founding || raft.log().last().index == Index(1));
+  const std::uint64_t own = notebook.notes().founding;
+  const auto proposal = notebook.proposal();
+  const bool has_no_data =
+      raft.log().last().index == Index(1) || (is_provisional(own) && raft.log().last() == raft.log().base());
+  const bool is_ours = founding != 0 && (founding == (proposal ? proposal->founding : own) || has_no_data);
   return is_ours && commit_of_leader(message) && std::get<Message>(message.body).term >= raft.term();
 }
 

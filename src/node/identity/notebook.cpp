@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "node/identity/founding_number.hpp"
+
 namespace keel {
 
 Notebook::Notebook(const NotebookNeeds& needs, Notes notes)
@@ -27,6 +29,13 @@ void Notebook::follow_directories() {
 // Called before the first entry of that level is written.
 void Notebook::note_format_level(std::uint32_t level) {
   if (level >= format_with_directories && !std::exchange(peers_.notes().has_level_two, true)) write();
+}
+
+// The entry may have been replaced since it was noted.
+std::optional<Notebook::Proposal> Notebook::proposal() const {
+  if (proposal_.founding == 0 || !is_provisional(notes().founding) || !raft.log().has(proposal_.entry))
+    return std::nullopt;
+  return proposal_;
 }
 
 }  // namespace keel

@@ -6,6 +6,7 @@
 
 #include "compat/node/old_log_store.hpp"
 #include "keel/raft/write.hpp"
+#include "node/identity/founding_number.hpp"
 #include "raft/bytes.hpp"
 #include "wire/fields.hpp"
 
@@ -180,7 +181,7 @@ Peers::Verdict Peers::judge_memory(const Run& met) const {
 }
 
 bool Peers::has_other_founding(const Sender& sender) const {
-  return sender.founding != 0 && notes_.founding != 0 && sender.founding != notes_.founding;
+  return !may_be_same_founding(sender.founding, notes_.founding);
 }
 
 Peers::Verdict Peers::judge(const PeerMessage& message) const {
@@ -218,6 +219,13 @@ Error Peers::explain(Verdict verdict, const PeerMessage& message) const {
                       "different names, members, addresses or constants, or an address leads to the wrong cluster",
                       from, message.sender.cluster.value(), cluster_.value())};
     case Verdict::other_founding:
+      if (have_same_source(message.sender.founding, notes_.founding)) {
+        return {ErrorCode::wrong_cluster,
+                fmt::format("node {} was restored from the same backup as this node, but the restore was repeated on "
+                            "only one of them, and the two now have different histories: move the directories of the "
+                            "history that you do not want aside, and let those nodes join with empty ones",
+                            from)};
+      }
       return {ErrorCode::wrong_cluster,
               fmt::format("node {} belongs to another cluster that began with the same name, members and addresses: an "
                           "address leads to the wrong cluster, most nodes were once started with empty directories, or "

@@ -33,7 +33,7 @@ struct Notes {
   LogPosition acknowledged;  // the disk has lost entries up to here: no vote until they are back
   bool joining = false;      // the same, but they are missing because this node has joined later
   // See Sender. Set when the entry that contains it is applied, here or by the leader, so it can never be that of an entry
-  // which another leader replaces. 0: not known, every founding is accepted.
+  // which another leader replaces. 0: not known, every founding is accepted. In a restored cluster it is provisional at first.
   std::uint64_t founding = 0;
   // The payload of the log's first entry, in case that the log is damaged. Empty: not known.
   std::string genesis;

@@ -12,6 +12,7 @@ constexpr std::uint32_t has_promise_bit = 1u << 16;
 constexpr std::uint32_t alone_bit = 1u << 17;
 constexpr std::uint32_t torn_bit = 1u << 18;
 constexpr std::uint32_t lost_bit = 1u << 19;
+constexpr std::uint32_t distrust_bit = 1u << 20;  // 0.2 and 0.3 ignore it
 
 Duration as_recorded(Duration promise) {
   return std::min(std::chrono::ceil<std::chrono::milliseconds>(promise), std::chrono::milliseconds(promise_mask));
@@ -35,6 +36,7 @@ StoredPledges pack(const Pledges& pledges, std::uint32_t starts, LogPosition& ac
                   static_cast<std::uint32_t>(as_recorded(*pledges.longest_promise) / std::chrono::milliseconds(1));
   }
   if (pledges.is_alone) stored.bits |= alone_bit;
+  if (pledges.distrusts_machine) stored.bits |= distrust_bit;
   if (pledges.doubt.end == LogEnd::torn) stored.bits |= torn_bit;
   if (pledges.doubt.end == LogEnd::lost) {
     stored.bits |= lost_bit;
@@ -46,6 +48,7 @@ StoredPledges pack(const Pledges& pledges, std::uint32_t starts, LogPosition& ac
 
 Pledges unpack(const StoredPledges& stored, std::uint32_t starts, LogPosition& acknowledged) {
   Pledges pledges;
+  pledges.distrusts_machine = (stored.bits & distrust_bit) != 0;
   if (stored.starts == starts) {
     if ((stored.bits & has_promise_bit) != 0) {
       pledges.longest_promise = std::chrono::milliseconds(stored.bits & promise_mask);
@@ -65,7 +68,8 @@ Pledges unpack(const StoredPledges& stored, std::uint32_t starts, LogPosition& a
 Pledges pledges_of(const Raft& raft, const Pledges& recorded, bool has_met_others) {
   return {.doubt = raft.doubt(),
           .longest_promise = promise_to_record(raft, recorded.longest_promise),
-          .is_alone = has_met_others && is_alone(raft)};
+          .is_alone = has_met_others && is_alone(raft),
+          .distrusts_machine = recorded.distrusts_machine};
 }
 
 }  // namespace keel

@@ -11,8 +11,9 @@ namespace keel {
 struct Pledges {
   Doubt doubt;
   std::optional<Duration>
-      longest_promise;    // see Raft::limit_promises. Unset: it has never had leases, or has no record
-  bool is_alone = false;  // it is a majority by itself, although it has met other nodes
+      longest_promise;             // see Raft::limit_promises. Unset: it has never had leases, or has no record
+  bool is_alone = false;           // it is a majority by itself, although it has met other nodes
+  bool distrusts_machine = false;  // the state machine's files are older than the directory: see machine_history.hpp
   bool operator==(const Pledges&) const = default;
 };
 
@@ -21,8 +22,9 @@ struct Pledges {
 struct StoredPledges {
   std::uint64_t doubted_term = 0;
   std::uint32_t starts =
-      0;                   // Notes::starts: if that differs, version 0.2 has run since, and the pledges are out of date
-  std::uint32_t bits = 0;  // 0 to 15: the longest promise in ms; 16: it is set; 17: alone; 18, 19: the LogEnd
+      0;  // Notes::starts: if that differs, version 0.2 has run since, and the pledges are out of date
+  std::uint32_t bits =
+      0;  // 0 to 15: the longest promise in ms; 16: it is set; 17: alone; 18, 19: the LogEnd; 20: distrust
   // With LogEnd::lost, Notes::acknowledged is stored as the end of the doubted term, which version 0.2 understands. This is
   // its index if it lies in that term.
   Index acknowledged;

@@ -94,6 +94,7 @@ Records Membership::records() {
   due.requires_tls = due.format_level != 0 && options.requires_tls;
   if (std::max(current.format_level, due.format_level) >= format_with_directories)
     due.directories = peers.unrecorded(options.raft.id);
+  due.history = founding.history_to_record(std::max(current.format_level, due.format_level));
   if (current.format_level >= format_with_directories) {
     due.machine_version = versions.version_to_record();
     due.skipped = versions.entry_to_skip();
@@ -108,7 +109,8 @@ void Membership::write_records() {
   const bool may_begin = options.start || known.current()->format_level >= format_with_directories;
   if (!may_begin || known.current()->joint || raft.commit() < known.current_index()) return;
   const Records due = records();
-  if (due.format_level != 0 || !due.directories.empty() || due.machine_version != 0 || due.skipped != Index())
+  if (due.format_level != 0 || !due.directories.empty() || due.machine_version != 0 || due.skipped != Index() ||
+      due.history.number != 0)
     (void)raft.record(due);
 }
 
