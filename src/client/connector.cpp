@@ -7,6 +7,16 @@
 #include "tls/tls_stream.hpp"
 
 namespace keel::client {
+namespace {
+
+// Temporary, because a server with a newer history may take this address.
+Error older_history() {
+  return {ErrorCode::no_leader,
+          "this server has an older history than one that this client has seen, so it is from before a restore or "
+          "recovery: stop it; or open a new client if you do want that cluster"};
+}
+
+}  // namespace
 
 // The connection to one server.
 class Connector::Line final : public FrameConnection {
@@ -22,25 +32,61 @@ class Connector::Line final : public FrameConnection {
     send(owner_.hello_);
     receive();
   }
+  void ask(const Request& request) {
+    if (request.session != 0 && request.session_history != 0 && request.session_history != known_.number())
+      return refuse_old_session(request.id);
+    if (told_ != known_.number()) tell_history();
+    send(request);
+  }
 
  private:
-  enum class State : std::uint8_t { connecting, greeting, welcome };
+  enum class State : std::uint8_t { connecting, greeting, comparing, welcome };
 
   void on_sent() override {
     if (state_ == State::connecting) state_ = State::greeting;
   }
   void on_frame(ByteView frame) override {
-    if (state_ != State::welcome) return greet(frame);
+    if (state_ < State::comparing) return greet(frame);
     auto answer = decode<Answer>(frame);
-    answer ? owner_.dispatcher_.on_answer(server_, std::move(*answer)) : fail_with(answer.error());
+    if (!answer) return fail_with(answer.error());
+    const auto history = history_in(*answer);
+    if (history) history_ = *history;
+    const bool is_admitted = known_.admit(history_);
+    if (state_ == State::comparing) return is_admitted ? begin_requests() : fail_with(older_history());
+    if (history) return;
+    // A refusal is still passed on, because it says that the command was not appended.
+    if (!is_admitted && !answer->error) return fail_with(older_history());
+    answer->history = known_.number();
+    owner_.dispatcher_.on_answer(server_, std::move(*answer));
   }
+  // A client that knows no history yet has nothing to compare, and saves the round trip.
   void greet(ByteView frame) {
     const auto welcome = decode<Welcome>(frame);
     if (!welcome) return fail_with(welcome.error());
     if (!welcome->reason.empty()) return fail_with({welcome->refusal, welcome->reason});
-    state_ = State::welcome;
+    welcome_ = *welcome;
+    state_ = State::comparing;
     reader_.set_longest(max_body_bytes + max_overhead_bytes);
-    owner_.dispatcher_.on_welcome(server_, *welcome);
+    tell_history();
+    if (told_ == 0) begin_requests();
+  }
+  void begin_requests() {
+    state_ = State::welcome;
+    owner_.dispatcher_.on_welcome(server_, welcome_);
+  }
+  void tell_history() {
+    told_ = known_.number();
+    send(history_request(told_));
+  }
+  // As a server would that does not know the session.
+  void refuse_old_session(std::uint64_t id) {
+    executor().post([this, weak = weak_from_this(), id] {
+      const auto self = weak.lock();
+      if (self == nullptr || is_closed()) return;
+      owner_.dispatcher_.on_answer(
+          server_,
+          {.id = id, .error = ErrorCode::session_expired, .body = "the session is from before a restore or recovery"});
+    });
   }
   void on_received() override { owner_.dispatcher_.on_heard(server_); }
   void on_end(const Error& reason) override {
@@ -55,7 +101,11 @@ class Connector::Line final : public FrameConnection {
   Connector& owner_;
   const std::size_t server_;
   const std::string lookup_failure_;
+  KnownHistory& known_ = owner_.history();
   State state_ = State::connecting;
+  Welcome welcome_;
+  HistoryRecord history_;   // the server's
+  std::uint64_t told_ = 0;  // the history that the server takes this client's requests to be meant for
 };
 
 Connector::Connector(net::Network& network, const Dispatcher::Options& options, Hello hello)
@@ -94,6 +144,7 @@ std::unique_ptr<Connector> Connector::make_other(Dispatcher::Options options, st
   other->read_ = read_;
   other->credentials_ = credentials_;
   other->worker_ = worker_;
+  other->history_ = history_;
   return other;
 }
 
@@ -121,7 +172,7 @@ void Connector::dial(std::size_t server) {
   lines_[server]->start();
 }
 
-void Connector::send(std::size_t server, const Request& request) { lines_[server]->send(request); }
+void Connector::send(std::size_t server, const Request& request) { lines_[server]->ask(request); }
 
 void Connector::close(std::size_t server) {
   reading_[server].reset();

@@ -5,6 +5,7 @@
 
 #include "client/credentials.hpp"
 #include "client/dispatcher.hpp"
+#include "client/known_history.hpp"
 #include "net/network.hpp"
 #include "net/worker.hpp"
 
@@ -30,7 +31,8 @@ class Connector final : private Connections {
   void close() { dispatcher_.close(); }
   [[nodiscard]] std::optional<NodeId> answering() const { return dispatcher_.answering(); }
   [[nodiscard]] std::size_t servers() const { return servers_.size(); }
-  // Another client with the same credentials: of all servers for one consumer, or of one server for a GroupRouter.
+  [[nodiscard]] KnownHistory& history() const { return *history_; }
+  // Another client with the same credentials and history: of all servers for one consumer, or of one server for a GroupRouter.
   [[nodiscard]] std::unique_ptr<Connector> make_for_consumer(GroupId group);
   [[nodiscard]] std::unique_ptr<Connector> make_for_host(std::size_t server);
 
@@ -48,6 +50,7 @@ class Connector final : private Connections {
   Hello hello_;
   const std::function<void(std::string_view)> log_;
   Random seeds_;
+  std::shared_ptr<KnownHistory> history_ = std::make_shared<KnownHistory>();
   ReadCredentials read_;
   Credentials credentials_;
   std::shared_ptr<net::Worker> worker_;       // null without credentials

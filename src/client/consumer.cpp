@@ -43,6 +43,8 @@ void Consumer::release(Completion<void> done) { start_on(core_, std::move(done))
 
 Index Consumer::position() const { return core_ ? core_->position() : Index(); }
 
+HistoryId Consumer::history() const { return core_ ? core_->history() : HistoryId(); }
+
 void Consumer::close() {
   if (const auto core = core_) core->close();  // a copy: the pending call's callback may destroy this object
 }

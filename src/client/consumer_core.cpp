@@ -60,7 +60,13 @@ ConsumerCore::ConsumerCore(std::shared_ptr<ConsumerHub> hub, Index from, FollowO
       make_source_(std::move(make_source)),
       options_(within_bounds(std::move(options))),
       position_(std::max(from, Index(1))),
+      history_(options_.history),
       needed_(position_.load()) {}
+
+HistoryId ConsumerCore::history() const {
+  const std::scoped_lock lock(mutex_);
+  return history_;
+}
 
 // The hub ends the pending call when it stops, so none may be added after that.
 void ConsumerCore::call(Call call) {
@@ -114,16 +120,22 @@ Completion<T> ConsumerCore::later(Then then) {
   return [weak = weak_from_this(), number = calls_finished_, then](Result<T> result) {
     const auto self = weak.lock();
     if (self == nullptr || self->calls_finished_ != number) return;
-    self->hub_->executor().post([self, number, then, result = std::move(result)]() mutable {
-      if (self->calls_finished_ == number) then(std::move(result));
-    });
+    self->hub_->executor().post(
+        [self, number, then, history = self->source_->history(), result = std::move(result)]() mutable {
+          if (self->calls_finished_ != number) return;
+          self->answered_in_ = history;
+          then(std::move(result));
+        });
   };
 }
 
 void ConsumerCore::begin(Wanted wanted) {
   if (has_ended_) return;
   if (auto valid = check_options(options_, wanted == Wanted::release); !valid) return failed(valid.error(), false);
-  if (source_ == nullptr) source_ = make_source_();
+  if (source_ == nullptr) {
+    source_ = make_source_();
+    source_->remember(history_);
+  }
   wanted_ = wanted;
   wait_ends_ = now() + (wanted == Wanted::batch ? options_.wait : Duration());
   deadline_ = wait_ends_ + options_.timeout;
@@ -163,9 +175,59 @@ void ConsumerCore::hold(Index from) {
 void ConsumerCore::read_batch() {
   if (const Instant when = std::min(read_at_, wait_ends_); now() < when) return step_at(when);
   const Duration wait = std::clamp(wait_ends_ - now(), Duration(), longest_poll);
-  source_->read(position(), options_.max_bytes, wait, time_left(), later<LogPart>([this](Result<LogPart> part) {
-                  part ? take_batch(std::move(*part)) : failed(part.error(), false);
+  source_->read(position(), options_.max_bytes, wait, time_left(),
+                later<LogPart>([this](Result<LogPart> part) { take_read(std::move(part)); }));
+}
+
+void ConsumerCore::take_read(Result<LogPart> part) {
+  if (!part && part.error().code != ErrorCode::compacted) return failed(part.error(), false);
+  if (refuses_older_history()) return;
+  const bool has_got_nothing = needed_ == Index(1) && position() == Index(1);
+  if (is_in_other_history() && !has_got_nothing) return compare_histories(part ? 0 : part.error().first_available);
+  adopt_history();
+  part ? take_batch(std::move(*part)) : failed(part.error(), false);
+}
+
+bool ConsumerCore::is_in_other_history() const {
+  return history_.number != 0 && answered_in_.id.number != 0 && answered_in_.id.number != history_.number;
+}
+
+bool ConsumerCore::refuses_older_history() {
+  if (!is_in_other_history() || answered_in_.id.rank >= history_.rank) return false;
+  failed({ErrorCode::wrong_cluster,
+          "this replica has an older history than FollowOptions::history, so it is from before a restore or recovery: "
+          "follow the newer cluster"},
+         false);
+  return true;
+}
+
+// The consumer goes on after its last command, because the new history may have commands where the old one had other entries.
+void ConsumerCore::compare_histories(std::uint64_t first_in_log) {
+  Error other = other_history_error(answered_in_, history_, position());
+  other.first_available = std::max(other.first_available, first_in_log);
+  const std::optional<Index> last = past_.last_index();
+  if (!last) return failed(other, false);
+  source_->read(*last, 1, std::min(longest_poll, time_left() / 2), time_left(),
+                later<LogPart>([this, other, last = *last](const Result<LogPart>& part) {
+                  if (!part && part.error().code != ErrorCode::compacted) return failed(part.error(), false);
+                  if (!past_.is_in(answered_in_, history_, part)) return failed(other, false);
+                  position_ = last.next();
+                  adopt_history();
+                  step();
                 }));
+}
+
+// A new history has not recorded the consumer's name, and has other snapshots.
+void ConsumerCore::adopt_history() {
+  if (answered_in_.id.number == 0 || answered_in_.id == history_) return;
+  if (is_in_other_history()) {
+    held_ = Index();
+    first_available_ = Index();
+  } else if (answered_in_.id.rank < history_.rank) {
+    return;
+  }
+  const std::scoped_lock lock(mutex_);
+  history_ = answered_in_.id;
 }
 
 void ConsumerCore::take_batch(LogPart part) {
@@ -175,6 +237,7 @@ void ConsumerCore::take_batch(LogPart part) {
   for (const FollowedCommand& command : part.commands)
     bytes += command.bytes.size() + Log::entry_overhead;
   if (!part.commands.empty()) {
+    past_.got(part.commands.back());
     needed_ = part.commands.back().index.next();
     read_at_ = bytes < options_.max_bytes / 2 ? now() + options_.linger : now();
   }
@@ -182,11 +245,14 @@ void ConsumerCore::take_batch(LogPart part) {
 }
 
 void ConsumerCore::take_piece(SnapshotBytes piece) {
+  if (refuses_older_history()) return;
   snapshot_ = piece.place;
   snapshot_.offset += piece.bytes.size();
   if (piece.is_last) {
     position_ = needed_ = piece.place.index.next();
     snapshot_ = {};
+    past_.forget();
+    adopt_history();
   }
   answer_call<SnapshotPiece>(
       finish(), SnapshotPiece{piece.place.index, piece.place.offset, std::move(piece.bytes), piece.is_last});

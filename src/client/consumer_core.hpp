@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "client/consumer_hub.hpp"
+#include "client/consumer_past.hpp"
 
 namespace keel::client {
 
@@ -30,6 +31,7 @@ class ConsumerCore : public std::enable_shared_from_this<ConsumerCore> {
   void call(Call call);
   void close();
   [[nodiscard]] Index position() const { return position_; }
+  [[nodiscard]] HistoryId history() const;
 
   // On the executor. Ends the pending call, and leaves the hub.
   void end();
@@ -41,7 +43,12 @@ class ConsumerCore : public std::enable_shared_from_this<ConsumerCore> {
   void step();
   void hold(Index from);
   void read_batch();
+  void take_read(Result<LogPart> part);
   void take_batch(LogPart part);
+  [[nodiscard]] bool is_in_other_history() const;
+  [[nodiscard]] bool refuses_older_history();
+  void compare_histories(std::uint64_t first_in_log);
+  void adopt_history();
   void take_piece(SnapshotBytes piece);
   void failed(const Error& why, bool may_pass);
   void step_at(Instant when);
@@ -56,9 +63,10 @@ class ConsumerCore : public std::enable_shared_from_this<ConsumerCore> {
   const FollowOptions options_;
   std::atomic<Index> position_;
 
-  std::mutex mutex_;  // guards this group
+  mutable std::mutex mutex_;  // guards this group
   std::optional<Call> pending_;
   bool is_closed_ = false;
+  HistoryId history_;  // of `position_`. Only the executor changes it, and so may read it without the lock
 
   // The rest belongs to the executor.
   bool has_ended_ = false;
@@ -75,6 +83,8 @@ class ConsumerCore : public std::enable_shared_from_this<ConsumerCore> {
   Index held_;                        // what the cluster has recorded for the name; 0: nothing that is known
   Instant hold_at_;                   // `needed_` is not recorded before this time
   SnapshotPlace snapshot_;
+  HistoryRecord answered_in_;  // the history of the source's latest result
+  ConsumerPast past_;
   Index first_available_;  // as the latest error has said
 };
 

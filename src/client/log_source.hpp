@@ -43,6 +43,10 @@ class LogSource {
   // Reads at `place`. Without that snapshot, begins the newest one; a new one unless `needed` may follow it.
   virtual void read_snapshot(SnapshotPlace place, Index needed, std::size_t max_bytes, Duration timeout,
                              Completion<SnapshotBytes> done) = 0;
+  // That the latest result belongs to; its number is 0 if that is not known. A completion may call this.
+  [[nodiscard]] virtual HistoryRecord history() const = 0;
+  // The consumer has seen this history before. A source that can ask elsewhere then avoids older ones.
+  virtual void remember(HistoryId /*history*/) {}
 };
 
 }  // namespace keel::client

@@ -147,4 +147,9 @@ void NodeSource::read_snapshot(SnapshotPlace place, Index needed, std::size_t ma
   std::make_shared<SnapshotRead>(*this, max_bytes, std::move(done))->start(place, needed);
 }
 
+// Clients know a group by the history of its hosts. A consumer on the host itself ends with the host.
+HistoryRecord NodeSource::history() const {
+  return node_.raft().options().group == GroupId() ? node_.history() : HistoryRecord();
+}
+
 }  // namespace keel::client

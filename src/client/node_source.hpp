@@ -17,6 +17,7 @@ class NodeSource final : public LogSource {
   void hold(const std::string& name, Index from, Duration timeout, Completion<void> done) override;
   void read_snapshot(SnapshotPlace place, Index needed, std::size_t max_bytes, Duration timeout,
                      Completion<SnapshotBytes> done) override;
+  [[nodiscard]] HistoryRecord history() const override;
 
  private:
   // Where the state machine's own bytes begin in the snapshot that was read last.

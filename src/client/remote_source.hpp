@@ -23,6 +23,10 @@ class RemoteSource final : public LogSource {
   void hold(const std::string& name, Index from, Duration timeout, Completion<void> done) override;
   void read_snapshot(SnapshotPlace place, Index needed, std::size_t max_bytes, Duration timeout,
                      Completion<SnapshotBytes> done) override;
+  [[nodiscard]] HistoryRecord history() const override { return connector_->history().current(); }
+  void remember(HistoryId history) override {
+    if (history.number != connector_->history().number()) connector_->history().admit({history});
+  }
 
  private:
   template <class T, class Decode>

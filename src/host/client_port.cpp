@@ -8,6 +8,7 @@
 #include "base/text.hpp"
 #include "client/credentials.hpp"
 #include "client/frame_connection.hpp"
+#include "client/known_history.hpp"
 #include "host/guarded_address.hpp"
 
 namespace keel {
@@ -89,6 +90,8 @@ class ClientPort::Connection final : public client::FrameConnection {
   void leave_if_expelled();
   [[nodiscard]] Result<void> authorize(const client::Request& request);
   void handle(client::Request request);
+  void announce_history();
+  [[nodiscard]] const char* why_not_its_history() const;
   void answer(Pending request, client::Answer answer);
 
   ClientPort& port_;
@@ -97,6 +100,8 @@ class ClientPort::Connection final : public client::FrameConnection {
   Login login_;
   Caller caller_;
   net::Worker::Ticket signing_in_;
+  std::uint64_t wanted_history_ = 0;        // that the client's requests are meant for; 0: any
+  std::optional<HistoryRecord> announced_;  // empty unless the client has asked
   int quiet_sweeps_ = 0;
   std::size_t pending_ = 0;
   std::size_t pending_bytes_ = 0;
@@ -179,7 +184,26 @@ Result<void> ClientPort::Connection::authorize(const client::Request& request) {
   return allowed;
 }
 
+void ClientPort::Connection::announce_history() {
+  announced_ = port_.parts_.node.history();
+  send(client::history_answer(*announced_));
+}
+
+// Null if the client's requests are meant for this node's history.
+const char* ClientPort::Connection::why_not_its_history() const {
+  if (wanted_history_ == 0) return nullptr;
+  const std::uint64_t own = port_.parts_.node.history().id.number;
+  if (own == wanted_history_) return nullptr;
+  return own == 0
+             ? "this replica has not heard from a leader yet which history its cluster has"
+             : "this replica has another history than the client: one of them is from before a restore or recovery";
+}
+
 void ClientPort::Connection::handle(client::Request request) {
+  if (const auto wanted = client::history_in(request)) {
+    wanted_history_ = *wanted;
+    return announce_history();
+  }
   const Pending pending{request.body.size(), client::is_of_consumer(request.kind)};
   ++pending_;
   pending_bytes_ += pending.bytes;
@@ -190,6 +214,8 @@ void ClientPort::Connection::handle(client::Request request) {
   if (port_.is_closing_ && request.kind != client::RequestKind::ping)
     return answer(pending, {.id = request.id, .error = ErrorCode::stopping, .body = "this replica is closing"});
   if (auto allowed = authorize(request); !allowed) return refuse(ErrorCode::denied, allowed.error().message);
+  if (const char* why = why_not_its_history(); why != nullptr && request.kind != client::RequestKind::ping)
+    return refuse(ErrorCode::no_leader, why);
   if (request.group != GroupId() && port_.parts_.responder == nullptr)
     return refuse(ErrorCode::invalid, "this server is no keel::Host, and has no groups");
   if (pending.is_of_consumer && pending_of_consumers_ > client::max_consumer_requests)
@@ -215,6 +241,7 @@ void ClientPort::Connection::answer(Pending request, client::Answer answer) {
   } else if (unsent_bytes() > 0 && unsent_bytes() + size > client::max_body_bytes) {
     replace(ErrorCode::timed_out, "the client reads its replies too slowly");
   }
+  if (announced_ && !is_closed() && *announced_ != port_.parts_.node.history()) announce_history();
   send(answer);
   receive();
 }

@@ -1,0 +1,41 @@
+// Keeps a client in one history, and lets it move only to a newer one.
+//
+// The exchange uses pings with a body, which servers before 0.4 answer like any other ping:
+//
+//   client   ping with id 0: the number of the history that the following requests are meant for, or 0
+//   server   answer with id 0: its HistoryRecord. It repeats this before its next answer whenever that has changed
+//
+// The server refuses requests that are meant for another history than its own.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <string>
+
+#include "client/protocol.hpp"
+#include "keel/base/history.hpp"
+
+namespace keel::client {
+
+[[nodiscard]] Request history_request(std::uint64_t number);
+[[nodiscard]] std::optional<std::uint64_t> history_in(const Request& request);
+[[nodiscard]] Answer history_answer(const HistoryRecord& history);
+[[nodiscard]] std::optional<HistoryRecord> history_in(const Answer& answer);
+
+// The newest history that a client has seen. All its connections share this, on one executor.
+class KnownHistory {
+ public:
+  [[nodiscard]] const HistoryRecord& current() const { return current_; }
+  [[nodiscard]] std::uint64_t number() const { return current_.id.number; }
+  // A server has this history. Returns whether the client may use that server; the history is then the current one, if it is known.
+  bool admit(const HistoryRecord& history);
+
+ private:
+  static constexpr std::size_t max_left = 64;
+
+  HistoryRecord current_;
+  std::deque<std::uint64_t> left_;  // numbers of earlier ones, for when the ranks are equal
+};
+
+}  // namespace keel::client
