@@ -83,6 +83,7 @@ typedef struct keel_error {
   const char* message;       // for people: what is wrong, where, and what to do
   uint64_t leader;           // with KEEL_NOT_LEADER: its id, or 0
   uint64_t first_available;  // with KEEL_COMPACTED: the lowest index that a consumer can ask for
+  uint64_t other_history;    // with KEEL_COMPACTED: 1 if the position is from before a restore or recovery, else 0
 } keel_error;
 
 void keel_error_free(keel_error* error);
@@ -476,14 +477,22 @@ keel_error* keel_client_read_async(keel_client* client, const void* query, size_
 // changes nothing. Only one call may be pending; another fails with KEEL_CONFLICT.
 typedef struct keel_consumer keel_consumer;
 
+// Identifies one sequence of commands, which begins when a cluster is founded, restored or recovered. Never gains fields.
+typedef struct keel_history {
+  uint64_t number;  // 0: not known
+  uint64_t rank;    // higher in a newer history
+} keel_history;
+
 // Options of a consumer. NULL selects the defaults.
 typedef struct keel_follow_options {
   size_t struct_size;
-  const char* name;    // with one, all members keep what this consumer still needs, until `keel_consumer_release`
-  int64_t wait_ms;     // for a new command, or KEEL_NONE. Default: 10 s
-  int64_t timeout_ms;  // how much longer a call may take. Default: 30 s
-  size_t max_bytes;    // of a batch, and of a piece of a snapshot. Default: 1 MiB
-  int64_t linger_ms;   // between small batches, or KEEL_NONE. Default: 5 ms
+  const char* name;         // with one, all members keep what this consumer still needs, until `keel_consumer_release`
+  int64_t wait_ms;          // for a new command, or KEEL_NONE. Default: 10 s
+  int64_t timeout_ms;       // how much longer a call may take. Default: 30 s
+  size_t max_bytes;         // of a batch, and of a piece of a snapshot. Default: 1 MiB
+  int64_t linger_ms;        // between small batches, or KEEL_NONE. Default: 5 ms
+  uint64_t history_number;  // these two as `keel_consumer_history` gave them for the first index; 0: not checked
+  uint64_t history_rank;
 } keel_follow_options;
 
 // Commands in log order; none if `wait_ms` has passed.
@@ -502,7 +511,7 @@ keel_error* keel_replica_follow(keel_replica* replica, uint64_t from, const keel
 keel_error* keel_client_follow(keel_client* client, uint64_t from, const keel_follow_options* options,
                                keel_consumer** consumer);
 // The next batch. With a name, the call also says that you no longer need the earlier ones. KEEL_COMPACTED: the log begins at
-// keel_error::first_available; follow from there, or read a snapshot. Blocks.
+// keel_error::first_available; follow from there, or read a snapshot. With keel_error::other_history, read a snapshot. Blocks.
 keel_error* keel_consumer_next(keel_consumer* consumer, keel_batch** batch);
 keel_error* keel_consumer_next_async(keel_consumer* consumer, keel_batch_done done, void* user);
 // The next piece of what `save` has written. The result has the bytes, their `offset`, `is_last`, and the snapshot's `index`. Offset 0
@@ -514,6 +523,8 @@ keel_error* keel_consumer_release(keel_consumer* consumer);
 keel_error* keel_consumer_release_async(keel_consumer* consumer, keel_done done, void* user);
 // Where the next batch begins; 0 for NULL. Store it with the effects of the batches so far.
 uint64_t keel_consumer_position(const keel_consumer* consumer);
+// The history that the position belongs to; zeros for NULL. Store it with the position.
+keel_history keel_consumer_history(const keel_consumer* consumer);
 // Ends a pending call, and all later ones, with KEEL_STOPPING. A name stays in force.
 void keel_consumer_close(keel_consumer* consumer);
 // Closes the consumer, and frees the handle. The `done` of a pending call may still follow.

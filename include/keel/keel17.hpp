@@ -40,6 +40,7 @@ struct Error {
   std::string message;
   std::uint64_t leader = 0;
   std::uint64_t first_available = 0;
+  bool other_history = false;
 };
 
 // What `Result::value` throws.
@@ -121,7 +122,9 @@ struct Free {
 template <class T, void (*release)(T*)>
 using Owned = std::unique_ptr<T, Free<T, release>>;
 
-inline Error copy(const keel_error& e) { return {e.code, e.outcome, e.message, e.leader, e.first_available}; }
+inline Error copy(const keel_error& e) {
+  return {e.code, e.outcome, e.message, e.leader, e.first_available, e.other_history != 0};
+}
 inline Answer copy(const keel_result& r) { return {{r.data, r.size}, r.index, r.term, r.offset, r.is_last != 0}; }
 inline Batch copy(const keel_batch& batch) {
   Batch all;
@@ -301,6 +304,7 @@ struct FollowOptions {
   Duration timeout{};
   std::size_t max_bytes = 0;
   Duration linger{};  // or Duration(KEEL_NONE)
+  keel_history history{};
 };
 
 // Owns a keel_status.
@@ -340,6 +344,7 @@ class Consumer {
   Result<Answer> read_snapshot() { return detail::answer(keel_consumer_read_snapshot, handle_.get()); }
   Result<> release() { return detail::check(keel_consumer_release(handle_.get())); }
   [[nodiscard]] std::uint64_t position() const { return keel_consumer_position(handle_.get()); }
+  [[nodiscard]] keel_history history() const { return keel_consumer_history(handle_.get()); }
   void close() { keel_consumer_close(handle_.get()); }
 
  private:
@@ -364,8 +369,8 @@ class Submitter {
  protected:
   template <class Function>
   Result<Consumer> follow_with(Function function, std::uint64_t from, const FollowOptions& o) {
-    const keel_follow_options options{sizeof options,    o.name.c_str(), o.wait.count(),
-                                      o.timeout.count(), o.max_bytes,    o.linger.count()};
+    const keel_follow_options options{sizeof options, o.name.c_str(),   o.wait.count(),   o.timeout.count(),
+                                      o.max_bytes,    o.linger.count(), o.history.number, o.history.rank};
     return detail::handle<Consumer, keel_consumer>(function, get(), from, &options);
   }
 

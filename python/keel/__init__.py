@@ -3,7 +3,7 @@
 All times are in seconds. Text is passed as UTF-8.
 """
 from ._client import Client
-from ._consumer import Consumer, Snapshot
+from ._consumer import Consumer, History, Snapshot
 from ._errors import (CompactedError, ConflictError, CorruptError, DeniedError, DiscardedError, Error, ExistsError,
                       FailedError, InvalidError, IoError, LeadershipLostError, LockedError, NoDataError, NoLeaderError,
                       NoQuorumError, NotFoundError, NotLeaderError, Outcome, OverloadedError, SessionExpiredError,
@@ -17,7 +17,7 @@ from ._submitter import Applied
 
 __version__ = "0.4.0"
 __all__ = ["Applied", "Client", "Command", "CompactedError", "ConflictError", "Consumer", "CorruptError", "DeniedError",
-           "DiscardedError", "Error", "ExistsError", "FailedError", "InvalidError", "IoError", "LeaderTask",
+           "DiscardedError", "Error", "ExistsError", "FailedError", "History", "InvalidError", "IoError", "LeaderTask",
            "Leadership", "LeadershipLostError", "LockedError", "Machine", "Member", "MemberChange", "NoDataError",
            "NoLeaderError", "NoQuorumError", "NotFoundError", "NotLeaderError", "Outcome", "OverloadedError", "Replica",
            "Session", "SessionExpiredError", "Snapshot", "Status", "StoppingError", "StorageFailedError",

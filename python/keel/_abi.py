@@ -37,7 +37,8 @@ class Sized(Structure):
 
 
 class Error(Structure):
-    _fields_ = _fields(code=c_int, outcome=c_int, message=c_char_p, leader=c_uint64, first_available=c_uint64)
+    _fields_ = _fields(code=c_int, outcome=c_int, message=c_char_p, leader=c_uint64, first_available=c_uint64,
+                       other_history=c_uint64)
 
 
 class Command(Structure):
@@ -107,9 +108,13 @@ class ClientOptions(Sized):
                        exactly_once=c_int, callback_thread=c_int, log=Log, closed=Ended, user=c_void_p)
 
 
+class History(Structure):
+    _fields_ = _fields(number=c_uint64, rank=c_uint64)
+
+
 class FollowOptions(Sized):
     _fields_ = _fields(struct_size=c_size_t, name=c_char_p, wait_ms=c_int64, timeout_ms=c_int64, max_bytes=c_size_t,
-                       linger_ms=c_int64)
+                       linger_ms=c_int64, history_number=c_uint64, history_rank=c_uint64)
 
 
 class Batch(Structure):
@@ -159,6 +164,7 @@ FUNCTIONS: dict[str, tuple[Any, ...]] = {
     "consumer_read_snapshot_async": (_ERROR, _HANDLE, *_DONE),
     "consumer_release_async": (_ERROR, _HANDLE, *_DONE),
     "consumer_position": (c_uint64, _HANDLE),
+    "consumer_history": (History, _HANDLE),
     "consumer_close": (None, _HANDLE),
     "consumer_free": (None, _HANDLE),
 }

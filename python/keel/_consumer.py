@@ -6,7 +6,7 @@ import dataclasses
 import threading
 import time
 from concurrent.futures import Future
-from typing import Iterator
+from typing import Iterator, NamedTuple
 
 from . import _abi
 from ._calls import begin, wait, wait_async
@@ -24,6 +24,12 @@ class Snapshot:
     """What `Machine.save` has returned after the command at `index`."""
     index: int
     data: bytes
+
+
+class History(NamedTuple):
+    """Identifies one sequence of commands, which begins when a cluster is founded, restored or recovered."""
+    number: int  # 0: not known
+    rank: int  # higher in a newer history
 
 
 class Consumer(Closing):
@@ -46,6 +52,7 @@ class Consumer(Closing):
         self._pieces = bytearray()
         self._snapshot: Snapshot | None = None
         self._position: int = _abi.library().keel_consumer_position(handle)  # after `_commands`
+        self._history = self._current_history()
 
     @property
     def position(self) -> int:
@@ -55,6 +62,11 @@ class Consumer(Closing):
             return self._commands[0].index
         except IndexError:
             return position
+
+    @property
+    def history(self) -> History:
+        """The history that `position` belongs to. Store both, and pass both to `follow`."""
+        return self._history
 
     def next(self) -> list[Command]:
         """The next commands; none after `wait`. With a name, it also says that you no longer need the earlier ones.
@@ -176,6 +188,11 @@ class Consumer(Closing):
         batch = _abi.Batch.from_address(address)
         self._commands.extend([command_at(each) for each in batch.commands[:batch.count]])
         self._position = _abi.library().keel_consumer_position(self._handle)
+        self._history = self._current_history()
+
+    def _current_history(self) -> History:
+        history = _abi.library().keel_consumer_history(self._handle)
+        return History(history.number, history.rank)
 
     def _store_piece(self, address: int) -> None:
         piece = _abi.Result.from_address(address)
@@ -188,4 +205,5 @@ class Consumer(Closing):
         self._snapshot = None
         self._commands.clear()
         self._position = snapshot.index + 1
+        self._history = self._current_history()
         return snapshot

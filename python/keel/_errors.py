@@ -16,11 +16,12 @@ class Error(Exception):
     code = "unknown"  # the name in the manual
 
     def __init__(self, message: str, outcome: Outcome = Outcome.NOT_APPENDED, leader: int = 0,
-                 first_available: int = 0) -> None:
+                 first_available: int = 0, other_history: bool = False) -> None:
         super().__init__(message)
         self.outcome = outcome
         self.leader = leader
         self.first_available = first_available
+        self.other_history = other_history
 
 
 class NotLeaderError(Error):
@@ -134,7 +135,10 @@ class NotFoundError(Error):
 
 
 class CompactedError(Error):
-    """A snapshot has replaced the commands before `first_available`."""
+    """A snapshot has replaced the commands before `first_available`.
+
+    With `other_history`, the cluster was restored or recovered, and may lack commands that the consumer has got.
+    """
     code = "compacted"
 
 
@@ -168,7 +172,8 @@ _classes = {each.code: each for each in Error.__subclasses__()}
 
 def error_of(given: _abi.Error) -> Error:
     kind = _classes.get(_abi.library().keel_code_name(given.code).decode(), Error)
-    return kind(given.message.decode(errors="replace"), Outcome(given.outcome), given.leader, given.first_available)
+    return kind(given.message.decode(errors="replace"), Outcome(given.outcome), given.leader, given.first_available,
+                bool(given.other_history))
 
 
 def check(address: int | None) -> None:

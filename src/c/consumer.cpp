@@ -106,6 +106,11 @@ extern "C" uint64_t keel_consumer_position(const keel_consumer* consumer) {
   return consumer == nullptr ? 0 : consumer->consumer.position().value();
 }
 
+extern "C" keel_history keel_consumer_history(const keel_consumer* consumer) {
+  const HistoryId history = consumer == nullptr ? HistoryId() : consumer->consumer.history();
+  return {history.number, history.rank};
+}
+
 extern "C" void keel_consumer_close(keel_consumer* consumer) {
   keel_error_free(guarded([&] { required(consumer, "consumer").consumer.close(); }));
 }

@@ -13,7 +13,7 @@ struct OwnedError : keel_error {
   Error error;
 };
 
-constinit keel_error no_memory{KEEL_FAILED, KEEL_OUTCOME_UNKNOWN, "out of memory", 0, 0};
+constinit keel_error no_memory{KEEL_FAILED, KEEL_OUTCOME_UNKNOWN, "out of memory", 0, 0, 0};
 
 Error current_exception_as_error() {
   try {
@@ -31,7 +31,7 @@ void refuse(ErrorCode code, std::string message) { throw Refusal{{code, std::mov
 
 keel_error view_of(const Error& error) noexcept {
   return {number_of(error.code), number_of(outcome_of(error.code)), error.message.c_str(), error.leader,
-          error.first_available};
+          error.first_available, error.other_history ? 1u : 0u};
 }
 
 keel_error* current_error() noexcept {

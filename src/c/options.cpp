@@ -79,6 +79,7 @@ FollowOptions options_of(const keel_follow_options& given) {
   options.timeout = duration_of(given.timeout_ms, options.timeout, "timeout_ms");
   options.linger = duration_or_none(given.linger_ms, options.linger, "linger_ms");
   set_unless_zero(options.max_bytes, given.max_bytes);
+  options.history = {given.history_number, given.history_rank};
   return options;
 }
 

@@ -155,6 +155,26 @@ class Following(Sole):
 
         asyncio.run(run())
 
+    def test_a_stored_position_is_refused_in_another_history(self):
+        with self.open() as replica:
+            replica.submit("kept", timeout=LONG)
+            replica.backup(self.folder / "backup", timeout=LONG)
+            replica.submit("lost", timeout=LONG)
+            consumer = replica.follow()
+            self.assertEqual([next(consumer).text, next(consumer).text], ["kept", "lost"])
+            position, history = consumer.position, list(consumer.history)
+            self.assertEqual(replica.follow(position, history=history, wait=0).next(), [])
+        new = dict(cluster="restored", id=1, members={1: self.address}, directory=self.folder / "restored")
+        keel.restore(self.folder / "backup", **new)
+        with keel.Replica(Text(), **new) as replica:
+            replica.submit("new", timeout=LONG)
+            consumer = replica.follow(position, history=history)
+            with self.assertRaises(keel.CompactedError) as caught:
+                consumer.next()
+            self.assertTrue(caught.exception.other_history)
+            consumer.read_snapshot()
+            self.assertGreater(consumer.history.rank, history[1])
+
     def test_a_release_does_not_wait_for_a_cancelled_call(self):
         async def run():
             async with self.open().follow(name="reader", wait=10 * LONG) as consumer:
