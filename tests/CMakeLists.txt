@@ -119,7 +119,7 @@ foreach(folder IN LISTS unit_folders)
   if(name STREQUAL "net")  # a folder of two libraries
     set(links keel_asio)
   endif()
-  if(name MATCHES "^(access|follow|shared|timers)$")  # whole replicas on simulated machines
+  if(name MATCHES "^(access|follow|history|shared|timers)$")  # whole replicas on simulated machines
     set(links keel_sim)
   endif()
   if(name STREQUAL "multi")  # whole hosts, likewise

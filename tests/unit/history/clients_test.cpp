@@ -1,0 +1,214 @@
+// Clients and consumers that keep running while their cluster is restored or recovered.
+#include "histories.hpp"
+
+namespace keel::test {
+namespace {
+
+using client::RequestKind;
+
+class OutlivingClient : public Histories {
+ protected:
+  void expect_unreachable(Caller& caller) {
+    for (const RequestKind kind : {RequestKind::read, RequestKind::command}) {
+      const auto answer = call(caller, kind, "lost");
+      ASSERT_FALSE(answer) << answer->body;
+      EXPECT_EQ(outcome_of(answer.error().code), Outcome::not_appended) << answer.error().message;
+    }
+  }
+};
+INSTANTIATE_TEST_SUITE_P(Level, OutlivingClient, format_levels());
+
+TEST_P(OutlivingClient, NeverReturnsToTheLostMembersAfterARecovery) {
+  const Cluster old = found({1, 2, 3});
+  Caller& running = connect();
+  must(call(running, RequestKind::command, "old"));
+  run_for(1s);
+  stop(old);
+  Server& heir = recover(*old[0]);
+  serve({&heir});
+  must(call(running, RequestKind::command, "new"));
+  Caller& opened_later = connect();
+  must(call(opened_later, RequestKind::read));
+
+  serve({old[1], old[2]});
+  heir.stop();
+  run_for(1s);
+  expect_unreachable(running);
+  expect_unreachable(opened_later);
+  EXPECT_EQ(read(*old[1]), "old ");
+  serve({&heir});
+  EXPECT_EQ(must(call(running, RequestKind::read)).body, "old new ");
+}
+
+TEST_P(OutlivingClient, LeavesAnOpenConnectionToTheOldClusterOnceItsConsumerHasSeenTheNewOne) {
+  const Cluster old = found({1, 2, 3});
+  submit(*old[0], {"old"});
+  Server& heir = recover(*old[0]);
+  settle({old[1], old[2]});
+  Caller& caller = connect();
+  must(call(caller, RequestKind::read));
+  serve({&heir});
+  Consumer consumer = caller.consumers->follow(Index(1), {.history = heir.node().history().id});
+  (void)await<FollowedBatch>([&](auto done) { consumer.next(std::move(done)); });
+  must(call(caller, RequestKind::command, "new"));
+  EXPECT_EQ(read(heir), "old new ");
+  EXPECT_EQ(read(*old[1]), "old ");
+}
+
+TEST_P(OutlivingClient, FollowsEachOfSeveralRestoresOfOneBackupAndReturnsToNone) {
+  Server& source = *found({1})[0];
+  const Backup backup = back_up(source);
+  source.stop();
+  Caller& caller = connect();
+  const Cluster first = restore(backup, {1, 2, 3}, {1, 2, 3});
+  serve(first);
+  must(call(caller, RequestKind::command, "first"));
+  stop(first);
+  const Cluster second = restore(backup, {1, 2, 3}, {1, 2, 3});
+  serve(second);
+  EXPECT_EQ(must(call(caller, RequestKind::read)).body, "");
+  stop(second);
+  serve(first);
+  expect_unreachable(caller);
+}
+
+// With `keep_position` both histories give out the same session ids.
+TEST_P(OutlivingClient, OpensANewSessionInANewHistory) {
+  kind_.has_sessions = true;
+  Server& source = *found({1})[0];
+  const Backup backup = back_up(source);
+  source.stop();
+  const FencingOptions same_position{.keep_position = true};
+  Server& first = *restore(backup, {2}, {2}, same_position)[0];
+  serve({&first});
+  Caller& early = connect();
+  must(call(early, RequestKind::command, "a"));
+  first.stop();
+
+  Server& second = *restore(backup, {2}, {2}, same_position)[0];
+  serve({&second});
+  Caller& late = connect();
+  must(call(late, RequestKind::command, "b"));
+  must(call(late, RequestKind::command, "c"));
+  must(call(early, RequestKind::command, "d"));
+  EXPECT_EQ(read(second), "b c d ");
+}
+
+class OutlivingConsumer : public Histories {
+ protected:
+  Result<FollowedBatch> next(Consumer& consumer) {
+    return await<FollowedBatch>([&](auto done) { consumer.next(std::move(done)); });
+  }
+  // All commands up to the first empty batch.
+  std::string drain(Consumer& consumer) {
+    std::string text;
+    for (FollowedBatch batch; !(batch = must(next(consumer))).empty();) {
+      for (const FollowedCommand& command : batch)
+        text.append(command.text()).append(" ");
+    }
+    return text;
+  }
+  Error expect_other_history(Consumer& consumer) {
+    const Result<FollowedBatch> batch = next(consumer);
+    const Error error = batch ? Error{ErrorCode::invalid, "it got a batch"} : batch.error();
+    EXPECT_EQ(error.code, ErrorCode::compacted) << error.message;
+    EXPECT_TRUE(error.other_history);
+    return error;
+  }
+  // Only node 1 survives, and it lacks the commands x and y.
+  Cluster found_and_diverge(Consumer& consumer) {
+    const Cluster old = found({1, 2, 3});
+    submit(*old[0], {"a"});
+    old[0]->stop();
+    settle({old[1], old[2]});
+    submit(*old[1], {"x", "y"});
+    EXPECT_EQ(drain(consumer), "a x y ");
+    stop(old);
+    return old;
+  }
+
+  const std::vector<std::string> later_{"1", "2", "3", "4", "5", "6", "7", "8"};
+};
+INSTANTIATE_TEST_SUITE_P(Level, OutlivingConsumer, format_levels());
+
+TEST_P(OutlivingConsumer, IsToldWhenARecoveryWithoutSnapshotsHasLostWhatItGot) {
+  kind_.has_snapshots = false;
+  Caller& caller = connect();
+  Consumer consumer = caller.consumers->follow(Index(1), {.name = "export", .wait = 1s});
+  Server& heir = recover(*found_and_diverge(consumer)[0]);
+  serve({&heir});
+  expect_other_history(consumer);  // while its position is after the end of the log
+  submit(heir, later_);
+  const Error error = expect_other_history(consumer);
+  Consumer again = caller.consumers->follow(Index(error.first_available), {.wait = 1s});
+  EXPECT_THAT(drain(again), testing::EndsWith("1 2 3 4 5 6 7 8 "));
+}
+
+TEST_P(OutlivingConsumer, GoesOnWithoutAnErrorIfTheRecoveryHasAllThatItGot) {
+  kind_.has_snapshots = false;
+  const Cluster old = found({1, 2, 3});
+  submit(*old[0], {"a", "b"});
+  Consumer consumer = connect().consumers->follow(Index(1), {.name = "export", .wait = 1s});
+  ASSERT_EQ(drain(consumer), "a b ");
+  stop(old);
+  Server& heir = recover(*old[0]);
+  serve({&heir});
+  submit(heir, later_);
+  EXPECT_EQ(drain(consumer), "1 2 3 4 5 6 7 8 ");
+  EXPECT_EQ(consumer.history().number, heir.node().history().id.number);
+  EXPECT_TRUE(heir.node().status().consumers.contains("export"));
+}
+
+TEST_P(OutlivingConsumer, RebuildsFromASnapshotAfterARestoreWithOrWithoutItsPosition) {
+  for (const bool keep_position : {true, false}) {
+    const Cluster old = found({1, 2, 3});
+    submit(*old[0], {"a"});
+    const Backup backup = back_up(*old[0]);
+    submit(*old[0], {"w", "x", "y", "z"});
+    Consumer consumer = connect().consumers->follow(Index(1), {.wait = 1s});
+    ASSERT_EQ(drain(consumer), "a w x y z ");
+    stop(old);
+    Server& heir = *restore(backup, {1}, {1}, {.keep_position = keep_position})[0];
+    serve({&heir});
+    submit(heir, later_);
+    expect_other_history(consumer);
+    std::string state;
+    for (bool is_last = false; !is_last;) {
+      const SnapshotPiece piece =
+          must(await<SnapshotPiece>([&](auto done) { consumer.read_snapshot(std::move(done)); }));
+      state += piece.bytes;
+      is_last = piece.is_last;
+    }
+    submit(heir, {"9"});
+    EXPECT_EQ(state + drain(consumer), "a 1 2 3 4 5 6 7 8 9 ");
+    heir.stop();
+  }
+}
+
+TEST_P(OutlivingConsumer, AStoredPositionIsCheckedWithItsHistory) {
+  kind_.has_snapshots = false;
+  Consumer first = connect().consumers->follow(Index(1), {.wait = 1s});
+  const Cluster old = found_and_diverge(first);
+  Server& heir = recover(*old[0]);
+  serve({&heir});
+  submit(heir, later_);
+  for (client::ConsumerHub* hub : {&heir.process->host.consumers(), connect().consumers.get()}) {
+    Consumer resumed = hub->follow(first.position(), {.wait = 1s, .history = first.history()});
+    expect_other_history(resumed);
+  }
+
+  Consumer second = connect().consumers->follow(Index(1), {.wait = 1s});
+  ASSERT_EQ(drain(second), "a 1 2 3 4 5 6 7 8 ");
+  const FollowOptions stored{.wait = 1s, .timeout = 5s, .history = second.history()};
+  Consumer same = heir.process->host.consumers().follow(second.position(), stored);
+  EXPECT_EQ(drain(same), "");
+  heir.stop();
+  serve({old[1], old[2]});
+  Consumer local = old[1]->process->host.consumers().follow(Index(3), stored);
+  EXPECT_EQ(next(local).error().code, ErrorCode::wrong_cluster);
+  Consumer remote = connect().consumers->follow(Index(3), stored);
+  EXPECT_EQ(next(remote).error().code, ErrorCode::no_leader);
+}
+
+}  // namespace
+}  // namespace keel::test
