@@ -130,7 +130,7 @@ foreach(folder IN LISTS unit_folders)
     if(KEEL_WITH_SQLITE AND KEEL_WITH_ROCKSDB)
       list(APPEND links keel_sqlite keel_rocksdb)
     else()
-      list(FILTER sources EXCLUDE REGEX "/stores_test")
+      list(FILTER sources EXCLUDE REGEX "[/_]stores_test")
     endif()
   endif()
   if(name STREQUAL "c")  # the shared library; certificates come from the other

@@ -10,6 +10,7 @@ namespace {
 // How many of the batches are applied at once, and after how many the image is synced.
 constexpr double at_once = 0.3;
 constexpr double synced = 0.05;
+constexpr Duration longest_call_for_one_timer = std::chrono::milliseconds(2);
 
 using Bytes = std::vector<std::byte>;
 
@@ -108,7 +109,10 @@ void SlowMachine::apply(std::span<Command> commands, Index up_to, Completion<Rep
   work_.emplace(commands, up_to, std::move(done));
   if (latency_ <= Duration(0) || random_.chance(at_once)) return finish();
   ++counts_.late;
-  timeline_.post(owner_, timeline_.now() + random_.between(Duration(1), latency_), [this] { finish(); });
+  // A machine that takes no batches of timers gets a call for each. Only a quick one could replay a long log in time.
+  const bool is_one_of_many = !commands.empty() && commands.front().is_timer() && !takes_timer_batches();
+  const Duration longest = is_one_of_many ? std::min(latency_, longest_call_for_one_timer) : latency_;
+  timeline_.post(owner_, timeline_.now() + random_.between(Duration(1), longest), [this] { finish(); });
 }
 
 // The state changes only now, so that a read that does not wait for the batch returns stale data.

@@ -1,10 +1,12 @@
 """Ctrl-C, the garbage collector, forks, and the end of the interpreter."""
+import contextlib
 import gc
 import os
 import signal
 import subprocess
 import sys
 import textwrap
+import threading
 import weakref
 from pathlib import Path
 
@@ -86,6 +88,29 @@ class Life(Sole):
         replica.while_leading(lambda _: replica.close())
         with self.assertRaises(keel.StoppingError):
             until(lambda: not replica.status())
+
+    def test_a_command_may_close_its_replica(self):
+        machine = Text()
+        replica = self.open(machine)
+        returned = threading.Event()
+        machine.execute = lambda _: (replica.close(), returned.set(), b"")[-1]
+        with contextlib.suppress(keel.Error):
+            replica.submit("a", timeout=LONG)
+        self.assertTrue(returned.wait(LONG))
+
+    def test_a_replica_is_not_ready_while_its_machine_hangs(self):
+        machine = Text()
+        released = threading.Event()
+        machine.execute = lambda _: (released.wait(), b"")[-1]
+        replica = self.open(machine, max_machine_stall=0.05)
+        self.addCleanup(released.set)
+        until(lambda: replica.status().not_ready is None)
+        caller = threading.Thread(target=lambda: replica.submit("a", timeout=LONG))
+        caller.start()
+        until(lambda: "no progress" in str(replica.status().not_ready))
+        released.set()
+        caller.join()
+        until(lambda: replica.status().not_ready is None)
 
     def test_the_example_with_asyncio(self):
         example = HERE.parents[1] / "examples/python/reminders.py"

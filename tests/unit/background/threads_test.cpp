@@ -4,6 +4,7 @@
 
 #include <boost/asio/executor_work_guard.hpp>
 
+#include "keel/host.hpp"
 #include "keel/replica/recover.hpp"
 #include "keel/replica/restore.hpp"
 #include "real_replica.hpp"
@@ -91,6 +92,47 @@ TEST_F(OwnThread, AQueryMayCloseTheReplica) {
   Replica replica = open(machine_);
   EXPECT_TRUE(replica.read([&] { replica.close(); }, {.timeout = 1min}).get());
   EXPECT_EQ(replica.submit("a", patient).get().error().code, ErrorCode::stopping);
+}
+
+TEST_F(OwnThread, ACommandMayCloseItsHost) {
+  struct Parts {
+    Scroll scroll;
+    ThreadedMachine threaded{scroll};
+  };
+  struct OnThread final : Parts, ForwardingMachine {
+    OnThread() : ForwardingMachine(threaded) {}
+  };
+  std::optional<Host> host;
+  Signal returned;
+  HostOptions options{.cluster = "shop", .id = 1, .hosts = options_.members, .directory = options_.directory};
+  options.start = Start::new_cluster;
+  options.election_timeout = options_.election_timeout;
+  options.heartbeat_interval = options_.heartbeat_interval;
+  options.log_levels = LogLevel::off;
+  options.segment_bytes = 1u << 20;
+  options.make_machine = [&](const GroupInfo&) {
+    auto machine = std::make_unique<OnThread>();
+    machine->scroll.on_call = [&](const std::string& call) {
+      if (call == "close") host->close(), returned.raise();
+    };
+    return machine;
+  };
+  host.emplace(Host::open(options).value());
+  ASSERT_TRUE(host->create_group({.id = 1, .voters = {1}}, patient).get());
+  (void)host->group(1).value().submit("close", patient);
+  returned.wait();
+  host->close();
+}
+
+// A search among all of them for each one would take five billion steps.
+TEST_F(OwnThread, AHundredThousandConsumersCloseQuickly) {
+  Replica replica = open(machine_);
+  std::vector<Consumer> consumers;
+  consumers.reserve(100'000);
+  while (consumers.size() < consumers.capacity())
+    consumers.push_back(replica.follow(Index(1)));
+  consumers.clear();
+  EXPECT_TRUE(replica.submit("a", patient).get());
 }
 
 TEST_F(OwnThread, AnAsynchronousMachineUsesItsTimersAndMayThrowThere) {

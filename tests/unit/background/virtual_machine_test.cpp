@@ -183,6 +183,29 @@ TEST_F(Threaded, LooksAtTheStateForFreesSpaceOnlyWhileIdle) {
   EXPECT_TRUE(machine.frees_space({}));
 }
 
+TEST_F(Threaded, KnowsThatARepeatedCommandFreesSpaceAlthoughItIsNeverIdle) {
+  start();
+  std::vector<bool> answers;
+  inner.on_call = [&](const std::string& call) {
+    if (call == "a") answers.push_back(machine.frees_space({}));
+  };
+  apply(2, "a", first);
+  run();
+  apply(3, "a", second);
+  run();
+  EXPECT_THAT(answers, ElementsAre(false, true));
+}
+
+TEST_F(Threaded, CountsTheCommandsOfABatchWhileItRuns) {
+  start();
+  std::vector<std::uint64_t> steps;
+  inner.on_call = [&](const std::string&) { steps.push_back(machine.steps_finished()); };
+  std::vector commands{command_at(2, "a"), command_at(3, "b")};
+  machine.apply(commands, Index(3), into(first));
+  run();
+  EXPECT_LT(steps.at(0), steps.at(1));
+}
+
 TEST_F(Threaded, RunsAndAnswersNothingAfterTheNodeHasStoppedAndServesTheNext) {
   start();
   apply(2, "a", first);

@@ -145,5 +145,23 @@ TEST(CCallbackThread, AStuckCallbackStopsNoCommitAndBoundsTheCalls) {
   go_on.set_value();
 }
 
+TEST(CMachineThread, AHungMachineMakesTheReplicaNotReadyUntilItGoesOn) {
+  Sole sole;
+  std::promise<void> released;
+  const std::future<void> when_released = released.get_future();
+  sole.options.machine_thread = true;
+  sole.options.max_machine_stall = std::chrono::milliseconds(50);
+  sole.machine.execute = [&](const Command&) { return when_released.wait(), "done"; };
+  Replica replica = sole.open();
+  const auto is_ready = [&] { return replica.status().value()->not_ready == nullptr; };
+  wait_until(is_ready);
+  auto [done, answer] = promised<Answer>();
+  replica.submit("a", patient, done);
+  wait_until([&] { return !is_ready(); });
+  released.set_value();
+  EXPECT_EQ(answer.get()->reply, "done");
+  wait_until(is_ready);
+}
+
 }  // namespace
 }  // namespace keel17::test

@@ -71,6 +71,22 @@ TEST_F(HandOverTest, ChoosesTheFittestPeerThatIsAliveAndHasAllCommittedEntries) 
   EXPECT_EQ(target(), 3u);
 }
 
+TEST_F(HandOverTest, ChoosesAPeerThatKeepsUpAlthoughItNeverHasAllCommittedEntries) {
+  begin();
+  for (int round = 0; round < 3; ++round) {
+    acknowledge(3);
+    pass(100ms);
+  }
+  ASSERT_TRUE(raft().propose(EntryKind::command, Payload::with_size(0)));
+  settle();
+  acknowledge(2);
+  tell(2, Fitness::broken);
+  tell(3, Fitness::fit);
+  fail_machine();
+  run(hand_over());
+  EXPECT_EQ(target(), 3u);
+}
+
 TEST_F(HandOverTest, DoesNotReplaceATransferInProgress) {
   begin();
   tell(2, Fitness::fit);

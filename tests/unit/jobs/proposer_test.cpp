@@ -85,5 +85,21 @@ TEST_F(ProposerTest, CommandsGoOnAsSoonAsTheClusterIsFounded) {
   EXPECT_EQ(resumed, 1);
 }
 
+TEST_F(ProposerTest, RefusesCommandsWhileItsMachineIsFarBehind) {
+  options.raft.max_uncommitted_bytes = 1;
+  options.raft.max_entry_bytes = 8u << 20;
+  start();
+  lead();
+  const auto propose = [&] { return proposer().propose(EntryKind::command, Payload::with_size(8u << 20), {}, {}); };
+  for (int i = 0; i < 16; ++i) {
+    ASSERT_TRUE(propose());
+    settle();
+    acknowledge(2);
+  }
+  EXPECT_EQ(propose().error().code, ErrorCode::overloaded);
+  apply();
+  EXPECT_TRUE(propose());
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -253,6 +253,15 @@ TEST_F(SnapshotterTest, AnAbandonedSaveEndsAtItsNextReadAndIsNoFailure) {
   EXPECT_TRUE(caller.none());
 }
 
+TEST_F(SnapshotterTest, AfterAnAbandonedSaveTheNextOfferFindsTheStoreFree) {
+  always_wants_one();
+  begin();
+  ASSERT_TRUE(saves());
+  snapshotter().abandon_save();
+  fail_save(ErrorCode::stopping);
+  EXPECT_TRUE(works_after(snapshotter(), 1s, [&] { return store.saves.size() == 2; }));
+}
+
 TEST_F(SnapshotterTest, SavesForAPeerOnceTheWantedEntryIsApplied) {
   begin();
   snapshotter().want(Index(8));

@@ -30,6 +30,21 @@ TEST_F(TurnTest, SeveralInputsAndAWriteThatEndsAtOnceTakeOneTask) {
   EXPECT_FALSE(executor.run_one());
 }
 
+TEST_F(TurnTest, ASnapshotComesBeforeTheNextBatch) {
+  machine.is_slow = true;
+  options.max_apply_entries = 1;
+  begin({.last = 9});
+  receive(Heartbeat{.commit = Index(9)});
+  work();
+  whole->take_snapshot(caller.take());
+  work();
+  machine.batches.back()(Replies(1));
+  work();
+  ASSERT_EQ(store.saves.size(), 1u);
+  EXPECT_EQ(store.saves[0].base.position.index.value(), 2u);
+  EXPECT_EQ(machine.seen, (Numbers{2, 3}));
+}
+
 TEST_F(TurnTest, AFailureAtTheEndOfATurnStillReachesTheCallers) {
   begin();
   whole->take_snapshot(caller.take());

@@ -30,8 +30,8 @@ class StoredAlarms final : public DurableMachine {
   Index applied() override { return file_.applied; }
   void apply_with(std::span<Command> commands, Index up_to, Finish finish, Completion<Replies> done) override {
     Replies replies;
-    for (const Command& command : commands)
-      replies.push_back(model_.execute(command));
+    for (Command& command : commands)
+      replies.push_back(command.claim() ? model_.execute(command) : Reply());
     store(up_to, finish ? finish(replies) : Values());
     done(std::move(replies));
   }
@@ -51,6 +51,7 @@ class StoredAlarms final : public DurableMachine {
           done({});
         });
   }
+  [[nodiscard]] bool takes_timer_batches() const override { return true; }
   Result<Values> values() override { return Values(file_.values.begin(), file_.values.end()); }
   [[nodiscard]] const test::AlarmModel& model() const { return model_; }
 
@@ -79,6 +80,7 @@ class AlarmService final : private AlarmParts<Machine>, public ForwardingMachine
   explicit AlarmService(auto&... arguments) : AlarmParts<Machine>(arguments...), ForwardingMachine(this->sessions) {}
 
   [[nodiscard]] const test::AlarmModel& model() const { return this->alarms.model(); }
+  [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
   [[nodiscard]] std::uint64_t digest() const override { return std::hash<std::string>()(model().text()); }
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override { return StateDigest{.value = digest()}; }
 };
