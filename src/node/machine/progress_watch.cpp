@@ -36,13 +36,16 @@ void ProgressWatch::run() {
 
 // A time in which the node itself did not run counts for little: the whole process may have been suspended.
 void ProgressWatch::measure(Instant now) {
+  // The position alone proves nothing: Raft's own entries move it without the machine.
+  const bool has_ended_batch = batch_after_ && *batch_after_ != applier.position();
+  batch_after_ = applier.is_applying() ? std::optional(applier.position()) : std::nullopt;
   if (!applier.is_applying() && !restorer.is_installing() && !is_probing_) {
     stalled_for_ = {};
     look_at_.reset();
     return;
   }
   const Mark current = mark();
-  const bool is_stalled = std::exchange(seen_, current) == current && look_at_;
+  const bool is_stalled = std::exchange(seen_, current) == current && !has_ended_batch && look_at_;
   stalled_for_ = is_stalled ? stalled_for_ + std::min(now - looked_at_, 2 * interval()) : Duration();
   looked_at_ = now;
   look_at_ = now + interval();
@@ -78,7 +81,7 @@ void ProgressWatch::probe() {
 
 ProgressWatch::Mark ProgressWatch::mark() const {
   const auto steps = call_machine<std::uint64_t>([this] { return machine.steps_finished(); });
-  return {applier.position(), steps.value_or(0), restorer.pieces_read(), late_probes_};
+  return {steps.value_or(0), restorer.pieces_read(), late_probes_};
 }
 
 Duration ProgressWatch::interval() const {

@@ -42,9 +42,8 @@ class ProgressWatch : private ProgressWatchNeeds {
   [[nodiscard]] bool is_faltering() const { return node.now() < faltering_until_; }
 
  private:
-  // Changes whenever the machine finishes something.
+  // Changes whenever the machine finishes something other than a batch.
   struct Mark {
-    Index applied;
     std::uint64_t steps = 0;
     std::uint64_t pieces_restored = 0;
     std::uint64_t late_probes = 0;
@@ -59,6 +58,7 @@ class ProgressWatch : private ProgressWatchNeeds {
 
   const Duration bound_ = node.options().max_machine_stall;
   Mark seen_;
+  std::optional<Index> batch_after_;  // the position, if the machine was at a batch at the last look
   Duration stalled_for_{};
   Instant looked_at_{};
   std::optional<Instant> look_at_;  // set while the machine has work

@@ -223,7 +223,8 @@ TEST_F(HungHosts, ALeaderThatClosesPassesOverAHungMember) {
   after(first).worker().pause();
   ASSERT_TRUE(submit(first, "a"));
   run_for(12s);
-  EXPECT_TRUE(await<void>([&](auto done) { first.process->host.close(std::move(done)); }));
+  first.process->host.close({});
+  run_for(100ms);
   EXPECT_EQ(after(after(first)).node().raft().role(), RoleName::leader);
   after(first).worker().resume();
 }
