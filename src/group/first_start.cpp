@@ -59,7 +59,7 @@ Result<void> fill_store(StartingDirectory& directory, const ReplicaOptions& opti
 
 Result<std::unique_ptr<StartingDirectory>> StartingDirectory::open(Platform& waiting, const ReplicaOptions& options,
                                                                    RunUntil run) {
-  auto directory = std::make_unique<StartingDirectory>(waiting.executor(), std::move(run));
+  auto directory = std::make_unique<StartingDirectory>(waiting, options.directory, std::move(run));
   auto disk = waiting.open_directory(options.directory);
   if (!disk) return std::unexpected(std::move(disk).error());
   directory->disk_ = std::move(*disk);
@@ -69,6 +69,14 @@ Result<std::unique_ptr<StartingDirectory>> StartingDirectory::open(Platform& wai
   if (!options.cluster.empty() && identity->cluster_name != options.cluster) return nullptr;
   directory->owner_ = {identity->cluster, identity->group, identity->node};
   return directory;
+}
+
+Result<void> StartingDirectory::reopen() {
+  disk_.reset();
+  auto disk = platform_.open_directory(path_);
+  if (!disk) return std::unexpected(std::move(disk).error());
+  disk_ = std::move(*disk);
+  return disk_->lock();
 }
 
 Result<void> StartingDirectory::remove(std::string_view name) {

@@ -25,16 +25,21 @@ class StartingDirectory {
   // Null if the directory is not this replica's: the start itself then says what is wrong. `waiting` must outlive it.
   static Result<std::unique_ptr<StartingDirectory>> open(Platform& waiting, const ReplicaOptions& options,
                                                          RunUntil run);
-  StartingDirectory(Executor& executor, RunUntil run) : executor_(executor), run_(std::move(run)) {}
+  StartingDirectory(Platform& platform, std::filesystem::path path, RunUntil run)
+      : platform_(platform), path_(std::move(path)), run_(std::move(run)) {}
 
   [[nodiscard]] Disk& disk() { return *disk_; }
-  [[nodiscard]] Executor& executor() { return executor_; }
+  [[nodiscard]] Executor& executor() { return platform_.executor(); }
   [[nodiscard]] const RunUntil& run() const { return run_; }
   [[nodiscard]] const LogIdentity& owner() const { return owner_; }
   Result<void> remove(std::string_view name);
+  // Call this between closing a store and opening the next. A closed store may leave writes, renames and removals in progress, which
+  // end only with their Disk.
+  Result<void> reopen();
 
  private:
-  Executor& executor_;
+  Platform& platform_;
+  const std::filesystem::path path_;
   const RunUntil run_;
   std::unique_ptr<Disk> disk_;
   LogIdentity owner_;

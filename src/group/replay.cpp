@@ -67,6 +67,7 @@ class Replay {
     const auto is_due = check_log(*next);
     if (!is_due) return std::unexpected(is_due.error());
     if (!*is_due) return nullptr;
+    if (auto opened = directory_.reopen(); !opened) return std::unexpected(opened.error());
     log_.write(LogSubject::log, LogLevel::info,
                fmt::format("applying the recovered log; the new cluster continues after entry {}", next->value()));
     const auto timers = std::make_shared<TimerTable>(machine.durable_part() != nullptr);
@@ -75,6 +76,7 @@ class Replay {
     const auto replayed = apply_all(machine, timers);
     timers->set_paused(false);
     if (!replayed) return std::unexpected(replayed.error());
+    if (auto opened = directory_.reopen(); !opened) return std::unexpected(opened.error());
     if (replayed->snapshot) {
       if (auto moved = continue_at(*next, *replayed->snapshot); !moved) return std::unexpected(moved.error());
     } else {

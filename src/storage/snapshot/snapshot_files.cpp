@@ -49,6 +49,12 @@ Result<Damage> load(Disk& disk, const LogIdentity& identity, StoredSnapshot& sna
   return check_parts(disk, snapshot);
 }
 
+// A store that was closed may still have been dropping the snapshot when the directory was listed.
+bool has_lost_head(Disk& disk, std::uint64_t number) {
+  const auto head = disk.open(snapshot_name(number));
+  return !head && head.error().code == ErrorCode::not_found;
+}
+
 }  // namespace
 
 std::vector<std::string> StoredSnapshot::part_names() const {
@@ -75,8 +81,11 @@ Result<SnapshotsOnDisk> find_snapshots(Disk& disk, const LogIdentity& identity) 
     }
     auto snapshot = std::make_shared<StoredSnapshot>(StoredSnapshot{.number = number});
     auto damage = load(disk, identity, *snapshot);
-    if (!damage) return std::unexpected(std::move(damage.error()));
-    if (damage->empty()) {
+    if ((!damage || !damage->empty()) && has_lost_head(disk, number)) {
+      std::ranges::move(own, std::back_inserter(found.unfinished));
+    } else if (!damage) {
+      return std::unexpected(std::move(damage.error()));
+    } else if (damage->empty()) {
       found.snapshots.insert_or_assign(snapshot->head.info.base.position.index, std::move(snapshot));
     } else {
       found.damaged.push_back(std::move(*damage));
