@@ -10,6 +10,7 @@
 
 #include "machine/session_snapshot.hpp"
 #include "machine/session_table.hpp"
+#include "machine/stack.hpp"
 #include "port/snapshot_beginning.hpp"
 #include "raft/bytes.hpp"
 #include "wire/checksum.hpp"
@@ -129,7 +130,10 @@ SessionMachine::SessionMachine(StateMachine& inner, SessionLimits limits)
 SessionMachine::~SessionMachine() = default;
 
 Index SessionMachine::applied() {
+  StackSurvey::report_sessions();
   const Index applied = inner().applied();
+  const bool has_store = inner().durable_part() != nullptr || StackSurvey::database() != nullptr;
+  if (has_store && !stores_values(inner())) throw std::logic_error(hidden_store_error().message);
   if (applied == Index(0)) return applied;
   if (durable_ == nullptr) {
     throw std::logic_error(
@@ -138,7 +142,8 @@ Index SessionMachine::applied() {
         "that keeps its state in memory, or a DurableMachine");
   }
   const auto values = durable_->stored_values();
-  const auto loaded = values ? table_->load(*values) : std::unexpected(values.error());
+  auto loaded = values ? check_unclaimed(*values, true) : std::unexpected(values.error());
+  if (loaded) loaded = table_->load(*values);
   if (!loaded) throw std::runtime_error(loaded.error().message);  // the node does not start
   table_->loaded_at(applied);
   return applied;

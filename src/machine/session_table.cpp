@@ -51,6 +51,7 @@ std::uint64_t new_id(const Command& command) {
 }
 
 constexpr std::uint64_t terms_magic = 0x314d494c'4c45454bULL;  // "KEELLIM1"
+constexpr std::size_t terms_size = 4 * sizeof(std::uint64_t);
 
 void put(ByteWriter& out, const SessionLimits& limits) {
   out.put(limits.sessions);
@@ -138,10 +139,13 @@ std::string SessionTable::terms() const {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
+bool SessionTable::has_terms(ByteView payload) {
+  return payload.size() >= terms_size && ByteReader(payload.last(terms_size)).take<std::uint64_t>() == terms_magic;
+}
+
 // The terms follow whatever the caller has put into the entry.
 void SessionTable::adopt(ByteView payload) {
-  constexpr std::size_t size = 4 * sizeof(std::uint64_t);
-  ByteReader in(payload.last(std::min(size, payload.size())));
+  ByteReader in(payload.last(std::min(terms_size, payload.size())));
   in.require(in.take<std::uint64_t>() == terms_magic);
   const SessionLimits limits = take_limits(in);
   if (!in.ok()) return;
@@ -322,6 +326,8 @@ DurableMachine::Values SessionTable::values() const {
   replicated_.add_values(passed_prefix, values);
   return values;
 }
+
+bool SessionTable::is_head(std::string_view name) { return name == name_of({0, 0}); }
 
 DurableMachine::Values SessionTable::take_changes() {
   DurableMachine::Values values;

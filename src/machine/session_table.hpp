@@ -38,6 +38,8 @@ class SessionTable {
 
   // This replica's own limits, as an entry that opens a session carries them.
   [[nodiscard]] std::string terms() const;
+  // Whether such an entry has the terms of a leader's SessionMachine.
+  [[nodiscard]] static bool has_terms(ByteView payload);
   // Of the sessions and their replies.
   [[nodiscard]] std::uint64_t digest() const;
   // The commands of sessions that were answered here, and that the state machine did not get.
@@ -51,6 +53,8 @@ class SessionTable {
   // The same as values for a DurableMachine: one for each session and reply, so that a command changes few of them.
   [[nodiscard]] DurableMachine::Values values() const;
   Result<void> load(const DurableMachine::Values& values);
+  // Whether this is the name of the value that every stored table has.
+  [[nodiscard]] static bool is_head(std::string_view name);
   // Those that have changed since the last call; empty if they are gone.
   DurableMachine::Values take_changes();
 

@@ -18,29 +18,42 @@ Index TimerMachine::applied() {
   DurableMachine* const durable = inner().durable_part();
   if (table_ == nullptr) table_ = std::make_shared<TimerTable>(durable != nullptr);
   if (durable != nullptr) durable->timer_table_ = table_;
+  StackSurvey survey;  // NOLINT(misc-const-correctness): the reports change it
   const Index applied = inner().applied();
-  offers_timers_ = (durable != nullptr || inner().state_is_in_memory()) && !inner().wants_appended();
+  const bool is_in_memory = inner().state_is_in_memory();
+  const bool passes_hooks = durable != nullptr || is_in_memory;
+  stack_.has_sessions = survey.found_sessions() || has_sessions(inner());
+  stack_.has_database = StackSurvey::database() != nullptr;
+  stack_.lacks_sessions = !stack_.has_sessions && (passes_hooks || stack_.has_database);
+  stack_.offers_timers = passes_hooks && !inner().wants_appended();
+  stack_.may_be_on_disk = durable != nullptr || !is_in_memory;
   if (applied == Index(0)) table_->mark_loaded();
-  if (!offers_timers_ || table_->is_loaded()) return applied;
-  if (durable == nullptr) {
-    table_->mark_lost();
-  } else if (const auto values = durable->stored_values(); !values && values.error().code != ErrorCode::unsupported) {
-    throw std::runtime_error(values.error().message);  // the node does not start
-  }
+  if (!table_->is_loaded()) load_stored(durable);
+  if (!stack_.offers_timers && table_->size() > 0) throw std::logic_error(missing_timers_error().message);
   return applied;
+}
+
+// The machine has a state, and no SessionMachine has loaded the timers with its table. After an exception the node does not start.
+void TimerMachine::load_stored(DurableMachine* durable) {
+  if (durable == nullptr && stack_.offers_timers) table_->mark_lost();
+  if (durable == nullptr && !stack_.has_sessions) durable = StackSurvey::database();  // a wrapper hides it
+  if (durable == nullptr) return;
+  const auto values = durable->stored_values();
+  const auto checked = values ? check_unclaimed(*values, stack_.has_sessions) : std::unexpected(values.error());
+  if (!checked && checked.error().code != ErrorCode::unsupported) throw std::runtime_error(checked.error().message);
 }
 
 void TimerMachine::apply(std::span<Command> commands, Index up_to, Completion<Replies> done) {
   bool has_timer = false;
   for (Command& command : commands) {
-    command.timers = offers_timers_ ? table_.get() : nullptr;
+    command.timers = stack_.offers_timers ? table_.get() : nullptr;
     has_timer = has_timer || command.is_timer();
   }
   if (!has_timer) {
     table_->begin_batch();
     return inner().apply(commands, up_to, std::move(done));
   }
-  if (!offers_timers_) {
+  if (!stack_.offers_timers) {
     return done(fail(ErrorCode::unsupported,
                      "the log fires a timer, and this program's state machine cannot have timers: run the same one on "
                      "every member"));

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "keel/port/forwarding_machine.hpp"
+#include "machine/stack.hpp"
 #include "machine/timer_table.hpp"
 
 namespace keel {
@@ -39,11 +40,13 @@ class TimerMachine final : public ForwardingMachine, public std::enable_shared_f
   // The cluster skips this entry of the next batch. Its timer is dropped, or the leader would fire it again.
   void skip(Index entry) { skipped_.insert(entry); }
 
-  // These two after `applied`.
+  // These three after `applied`.
+  [[nodiscard]] const MachineStack& stack() const { return stack_; }
   [[nodiscard]] const TimerTable& table() const { return *table_; }
   [[nodiscard]] const PassedOver& timers_passed_over() const { return table_->passed_over(); }
 
  private:
+  void load_stored(DurableMachine* durable);
   void apply_parts();
   bool fires(Command& entry);
   [[nodiscard]] std::span<Command> take_part();
@@ -51,7 +54,7 @@ class TimerMachine final : public ForwardingMachine, public std::enable_shared_f
   void part_applied(std::size_t count, Result<Replies> replies);
 
   std::shared_ptr<TimerTable> table_;
-  bool offers_timers_ = false;
+  MachineStack stack_;
   bool is_stopped_ = false;
   std::set<Index> skipped_;
 

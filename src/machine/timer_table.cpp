@@ -362,6 +362,10 @@ void TimerTable::take_changes(DurableMachine::Values& values) {
   passed_over_.take_changes(passed_timer_prefix, values);
 }
 
+bool TimerTable::is_own_value(std::string_view name) {
+  return name.starts_with(timer_prefix) || name.starts_with(passed_timer_prefix);
+}
+
 Result<void> TimerTable::take_values(DurableMachine::Values& values) {
   clear();
   mark_loaded();

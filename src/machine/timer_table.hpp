@@ -114,6 +114,7 @@ class TimerTable {
   void add_values(DurableMachine::Values& values) const;
   // Adds those that have changed since the last call; empty if they are gone.
   void take_changes(DurableMachine::Values& values);
+  [[nodiscard]] static bool is_own_value(std::string_view name);
   // Loads its own values and removes them from the list.
   Result<void> take_values(DurableMachine::Values& values);
   // Whether the table fits the state that the machine had at the start. `take_values` marks it too.

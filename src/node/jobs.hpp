@@ -24,6 +24,12 @@ struct FoundAtStart {
   WallTime log_time;                    // at the log's base
   std::uint32_t machine_version = 1;
   std::shared_ptr<TimerMachine> timed = {};  // around the user's machine; the pilot refers to it
+  // The last entry that the node's own state has, or gets from the snapshot that is restored first.
+  std::optional<Index> known = {};
+
+  [[nodiscard]] Index last_known() const {
+    return known.value_or(std::max(applied, snapshots.empty() ? Index() : snapshots.back().base.position.index));
+  }
 };
 
 // The jobs of one node, and how they are connected. Each is a class with private state. Its `Needs` name all that it uses, and
@@ -65,8 +71,7 @@ struct Jobs {
       pilot.log,
       pilot.machine,
       {node.options().max_apply_bytes, node.options().before_command ? 1 : node.options().max_apply_entries},
-      node.raft().log().base().index,
-      found->applied};
+      {.base = node.raft().log().base().index, .node = found->last_known(), .machine = found->applied}};
   MachineDigester digester{pilot.machine, node.executor(),
                            [this](const DigestAt& digest) { checker.digest_finished(digest); }};
   MachineReports reports{node.options().raft.seed.drawn};
@@ -86,11 +91,8 @@ struct Jobs {
 
   // What it stores.
   Holds holds{{node, notebook}};
-  Retention retention{
-      {node, pilot.log, holds},
-      std::max(found->applied, found->snapshots.empty() ? Index() : found->snapshots.back().base.position.index),
-      found->log_time};
-  SnapshotShelf shelf{{node, pilot.log, pilot.snapshots, state, retention},
+  Retention retention{{node, pilot.log, holds, applier, timed.stack()}, found->last_known(), found->log_time};
+  SnapshotShelf shelf{{node, pilot.log, pilot.snapshots, state, retention, holds},
                       std::move(found->snapshots),
                       [this](Index index, const Error& why) { return snapshotter.removal_failed(index, why); }};
   LogSpace space{{node, pilot.log, pilot.machine, room}};
@@ -100,7 +102,8 @@ struct Jobs {
                 [this](Message request) { inbox.receive_raft_message(std::move(request), nullptr); }};
   LogRepair repair{{node, pilot.log, notebook, outbox, messenger, formats, clock, applier, state, shelf, gate}};
   SnapshotDigests digests{{node, pilot.machine, notebook, reports, shelf}};
-  Restorer restorer{{node, pilot.machine, pilot.snapshots, applier, digester, state, shelf, digests, repair}};
+  Restorer restorer{{node, pilot.machine, pilot.snapshots, applier, digester, state, shelf, digests, repair, notebook,
+                     timed.stack()}};
   ProgressWatch progress{{node, pilot.machine, applier, digester, state, shelf, restorer}};
   MachineHistory machine_history{{node, pilot.machine, notebook, state, restorer}};
 
@@ -138,7 +141,7 @@ struct Jobs {
 
   // Input and output.
   MachineFeed machine_feed{{node, timed, applier, founding, state, versions, gate, repair, submitter, snapshotter,
-                            checker, holds, retention}};
+                            checker, holds, retention, notebook, shelf, restorer}};
   RaftOutput output{{node,        pilot.log, outbox, notebook,    messenger, clock,      applier,          founding,
                      standing,    gate,      repair, restorer,    health,    membership, change_forwarder, hand_over,
                      clock_watch, submitter, reader, machine_feed}};

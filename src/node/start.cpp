@@ -162,6 +162,43 @@ std::optional<Error> check_restorable(Index applied, Index base, const FoundSnap
                            found.damaged.empty() ? "" : found.damaged.back())};
 }
 
+// Whether the machine keeps the state that it has. A snapshot that is further on is no reason to replace it: the snapshot may be
+// damaged, and what it has more is in the log, and often not even a command.
+bool log_continues(Index applied, Index base) { return applied > Index(0) && applied >= base; }
+
+// For a machine that keeps its state: the snapshot from which the node rebuilds its own. Null: from the log's base. Release 0.3 has
+// saved some without a time.
+const SnapshotInfo* snapshot_before(Index applied, const std::vector<SnapshotInfo>& snapshots) {
+  const auto found = std::find_if(snapshots.rbegin(), snapshots.rend(), [applied](const SnapshotInfo& each) {
+    return each.base.position.index <= applied && each.base.time != WallTime();
+  });
+  return found == snapshots.rend() ? nullptr : &*found;
+}
+
+Index last_known(Index applied, Index base, const std::vector<SnapshotInfo>& snapshots) {
+  if (!log_continues(applied, base))
+    return std::max(applied, snapshots.empty() ? Index() : snapshots.back().base.position.index);
+  const SnapshotInfo* const snapshot = snapshot_before(applied, snapshots);
+  return snapshot == nullptr ? std::max(base, Index(1)) : snapshot->base.position.index;
+}
+
+void choose_state(Jobs& jobs, Index applied) {
+  const bool is_behind = jobs.shelf.newest() > applied;
+  if (!log_continues(applied, jobs.node.raft().log().base().index)) {
+    if (is_behind) jobs.restorer.install(jobs.shelf.stored().back());
+    return;
+  }
+  if (const SnapshotInfo* snapshot = snapshot_before(applied, jobs.shelf.stored())) jobs.state.reached(snapshot->base);
+  if (is_behind) jobs.restorer.keep_in_reserve(jobs.shelf.newest());
+}
+
+// A sole member never removes the snapshot that it has failed to load, so there the operator has, and knows the machine's files.
+std::optional<Error> check_reload_ended(Notes& notes, Index applied, const FoundSnapshots& found, bool has_help) {
+  if (applied > Index(0) || (found.snapshots.empty() && !has_help)) notes.stack.is_reloading = false;
+  if (!notes.stack.is_reloading || !found.snapshots.empty()) return std::nullopt;
+  return Error{ErrorCode::corrupt, "the state machine may hold a part of a snapshot that is gone"};
+}
+
 Result<Raft> make_raft(const RaftOptions& options, const Genesis* genesis, bool joins, const FoundLog& found,
                        Instant now) {
   if (genesis != nullptr) return joins ? Raft::join(options, *genesis, now) : Raft::bootstrap(options, *genesis, now);
@@ -247,6 +284,10 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
     if (auto good = check_applied(*applied, found->recovered); !good) return refuse(good.error());
   }
   const std::vector<Index> useless = take_useless(snapshots->snapshots, raft->log());
+  if (pilot.timers == nullptr) {  // otherwise this is a replay or follows one, and the record is of the same machine
+    if (auto good = check_stack(notes->stack, timed->stack(), !snapshots->snapshots.empty()); !good)
+      return refuse(good.error());
+  }
   const Index newest = snapshots->snapshots.empty() ? Index() : snapshots->snapshots.back().base.position.index;
   const auto judged = call_part<void>("the state machine", "when asked for its history", [&] {
     return judge_machine_history(
@@ -257,8 +298,11 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   if (notes->pledges.distrusts_machine) *applied = Index();
   std::optional<Error> lost_state = check_restorable(*applied, raft->log().base().index, *snapshots);
   if (notes->pledges.distrusts_machine && newest == Index()) lost_state = distrusted_machine_error();
+  if (!lost_state)
+    lost_state = check_reload_ended(*notes, *applied, *snapshots, !is_alone(*raft) && pilot.snapshots != nullptr);
   if (lost_state && (is_alone(*raft) || pilot.snapshots == nullptr)) return refuse(lost_for_good(*lost_state));
 
+  const Index known = last_known(*applied, raft->log().base().index, snapshots->snapshots);
   auto impl = std::make_shared<Impl>(
       std::move(own), Pilot{pilot.transport, pilot.log, machine, pilot.snapshots, pilot.observer, pilot.gate}, executor,
       std::move(*raft),
@@ -267,9 +311,11 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
                    .applied = *applied,
                    .log_time = found->new_base ? found->new_base->time : found->recovered.base.time,
                    .machine_version = *version,
-                   .timed = timed});
+                   .timed = timed,
+                   .known = known});
   Jobs& jobs = impl->jobs();
-  if (jobs.shelf.newest() > *applied) jobs.restorer.install(jobs.shelf.stored().back());
+  choose_state(jobs, *applied);
+  jobs.machine_feed.start(known);
   std::unique_ptr<Node> node(new Node(std::move(impl)));
   const auto begun =
       call_part<void>("the log store, the gate or the transport", "when the node started", [&]() -> Result<void> {

@@ -171,6 +171,11 @@ void RocksdbDatabase::begin_restore() {
   write_pending(false);
 }
 
+void RocksdbDatabase::reset_state() {
+  begin_restore();
+  end_restore();
+}
+
 void RocksdbDatabase::clear(rocksdb::ColumnFamilyHandle* family, bool may_delete_files) {
   if (may_delete_files) check(rocksdb::DeleteFilesInRange(open_->db.get(), family, nullptr, nullptr));
   const std::unique_ptr<rocksdb::Iterator> at(open_->db->NewIterator({}, family));

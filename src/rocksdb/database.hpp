@@ -34,6 +34,7 @@ class RocksdbDatabase final : public StateDatabase {
   [[nodiscard]] std::vector<std::string> names(std::string_view prefix) override;
   [[nodiscard]] std::unique_ptr<Dump> dump() override;
   [[nodiscard]] std::unique_ptr<Load> load_snapshot() override;
+  void reset_state() override;
   [[nodiscard]] std::unique_ptr<Digester> digester() override;
   [[nodiscard]] bool has_digest() const override { return true; }
 

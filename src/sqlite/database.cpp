@@ -111,11 +111,19 @@ Result<bool> SqliteDatabase::create_tables() {
     return keel::fail(ErrorCode::invalid, db_.name() + " must be UTF-8, as snapshots are: do not set PRAGMA encoding");
   if (is_empty) db_.execute(keel_tables_sql);
   if (db_.ok()) commands_.refresh();
-  if (is_empty && db_.ok()) {
-    if (auto created = commands_.run_schema(options_.schema); !created) db_.fail(std::move(created).error());
-  }
+  if (is_empty) create_schema();
   if (auto done = db_.status(); !done) return std::unexpected(std::move(done).error());
   return is_empty;
+}
+
+void SqliteDatabase::create_schema() {
+  if (!db_.ok()) return;
+  if (auto created = commands_.run_schema(options_.schema); !created) db_.fail(std::move(created).error());
+}
+
+void SqliteDatabase::reset_state() {
+  if (auto emptied = restore_.drop_state(); !emptied) db_.fail(std::move(emptied).error());
+  create_schema();
 }
 
 sqlite3* SqliteDatabase::reader() {

@@ -45,6 +45,7 @@ class SqliteDatabase final : public StateDatabase {
   [[nodiscard]] std::vector<std::string> names(std::string_view prefix) override;
   [[nodiscard]] std::unique_ptr<Dump> dump() override;
   [[nodiscard]] std::unique_ptr<Load> load_snapshot() override;
+  void reset_state() override;
   [[nodiscard]] std::unique_ptr<Digester> digester() override;
   [[nodiscard]] bool has_digest() const override { return true; }
 
@@ -53,6 +54,7 @@ class SqliteDatabase final : public StateDatabase {
   void prepare(Connection& connection);
   void make_durable();
   Result<bool> create_tables();
+  void create_schema();
 
   const SqliteOptions& options_;
   Connection db_;

@@ -42,10 +42,24 @@ Result<void> SqliteRestore::end() {
   return ended ? db_.status() : ended;
 }
 
+Result<void> SqliteRestore::drop_state() {
+  if (auto begun = begin(); !begun) return begun;
+  staging_.emplace(StagingDatabase::file_beside(file_), page_size_);
+  auto emptied = replace_by_nothing();
+  clear();
+  commands_.refresh();
+  return emptied;
+}
+
 // To drop the old tables would need the application's modules, and leave SQLite's own.
+Result<void> SqliteRestore::replace_by_nothing() {
+  auto emptied = replace({}, {});
+  if (emptied) commands_.pragmas().set({});
+  return emptied;
+}
+
 Result<void> SqliteRestore::begin_statements() {
-  if (auto emptied = replace({}, {}); !emptied) return emptied;
-  commands_.pragmas().set({});
+  if (auto emptied = replace_by_nothing(); !emptied) return emptied;
   use_disk(true);
   statements_.emplace(db_, commands_.pragmas().ignores_checks());
   return db_.status();

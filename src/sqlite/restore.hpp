@@ -23,8 +23,11 @@ class SqliteRestore {
   Result<void> end();
   // Drops what is left of a restore that did not reach its end.
   void clear();
+  // Leaves only the log.
+  Result<void> drop_state();
 
  private:
+  Result<void> replace_by_nothing();
   Result<void> begin_statements();
   Result<void> take_pages(ByteView record);
   Result<void> replace(const PageSnapshotHead& head, std::span<const SchemaObject> objects);

@@ -186,12 +186,11 @@ class Following(Sole):
 
         asyncio.run(run())
 
-    def test_a_replica_that_lacks_the_sessions_of_its_cluster_stops(self):
+    def test_a_replica_that_lacks_the_sessions_of_its_cluster_is_refused(self):
         with self.open(sessions=True) as replica:
             replica.open_session(timeout=LONG).submit("a", timeout=LONG)
         machine = Text()
-        replica = self.open(machine)
-        self.assertRegex(str(until(lambda: replica.status().failure)), "set `sessions` on every replica")
+        self.assertRaisesRegex(keel.Error, "set `sessions` on every replica", self.open, machine)
         self.assertEqual(machine.state, b"")
 
     def test_closing_ends_the_iteration(self):

@@ -26,7 +26,7 @@ void Reader::read(const ReadOptions& wanted, Completion<Index> done) {
   progress.query_may_follow();
   const std::optional<Index> index = known_index(wanted);
   if (!index) return reads_.add(std::move(done), wanted.deadline);
-  if (restorer.has_state() && applier.applied() >= *index)
+  if (restorer.has_state() && !applier.is_recalling() && applier.applied() >= *index)
     return node.completions().add<Index>(std::move(done), applier.applied());
   ask_raft();
   reads_.add_confirmed(*index, std::move(done), wanted.deadline);
@@ -61,7 +61,7 @@ void Reader::handle_ready(const ReadReady& ready) {
 void Reader::run() {
   if (reads_.size() > 0) progress.query_may_follow();
   if (const auto hung = health.why_hung()) end_all(*hung);
-  if (restorer.has_state()) reads_.applied(applier.applied(), node.completions());
+  if (restorer.has_state() && !applier.is_recalling()) reads_.applied(applier.applied(), node.completions());
   reads_.expire(node.now(), node.completions());
 }
 

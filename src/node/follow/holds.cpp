@@ -44,7 +44,17 @@ void Holds::applied(const Entry& entry) {
 }
 
 void Holds::run() {
-  if (std::exchange(is_unwritten_, false)) notebook.write();
+  if (!std::exchange(is_unwritten_, false)) return;
+  notebook.write([this, written = applied_entry()] {
+    durable_at_ = std::max(durable_at_, written);
+    for (auto& [entry, then] : std::exchange(waiting_, {}))
+      when_durable(entry, std::move(then));
+  });
+}
+
+void Holds::when_durable(Index entry, Task then) {
+  if (entry <= durable_at_) return then();
+  waiting_.emplace_back(entry, std::move(then));
 }
 
 }  // namespace keel

@@ -1,6 +1,8 @@
 #pragma once
 
 #include <optional>
+#include <utility>
+#include <vector>
 
 #include "node/follow/hold_table.hpp"
 #include "node/identity/notebook.hpp"
@@ -34,6 +36,10 @@ class Holds : private HoldsNeeds {
   void applied(const Entry& entry);
   // Writes the notes, once for all entries of a turn.
   void run();
+  // The entry with the latest table that this node has applied; 0: none.
+  [[nodiscard]] Index applied_entry() const { return notebook.notes().holds_at; }
+  // Runs `then` when the table of this entry, or a later one, is durable; at once if it is.
+  void when_durable(Index entry, Task then);
 
  private:
   [[nodiscard]] bool has_proposed() const { return proposed_at_.index != Index() && proposed_at_.term == raft.term(); }
@@ -41,6 +47,8 @@ class Holds : private HoldsNeeds {
   LogPosition proposed_at_;
   HoldTable proposed_;
   bool is_unwritten_ = false;
+  Index durable_at_ = notebook.notes().holds_at;
+  std::vector<std::pair<Index, Task>> waiting_;  // one for each read of a snapshot that is being saved
 };
 
 }  // namespace keel

@@ -81,8 +81,15 @@ Index Retention::first_affordable(Index last) const {
   return from.index + share_of(to.index - from.index, cut - from.bytes, to.bytes - from.bytes) + 1;
 }
 
+std::optional<Index> Retention::first_needed() const {
+  const std::optional<Index> by_name = holds.first_needed();
+  const Index machine = applier.machine_index();
+  if (!stack.may_be_on_disk || machine == Index() || machine < raft.log().base().index) return by_name;
+  return std::min(machine.next(), by_name.value_or(machine.next()));
+}
+
 LogBase Retention::limit(const LogBase& wanted) const {
-  const std::optional<Index> needed = holds.first_needed();
+  const std::optional<Index> needed = first_needed();
   const Index last = wanted.position.index;
   if (!needed || *needed > last || last < marks_.front().index || last > last_.index) return wanted;
   const Index index = std::max({needed->previous(), first_affordable(last), raft.log().base().index});

@@ -3,7 +3,9 @@
 #include <cstdint>
 #include <vector>
 
+#include "machine/stack.hpp"
 #include "node/follow/holds.hpp"
+#include "node/machine/applier.hpp"
 #include "node/runtime.hpp"
 
 namespace keel {
@@ -12,18 +14,21 @@ struct RetentionNeeds {
   Runtime& node;
   const LogStore& log;
   const Holds& holds;
+  const Applier& applier;
+  const MachineStack& stack;
   const Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };
 
 // Decides how much of the log stays for named consumers although a snapshot could replace it: from the first entry that one needs,
-// but at most the last `max_held_log_bytes`.
+// but at most the last `max_held_log_bytes`. A machine on disk counts as one: if a snapshot ends in entries that the machine does
+// not see, the log must still continue the machine's state, or the next start would have to replace it.
 //
 // The log can then begin between two snapshots. So this keeps what Raft forgets about applied entries: their configurations, and
 // at marks between them the bytes and the time.
 class Retention : private RetentionNeeds {
  public:
-  // The node applies no entry up to `covered`, which its state machine or a snapshot has. `time`: at the log's base.
+  // The node applies no entry up to `covered`, which its own state has. `time`: at the log's base.
   Retention(const RetentionNeeds& needs, Index covered, WallTime time);
 
   // Call this for each applied entry, before Raft hears of it.
@@ -43,6 +48,7 @@ class Retention : private RetentionNeeds {
 
   void begin_at(Index index, WallTime time);
   void forget_compacted();
+  [[nodiscard]] std::optional<Index> first_needed() const;
   [[nodiscard]] Index first_affordable(Index last) const;
 
   Configurations configurations_;  // from the first mark to `last_`

@@ -47,7 +47,8 @@ void read_holds(wire::Reader& reader, Notes& notes) {
 
 std::vector<std::byte> encode(const Notes& notes) {
   LogPosition acknowledged = notes.acknowledged;
-  const StoredPledges pledges = pack(notes.pledges, notes.starts, acknowledged);
+  StoredPledges pledges = pack(notes.pledges, notes.starts, acknowledged);
+  pledges.bits |= bits_of(notes.stack);
   const bool has_pledges = pledges.bits != 0;
   const std::size_t peers = notes.peers.size() + (has_pledges ? 1 : 0);
   std::vector<std::byte> bytes(fixed_size + notes.genesis.size() + peers * peer_size + notes.draws.size() * draw_size +
@@ -107,6 +108,7 @@ Result<Notes> decode_notes(ByteView bytes) {
   const Notes::Peer stored = first ? first.mapped() : Notes::Peer{};
   notes.pledges = unpack({stored.incarnation.value(), stored.run.count, stored.run.drawn, stored.added}, notes.starts,
                          notes.acknowledged);
+  if (stored.run.count == notes.starts) notes.stack = stack_record_in(stored.run.drawn);
   if (whole && notes.incarnation != Incarnation()) return notes;
   return fail(ErrorCode::corrupt,
               "this node's notes, which its log store keeps, are damaged: treat this node's data as "

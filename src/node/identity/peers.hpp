@@ -13,6 +13,7 @@
 #include "keel/wire/peer_message.hpp"
 #include "node/follow/hold_table.hpp"
 #include "node/identity/pledges.hpp"
+#include "node/machine/stack_record.hpp"
 
 namespace keel {
 
@@ -50,7 +51,8 @@ struct Notes {
   std::vector<MachineReport::Digest> snapshot_digests = {};  // that the state had when they were saved; oldest first
   static constexpr std::size_t max_snapshot_digests = 8;
   HoldTable holds = {};
-  Index holds_at = {};  // the entry that `holds` is from; 0: there was none
+  Index holds_at = {};     // the entry that `holds` is from; 0: there was none
+  StackRecord stack = {};  // set only from format level 3 on
   bool operator==(const Notes&) const = default;
 };
 [[nodiscard]] std::vector<std::byte> encode(const Notes& notes);

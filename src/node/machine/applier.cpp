@@ -32,14 +32,16 @@ Result<std::vector<Entry>> check_read(const Log& log, IndexRange wanted, std::ve
 
 }  // namespace
 
-Applier::Applier(LogStore& log, StateMachine& machine, Limits limits, Index base, Index applied)
+Applier::Applier(LogStore& log, StateMachine& machine, Limits limits, AtStart start)
     : log_(log),
       machine_(machine),
       limits_(limits),
       left_this_turn_(limits),
-      position_(base),
-      target_(base),
-      machine_start_(applied) {}
+      position_(start.base),
+      target_(start.base),
+      machine_start_(start.machine),
+      node_start_(std::min(start.node, start.machine)),
+      machine_index_(start.machine) {}
 
 void Applier::extend(IndexRange range) {
   KEEL_ASSERT(range.first == target_.next(), "ranges to apply follow one another");
@@ -72,7 +74,7 @@ void Applier::restored(const LogBase& base) {
   KEEL_ASSERT(held_ && !applying_, "a state machine is restored between two batches");
   held_ = false;
   lacks_data_ = false;
-  machine_start_ = index;
+  machine_start_ = node_start_ = machine_index_ = index;
   position_ = std::min(target_, index);
 }
 
@@ -81,13 +83,21 @@ void Applier::follow(const Configuration& configuration) {
   format_level_ = configuration.format_level;
 }
 
-void Applier::skip_applied() { position_ = std::max(position_, std::min(target_, machine_start_)); }
+void Applier::skip_applied() { position_ = std::max(position_, std::min(target_, node_start_)); }
+
+void Applier::pass_unreadable() {
+  KEEL_ASSERT(position_ < machine_start_, "only an entry that the machine has can be passed");
+  ++position_;
+  version_ = 0;
+  left_this_turn_.entries -= std::min<std::size_t>(left_this_turn_.entries, 1);
+  sink_->wake();
+}
 
 void Applier::run(const Raft& raft, const std::weak_ptr<const void>& alive) {
   running_ = true;
   skip_applied();
-  if (version_ == 0 && has_more()) follow(*raft.configurations().at(std::max(position_, Index(1))));
   while (has_more() && left_this_turn_.entries > 0 && left_this_turn_.bytes > 0) {
+    if (version_ == 0) follow(*raft.configurations().at(std::max(position_, Index(1))));
     if (!entries_read_.empty()) {
       apply_batch(std::exchange(entries_read_, {}), alive);
       continue;
@@ -108,7 +118,8 @@ void Applier::run(const Raft& raft, const std::weak_ptr<const void>& alive) {
 void Applier::read_entries(const Raft& raft, const std::weak_ptr<const void>& alive) {
   busy_ = true;
   const std::uint64_t call = ++last_call_;
-  const IndexRange wanted = IndexRange{position_.next(), target_}.first_few(limits_.entries);
+  const Index last = position_ < machine_start_ ? std::min(target_, machine_start_) : target_;
+  const IndexRange wanted = IndexRange{position_.next(), last}.first_few(limits_.entries);
   log_.read(wanted, limits_.bytes, [this, &raft, wanted, call, alive](Result<std::vector<Entry>> found) {
     if (alive.expired() || call != last_call_ || !busy_ || stopped_) return;
     busy_ = false;
@@ -127,8 +138,20 @@ void Applier::cut_batch(std::vector<Entry>& entries) {
   entries.erase(end, entries.end());
 }
 
+void Applier::recall(std::span<const Entry> entries) {
+  version_ = 0;
+  for (const Entry& entry : entries) {
+    if (entry.index > machine_start_ || stopped_) return;
+    left_this_turn_.bytes -= std::min(left_this_turn_.bytes, entry.payload.size());
+    left_this_turn_.entries -= std::min<std::size_t>(left_this_turn_.entries, 1);
+    position_ = entry.index;
+    sink_->recalled(entry);
+  }
+}
+
 void Applier::apply_batch(std::vector<Entry> entries, const std::weak_ptr<const void>& alive) {
   KEEL_ASSERT(!entries.empty() && entries.front().index == position_.next(), "entries are applied in order");
+  if (position_ < machine_start_) return recall(entries);
   cut_batch(entries);
   lacks_data_ = entries.empty();
   if (lacks_data_) return;
@@ -181,6 +204,7 @@ void Applier::finish_batch(Result<Replies> replies) {
   }
   busy_ = false;
   position_ = batch_end();
+  if (!commands_.empty()) machine_index_ = position_;
   std::size_t next = 0;
   for (const Entry& entry : batch_) {
     const bool seen = next < commands_.size() && commands_[next].index == entry.index;

@@ -19,6 +19,8 @@ class ApplySink {
   [[nodiscard]] virtual bool is_ready(const Entry& entry) = 0;
   // Called once per entry, in order. `envelope` and `reply` are null for entries that the state machine does not see.
   virtual void applied(const Entry& entry, const Envelope* envelope, Reply* reply) = 0;
+  // In place of all other calls, for an entry that the machine had at the start, and the node's own state had not.
+  virtual void recalled(const Entry& /*entry*/) {}
   // Whether the cluster skips this command, which `is_ready` has let pass.
   [[nodiscard]] virtual bool skips(Index index) const = 0;
   virtual void skipped(const Entry& entry) = 0;  // that command, or an entry of an unknown kind
@@ -38,8 +40,16 @@ class Applier {
     std::size_t bytes;
     std::size_t entries;
   };
-  // `applied` is the last entry that the machine already has; entries up to it are skipped.
-  Applier(LogStore& log, StateMachine& machine, Limits limits, Index base, Index applied);
+  // The node learns from entries too: the names of consumers, the log's time, what was skipped. A machine on disk may be ahead of
+  // that, so each has its own index.
+  //
+  //   base 0, node 70, machine 111     1 to 70 are passed over, 71 to 111 are recalled, and 112 is applied
+  struct AtStart {
+    Index base;
+    Index node;
+    Index machine;
+  };
+  Applier(LogStore& log, StateMachine& machine, Limits limits, AtStart start);
   // Call this before `run`.
   void connect(ApplySink& sink) { sink_ = &sink; }
 
@@ -56,6 +66,14 @@ class Applier {
   // The last entry that the machine's state contains. After a start it can be higher than `position`, because a durable
   // machine may have entries that are not yet known to be committed.
   [[nodiscard]] Index applied() const { return std::max(position_, machine_start_); }
+  // Whether committed entries wait that the machine has, and the node has not learned from.
+  [[nodiscard]] bool is_recalling() const {
+    return std::max(position_, node_start_) < std::min(target_, machine_start_);
+  }
+  // What a machine on disk reports after a restart. It hears nothing of the entries after its last batch.
+  [[nodiscard]] Index machine_index() const { return machine_index_; }
+  // The next entry, which was to be recalled, cannot be read.
+  void pass_unreadable();
   void stop() { stopped_ = true; }
   void release_memory() {
     if (busy_) return;
@@ -84,6 +102,7 @@ class Applier {
   void skip_applied();
   void forget_read();
   void read_entries(const Raft& raft, const std::weak_ptr<const void>& alive);
+  void recall(std::span<const Entry> entries);
   void apply_batch(std::vector<Entry> entries, const std::weak_ptr<const void>& alive);
   void finish_batch(Result<Replies> replies);
   void cut_batch(std::vector<Entry>& entries);
@@ -99,7 +118,9 @@ class Applier {
   Index position_;
   Index target_;
   Index machine_start_;  // its last entry when this node started
-  // Of the configuration at the last entry that was given to the machine; 0 until the first batch.
+  Index node_start_;     // likewise of the node's own state; at most `machine_start_`
+  Index machine_index_;
+  // Of the configuration at the last entry that was given to the machine; 0: to be looked up.
   std::uint32_t version_ = 0;
   std::uint32_t format_level_ = 0;
   bool busy_ = false;      // a batch or a read is outstanding

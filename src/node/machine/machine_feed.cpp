@@ -7,15 +7,39 @@
 
 #include "keel/wire/envelope.hpp"
 #include "machine/has_sessions.hpp"
+#include "machine/session_table.hpp"
 #include "node/machine/call_machine.hpp"
+#include "node/repair/repair.hpp"
 
 namespace keel {
 
 MachineFeed::MachineFeed(const MachineFeedNeeds& needs) : MachineFeedNeeds(needs) { applier.connect(*this); }
 
+// A skipped command must leave the log, also if the node has stopped between its snapshot and the compaction.
+void MachineFeed::start(Index known) {
+  for (const Index index : raft.configurations().current()->skipped) {
+    if (index >= raft.log().first() && index <= known) snapshotter.command_skipped(index);
+  }
+}
+
 void MachineFeed::apply() {
   applier.run(raft, node.alive());
   if (node.runs()) state.report_to_raft();
+  if (node.runs()) record_stack();
+}
+
+// A machine that has failed without sessions may have failed for their lack, so that is not held against the next start.
+void MachineFeed::record_stack() {
+  if (raft.configurations().current()->format_level < format_with_histories) return;
+  StackRecord record = notebook.notes().stack;
+  if (state.is_broken()) {
+    record.lacks_sessions = false;
+  } else if (restorer.has_state() && state.log_time() != WallTime()) {
+    record.has_sessions = record.has_sessions || machine.stack().has_sessions;
+    record.lacks_sessions = machine.stack().lacks_sessions && !record.has_sessions;
+    record.has_used_timers = record.has_used_timers || has_fired_timer_ || machine.table().size() > 0;
+  }
+  if (std::exchange(notebook.edit().stack, record) != record) notebook.write();
 }
 
 template <class Call>
@@ -54,7 +78,23 @@ void MachineFeed::truncated(IndexRange range) {
 
 bool MachineFeed::is_ready(const Entry& entry) {
   if (entry.kind == EntryKind::check && checker.waits_for_snapshot()) return false;
-  return versions.may_apply(entry) && (versions.skips(entry.index) || gate.may_apply(entry));
+  if (!versions.may_apply(entry)) return false;
+  if (versions.skips(entry.index)) return true;
+  if (stops_for_sessions(entry)) return false;
+  if (gate.may_apply(entry)) return true;
+  if (entry.index == applier.position().next()) restorer.install_instead_of(entry.index);
+  return false;
+}
+
+// The commands before the entry are still applied.
+bool MachineFeed::stops_for_sessions(const Entry& entry) {
+  if (entry.kind != EntryKind::session || !machine.stack().lacks_sessions) return false;
+  if (!SessionTable::has_terms(entry.payload.bytes())) return false;
+  if (entry.index != applier.position().next()) return true;
+  Error why = missing_sessions_error();
+  if (machine.stack().may_be_on_disk) why.message += "; then let this node join again with an empty store";
+  state.stop_as_failed(entry.index, std::move(why));
+  return true;
 }
 
 bool MachineFeed::skips(Index index) const { return versions.skips(index); }
@@ -64,13 +104,30 @@ Context MachineFeed::context_of(const Entry& entry, const Envelope& envelope) {
   return submitter.context_of(entry, envelope);
 }
 
-void MachineFeed::applied(const Entry& entry, const Envelope* envelope, Reply* reply) {
+// All that the node itself keeps of an entry. It happens here, so that it is the same for applied and recalled ones.
+void MachineFeed::learn(const Entry& entry, const Envelope* envelope) {
   state.applied(entry, envelope);
+  if (const SnapshotInfo* snapshot = shelf.find({entry.term, entry.index})) state.reached(snapshot->base);
   if (entry.index == founding_index) founding.learn(wire::envelope_of(entry.payload).origin_tag);
-  if (entry.kind == EntryKind::session && !entry.payload.empty()) warn_of_missing_sessions();
+  if (entry.kind == EntryKind::timer) has_fired_timer_ = true;
   retention.applied(entry);
+  if (entry.kind == EntryKind::hold) holds.applied(entry);
+}
+
+void MachineFeed::recalled(const Entry& entry) {
+  const bool is_skipped = std::ranges::binary_search(raft.configurations().current()->skipped, entry.index);
+  const bool is_command = reaches_machine(entry.kind) && (!is_skipped || entry.kind == EntryKind::timer);
+  const Envelope envelope = wire::envelope_of(entry.payload);
+  learn(entry, is_command ? &envelope : nullptr);
+  if (!is_skipped) return;
+  snapshotter.command_skipped(entry.index);
+  checker.command_skipped(entry.index);
+}
+
+void MachineFeed::applied(const Entry& entry, const Envelope* envelope, Reply* reply) {
+  learn(entry, envelope);
+  if (entry.kind == EntryKind::session && !entry.payload.empty()) warn_of_missing_sessions();
   if (entry.kind != EntryKind::hold) return submitter.applied({entry.term, entry.index}, envelope, reply);
-  holds.applied(entry);
   const Envelope origin = wire::envelope_of(entry.payload);
   Reply none;
   submitter.applied({entry.term, entry.index}, &origin, &none);
@@ -97,7 +154,13 @@ void MachineFeed::check_state(Index index, std::uint32_t format_level) { checker
 
 void MachineFeed::machine_failed(Index first, Error error) { state.stop_as_failed(first, std::move(error)); }
 
+// The machine does not need an entry that it has, and a sole member has nobody to get it from.
 void MachineFeed::log_unreadable(Index first, Error error) {
+  if (error.code == ErrorCode::corrupt && first <= applier.applied() && (first <= shelf.newest() || is_alone(raft))) {
+    repair.entry_unreadable(first, error);
+    return applier.pass_unreadable();
+  }
+  if (error.code == ErrorCode::corrupt && restorer.install_instead_of(first)) return;
   repair.committed_entry_unreadable(first, std::move(error));
 }
 

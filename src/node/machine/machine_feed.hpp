@@ -33,6 +33,9 @@ struct MachineFeedNeeds {
   Checker& checker;
   Holds& holds;
   Retention& retention;
+  Notebook& notebook;
+  const SnapshotShelf& shelf;
+  Restorer& restorer;
   const Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };
@@ -42,6 +45,8 @@ class MachineFeed final : private MachineFeedNeeds, private ApplySink {
  public:
   explicit MachineFeed(const MachineFeedNeeds& needs);
 
+  // Call this before the first turn, with the last entry that the node's own state has.
+  void start(Index known);
   // Applies what can be applied now, and tells Raft.
   void apply();
   void announce(const std::vector<Entry>& entries);
@@ -50,6 +55,9 @@ class MachineFeed final : private MachineFeedNeeds, private ApplySink {
  private:
   template <class Call>
   void tell_machine(std::string_view function, Index first, Call call);
+  void learn(const Entry& entry, const Envelope* envelope);
+  void record_stack();
+  bool stops_for_sessions(const Entry& entry);
   void warn_of_missing_sessions();
 
   // ApplySink.
@@ -57,6 +65,7 @@ class MachineFeed final : private MachineFeedNeeds, private ApplySink {
   [[nodiscard]] bool skips(Index index) const override;
   [[nodiscard]] Context context_of(const Entry& entry, const Envelope& envelope) override;
   void applied(const Entry& entry, const Envelope* envelope, Reply* reply) override;
+  void recalled(const Entry& entry) override;
   void skipped(const Entry& entry) override;
   void check_state(Index index, std::uint32_t format_level) override;
   void machine_failed(Index first, Error error) override;
@@ -64,6 +73,7 @@ class MachineFeed final : private MachineFeedNeeds, private ApplySink {
   void wake() override;
 
   bool has_checked_sessions_ = false;
+  bool has_fired_timer_ = false;
 };
 
 }  // namespace keel

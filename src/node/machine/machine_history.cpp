@@ -41,7 +41,9 @@ Result<void> judge_machine_history(const MachineAtStart& found, Notes& notes) {
   }
   const bool is_first_start = notes.starts == 0 && notes.founding != 0;
   distrusts = distrusts || found.joins || (is_first_start && found.snapshot != Index());
-  if (distrusts || found.snapshot > found.applied || is_of_this_history(stored, found, notes)) return {};
+  if (distrusts || is_of_this_history(stored, found, notes)) return {};
+  distrusts = found.snapshot > found.applied;
+  if (distrusts) return {};
   return fail(
       ErrorCode::wrong_cluster,
       fmt::format("the state machine has applied entry {} of the history {:016x}, but the log is of the history "

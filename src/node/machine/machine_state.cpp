@@ -53,10 +53,14 @@ void MachineState::stop_applying() {
 
 void MachineState::restored(const LogBase& base) {
   is_lost_ = false;
-  log_bytes_ = 0;
   applier.restored(base);
   restored_at_ = base.position.index;
-  log_time_ = std::max(log_time_, base.time);
+  reached(base);
+}
+
+void MachineState::reached(const LogBase& snapshot) {
+  log_bytes_ = 0;
+  log_time_ = std::max(log_time_, snapshot.time);
 }
 
 void MachineState::applied(const Entry& entry, const Envelope* envelope) {

@@ -56,6 +56,8 @@ class MachineState : private MachineStateNeeds {
 
   // `envelope` is null for entries that the machine does not see.
   void applied(const Entry& entry, const Envelope* envelope);
+  // The node's own state has reached a stored snapshot, without a restore.
+  void reached(const LogBase& snapshot);
   // Of the last applied command.
   [[nodiscard]] WallTime log_time() const { return log_time_; }
   // Applied since the newest snapshot was taken.

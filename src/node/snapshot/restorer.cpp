@@ -1,5 +1,6 @@
 #include "node/snapshot/restorer.hpp"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -14,7 +15,23 @@ namespace keel {
 // been restored.
 void Restorer::install(const SnapshotInfo& info) {
   installing_ = info;
+  reserve_ = {};
   applier.hold();
+}
+
+bool Restorer::install_instead_of(Index entry) {
+  const auto snapshot = std::ranges::find_if(
+      shelf.stored(), [this](const SnapshotInfo& each) { return each.base.position.index == reserve_; });
+  if (entry > reserve_ || snapshot == shelf.stored().end()) return false;
+  install(*snapshot);
+  node.wake();
+  return true;
+}
+
+// With a log that lacks its beginning, every start knows that the machine needs a snapshot.
+bool Restorer::must_record_reload() const {
+  return stack.may_be_on_disk && !stack.has_database && raft.log().base().index <= Index(1) &&
+         raft.configurations().current()->format_level >= format_with_histories && !notebook.notes().stack.is_reloading;
 }
 
 // Once the new log is durable, it does not continue from older snapshots; until then, a crash would have brought the old log back,
@@ -28,7 +45,11 @@ void Restorer::written(WriteId write) {
 
 // Runs at the end of a turn, when all reads that the old state could answer have been answered.
 void Restorer::restore_if_due() {
-  if (!installing_ || reset_ || restoring_ || applier.is_applying() || state.is_broken()) return;
+  if (!installing_ || reset_ || is_recording_ || restoring_ || applier.is_applying() || state.is_broken()) return;
+  if (must_record_reload()) {
+    notebook.edit().stack.is_reloading = is_recording_ = true;
+    return notebook.write([this] { is_recording_ = false; });
+  }
   const auto attempt = std::make_shared<Attempt>(Attempt{*installing_});
   restoring_ = attempt;
   digester.abandon();
@@ -78,6 +99,7 @@ void Restorer::end_restore(const std::shared_ptr<Attempt>& attempt, const Result
 
 void Restorer::succeeded(const SnapshotInfo& info) {
   state.restored(info.base);
+  if (std::exchange(notebook.edit().stack.is_reloading, false)) notebook.write();
   node.record(SnapshotRestored{info.base.position.index, info.bytes});
 }
 

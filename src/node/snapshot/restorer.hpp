@@ -4,6 +4,7 @@
 #include <memory>
 #include <optional>
 
+#include "machine/stack.hpp"
 #include "node/machine/applier.hpp"
 #include "node/machine/digester.hpp"
 #include "node/machine/machine_state.hpp"
@@ -24,6 +25,8 @@ struct RestorerNeeds {
   SnapshotShelf& shelf;
   const SnapshotDigests& digests;
   LogRepair& repair;
+  Notebook& notebook;
+  const MachineStack& stack;
   const Raft& raft = node.raft();
 };
 
@@ -33,6 +36,10 @@ class Restorer : private RestorerNeeds {
   explicit Restorer(const RestorerNeeds& needs) : RestorerNeeds(needs) {}
 
   void install(const SnapshotInfo& info);
+  // At the start: the machine is behind this snapshot, and continues from the log.
+  void keep_in_reserve(Index snapshot) { reserve_ = snapshot; }
+  // An entry cannot be applied. Returns whether the snapshot in reserve has it, which is then installed.
+  bool install_instead_of(Index entry);
   void lose_state(const Error& why);
   // Whether the state machine has a state that commands can be applied to.
   [[nodiscard]] bool has_state() const { return !installing_ && !state.is_lost(); }
@@ -52,6 +59,7 @@ class Restorer : private RestorerNeeds {
   };
 
   [[nodiscard]] std::unique_ptr<SnapshotSource> source_for(const std::shared_ptr<Attempt>& attempt);
+  [[nodiscard]] bool must_record_reload() const;
   void end_restore(const std::shared_ptr<Attempt>& attempt, const Result<void>& result);
   void succeeded(const SnapshotInfo& info);
   void restore_failed(const Attempt& attempt, const Error& why);
@@ -60,6 +68,8 @@ class Restorer : private RestorerNeeds {
   std::optional<WriteId> reset_;            // the write that replaces the log, which comes first
   std::shared_ptr<Attempt> restoring_;      // the state machine is reading it
   std::uint64_t pieces_read_ = 0;
+  Index reserve_;
+  bool is_recording_ = false;  // the notes are being written, which comes first too
 };
 
 }  // namespace keel

@@ -43,9 +43,17 @@ void SnapshotShelf::mark_unloadable(Index index) {
   unloadable_.insert(index);
 }
 
+// After a restart no entry before a snapshot is read again, so the consumers' names must be durable before the snapshot is.
 void SnapshotShelf::save(Origin origin, LogBase base, FunctionSource::Read source, Completion<SnapshotInfo> done) {
   saving_ = origin;
-  store->save(std::move(base), std::make_unique<FunctionSource>(std::move(source)),
+  auto read = node.while_running(
+      [this, names = holds.applied_entry(), owned = std::make_shared<FunctionSource::Read>(std::move(source))](
+          std::size_t max_bytes, Completion<Bytes> piece) {
+        holds.when_durable(names, [weak = std::weak_ptr(owned), max_bytes, piece = std::move(piece)]() mutable {
+          if (const auto still = weak.lock()) (*still)(max_bytes, std::move(piece));
+        });
+      });
+  store->save(std::move(base), std::make_unique<FunctionSource>(std::move(read)),
               node.completion([this, done = std::move(done)](Result<SnapshotInfo> saved) mutable {
                 saving_.reset();
                 node.wake();

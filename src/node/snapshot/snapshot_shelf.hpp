@@ -36,6 +36,7 @@ struct SnapshotShelfNeeds {
   SnapshotStore* store;
   const MachineState& state;
   const Retention& retention;
+  Holds& holds;
   Raft& raft = node.raft();
 };
 

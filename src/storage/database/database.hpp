@@ -85,6 +85,8 @@ class StateDatabase : public LogDatabase {
   // A snapshot of the state as it is now, and a way to replace it.
   [[nodiscard]] virtual std::unique_ptr<Dump> dump() = 0;
   [[nodiscard]] virtual std::unique_ptr<Load> load_snapshot() = 0;
+  // Replaces the state by that of a new database. Called in a transaction and ends in one, but may commit in between.
+  virtual void reset_state() = 0;
   // Called only if `has_digest`. The result may exist beside a Dump, and is destroyed before a Load begins.
   [[nodiscard]] virtual std::unique_ptr<Digester> digester() { return nullptr; }
   [[nodiscard]] virtual bool has_digest() const { return false; }  // on any thread

@@ -2,6 +2,7 @@
 
 #include <stdexcept>
 
+#include "machine/stack.hpp"
 #include "storage/database/rounds.hpp"
 
 namespace keel {
@@ -40,6 +41,7 @@ std::shared_ptr<StateDatabase> DatabaseStore::database() const {
 }
 
 Index DatabaseStore::applied() {
+  StackSurvey::report_database(*this);
   const auto rounds = open_.lock();
   if (rounds != nullptr) return rounds->applied_at_open();
   // The node catches this, and does not start.

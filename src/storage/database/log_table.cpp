@@ -38,7 +38,7 @@ void LogTable::create(const LogIdentity& owner) {
   save("owner", std::move(value));
   save_base({});
   save("notes", {});
-  set_applied(Index(0));
+  set_unapplied(Unapplied::empty);
 }
 
 Result<void> LogTable::check(const LogIdentity& owner) {
@@ -96,6 +96,7 @@ Result<void> LogTable::load_state() {
       base_.time = WallTime(WallTime::duration(static_cast<WallTime::rep>(in.take<std::uint64_t>())));
     } else if (name == "applied") {
       applied_ = in.id<Index>();
+      unapplied_ = value->size() > sizeof(std::uint64_t) ? Unapplied{in.take<std::uint8_t>()} : Unapplied::unknown;
     } else if (!value->empty()) {
       const EntryKind kind = name == "genesis" ? EntryKind::genesis : EntryKind::configuration;
       if (auto taken = take_configuration(base_, {{}, {}, kind, Payload::copy_of(*value)}); !taken) return taken;
@@ -114,6 +115,7 @@ Result<void> LogTable::take_entry(Index index, ByteView frame, Recovered& found)
   if (index != last_.next()) return damage(fmt::format("entry {} is missing", last_.next().value()));
   last_ = index;
   add_term(found.terms, index, header->term);
+  found_commands_ = found_commands_ || reaches_machine(header->kind);
   const bool is_intact = wire::payload_intact(*header, frame);
   if (!is_configuration(header->kind)) {
     if (!is_intact) found.untrusted.push_back({index, index});
@@ -186,6 +188,22 @@ void LogTable::set_applied(Index index) {
   std::vector<std::byte> value;
   FieldWriter(value).put(index);
   save("applied", std::move(value));
+}
+
+void LogTable::set_unapplied(Unapplied state) {
+  applied_ = Index(0);
+  unapplied_ = state;
+  std::vector<std::byte> value;
+  FieldWriter out(value);
+  out.put(applied_);
+  out.put(static_cast<std::uint8_t>(state));
+  save("applied", std::move(value));
+}
+
+// If the log lacks its beginning, only a snapshot can follow. Until then, what is left may be the last copy of the data.
+bool LogTable::must_reset_state() const {
+  if (applied_ != Index(0) || base_.position.index > Index(1)) return false;
+  return unapplied_ == Unapplied::unknown ? found_commands_ : unapplied_ != Unapplied::empty;
 }
 
 void LogTable::save(std::string_view name, std::vector<std::byte> value) {

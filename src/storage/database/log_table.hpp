@@ -29,6 +29,12 @@ class LogTable {
   void remove_compacted();
   [[nodiscard]] bool has_compacted() const { return stored_first_ <= base_.position.index; }
   void set_applied(Index index);
+  // What the application's state is while the applied index is 0. It is stored as a byte after that index, which releases up to 0.3
+  // neither read nor keep.
+  enum class Unapplied : std::uint8_t { unknown, empty, loading };
+  void set_unapplied(Unapplied state);
+  // After `recover`: whether a node could apply the whole log to a state that is not known to be empty.
+  [[nodiscard]] bool must_reset_state() const;
   // One value, with a checksum.
   void save(std::string_view name, std::vector<std::byte> value);
   Result<std::vector<std::byte>> load(std::string_view name) const;
@@ -50,6 +56,8 @@ class LogTable {
   Index stored_first_{1};  // compacted entries stay for a while
   Index last_;
   Index applied_;
+  Unapplied unapplied_ = Unapplied::unknown;
+  bool found_commands_ = false;  // in the log, by `recover`
   std::uint64_t bytes_ = 0;
 };
 

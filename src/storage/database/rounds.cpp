@@ -69,8 +69,10 @@ Result<Recovered> LogRounds::open(const LogIdentity& owner) {
   db_->commit();
   db_->begin(Face::log);
   auto recovered = log_.recover();
+  if (recovered) prepare_state();
   db_->commit();
   if (!recovered) return recovered;
+  if (auto prepared = db_->status(); !prepared) return std::unexpected(prepared.error());
   stats_.first = log_.first();
   stats_.last = log_.last();
   reported_space_ = db_->space();
@@ -209,6 +211,19 @@ struct StateRounds::Restore {
   std::unique_ptr<Load> load;
 };
 
+// A restore has not ended, and its snapshot may be gone. The mark is written last, so after a crash this is done again.
+void StateRounds::prepare_state() {
+  if (!log().must_reset_state()) return;
+  state_->reset_state();
+  erase_values();
+  log().set_unapplied(LogTable::Unapplied::empty);
+}
+
+void StateRounds::erase_values() {
+  for (const std::string& name : state_->names(machine_prefix))
+    state_->erase(name);
+}
+
 Result<DurableMachine::Values> StateRounds::values_at_open() {
   DurableMachine::Values values;
   for (const std::string& name : state_->names(machine_prefix)) {
@@ -294,7 +309,8 @@ void StateRounds::digest_more(bool is_first, Completion<StateDigest> done) {
       });
 }
 
-// Until the end the applied index is 0, so a crash on the way makes the node restore the snapshot again.
+// Until the end the state is marked as being loaded. After a crash or an error on the way, nothing is applied to it: it is restored
+// again, or reset when the database is opened.
 void StateRounds::restore(std::unique_ptr<SnapshotSource> source, Index index, DurableMachine::Values values,
                           Completion<void> done) {
   restore_ = std::make_shared<Restore>(
@@ -303,7 +319,7 @@ void StateRounds::restore(std::unique_ptr<SnapshotSource> source, Index index, D
       Face::machine,
       [this, restore = restore_] {
         digester_.reset();
-        log().set_applied(Index(0));
+        log().set_unapplied(LogTable::Unapplied::loading);
         return restore->load->begin();
       },
       [this, restore = restore_](Result<void> begun) {
@@ -323,8 +339,7 @@ void StateRounds::restore_more(const std::shared_ptr<Restore>& current) {
           if (!piece.empty()) return restore->load->take(piece);
           auto ended = restore->load->end();
           if (!ended) return ended;
-          for (const std::string& name : state_->names(machine_prefix))
-            state_->erase(name);
+          erase_values();
           store(restore->values);
           log().set_applied(restore->index);
           return ended;

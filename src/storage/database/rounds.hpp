@@ -59,6 +59,8 @@ class LogRounds : public std::enable_shared_from_this<LogRounds> {
     bool synced;
   };
 
+  // Called by `open`, in a transaction, before the thread exists.
+  virtual void prepare_state() {}
   Result<void> lock();
   void add(Face face, Job job);
   void run_rounds();
@@ -105,6 +107,8 @@ class StateRounds final : public LogRounds {
 
  private:
   struct Restore;
+  void prepare_state() override;
+  void erase_values();
   void restore_more(const std::shared_ptr<Restore>& current);
   void digest_more(bool is_first, Completion<StateDigest> done);
   void store(const DurableMachine::Values& values);

@@ -1,0 +1,52 @@
+// What a state machine is made of. A wrapper that derives from StateMachine itself hides the parts inside it, but it must pass on
+// `applied`. So Keel's own parts report themselves during that call.
+#pragma once
+
+#include "keel/port/durable_machine.hpp"
+
+namespace keel {
+
+struct MachineStack {
+  bool has_sessions = false;
+  bool lacks_sessions =
+      false;  // neither is set if a wrapper may hide them, or the program may have sessions of its own
+  bool offers_timers = false;
+  bool may_be_on_disk = false;
+  bool has_database =
+      false;  // a DatabaseStore, which never reports index 0 for a state that the log could be applied to twice
+};
+
+// Collects the reports on this thread while it exists. Without one, reports are ignored.
+class StackSurvey {
+ public:
+  StackSurvey();
+  ~StackSurvey();
+  StackSurvey(const StackSurvey&) = delete;
+  StackSurvey& operator=(const StackSurvey&) = delete;
+
+  static void report_sessions();
+  static void report_database(DurableMachine& database);
+  // Of the current survey; null if none has reported so far.
+  [[nodiscard]] static DurableMachine* database();
+
+  [[nodiscard]] bool found_sessions() const { return found_sessions_; }
+
+ private:
+  StackSurvey* const outer_;
+  bool found_sessions_ = false;
+  DurableMachine* database_ = nullptr;
+};
+
+// Whether what `machine` is given through `apply_with` reaches a disk.
+[[nodiscard]] bool stores_values(StateMachine& machine);
+
+// The errors of a wrong stack. Each says what to do.
+[[nodiscard]] Error missing_sessions_error();
+[[nodiscard]] Error added_sessions_error();
+[[nodiscard]] Error missing_timers_error();
+[[nodiscard]] Error hidden_store_error();
+
+// Checks the values of a DurableMachine that no part has taken as its own. Error: `invalid`.
+[[nodiscard]] Result<void> check_unclaimed(const DurableMachine::Values& values, bool has_sessions);
+
+}  // namespace keel

@@ -1,0 +1,275 @@
+// A state machine on disk gets each command once, and the node loses nothing by not applying it again.
+#include "keel/port/durable_machine.hpp"
+#include "keel/port/snapshot_source.hpp"
+#include "keel/port/threaded_machine.hpp"
+#include "programs.hpp"
+
+namespace keel::test {
+namespace {
+
+struct TextFiles {
+  Index applied;
+  std::string text;
+  std::map<std::string, std::string> values;
+  int restores = 0;
+  bool hangs_in_restore = false;
+};
+
+// Like a database, it replaces its state in place, and reports index 0 until that is done.
+class TextOnDisk final : public DurableMachine {
+ public:
+  explicit TextOnDisk(TextFiles& files) : files_(files) {}
+
+  Index applied() override { return files_.applied; }
+  Result<Values> values() override { return Values(files_.values.begin(), files_.values.end()); }
+  void apply_with(std::span<Command> commands, Index up_to, Finish finish, Completion<Replies> done) override {
+    Replies replies;
+    for (const Command& command : commands)
+      replies.push_back(files_.text += command.text());
+    store(up_to, finish ? finish(replies) : Values());
+    done(std::move(replies));
+  }
+  Result<std::unique_ptr<SnapshotSource>> snapshot() override {
+    return make_snapshot_source([text = files_.text]() mutable { return std::exchange(text, {}); });
+  }
+  void restore_with(std::unique_ptr<SnapshotSource> source, Index index, Values values,
+                    Completion<void> done) override {
+    ++files_.restores;
+    files_.applied = {};
+    files_.text.clear();
+    files_.values.clear();
+    read_snapshot(
+        std::move(source), [this](std::string_view piece) { return files_.text += piece, Result<void>(); },
+        [this, index, values = std::move(values), done = std::move(done)](Result<void> read) mutable {
+          if (files_.hangs_in_restore) return;
+          if (read) store(index, values);
+          done(std::move(read));
+        });
+  }
+
+ private:
+  void store(Index index, const Values& values) {
+    files_.applied = index;
+    for (const auto& [name, value] : values)
+      value.empty() ? (void)files_.values.erase(name) : (void)(files_.values[name] = value);
+  }
+
+  TextFiles& files_;
+};
+
+// Member 3 has its state on disk.
+class AppliedOnce : public Programs {
+ protected:
+  AppliedOnce() {
+    start_all();
+    restart();
+    EXPECT_TRUE(submit(1, "a")->ok());
+  }
+  void TearDown() override { crash(3); }
+
+  void restart(const std::function<void(NodeOptions&)>& adjust = {}) {
+    start(3, {.adjust = adjust, .instead = &on_disk_});
+    wait(1s);
+  }
+  void save_after_check() {
+    EXPECT_THAT(verify(1), testing::Not(testing::IsEmpty()));
+    node(3).take_snapshot({});
+    wait(200ms);
+    ASSERT_GT(status(3).snapshot, files_.applied);
+  }
+  void name(std::uint64_t through, const std::string& consumer) {
+    const auto ended = std::make_shared<Ended<void>>();
+    node(through).hold_log(consumer, Index(3), 5s, record(ended));
+    wait(300ms);
+    ASSERT_TRUE(ended->ok()) << ended->text();
+  }
+  // Member 3 gets and applies a name and a command, but what it writes after their entries is not durable.
+  void catch_up_without_notes() {
+    crash(3);
+    name(1, "first");
+    ASSERT_TRUE(submit(1, "b")->ok());
+    start(3, {.instead = &on_disk_});
+    const Index last = status(1).raft.commit;
+    MemoryLogStore& log = *server(3).log;
+    log.hold();
+    for (int step = 0; step < 100 && files_.applied < last; ++step) {
+      log.release();
+      wait(100ms);
+    }
+    ASSERT_EQ(files_.text, "ab");
+  }
+  void expect_both_names() {
+    lead(3);
+    name(3, "second");
+    for (const std::uint64_t id : {1, 2, 3})
+      EXPECT_THAT(status(id).consumers, testing::ElementsAre(testing::Key("first"), testing::Key("second"))) << id;
+  }
+
+  TextFiles files_;
+  TextOnDisk on_disk_{files_};
+};
+
+TEST_F(AppliedOnce, ASnapshotThatEndsInACheckDoesNotReplaceTheState) {
+  save_after_check();
+  restart();
+  EXPECT_EQ(files_.restores, 0);
+  ASSERT_TRUE(submit(1, "b")->ok());
+  EXPECT_EQ(files_.text, "ab");
+}
+
+TEST_F(AppliedOnce, TheLogStillContinuesTheStateAfterSeveralSuchSnapshots) {
+  for (int round = 0; round < 3; ++round)
+    save_after_check();
+  const WallTime time = node(3).log_time();
+  EXPECT_GT(status(3).raft.first, Index(1));
+  restart();
+  EXPECT_EQ(files_.restores, 0);
+  EXPECT_EQ(node(3).log_time(), time);
+}
+
+TEST_F(AppliedOnce, AStateThatAPowerCutHasSetBackContinuesFromTheLog) {
+  const TextFiles synced = files_;
+  ASSERT_TRUE(submit(1, "b")->ok());
+  save_after_check();
+  crash(3);
+  files_ = synced;
+  restart();
+  EXPECT_EQ(files_.restores, 0);
+  EXPECT_EQ(files_.text, "ab");
+}
+
+TEST_F(AppliedOnce, TheLogIsNotAppliedToWhatAnInterruptedRestoreHasLeft) {
+  save_after_check();
+  crash(3);
+  files_ = {.applied = {}, .text = {}, .values = {}, .hangs_in_restore = true};
+  restart();
+  ASSERT_EQ(files_.text, "a");
+  crash(3);
+  files_.hangs_in_restore = false;
+  server(3).snapshot_image->snapshots.clear();
+  restart();
+  wait(3s);
+  ASSERT_TRUE(submit(1, "b")->ok());
+  EXPECT_EQ(files_.text, "ab");
+}
+
+TEST_F(AppliedOnce, ANameSurvivesAlthoughTheMachineWasFasterThanTheNotes) {
+  catch_up_without_notes();
+  restart();
+  expect_both_names();
+  EXPECT_EQ(files_.text, "ab");
+}
+
+TEST_F(AppliedOnce, ANameSurvivesAlthoughASnapshotWasAskedForBeforeTheNotesWereDurable) {
+  catch_up_without_notes();
+  node(3).take_snapshot({});
+  wait(200ms);
+  restart();
+  expect_both_names();
+}
+
+TEST_F(AppliedOnce, ASnapshotAfterARestartHasTheTimeOfTheLastCommand) {
+  const WallTime time = node(3).log_time();
+  for (int round = 0; round < 2; ++round) {
+    restart();
+    save_after_check();
+    EXPECT_EQ(node(3).snapshots().back().base.time, time) << round;
+  }
+}
+
+TEST_F(AppliedOnce, TheLogFromBeforeARestartCountsTowardsTheNextSnapshot) {
+  const auto adjust = [](NodeOptions& options) { options.snapshot_log_bytes = 10'000; };
+  for (int round = 0; round < 3; ++round) {
+    restart(adjust);
+    ASSERT_TRUE(submit(1, std::string(4000, 'x'))->ok());
+  }
+  EXPECT_GT(status(3).snapshot, Index());
+}
+
+class WrongStack : public Programs {
+ protected:
+  static testing::AssertionResult refuses(const Result<void>& started, std::string_view words) {
+    if (!started && started.error().message.contains(words)) return testing::AssertionSuccess();
+    return testing::AssertionFailure() << (started ? "it has started" : started.error().message);
+  }
+  void save(std::uint64_t id) {
+    node(id).take_snapshot({});
+    wait(200ms);
+  }
+  static Program with_sessions() { return {.sessions = SessionLimits{}}; }
+};
+
+TEST_F(WrongStack, AMachineInMemoryKeepsItsSessions) {
+  start_all(with_sessions());
+  ASSERT_TRUE(submit(1, "a")->ok());
+  for (int attempt = 0; attempt < 2; ++attempt)
+    EXPECT_TRUE(refuses(try_start(3, {}), "put a SessionMachine around it"));
+  start(3, with_sessions());
+  wait(1s);
+  EXPECT_EQ(machine(3).text(), "a");
+}
+
+TEST_F(WrongStack, SessionsCannotBeAddedToASnapshot) {
+  start_all();
+  ASSERT_TRUE(submit(1, "a")->ok());
+  save(3);
+  EXPECT_TRUE(refuses(try_start(3, with_sessions()), "saved without a SessionMachine"));
+  EXPECT_TRUE(try_start(3, {}));
+}
+
+TEST_F(WrongStack, AMemberWithoutTheSessionsOfItsClusterStopsBeforeTheFirstAndCanBeCorrected) {
+  start_all();
+  ASSERT_TRUE(submit(1, "a")->ok());
+  start(1, with_sessions());
+  start(2, with_sessions());
+  lead(1);
+  ASSERT_TRUE(submit(1, "", {.kind = EntryKind::session})->ok());
+  EXPECT_THAT(status(3).failure.value_or(Error{}).message, testing::HasSubstr("put a SessionMachine around it"));
+  EXPECT_EQ(machine(3).text(), "a");
+  EXPECT_TRUE(try_start(3, with_sessions()));
+}
+
+TEST_F(WrongStack, ADurableMachineKeepsItsSessionsAtFormatLevelOneToo) {
+  TextFiles files;
+  TextOnDisk on_disk(files);
+  SessionMachine sessions(on_disk);
+  start_all({.sessions = SessionLimits{}, .adjust = read_only_level_one});
+  start(3, {.adjust = read_only_level_one, .instead = &sessions});
+  wait(1s);
+  ASSERT_TRUE(submit(1, "a")->ok());
+  EXPECT_TRUE(refuses(try_start(3, {.instead = &on_disk}), "put a SessionMachine around it"));
+  EXPECT_TRUE(try_start(3, {.instead = &sessions}));
+  crash(3);
+}
+
+TEST_F(WrongStack, AWrapperBetweenSessionsAndADurableMachineIsRefusedAtTheFirstStart) {
+  TextFiles files;
+  TextOnDisk on_disk(files);
+  ForwardingMachine wrapper(on_disk);
+  SessionMachine sessions(wrapper);
+  EXPECT_TRUE(refuses(try_start(1, {.instead = &sessions}), "directly around the store"));
+
+  TestExecutor worker;
+  ThreadedMachine threaded(wrapper, worker);
+  SessionMachine around_thread(threaded);
+  EXPECT_TRUE(refuses(try_start(1, {.instead = &around_thread}), "directly around the store"));
+}
+
+TEST_F(WrongStack, AMachineInMemoryKeepsItsTimers) {
+  struct Alarm final : SimpleMachine {
+    Reply execute(const Command& command) override { return command.schedule("a", command.time() + 24h) ? "set" : ""; }
+    [[nodiscard]] bool state_is_in_memory() const override { return says_so; }
+    bool says_so = true;
+  } alarm;
+  start_all();
+  start(3, {.instead = &alarm});
+  wait(1s);
+  ASSERT_TRUE(submit(1, "a")->ok());
+  ASSERT_EQ(status(3).timers, 1u);
+  alarm.says_so = false;
+  EXPECT_TRUE(refuses(try_start(3, {.instead = &alarm}), "built with timers"));
+  crash(3);
+}
+
+}  // namespace
+}  // namespace keel::test
