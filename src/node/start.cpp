@@ -194,7 +194,8 @@ void choose_state(Jobs& jobs, Index applied) {
 
 // A sole member never removes the snapshot that it has failed to load, so there the operator has, and knows the machine's files.
 std::optional<Error> check_reload_ended(Notes& notes, Index applied, const FoundSnapshots& found, bool has_help) {
-  if (applied > Index(0) || (found.snapshots.empty() && !has_help)) notes.stack.is_reloading = false;
+  const bool was_removed = !has_help && found.snapshots.empty() && found.damaged.empty();
+  if (applied > Index(0) || was_removed) notes.stack.is_reloading = false;
   if (!notes.stack.is_reloading || !found.snapshots.empty()) return std::nullopt;
   return Error{ErrorCode::corrupt, "the state machine may hold a part of a snapshot that is gone"};
 }
