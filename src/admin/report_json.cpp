@@ -102,6 +102,7 @@ struct PlainHistory {
   std::uint64_t rank = 0;
   std::string parent;
   std::uint64_t shared_until = 0;
+  std::uint64_t taken_until = 0;
 };
 struct PlainConfiguration {
   std::vector<PlainMember> members;
@@ -120,6 +121,7 @@ void for_each_field(Plain& history, Field&& field) {
   field("rank", history.rank);
   field("parent", history.parent);
   field("shared_until", history.shared_until);
+  field("taken_until", history.taken_until);
 }
 
 template <SameAs<PlainMember> Plain, class Field>
@@ -207,7 +209,7 @@ std::string to_json(const Configuration& configuration) {
   }
   if (const HistoryRecord& history = configuration.history; history != HistoryRecord())
     plain.history = {hex_number(history.id.number), history.id.rank, hex_number(history.parent),
-                     history.shared_until.value()};
+                     history.shared_until.value(), history.taken_until.value()};
   for (const Member& member : configuration.members)
     plain.members.push_back(plain_of(member, configuration.joint));
   return object_of(plain).text();
@@ -225,7 +227,8 @@ Result<Configuration> parse_configuration(std::string_view json) {
     const auto number = parse_hex_number(history->number);
     const auto parent = parse_hex_number(history->parent);
     if (!number || !parent) return fail(ErrorCode::invalid, "history: 'number' and 'parent' must be hexadecimal");
-    configuration.history = {{*number, history->rank}, *parent, Index(history->shared_until)};
+    configuration.history = {
+        {*number, history->rank}, *parent, Index(history->shared_until), Index(history->taken_until)};
   }
   for (const PlainMember& each : plain->members) {
     auto member = member_of(each);

@@ -1,5 +1,6 @@
 #include "client/connector.hpp"
 
+#include <set>
 #include <string>
 #include <utility>
 
@@ -36,6 +37,10 @@ class Connector::Line final : public FrameConnection {
     if (request.session != 0 && request.session_history != 0 && request.session_history != known_.number())
       return refuse_old_session(request.id);
     if (told_ != known_.number()) tell_history();
+    const bool needs_majority = request.kind == RequestKind::command ||
+                                (request.kind == RequestKind::read && request.level == ReadLevel::linearizable);
+    if (needs_majority && (told_ == 0 || !known_.is_confirmed())) confirming_.insert(request.id);
+    if (confirming_.size() > max_requests) confirming_.erase(confirming_.begin());
     send(request);
   }
 
@@ -56,6 +61,7 @@ class Connector::Line final : public FrameConnection {
     if (history) return;
     // A refusal is still passed on, because it says that the command was not appended.
     if (!is_admitted && !answer->error) return fail_with(older_history());
+    if (confirming_.erase(answer->id) != 0 && !answer->error && history_.id.number != 0) known_.confirm();
     answer->history = known_.number();
     owner_.dispatcher_.on_answer(server_, std::move(*answer));
   }
@@ -104,8 +110,9 @@ class Connector::Line final : public FrameConnection {
   KnownHistory& known_ = owner_.history();
   State state_ = State::connecting;
   Welcome welcome_;
-  HistoryRecord history_;   // the server's
-  std::uint64_t told_ = 0;  // the history that the server takes this client's requests to be meant for
+  std::set<std::uint64_t> confirming_;  // ids of requests whose success confirms the history
+  HistoryRecord history_;               // the server's
+  std::uint64_t told_ = 0;              // the history that the server takes this client's requests to be meant for
 };
 
 Connector::Connector(net::Network& network, const Dispatcher::Options& options, Hello hello)

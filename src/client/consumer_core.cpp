@@ -5,6 +5,7 @@
 
 #include "keel/raft/log.hpp"
 #include "node/follow/hold_table.hpp"
+#include "node/identity/history_rank.hpp"
 
 namespace keel::client {
 namespace {
@@ -193,7 +194,7 @@ bool ConsumerCore::is_in_other_history() const {
 }
 
 bool ConsumerCore::refuses_older_history() {
-  if (!is_in_other_history() || answered_in_.id.rank >= history_.rank) return false;
+  if (!is_in_other_history() || !(compare_age(answered_in_.id, {history_}) < 0)) return false;
   failed({ErrorCode::wrong_cluster,
           "this replica has an older history than FollowOptions::history, so it is from before a restore or recovery: "
           "follow the newer cluster"},

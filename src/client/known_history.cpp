@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <span>
+#include <utility>
 
+#include "node/identity/history_rank.hpp"
 #include "wire/fields.hpp"
 
 namespace keel::client {
@@ -48,11 +50,16 @@ bool KnownHistory::admit(const HistoryRecord& history) {
     return true;
   }
   const bool was_left = std::ranges::find(left_, history.id.number) != left_.end();
-  if (history.id.rank < current_.id.rank || (history.id.rank == current_.id.rank && was_left)) return false;
-  if (left_.size() == max_left) left_.pop_front();
-  left_.push_back(number());
+  const std::partial_ordering age = compare_age(history.id, current_);
+  if (age < 0 || (age == std::partial_ordering::unordered && was_left)) return false;
   current_ = history;
   return true;
+}
+
+void KnownHistory::confirm() {
+  if (is_confirmed()) return;
+  if (left_.size() == max_left) left_.pop_front();
+  left_.push_back(std::exchange(confirmed_, number()));
 }
 
 }  // namespace keel::client

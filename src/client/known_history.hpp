@@ -30,12 +30,17 @@ class KnownHistory {
   [[nodiscard]] std::uint64_t number() const { return current_.id.number; }
   // A server has this history. Returns whether the client may use that server; the history is then the current one, if it is known.
   bool admit(const HistoryRecord& history);
+  // Whether a majority of the current history has answered, as for a command or a linearizable read. Where the order of two histories
+  // is unknown, only that ends the earlier one: a single node that was left behind must not shut a client out of a working cluster.
+  [[nodiscard]] bool is_confirmed() const { return confirmed_ == number(); }
+  void confirm();
 
  private:
   static constexpr std::size_t max_left = 64;
 
   HistoryRecord current_;
-  std::deque<std::uint64_t> left_;  // numbers of earlier ones, for when the ranks are equal
+  std::uint64_t confirmed_ = 0;     // the number of the latest history that was
+  std::deque<std::uint64_t> left_;  // and of those before it
 };
 
 }  // namespace keel::client

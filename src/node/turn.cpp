@@ -62,6 +62,7 @@ void Node::Impl::do_work() {
   do {
     jobs_.output.carry_out();
     if (runs()) jobs_.run_between_batches();
+    if (runs()) jobs_.machine_history.tell_machine();
     if (runs()) jobs_.machine_feed.apply();
   } while (runs() && raft().has_output());
   jobs_.run();

@@ -38,7 +38,8 @@ Result<void> restore_directory(Platform& platform, const ReplicaOptions& options
   members.access = base.configuration->access;
   if (members.format_level >= format_with_directories) members.changed_at = position->index;
   if (members.format_level >= format_with_histories)
-    members.history = history_after(base.configuration->history.id, base.position.term, base.position.index);
+    members.history =
+        history_after(base.configuration->history.id, base.position.term, base.position.index, base.position.index);
   base.position = *position;
   base.genesis = std::make_shared<const Genesis>(*genesis);
   base.configuration = std::make_shared<const Configuration>(std::move(members));

@@ -255,7 +255,7 @@ Result<void> SurvivorData::copy_to(NewDirectory& made, const Genesis& genesis, c
   done_ = 0;
   HistoryId source = info_.members->history.id;
   if (source.number == 0) source.number = decode_notes(recovered_.notes).value_or(Notes()).founding;
-  const HistoryRecord history = history_after(source, info_.term, info_.last.index);
+  const HistoryRecord history = history_after(source, info_.term, info_.committed, info_.last.index);
   LogBase base = info_.snapshot ? info_.snapshot->base : LogBase();
   base.position = start();
   base.genesis = std::make_shared<const Genesis>(genesis);

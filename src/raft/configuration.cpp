@@ -112,6 +112,7 @@ void write_history(ByteWriter& out, const HistoryRecord& history) {
   out.put(history.id.rank);
   out.put(history.parent);
   out.put(history.shared_until);
+  out.put(history.taken_until);
 }
 
 HistoryRecord read_history(ByteReader& in) {
@@ -120,6 +121,7 @@ HistoryRecord read_history(ByteReader& in) {
   history.id.rank = in.take<std::uint64_t>();
   history.parent = in.take<std::uint64_t>();
   history.shared_until = in.id<Index>();
+  history.taken_until = in.id<Index>();
   return history;
 }
 

@@ -12,8 +12,8 @@ namespace keel {
 struct HistoryId {
   // Random, and the same on all members for as long as the history lasts. 0: not known yet.
   std::uint64_t number = 0;
-  // Of two histories with different numbers, the one with the higher rank is the newer. With equal ranks the order is unknown,
-  // which happens only below format level 3. The rank of one history can rise until its first leader has recorded it.
+  // Of two histories with different numbers, the one with the higher rank is the newer. The order can be unknown if one
+  // began below format level 3. The rank of one history can rise until its first leader has recorded it.
   std::uint64_t rank = 0;
 
   bool operator==(const HistoryId&) const = default;
@@ -23,7 +23,9 @@ struct HistoryId {
 struct HistoryRecord {
   HistoryId id;
   std::uint64_t parent = 0;  // HistoryId::number of the source. 0: there is none, or it was below format level 3
-  Index shared_until = {};   // the last entry that this history has from its source
+  Index shared_until = {};   // up to this entry, both histories are known to be the same
+  Index taken_until =
+      {};  // the last entry from the source. A recovery also takes those that may never have been committed
 
   bool operator==(const HistoryRecord&) const = default;
 };

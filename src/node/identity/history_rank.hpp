@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <compare>
 #include <cstdint>
 
 #include "keel/base/history.hpp"
@@ -26,8 +27,22 @@ inline constexpr std::uint64_t terms_per_rank = 60'000'000;  // `fencing_term_st
 }
 
 // What a restore or recovery writes into a configuration of format level 3. `source` ends at `last`, in this term.
-[[nodiscard]] constexpr HistoryRecord history_after(HistoryId source, Term term, Index last) {
-  return {.id = {.number = 0, .rank = rank_of(source, term) + 1}, .parent = source.number, .shared_until = last};
+[[nodiscard]] constexpr HistoryRecord history_after(HistoryId source, Term term, Index committed, Index last) {
+  return {.id = {.number = 0, .rank = rank_of(source, term) + 1},
+          .parent = source.number,
+          .shared_until = std::min(committed, last),
+          .taken_until = last};
+}
+
+// How `other` compares to `known`, whose number is another. A time cannot be compared with a count of restores: an old backup may
+// have been restored after a cluster of level 3 was founded.
+[[nodiscard]] constexpr std::partial_ordering compare_age(HistoryId other, const HistoryRecord& known) {
+  constexpr std::uint64_t most_steps = (std::uint64_t{1} << 32) / terms_per_rank;
+  if (other.number == known.parent) return std::partial_ordering::less;
+  const bool is_counted = other.rank > 0 && other.rank <= most_steps;
+  if (other.rank == known.id.rank || (is_counted && known.id.rank > most_steps))
+    return std::partial_ordering::unordered;
+  return other.rank <=> known.id.rank;
 }
 
 }  // namespace keel

@@ -20,7 +20,7 @@ bool can_load_snapshots(const MachineAtStart& found) {
 bool is_of_this_history(std::uint64_t stored, const MachineAtStart& found, const Notes& notes) {
   const HistoryRecord& history = found.configuration.history;
   return found.configuration.format_level < format_with_histories || may_be_same_founding(stored, notes.founding) ||
-         (stored == history.parent && found.applied <= history.shared_until);
+         (stored == history.parent && found.applied <= history.taken_until);
 }
 
 }  // namespace
@@ -65,7 +65,12 @@ void MachineHistory::run() {
     notebook.edit().pledges.distrusts_machine = false;
     notebook.write();
   }
-  if (std::exchange(told_, notes.founding) == notes.founding || state.is_broken()) return;
+  tell_machine();
+}
+
+void MachineHistory::tell_machine() {
+  const std::uint64_t founding = notebook.notes().founding;
+  if (std::exchange(told_, founding) == founding || state.is_broken()) return;
   const auto told = call_machine<void>([this]() -> Result<void> {
     machine.use_history(told_);
     return {};

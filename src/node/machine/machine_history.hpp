@@ -46,6 +46,8 @@ class MachineHistory : private MachineHistoryNeeds {
   explicit MachineHistory(const MachineHistoryNeeds& needs) : MachineHistoryNeeds(needs) {}
 
   void run();
+  // Call this before the machine gets commands.
+  void tell_machine();
 
  private:
   std::uint64_t told_ = 0;

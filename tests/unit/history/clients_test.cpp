@@ -72,6 +72,45 @@ TEST_P(OutlivingClient, FollowsEachOfSeveralRestoresOfOneBackupAndReturnsToNone)
   expect_unreachable(caller);
 }
 
+TEST_P(OutlivingClient, IsNotShutOutByOneNodeThatWasLeftBehind) {
+  Server& source = *found({9})[0];
+  const Backup backup = back_up(source);
+  source.stop();
+  const Cluster first = restore(backup, {1, 2, 3}, {1, 2, 3});
+  serve(first);
+  Consumer old = connect().consumers->follow(Index(1), {.wait = 1s});
+  (void)await<FollowedBatch>([&](auto done) { old.next(std::move(done)); });
+  stop({first[0], first[1]});
+  const Cluster second = restore(backup, {1, 2}, {1, 2, 3});
+  serve(second);
+  Caller& caller = connect();
+  must(call(caller, RequestKind::command, "a"));
+
+  stop(second);
+  EXPECT_FALSE(call(caller, RequestKind::read));  // it meets node 3
+  serve(second);
+  must(call(caller, RequestKind::command, "b"));
+  Consumer resumed = caller.consumers->follow(Index(5), {.wait = 1s, .history = old.history()});
+  EXPECT_TRUE(await<FollowedBatch>([&](auto done) { resumed.next(std::move(done)); }).error().other_history);
+  EXPECT_EQ(must(call(caller, RequestKind::read)).body, "a b ");
+}
+
+TEST_P(OutlivingClient, MovesToARestoredBackupAfterEmptyServersHaveFoundedAClusterByMistake) {
+  Server& source = *found({9})[0];
+  submit(source, {"saved"});
+  const Backup backup = back_up(source);
+  source.stop();
+  Server& mistake = add_server(1, {1});
+  mistake.options.start = Start::new_cluster;
+  mistake.options.tune = {};
+  serve({&mistake});
+  Caller& caller = connect();
+  must(call(caller, RequestKind::command, "lost"));
+  mistake.stop();
+  serve(restore(backup, {1}, {1}));
+  EXPECT_EQ(must(call(caller, RequestKind::read)).body, "saved ");
+}
+
 // With `keep_position` both histories give out the same session ids.
 TEST_P(OutlivingClient, OpensANewSessionInANewHistory) {
   kind_.has_sessions = true;
@@ -142,6 +181,32 @@ TEST_P(OutlivingConsumer, IsToldWhenARecoveryWithoutSnapshotsHasLostWhatItGot) {
   const Error error = expect_other_history(consumer);
   Consumer again = caller.consumers->follow(Index(error.first_available), {.wait = 1s});
   EXPECT_THAT(drain(again), testing::EndsWith("1 2 3 4 5 6 7 8 "));
+}
+
+TEST_P(OutlivingConsumer, IsToldWhenTheSurvivorHasOtherCommandsThatWereNeverCommitted) {
+  for (const bool has_snapshots : {false, true}) {
+    kind_.has_snapshots = has_snapshots;
+    Cluster old = found({1, 2, 3});
+    std::ranges::partition(old, [](const Server* each) { return each->node().raft().role() == RoleName::leader; });
+    stop({old[1], old[2]});
+    for (const std::string& command : later_)
+      old[0]->node().submit(std::as_bytes(std::span(command)), {}, [](const Result<Applied>&) {});
+    run_for(100ms);
+    old[0]->stop();
+    serve({old[1], old[2]});
+    submit(*old[1], {"x"});
+    Consumer consumer = connect().consumers->follow(Index(1), {.wait = 1s});
+    ASSERT_EQ(drain(consumer), "x ");
+    stop(old);
+    Server& heir = recover(*old[0]);
+    serve({&heir});
+    const Error error = expect_other_history(consumer);
+    if (!has_snapshots) {
+      Consumer again = connect().consumers->follow(Index(error.first_available), {.wait = 1s});
+      EXPECT_EQ(drain(again), "1 2 3 4 5 6 7 8 ");
+    }
+    heir.stop();
+  }
 }
 
 TEST_P(OutlivingConsumer, GoesOnWithoutAnErrorIfTheRecoveryHasAllThatItGot) {

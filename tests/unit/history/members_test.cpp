@@ -1,5 +1,6 @@
 // Members of two restores of one backup.
 #include "histories.hpp"
+#include "keel/replica/report.hpp"
 #include "keel/wire/envelope.hpp"
 
 namespace keel::test {
@@ -149,6 +150,8 @@ TEST_P(RepeatedRestore, KeepsTheFormatLevelAndRecordsItsSourceFromLevelThreeOn) 
   EXPECT_NE(source.history.id.number, 0u);
   EXPECT_EQ(members.history.parent, source.history.id.number);
   EXPECT_EQ(members.history.shared_until, backup_.info.snapshot.base.position.index);
+  EXPECT_EQ(parse_configuration(to_json(members)).value(), members);
+  EXPECT_EQ(decode_configuration(encode(members).bytes()).value(), members);
   EXPECT_GT(members.history.id.rank, source.history.id.rank);
 }
 
