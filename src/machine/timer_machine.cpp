@@ -179,4 +179,15 @@ void TimerMachine::use_node_executor(Executor* executor) {
   inner().use_node_executor(executor);
 }
 
+void TimerMachine::use_history(std::uint64_t number) {
+  table_->history().use(number);
+  inner().use_history(number);
+}
+
+std::uint64_t TimerMachine::applied_history() {
+  const std::uint64_t stored = table_->history().take_found();
+  const std::uint64_t own = inner().applied_history();
+  return own != 0 ? own : stored;
+}
+
 }  // namespace keel

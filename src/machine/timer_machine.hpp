@@ -36,6 +36,8 @@ class TimerMachine final : public ForwardingMachine, public std::enable_shared_f
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override;
   void compute_digest(Completion<StateDigest> done) override;
   void use_node_executor(Executor* executor) override;
+  void use_history(std::uint64_t number) override;
+  [[nodiscard]] std::uint64_t applied_history() override;
 
   // The cluster skips this entry of the next batch. Its timer is dropped, or the leader would fire it again.
   void skip(Index entry) { skipped_.insert(entry); }

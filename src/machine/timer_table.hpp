@@ -14,6 +14,7 @@
 
 #include "keel/port/durable_machine.hpp"
 #include "machine/passed_over.hpp"
+#include "machine/stored_history.hpp"
 #include "machine/timer_entry.hpp"
 
 namespace keel {
@@ -73,6 +74,8 @@ class TimerTable {
   // Whether a timer has ever reached `claim`. A machine that overrides `apply` may bypass its base class, which would call that.
   [[nodiscard]] bool was_claimed_from() const;
   [[nodiscard]] PassedOver& passed_over() { return passed_over_; }
+  // It reaches a DurableMachine on the same way as the timers.
+  [[nodiscard]] StoredHistory& history() { return history_; }
 
   // While this is set, a leader fires no timers. Only on the node's executor.
   void set_paused(bool is_paused) { is_paused_ = is_paused; }
@@ -155,6 +158,7 @@ class TimerTable {
   std::uint64_t digest_ = 0;
   Index newest_;  // no timer was set by a later command
   PassedOver passed_over_;
+  StoredHistory history_;
   std::vector<std::weak_ptr<Reader>> readers_;
   std::vector<Offer> offers_;
   bool was_claimed_from_ = false;

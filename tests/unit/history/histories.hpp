@@ -2,6 +2,7 @@
 #pragma once
 
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -31,6 +32,7 @@ struct TapeFiles {
   std::string text;
   Index applied;
   std::uint64_t history = 0;
+  std::map<std::string, std::string> values = {};
 };
 
 struct TapeKind {
@@ -38,6 +40,7 @@ struct TapeKind {
   bool is_on_disk = false;
   bool stores_history = false;
   bool has_sessions = false;
+  bool stores_values = false;  // it is a DurableMachine
 };
 
 class Tape final : public StateMachine {
@@ -82,11 +85,34 @@ class Tape final : public StateMachine {
   std::uint64_t history_ = 0;
 };
 
+class DurableTape final : public DurableMachine {
+ public:
+  DurableTape(Tape& tape, TapeFiles& files) : tape_(tape), files_(files) {}
+
+  Index applied() override { return tape_.applied(); }
+  void apply_with(std::span<Command> commands, Index up_to, Finish finish, Completion<Replies> done) override {
+    tape_.apply(commands, up_to, [&](Result<Replies> replies) {
+      for (auto& [name, value] : finish(*replies))
+        files_.values[name] = value;
+      done(std::move(replies));
+    });
+  }
+  void restore_with(std::unique_ptr<SnapshotSource>, Index, Values, Completion<void> done) override {
+    done(fail(ErrorCode::unsupported, "no snapshots"));
+  }
+  Result<Values> values() override { return Values(files_.values.begin(), files_.values.end()); }
+
+ private:
+  Tape& tape_;
+  TapeFiles& files_;
+};
+
 // The parameter is the format level with which clusters are founded.
 class Histories : public testing::TestWithParam<std::uint16_t> {
  protected:
   struct Process {
-    Process(sim::Computer& computer, TapeFiles& files, TapeKind kind) : platform(computer), tape(files, kind) {}
+    Process(sim::Computer& computer, TapeFiles& files, TapeKind kind)
+        : platform(computer), tape(files, kind), durable(tape, files) {}
     ~Process() {
       host.stop();
       platform.executor().drop();
@@ -97,6 +123,7 @@ class Histories : public testing::TestWithParam<std::uint16_t> {
 
     sim::SimPlatform platform;
     Tape tape;
+    DurableTape durable;
     SessionMachine sessions{tape};
     HostCore host{{.platform = platform, .open_peers = [this](TcpOptions options) {
                      const auto hub = std::make_shared<TcpHub>(platform.network(), std::move(options));
@@ -194,8 +221,10 @@ class Histories : public testing::TestWithParam<std::uint16_t> {
     server.stop();
     server.process = std::make_unique<Process>(server.computer, server.files, kind_);
     Process& process = *server.process;
-    auto opened = kind_.has_sessions ? process.host.open(server.options, process.sessions)
-                                     : process.host.open(server.options, process.tape);
+    StateMachine* machine = &process.tape;
+    if (kind_.has_sessions) machine = &process.sessions;
+    if (kind_.stores_values) machine = &process.durable;
+    auto opened = process.host.open(server.options, *machine);
     if (!opened) server.stop();
     return opened;
   }

@@ -24,6 +24,21 @@ class OldFiles : public Histories {
     return old[1]->files;
   }
 
+  void expect_refusal_beside_the_new_log() {
+    const TapeFiles old = recover_and_diverge();
+    serve({heir_});
+    if (GetParam() < format_with_histories) return;
+    heir_->stop();
+    const TapeFiles own = std::exchange(heir_->files, old);
+    const Result<void> started = try_start(*heir_);
+    ASSERT_FALSE(started);
+    EXPECT_EQ(started.error().code, ErrorCode::wrong_cluster) << started.error().message;
+    EXPECT_EQ(heir_->files.text, old.text);
+    heir_->files = own;
+    serve({heir_});
+    EXPECT_EQ(read(*heir_), "a 1 2 3 4 5 6 ");
+  }
+
   Server* heir_ = nullptr;
 };
 INSTANTIATE_TEST_SUITE_P(Level, OldFiles, format_levels());
@@ -78,18 +93,13 @@ TEST_P(OldFiles, ARestoredMemberLoadsTheBackupEvenIfTheyHaveTheSameIndex) {
 
 TEST_P(OldFiles, AMachineThatStoresItsHistoryIsRefusedInAnother) {
   kind_ = {.has_snapshots = false, .is_on_disk = true, .stores_history = true};
-  const TapeFiles old = recover_and_diverge();
-  serve({heir_});
-  if (GetParam() < format_with_histories) return;
-  heir_->stop();
-  const TapeFiles own = std::exchange(heir_->files, old);
-  const Result<void> started = try_start(*heir_);
-  ASSERT_FALSE(started);
-  EXPECT_EQ(started.error().code, ErrorCode::wrong_cluster) << started.error().message;
-  EXPECT_EQ(heir_->files.text, old.text);
-  heir_->files = own;
-  serve({heir_});
-  EXPECT_EQ(read(*heir_), "a 1 2 3 4 5 6 ");
+  expect_refusal_beside_the_new_log();
+}
+
+TEST_P(OldFiles, ADurableMachineStoresItsHistoryByItselfFromLevelThreeOn) {
+  kind_ = {.has_snapshots = false, .is_on_disk = true, .stores_values = true};
+  expect_refusal_beside_the_new_log();
+  EXPECT_EQ(heir_->files.values.empty(), GetParam() < format_with_histories);
 }
 
 class RepeatedRecovery : public Histories {
