@@ -149,7 +149,10 @@ class Workload {
     if (what == 5 && after.last() >= after.first()) {
       batch.compact_to = after.base_at(after.first() + random_.below(after.last() - after.base().position.index));
     }
-    if (random_.below(8) == 0) batch.notes = notes(random_.next(), random_.below(5000)).notes;
+    if (random_.below(8) == 0) {
+      const std::size_t size = random_.below(5000);
+      batch.notes = notes(random_.next(), size).notes;
+    }
     image_.apply(batch);
     return batch;
   }

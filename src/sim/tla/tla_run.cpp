@@ -118,7 +118,8 @@ class TlaRun {
     later(100ms, 2s, [this] { world_.network().set_links(fair_); });
   }
   void transfer() {
-    tla_.tell(victim(), [to = any()](Node& node) { node.transfer_leadership(to, [](const Result<void>&) {}); });
+    const NodeId to = any();
+    tla_.tell(victim(), [to](Node& node) { node.transfer_leadership(to, [](const Result<void>&) {}); });
   }
   void campaign() {
     tla_.tell(any(), [](Node& node) { node.expire(Timer::election); });

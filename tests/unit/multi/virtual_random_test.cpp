@@ -152,8 +152,10 @@ class GroupStorm : private VirtualHosts {
       case 6: return random_.chance(0.3) ? replace_disk(id) : heal();
       case 7: return random_.chance(0.3) ? flip_bit(id) : hang_thread(id);
       case 8: return random_.chance(0.5) ? computer.media.hang(true) : computer.media.slow_down(30ms);
-      case 9:
-        return computer.media.fail(random_.chance(0.5) ? sim::DiskOp::sync : sim::DiskOp::write, random_.between(1, 9));
+      case 9: {
+        const std::uint64_t nth = random_.between(1, 9);
+        return computer.media.fail(random_.chance(0.5) ? sim::DiskOp::sync : sim::DiskOp::write, nth);
+      }
       case 10: return computer.media.set_capacity(computer.media.used_bytes() + random_.below(200'000));
       case 11: return change_clock(id);
       case 12: return random_.chance(0.5) ? change_priority(id) : heal();
@@ -199,7 +201,8 @@ class GroupStorm : private VirtualHosts {
     std::erase_if(files,
                   [&](const std::string& name) { return !name.starts_with("groups.log") || media.size(name) == 0; });
     const std::string file = random_.pick(files);
-    media.flip(file, random_.below(media.size(file)), static_cast<unsigned>(random_.below(8)));
+    const auto bit = static_cast<unsigned>(random_.below(8));
+    media.flip(file, random_.below(media.size(file)), bit);
     repair(id);
     ASSERT_TRUE(settles());
   }

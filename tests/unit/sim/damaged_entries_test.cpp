@@ -60,8 +60,10 @@ TEST_P(DamagedEntries, AreReplacedWhenEveryNodeHasSome) {
     World world(options(seed));
     write_and_stop(world);
     Random random(seed);
-    for (int i = 0; i < marked_values - 1; i += 1 + static_cast<int>(random.below(std::uint64_t{8})))
-      flip_in_entry(world, NodeId(1 + random.below(std::uint64_t{3})), i, random.chance(0.3) ? 30 : 0);
+    for (int i = 0; i < marked_values - 1; i += 1 + static_cast<int>(random.below(std::uint64_t{8}))) {
+      const bool hits_header = random.chance(0.3);
+      flip_in_entry(world, NodeId(1 + random.below(std::uint64_t{3})), i, hits_header ? 30 : 0);
+    }
     for (const NodeId id : world.all())
       world.restart(id);
     expect_everything(world);
