@@ -44,6 +44,9 @@ class DatabaseStore : public DurableMachine, public detail::HasOwnThread {
   // and open the log before the state machine is used. At most one may be open, and not longer than this object lives.
   // `open` fails with `locked` while the database is in use, and with `invalid` if it has data of others.
   [[nodiscard]] std::function<std::unique_ptr<LogStore>(Executor&, const LogIdentity&)> log();
+  // The same for a simulation: the rounds are tasks of `worker`, and the store has no thread. `worker` must run on the thread of
+  // the node's executor, and outlive the log store.
+  [[nodiscard]] std::function<std::unique_ptr<LogStore>(Executor&, const LogIdentity&)> log_on(Executor& worker);
 
   Index applied() override;
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override {
@@ -69,6 +72,7 @@ class DatabaseStore : public DurableMachine, public detail::HasOwnThread {
 
  private:
   [[nodiscard]] virtual std::unique_ptr<StateDatabase> make_database() const = 0;
+  [[nodiscard]] std::unique_ptr<LogStore> make_log(Executor& executor, const LogIdentity& owner, Executor* worker);
 
   std::weak_ptr<StateRounds> open_;  // belongs to the log store
   StoreVersions versions_;

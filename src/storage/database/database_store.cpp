@@ -28,11 +28,18 @@ LogStats DatabaseLog::stats() const { return rounds_->stats(); }
 void DatabaseLog::close() { rounds_.reset(); }
 
 std::function<std::unique_ptr<LogStore>(Executor&, const LogIdentity&)> DatabaseStore::log() {
-  return [this](Executor& executor, const LogIdentity& owner) -> std::unique_ptr<LogStore> {
-    auto rounds = std::make_shared<StateRounds>(make_database(), executor);
-    open_ = rounds;
-    return std::make_unique<DatabaseLog>(std::move(rounds), owner);
-  };
+  return [this](Executor& executor, const LogIdentity& owner) { return make_log(executor, owner, nullptr); };
+}
+
+std::function<std::unique_ptr<LogStore>(Executor&, const LogIdentity&)> DatabaseStore::log_on(Executor& worker) {
+  return [this, &worker](Executor& executor, const LogIdentity& owner) { return make_log(executor, owner, &worker); };
+}
+
+std::unique_ptr<LogStore> DatabaseStore::make_log(Executor& executor, const LogIdentity& owner, Executor* worker) {
+  auto rounds = std::make_shared<StateRounds>(make_database(), executor);
+  rounds->use_worker(worker);
+  open_ = rounds;
+  return std::make_unique<DatabaseLog>(std::move(rounds), owner);
 }
 
 std::shared_ptr<StateDatabase> DatabaseStore::database() const {

@@ -77,7 +77,7 @@ Result<Recovered> LogRounds::open(const LogIdentity& owner) {
   stats_.last = log_.last();
   reported_space_ = db_->space();
   finish({db_->status(), {}, log_.bytes(), reported_space_, false});
-  thread_ = start_thread([this] { run_rounds(); });
+  if (worker_ == nullptr) thread_ = start_thread([this] { run_rounds(); });
   return recovered;
 }
 
@@ -134,7 +134,19 @@ void LogRounds::add(Face face, Job job) {
     const std::scoped_lock lock(mutex_);
     (face == Face::log ? log_jobs_ : machine_jobs_).push_back(std::move(job));
   }
+  if (worker_ != nullptr) return post_rounds();
   changed_.notify_one();  // without the lock, for which the thread would have to wait again
+}
+
+// The worker does not wait before it removes compacted entries, and does not watch the free space.
+void LogRounds::post_rounds() {
+  if (std::exchange(is_posted_, true)) return;
+  worker_->post([this, alive = weak_from_this()] {
+    if (alive.expired()) return;
+    is_posted_ = false;
+    run_jobs(std::exchange(machine_jobs_, {}), std::exchange(log_jobs_, {}));
+    if (log_.has_compacted() && db_->status()) post_rounds();
+  });
 }
 
 void LogRounds::run_rounds() {
@@ -147,11 +159,15 @@ void LogRounds::run_rounds() {
     auto machine = std::exchange(machine_jobs_, {});
     auto log = std::exchange(log_jobs_, {});
     lock.unlock();
-    if (machine.empty() && log.empty()) run_idle_round();
-    if (!machine.empty()) run_round(Face::machine, std::move(machine));
-    if (!log.empty()) run_round(Face::log, std::move(log));
+    run_jobs(std::move(machine), std::move(log));
     lock.lock();
   }
+}
+
+void LogRounds::run_jobs(std::vector<Job> machine, std::vector<Job> log) {
+  if (machine.empty() && log.empty()) return run_idle_round();
+  if (!machine.empty()) run_round(Face::machine, std::move(machine));
+  if (!log.empty()) run_round(Face::log, std::move(log));
 }
 
 // A node that finds the log full stops writing. So no write would remove compacted entries, or notice that there is space

@@ -25,6 +25,8 @@ class LogRounds : public std::enable_shared_from_this<LogRounds> {
   LogRounds(const LogRounds&) = delete;
   LogRounds& operator=(const LogRounds&) = delete;
 
+  // Before `open`. Unless `worker` is null, its tasks take the place of the thread: see DatabaseStore::log_on.
+  void use_worker(Executor* worker) { worker_ = worker; }
   Result<Recovered> open(const LogIdentity& owner);
 
   void write(WriteBatch batch, Completion<void> done);
@@ -64,6 +66,8 @@ class LogRounds : public std::enable_shared_from_this<LogRounds> {
   Result<void> lock();
   void add(Face face, Job job);
   void run_rounds();
+  void post_rounds();
+  void run_jobs(std::vector<Job> machine, std::vector<Job> log);
   void run_round(Face face, std::vector<Job> jobs);
   void run_idle_round();
   void finish(const Round& round);
@@ -79,6 +83,8 @@ class LogRounds : public std::enable_shared_from_this<LogRounds> {
   // Used on the executor.
   LogStats stats_{};
   std::uint64_t waiting_bytes_ = 0;
+  Executor* worker_ = nullptr;
+  bool is_posted_ = false;  // the worker has a task for the jobs that wait
 
   std::mutex mutex_;
   std::condition_variable changed_;
