@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "common/command_line.hpp"
+#include "databases.hpp"
 #include "output.hpp"
 
 namespace keel::sim {
@@ -162,7 +163,8 @@ TraceFormat format_of(const Flags& flags) {
 }
 
 RunOptions run_options(const Flags& flags) {
-  return {.reads = flags.planted == stale_reads ? ReadLevel::local : ReadLevel::linearizable};
+  return {.reads = flags.planted == stale_reads ? ReadLevel::local : ReadLevel::linearizable,
+          .databases = &linked_databases()};
 }
 
 std::string shell_quoted(const std::string& word) {

@@ -11,22 +11,16 @@
 #include "keel/port/simple_machine.hpp"
 #include "keel/sim/random_run.hpp"
 #include "keel/sim/shrink.hpp"
+#include "operator_schedules.hpp"
 #include "seeds.hpp"
 
 namespace keel::sim {
 namespace {
 
-const Profile& operator_profile() { return *find_profile("operator"); }
-
-// The settings of a seed, with this many founders, these steps and no faults.
-Schedule with_steps(std::uint64_t seed, std::size_t founders, const std::vector<StepKind>& kinds) {
-  Schedule schedule = draw_schedule(seed, operator_profile());
-  schedule.world.nodes = founders;
-  schedule.faults.clear();
-  schedule.steps.clear();
-  for (const StepKind kind : kinds)
-    schedule.steps.push_back({.kind = kind, .calm = true, .choice = 100 * seed + schedule.steps.size()});
-  return schedule;
+// This program has no databases, so keel-sim would not repeat its run. tests/unit/keel-sim has such seeds.
+bool draws_database(std::uint64_t seed) {
+  const StoreKind store = draw_schedule(seed, operator_profile()).machine.store;
+  return store == StoreKind::sqlite || store == StoreKind::rocksdb;
 }
 
 // Requires that the last step is taken, and that the runs pass.
@@ -78,6 +72,7 @@ RunOptions tally_options(MachineFactory machine) {
 TEST(Operator, FixedSeedsPassAndReachWhatTheProfileRequires) {
   Counters counters;
   for (std::uint64_t seed = 1; seed <= seed_count(20); ++seed) {
+    if (draws_database(seed)) continue;
     const RunReport report = run_seed(seed, operator_profile());
     ASSERT_FALSE(report.failed) << "keel-sim --profile operator --seed " << seed << "\n" << report.text;
     counters.add(report.counters);
@@ -90,6 +85,7 @@ TEST(Operator, RotatingSeedsPass) {
   const char* const base = std::getenv("KEEL_SEED_BASE");
   const std::uint64_t first = base == nullptr ? 21 : std::stoull(base);
   for (std::uint64_t seed = first; seed < first + seed_count(5); ++seed) {
+    if (draws_database(seed)) continue;
     const RunReport report = run_seed(seed, operator_profile());
     ASSERT_FALSE(report.failed) << "keel-sim --profile operator --seed " << seed << "\n" << report.text;
   }
@@ -97,9 +93,11 @@ TEST(Operator, RotatingSeedsPass) {
 
 TEST(Operator, TakesEveryStepInAClusterThatOneNodeHasFounded) {
   for (std::size_t kind = 0; kind < step_kinds; ++kind) {
-    Schedule schedule = with_steps(kind + 1, 1, {StepKind::grow, StepKind::replace});
+    Schedule schedule = with_steps(kind + 1, 1, {StepKind::grow, StepKind::replace, static_cast<StepKind>(kind)});
     schedule.steps.front().choice = 2;  // two joiners
-    schedule.steps.push_back({.kind = static_cast<StepKind>(kind)});
+    schedule.steps.back() = {.kind = static_cast<StepKind>(kind)};
+    schedule.machine.store = StoreKind::files;  // some steps need a store with sessions
+    schedule.sessions = true;
     const RunReport report = run_schedule(schedule);
     ASSERT_FALSE(report.failed) << report.text;
     EXPECT_GT(report.counters.of("operator: " + std::string(to_string(schedule.steps.back().kind))), 0u) << kind;
@@ -124,6 +122,28 @@ TEST(Operator, ASavedScheduleGivesTheSameRunWithAndWithoutATrace) {
 
 TEST(Operator, ANodeThatIsReadyAfterItsRestartTakesACommand) {
   expect_steps_pass(30, 3, {StepKind::roll, StepKind::roll});
+}
+
+TEST(Operator, AThreadedMachineGetsItsSnapshotsUnderLoadAndIsNoticedWhenItHangs) {
+  for (const ThreadPlace place : {ThreadPlace::inside, ThreadPlace::outside}) {
+    for (const StepKind kind : {StepKind::saturate, StepKind::hang_machine}) {
+      Schedule schedule = with_steps(1, place == ThreadPlace::inside ? 1 : 3, {kind});
+      schedule.machine = {.thread = place};
+      const RunReport report = run_schedule(schedule);
+      ASSERT_FALSE(report.failed) << report.text;
+      EXPECT_EQ(report.counters.of("operator: " + std::string(to_string(kind))), 1u);
+    }
+  }
+}
+
+TEST(Operator, WithoutItsDatabaseARunUsesFilesAndSaysSo) {
+  Schedule schedule = with_steps(1, 1, {});
+  schedule.machine.store = StoreKind::rocksdb;
+  EXPECT_EQ(parse_schedule(to_text(schedule)).value().machine.store, StoreKind::rocksdb);
+  const RunReport report = run_schedule(schedule);
+  ASSERT_FALSE(report.failed) << report.text;
+  EXPECT_EQ(report.counters.of("stores: files"), 1u);
+  EXPECT_EQ(report.counters.of("stores: rocksdb"), 0u);
 }
 
 TEST(Operator, AFounderWithoutItsDiskStartsAfterTheMembersHaveChanged) {

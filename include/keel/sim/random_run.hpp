@@ -22,6 +22,8 @@ inline constexpr Duration storm_time = std::chrono::seconds(45);
 inline constexpr Duration recovery_bound = std::chrono::seconds(10);
 inline constexpr Duration peace_time = std::chrono::seconds(5);
 
+struct Databases;
+
 // What a random run tests, and what it shows. By default it tests Keel itself.
 struct RunOptions {
   // Receives every trace event. Slows the run down, but changes nothing in it.
@@ -56,6 +58,8 @@ struct RunOptions {
   // keeps the state of a machine in memory over a restart (WorldOptions::durable_machine), which would lose its timers. Each timer
   // that fires is a call of `apply`, so the simulated machine takes at most 2 ms for a call.
   bool uses_timers = false;
+  // For keel-sim: makes the stores that keel::sim does not link (StoreKind).
+  const Databases* databases = nullptr;
 };
 
 // How a run ended.

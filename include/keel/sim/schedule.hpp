@@ -86,6 +86,7 @@ struct PlannedFault {
   std::uint64_t place = 0;  // a random number. rot: selects the bit; cut_log: the damage; change_settings: the settings
   // Any fault of one node: these others are told that its process has ended, whether it has or not. Bit n-1 is node n.
   std::uint64_t alarmed = 0;
+  bool machine_only = false;  // pause, in a run of whole replicas: only the state machine hangs
 };
 
 // One request of a client. Skipped if the client still waits for its previous one.
@@ -129,8 +130,13 @@ enum class StepKind : std::uint8_t {
   taken_id,
   taken_address,
   join_twice,
+  saturate,
+  hang_machine,
+  damage_snapshot,
+  name_consumers,
+  wrong_stack,
 };
-inline constexpr std::size_t step_kinds = 19;
+inline constexpr std::size_t step_kinds = 24;
 [[nodiscard]] std::string_view to_string(StepKind kind);
 
 // One step of the operator. It begins when the one before has ended, and is skipped if the cluster is too small or too large.
@@ -138,6 +144,29 @@ struct PlannedStep {
   StepKind kind{};
   bool calm = false;         // no fault is active meanwhile
   std::uint64_t choice = 0;  // a random number: selects the members, and how it is done
+};
+
+// Where the state machines of whole replicas keep their state.
+enum class StoreKind : std::uint8_t {
+  memory,
+  files,  // of the machine's own, beside the replica's directory
+  // These two keep the log too. keel::sim does not link them: only keel-sim has them, and other programs use `files` instead.
+  sqlite,
+  rocksdb,
+};
+[[nodiscard]] std::string_view to_string(StoreKind kind);
+
+// Where a ThreadedMachine is: directly around the store, or around all other parts.
+enum class ThreadPlace : std::uint8_t { none, inside, outside };
+[[nodiscard]] std::string_view to_string(ThreadPlace place);
+
+// The parts of the state machine of whole replicas, besides Schedule::sessions. RunOptions::machine takes the place of the store,
+// the timers and the sessions.
+struct PlannedMachine {
+  StoreKind store = StoreKind::memory;
+  ThreadPlace thread = ThreadPlace::none;
+  bool wrapper = false;  // a ForwardingMachine around the store and its sessions
+  bool timers = false;   // some commands set and cancel timers
 };
 
 // Everything that happens in a random run, except for the random behaviour of networks and disks, which follows from
@@ -155,6 +184,7 @@ struct Schedule {
   // PlannedFault::place selects among the servers that run.
   bool whole_replicas = false;
   std::vector<PlannedStep> steps = {};
+  PlannedMachine machine = {};
 };
 
 // The schedule of a seed: the same for the same seed and profile.

@@ -41,11 +41,14 @@ Result<std::string> Console::post(const Server& server, std::string_view target,
 }
 
 Result<Console::Backup> Console::back_up(const Server& server) {
+  const bool has_commands = server.ledger().answered() > Index();
   const auto offer = post(server, "/backup", JsonObject());
   auto info = offer ? parse_backup_offer(*offer) : std::unexpected(offer.error());
   if (!info) return std::unexpected(std::move(info).error());
   Backup backup{std::move(*info), {}};
   const SnapshotInfo& snapshot = backup.info.snapshot;
+  if (snapshot.base.time == WallTime() && has_commands)
+    site_.fail("backup", server.name() + " has made a backup without the time of the log");
   while (backup.state.size() < snapshot.bytes) {
     JsonObject request;
     request.add("index", snapshot.base.position.index.value()).add("offset", backup.state.size());

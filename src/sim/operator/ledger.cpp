@@ -35,7 +35,8 @@ void Ledger::applied(std::string_view who, Index after, const Command& command, 
   line.is_executed = command.is_timer();
   const auto next = lines_.upper_bound(after);
   if (next == lines_.end()) return add(command.index, std::move(line));
-  const auto& [index, known] = *next;
+  auto& [index, known] = *next;
+  if (!std::exchange(known.has_reply, true)) known.reply = reply;
   if (index != command.index || known.term != line.term || known.number != line.number) {
     journal_.violate(
         "state machine safety",
@@ -51,9 +52,18 @@ void Ledger::applied(std::string_view who, Index after, const Command& command, 
   }
 }
 
+void Ledger::applied_without_reply(const Command& command, bool is_executed) {
+  if (lines_.lower_bound(command.index) != lines_.end()) return;
+  Line line{command.term, mark_of(command.bytes), command.envelope.session, command.envelope.sequence, {}};
+  line.is_executed = is_executed;
+  line.has_reply = false;
+  add(command.index, std::move(line));
+}
+
 void Ledger::add(Index index, Line line) {
   Line& added = lines_.emplace(index, std::move(line)).first->second;
-  if (added.number == 0 || !users_reply(added.session, added.reply)) return;
+  if (added.number == 0 || !(added.has_reply ? users_reply(added.session, added.reply).has_value() : added.is_executed))
+    return;
   if (refused_.contains(added.number))
     journal_.violate("outcomes",
                      fmt::format("command #{} was refused, but is applied at {}", added.number, index.value()));
@@ -63,7 +73,7 @@ void Ledger::add(Index index, Line line) {
   journal_.count("sessions: repetitions in the log");
   const Line& earlier = lines_.at(first->second);
   if (added.session != 0 && added.session == earlier.session && added.sequence >> 16 == earlier.sequence >> 16 &&
-      added.reply == earlier.reply)
+      added.has_reply && (!earlier.has_reply || added.reply == earlier.reply))
     return;
   journal_.violate("exactly once", fmt::format("command #{} is applied at {} and again at {}", added.number,
                                                first->second.value(), index.value()));

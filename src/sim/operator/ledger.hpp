@@ -25,6 +25,8 @@ class Ledger {
 
   // What servers do. `who` names one; `after`: the index that its state machine had reached.
   void applied(std::string_view who, Index after, const Command& command, std::string_view reply);
+  // A store has committed the command, but its process ended before the reply came. Other servers may know the reply.
+  void applied_without_reply(const Command& command, bool is_executed);
   void reached(std::string_view who, Index index, StateDigest digest);
   void leads(std::string_view who, Term term);
 
@@ -47,6 +49,7 @@ class Ledger {
     std::string reply;
     std::optional<StateDigest> state = {};  // the digest after it, if a batch or a snapshot ended there
     bool is_executed = false;               // by the user's machine: not a repetition, and not refused by its session
+    bool has_reply = true;
   };
   void add(Index index, Line line);
   [[nodiscard]] Index command_up_to(Index index) const;

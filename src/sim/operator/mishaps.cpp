@@ -47,7 +47,7 @@ void Mishaps::inject(const PlannedFault& fault) {
       for (Server* each : running)
         each->crash(true, random_.between(Duration(), fault.lasts));
       return;
-    case FaultKind::pause: server.pause(true); return undo_after(fault.lasts, [&server] { server.pause(false); });
+    case FaultKind::pause: return pause(server, fault);
     case FaultKind::isolate: return isolate(server, fault.lasts);
     case FaultKind::cut_pair: cut(other.host(), server.host(), fault.lasts); [[fallthrough]];
     case FaultKind::one_way: return cut(server.host(), other.host(), fault.lasts);
@@ -67,6 +67,12 @@ void Mishaps::crash(Server& server, const PlannedFault& fault) {
       cut(server.host(), host, fault.lasts);
   }
   server.crash(fault.power_cut, fault.lasts);
+}
+
+void Mishaps::pause(Server& server, const PlannedFault& fault) {
+  const auto set = fault.machine_only ? &Server::hang_machine : &Server::pause;
+  (server.*set)(true);
+  undo_after(fault.lasts, [&server, set] { (server.*set)(false); });
 }
 
 void Mishaps::split(const std::vector<std::string>& side, Duration lasts) {

@@ -27,6 +27,7 @@ class Mishaps {
  private:
   void inject(const PlannedFault& fault);
   void crash(Server& server, const PlannedFault& fault);
+  void pause(Server& server, const PlannedFault& fault);
   void cut(const std::string& from, const std::string& to, Duration lasts);
   void undo_after(Duration lasts, Task undo);
 

@@ -49,7 +49,7 @@ bool take_out(Crew& crew, Server& member) {
 
 Server& copy_of(Crew& crew, Server& member, std::string host) {
   Server& copy = crew.new_server(member.host(), member.options(), Purpose::stray);
-  copy.computer().media = member.computer().media.copy(crew.random().next());
+  copy.copy_disks_of(member, crew.random().next());
   copy.move_to(std::move(host));
   return copy;
 }

@@ -30,7 +30,12 @@ constexpr std::array<bool (*)(Crew&), step_kinds> step_functions = {grow,
                                                                     start_clone,
                                                                     join_with_taken_id,
                                                                     move_to_taken_address,
-                                                                    join_twice};
+                                                                    join_twice,
+                                                                    saturate,
+                                                                    hang_machine,
+                                                                    damage_snapshot,
+                                                                    name_consumers,
+                                                                    start_wrong_stack};
 
 class OperatorRun {
  public:
@@ -46,6 +51,7 @@ class OperatorRun {
                  "`check_machine` for a rule of your own");
     }
     site_.journal().note(TraceKind::fault, nobody, {}, summary(site_.schedule()));
+    count_parts();
     found_cluster(crew_);
     for (const PlannedStep& step : site_.schedule().steps)
       take(step);
@@ -55,6 +61,17 @@ class OperatorRun {
   void report(RunReport& report) { site_.journal().report(report); }
 
  private:
+  // Once per run, so these count seeds.
+  void count_parts() {
+    const MachineRecipe& recipe = site_.recipe();
+    Journal& journal = site_.journal();
+    if (!recipe.make_users_machine) journal.count(fmt::format("stores: {}", to_string(recipe.parts.store)));
+    journal.count(fmt::format("stacks: thread {}", to_string(recipe.parts.thread)));
+    if (recipe.sessions) journal.count("stacks: with sessions");
+    if (recipe.parts.wrapper) journal.count("stacks: with a wrapper");
+    if (recipe.parts.timers) journal.count("stacks: with timers");
+  }
+
   void take(const PlannedStep& step) {
     crew_.begin_step(step.choice, step.calm);
     site_.journal().note(TraceKind::fault, nobody, "operator", describe(step));

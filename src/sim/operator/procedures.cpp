@@ -71,7 +71,8 @@ void found_at(Crew& crew, std::string name, const std::vector<std::string>& host
   crew.begin_cluster(site.add_ledger(Ledger(site.journal())), std::move(name), hosts);
   for (Server* server : crew.members())
     server->options().start = site.schedule().automatic_start ? Start::automatic : Start::new_cluster;
-  if (hosts.size() > 1 && crew.random().chance(0.2)) mistype_addresses(crew);
+  // Keel cannot correct the first members in a database.
+  if (hosts.size() > 1 && !site.recipe().make_database && crew.random().chance(0.2)) mistype_addresses(crew);
   start_all(crew);
   for (Server* server : crew.members()) {
     // A founder whose disk has not stored anything yet would not vote after a restart as `existing`.
@@ -304,7 +305,7 @@ bool recover_survivor(Crew& crew) {
   bench.media = survivor.computer().media.copy(crew.random().next());
   SimPlatform reader(bench);
   const auto disk = reader.open_directory({}).value();
-  SurvivorData data(*disk, reader.executor(), reader.runner());
+  SurvivorData data(*disk, reader.executor(), reader.runner(), survivor.options().make_log);
   if (const auto opened = data.open({}); !opened) site.fail("recovery", opened.error().message);
   const SurvivorInfo& info = data.info();
   if (info.last.index < survivor.reached()) {

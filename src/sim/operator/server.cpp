@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include "host/host_core.hpp"
-#include "keel/port/threaded_machine.hpp"
 #include "keel/sim/register_machine.hpp"
 #include "sim/host.hpp"
 #include "sim/slow_machine.hpp"
@@ -30,39 +29,48 @@ Completion<T> failed_if_dropped(Completion<T> done) {
   return [held = std::move(held)](Result<T> result) { std::exchange(*held, nullptr)(std::move(result)); };
 }
 
-// Nothing could swap or erase what a machine keeps outside the simulated disk.
-class InMemoryOnly final : public ForwardingMachine {
+// The outermost machine. It tells the server what the inner one starts with, and which batch is outstanding.
+class ReportingMachine final : public ForwardingMachine {
  public:
-  InMemoryOnly(StateMachine& inner, Journal& journal) : ForwardingMachine(inner), journal_(journal) {}
+  ReportingMachine(StateMachine& inner, UnansweredBatch* batch, std::function<void(Index)> starts_at)
+      : ForwardingMachine(inner), batch_(batch), starts_at_(std::move(starts_at)) {}
 
   [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
   Index applied() override {
     const Index index = inner().applied();
-    if (index == Index()) return index;
-    journal_.violate("options",
-                     "the state machine starts with a state of its own, but in an operator's run one id has several "
-                     "disks: make every machine begin empty, or use another profile");
+    starts_at_(index);
     return index;
+  }
+  void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override {
+    if (batch_ == nullptr) return inner().apply(commands, up_to, std::move(done));
+    batch_->begin(commands);
+    inner().apply(commands, up_to, [batch = batch_, done = std::move(done)](Result<Replies> replies) mutable {
+      if (replies) batch->answered();
+      done(std::move(replies));
+    });
   }
 
  private:
-  Journal& journal_;
+  UnansweredBatch* batch_;  // null if the state ends with the process
+  std::function<void(Index)> starts_at_;
 };
 
 }  // namespace
 
 // The platform goes last, but its tasks go before the host.
 struct Server::Process {
-  Process(Computer& computer, const Parts& parts, NodeId id, WatchedMachine::Watcher watcher)
-      : platform(computer),
-        worker(platform.executor()),
-        machine(parts.make_machine(id), std::move(watcher)),
-        slow(machine, nullptr, parts.surroundings.timeline, platform.executor().owner(),
-             parts.schedule.world.machine_latency, Random(computer.random.next()), counts),
-        checked(slow, parts.journal) {
-    if (parts.schedule.seed % 3 == 0) threaded.emplace(checked, worker);
-  }
-  [[nodiscard]] StateMachine& outermost() { return threaded ? static_cast<StateMachine&>(*threaded) : checked; }
+  Process(Server& server, const MachineRecipe& recipe, WatchedMachine::Watcher watcher)
+      : platform(server.computer_),
+        stack(recipe, {.id = server.id(),
+                       .executor = platform.executor(),
+                       .files = server.files_,
+                       .random = Random(server.computer_.random.next()),
+                       .executed = [&server](const Command& command) { server.executed(command); }}),
+        watched(std::make_unique<ForwardingMachine>(stack.outermost()), std::move(watcher)),
+        slow(watched, nullptr, server.parts_.surroundings.timeline, platform.executor().owner(),
+             server.parts_.schedule.world.machine_latency, Random(server.computer_.random.next()), counts),
+        reporting(slow, recipe.is_durable() ? &server.unanswered_ : nullptr,
+                  [&server](Index index) { server.starts_at(index); }) {}
   ~Process() {
     host.stop();
     session.reset();
@@ -73,12 +81,11 @@ struct Server::Process {
   Process& operator=(const Process&) = delete;
 
   SimPlatform platform;
-  SimExecutor worker;  // stands for the thread of `threaded`; pauses and ends with the process
-  WatchedMachine machine;
+  MachineStack stack;
+  WatchedMachine watched;
   MachineCounts counts;
   SlowMachine slow;
-  InMemoryOnly checked;
-  std::optional<ThreadedMachine> threaded;  // in every third run
+  ReportingMachine reporting;
   HostCore host{{.platform = platform, .open_peers = [this](TcpOptions options) {
                    const auto hub = std::make_shared<TcpHub>(platform.network(), std::move(options));
                    return HostCore::Peers{hub, hub.get()};
@@ -96,6 +103,12 @@ Server::Server(Parts parts, std::string host, Random random, ReplicaOptions opti
                  .write_max = parts.schedule.world.sync_latency + parts.schedule.world.sync_jitter}),
       options_(std::move(options)) {
   options_.directory = "data";
+  options_.make_log = nullptr;
+  if (!parts.recipe.make_database) return;
+  options_.make_log = [this](Executor& executor, const LogIdentity& owner) {
+    if (offline_store_ == nullptr) offline_store_ = parts_.recipe.make_database(files_.directory(), {});
+    return offline_store_->log_on(executor)(executor, owner);
+  };
 }
 
 Server::~Server() = default;
@@ -126,9 +139,15 @@ void Server::move_to(std::string host) {
   options_.members[options_.id] = address();
 }
 
+void Server::copy_disks_of(Server& other, std::uint64_t seed) {
+  computer_.media = other.computer_.media.copy(seed);
+  files_.copy_from(other.files_);
+}
+
 void Server::crash(bool loses_power, Duration down) {
   if (!runs()) return;
   if (loses_power) process_->platform.cut_power();
+  if (loses_power) files_.lose_unsynced();
   end(loses_power ? "loses power" : "is killed", down);
 }
 
@@ -138,6 +157,10 @@ void Server::pause(bool on) {
   on ? executor.pause() : executor.resume();
 }
 
+void Server::hang_machine(bool on) {
+  if (runs()) process_->stack.hang(on);
+}
+
 void Server::supervise_program() {
   if (process_ == nullptr) {
     if (parts_.surroundings.timeline.now() >= start_at_) start();
@@ -145,6 +168,7 @@ void Server::supervise_program() {
     end("has ended", {});
   } else if (!process_->platform.has_power()) {
     parts_.journal.count("faults: power lost during a disk operation");
+    files_.lose_unsynced();
     end("loses power", restart_pause);
   } else if (const std::optional<Error>& failure = process_->failure) {
     failed(*failure);
@@ -158,10 +182,11 @@ void Server::start() {
   process_ = make_process();
   const std::uint64_t power_cuts = computer_.media.troubles().power_cuts;
   is_starting_ = true;
-  const auto opened = process_->host.open(all_options(), process_->outermost());
+  const auto opened = process_->host.open(all_options(), process_->reporting);
   is_starting_ = false;
   if (computer_.media.troubles().power_cuts != power_cuts) {
     parts_.journal.count("faults: power lost during a start");
+    files_.lose_unsynced();
     return end("loses power", restart_pause);
   }
   if (!opened) return failed(opened.error());
@@ -173,12 +198,31 @@ std::unique_ptr<Server::Process> Server::make_process() {
     parts_.ledger.applied(name_, std::exchange(reached_, command.index), command, reply);
   };
   const auto reached = [this](Index index, StateMachine& machine) { check_state(index, machine); };
-  return std::make_unique<Process>(computer_, parts_, id(), WatchedMachine::Watcher{applied, reached});
+  MachineRecipe recipe = parts_.recipe;
+  recipe.sessions = recipe.sessions && !lacks_sessions_;
+  return std::make_unique<Process>(*this, recipe, WatchedMachine::Watcher{applied, reached});
+}
+
+// Nothing could swap or erase what a user's machine keeps outside the simulated disk.
+void Server::starts_at(Index index) {
+  if (index > Index() && !parts_.recipe.is_durable()) {
+    parts_.journal.violate("options",
+                           "the state machine starts with a state of its own, but in an operator's run one id has "
+                           "several disks: make every machine begin empty, or use another profile");
+  }
+  if (unanswered_.report(index, parts_.ledger)) parts_.journal.count("machines: commits without an answer");
+  reached_ = std::max(reached_, index);
+}
+
+void Server::executed(const Command& command) {
+  if (command.is_timer()) parts_.journal.count("timers: fired");
+  unanswered_.executed(command.index);
+  process_->stack.spend(command_time_);
 }
 
 void Server::check_state(Index index, StateMachine& machine) {
   reached_ = index;
-  if (const auto* state = dynamic_cast<const Digestible*>(&machine)) {
+  if (const auto* state = dynamic_cast<const Digestible*>(&this->machine())) {
     parts_.ledger.reached(name_, index, {.method = 0, .value = state->digest()});
   } else if (const auto digest = machine.quick_digest()) {
     parts_.ledger.reached(name_, index, *digest);
@@ -195,10 +239,14 @@ ReplicaOptions Server::all_options() {
   if (!options.clients.token_file.empty()) options.clients.listen = address(port_for_clients);
   options.clients.answer = [this](std::string_view) { return std::to_string(reached_.value()); };
   options.observer = this;
+  options.make_log = process_->stack.make_log();
   options.log = [this](const LogLine& line) { parts_.journal.note(TraceKind::life, id(), "log", line.text); };
   options.tune = [&drawn](ReplicaSettings& settings) {
     settings.node.snapshot_log_bytes = drawn.node.snapshot_log_bytes;
     settings.node.scrub_interval = drawn.node.scrub_interval;
+    settings.node.max_apply_entries = drawn.node.max_apply_entries;
+    settings.node.max_held_log_bytes = drawn.node.max_held_log_bytes;
+    settings.node.max_machine_stall = drawn.node.max_machine_stall;
     settings.log.segment_bytes = drawn.segment_bytes;
     settings.log.first_segment_bytes = drawn.first_segment_bytes;
     settings.snapshots.part_bytes = drawn.snapshot_part_bytes;
@@ -208,7 +256,8 @@ ReplicaOptions Server::all_options() {
 
 void Server::failed(const Error& why) {
   const std::string what = fmt::format("fails with `{}`: {}", to_string(why.code), why.message);
-  if (!may_fail_with(purpose_, why.code)) parts_.journal.violate("unexpected failure", name_ + " " + what);
+  if (!may_fail_with(purpose_, why.code) && !lacks_sessions_)
+    parts_.journal.violate("unexpected failure", name_ + " " + what);
   parts_.journal.count(fmt::format("exit: {}", to_string(why.code)));
   last_failure_ = why;
   end(what, restart_pause);
@@ -227,7 +276,8 @@ void Server::end(std::string_view how, Duration down) {
 bool Server::leads() const { return process_->host.group().node().raft().role() == RoleName::leader; }
 bool Server::has_sessions() const { return process_->host.group().calls().has_sessions(); }
 client::ConsumerHub& Server::consumers() const { return process_->host.consumers(); }
-StateMachine& Server::machine() const { return process_->machine.inner(); }
+Node& Server::node() const { return process_->host.group().node(); }
+StateMachine& Server::machine() const { return process_->stack.innermost(); }
 
 void Server::submit(std::string command, bool in_session, Duration timeout, Completion<Applied> done) {
   done = failed_if_dropped(std::move(done));
@@ -280,8 +330,9 @@ void Server::on_event(const Event& event) {
   const auto* snapshot = std::get_if<SnapshotFailed>(&event.what);
   const bool is_machines_fault =
       snapshot != nullptr && (snapshot->error.code == ErrorCode::failed || snapshot->error.code == ErrorCode::invalid);
-  if (std::get_if<ProtocolViolation>(protocol) != nullptr || std::holds_alternative<MachineFailed>(event.what) ||
-      is_machines_fault)
+  const auto* broken = std::get_if<MachineFailed>(&event.what);
+  const bool is_explained = broken == nullptr || (is_damaged_ && broken->error.code == ErrorCode::corrupt);
+  if (std::get_if<ProtocolViolation>(protocol) != nullptr || !is_explained || is_machines_fault)
     journal.violate("unexpected event", name_ + ": " + describe_what(event.what));
   if (runs()) trace_state();
 }

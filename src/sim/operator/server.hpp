@@ -8,7 +8,9 @@
 #include "client/consumer_hub.hpp"
 #include "keel/replica/options.hpp"
 #include "sim/operator/ledger.hpp"
+#include "sim/operator/machine_stack.hpp"
 #include "sim/operator/sim_platform.hpp"
+#include "sim/operator/unanswered_batch.hpp"
 
 namespace keel::sim {
 
@@ -33,7 +35,7 @@ class Server final : private Observer {
     Journal& journal;
     Ledger& ledger;
     const Schedule& schedule;
-    const MachineFactory& make_machine;
+    const MachineRecipe& recipe;
   };
   // `options`: those that say which cluster it is, and who the members are.
   Server(Parts parts, std::string host, Random random, ReplicaOptions options);
@@ -47,7 +49,9 @@ class Server final : private Observer {
   [[nodiscard]] std::string name() const;  // "node 3 at 10.0.0.4"
   [[nodiscard]] Ledger& ledger() const { return parts_.ledger; }
   [[nodiscard]] Computer& computer() { return computer_; }
-  // For the next start.
+  // What the state machine keeps beside the data directory, which is `computer().media`.
+  [[nodiscard]] MachineFiles& machine_files() { return files_; }
+  // For the next start, and for offline tools: `make_log` opens this server's database, if it has one.
   [[nodiscard]] ReplicaOptions& options() { return options_; }
   [[nodiscard]] Purpose purpose() const { return purpose_; }
   void set_purpose(Purpose purpose) { purpose_ = purpose; }
@@ -57,10 +61,20 @@ class Server final : private Observer {
   void switch_off();  // the power
   void close();       // the program hands over and ends; see `is_on`
   void move_to(std::string host);
+  // Replaces the data directory and the machine's files. `other` may be running.
+  void copy_disks_of(Server& other, std::uint64_t seed);
+  // While `on`, the program starts without its SessionMachine, and may be refused.
+  void leave_out_sessions(bool on) { lacks_sessions_ = on; }
 
   // Faults. The supervisor waits for `down`.
   void crash(bool loses_power, Duration down);
   void pause(bool on);
+  // Until the next start, the threads of the state machine finish nothing.
+  void hang_machine(bool on);
+  // From now on each command takes this long on the thread that executes it.
+  void slow_down_machine(Duration per_command) { command_time_ = per_command; }
+  // From now on the node may report damaged snapshots.
+  void expect_damage() { is_damaged_ = true; }
   void start_soon() { start_at_ = parts_.surroundings.timeline.now(); }
 
   // Between two tasks: starts and ends the program. May block.
@@ -76,7 +90,8 @@ class Server final : private Observer {
   // The rest only while it runs.
   [[nodiscard]] bool leads() const;
   [[nodiscard]] bool has_sessions() const;
-  [[nodiscard]] StateMachine& machine() const;
+  [[nodiscard]] Node& node() const;
+  [[nodiscard]] StateMachine& machine() const;              // the innermost one
   [[nodiscard]] Index reached() const { return reached_; }  // the last command or snapshot of the state machine
   [[nodiscard]] client::ConsumerHub& consumers() const;
   // The program's own calls, as through keel::Replica. A read returns `reached`.
@@ -90,6 +105,8 @@ class Server final : private Observer {
   void start();
   [[nodiscard]] ReplicaOptions all_options();
   [[nodiscard]] std::unique_ptr<Process> make_process();
+  void starts_at(Index index);
+  void executed(const Command& command);
   void check_state(Index index, StateMachine& machine);
   void failed(const Error& why);
   void end(std::string_view how, Duration down);
@@ -100,6 +117,9 @@ class Server final : private Observer {
 
   const Parts parts_;
   Computer computer_;
+  MachineFiles files_;
+  std::unique_ptr<DatabaseStore> offline_store_;  // for tools, which only use its log
+  UnansweredBatch unanswered_;
   ReplicaOptions options_;
   Purpose purpose_ = Purpose::member;
   std::unique_ptr<Process> process_;  // null: the program does not run
@@ -108,6 +128,9 @@ class Server final : private Observer {
   Index reached_;
   SimTime start_at_{};
   std::optional<Error> last_failure_;
+  Duration command_time_{};
+  bool lacks_sessions_ = false;
+  bool is_damaged_ = false;
   bool is_on_ = false;
   bool is_starting_ = false;
 };

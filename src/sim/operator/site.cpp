@@ -2,20 +2,18 @@
 
 #include <fmt/format.h>
 
-#include "sim/random/session_registers.hpp"
-
 namespace keel::sim {
 
 Site::Site(const Schedule& schedule, const RunOptions& options)
     : schedule_(schedule),
-      make_machine_(options.machine ? options.machine : [](NodeId) { return std::make_unique<SessionRegisters>(); }),
+      recipe_(recipe_of(schedule, options)),
       random_(schedule.seed),
       journal_(timeline_, options),
       fabric_(wires_, {.delay = schedule.world.link.min_latency}) {}
 
 Server& Site::add_server(Ledger& ledger, std::string host, ReplicaOptions options) {
-  return servers_.emplace_back(Server::Parts{surroundings_, journal_, ledger, schedule_, make_machine_},
-                               std::move(host), new_random(), std::move(options));
+  return servers_.emplace_back(Server::Parts{surroundings_, journal_, ledger, schedule_, recipe_}, std::move(host),
+                               new_random(), std::move(options));
 }
 
 Computer& Site::add_computer() {

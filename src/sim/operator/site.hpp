@@ -17,10 +17,13 @@ class Site {
 
   [[nodiscard]] const Schedule& schedule() const { return schedule_; }
   [[nodiscard]] Duration election_timeout() const { return schedule_.world.node.raft.election_timeout; }
+  [[nodiscard]] const MachineRecipe& recipe() const { return recipe_; }
   [[nodiscard]] Journal& journal() { return journal_; }
   [[nodiscard]] SimTime now() const { return timeline_.now(); }
   // A stream of random numbers of its own for each call.
   [[nodiscard]] Random new_random() { return Random(random_.next()); }
+  // For the mark of a command that does not come from the Users, who count from 1.
+  [[nodiscard]] std::uint64_t new_command_number() { return ++last_command_; }
 
   // These live as long as the site.
   [[nodiscard]] Ledger& add_ledger(Ledger ledger) { return ledgers_.emplace_back(std::move(ledger)); }
@@ -50,8 +53,9 @@ class Site {
   void throw_if_violated();
 
   const Schedule& schedule_;
-  const MachineFactory make_machine_;
+  const MachineRecipe recipe_;
   Random random_;
+  std::uint64_t last_command_ = 1'000'000'000;
   Timeline timeline_;
   Journal journal_;
   Clock clock_{timeline_, Instant(), WallTime()};

@@ -31,4 +31,11 @@ bool join_with_taken_id(Crew& crew);
 bool move_to_taken_address(Crew& crew);
 bool join_twice(Crew& crew);
 
+// Trials of the state machine and its store. They also return false for a machine that lacks the part which they try.
+bool saturate(Crew& crew);
+bool hang_machine(Crew& crew);
+bool damage_snapshot(Crew& crew);
+bool name_consumers(Crew& crew);
+bool start_wrong_stack(Crew& crew);
+
 }  // namespace keel::sim

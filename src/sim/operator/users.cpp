@@ -54,7 +54,7 @@ std::vector<std::string> Users::addresses() const {
 
 void Users::act(User& user) {
   const std::vector<Server*> running = running_servers();
-  if (running.empty()) return continue_soon(user);
+  if (running.empty() || is_held_) return continue_soon(user);
   Server& server = *random_.pick(running);
   const bool has_session = user.wants_session && server.has_sessions();
   if (user.computer == nullptr) {

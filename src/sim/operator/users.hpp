@@ -21,6 +21,8 @@ class Users {
   void use(Ledger& ledger, std::string cluster);
   // No further calls begin.
   void stop() { ledger_ = nullptr; }
+  // While `on`, likewise, but they keep their cluster and their connections.
+  void hold(bool on) { is_held_ = on; }
   [[nodiscard]] bool are_answered() const { return waiting_ == 0; }
 
   // Null while no cluster is used.
@@ -67,6 +69,7 @@ class Users {
   std::string cluster_;
   std::uint64_t commands_ = 0;
   std::size_t waiting_ = 0;
+  bool is_held_ = false;
 };
 
 }  // namespace keel::sim

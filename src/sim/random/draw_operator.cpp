@@ -26,7 +26,30 @@ WorldOptions draw_site(Random random) {
   world.link.min_latency = world.link.max_latency = whole_between(random, 50us, 10ms);
   if (random.chance(0.3)) world.machine_latency = whole_between(random, 1ms, 20ms);
   if (random.chance(0.5)) world.first_segment_bytes = 4096;
+  world.node.max_apply_entries = random.pick(std::array<std::size_t, 3>{4, 4096, 4096});
+  world.node.max_held_log_bytes = random.pick(std::array<std::uint64_t, 2>{16u << 10, 1u << 30});
+  world.node.max_machine_stall = 2s;
   return world;
+}
+
+// A run with a database costs several times as much as another.
+PlannedMachine draw_machine(Random random) {
+  PlannedMachine machine;
+  const std::uint64_t percent = random.below(100);
+  if (percent < 40) machine.store = StoreKind::files;
+  if (percent < 6) machine.store = StoreKind::sqlite;
+  if (percent < 2) machine.store = StoreKind::rocksdb;
+  if (random.chance(0.5)) machine.thread = random.chance(0.5) ? ThreadPlace::inside : ThreadPlace::outside;
+  machine.wrapper = random.chance(0.5);
+  machine.timers = random.chance(0.5);
+  return machine;
+}
+
+// With small limits, a few hundred commands are enough to keep a machine busy and to fill the log several times.
+void make_saturation_cheap(NodeOptions& node) {
+  node.max_apply_entries = 4;
+  node.snapshot_log_bytes = std::min<std::uint64_t>(node.snapshot_log_bytes, 8u << 10);
+  node.max_held_log_bytes = 16u << 10;
 }
 
 std::vector<PlannedFault> draw_mishaps(const Schedule& schedule, Random random) {
@@ -41,6 +64,7 @@ std::vector<PlannedFault> draw_mishaps(const Schedule& schedule, Random random) 
     fault.lasts = whole_between(random, 10ms, 5 * timeout);
     fault.place = random.below(1000);
     if (fault.kind == FaultKind::slow_disk) fault.by = whole_between(random, 1ms, timeout / 4);
+    if (fault.kind == FaultKind::pause) fault.machine_only = random.chance(0.4);
     if (fault.kind == FaultKind::crash) {
       fault.mid_write = random.chance(0.3);
       fault.nth = fault.mid_write ? random.between(1, 6) : 0;
@@ -56,9 +80,13 @@ std::vector<PlannedStep> draw_steps(const Schedule& schedule, Random random) {
   constexpr std::array frequent{StepKind::grow,         StepKind::replace,     StepKind::replace,
                                 StepKind::old_machine,  StepKind::old_machine, StepKind::empty_directory,
                                 StepKind::absent_member};
+  constexpr std::array for_stores{StepKind::saturate,       StepKind::hang_machine, StepKind::damage_snapshot,
+                                  StepKind::name_consumers, StepKind::restore,      StepKind::recover};
+  const bool has_database = schedule.machine.store >= StoreKind::sqlite;
   std::vector<PlannedStep> steps(random.between(5, 9));
   for (PlannedStep& step : steps) {
     step.kind = random.chance(0.35) ? random.pick(frequent) : static_cast<StepKind>(random.below(step_kinds));
+    if (has_database && random.chance(0.25)) step.kind = random.pick(for_stores);
     step.calm = random.chance(step.kind == StepKind::roll ? 0.5 : 0.1);
     step.choice = random.below(1'000'000);
   }
@@ -75,10 +103,13 @@ Schedule draw_operator_schedule(std::uint64_t seed, const Profile& profile) {
   schedule.profile = profile.name;
   schedule.world = draw_site(random.fork(1));
   schedule.storm = 2 * storm_time;
-  schedule.sessions = true;
+  schedule.sessions = random.fork(5).chance(0.7);
+  schedule.machine = draw_machine(random.fork(6));
   schedule.automatic_start = random.fork(2).chance(0.5);
   schedule.faults = draw_mishaps(schedule, random.fork(3));
   schedule.steps = draw_steps(schedule, random.fork(4));
+  if (std::ranges::count(schedule.steps, StepKind::saturate, &PlannedStep::kind) > 0)
+    make_saturation_cheap(schedule.world.node);
   schedule.whole_replicas = true;
   return schedule;
 }

@@ -194,7 +194,10 @@ Names operator_must_reach(std::uint64_t seeds) {
                  "event: PeerRefused",
                  "exit: exists",
                  "exit: wrong_incarnation",
-                 "faults: power lost during a start"};
+                 "faults: power lost during a start",
+                 "stores: memory",
+                 "stores: files",
+                 "timers: fired"};
   if (seeds < 2000) return names;
   names.emplace_back("sessions: repetitions in the log");
   names.insert(names.end(), steps.begin(), steps.end());

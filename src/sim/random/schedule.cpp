@@ -25,12 +25,26 @@ constexpr std::array<std::string_view, fault_kinds> kind_names = {
     "clock_rate",   "clock_stop", "clock_jump",     "change_members", "renew_disk",
     "stray_leader", "cut_log",    "lose_entries",   "change_settings"};
 constexpr std::array<std::string_view, step_kinds> step_names = {
-    "grow",    "remove",      "replace",         "move",           "change_role",
-    "roll",    "cancel_join", "absent_member",   "found_again",    "restore",
-    "recover", "old_machine", "empty_directory", "second_cluster", "old_copy",
-    "clone",   "taken_id",    "taken_address",   "join_twice"};
+    "grow",         "remove",          "replace",         "move",           "change_role",
+    "roll",         "cancel_join",     "absent_member",   "found_again",    "restore",
+    "recover",      "old_machine",     "empty_directory", "second_cluster", "old_copy",
+    "clone",        "taken_id",        "taken_address",   "join_twice",     "saturate",
+    "hang_machine", "damage_snapshot", "name_consumers",  "wrong_stack"};
+constexpr std::array<std::string_view, 4> store_names = {"memory", "files", "sqlite", "rocksdb"};
+constexpr std::array<std::string_view, 3> thread_names = {"none", "inside", "outside"};
 constexpr std::array<std::string_view, 4> call_names = {"get", "set", "append", "compare_and_set"};
 constexpr std::array<std::string_view, 4> level_names = {"linearizable", "lease", "bounded", "local"};  // as ReadLevel
+
+// The settings that only a run of whole replicas uses.
+template <class S, class F>
+void each_replica_setting(S& schedule, F f) {
+  f("store", schedule.machine.store);
+  f("thread", schedule.machine.thread);
+  f("wrapper", schedule.machine.wrapper);
+  f("timers", schedule.machine.timers);
+  f("max_machine_stall", schedule.world.node.max_machine_stall);
+  f("max_held_log_bytes", schedule.world.node.max_held_log_bytes);
+}
 
 // Each setting by its name. What is not here is not drawn.
 template <class S, class F>
@@ -77,6 +91,7 @@ void each_setting(S& schedule, F f) {
   f("snapshot_piece_bytes", world.snapshot_piece_bytes);
   f("lease", world.lease);
   f("automatic_start", schedule.automatic_start);
+  if (schedule.whole_replicas) each_replica_setting(schedule, f);
 }
 
 // The parameters of a fault by their names, but time, kind and node. A value that is 0 is not written.
@@ -106,6 +121,7 @@ void each_parameter(P& fault, F f) {
   f("by", fault.by);
   f("place", fault.place);
   f("alarmed", fault.alarmed);
+  f("machine_only", fault.machine_only);
 }
 template <class P, class F>
 void each_operation_field(P& operation, F f) {
@@ -125,6 +141,8 @@ std::string text_of(NodeId value) { return std::to_string(value.value()); }
 std::string text_of(LogKind value) { return value == LogKind::memory ? "memory" : "write_ahead"; }
 std::string text_of(ReadLevel value) { return std::string(level_names[static_cast<std::size_t>(value)]); }
 std::string text_of(DiskOp value) { return std::string(to_string(value)); }
+std::string text_of(StoreKind value) { return std::string(to_string(value)); }
+std::string text_of(ThreadPlace value) { return std::string(to_string(value)); }
 std::string text_of(Duration value) {
   const auto us = value / 1us;
   return fmt::format("{}.{:06}s", us / 1'000'000, us % 1'000'000);
@@ -153,11 +171,15 @@ bool read(std::string_view text, LogKind& value) {
   value = text == "memory" ? LogKind::memory : LogKind::write_ahead;
   return text == "memory" || text == "write_ahead";
 }
-bool read(std::string_view text, ReadLevel& value) {
-  const auto found = std::ranges::find(level_names, text);
-  value = static_cast<ReadLevel>(found == level_names.end() ? 0 : found - level_names.begin());
-  return found != level_names.end();
+template <class Enum, std::size_t N>
+bool read_name(std::string_view text, const std::array<std::string_view, N>& names, Enum& value) {
+  const auto found = std::ranges::find(names, text);
+  value = static_cast<Enum>(found == names.end() ? 0 : found - names.begin());
+  return found != names.end();
 }
+bool read(std::string_view text, ReadLevel& value) { return read_name(text, level_names, value); }
+bool read(std::string_view text, StoreKind& value) { return read_name(text, store_names, value); }
+bool read(std::string_view text, ThreadPlace& value) { return read_name(text, thread_names, value); }
 bool read(std::string_view text, DiskOp& value) {
   for (std::size_t i = 0; i < disk_ops; ++i) {
     value = static_cast<DiskOp>(i);
@@ -237,11 +259,13 @@ class Parser {
       return;
     }
     bool known = false;
-    each_setting(schedule_, [&](std::string_view name, auto& value) {
+    const auto read_setting = [&](std::string_view name, auto& value) {
       if (name != parts[0]) return;
       known = true;
       good(read(parts[1], value), parts[1]);
-    });
+    };
+    each_setting(schedule_, read_setting);
+    if (!known) each_replica_setting(schedule_, read_setting);  // the operator's lines come later
     if (!known) wrong_ = fmt::format("unknown setting '{}'", parts[0]);
   }
 
@@ -364,6 +388,10 @@ class Parser {
 std::string_view to_string(FaultKind kind) { return kind_names[static_cast<std::size_t>(kind)]; }
 
 std::string_view to_string(StepKind kind) { return step_names[static_cast<std::size_t>(kind)]; }
+
+std::string_view to_string(StoreKind kind) { return store_names[static_cast<std::size_t>(kind)]; }
+
+std::string_view to_string(ThreadPlace place) { return thread_names[static_cast<std::size_t>(place)]; }
 
 std::string describe(const PlannedStep& step) {
   return fmt::format("{}{} choice={}", to_string(step.kind), step.calm ? " calm=1" : "", step.choice);
