@@ -163,7 +163,9 @@ class SafetyChecks {
     std::optional<Index> truncate_from;
     std::vector<Term> terms;
     std::optional<std::vector<std::byte>> notes;
-    bool gives_up = false;  // may truncate entries that the node has acknowledged, because they are damaged
+    bool is_unjudged = false;     // it truncates, and the node may still report why
+    bool cuts_committed = false;  // it truncates a committed entry
+    bool gives_up = false;        // the node has reported that it truncates here because of damage
   };
   // What was durable on a node while its durable term had a certain value. Messages of that term are checked against
   // it, because they may be sent when a higher term is already durable.
@@ -196,6 +198,7 @@ class SafetyChecks {
     LostEntries missing = LostEntries::none;
     LogPosition acknowledged;   // the last of the missing entries
     std::vector<Term> damaged;  // the log before damaged entries were given up
+    std::set<Index> given_up;   // each EntriesLost::given_up_from whose truncation is not judged yet
     std::set<Index> snapshots;  // that are durable
     bool admits = false;        // the node has reported EntriesLost; `missing` follows once that is durable
     bool is_unsure = false;     // the node cannot know `acknowledged`, so its votes are not held to it
@@ -225,6 +228,7 @@ class SafetyChecks {
     return view(node).troubles[static_cast<std::size_t>(trouble)];
   }
   void note_durable(View& view);
+  void judge_truncations(NodeId node);
   static void give_up(View& store);
   static void replaces_after(View& store, Index last);
   static Index durable_for_good(const View& view);

@@ -260,7 +260,10 @@ void SafetyChecks::happened(NodeId node, const NodeEvent& event, const Raft* raf
   check_explained(node, event);
   const auto* protocol = std::get_if<RaftEvent>(&event);
   if (protocol == nullptr) return;
-  if (std::holds_alternative<EntriesLost>(*protocol)) view(node).admits = true;
+  if (const auto* lost = std::get_if<EntriesLost>(protocol)) {
+    view(node).admits = true;
+    if (lost->given_up_from != Index()) view(node).given_up.insert(lost->given_up_from);
+  }
   if (const auto* role = std::get_if<RoleChanged>(protocol); role && role->role == RoleName::leader) {
     note_leader(node, role->term);
     if (raft != nullptr) check_leader(node, role->term, *raft);
@@ -288,6 +291,7 @@ bool SafetyChecks::Compared::is_of(const Raft& raft) const {
 
 bool SafetyChecks::stepped(NodeId node, const Raft& raft) {
   View& watched = view(node);
+  judge_truncations(node);
   if (auto broken = check_node(raft)) violate("invariants", *broken);
   if (watched.before) {
     if (auto broken = check_step(*watched.before, raft)) violate("monotony", *broken);

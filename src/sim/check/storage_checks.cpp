@@ -1,5 +1,6 @@
 // Checks of log stores: what they are given, what they report as durable, and what they find when they open again.
 #include <algorithm>
+#include <utility>
 
 #include "keel/sim/checks.hpp"
 #include "sim/check/node_text.hpp"
@@ -75,14 +76,10 @@ void SafetyChecks::writes(NodeId node, const WriteBatch& batch) {
     store.last_written = base.index;
   }
   if (batch.truncate_from) {
-    pending.gives_up = expects(node, Trouble::storage_rots);
-    if (!pending.gives_up && loses_committed(node, *batch.truncate_from, before)) {
-      violate("state machine safety", node_text(node) + " truncates a committed entry from its log, at index " +
-                                          std::to_string(batch.truncate_from->value()));
-    }
+    pending.is_unjudged = true;
+    pending.cuts_committed = loses_committed(node, *batch.truncate_from, before);
     store.last_written = batch.truncate_from->previous();
-    // Acknowledgements of damaged entries may still be waiting. They count, like all that the node knows to be missing.
-    if (!pending.gives_up) replaces_after(store, store.last_written);
+    if (!expects(node, Trouble::storage_rots)) judge_truncations(node);
   }
   for (const Entry& entry : batch.entries) {
     if (entry.index != store.last_written.next()) {
@@ -99,6 +96,25 @@ void SafetyChecks::writes(NodeId node, const WriteBatch& batch) {
     note_entry(node, entry.index, previous, entry);
     pending.terms.push_back(entry.term);
     store.last_written = entry.index;
+  }
+}
+
+// Only a node that reports it gives up entries; every other truncation follows a leader. Events come at the end of the node's turn,
+// after its writes, so a node that may find damage is judged when its step has ended.
+void SafetyChecks::judge_truncations(NodeId node) {
+  View& store = view(node);
+  for (Pending& batch : store.pending) {
+    if (!batch.truncate_from || !std::exchange(batch.is_unjudged, false)) continue;
+    const Index first = *batch.truncate_from;
+    batch.gives_up = store.given_up.contains(first);
+    store.given_up.erase(store.given_up.lower_bound(first), store.given_up.end());
+    // Acknowledgements of damaged entries may still be waiting. They count, like all that the node knows to be missing.
+    if (batch.gives_up) continue;
+    if (batch.cuts_committed) {
+      violate("state machine safety",
+              node_text(node) + " truncates a committed entry from its log, at index " + std::to_string(first.value()));
+    }
+    replaces_after(store, first.previous());
   }
 }
 
@@ -121,14 +137,12 @@ void SafetyChecks::wrote(NodeId node) {
   if (store.pending.empty()) {
     return violate("recovery", node_text(node) + "'s store reports the end of a write that was never started");
   }
+  judge_truncations(node);
   const Pending done = std::move(store.pending.front());
   store.pending.pop_front();
   Durable& durable = store.durable;
   if (done.hard_state) durable.hard_state = *done.hard_state;
-  // An entry of another term in its place shows an ordinary conflict with the leader, whose log may even end in an earlier term.
-  const bool is_conflict = done.truncate_from && !done.terms.empty() &&
-                           durable_term(node, *done.truncate_from).value_or(done.terms.front()) != done.terms.front();
-  if (done.gives_up && !is_conflict) give_up(store);
+  if (done.gives_up) give_up(store);
   reset(durable.terms, done.reset_to);
   truncate(durable.terms, done.truncate_from);
   durable.terms.insert(durable.terms.end(), done.terms.begin(), done.terms.end());
@@ -169,6 +183,7 @@ void SafetyChecks::stopped(NodeId node) {
   view(node).before.reset();
   view(node).compared.reset();
   view(node).admits = false;
+  view(node).given_up.clear();
 }
 
 bool SafetyChecks::agrees(const Durable& model, const Recovered& recovered) {

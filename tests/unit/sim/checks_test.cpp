@@ -73,19 +73,22 @@ Recovered two_entries(Term now) {
   return found;
 }
 
-// The log ends in an earlier term either way, but only without a replacement has the node given up a promise.
-TEST(SafetyChecks, TellAConflictWithTheLeaderFromEntriesThatAreGivenUp) {
+// A batch does not show why it truncates: a leader's entries may follow in a later batch, or replace damaged ones at once.
+TEST(SafetyChecks, CountEntriesAsGivenUpOnlyIfTheNodeReportsIt) {
   for (const bool is_replaced : {false, true}) {
-    SafetyChecks checks(3);
-    checks.expect(one, Trouble::storage_rots);
-    checks.disk_swapped(one);  // so that any log may be found
-    checks.opened(one, two_entries(Term(3)));
-    WriteBatch batch;
-    batch.truncate_from = Index(2);
-    if (is_replaced) batch.entries.push_back({Index(2), Term(1), EntryKind::command, Payload::with_size(0)});
-    checks.writes(one, batch);
-    checks.wrote(one);
-    EXPECT_EQ(checks.lost_entries(one), is_replaced ? LostEntries::none : LostEntries::known);
+    for (const bool is_reported : {false, true}) {
+      SafetyChecks checks(3);
+      checks.expect(one, Trouble::storage_rots);
+      checks.disk_swapped(one);  // so that any log may be found
+      checks.opened(one, two_entries(Term(3)));
+      WriteBatch batch;
+      batch.truncate_from = Index(2);
+      if (is_replaced) batch.entries.push_back({Index(2), Term(1), EntryKind::command, Payload::with_size(0)});
+      checks.writes(one, batch);
+      if (is_reported) checks.happened(one, RaftEvent(EntriesLost{Index(1), {Term(2), Index(2)}, Index(2)}), nullptr);
+      checks.wrote(one);
+      EXPECT_EQ(checks.lost_entries(one), is_reported ? LostEntries::known : LostEntries::none) << is_replaced;
+    }
   }
 }
 
