@@ -45,6 +45,7 @@ void Clock::reboot(Instant start) {
 }
 
 Duration Clock::passed() const {
+  if (rate_ == true_rate) return timeline_.now() - base_;  // the division is slow
   const Wide passed = Wide{(timeline_.now() - base_).count()} * rate_ / true_rate;
   return Duration(static_cast<Duration::rep>(passed));
 }

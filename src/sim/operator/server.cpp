@@ -29,13 +29,19 @@ Completion<T> failed_if_dropped(Completion<T> done) {
   return [held = std::move(held)](Result<T> result) { std::exchange(*held, nullptr)(std::move(result)); };
 }
 
+// Unlike a user's wrapper, the simulator's own must not change the batches that the inner machine gets.
+class TransparentMachine : public ForwardingMachine {
+ public:
+  explicit TransparentMachine(StateMachine& inner) : ForwardingMachine(inner) {}
+  [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
+};
+
 // The outermost machine. It tells the server what the inner one starts with, and which batch is outstanding.
-class ReportingMachine final : public ForwardingMachine {
+class ReportingMachine final : public TransparentMachine {
  public:
   ReportingMachine(StateMachine& inner, UnansweredBatch* batch, std::function<void(Index)> starts_at)
-      : ForwardingMachine(inner), batch_(batch), starts_at_(std::move(starts_at)) {}
+      : TransparentMachine(inner), batch_(batch), starts_at_(std::move(starts_at)) {}
 
-  [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
   Index applied() override {
     const Index index = inner().applied();
     starts_at_(index);
@@ -66,7 +72,7 @@ struct Server::Process {
                        .files = server.files_,
                        .random = Random(server.computer_.random.next()),
                        .executed = [&server](const Command& command) { server.executed(command); }}),
-        watched(std::make_unique<ForwardingMachine>(stack.outermost()), std::move(watcher)),
+        watched(std::make_unique<TransparentMachine>(stack.outermost()), std::move(watcher)),
         slow(watched, nullptr, server.parts_.surroundings.timeline, platform.executor().owner(),
              server.parts_.schedule.world.machine_latency, Random(server.computer_.random.next()), counts),
         reporting(slow, recipe.is_durable() ? &server.unanswered_ : nullptr,

@@ -32,13 +32,13 @@ WorldOptions draw_site(Random random) {
   return world;
 }
 
-// A run with a database costs several times as much as another.
+// A run with a database costs two or three times as much as another.
 PlannedMachine draw_machine(Random random) {
   PlannedMachine machine;
   const std::uint64_t percent = random.below(100);
   if (percent < 40) machine.store = StoreKind::files;
-  if (percent < 6) machine.store = StoreKind::sqlite;
-  if (percent < 2) machine.store = StoreKind::rocksdb;
+  if (percent < 8) machine.store = StoreKind::sqlite;
+  if (percent < 3) machine.store = StoreKind::rocksdb;
   if (random.chance(0.5)) machine.thread = random.chance(0.5) ? ThreadPlace::inside : ThreadPlace::outside;
   machine.wrapper = random.chance(0.5);
   machine.timers = random.chance(0.5);
@@ -83,7 +83,7 @@ std::vector<PlannedStep> draw_steps(const Schedule& schedule, Random random) {
   constexpr std::array for_stores{StepKind::saturate,       StepKind::hang_machine, StepKind::damage_snapshot,
                                   StepKind::name_consumers, StepKind::restore,      StepKind::recover};
   const bool has_database = schedule.machine.store >= StoreKind::sqlite;
-  std::vector<PlannedStep> steps(random.between(5, 9));
+  std::vector<PlannedStep> steps(random.between(4, 7));
   for (PlannedStep& step : steps) {
     step.kind = random.chance(0.35) ? random.pick(frequent) : static_cast<StepKind>(random.below(step_kinds));
     if (has_database && random.chance(0.25)) step.kind = random.pick(for_stores);
