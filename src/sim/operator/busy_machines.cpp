@@ -1,7 +1,6 @@
 // Steps in which the state machine has too much work, or finishes none.
 #include <algorithm>
 #include <map>
-#include <optional>
 
 #include <fmt/format.h>
 
@@ -11,63 +10,63 @@
 namespace keel::sim {
 namespace {
 
-// Watches the members' logs while a load writes at least twice as much as they may grow.
+// Watches that the members keep taking snapshots under a load, and that their logs have only its latest commands.
 class LogWatch {
  public:
-  LogWatch(Crew& crew, const Load& load) : crew_(crew), load_(load), written_before_(load.acknowledged_bytes()) {
-    for (const Server* member : crew.members())
-      before_.emplace(member->id(), member->node().status());
-  }
+  explicit LogWatch(Crew& crew) : crew_(crew), site_(crew.site()) {}
 
-  // Lets time pass until the load has written this many times what a log may grow.
-  void run_until_written(std::uint64_t times) {
-    Site& site = crew_.site();
-    const SimTime limit = site.now() + std::chrono::seconds(30);
-    while (load_.acknowledged_bytes() - written_before_ < times * check_logs()) {
-      if (site.now() > limit) site.fail("progress", "the members apply hardly any commands of a saturating load");
-      site.run_for(std::chrono::milliseconds(200));
+  void run_until(Duration since_beginning) {
+    while (site_.now() < begun_ + since_beginning) {
+      site_.run_for(std::chrono::milliseconds(250));
+      for (const Server* member : crew_.members())
+        look_at(*member);
     }
   }
 
-  void expect_new_snapshots() const {
-    for (const Server* member : crew_.members()) {
-      if (member->node().status().snapshot <= before_.at(member->id()).raft.last)
-        crew_.site().fail("saturation", member->name() + " takes no snapshot under a saturating load");
-    }
-  }
+  // A snapshot that a backup or a consumer has read keeps the log for four more election timeouts. Before that, it may have been
+  // the newest for a while.
+  [[nodiscard]] Duration longest_life_of_entry() const { return 4 * site_.election_timeout() + longest_snapshot_pause; }
+
+  static constexpr Duration longest_snapshot_pause = std::chrono::seconds(2);
 
  private:
-  // A log goes back to the older of two snapshots, or as far as consumers hold it. It grows until the third snapshot is due, and
-  // while each of them is saved. A write-ahead log frees only whole segments.
-  [[nodiscard]] std::uint64_t most_growth(const NodeStatus& status) const {
-    constexpr std::uint64_t commands_while_saving = 64;
-    const WorldOptions& world = crew_.site().schedule().world;
-    const std::uint64_t between_snapshots = std::max(world.node.snapshot_log_bytes, status.snapshot_bytes);
-    return 3 * (between_snapshots + commands_while_saving * Load::command_bytes) + world.node.max_held_log_bytes +
-           2 * world.segment_bytes;
+  struct Look {
+    Index applied;
+    Index snapshot;
+  };
+  using Looks = std::map<SimTime, Look>;
+
+  // Null if the watch is not that old.
+  [[nodiscard]] const Look* look_before(const Looks& looks, Duration age) const {
+    const auto later = looks.upper_bound(site_.now() - age);
+    return later == looks.begin() ? nullptr : &std::prev(later)->second;
   }
 
-  // Returns the largest bound.
-  [[nodiscard]] std::uint64_t check_logs() const {
-    std::uint64_t largest = 0;
-    for (const Server* member : crew_.members()) {
-      const NodeStatus status = member->node().status();
-      const std::uint64_t before = before_.at(member->id()).log.bytes;
-      largest = std::max(largest, most_growth(status));
-      if (status.log.bytes <= before + most_growth(status)) continue;
-      crew_.site().fail("bounded log",
-                        fmt::format("under a saturating load, the log of {} has grown from {} to {} bytes, "
-                                    "by more than {}; it has entries {} to {}, and its newest snapshot ends at {}",
-                                    member->name(), before, status.log.bytes, most_growth(status),
-                                    status.log.first.value(), status.log.last.value(), status.snapshot.value()));
-    }
-    return largest;
+  void look_at(const Server& member) {
+    const NodeStatus status = member.node().status();
+    Looks& looks = looks_[member.id()];
+    looks.emplace(site_.now(), Look{status.raft.applied, status.snapshot});
+    if (const Look* then = look_before(looks, longest_snapshot_pause);
+        then != nullptr && then->snapshot == status.snapshot)
+      site_.fail("saturation", member.name() + " takes no snapshot under a saturating load");
+    const Look* then = look_before(looks, longest_life_of_entry());
+    if (then == nullptr) return;
+    // Headers and padding take space too, and a write-ahead log is freed in whole segments.
+    const std::uint64_t entries = status.log.last.next() - status.log.first;
+    const std::uint64_t most_bytes = 2 * entries * Load::command_bytes + 3 * site_.schedule().world.segment_bytes;
+    if (status.log.first > then->applied && status.log.bytes <= most_bytes) return;
+    site_.fail(
+        "bounded log",
+        fmt::format("under a saturating load, the log of {} has entries {} to {} in {} bytes; expected none up to "
+                    "{}, and at most {} bytes",
+                    member.name(), status.log.first.value(), status.log.last.value(), status.log.bytes,
+                    then->applied.value(), most_bytes));
   }
 
   Crew& crew_;
-  const Load& load_;
-  const std::uint64_t written_before_;
-  std::map<NodeId, NodeStatus> before_;
+  Site& site_;
+  const SimTime begun_ = site_.now();
+  std::map<NodeId, Looks> looks_;
 };
 
 // No fault is active, so the first attempts must succeed.
@@ -116,18 +115,17 @@ void expect_others_to_serve(Crew& crew, const Server& hung) {
 bool saturate(Crew& crew) {
   Site& site = crew.site();
   const NodeOptions& limits = site.schedule().world.node;
-  const bool takes_too_long = std::max(limits.snapshot_log_bytes, limits.max_held_log_bytes) > 1u << 20;
-  if (site.recipe().make_users_machine || takes_too_long) return false;
+  const bool has_large_limits = std::max(limits.snapshot_log_bytes, limits.max_held_log_bytes) > 32u << 10;
+  if (site.recipe().make_users_machine || has_large_limits) return false;
   const bool begins_with_faults = !crew.is_calm() && crew.random().chance(0.25);
   if (!begins_with_faults) crew.calm_down();
   const Load load(site, crew.members(), Load::saturating_callers);
   if (begins_with_faults) site.run_for(crew.random().between(Duration(), std::chrono::seconds(4)));
   crew.calm_down();
-  LogWatch watch(crew, load);
-  watch.run_until_written(1);
-  watch.expect_new_snapshots();
+  LogWatch watch(crew);
+  watch.run_until(LogWatch::longest_snapshot_pause + std::chrono::milliseconds(250));  // nobody asks for one so far
   expect_check_and_backup(crew);
-  watch.run_until_written(2);
+  watch.run_until(watch.longest_life_of_entry() + std::chrono::seconds(1));
   return true;
 }
 

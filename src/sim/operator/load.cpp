@@ -23,7 +23,6 @@ class Load::Callers : public std::enable_shared_from_this<Callers> {
     for (Server* member : std::exchange(members_, {}))
       member->slow_down_machine({});
   }
-  [[nodiscard]] std::uint64_t acknowledged() const { return acknowledged_; }
 
  private:
   static constexpr Duration timeout = std::chrono::seconds(3);
@@ -50,7 +49,6 @@ class Load::Callers : public std::enable_shared_from_this<Callers> {
 
   void record(Ledger& ledger, std::uint64_t number, const Result<Applied>& result) {
     if (result) {
-      ++acknowledged_;
       site_.journal().count("commands: of the load acknowledged");
       ledger.acknowledged(number, *result);
     } else if (outcome_of(result.error().code) != Outcome::unknown) {
@@ -60,7 +58,6 @@ class Load::Callers : public std::enable_shared_from_this<Callers> {
 
   Site& site_;
   std::vector<Server*> members_;  // empty: the load has ended
-  std::uint64_t acknowledged_ = 0;
 };
 
 Load::Load(Site& site, std::vector<Server*> members, std::size_t callers)
@@ -69,7 +66,5 @@ Load::Load(Site& site, std::vector<Server*> members, std::size_t callers)
 }
 
 Load::~Load() { callers_->stop(); }
-
-std::uint64_t Load::acknowledged_bytes() const { return callers_->acknowledged() * command_bytes; }
 
 }  // namespace keel::sim
