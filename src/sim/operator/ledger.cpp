@@ -20,13 +20,19 @@ std::optional<Reply> users_reply(std::uint64_t session, Reply reply) {
 
 }  // namespace
 
-Ledger Ledger::continued_from(Index index, bool has_higher_indexes) const {
+Ledger Ledger::continued_from(Index index, Raised raised) const {
   Ledger next(journal_);
   next.lines_.insert(lines_.begin(), lines_.upper_bound(index));
   next.answered_ = next.command_up_to(index);
-  if (!lines_.empty()) next.given_out_.term = lines_.rbegin()->second.term;
-  if (!lines_.empty() && has_higher_indexes) next.given_out_.index = lines_.rbegin()->first;
+  if (!lines_.empty() && raised != Raised::nothing) next.given_out_.term = lines_.rbegin()->second.term;
+  if (!lines_.empty() && raised == Raised::terms_and_indexes) next.given_out_.index = lines_.rbegin()->first;
   return next;
+}
+
+bool Ledger::has_same_command(const Ledger& other, Index index) const {
+  const auto own = lines_.find(index);
+  const Line& theirs = other.lines_.at(index);
+  return own != lines_.end() && own->second.term == theirs.term && own->second.number == theirs.number;
 }
 
 void Ledger::applied(std::string_view who, Index after, const Command& command, std::string_view reply) {

@@ -20,8 +20,11 @@ namespace keel::sim {
 class Ledger {
  public:
   explicit Ledger(Journal& journal) : journal_(journal) {}
+  // What a new cluster has above everything that the old one has given out.
+  enum class Raised : std::uint8_t { nothing, terms, terms_and_indexes };
   // Of a cluster that is restored or recovered from the state of this one at `index`.
-  [[nodiscard]] Ledger continued_from(Index index, bool has_higher_indexes) const;
+  [[nodiscard]] Ledger continued_from(Index index, Raised raised) const;
+  [[nodiscard]] bool has_same_command(const Ledger& other, Index index) const;
 
   // What servers do. `who` names one; `after`: the index that its state machine had reached.
   void applied(std::string_view who, Index after, const Command& command, std::string_view reply);

@@ -2,9 +2,6 @@
 
 #include <fmt/format.h>
 
-#include "keel/port/snapshot_source.hpp"
-#include "offline/restore.hpp"
-#include "offline/survivor.hpp"
 #include "sim/operator/steps.hpp"
 #include "storage/wal/wal_format.hpp"
 
@@ -16,31 +13,6 @@ std::vector<std::string> new_hosts(Site& site, std::size_t count) {
   while (hosts.size() < count)
     hosts.push_back(site.new_host());
   return hosts;
-}
-
-// With the pauses of somebody who goes from one machine to the next.
-void start_all(Crew& crew) {
-  for (Server* server : crew.members()) {
-    crew.switch_on(*server);
-    if (crew.random().chance(0.4))
-      crew.site().run_for(crew.random().between(Duration(), 6 * crew.site().election_timeout()));
-  }
-  crew.settle();
-}
-
-// The new cluster keeps the old one's name or its machines, since it cannot keep both.
-void succeed_cluster(Crew& crew, Ledger next, std::size_t size) {
-  Site& site = crew.site();
-  const bool keeps_name = crew.random().chance(0.5);
-  std::vector<std::string> hosts;
-  for (Server* server : crew.members()) {
-    server->switch_off();
-    crew.retire(*server);
-    if (!keeps_name && hosts.size() < size) hosts.push_back(server->host());
-  }
-  while (hosts.size() < size)
-    hosts.push_back(site.new_host());
-  crew.begin_cluster(site.add_ledger(std::move(next)), crew.cluster() + (keeps_name ? "" : "2"), hosts);
 }
 
 // Each founder first runs with another address wrong. It reads the corrected list at its next start.
@@ -115,6 +87,16 @@ void promote_while_dead(Crew& crew, Server& learner) {
 }
 
 }  // namespace
+
+// With the pauses of somebody who goes from one machine to the next.
+void start_all(Crew& crew) {
+  for (Server* server : crew.members()) {
+    crew.switch_on(*server);
+    if (crew.random().chance(0.4))
+      crew.site().run_for(crew.random().between(Duration(), 6 * crew.site().election_timeout()));
+  }
+  crew.settle();
+}
 
 void found_cluster(Crew& crew) { found_at(crew, "shop", new_hosts(crew.site(), crew.site().schedule().world.nodes)); }
 
@@ -268,57 +250,6 @@ bool found_again(Crew& crew) {
     if (!server->is_on()) crew.switch_on(*server);
   }
   crew.settle();
-  return true;
-}
-
-bool restore_backup(Crew& crew) {
-  Site& site = crew.site();
-  const Index answered = crew.ledger().answered();
-  Result<Console::Backup> backup;
-  crew.until("a backup is complete", [&] {
-    backup = crew.console().back_up(crew.any_member());
-    return backup || backup.error().code == ErrorCode::unsupported;
-  });
-  if (!backup) return false;
-  const Index index = backup->info.snapshot.base.position.index;
-  if (index < answered) {
-    site.fail("backup", fmt::format("a backup ends at entry {}, but entry {} was answered before it began",
-                                    index.value(), answered.value()));
-  }
-  site.run_for(crew.random().between(Duration(), std::chrono::seconds(2)));
-  succeed_cluster(crew, crew.ledger().continued_from(index, true), crew.random().chance(0.7) ? 3 : 1);
-  for (Server* server : crew.members()) {
-    SimPlatform tool(server->computer());
-    auto state = make_snapshot_source([bytes = backup->state]() mutable { return std::exchange(bytes, {}); });
-    if (const auto made = restore_directory(tool, server->options(), backup->info, std::move(state), {}); !made)
-      site.fail("restore", made.error().message);
-  }
-  start_all(crew);
-  return true;
-}
-
-bool recover_survivor(Crew& crew) {
-  Site& site = crew.site();
-  Server& survivor = crew.any_member();
-  survivor.switch_off();
-  Computer bench(survivor.computer().surroundings, survivor.host(), site.new_random());  // faults do not reach it
-  bench.media = survivor.computer().media.copy(crew.random().next());
-  SimPlatform reader(bench);
-  const auto disk = reader.open_directory({}).value();
-  SurvivorData data(*disk, reader.executor(), reader.runner(), survivor.options().make_log);
-  if (const auto opened = data.open({}); !opened) site.fail("recovery", opened.error().message);
-  const SurvivorInfo& info = data.info();
-  if (info.last.index < survivor.reached()) {
-    site.fail("recovery", fmt::format("{} has applied entry {}, but its directory ends at {}", survivor.name(),
-                                      survivor.reached().value(), info.last.index.value()));
-  }
-  // Only a machine with snapshots gets higher indexes.
-  succeed_cluster(crew, crew.ledger().continued_from(survivor.reached(), info.snapshot.has_value()), 1);
-  Server& heir = crew.any_member();
-  SimPlatform writer(heir.computer());
-  if (const auto made = recover_directory(writer, heir.options(), data, {}, {}); !made)
-    site.fail("recovery", made.error().message);
-  start_all(crew);
   return true;
 }
 

@@ -6,6 +6,9 @@
 
 namespace keel::sim {
 
+// Switches the members on, and waits until they are ready.
+void start_all(Crew& crew);
+
 // The procedures of docs/guide/membership.md and docs/guide/backup-and-recovery.md.
 void found_cluster(Crew& crew);
 bool grow(Crew& crew);

@@ -12,6 +12,14 @@ namespace {
 constexpr Duration call_timeout = std::chrono::seconds(3);
 constexpr Duration longest_pause = std::chrono::milliseconds(600);  // between two calls of a user
 
+void submit_remotely(client::Connector& client, std::string command, Duration timeout, Completion<Applied> done) {
+  client.call({.kind = client::RequestKind::command, .body = std::move(command)}, timeout,
+              [done = std::move(done)](Result<client::Answer> answer) mutable {
+                if (!answer) return done(std::unexpected(std::move(answer).error()));
+                done(Applied{std::move(answer->body), answer->position});
+              });
+}
+
 }  // namespace
 
 Users::Remote::Remote(Computer& computer, const client::Dispatcher::Options& options, const std::string& cluster)
@@ -111,11 +119,7 @@ void Users::submit(User& user, Server& server) {
   auto done = recorded(*ledger_, user.has_session, [this, &user](const Result<Applied>&) { continue_soon(user); });
   if (user.computer == nullptr)
     return server.submit(std::move(command), user.has_session, call_timeout, std::move(done));
-  user.remote->connector.call({.kind = client::RequestKind::command, .body = std::move(command)}, call_timeout,
-                              [done = std::move(done)](Result<client::Answer> answer) mutable {
-                                if (!answer) return done(std::unexpected(std::move(answer).error()));
-                                done(Applied{std::move(answer->body), answer->position});
-                              });
+  submit_remotely(user.remote->connector, std::move(command), call_timeout, std::move(done));
 }
 
 void Users::read(User& user, Server& server) {
@@ -140,6 +144,15 @@ Result<Applied> Users::submit_at(Server& server, Duration timeout) {
                            [&](Completion<Applied> done) {
                              server.submit(std::move(command), false, timeout,
                                            recorded(server.ledger(), false, std::move(done)));
+                           });
+}
+
+Result<Applied> Users::submit_through(client::Connector& client, Ledger& ledger, Duration timeout) {
+  std::string command = next_command();
+  return wait_for<Applied>([this](const std::function<bool()>& ended) { site_.run_until(ended); },
+                           [&](Completion<Applied> done) {
+                             submit_remotely(client, std::move(command), timeout,
+                                             recorded(ledger, false, std::move(done)));
                            });
 }
 

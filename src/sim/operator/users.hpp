@@ -34,6 +34,8 @@ class Users {
 
   // One more command, in the program of a server that runs. Waits for the result.
   [[nodiscard]] Result<Applied> submit_at(Server& server, Duration timeout);
+  // The same through a client, whose answer must be from the cluster of `ledger`.
+  [[nodiscard]] Result<Applied> submit_through(client::Connector& client, Ledger& ledger, Duration timeout);
 
  private:
   // A client, on a computer of its own.

@@ -199,7 +199,9 @@ Names operator_must_reach(std::uint64_t seeds) {
                  "stores: files",
                  "timers: fired"};
   if (seeds < 2000) return names;
-  names.emplace_back("sessions: repetitions in the log");
+  names.insert(names.end(), {"sessions: repetitions in the log", "operator: restore repeated",
+                             "operator: restore interrupted and repeated", "operator: joined with old files",
+                             "clients: kept from an old cluster", "consumers: told of another history"});
   names.insert(names.end(), steps.begin(), steps.end());
   return names;
 }

@@ -1,0 +1,271 @@
+// Restores and recoveries. Each ends one cluster and begins another, which clients, members and files of the old one may meet.
+#include <algorithm>
+#include <optional>
+
+#include <fmt/format.h>
+
+#include "keel/port/snapshot_source.hpp"
+#include "offline/restore.hpp"
+#include "offline/survivor.hpp"
+#include "sim/operator/lasting_client.hpp"
+#include "sim/operator/steps.hpp"
+
+namespace keel::sim {
+namespace {
+
+class Succession {
+ public:
+  // The new cluster keeps the old one's name or its machines, since it cannot keep both.
+  Succession(Crew& crew, std::size_t size)
+      : crew_(crew), old_members_(crew.members()), keeps_name_(crew.random().chance(0.5)) {
+    fencing_.keep_position = crew.random().chance(0.2);
+    for (std::size_t member = 0; member < size; ++member) {
+      const bool is_reused = !keeps_name_ && member < old_members_.size();
+      hosts_.push_back(is_reused ? old_members_[member]->host() : site_.new_host());
+    }
+    if (keeps_name_) client_.emplace(crew, hosts_);
+    use_cluster();
+  }
+
+  [[nodiscard]] const FencingOptions& fencing() const { return fencing_; }
+
+  void use_cluster() {
+    if (client_) client_->write_and_follow();
+  }
+
+  // The new cluster has the old one's commands up to `index`. Its servers are still off, and have no data.
+  void begin_new_cluster(Index index, bool has_snapshot) {
+    start_.emplace(crew_.ledger().continued_from(index, fencing_.keep_position ? Ledger::Raised::nothing
+                                                        : has_snapshot         ? Ledger::Raised::terms_and_indexes
+                                                                               : Ledger::Raised::terms));
+    retire_members();
+    crew_.begin_cluster(site_.add_ledger(*start_), crew_.cluster() + (keeps_name_ ? "" : "2"), hosts_);
+  }
+  // The same again, while `kept` stays as it is. It is no member of the result, unless it shares its ledger.
+  void begin_again(Server& kept, bool shares_ledger) {
+    retire_members(&kept);
+    crew_
+        .forget_retired();  // they have the same name and addresses, and clients that have seen neither cannot tell them apart
+    crew_.begin_cluster(shares_ledger ? kept.ledger() : site_.add_ledger(*start_), crew_.cluster(), hosts_);
+    crew_.users().stop();
+  }
+
+  // With the new cluster ready.
+  void finish() {
+    use_cluster();
+    if (has_own_files() && crew_.random().chance(0.5)) join_with_old_files();
+    if (client_ && crew_.random().chance(0.5)) let_old_cluster_return();
+  }
+
+ private:
+  [[nodiscard]] bool has_own_files() const { return site_.recipe().is_durable() && !site_.recipe().make_database; }
+
+  void retire_members(const Server* running = nullptr) {
+    for (Server* server : crew_.members()) {
+      if (server != running) server->switch_off();
+      crew_.retire(*server);
+    }
+  }
+
+  void join_with_old_files() {
+    Server& joiner = crew_.new_joiner(crew_.new_id(), site_.new_host());
+    joiner.machine_files().copy_from(crew_.random().pick(old_members_)->machine_files());
+    crew_.adopt(joiner);
+    crew_.switch_on(joiner);
+    crew_.settle();
+    site_.journal().count("operator: joined with old files");
+  }
+
+  void let_old_cluster_return() {
+    for (Server* server : crew_.members())
+      server->switch_off();
+    for (Server* server : old_members_)
+      crew_.switch_on(*server);
+    site_.run_for(4 * site_.election_timeout());
+    client_->expect_no_service();
+    for (Server* server : old_members_)
+      server->switch_off();
+    start_all(crew_);
+    use_cluster();
+  }
+
+  Crew& crew_;
+  Site& site_ = crew_.site();
+  const std::vector<Server*> old_members_;
+  const bool keeps_name_;
+  FencingOptions fencing_;
+  std::vector<std::string> hosts_;
+  std::optional<LastingClient> client_;
+  std::optional<Ledger> start_;  // what every new cluster begins with
+};
+
+class Restore {
+ public:
+  Restore(Crew& crew, Succession& succession, Console::Backup backup)
+      : crew_(crew), succession_(succession), backup_(std::move(backup)) {}
+
+  void make_directories(const Server* except = nullptr) {
+    for (Server* server : crew_.members()) {
+      if (except != nullptr && server->id() == except->id()) continue;
+      SimPlatform tool(server->computer());
+      auto state = make_snapshot_source([bytes = backup_.state]() mutable { return std::exchange(bytes, {}); });
+      const auto made =
+          restore_directory(tool, server->options(), backup_.info, std::move(state), succession_.fencing());
+      if (!made) site_.fail("restore", made.error().message);
+    }
+  }
+
+  // The operator begins again on two of three members, and forgets the third.
+  void start_and_repeat() {
+    Server& kept = crew_.any_member();
+    crew_.users().stop();
+    const bool has_commands = crew_.random().chance(0.5) || interrupt_first_election();
+    has_commands ? repeat_after_commands(kept) : repeat_without_commands(kept);
+    crew_.users().use(crew_.ledger(), crew_.cluster());
+    site_.journal().count(has_commands ? "operator: restore repeated" : "operator: restore interrupted and repeated");
+  }
+
+ private:
+  // Returns whether a command was applied by then, which a timer can cause.
+  bool interrupt_first_election() {
+    const std::vector<Server*> all = crew_.members();
+    const Index first = fenced_position(backup_.info.snapshot.base.position, succession_.fencing()).value().index;
+    for (Server* server : all)
+      server->switch_on();
+    const SimTime limit = site_.now() + recovery_bound;
+    site_.run_until([&] {
+      return site_.now() > limit ||
+             std::ranges::any_of(all, [](Server* each) { return each->runs() && each->leads(); });
+    });
+    const WorldOptions& world = site_.schedule().world;
+    site_.run_for(crew_.random().between(Duration(), 4 * (world.link.min_latency + world.sync_latency)));
+    const bool has_commands = std::ranges::any_of(all, [&](const Server* each) {
+      return each->runs() &&
+             (each->reached() > first || (site_.recipe().is_durable() && each->node().status().timers > 0));
+    });
+    for (Server* server : all)
+      server->switch_off();
+    return has_commands;
+  }
+
+  void repeat_after_commands(Server& kept) {
+    start_all(crew_);
+    crew_.until(kept.name() + " has applied a command",
+                [&] { return kept.runs() && crew_.users().submit_at(kept, recovery_bound); });
+    Server& unused = begin_again(kept, false);
+    if (crew_.random().chance(0.5)) kept.crash(false, {});
+    crew_.settle();
+    site_.run_for(3 * site_.election_timeout());
+    crew_.until("a command is applied in the second history", [&] {
+      Server& member = crew_.any_member();
+      return member.runs() && crew_.users().submit_at(member, recovery_bound);
+    });
+    crew_.expect_never_ready(kept);
+    kept.switch_off();
+    crew_.replace(unused);
+  }
+
+  // Either history may go on. A member that has lost is replaced.
+  void repeat_without_commands(Server& kept) {
+    begin_again(kept, true);
+    crew_.adopt(kept);
+    const std::vector<Server*> all = crew_.members();
+    for (Server* server : all)
+      server->set_purpose(Purpose::stray);
+    site_.run_for(crew_.random().between(Duration(), 3 * site_.election_timeout()));
+    kept.switch_on();
+    const auto is_ready = [&](const Server* server) { return crew_.console().is_ready(*server); };
+    crew_.until("two members are ready", [&] { return std::ranges::count_if(all, is_ready) >= 2; });
+    site_.run_for(5 * site_.election_timeout());
+    const auto lost = std::ranges::find_if_not(all, is_ready);
+    if (lost == all.end()) return crew_.settle();
+    (*lost)->switch_off();
+    crew_.replace(**lost);
+  }
+
+  // Starts the two new members. Returns the server that stands in for `kept`, which has no data and is off.
+  Server& begin_again(Server& kept, bool shares_ledger) {
+    succession_.begin_again(kept, shares_ledger);
+    make_directories(&kept);
+    const std::vector<Server*> all = crew_.members();
+    for (Server* server : all) {
+      if (server->id() != kept.id()) crew_.switch_on(*server);
+    }
+    return **std::ranges::find(all, kept.id(), &Server::id);
+  }
+
+  Crew& crew_;
+  Site& site_ = crew_.site();
+  Succession& succession_;
+  const Console::Backup backup_;
+};
+
+std::optional<Console::Backup> take_backup(Crew& crew) {
+  const Index answered = crew.ledger().answered();
+  Result<Console::Backup> backup;
+  crew.until("a backup is complete", [&] {
+    backup = crew.console().back_up(crew.any_member());
+    return backup || backup.error().code == ErrorCode::unsupported;
+  });
+  if (!backup) return std::nullopt;
+  const Index index = backup->info.snapshot.base.position.index;
+  if (index < answered) {
+    crew.site().fail("backup", fmt::format("a backup ends at entry {}, but entry {} was answered before it began",
+                                           index.value(), answered.value()));
+  }
+  return std::move(*backup);
+}
+
+}  // namespace
+
+bool restore_backup(Crew& crew) {
+  const std::size_t size = crew.random().chance(0.7) ? 3 : 1;
+  const bool is_repeated = size == 3 && crew.random().chance(0.5);
+  if (is_repeated) crew.calm_down();
+  Succession succession(crew, size);
+  std::optional<Console::Backup> backup = take_backup(crew);
+  if (!backup) return false;
+  crew.site().run_for(crew.random().between(Duration(), std::chrono::seconds(2)));
+  if (crew.random().chance(0.7)) succession.use_cluster();
+  succession.begin_new_cluster(backup->info.snapshot.base.position.index, true);
+  Restore restore(crew, succession, std::move(*backup));
+  restore.make_directories();
+  is_repeated ? restore.start_and_repeat() : start_all(crew);
+  succession.finish();
+  return true;
+}
+
+bool recover_survivor(Crew& crew) {
+  Site& site = crew.site();
+  Succession succession(crew, 1);
+  Server& survivor = crew.any_member();
+  const bool falls_behind = crew.has_spare() && crew.random().chance(0.5);
+  if (falls_behind) crew.wait_until_spare(survivor);
+  survivor.switch_off();
+  if (falls_behind) succession.use_cluster();
+
+  Computer bench(survivor.computer().surroundings, survivor.host(), site.new_random());  // faults do not reach it
+  bench.media = survivor.computer().media.copy(crew.random().next());
+  {  // the tool closes the survivor's database before the old cluster returns
+    SimPlatform reader(bench);
+    const auto disk = reader.open_directory({}).value();
+    SurvivorData data(*disk, reader.executor(), reader.runner(), survivor.options().make_log);
+    if (const auto opened = data.open({}); !opened) site.fail("recovery", opened.error().message);
+    const SurvivorInfo& info = data.info();
+    if (info.last.index < survivor.reached()) {
+      site.fail("recovery", fmt::format("{} has applied entry {}, but its directory ends at {}", survivor.name(),
+                                        survivor.reached().value(), info.last.index.value()));
+    }
+    // Only a machine with snapshots gets higher indexes.
+    succession.begin_new_cluster(survivor.reached(), info.snapshot.has_value());
+    Server& heir = crew.any_member();
+    SimPlatform writer(heir.computer());
+    if (const auto made = recover_directory(writer, heir.options(), data, {}, {succession.fencing()}); !made)
+      site.fail("recovery", made.error().message);
+  }
+  start_all(crew);
+  succession.finish();
+  return true;
+}
+
+}  // namespace keel::sim
