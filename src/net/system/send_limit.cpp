@@ -72,7 +72,8 @@ void SendLimit::adjust(int socket, Instant now, std::size_t written, bool more) 
   const bool drains = is_proven && static_cast<double>(acknowledged) * short_round_trip >=
                                        static_cast<double>(std::max(in_flight, buffer_)) * elapsed;
   if (round_trip > allowed && in_flight > least_) {
-    set(socket, in_flight * (allowed / 1us) / (round_trip / 1us));
+    // Up to twice the buffer is in flight, so the share alone could make the buffer grow while the queue is too long.
+    set(socket, std::min(buffer_, in_flight * (allowed / 1us) / (round_trip / 1us)));
   } else if (more && in_use && drains && buffer_ < greatest_buffer && round_trip < short_round_trip) {
     set(socket, 2 * buffer_);
     next_look_ = now + 2 * most_delay_;  // the kernel's estimate of the round trip follows slowly
