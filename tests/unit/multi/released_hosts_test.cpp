@@ -25,7 +25,6 @@ class ReleasedHost : public testing::Test {
     options.make_machine = [](const GroupInfo&) { return std::make_unique<Counters>(); };
     options.sessions.emplace();
     options.start = Start::new_cluster;
-    options.heartbeat_interval = std::chrono::milliseconds(10);
     options.log_levels = LogLevel::off;
     options.segment_bytes = 64u << 10;
     options.admin.listen = "127.0.0.1:0";

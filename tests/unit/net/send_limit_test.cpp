@@ -1,7 +1,7 @@
-// What a stream with `limit_queueing` leaves to the kernel, on a connection with the segments of Ethernet whose reader is slow.
+// What a stream with `limit_queueing` leaves to the kernel, on a connection with the segments of Ethernet.
+#include <linux/filter.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include <gtest/gtest.h>
@@ -18,9 +18,7 @@ class LimitedStream : public NetworkTest {
 
   void SetUp() override {
     Socket listening = Socket::listen({"127.0.0.1", 0}).value();
-    const int window = 2 * segment_bytes;
     ASSERT_EQ(::setsockopt(listening.descriptor(), IPPROTO_TCP, TCP_MAXSEG, &segment_bytes, sizeof segment_bytes), 0);
-    ASSERT_EQ(::setsockopt(listening.descriptor(), SOL_SOCKET, SO_RCVBUF, &window, sizeof window), 0);
     stream_ = network_->connect({listening.local()});
     stream_->limit_queueing(std::chrono::milliseconds(60));
     await_writable(*stream_);
@@ -35,10 +33,11 @@ class LimitedStream : public NetworkTest {
       taken += written;
     return taken;
   }
-  [[nodiscard]] std::size_t arrived() const {
-    int bytes = 0;
-    EXPECT_EQ(::ioctl(reader_->descriptor(), FIONREAD, &bytes), 0);
-    return static_cast<std::size_t>(bytes);
+  // From now on the reader's socket drops every packet, so all that is sent stays in flight.
+  void acknowledge_nothing() const {
+    sock_filter drop{.code = BPF_RET | BPF_K, .jt = 0, .jf = 0, .k = 0};
+    const sock_fprog program{.len = 1, .filter = &drop};
+    ASSERT_EQ(::setsockopt(reader_->descriptor(), SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program), 0);
   }
 
   const std::string large_ = std::string(100'000, 'x');
@@ -48,8 +47,8 @@ class LimitedStream : public NetworkTest {
 
 // Eight segments take a tenth of a second at 1 Mbit/s.
 TEST_P(LimitedStream, HasAtMostEightSegmentsOnTheirWayAtFirst) {
-  const std::size_t taken = fill();
-  EXPECT_LE(taken, arrived() + std::size_t{8} * segment_bytes);
+  acknowledge_nothing();
+  EXPECT_LE(fill(), std::size_t{8} * segment_bytes);
 }
 
 TEST_P(LimitedStream, IsWritableAgainWhenItsBytesHaveArrived) {
@@ -66,6 +65,7 @@ TEST_P(LimitedStream, IsWritableAgainWhenItsBytesHaveArrived) {
 }
 
 TEST_P(LimitedStream, ReportsAResetAlthoughItHasNoRoom) {
+  acknowledge_nothing();
   fill();
   reader_->reset_when_closed();
   reader_.reset();
