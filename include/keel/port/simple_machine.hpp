@@ -34,19 +34,11 @@ class SimpleMachine : public StateMachine {
 
   Index applied() final { return Index(0); }
   [[nodiscard]] bool state_is_in_memory() const override { return true; }
-  void apply(std::span<Command> commands, Index, Completion<Replies> done) override {
-    Replies replies;
-    replies.reserve(commands.size());
-    const std::atomic_ref finished(commands_finished_);
-    for (Command& command : commands) {
-      replies.push_back(command.claim() ? execute(command) : Reply());
-      finished.store(finished.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
-    }
-    done(std::move(replies));
-  }
+  void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
-  [[nodiscard]] bool takes_timer_batches() const override { return true; }
+  // False if you override `apply`, which would see timers that then do not fire. If yours only passes them on, return true.
+  [[nodiscard]] bool takes_timer_batches() const override;
   [[nodiscard]] std::uint64_t steps_finished() const override {
     return std::atomic_ref(commands_finished_).load(std::memory_order_relaxed);
   }

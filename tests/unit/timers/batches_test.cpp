@@ -28,6 +28,7 @@ struct NotedAlarms : test::Alarms {
     ++batches;
     Alarms::apply(commands, up_to, std::move(done));
   }
+  [[nodiscard]] bool takes_timer_batches() const override { return true; }
 
   std::string order;
   std::size_t batches = 0;
@@ -255,6 +256,20 @@ TEST(TimerOrder, AtFormatLevelTwoAnEntryFiresAsInRelease03) {
     const Command entry{Index(7), Term(1), EntryKind::timer, bytes, {.wall_time = WallTime(9ms)}, nullptr, 1, level};
     EXPECT_EQ(table.take(entry) != nullptr, level == format_with_directories);
   }
+}
+
+TEST(TimerBatches, ASimpleMachineThatOverridesApplySeesOnlyTimersThatFire) {
+  struct Counting final : test::Alarms {
+    void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override {
+      timers += static_cast<std::uint64_t>(std::ranges::count_if(commands, &Command::is_timer));
+      Alarms::apply(commands, up_to, std::move(done));
+    }
+    std::uint64_t timers = 0;
+  };
+  EXPECT_TRUE(test::Alarms().takes_timer_batches());
+  Counting counting;
+  (void)TimerLog(1, newest_format).outcome(counting, 64);
+  EXPECT_EQ(counting.timers, counting.model().fired());
 }
 
 TEST(TimerBatches, AWrapperOfTheUserSeesOnlyTimersThatFire) {
