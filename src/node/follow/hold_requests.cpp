@@ -35,9 +35,12 @@ void HoldRequests::hold(std::string consumer, Index from, Duration timeout, Comp
       std::move(answer));
 }
 
+// An earlier leader may have sent a snapshot, and died before its table followed.
 void HoldRequests::run() {
   const Index latest = holds.latest_entry();
-  if (latest == Index() || latest > shelf.newest_sent() || raft.role() != RoleName::leader) return;
+  if (latest == Index() || raft.role() != RoleName::leader) return;
+  const bool is_of_earlier_term = !holds.table().empty() && !holds.has_proposed();
+  if (latest > shelf.newest_sent() && !is_of_earlier_term) return;
   const std::vector<std::byte> no_change = encode_hold_table({});
   if (space.check_command(EntryKind::hold, no_change)) return;
   (void)proposer.propose(EntryKind::hold, Payload::copy_of(no_change), {}, std::nullopt);  // or in a later turn

@@ -31,6 +31,8 @@ class Holds : private HoldsNeeds {
   // On a leader: the table after the changes in `request`. Errors: `no_leader`, `wrong_version`, `invalid`, `too_large`.
   [[nodiscard]] Result<HoldTable> table_after(ByteView request) const;
   void proposed(LogPosition position, HoldTable table);
+  // In this term.
+  [[nodiscard]] bool has_proposed() const { return proposed_at_.index != Index() && proposed_at_.term == raft.term(); }
 
   // Call this for each applied entry of the kind `hold`.
   void applied(const Entry& entry);
@@ -42,8 +44,6 @@ class Holds : private HoldsNeeds {
   void when_durable(Index entry, Task then);
 
  private:
-  [[nodiscard]] bool has_proposed() const { return proposed_at_.index != Index() && proposed_at_.term == raft.term(); }
-
   LogPosition proposed_at_;
   HoldTable proposed_;
   bool is_unwritten_ = false;

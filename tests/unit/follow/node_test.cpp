@@ -332,6 +332,23 @@ TEST_F(FollowedNode, AMemberThatGetsASnapshotLearnsOfTheNamesThatItMissed) {
   EXPECT_EQ(world_->raft(1).log().last().index, last);
 }
 
+TEST_F(FollowedNode, TheNextLeaderSendsTheNamesIfTheSenderOfASnapshotDiesFirst) {
+  begin();
+  world_->crash(3);
+  ASSERT_TRUE(hold(1, "kept", Index(1000)));
+  compact();
+  world_->crash(2);  // it does not get the table that follows the snapshot either
+  world_->restart(3);
+  world_->run_until(
+      {"node 3 is getting the snapshot", [this](const World&) { return world_->node(3).status().restoring; }});
+  world_->crash(1);
+  ASSERT_EQ(consumers_of(3), HoldTable());
+  world_->restart(2);
+  world_->elect(2);
+  world_->settle();
+  EXPECT_EQ(consumers_of(3), (HoldTable{{"kept", Index(1000)}}));
+}
+
 TEST_F(FollowedNode, NamesThatAreRecordedTogetherAllCountUpToTheLimit) {
   begin();
   for (std::size_t i = 0; i < max_consumer_names; ++i)
