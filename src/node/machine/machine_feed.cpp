@@ -35,7 +35,8 @@ void MachineFeed::record_stack() {
   if (state.is_broken()) {
     record.lacks_sessions = false;
   } else if (restorer.has_state() && state.log_time() != WallTime()) {
-    record.has_sessions = record.has_sessions || machine.stack().has_sessions;
+    const bool needs_sessions = has_opened_session_ || shelf.newest() != Index();
+    record.has_sessions = record.has_sessions || (machine.stack().has_sessions && needs_sessions);
     record.lacks_sessions = machine.stack().lacks_sessions && !record.has_sessions;
     record.has_used_timers = record.has_used_timers || has_fired_timer_ || machine.table().size() > 0;
   }
@@ -110,6 +111,7 @@ void MachineFeed::learn(const Entry& entry, const Envelope* envelope) {
   if (const SnapshotInfo* snapshot = shelf.find({entry.term, entry.index})) state.reached(snapshot->base);
   if (entry.index == founding_index) founding.learn(wire::envelope_of(entry.payload).origin_tag);
   if (entry.kind == EntryKind::timer) has_fired_timer_ = true;
+  if (entry.kind == EntryKind::session) has_opened_session_ = true;
   retention.applied(entry);
   if (entry.kind == EntryKind::hold) holds.applied(entry);
 }

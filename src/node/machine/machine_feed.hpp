@@ -74,6 +74,7 @@ class MachineFeed final : private MachineFeedNeeds, private ApplySink {
 
   bool has_checked_sessions_ = false;
   bool has_fired_timer_ = false;
+  bool has_opened_session_ = false;
 };
 
 }  // namespace keel

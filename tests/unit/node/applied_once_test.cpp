@@ -201,12 +201,22 @@ class WrongStack : public Programs {
 
 TEST_F(WrongStack, AMachineInMemoryKeepsItsSessions) {
   start_all(with_sessions());
+  ASSERT_TRUE(submit(1, "", {.kind = EntryKind::session})->ok());
   ASSERT_TRUE(submit(1, "a")->ok());
   for (int attempt = 0; attempt < 2; ++attempt)
     EXPECT_TRUE(refuses(try_start(3, {}), "put a SessionMachine around it"));
   start(3, with_sessions());
   wait(1s);
   EXPECT_EQ(machine(3).text(), "a");
+}
+
+TEST_F(WrongStack, SessionsThatWereNeverUsedDoNotLockTheRightProgramOut) {
+  start_all();
+  ASSERT_TRUE(submit(1, "a")->ok());
+  start(3, with_sessions());
+  wait(1s);
+  ASSERT_EQ(machine(3).text(), "a");
+  EXPECT_TRUE(try_start(3, {}));
 }
 
 TEST_F(WrongStack, SessionsCannotBeAddedToASnapshot) {
