@@ -175,7 +175,10 @@ def library() -> ctypes.CDLL:
     """Loaded at the first use, so that tools can import the package without it."""
     loaded = _search.load()
     for name, (result, *parameters) in FUNCTIONS.items():
-        function = getattr(loaded, "keel_" + name)
+        function = getattr(loaded, "keel_" + name, None)
+        if function is None:
+            raise OSError(f"libkeel-c is older than this package, and lacks keel_{name}: install the library of the "
+                          "package's version, or set KEEL_LIBRARY to it")
         function.restype = result
         function.argtypes = parameters
     return loaded
