@@ -192,7 +192,7 @@ class StateMachine {
   [[nodiscard]] virtual bool takes_timer_batches() const { return false; }
   // For a machine that works beside the node's executor: a number that rises with each command or other piece of work that it
   // finishes. While it rises, a long batch does not count as hung (NodeOptions::max_machine_stall). Called at any time, also while
-  // another thread runs the machine. A SimpleMachine counts its commands.
+  // another thread runs the machine. A SimpleMachine and the database stores count their commands.
   [[nodiscard]] virtual std::uint64_t steps_finished() const { return 0; }
 
   // For Keel's own machines.

@@ -61,6 +61,7 @@ class DatabaseStore : public DurableMachine, public detail::HasOwnThread {
   // Reads the whole state, in small steps between the rounds.
   void compute_digest(Completion<StateDigest> done) override;
   [[nodiscard]] bool takes_timer_batches() const override { return true; }
+  [[nodiscard]] std::uint64_t steps_finished() const override;
   void use_format_level(std::uint32_t level) override { format_level_ = level; }
 
  protected:

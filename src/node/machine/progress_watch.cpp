@@ -29,8 +29,7 @@ void ProgressWatch::run() {
   if (was_hung || !is_hung()) return;
   node.record(OptionsWarning{
       fmt::format("the state machine has made no progress for {} ms, after entry {}; this node does not serve until it "
-                  "does. If the "
-                  "machine is only slow, raise max_machine_stall (docs/guide/background-work.md)",
+                  "does. If the machine is only slow, raise max_machine_stall (docs/guide/background-work.md)",
                   std::chrono::duration_cast<std::chrono::milliseconds>(bound_).count(), applier.position().value())});
 }
 
@@ -79,9 +78,10 @@ void ProgressWatch::probe() {
   if (!asked) is_probing_ = false;
 }
 
+// Queries may go on beside a batch that hangs.
 ProgressWatch::Mark ProgressWatch::mark() const {
   const auto steps = call_machine<std::uint64_t>([this] { return machine.steps_finished(); });
-  return {steps.value_or(0), restorer.pieces_read(), late_probes_};
+  return {steps.value_or(0), restorer.pieces_read(), applier.is_applying() ? 0 : late_probes_};
 }
 
 Duration ProgressWatch::interval() const {

@@ -19,6 +19,7 @@ Replies StateDatabase::run_batch(std::span<const Command> commands, const Commit
 }
 
 Result<Reply> StateDatabase::call(const std::function<Result<Reply>()>& execute) {
+  commands_begun_.fetch_add(1, std::memory_order_relaxed);
   try {
     return execute();
   } catch (const std::bad_alloc&) {

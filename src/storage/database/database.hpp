@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <filesystem>
 #include <functional>
@@ -92,6 +93,7 @@ class StateDatabase : public LogDatabase {
   [[nodiscard]] virtual bool has_digest() const { return false; }  // on any thread
   // Called before each `dump`.
   void use_format_level(std::uint32_t level) { format_level_ = level; }
+  [[nodiscard]] std::uint64_t commands_begun() const { return commands_begun_; }  // on any thread
 
  protected:
   // A dump may contain only what every release that reads this level can load.
@@ -102,6 +104,7 @@ class StateDatabase : public LogDatabase {
 
  private:
   std::uint32_t format_level_ = 1;
+  std::atomic<std::uint64_t> commands_begun_ = 0;
 };
 
 // Half of the free space of the disk with this file: what a database writes, it copies later.

@@ -72,6 +72,11 @@ void DatabaseStore::compute_digest(Completion<StateDigest> done) {
   rounds->compute_digest(std::move(done));
 }
 
+std::uint64_t DatabaseStore::steps_finished() const {
+  const auto open = database();
+  return open == nullptr ? 0 : open->commands_begun();
+}
+
 std::uint32_t DatabaseStore::version_needed_for(ByteView command) const {
   return versions_.version_needed_for ? versions_.version_needed_for(command) : 1;
 }
