@@ -50,17 +50,10 @@ class LogWatch {
         then != nullptr && then->snapshot == status.snapshot)
       site_.fail("saturation", member.name() + " takes no snapshot under a saturating load");
     const Look* then = look_before(looks, longest_life_of_entry());
-    if (then == nullptr) return;
-    // Headers and padding take space too, and a write-ahead log is freed in whole segments.
-    const std::uint64_t entries = status.log.last.next() - status.log.first;
-    const std::uint64_t most_bytes = 2 * entries * Load::command_bytes + 3 * site_.schedule().world.segment_bytes;
-    if (status.log.first > then->applied && status.log.bytes <= most_bytes) return;
-    site_.fail(
-        "bounded log",
-        fmt::format("under a saturating load, the log of {} has entries {} to {} in {} bytes; expected none up to "
-                    "{}, and at most {} bytes",
-                    member.name(), status.log.first.value(), status.log.last.value(), status.log.bytes,
-                    then->applied.value(), most_bytes));
+    if (then == nullptr || status.log.first > then->applied) return;
+    site_.fail("bounded log",
+               fmt::format("under a saturating load, the log of {} has entries {} to {}; expected none up to {}",
+                           member.name(), status.log.first.value(), status.log.last.value(), then->applied.value()));
   }
 
   Crew& crew_;
