@@ -1,4 +1,6 @@
 // Beast parses the fields and the body. This adds what it leaves to a server. Sections are those of RFC 9112.
+//
+// Only Beast's parser is used. Its streams would tie the admin port to Asio's sockets.
 #include "admin/http_request_reader.hpp"
 
 #include <algorithm>

@@ -1,3 +1,5 @@
+// Keel writes JSON itself, because this is faster than Boost.JSON, escapes `<` and replaces invalid UTF-8. Boost.JSON
+// only reads.
 #include "keel/base/json.hpp"
 
 #include <algorithm>

@@ -1,3 +1,4 @@
+// The port runs on the replica's loop, because a health check that passed while that loop is blocked would be wrong.
 #include "host/admin_port.hpp"
 
 #include <algorithm>

@@ -1,3 +1,5 @@
+// This port never retries a request, because only the client can go to another server. It names the leader by id,
+// because addresses differ behind NAT.
 #include "host/client_port.hpp"
 
 #include <algorithm>

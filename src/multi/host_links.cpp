@@ -1,3 +1,6 @@
+// A beat counts lapses, such as a lost message or a failed replica, and the receiver then wakes the groups that the
+// sender leads. A digest of all sleeping groups would need a comparison instead. A beat also vouches for threads that
+// it cannot see, so a loop that misses its ticks for an election timeout counts as a lapse.
 #include "multi/host_links.hpp"
 
 #include <algorithm>

@@ -1,3 +1,5 @@
+// `split` is in a base class of its own, because in StateMachine it would hide a program's own function of that common
+// name.
 #include "multi/split_machine.hpp"
 
 #include <algorithm>

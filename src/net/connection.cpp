@@ -1,3 +1,9 @@
+// A Stream reports readiness, not completion. It never holds a caller's buffer, so destroying it cancels everything,
+// and another stream can wrap it. Connecting counts as a time without room, so a wrapper's handshake needs no call of
+// its own.
+//
+// `net` has no library of its own. `net/system` is part of keel::asio, and the rest is part of keel::transport, so that
+// the simulator can use it without Boost.
 #include "net/connection.hpp"
 
 #include <algorithm>

@@ -1,3 +1,6 @@
+// A limit on the rate of the log's time could not allow for a cluster that was switched off, so the voters' clocks
+// bound it instead. It goes back only on request, because all clocks may be wrong after a power cut, and expired keys
+// would return.
 #include "node/log_clock.hpp"
 
 #include <algorithm>

@@ -1,4 +1,14 @@
 // Elections: who may campaign, who may vote for whom, and what follows (Raft, section 5.2; thesis 3.4, 4.2.3, 9.6).
+//
+// A pre-candidate may vote, because refusing would only delay an election that another node is winning. A node that
+// lacks entries does not wait longer after each refusal, because that would delay a later election that only it can
+// win.
+//
+// Priorities have no part in ordinary elections. If nodes with a low priority waited before they campaign, the death of
+// the preferred node would mean a longer outage. Any node may win, and hands over later.
+//
+// When a failed leader names a successor, only a voter with a longer log campaigns in the successor's place. Asking
+// every follower to campaign would split the votes.
 #include <algorithm>
 
 #include "keel/base/assert.hpp"

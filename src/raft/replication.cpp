@@ -1,4 +1,11 @@
 // The leader's side of log replication (Raft, section 5.3): what is sent to each peer and what its replies prove.
+//
+// Only the first probe carries entries. So a new leader's first entry needs one round trip, but a one-way link does not
+// get the same megabyte with every heartbeat. A follower with a full disk does not answer empty probes, because each
+// answer would bring the entries again.
+//
+// CheckQuorum has no period: the leader steps down one election timeout after it last heard a quorum, so no boundary of
+// a window can be missed.
 #include <algorithm>
 #include <limits>
 

@@ -1,3 +1,5 @@
+// A bounded read reuses the last index that the leader has confirmed, which is at most as old as the request for it. A
+// heartbeat would say nothing about the age of this node's state, because it may be late, or from a deposed leader.
 #include "node/commands/reader.hpp"
 
 #include <utility>

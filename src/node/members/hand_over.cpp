@@ -1,3 +1,6 @@
+// Fitness has a fixed order because handing over with a backoff would never settle. Becoming leader takes more free
+// space than staying leader, so disks that fill alike do not pass the leadership back and forth. A state machine that
+// merely lags counts only after a restart, because a slow one is slow on all nodes.
 #include "node/members/hand_over.hpp"
 
 #include <algorithm>

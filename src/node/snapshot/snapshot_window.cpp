@@ -1,3 +1,5 @@
+// The receiver asks for the pieces, so its disk sets the pace and the sender only queues requests. Several requests are
+// in flight, so the round trip does not limit the speed.
 #include "node/snapshot/snapshot_window.hpp"
 
 #include <algorithm>

@@ -1,3 +1,5 @@
+// GroupWorld does not build on World, because nearly all that a World offers is about the messages and the Raft of one
+// group.
 #include "keel/sim/group_world.hpp"
 
 #include <algorithm>

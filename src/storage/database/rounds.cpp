@@ -1,3 +1,5 @@
+// A round has two transactions and one sync: first the commands, then the log. With one transaction, replies would wait
+// for the sync of later entries.
 #include "storage/database/rounds.hpp"
 
 #include <sys/file.h>

@@ -1,3 +1,6 @@
+// An error while a segment is prepared fails the log, unless space is lacking, because the next write would hit the
+// same error. A failed log reports free space, so that a write comes and gets the error. With less than 1 GiB free, the
+// disk is checked every second, because a full node writes nothing.
 #include "storage/wal/segment_pool.hpp"
 
 #include <algorithm>
