@@ -12,7 +12,8 @@ constexpr std::uint32_t has_promise_bit = 1u << 16;
 constexpr std::uint32_t alone_bit = 1u << 17;
 constexpr std::uint32_t torn_bit = 1u << 18;
 constexpr std::uint32_t lost_bit = 1u << 19;
-constexpr std::uint32_t distrust_bit = 1u << 20;  // 0.2 and 0.3 ignore it
+constexpr std::uint32_t distrust_bit = 1u << 20;  // 0.2 and 0.3 ignore these two
+constexpr std::uint32_t distrusted_index_bit = 1u << 21;
 
 Duration as_recorded(Duration promise) {
   return std::min(std::chrono::ceil<std::chrono::milliseconds>(promise), std::chrono::milliseconds(promise_mask));
@@ -37,6 +38,11 @@ StoredPledges pack(const Pledges& pledges, std::uint32_t starts, LogPosition& ac
   }
   if (pledges.is_alone) stored.bits |= alone_bit;
   if (pledges.distrusts_machine) stored.bits |= distrust_bit;
+  if (pledges.distrusted_index != Index()) {
+    const bool has_place = pledges.doubt.end != LogEnd::lost;
+    stored.bits |= has_place ? distrusted_index_bit : distrust_bit;
+    if (has_place) stored.acknowledged = pledges.distrusted_index;
+  }
   if (pledges.doubt.end == LogEnd::torn) stored.bits |= torn_bit;
   if (pledges.doubt.end == LogEnd::lost) {
     stored.bits |= lost_bit;
@@ -49,6 +55,7 @@ StoredPledges pack(const Pledges& pledges, std::uint32_t starts, LogPosition& ac
 Pledges unpack(const StoredPledges& stored, std::uint32_t starts, LogPosition& acknowledged) {
   Pledges pledges;
   pledges.distrusts_machine = (stored.bits & distrust_bit) != 0;
+  if ((stored.bits & distrusted_index_bit) != 0) pledges.distrusted_index = stored.acknowledged;
   if (stored.starts == starts) {
     if ((stored.bits & has_promise_bit) != 0) {
       pledges.longest_promise = std::chrono::milliseconds(stored.bits & promise_mask);
@@ -69,7 +76,8 @@ Pledges pledges_of(const Raft& raft, const Pledges& recorded, bool has_met_other
   return {.doubt = raft.doubt(),
           .longest_promise = promise_to_record(raft, recorded.longest_promise),
           .is_alone = has_met_others && is_alone(raft),
-          .distrusts_machine = recorded.distrusts_machine};
+          .distrusts_machine = recorded.distrusts_machine,
+          .distrusted_index = recorded.distrusted_index};
 }
 
 }  // namespace keel

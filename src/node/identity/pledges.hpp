@@ -14,6 +14,8 @@ struct Pledges {
       longest_promise;             // see Raft::limit_promises. Unset: it has never had leases, or has no record
   bool is_alone = false;           // it is a majority by itself, although it has met other nodes
   bool distrusts_machine = false;  // the state machine's files are older than the directory: see machine_history.hpp
+  // The index that those files reported. A power cut may bring them back, if the machine has not synced their replacement.
+  Index distrusted_index = {};
   bool operator==(const Pledges&) const = default;
 };
 
@@ -24,9 +26,9 @@ struct StoredPledges {
   std::uint32_t starts =
       0;  // Notes::starts: if that differs, version 0.2 has run since, and the pledges are out of date
   std::uint32_t bits =
-      0;  // 0 to 15: the longest promise in ms; 16: it is set; 17: alone; 18, 19: the LogEnd; 20: distrust
+      0;  // 0 to 15: the longest promise in ms; 16: it is set; 17: alone; 18, 19: the LogEnd; 20, 21: distrust
   // With LogEnd::lost, Notes::acknowledged is stored as the end of the doubted term, which version 0.2 understands. This is
-  // its index if it lies in that term.
+  // its index if it lies in that term. Without LogEnd::lost it is Pledges::distrusted_index.
   Index acknowledged;
 };
 

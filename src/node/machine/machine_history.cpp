@@ -1,5 +1,6 @@
 #include "node/machine/machine_history.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -40,10 +41,14 @@ Result<void> judge_machine_history(const MachineAtStart& found, Notes& notes) {
                             found.applied.value()));
   }
   const bool is_first_start = notes.starts == 0 && notes.founding != 0;
-  distrusts = distrusts || found.joins || (is_first_start && found.snapshot != Index());
-  if (distrusts || is_of_this_history(stored, found, notes)) return {};
-  distrusts = found.snapshot > found.applied;
-  if (distrusts) return {};
+  const bool is_foreign = !is_of_this_history(stored, found, notes);
+  Index& old_index = notes.pledges.distrusted_index;
+  if (found.joins || (is_first_start && found.snapshot != Index()) || (is_foreign && found.snapshot > found.applied)) {
+    distrusts = true;
+    old_index = found.applied;
+  }
+  distrusts = distrusts || found.applied == old_index || found.applied < std::min(old_index, found.snapshot);
+  if (distrusts || !is_foreign) return {};
   return fail(
       ErrorCode::wrong_cluster,
       fmt::format("the state machine has applied entry {} of the history {:016x}, but the log is of the history "

@@ -6,7 +6,8 @@
 //   restored or recovered, at its first   loads the directory's snapshot. Without one it is trusted, like any below
 //   any other                             is trusted, unless it has stored the number of another history: then it is refused
 //
-// An index alone proves nothing: the files may be from before a recovery, where that index had another command.
+// An index alone proves nothing: the files may be from before a recovery, where that index had another command. A machine
+// need not sync, so a later start that finds the old index again, or one below the snapshot, loads the snapshot again.
 #pragma once
 
 #include <cstdint>

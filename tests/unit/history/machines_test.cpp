@@ -80,6 +80,17 @@ TEST_P(OldFiles, AJoinerReplacesThemWithASnapshotWheneverItRestarts) {
   }
 }
 
+TEST_P(OldFiles, AJoinerReplacesThemAgainIfAPowerCutHasBroughtThemBack) {
+  const TapeFiles old = recover_and_diverge({.keep_position = true});
+  Server& joiner = add_server(2, {});
+  for (int starts = 0; starts < 2; ++starts) {
+    joiner.stop();
+    joiner.files = old;
+    serve({&joiner});
+    EXPECT_EQ(read(joiner), "a 1 2 3 4 5 6 ");
+  }
+}
+
 TEST_P(OldFiles, ARestoredMemberLoadsTheBackupEvenIfTheyHaveTheSameIndex) {
   Server& source = *found({9})[0];
   submit(source, {"saved"});
