@@ -184,7 +184,7 @@ void ConsumerCore::take_read(Result<LogPart> part) {
   if (!part && part.error().code != ErrorCode::compacted) return failed(part.error(), false);
   if (refuses_older_history()) return;
   const bool has_got_nothing = needed_ == Index(1) && position() == Index(1);
-  if (is_in_other_history() && !has_got_nothing) return compare_histories(part ? 0 : part.error().first_available);
+  if (is_in_other_history() && !has_got_nothing) return compare_histories(part);
   adopt_history();
   part ? take_batch(std::move(*part)) : failed(part.error(), false);
 }
@@ -202,20 +202,22 @@ bool ConsumerCore::refuses_older_history() {
   return true;
 }
 
-// The consumer goes on after its last command, because the new history may have commands where the old one had other entries.
-void ConsumerCore::compare_histories(std::uint64_t first_in_log) {
+// `found` is what the new history has at the consumer's position. The consumer goes on after its last command, because the new
+// history may have commands where the old one had other entries.
+void ConsumerCore::compare_histories(const Result<LogPart>& found) {
   Error other = other_history_error(answered_in_, history_, position());
-  other.first_available = std::max(other.first_available, first_in_log);
+  if (!found) other.first_available = std::max(other.first_available, found.error().first_available);
   const std::optional<Index> last = past_.last_index();
   if (!last) return failed(other, false);
-  source_->read(*last, 1, std::min(longest_poll, time_left() / 2), time_left(),
-                later<LogPart>([this, other, last = *last](const Result<LogPart>& part) {
-                  if (!part && part.error().code != ErrorCode::compacted) return failed(part.error(), false);
-                  if (!past_.is_in(answered_in_, history_, part)) return failed(other, false);
-                  position_ = last.next();
-                  adopt_history();
-                  step();
-                }));
+  auto compare = [this, other, last = *last](const Result<LogPart>& part) {
+    if (!part && part.error().code != ErrorCode::compacted) return failed(part.error(), false);
+    if (!past_.is_in(answered_in_, history_, part)) return failed(other, false);
+    position_ = last.next();
+    adopt_history();
+    step();
+  };
+  if (!found) return compare(found);  // the last command is gone too
+  source_->read(*last, 1, std::min(longest_poll, time_left() / 2), time_left(), later<LogPart>(std::move(compare)));
 }
 
 // A new history has not recorded the consumer's name, and has other snapshots.

@@ -47,7 +47,7 @@ class ConsumerCore : public std::enable_shared_from_this<ConsumerCore> {
   void take_batch(LogPart part);
   [[nodiscard]] bool is_in_other_history() const;
   [[nodiscard]] bool refuses_older_history();
-  void compare_histories(std::uint64_t first_in_log);
+  void compare_histories(const Result<LogPart>& found);
   void adopt_history();
   void take_piece(SnapshotBytes piece);
   void failed(const Error& why, bool may_pass);

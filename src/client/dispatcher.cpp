@@ -180,6 +180,7 @@ void Dispatcher::ask_another(Calls::Iterator found, std::size_t server, Error wh
   const auto rank = [](const Error& error) {
     return std::pair(error.code != ErrorCode::compacted, error.first_available);
   };
+  failures_ = 0;  // long pauses before each dead server could use up the call's time
   if (!call.lack || rank(why) < rank(*call.lack)) call.lack = std::move(why);
   if (!call.lacking.insert(server).second || call.lacking.size() == servers_)
     return finish(found, std::unexpected(*call.lack));

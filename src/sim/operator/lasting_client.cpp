@@ -25,7 +25,9 @@ Result<T> wait_at(Site& site, Begin begin) {
   return wait_for<T>([&site](const std::function<bool()>& ended) { site.run_until(ended); }, begin);
 }
 
-FollowOptions lasting_follow_options() { return {.wait = std::chrono::milliseconds(200), .timeout = lasting_timeout}; }
+FollowOptions lasting_follow_options() {
+  return {.wait = std::chrono::milliseconds(200), .timeout = 4 * lasting_timeout};
+}
 
 }  // namespace
 

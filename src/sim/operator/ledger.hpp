@@ -32,6 +32,8 @@ class Ledger {
   void applied_without_reply(const Command& command, bool is_executed);
   void reached(std::string_view who, Index index, StateDigest digest);
   void leads(std::string_view who, Term term);
+  // A restore is repeated, and so are its terms.
+  void forget_leaders() { leaders_.clear(); }
 
   // What users are told. `earlier`: `answered()` when the read began.
   void acknowledged(std::uint64_t number, const Applied& applied);

@@ -167,6 +167,7 @@ class Restore {
 
   // Either history may go on. A member that has lost is replaced.
   void repeat_without_commands(Server& kept) {
+    kept.ledger().forget_leaders();
     begin_again(kept, true);
     crew_.adopt(kept);
     const std::vector<Server*> all = crew_.members();
