@@ -82,7 +82,7 @@ install(FILES "${CMAKE_CURRENT_BINARY_DIR}/keelkv.service" DESTINATION lib/syste
 install(FILES keelkv/keelkv.toml DESTINATION "${CMAKE_INSTALL_DOCDIR}" COMPONENT apps)
 # The whole manual, because its pages link to each other.
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs/" DESTINATION "${CMAKE_INSTALL_DOCDIR}" COMPONENT apps
-        FILES_MATCHING PATTERN "*.md")
+        FILES_MATCHING PATTERN "*.md" PATTERN "*.svg")
 
 # Manual pages and completion for shells, which the programs print themselves.
 if(NOT CMAKE_CROSSCOMPILING)
