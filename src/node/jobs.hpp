@@ -131,9 +131,9 @@ struct Jobs {
   RoomMaker room_maker{{node, pilot.log, pilot.snapshots, applier, room, state, shelf, space, restorer}};
   Snapshotter snapshotter{{node, pilot.log, pilot.machine, pilot.snapshots, applier, digester, room, state, shelf,
                            digests, repair, restorer, room_maker, founding}};
-  SnapshotSender sender{{node, pilot.snapshots, messenger, reports, state, shelf, snapshotter}};
+  SnapshotSender sender{{node, pilot.snapshots, messenger, reports, state, shelf, snapshotter, holds}};
   SnapshotReceiver receiver{{node, pilot.snapshots, notebook, messenger, clock, applier, room, state, shelf, digests,
-                             restorer, room_maker, snapshotter, member_changes, submitter}};
+                             restorer, room_maker, snapshotter, member_changes, submitter, holds}};
   Scrubber scrubber{{node, pilot.log, state, shelf, repair, restorer}};
   Checker checker{{node, notebook, messenger, digester, reports, founding, state, shelf, space, versions, digests,
                    proposer, applier}};

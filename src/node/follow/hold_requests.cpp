@@ -35,12 +35,11 @@ void HoldRequests::hold(std::string consumer, Index from, Duration timeout, Comp
       std::move(answer));
 }
 
-// An earlier leader may have sent a snapshot, and died before its table followed.
+// From format level 3 on, the offer of a snapshot has the table.
 void HoldRequests::run() {
   const Index latest = holds.latest_entry();
-  if (latest == Index() || raft.role() != RoleName::leader) return;
-  const bool is_of_earlier_term = !holds.table().empty() && !holds.has_proposed();
-  if (latest > shelf.newest_sent() && !is_of_earlier_term) return;
+  if (latest == Index() || latest > shelf.newest_sent() || raft.role() != RoleName::leader) return;
+  if (raft.configurations().current()->format_level >= format_with_histories) return;
   const std::vector<std::byte> no_change = encode_hold_table({});
   if (space.check_command(EntryKind::hold, no_change)) return;
   (void)proposer.propose(EntryKind::hold, Payload::copy_of(no_change), {}, std::nullopt);  // or in a later turn

@@ -35,11 +35,19 @@ void Holds::proposed(LogPosition position, HoldTable table) {
 
 // After a restart, entries are applied again that the notes are ahead of.
 void Holds::applied(const Entry& entry) {
-  if (entry.index <= notebook.notes().holds_at) return;
-  auto table = decode_hold_table(entry.payload.bytes());
-  if (!table) return;
-  notebook.edit().holds = std::move(*table);
-  notebook.edit().holds_at = entry.index;
+  if (auto table = decode_hold_table(entry.payload.bytes())) note(entry.index, std::move(*table));
+}
+
+// The write comes before that of the snapshot's new log.
+void Holds::take(Index entry, HoldTable table) {
+  note(entry, std::move(table));
+  run();
+}
+
+void Holds::note(Index entry, HoldTable table) {
+  if (entry <= notebook.notes().holds_at) return;
+  notebook.edit().holds = std::move(table);
+  notebook.edit().holds_at = entry;
   is_unwritten_ = true;
 }
 

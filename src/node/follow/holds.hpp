@@ -31,11 +31,11 @@ class Holds : private HoldsNeeds {
   // On a leader: the table after the changes in `request`. Errors: `no_leader`, `wrong_version`, `invalid`, `too_large`.
   [[nodiscard]] Result<HoldTable> table_after(ByteView request) const;
   void proposed(LogPosition position, HoldTable table);
-  // In this term.
-  [[nodiscard]] bool has_proposed() const { return proposed_at_.index != Index() && proposed_at_.term == raft.term(); }
 
   // Call this for each applied entry of the kind `hold`.
   void applied(const Entry& entry);
+  // The leader has sent the table of this committed entry with the offer of a snapshot.
+  void take(Index entry, HoldTable table);
   // Writes the notes, once for all entries of a turn.
   void run();
   // The entry with the latest table that this node has applied; 0: none.
@@ -44,6 +44,9 @@ class Holds : private HoldsNeeds {
   void when_durable(Index entry, Task then);
 
  private:
+  [[nodiscard]] bool has_proposed() const { return proposed_at_.index != Index() && proposed_at_.term == raft.term(); }
+  void note(Index entry, HoldTable table);
+
   LogPosition proposed_at_;
   HoldTable proposed_;
   bool is_unwritten_ = false;

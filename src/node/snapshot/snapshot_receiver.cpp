@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "node/snapshot/offer_members.hpp"
+
 namespace keel {
 namespace {
 
@@ -16,19 +18,6 @@ void feed_store(SnapshotTransfer& transfer) {
   if (bytes.empty() && transfer.offset < transfer.offer.bytes) return;
   transfer.offset += bytes.size();
   std::exchange(transfer.waiting, nullptr)(std::move(bytes));
-}
-
-Result<LogBase> base_of(const SnapshotOffer& offer) {
-  const ByteView members = offer.members.bytes();
-  if (offer.genesis_bytes > members.size()) return fail(ErrorCode::corrupt, "the genesis is not complete");
-  auto genesis = decode_genesis(members.first(offer.genesis_bytes));
-  if (!genesis) return std::unexpected(genesis.error());
-  auto configuration = decode_configuration(members.subspan(offer.genesis_bytes));
-  if (!configuration) return std::unexpected(configuration.error());
-  return LogBase{.position = offer.id.position,
-                 .time = offer.time,
-                 .genesis = std::make_shared<const Genesis>(std::move(*genesis)),
-                 .configuration = std::make_shared<const Configuration>(std::move(*configuration))};
 }
 
 }  // namespace
@@ -58,6 +47,8 @@ void SnapshotReceiver::handle_offer(NodeId from, const SnapshotOffer& offer) {
   const bool is_new = index > raft.commit() || (state.is_lost() && index >= raft.log().base().index);
   const bool is_needed = from == raft.leader() && is_new;
   if (store == nullptr || !is_needed || restorer.is_installing() || state.is_broken()) return;
+  auto offered = base_of(offer);
+  if (offered && raft.is_possible(offered->names.entry)) holds.take(offered->names.entry, offered->names.table);
   // Its own one at this position has the same state, even if the bytes differ.
   if (const SnapshotInfo* known = shelf.find(offer.id.position)) return snapshot_arrived(*known);
   if (SnapshotTransfer* const current = arriving_.get()) {
@@ -75,12 +66,12 @@ void SnapshotReceiver::handle_offer(NodeId from, const SnapshotOffer& offer) {
   shelf.make_way_for(index);
   if (shelf.is_saving() || shelf.is_being_removed(index) || node.now() < next_receipt_) return;
   if (room.delays_saving(node.now())) return;
-  auto base = base_of(offer);
   const Term term = offer.id.position.term;
   const bool is_possible =
-      base && base->genesis->cluster_id() == node.cluster() && raft.is_possible(index) && term > Term();
+      offered && offered->base.genesis->cluster_id() == node.cluster() && raft.is_possible(index) && term > Term();
   if (!is_possible) return node.reject(from, "SnapshotOffer", RejectReason::malformed);
-  if (term <= raft.term()) receive_snapshot(from, offer, std::move(*base));  // otherwise a heartbeat must come first
+  if (term <= raft.term())
+    receive_snapshot(from, offer, std::move(offered->base));  // otherwise a heartbeat must come first
 }
 
 void SnapshotReceiver::receive_snapshot(NodeId from, const SnapshotOffer& offer, LogBase base) {

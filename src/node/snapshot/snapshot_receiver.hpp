@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "node/commands/submitter.hpp"
+#include "node/follow/holds.hpp"
 #include "node/identity/notebook.hpp"
 #include "node/log_clock.hpp"
 #include "node/machine/applier.hpp"
@@ -52,6 +53,7 @@ struct SnapshotReceiverNeeds {
   Snapshotter& snapshotter;
   MemberChanges& member_changes;
   Submitter& submitter;
+  Holds& holds;
   Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };

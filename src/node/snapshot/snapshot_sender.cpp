@@ -9,19 +9,6 @@ namespace {
 // A store may return fewer bytes than asked for. Each short answer costs the receiver a round trip.
 constexpr int max_reads_per_part = 32;
 
-SnapshotOffer offer_of(const SnapshotInfo& info) {
-  const Payload genesis = encode(*info.base.genesis);
-  const Payload configuration = encode(*info.base.configuration);
-  Payload members = Payload::with_size(genesis.size() + configuration.size());
-  const auto rest = std::ranges::copy(genesis.bytes(), members.mutable_bytes().begin()).out;
-  std::ranges::copy(configuration.bytes(), rest);
-  return {.id = {info.base.position, info.checksum},
-          .bytes = info.bytes,
-          .time = info.base.time,
-          .genesis_bytes = static_cast<std::uint32_t>(genesis.size()),
-          .members = std::move(members)};
-}
-
 }  // namespace
 
 void SnapshotSender::run() {
@@ -46,15 +33,20 @@ void SnapshotSender::offer_snapshots() {
     if (peer.state != ReplicationState::snapshot || !is_alive) continue;
     const auto report = has_level_two(raft) ? reports.unconfirmed_by(peer.id) : std::nullopt;
     if (report) messenger.send(peer.id, *report);  // it has the snapshot's digest
-    messenger.send(peer.id, offer_of(shelf.best_to_send()));
+    messenger.send(peer.id, offer_of(shelf.best_to_send(), names_to_offer()));
   }
+}
+
+OfferedNames SnapshotSender::names_to_offer() const {
+  if (raft.configurations().current()->format_level < format_with_histories) return {};
+  return {holds.applied_entry(), holds.table()};
 }
 
 void SnapshotSender::offer_on_request(NodeId peer, Index first_useful) {
   if (shelf.newest() < first_useful || shelf.stored().empty()) {
     return snapshotter.want(std::max(first_useful, Index(1)));  // the peer may have the whole log
   }
-  messenger.send(peer, offer_of(shelf.best_to_send(first_useful)));
+  messenger.send(peer, offer_of(shelf.best_to_send(first_useful), names_to_offer()));
 }
 
 void SnapshotSender::handle_request(NodeId from, const SnapshotRequest& request) {

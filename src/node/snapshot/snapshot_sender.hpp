@@ -2,10 +2,12 @@
 
 #include <optional>
 
+#include "node/follow/holds.hpp"
 #include "node/machine/machine_reports.hpp"
 #include "node/machine/machine_state.hpp"
 #include "node/messenger.hpp"
 #include "node/runtime.hpp"
+#include "node/snapshot/offer_members.hpp"
 #include "node/snapshot/snapshot_requests.hpp"
 #include "node/snapshot/snapshot_shelf.hpp"
 #include "node/snapshot/snapshotter.hpp"
@@ -20,6 +22,7 @@ struct SnapshotSenderNeeds {
   const MachineState& state;
   SnapshotShelf& shelf;
   Snapshotter& snapshotter;
+  const Holds& holds;
   const Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };
@@ -44,6 +47,7 @@ class SnapshotSender : private SnapshotSenderNeeds {
 
  private:
   void offer_snapshots();
+  [[nodiscard]] OfferedNames names_to_offer() const;
   void offer_on_request(NodeId peer, Index first_useful);
   void answer_requests();
   void read_part(NodeId to, const SnapshotRequest& request, Bytes so_far, int reads_left);

@@ -332,21 +332,22 @@ TEST_F(FollowedNode, AMemberThatGetsASnapshotLearnsOfTheNamesThatItMissed) {
   EXPECT_EQ(world_->raft(1).log().last().index, last);
 }
 
-TEST_F(FollowedNode, TheNextLeaderSendsTheNamesIfTheSenderOfASnapshotDiesFirst) {
+TEST_F(FollowedNode, ASnapshotBringsTheNamesAlsoIfItsSenderDiesAndItsReceiverLeadsNext) {
   begin();
   world_->crash(3);
   ASSERT_TRUE(hold(1, "kept", Index(1000)));
   compact();
-  world_->crash(2);  // it does not get the table that follows the snapshot either
+  world_->crash(2);
   world_->restart(3);
   world_->run_until(
       {"node 3 is getting the snapshot", [this](const World&) { return world_->node(3).status().restoring; }});
   world_->crash(1);
-  ASSERT_EQ(consumers_of(3), HoldTable());
+  world_->run_for(100ms);
   world_->restart(2);
-  world_->elect(2);
+  world_->elect(3);
+  ASSERT_TRUE(hold(3, "other", Index(2000)));
   world_->settle();
-  EXPECT_EQ(consumers_of(3), (HoldTable{{"kept", Index(1000)}}));
+  EXPECT_EQ(consumers_of(2), (HoldTable{{"kept", Index(1000)}, {"other", Index(2000)}}));
 }
 
 TEST_F(FollowedNode, NamesThatAreRecordedTogetherAllCountUpToTheLimit) {
