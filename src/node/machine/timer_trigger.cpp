@@ -10,6 +10,7 @@ namespace keel {
 namespace {
 
 constexpr std::uint64_t timer_round_bytes = 256u << 10;  // about a thousand small timers
+constexpr Index no_overtaker{~std::uint64_t{0}};
 
 }  // namespace
 
@@ -49,12 +50,15 @@ void TimerTrigger::end_round() {
   }
 }
 
+// A timer that keeps setting itself for the same time would always be the earliest. Such a round therefore has all that are due.
 void TimerTrigger::begin_round(WallTime now) {
   const bool has_order = raft.configurations().current()->format_level >= format_with_histories;
   const Index first_overtaker = has_order && max_round_ != unlimited ? raft.log().last().index.next() : Index();
+  const WallTime earliest = timed.table().next_time().value_or(now);
+  const bool stands_still = std::exchange(round_begun_at_, earliest) >= earliest && max_round_ != unlimited;
   for (TimerRef& timer : timed.table().due(now, timer_round_bytes)) {
-    if (round_.size() == max_round_) break;
-    const auto position = append(*timer, first_overtaker);
+    if (round_.size() == max_round_ && !stands_still) break;
+    const auto position = append(*timer, stands_still && has_order ? no_overtaker : first_overtaker);
     if (!position && position.error().code != ErrorCode::too_large) break;
     if (!position) continue;
     round_end_ = *position;

@@ -46,7 +46,8 @@ class TimerTrigger : private TimerTriggerNeeds {
   void begin_round(WallTime now);
   Result<LogPosition> append(const PendingTimer& timer, Index first_overtaker);
 
-  LogPosition round_end_;  // at the start of a term, the end of the log: it may have entries for the same timers
+  LogPosition round_end_;    // at the start of a term, the end of the log: it may have entries for the same timers
+  WallTime round_begun_at_;  // the time of the earliest timer in the last round
   std::vector<TimerRef> round_;
   std::size_t max_round_ = unlimited;  // has a limit since a round was overtaken
   std::optional<Instant> look_at_;

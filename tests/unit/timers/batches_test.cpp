@@ -163,6 +163,22 @@ TEST(TimerOrder, CommandsThatKeepSettingTimersInThePastStarveNoOther) {
   EXPECT_EQ(noted_on(world, leader).order, "fired");
 }
 
+TEST(TimerOrder, ATimerThatKeepsSettingItselfForAtOnceStarvesNoOther) {
+  struct Restless final : NotedAlarms {
+    Reply execute(const Command& command) override {
+      if (command.timer_id == "usual") order = "fired";
+      if (!command.is_timer()) (void)command.schedule("usual", command.time() + 20ms);
+      if (order.empty()) (void)command.schedule("again", WallTime());
+      return {};
+    }
+  };
+  World world(world_of<Restless>());
+  const NodeId leader = world.elect();
+  world.submit("");
+  world.run_for(200ms);
+  EXPECT_EQ(noted_on(world, leader).order, "fired");
+}
+
 // A log of commands and of timer entries, some of them stale, for machines without a node.
 class TimerLog {
  public:
