@@ -181,7 +181,8 @@ void ConsumerCore::read_batch() {
 }
 
 void ConsumerCore::take_read(Result<LogPart> part) {
-  if (!part && part.error().code != ErrorCode::compacted) return failed(part.error(), false);
+  if (!part && part.error().code != ErrorCode::compacted)  // a machine that seems to hang may only be slow
+    return failed(part.error(), part.error().code == ErrorCode::no_leader && now() < wait_ends_);
   if (refuses_older_history()) return;
   const bool has_got_nothing = needed_ == Index(1) && position() == Index(1);
   if (is_in_other_history() && !has_got_nothing) return compare_histories(part);
