@@ -56,7 +56,7 @@ class Connector::Line final : public FrameConnection {
     if (!answer) return fail_with(answer.error());
     const auto history = history_in(*answer);
     if (history) history_ = *history;
-    const bool is_admitted = known_.admit(history_);
+    const bool is_admitted = known_.admit(history_, answer->leader != nobody);
     if (state_ == State::comparing) return is_admitted ? begin_requests() : fail_with(older_history());
     if (history) return;
     // A refusal is still passed on, because it says that the command was not appended.

@@ -28,8 +28,8 @@ std::optional<std::uint64_t> history_in(const Request& request) {
   return reader.ok() ? std::optional(number) : std::nullopt;
 }
 
-Answer history_answer(const HistoryRecord& history) {
-  Answer answer{.body = std::string(history_record_size, '\0')};
+Answer history_answer(const HistoryRecord& history, NodeId leader) {
+  Answer answer{.leader = leader, .body = std::string(history_record_size, '\0')};
   wire::Writer writer(std::as_writable_bytes(std::span(answer.body)).data());
   writer(history.id.number, history.id.rank, history.parent, history.shared_until);
   return answer;
@@ -43,7 +43,7 @@ std::optional<HistoryRecord> history_in(const Answer& answer) {
   return reader.ok() ? std::optional(history) : std::nullopt;
 }
 
-bool KnownHistory::admit(const HistoryRecord& history) {
+bool KnownHistory::admit(const HistoryRecord& history, bool has_leader) {
   if (history.id.number == 0) return true;
   if (history.id.number == number()) {
     if (history.id.rank >= current_.id.rank) current_ = history;
@@ -51,7 +51,8 @@ bool KnownHistory::admit(const HistoryRecord& history) {
   }
   const bool was_left = std::ranges::find(left_, history.id.number) != left_.end();
   const std::partial_ordering age = compare_age(history.id, current_);
-  if (age < 0 || (age == std::partial_ordering::unordered && was_left)) return false;
+  if (was_left || age < 0) return false;
+  if (age == std::partial_ordering::unordered && number() != 0 && !has_leader) return false;
   current_ = history;
   return true;
 }

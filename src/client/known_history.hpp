@@ -20,7 +20,7 @@ namespace keel::client {
 
 [[nodiscard]] Request history_request(std::uint64_t number);
 [[nodiscard]] std::optional<std::uint64_t> history_in(const Request& request);
-[[nodiscard]] Answer history_answer(const HistoryRecord& history);
+[[nodiscard]] Answer history_answer(const HistoryRecord& history, NodeId leader);
 [[nodiscard]] std::optional<HistoryRecord> history_in(const Answer& answer);
 
 // The newest history that a client has seen. All its connections share this, on one executor.
@@ -29,9 +29,10 @@ class KnownHistory {
   [[nodiscard]] const HistoryRecord& current() const { return current_; }
   [[nodiscard]] std::uint64_t number() const { return current_.id.number; }
   // A server has this history. Returns whether the client may use that server; the history is then the current one, if it is known.
-  bool admit(const HistoryRecord& history);
-  // Whether a majority of the current history has answered, as for a command or a linearizable read. Where the order of two histories
-  // is unknown, only that ends the earlier one: a single node that was left behind must not shut a client out of a working cluster.
+  // Where the order of the two is unknown, the client moves only to a cluster that has a leader.
+  bool admit(const HistoryRecord& history, bool has_leader);
+  // Whether a majority of the current history has answered, as for a command or a linearizable read. Only that
+  // ends the earlier history for good: a single node that was left behind must not shut a client out of a working cluster.
   [[nodiscard]] bool is_confirmed() const { return confirmed_ == number(); }
   void confirm();
 

@@ -25,7 +25,7 @@ class RemoteSource final : public LogSource {
                      Completion<SnapshotBytes> done) override;
   [[nodiscard]] HistoryRecord history() const override { return connector_->history().current(); }
   void remember(HistoryId history) override {
-    if (history.number != connector_->history().number()) connector_->history().admit({history});
+    if (history.number != connector_->history().number()) connector_->history().admit({history}, false);
   }
 
  private:

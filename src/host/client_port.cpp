@@ -188,7 +188,7 @@ Result<void> ClientPort::Connection::authorize(const client::Request& request) {
 
 void ClientPort::Connection::announce_history() {
   announced_ = port_.parts_.node.history();
-  send(client::history_answer(*announced_));
+  send(client::history_answer(*announced_, port_.parts_.node.raft().leader()));
 }
 
 // Null if the client's requests are meant for this node's history.

@@ -16,6 +16,8 @@
 namespace keel {
 
 inline constexpr std::uint64_t terms_per_rank = 60'000'000;  // `fencing_term_step`
+inline constexpr std::uint64_t highest_counted_rank =
+    (std::uint64_t{1} << 32) / terms_per_rank;  // higher ones are times
 
 [[nodiscard]] constexpr std::uint64_t rank_of(HistoryId recorded, Term term) {
   return std::max(recorded.rank, term.value() / terms_per_rank);
@@ -37,10 +39,9 @@ inline constexpr std::uint64_t terms_per_rank = 60'000'000;  // `fencing_term_st
 // How `other` compares to `known`, whose number is another. A time cannot be compared with a count of restores: an old backup may
 // have been restored after a cluster of level 3 was founded.
 [[nodiscard]] constexpr std::partial_ordering compare_age(HistoryId other, const HistoryRecord& known) {
-  constexpr std::uint64_t most_steps = (std::uint64_t{1} << 32) / terms_per_rank;
   if (other.number == known.parent) return std::partial_ordering::less;
-  const bool is_counted = other.rank > 0 && other.rank <= most_steps;
-  if (other.rank == known.id.rank || (is_counted && known.id.rank > most_steps))
+  const bool is_counted = other.rank > 0 && other.rank <= highest_counted_rank;
+  if (other.rank == known.id.rank || (is_counted && known.id.rank > highest_counted_rank))
     return std::partial_ordering::unordered;
   return other.rank <=> known.id.rank;
 }

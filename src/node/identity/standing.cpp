@@ -17,6 +17,7 @@
 
 #include <fmt/format.h>
 
+#include "node/identity/history_rank.hpp"
 #include "raft/sole_voter.hpp"
 
 namespace keel {
@@ -128,8 +129,10 @@ void Standing::refused_by(Peers::Verdict verdict, const PeerMessage& message) {
 }
 
 // The message is from a cluster with the same genesis and another founding. If that one works, and had another directory as this
-// member, then this one was founded by mistake, and its clients write into nothing.
+// member, then this one was founded by mistake, and its clients write into nothing. A restore or recovery is no such mistake: the
+// other cluster is then the one that the operator has given up.
 void Standing::yield_to_earlier_cluster(const PeerMessage& message) {
+  if (raft.term().value() >= terms_per_rank || raft.configurations().current()->history.shared_until != Index()) return;
   const Member* self = raft.configurations().current()->find(options.raft.id);
   const bool is_founder = self != nullptr && self->added == Index();
   const bool had_other = message.sender.peer != Incarnation() && message.sender.peer != notebook.notes().incarnation;

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "node/identity/founding_number.hpp"
+#include "node/identity/history_rank.hpp"
 #include "node/machine/call_machine.hpp"
 
 namespace keel {
@@ -20,7 +21,9 @@ bool can_load_snapshots(const MachineAtStart& found) {
 // Below format level 3 a recovered cluster does not know its source, so the survivor's own files would be refused.
 bool is_of_this_history(std::uint64_t stored, const MachineAtStart& found, const Notes& notes) {
   const HistoryRecord& history = found.configuration.history;
-  return found.configuration.format_level < format_with_histories || may_be_same_founding(stored, notes.founding) ||
+  const bool was_raised_since = history.parent == 0 && history.id.rank > 0 && history.id.rank <= highest_counted_rank;
+  return found.configuration.format_level < format_with_histories || was_raised_since ||
+         may_be_same_founding(stored, notes.founding) ||
          (stored == history.parent && found.applied <= history.taken_until);
 }
 

@@ -88,6 +88,9 @@ TEST_P(OutlivingClient, IsNotShutOutByOneNodeThatWasLeftBehind) {
 
   stop(second);
   EXPECT_FALSE(call(caller, RequestKind::read));  // it meets node 3
+  Consumer current = caller.consumers->follow(Index(1), {.wait = 1s, .timeout = 3s});
+  EXPECT_EQ(await<SnapshotPiece>([&](auto done) { current.read_snapshot(std::move(done)); }).error().code,
+            ErrorCode::no_leader);
   serve(second);
   must(call(caller, RequestKind::command, "b"));
   Consumer resumed = caller.consumers->follow(Index(5), {.wait = 1s, .history = old.history()});
@@ -107,8 +110,12 @@ TEST_P(OutlivingClient, MovesToARestoredBackupAfterEmptyServersHaveFoundedAClust
   Caller& caller = connect();
   must(call(caller, RequestKind::command, "lost"));
   mistake.stop();
-  serve(restore(backup, {1}, {1}));
+  const Cluster restored = restore(backup, {1}, {1});
+  serve(restored);
   EXPECT_EQ(must(call(caller, RequestKind::read)).body, "saved ");
+  stop(restored);
+  serve({&mistake});
+  expect_unreachable(caller);
 }
 
 // With `keep_position` both histories give out the same session ids.

@@ -77,6 +77,21 @@ TEST_P(RepeatedRestore, AMemberOfTheFirstHistoryRefusesALeaderThatItHasNeverMet)
   EXPECT_EQ(read(*second[0]), "saved second ");
 }
 
+TEST_P(RepeatedRestore, ASoleMemberDoesNotYieldToTheMembersThatHadJoinedItsFirstRestore) {
+  Server& first = *restore(backup_, {1}, {1})[0];
+  serve({&first});
+  const Cluster joiners{&add_server(2, {}), &add_server(3, {})};
+  serve(joiners);
+  run_for(3s);
+  const Index token = submit(first, {"first"}).index;
+  first.stop();
+  settle(joiners);
+  Server& second = *restore(backup_, {1}, {1}, {.above = token})[0];
+  serve({&second});
+  run_for(10s);
+  EXPECT_EQ(read(second), "saved ");
+}
+
 // The first restore ends around its first election, when node 3 may have entries but no founding.
 TEST_P(RepeatedRestore, EntriesOfAnInterruptedRestoreAreNeverTakenForThoseOfTheNext) {
   for (int round = 0; round < 40; ++round) {
