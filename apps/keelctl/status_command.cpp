@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <map>
 #include <thread>
 
 #include <fmt/ranges.h>
@@ -94,6 +95,19 @@ void print_redundancy(const NodeReport& leader, const std::vector<std::uint64_t>
 
 bool states_differ(const NodeReport& node) { return node.check_outcome == keel::to_string(keel::CheckOutcome::differ); }
 
+// Empty unless the nodes have different histories.
+std::string mixed_histories(const Nodes& nodes) {
+  std::map<std::string, std::vector<std::uint64_t>> ids;
+  for (const auto& node : nodes) {
+    if (node && node->history) ids[*node->history].push_back(node->id);
+  }
+  if (ids.size() < 2) return {};
+  std::string text = "these nodes are not one cluster:";
+  for (const auto& [history, members] : ids)
+    text += fmt::format(" history {} has {};", history, fmt::join(members, ", "));
+  return text + " stop those from before the restore or recovery";
+}
+
 // Says nothing while all is well.
 void print_machines(const Nodes& nodes) {
   const NodeReport& leader = best_informed(nodes);
@@ -156,10 +170,11 @@ int show(const AdminNodes& admin, const StatusFlags& flags) {
     print_table(nodes);
     print_redundancy(best_informed(nodes), not_serving);
     print_machines(nodes);
+    if (const std::string mixed = mixed_histories(nodes); !mixed.empty()) say_line(mixed);
     if (const std::string tls = tls_summary(nodes); !tls.empty()) say_line(tls);
   }
   const bool is_well = std::ranges::all_of(nodes, [](const auto& node) { return node && node->ready; });
-  return is_well ? 0 : found_problem;
+  return is_well && mixed_histories(nodes).empty() ? 0 : found_problem;
 }
 
 int status(const StatusFlags& flags) {

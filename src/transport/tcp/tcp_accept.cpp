@@ -100,7 +100,10 @@ Result<void> TcpHub::check(const wire::Hello& theirs, NodeId expected) const {
     std::string why = "an address points to the wrong cluster";
     if (theirs.cluster_name == ours.cluster_name) {
       const std::string advice = options_.how_to_join ? options_.how_to_join() : std::string();
-      why = "they were started with different lists of initial members" + (advice.empty() ? "" : "; " + advice);
+      why =
+          "one of them is from before a restore or recovery and must be stopped, or they were started with different "
+          "lists of initial members" +
+          (advice.empty() ? "" : "; " + advice);
     }
     return fail(ErrorCode::wrong_cluster, fmt::format("node {} belongs to {}, but node {} to {}: {}", they,
                                                       said_of(theirs), we, said_of(ours), why));
