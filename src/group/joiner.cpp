@@ -68,9 +68,10 @@ void Joiner::take_step() {
   if (!runs()) return;
   const NodeStatus status = parts_.node.status();
   const Member* self = status.members->find(id_);
-  // The answer to the request may have been lost.
-  is_added_ = is_added_ ||
-              (self != nullptr && self->directory == status.directory && status.raft.commit >= status.members_index);
+  // The answer to the request may have been lost. But a leader also records the directory of a first member that had none, unasked,
+  // and keeps that member's address.
+  if (self != nullptr && self->directory == status.directory && status.raft.commit >= status.members_index)
+    is_added_ = self->added != Index() || self->address == address_;
   if (!is_added_) return request_invitation();
   if (status.is_joining) return follow_log();
   if (self == nullptr) return tell("this node was removed before it had joined; start it with an empty directory");
