@@ -30,7 +30,7 @@ void AppliedReader::run() {
   if (calls_.empty()) return;
   const Instant now = node.now();
   const bool has_moved = std::exchange(looked_at_, last_readable()) != last_readable();
-  const bool is_hung = health.why_hung().has_value();
+  const bool is_hung = raft.is_stalled() || health.why_hung().has_value();
   const bool begins_to_hang = !std::exchange(was_hung_, is_hung) && is_hung;
   if (!has_moved && !begins_to_hang && (!next_look_ || now < *next_look_)) return;
   next_look_.reset();
@@ -73,6 +73,9 @@ AppliedReader::Answer AppliedReader::serve(Call& call) {
                   "this node was removed from the cluster, and gets no more entries; follow another one");
     }
     if (auto hung = health.why_hung()) return std::unexpected(std::move(*hung));
+    // A database whose command hangs writes no log either, so its machine may never get another batch.
+    if (raft.is_stalled())
+      return fail(ErrorCode::no_leader, "this node's disk is not responding; try again, or use another node");
     if (node.now() < call.deadline) return std::nullopt;
     return AppliedEntries{{}, call.from};
   }

@@ -139,7 +139,7 @@ bool hang_machine(Crew& crew) {
   if (crew.console().is_ready(hung))
     site.fail("hung machine", hung.name() + " is still ready although its machine hangs");
   expect_others_to_serve(crew, hung);
-  if (!site.recipe().make_database) expect_consumers_to_be_refused(site, hung);
+  expect_consumers_to_be_refused(site, hung);
   if (crew.random().chance(0.3)) {
     crew.stop(hung);
     crew.switch_on(hung);
