@@ -21,10 +21,14 @@ void run_until_or_for(Site& site, Duration longest, const std::function<bool()>&
   site.run_until([&] { return site.now() >= limit || ended(); });
 }
 
-// The new snapshot comes after every damaged one.
-void take_new_snapshot(Crew& crew, Server& member) {
+void apply_command(Crew& crew, Server& member) {
   crew.until(member.name() + " has applied a command",
              [&] { return member.runs() && crew.users().submit_at(member, recovery_bound); });
+}
+
+// The new snapshot comes after every damaged one.
+void take_new_snapshot(Crew& crew, Server& member) {
+  apply_command(crew, member);
   crew.until(member.name() + " has made a backup", [&] { return crew.console().back_up(member).has_value(); });
 }
 
@@ -57,7 +61,8 @@ bool damage_snapshot(Crew& crew) {
   if (site.recipe().make_users_machine || !(crew.has_spare() || site.recipe().make_database)) return false;
   crew.calm_down();
   Server& member = crew.any_member();
-  take_new_snapshot(crew, member);
+  // With only one snapshot the log is still whole, and the node may apply it again.
+  crew.random().chance(0.3) ? take_new_snapshot(crew, member) : apply_command(crew, member);
   crew.users().hold(true);
   crew.until("every call is answered", [&] { return crew.users().are_answered(); });
   if (crew.random().chance(0.3)) {
