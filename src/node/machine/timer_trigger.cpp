@@ -54,9 +54,12 @@ void TimerTrigger::end_round() {
 void TimerTrigger::begin_round(WallTime now) {
   const bool has_order = raft.configurations().current()->format_level >= format_with_histories;
   const Index first_overtaker = has_order && max_round_ != unlimited ? raft.log().last().index.next() : Index();
-  const WallTime earliest = timed.table().next_time().value_or(now);
-  const bool stands_still = std::exchange(round_begun_at_, earliest) >= earliest && max_round_ != unlimited;
-  for (TimerRef& timer : timed.table().due(now, timer_round_bytes)) {
+  std::vector<TimerRef> due = timed.table().due(now, timer_round_bytes);
+  if (due.empty()) return;
+  const PendingTimer& first = *due.front();
+  const bool is_from_last_round = max_round_ != unlimited && first.set_by + max_round_ > round_end_.index;
+  const bool stands_still = std::exchange(round_begun_at_, first.when) >= first.when && is_from_last_round;
+  for (TimerRef& timer : due) {
     if (round_.size() == max_round_ && !stands_still) break;
     const auto position = append(*timer, stands_still && has_order ? no_overtaker : first_overtaker);
     if (!position && position.error().code != ErrorCode::too_large) break;

@@ -116,6 +116,33 @@ TEST(TimerOrder, AnOverdueTimerThatAnotherSetsFiresInItsPlace) {
     EXPECT_EQ(noted_on(world, node).order, "first second third ");
 }
 
+TEST(TimerOrder, OverdueTimersOfEqualTimesKeepThoseThatTheySetInOrder) {
+  struct Fan final : NotedAlarms {
+    Reply execute(const Command& command) override {
+      const auto set = [&](const std::string& id, Duration after) { (void)command.schedule(id, begin + after); };
+      const std::string id(command.timer_id);
+      if (!command.is_timer()) {
+        begin = command.time() + 100ms;
+        set("a", 5ms);
+        for (const char* each : {"t0", "t1", "t2"})
+          set(each, 50ms);
+        set("z", 150ms);
+      }
+      if (id == "a") set("b", 6ms);
+      if (id.starts_with('t')) set("u" + id.substr(1), 60ms);
+      order += id.substr(0, 1);
+      return {};
+    }
+    WallTime begin;
+  };
+  World world(world_of<Fan>());
+  const NodeId leader = world.elect();
+  world.submit("");
+  suspend_all(world, 300ms);
+  world.run_for(1s);
+  EXPECT_EQ(noted_on(world, leader).order, "abtttuuuz");
+}
+
 TEST(TimerOrder, ARepeatingTimerThatCatchesUpWastesFewEntries) {
   struct Ticking final : NotedAlarms {
     Reply execute(const Command& command) override {
