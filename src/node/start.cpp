@@ -281,7 +281,7 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   notes->pledges = pledges_of(*raft, notes->pledges, !notes->peers.empty());
   raft->limit_promises(
       notes->pledges.longest_promise.value_or(Duration()));  // nothing is sent before the notes are durable
-  if (!notes->pledges.distrusts_machine) {
+  if (!notes->pledges.distrusts_machine && *applied > notes->pledges.distrusted_index) {
     if (auto good = check_applied(*applied, found->recovered); !good) return refuse(good.error());
   }
   const std::vector<Index> useless = take_useless(snapshots->snapshots, raft->log());

@@ -1,12 +1,10 @@
 #include "node/machine/machine_history.hpp"
 
-#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "node/identity/founding_number.hpp"
-#include "node/identity/history_rank.hpp"
 #include "node/machine/call_machine.hpp"
 
 namespace keel {
@@ -21,9 +19,7 @@ bool can_load_snapshots(const MachineAtStart& found) {
 // Below format level 3 a recovered cluster does not know its source, so the survivor's own files would be refused.
 bool is_of_this_history(std::uint64_t stored, const MachineAtStart& found, const Notes& notes) {
   const HistoryRecord& history = found.configuration.history;
-  const bool was_raised_since = history.parent == 0 && history.id.rank > 0 && history.id.rank <= highest_counted_rank;
-  return found.configuration.format_level < format_with_histories || was_raised_since ||
-         may_be_same_founding(stored, notes.founding) ||
+  return found.configuration.format_level < format_with_histories || may_be_same_founding(stored, notes.founding) ||
          (stored == history.parent && found.applied <= history.taken_until);
 }
 
@@ -50,7 +46,7 @@ Result<void> judge_machine_history(const MachineAtStart& found, Notes& notes) {
     distrusts = true;
     old_index = found.applied;
   }
-  distrusts = distrusts || found.applied == old_index || found.applied < std::min(old_index, found.snapshot);
+  distrusts = distrusts || found.applied <= old_index;
   if (distrusts || !is_foreign) return {};
   return fail(
       ErrorCode::wrong_cluster,
