@@ -55,10 +55,9 @@ void ProgressWatch::query_may_follow() {
   if (bound_ > Duration() && !answers_at_once_ && !probe_at_) probe_at_ = node.now() + interval();
 }
 
-// A probe that is on its way says nothing about the queries after it, so the next one waits for it. Beside a batch, it
-// would look like progress.
+// A probe that is on its way says nothing about the queries after it, so the next one waits for it.
 void ProgressWatch::probe() {
-  if (is_probing_ || applier.is_applying()) {
+  if (is_probing_) {
     probe_at_ = node.now() + interval();
     return;
   }
