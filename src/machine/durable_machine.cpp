@@ -29,7 +29,11 @@ void DurableMachine::restore_and_store(std::unique_ptr<SnapshotSource> source, I
 
 Result<DurableMachine::Values> DurableMachine::stored_values() {
   Result<Values> all = values();
-  if (!all || timer_table_ == nullptr) return all;
+  if (!all) return all;
+  if (timer_table_ == nullptr) {  // a wrapper hides this machine from the node
+    StoredHistory().take_value(*all);
+    return all;
+  }
   timer_table_->history().take_value(*all);
   if (auto taken = timer_table_->take_values(*all); !taken) return std::unexpected(std::move(taken).error());
   return all;
