@@ -324,7 +324,7 @@ TEST_F(FollowedNode, AMemberThatGetsASnapshotLearnsOfTheNamesThatItMissed) {
   ASSERT_TRUE(hold(1, "new", Index(1000)));
   compact();
   world_->restart(3);
-  world_->settle();
+  world_->run_for(5s);
   ASSERT_EQ(world_->events_of<SnapshotRestored>(3).size(), 1u);
   EXPECT_EQ(consumers_of(3), (HoldTable{{"new", Index(1000)}}));
   const Index last = world_->raft(1).log().last().index;

@@ -206,10 +206,24 @@ TEST_P(GroupClients, AHostThatStartsWithoutAMajorityListsItsReplicas) {
 
 TEST_P(GroupClients, ReplicasThatDifferAreReported) {
   found(3, [](HostOptions& options) {
-    if (options.id != 3) options.sessions.emplace();
+    if (options.id != 3) return;
+    options.make_machine = [](const GroupInfo&) {
+      auto odd = std::make_unique<Counters>();
+      EXPECT_TRUE(odd->load("~ odd 1"));
+      return odd;
+    };
   });
   ASSERT_TRUE(create({1, {1, 2, 3}}));
   EXPECT_THAT(ask(1, "/verify", R"({"group": 2})"), HasSubstr("not_found"));
+  EXPECT_THAT(ask(1, "/verify", R"({"group": 1})"), HasSubstr(R"("outcome":"differ")"));
+  EXPECT_THAT(ask(1, "/groups"), HasSubstr("the states differ"));
+}
+
+TEST_P(GroupClients, AReplicaWithoutTheSessionsOfItsGroupStopsBeforeItDiffers) {
+  found(3, [](HostOptions& options) {
+    if (options.id != 3) options.sessions.emplace();
+  });
+  ASSERT_TRUE(create({1, {1, 2, 3}}));
   const auto opens_session = [&] {  // unless the client asks host 3 first
     Remote& client = add_client(true);
     return wait<std::string>([&](Completion<std::string> done) {
@@ -218,8 +232,7 @@ TEST_P(GroupClients, ReplicasThatDifferAreReported) {
         .has_value();
   };
   ASSERT_TRUE(poll_until(opens_session, 1s));
-  EXPECT_THAT(ask(1, "/verify", R"({"group": 1})"), HasSubstr(R"("outcome":"differ")"));
-  EXPECT_THAT(ask(1, "/groups"), HasSubstr("the states differ"));
+  EXPECT_THAT(ask(1, "/verify", R"({"group": 1})"), HasSubstr(R"("outcome":"incomplete")"));
   EXPECT_THAT(log, HasSubstr("SessionMachine"));
 }
 

@@ -62,11 +62,18 @@ TEST(Wrappers, ASwallowedCallAndAChangedAnswerAreNoticed) {
 TEST(Wrappers, AResumedMachineKeepsOnlyItsStart) {
   HookProbe probe;
   ResumedMachine wrapper(probe, Index(0));
-  EXPECT_EQ(hooks_not_forwarded(wrapper, probe), HookNames{"applied"});
+  EXPECT_EQ(hooks_not_forwarded(wrapper, probe), (HookNames{"applied", "applied_history"}));
 }
 
 TEST(Wrappers, SessionsKeepTheirTermsAndCommandsThatAreNotCommitted) {
-  HookProbe probe;
+  // A SessionMachine refuses to start around a wrapper of a DurableMachine.
+  struct UnwrappedProbe final : RecordedHooks<StateMachine> {
+    Index applied() override { return note("applied"), is_starting = true, Index(0); }
+    DurableMachine* durable_part() override {
+      return std::exchange(is_starting, false) ? nullptr : RecordedHooks::durable_part();
+    }
+    bool is_starting = false;
+  } probe;
   SessionMachine wrapper(probe);
   EXPECT_EQ(hooks_not_forwarded(wrapper, probe),
             (HookNames{"appended", "commands_passed_over", "session_terms", "wants_appended"}));
