@@ -41,6 +41,7 @@ foreach(way IN LISTS ways)
   set_tests_properties(release_0.3.0_${way} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 300 COST 8)
 endforeach()
 set_property(TEST release_0.3.0_binaries PROPERTY RESOURCE_LOCK ports_of_hello)
+set_property(TEST release_0.3.0_python_programs release_0.3.0_python_package PROPERTY RESOURCE_LOCK ports_of_reminders)
 
 add_test(NAME release_0.1.0_lost_disk COMMAND python3 -B "${releases}/0.1.0/lost_disk_test.py"
                                               "${PROJECT_BINARY_DIR}/releases/0.1.0/examples/hello/server")

@@ -119,7 +119,9 @@ TEST(TimerOrder, AnOverdueTimerThatAnotherSetsFiresInItsPlace) {
 TEST(TimerOrder, OverdueTimersOfEqualTimesKeepThoseThatTheySetInOrder) {
   struct Fan final : NotedAlarms {
     Reply execute(const Command& command) override {
-      const auto set = [&](const std::string& id, Duration after) { (void)command.schedule(id, begin + after); };
+      const auto set = [&](const std::string& id, std::chrono::milliseconds after) {
+        (void)command.schedule(id, begin + after);
+      };
       const std::string id(command.timer_id);
       if (!command.is_timer()) {
         begin = command.time() + 100ms;
