@@ -110,11 +110,13 @@ bool saturate(Crew& crew) {
   const NodeOptions& limits = site.schedule().world.node;
   const bool has_large_limits = std::max(limits.snapshot_log_bytes, limits.max_held_log_bytes) > 32u << 10;
   if (site.recipe().make_users_machine || has_large_limits) return false;
-  const bool begins_with_faults = !crew.is_calm() && crew.random().chance(0.25);
-  if (!begins_with_faults) crew.calm_down();
-  const Load load(site, crew.members(), Load::saturating_callers);
-  if (begins_with_faults) site.run_for(crew.random().between(Duration(), std::chrono::seconds(4)));
+  // This load ends with the faults: a machine that they have set back is no faster than the leader's, and could not catch up.
+  if (!crew.is_calm() && crew.random().chance(0.25)) {
+    const Load under_faults(site, crew.members(), Load::saturating_callers);
+    site.run_for(crew.random().between(Duration(), std::chrono::seconds(4)));
+  }
   crew.calm_down();
+  const Load load(site, crew.members(), Load::saturating_callers);
   LogWatch watch(crew);
   watch.run_until(LogWatch::longest_snapshot_pause + std::chrono::milliseconds(250));  // nobody asks for one so far
   expect_check_and_backup(crew);
