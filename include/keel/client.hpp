@@ -60,7 +60,7 @@ struct ClientOptions {
 // move there. Other commands wait for the silent server until the cluster has replaced it as leader, at most for five
 // seconds; then their outcome is unknown.
 //
-// A restore or recovery begins a new history (HistoryId). The client moves on to a newer one, with a new session, and from then
+// A restore or recovery begins a new history (HistoryId). The client moves on to a newer one, and from then
 // on takes the servers of an older one for unreachable. Servers before Keel 0.4 do not say which history they have.
 //
 // At most 10,000 calls and 64 MiB of commands may be pending; further calls fail with `overloaded`.

@@ -34,8 +34,6 @@ class Connector::Line final : public FrameConnection {
     receive();
   }
   void ask(const Request& request) {
-    if (request.session != 0 && request.session_history != 0 && request.session_history != known_.number())
-      return refuse_old_session(request.id);
     if (told_ != known_.number()) tell_history();
     const bool needs_majority = request.kind == RequestKind::command ||
                                 (request.kind == RequestKind::read && request.level == ReadLevel::linearizable);
@@ -62,7 +60,6 @@ class Connector::Line final : public FrameConnection {
     // A refusal is still passed on, because it says that the command was not appended.
     if (!is_admitted && !answer->error) return fail_with(older_history());
     if (confirming_.erase(answer->id) != 0 && !answer->error && history_.id.number != 0) known_.confirm();
-    answer->history = known_.number();
     owner_.dispatcher_.on_answer(server_, std::move(*answer));
   }
   // A client that knows no history yet has nothing to compare, and saves the round trip.
@@ -83,16 +80,6 @@ class Connector::Line final : public FrameConnection {
   void tell_history() {
     told_ = known_.number();
     send(history_request(told_));
-  }
-  // As a server would that does not know the session.
-  void refuse_old_session(std::uint64_t id) {
-    executor().post([this, weak = weak_from_this(), id] {
-      const auto self = weak.lock();
-      if (self == nullptr || is_closed()) return;
-      owner_.dispatcher_.on_answer(
-          server_,
-          {.id = id, .error = ErrorCode::session_expired, .body = "the session is from before a restore or recovery"});
-    });
   }
   void on_received() override { owner_.dispatcher_.on_heard(server_); }
   void on_end(const Error& reason) override {

@@ -235,7 +235,7 @@ void Dispatcher::close() {
   executor_.cancel(std::exchange(pause_, TimerId()));
   fail_all({ErrorCode::stopping, "this client was closed"});
   if (const auto server = router_.chosen(); server && session_.id() != 0)
-    router_.send(*server, session_.closing_request());
+    router_.send(*server, {.kind = RequestKind::session, .timeout = longest_attempt, .session = session_.id()});
   router_.close();
 }
 

@@ -163,7 +163,8 @@ void GroupRouter::close() {
     fail_waiting(route, {ErrorCode::stopping, "this client was closed"}, false);
     if (route.session.id() == 0) continue;
     if (const auto server = lines_.choose(nobody, route.server)) {
-      lines_.call(*server, route.session.closing_request(group), longest_attempt, [](const Result<Answer>&) {});
+      lines_.call(*server, {.kind = RequestKind::session, .session = route.session.id(), .group = group},
+                  longest_attempt, [](const Result<Answer>&) {});
     }
   }
   lines_.close();

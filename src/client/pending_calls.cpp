@@ -17,16 +17,7 @@ void ClientSession::end_opening(const Result<Answer>& opened) {
   is_opening_ = false;
   if (!opened) return;
   std::from_chars(opened->body.data(), opened->body.data() + opened->body.size(), id_);
-  history_ = opened->history;
   numbers_ = {};
-}
-
-Request ClientSession::closing_request(GroupId group) const {
-  return {.kind = RequestKind::session,
-          .timeout = longest_attempt,
-          .session = id_,
-          .group = group,
-          .session_history = history_};
 }
 
 // A command keeps its number in all attempts: by that the state machines know that it is the same.
@@ -36,7 +27,6 @@ bool ClientSession::prepare(PendingCall& call) {
     if (!number) return false;
     call.number = *number;
     call.request.session = id_;
-    call.request.session_history = history_;
   }
   if (has(call)) call.request.sequence = numbers_.sequence_of(call.number);
   return true;

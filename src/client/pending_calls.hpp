@@ -39,8 +39,6 @@ class ClientSession {
 
   // 0: none is open.
   [[nodiscard]] std::uint64_t id() const { return id_; }
-  // Ends the session that is open.
-  [[nodiscard]] Request closing_request(GroupId group = {}) const;
   // False if one is open, or is being opened.
   [[nodiscard]] bool begin_opening() { return id_ == 0 && !std::exchange(is_opening_, true); }
   void end_opening(const Result<Answer>& opened);
@@ -55,14 +53,11 @@ class ClientSession {
   void finish(PendingCall& call, Result<Answer> result);
 
  private:
-  [[nodiscard]] bool has(const PendingCall& call) const {
-    return call.number != 0 && call.request.session == id_ && call.request.session_history == history_;
-  }
+  [[nodiscard]] bool has(const PendingCall& call) const { return call.number != 0 && call.request.session == id_; }
 
   bool exactly_once_;
   bool is_opening_ = false;
   std::uint64_t id_ = 0;
-  std::uint64_t history_ = 0;  // another one may give the same id to another client
   SessionNumbers numbers_;
 };
 

@@ -59,8 +59,7 @@ struct Request {
   ReadLevel level = ReadLevel::linearizable;
   Duration max_age{};  // for ReadLevel::bounded
   std::string body = {};
-  GroupId group = {};                 // on a keel::Host
-  std::uint64_t session_history = 0;  // not sent: the history in which `session` was opened, if that is known
+  GroupId group = {};  // on a keel::Host
   bool operator==(const Request&) const = default;
 };
 
@@ -69,8 +68,7 @@ struct Answer {
   NodeId leader = nobody;     // as far as the replica knows
   LogPosition position = {};  // of a command that was applied; with an error, the index is Error::first_available
   std::optional<ErrorCode> error = {};
-  std::string body = {};      // the reply, or the error's message
-  std::uint64_t history = 0;  // not sent: the client adds the number of the history that has answered
+  std::string body = {};  // the reply, or the error's message
   bool operator==(const Answer&) const = default;
 };
 

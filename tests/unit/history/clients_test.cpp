@@ -118,8 +118,8 @@ TEST_P(OutlivingClient, MovesToARestoredBackupAfterEmptyServersHaveFoundedAClust
   expect_unreachable(caller);
 }
 
-// With `keep_position` both histories give out the same session ids.
-TEST_P(OutlivingClient, OpensANewSessionInANewHistory) {
+// With `keep_position` both sessions are opened at the same index.
+TEST_P(OutlivingClient, SharesNoSessionWithAClientOfAnotherHistory) {
   kind_.has_sessions = true;
   Server& source = *found({1})[0];
   const Backup backup = back_up(source);
@@ -161,14 +161,14 @@ class OutlivingConsumer : public Histories {
     EXPECT_TRUE(error.other_history);
     return error;
   }
-  // Only node 1 survives, and it lacks the commands x and y.
+  // Only node 1 survives, and it lacks the commands v to z.
   Cluster found_and_diverge(Consumer& consumer) {
     const Cluster old = found({1, 2, 3});
     submit(*old[0], {"a"});
     old[0]->stop();
     settle({old[1], old[2]});
-    submit(*old[1], {"x", "y"});
-    EXPECT_EQ(drain(consumer), "a x y ");
+    submit(*old[1], {"v", "w", "x", "y", "z"});
+    EXPECT_EQ(drain(consumer), "a v w x y z ");
     stop(old);
     return old;
   }

@@ -112,6 +112,9 @@ TEST_P(RepeatedRestore, EntriesOfAnInterruptedRestoreAreNeverTakenForThoseOfTheN
     std::erase_if(ready, [](const Server* server) { return !server->is_ready(); });
     ASSERT_GE(ready.size(), 2u) << logs();
     submit(*ready[0], {"new"});
+    const Raft& raft = kept.node().raft();
+    EXPECT_TRUE(kept.is_ready() || raft.commit() == raft.log().base().index)
+        << "another history has committed its entry";
     const Index first_entry = ready[0]->node().raft().log().first();
     const auto founding_entry = [&](Server* server) {
       const auto entries = server->node().raft().cached({first_entry, first_entry}, 1);
@@ -124,6 +127,21 @@ TEST_P(RepeatedRestore, EntriesOfAnInterruptedRestoreAreNeverTakenForThoseOfTheN
     }
     stop({second[0], second[1], &kept});
   }
+}
+
+TEST_P(RepeatedRestore, ALeaderWhoseProposalReachedNobodyFollowsTheNextOne) {
+  Cluster all = restored({1, 2, 3});
+  start(all);
+  const auto leads = [](const Server* server) { return server->node().raft().role() == RoleName::leader; };
+  ASSERT_TRUE(run_until([&] { return std::ranges::any_of(all, leads); }));
+  std::ranges::partition(all, leads);
+  stop({all[1], all[2]});
+  run_for(100ms);
+  all[0]->stop();
+  serve({all[1], all[2]});
+  submit(*all[1], {"new"});
+  serve({all[0]});
+  EXPECT_EQ(read(*all[0]), "saved new ");
 }
 
 // Each leader proposes a founding of its own, and may die before that is committed.
