@@ -281,7 +281,11 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   notes->pledges = pledges_of(*raft, notes->pledges, !notes->peers.empty());
   raft->limit_promises(
       notes->pledges.longest_promise.value_or(Duration()));  // nothing is sent before the notes are durable
-  if (!notes->pledges.distrusts_machine && *applied > notes->pledges.distrusted_index) {
+  // A power cut during a joiner's first write can keep the first entry and lose the notes.
+  const bool joins_again = first.genesis == nullptr && found->recovered.notes.empty() &&
+                           raft->log().last().index == Index(1) &&
+                           raft->configurations().current()->find(options.raft.id) == nullptr;
+  if (!joins_again && !notes->pledges.distrusts_machine && *applied > notes->pledges.distrusted_index) {
     if (auto good = check_applied(*applied, found->recovered); !good) return refuse(good.error());
   }
   const std::vector<Index> useless = take_useless(snapshots->snapshots, raft->log());
@@ -291,9 +295,9 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   }
   const Index newest = snapshots->snapshots.empty() ? Index() : snapshots->snapshots.back().base.position.index;
   const auto judged = call_part<void>("the state machine", "when asked for its history", [&] {
-    return judge_machine_history(
-        {machine, *applied, *raft->configurations().current(), newest, pilot.snapshots != nullptr, first.joins},
-        *notes);
+    return judge_machine_history({machine, *applied, *raft->configurations().current(), newest,
+                                  pilot.snapshots != nullptr, first.joins || joins_again},
+                                 *notes);
   });
   if (!judged) return refuse(judged.error());
   if (notes->pledges.distrusts_machine) *applied = Index();

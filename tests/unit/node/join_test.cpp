@@ -192,6 +192,18 @@ TEST(Join, NewDirectoryDoesNotAcknowledgeForTheOldOne) {
   EXPECT_FALSE(leader.cluster().is_voter(NodeId(3)));
 }
 
+TEST(Join, OldFilesAreJudgedAsAtTheFirstStartIfAPowerCutHasLostTheNotes) {
+  TestCluster cluster{3};
+  cluster.add(4).machine->applied_at_start = Index(9);
+  const Result<void> first = cluster.try_start(4, true);
+  cluster.log(4).bootstrap(cluster.genesis);
+  const Result<void> second = cluster.try_start(4);
+  ASSERT_FALSE(first);
+  ASSERT_FALSE(second);
+  EXPECT_EQ(second.error().code, ErrorCode::wrong_cluster);
+  EXPECT_EQ(second.error().message, first.error().message);
+}
+
 TEST(Join, NodeIsNotToldOfTheRemovalOfItsEarlierLife) {
   TestCluster cluster(4, [](NodeOptions& options) { options.raft.max_append_entries = 1; });
   cluster.elect(1);
