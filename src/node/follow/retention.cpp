@@ -68,15 +68,15 @@ void Retention::forget_compacted() {
 }
 
 // The earliest base after which the entries up to `last` fit the bound. Between two marks, entries count as equally large.
-Index Retention::first_affordable(Index last) const {
+Index Retention::first_affordable(Index last, std::uint64_t max_bytes) const {
   const auto after = [this](auto is_before) {
     const auto found = std::ranges::partition_point(marks_, is_before);
     return std::pair(*std::prev(found), found == marks_.end() ? last_ : *found);
   };
   const auto [low, high] = after([last](const Mark& mark) { return mark.index <= last; });
   const std::uint64_t bytes = low.bytes + share_of(high.bytes - low.bytes, last - low.index, high.index - low.index);
-  if (bytes - marks_.front().bytes <= options.max_held_log_bytes) return marks_.front().index;
-  const std::uint64_t cut = bytes - options.max_held_log_bytes;
+  if (bytes - marks_.front().bytes <= max_bytes) return marks_.front().index;
+  const std::uint64_t cut = bytes - max_bytes;
   const auto [from, to] = after([cut](const Mark& mark) { return mark.bytes < cut; });
   return from.index + share_of(to.index - from.index, cut - from.bytes, to.bytes - from.bytes) + 1;
 }
@@ -88,12 +88,16 @@ std::optional<Index> Retention::first_needed() const {
   return std::min(machine.next(), by_name.value_or(machine.next()));
 }
 
-LogBase Retention::limit(const LogBase& wanted) const {
-  const std::optional<Index> needed = first_needed();
+Index Retention::base_for(const Need& need, Index wanted) const {
+  if (!need.first || *need.first > wanted || need.max_bytes == 0) return wanted;
+  return std::max({need.first->previous(), first_affordable(wanted, need.max_bytes), raft.log().base().index});
+}
+
+LogBase Retention::limit(const LogBase& wanted, const Need& of_peers) const {
   const Index last = wanted.position.index;
-  if (!needed || *needed > last || last < marks_.front().index || last > last_.index) return wanted;
-  const Index index = std::max({needed->previous(), first_affordable(last), raft.log().base().index});
-  if (index >= last || options.max_held_log_bytes == 0) return wanted;
+  if (last < marks_.front().index || last > last_.index) return wanted;
+  const Index index = std::min(base_for({first_needed(), options.max_held_log_bytes}, last), base_for(of_peers, last));
+  if (index >= last) return wanted;
   LogBase base = wanted;
   base.position = raft.log().base();
   if (index == base.position.index) return base;

@@ -36,8 +36,13 @@ class Retention : private RetentionNeeds {
   [[nodiscard]] bool has_ever_held() const { return holds.latest_entry() != Index(); }
   // By a named consumer.
   [[nodiscard]] bool is_needed(Index entry) const { return holds.first_needed().value_or(entry.next()) <= entry; }
+  // A wish to keep the entries from `first` on, but only the last `max_bytes` of them.
+  struct Need {
+    std::optional<Index> first;
+    std::uint64_t max_bytes = 0;
+  };
   // The base up to which the log may be compacted, if a snapshot allows it up to `wanted`. May be the present one.
-  [[nodiscard]] LogBase limit(const LogBase& wanted) const;
+  [[nodiscard]] LogBase limit(const LogBase& wanted, const Need& of_peers) const;
 
  private:
   struct Mark {
@@ -49,7 +54,8 @@ class Retention : private RetentionNeeds {
   void begin_at(Index index, WallTime time);
   void forget_compacted();
   [[nodiscard]] std::optional<Index> first_needed() const;
-  [[nodiscard]] Index first_affordable(Index last) const;
+  [[nodiscard]] Index first_affordable(Index last, std::uint64_t max_bytes) const;
+  [[nodiscard]] Index base_for(const Need& need, Index wanted) const;
 
   Configurations configurations_;  // from the first mark to `last_`
   std::vector<Mark> marks_;        // never empty

@@ -11,6 +11,8 @@ namespace {
 
 // If the newest is damaged, the one before and the log give the same state.
 constexpr std::size_t kept_snapshots = 2;
+// A receiver that can catch up at all lags by about one snapshot's size when its transfer ends.
+constexpr std::uint64_t snapshots_of_lag = 4;
 
 }  // namespace
 
@@ -115,11 +117,12 @@ void SnapshotShelf::drop(Index index) {
 }
 
 // Keeps the newest two, and those that are in use unless space is short. The log keeps everything after the oldest
-// that stays, so a peer that has received any of them can continue from the log.
+// that stays, so a peer that receives any of them can continue from the log.
 void SnapshotShelf::drop_old() {
   const bool is_short = is_half_full(stats_of(log));
   while (!is_short && stored_.size() > kept_snapshots && !unreadable_.empty())
     drop(*unreadable_.begin());  // rather than an older one that can be read
+  needed_by_receivers_ = first_needed_by_receivers();
   std::vector<Index> useless;
   for (std::size_t i = 0; i + kept_snapshots < stored_.size(); ++i) {
     const Index index = stored_[i].base.position.index;
@@ -132,7 +135,9 @@ void SnapshotShelf::drop_old() {
 
 void SnapshotShelf::compact_unheld() {
   const LogBase& oldest = stored_.front().base;
-  raft.compact(is_half_full(stats_of(log)) ? oldest : retention.limit(oldest));
+  const Retention::Need of_receivers{
+      needed_by_receivers_, std::max(node.options().max_held_log_bytes, snapshots_of_lag * stored_.back().bytes)};
+  raft.compact(is_half_full(stats_of(log)) ? oldest : retention.limit(oldest, of_receivers));
   has_held_entries_ = raft.log().base().index < oldest.position.index;
 }
 
@@ -146,18 +151,27 @@ void SnapshotShelf::mark_served(Index index) {
   newest_sent_ = std::max(newest_sent_, index);
 }
 
-// Whether somebody reads this snapshot, or a peer that may have received it still catches up from the log after it.
+// Whether somebody has read this snapshot lately.
 bool SnapshotShelf::is_in_use(Index index) const {
   const auto served = served_.find(index);
-  if (served == served_.end()) return false;
-  const Instant now = node.now();
-  const Duration timeout = raft.options().election_timeout;
-  if (now < served->second + 4 * timeout) return true;
+  return served != served_.end() && node.now() < served->second + 4 * raft.options().election_timeout;
+}
+
+// A peer that has received an older snapshot continues from the log. Under full load it may lag for long, so the log keeps only
+// what the peer still lacks, and the snapshot itself can go.
+std::optional<Index> SnapshotShelf::first_needed_by_receivers() const {
   const auto* leader = std::get_if<Leader>(&raft.role_state());
+  if (leader == nullptr || stored_.size() < kept_snapshots) return std::nullopt;
   const Index oldest_kept = stored_[stored_.size() - kept_snapshots].base.position.index;
-  return leader != nullptr && std::ranges::any_of(leader->peers, [&](const Progress& peer) {
-           return now < peer.last_heard + timeout && peer.match >= index && peer.match < oldest_kept;
-         });
+  const bool has_sent_older = !served_.empty() && served_.begin()->first < oldest_kept;
+  if (!has_sent_older && !needed_by_receivers_) return std::nullopt;
+  std::optional<Index> first;
+  for (const Progress& peer : leader->peers) {
+    const bool is_alive = node.now() < peer.last_heard + raft.options().election_timeout;
+    if (is_alive && peer.match >= raft.log().base().index && peer.match < oldest_kept)
+      first = std::min(peer.match.next(), first.value_or(peer.match.next()));
+  }
+  return first;
 }
 
 // Gives up everything before the stored snapshot with this base.

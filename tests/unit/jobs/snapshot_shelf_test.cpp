@@ -1,3 +1,5 @@
+#include <gmock/gmock.h>
+
 #include "job_test.hpp"
 
 namespace keel::test {
@@ -20,9 +22,16 @@ class SnapshotShelfTest : public JobTest {
       indexes.push_back(each.index.value());
     return indexes;
   }
+  std::uint64_t base_after_dropping() {
+    shelf().drop_old();
+    return raft().log().base().index.value();
+  }
   // Node 3 has read the snapshot at 3 a while ago, and has the log up to `match`.
-  void lead_with_peer_at(std::uint64_t match) {
-    begin({3, 5, 7});
+  void lead_with_peer_at(std::uint64_t match, const Numbers& snapshots = {3, 5, 7}) {
+    log.space.bytes = 100 * snapshots.back();
+    log.space.left = 2 * log.space.bytes;
+    start({.last = snapshots.back(), .applied = snapshots.back(), .snapshots = snapshots, .base = 3});
+    apply(snapshots.back());
     lead();
     shelf().mark_served(Index(3));
     pass(5s);
@@ -77,25 +86,29 @@ TEST_F(SnapshotShelfTest, ASnapshotStaysForAWhileAfterItWasRead) {
   EXPECT_EQ(stored(), (Numbers{5, 7}));
 }
 
-TEST_F(SnapshotShelfTest, ASnapshotStaysWhileALivePeerCatchesUpFromIt) {
+TEST_F(SnapshotShelfTest, OnlyTheEntriesThatALiveReceiverLacksStayWhileItCatchesUp) {
   lead_with_peer_at(4);
-  shelf().drop_old();
-  EXPECT_EQ(stored(), (Numbers{3, 5, 7}));
+  EXPECT_EQ(base_after_dropping(), 4u);
+  EXPECT_EQ(stored(), (Numbers{5, 7}));
   pass(1s);
-  shelf().drop_old();
-  EXPECT_EQ(stored(), (Numbers{5, 7}));
+  EXPECT_EQ(base_after_dropping(), 5u);
 }
 
-TEST_F(SnapshotShelfTest, ASnapshotDoesNotStayForAPeerThatHasNotInstalledIt) {
+TEST_F(SnapshotShelfTest, AReceiverThatIsStuckKeepsNoMoreOfTheLogThanTheBound) {
+  options.max_held_log_bytes = 1;
+  lead_with_peer_at(3, {3, 60, 70});
+  EXPECT_THAT(base_after_dropping(), testing::AllOf(testing::Gt(40u), testing::Lt(60u)));
+  EXPECT_EQ(base_after_dropping(), 60u) << "the rest is of no use to it";
+}
+
+TEST_F(SnapshotShelfTest, NothingStaysForAPeerThatHasNotInstalledTheSnapshot) {
   lead_with_peer_at(2);
-  shelf().drop_old();
-  EXPECT_EQ(stored(), (Numbers{5, 7}));
+  EXPECT_EQ(base_after_dropping(), 5u);
 }
 
-TEST_F(SnapshotShelfTest, ASnapshotDoesNotStayForAPeerThatHasPassedTheNext) {
+TEST_F(SnapshotShelfTest, NothingStaysForAPeerThatHasPassedTheNext) {
   lead_with_peer_at(5);
-  shelf().drop_old();
-  EXPECT_EQ(stored(), (Numbers{5, 7}));
+  EXPECT_EQ(base_after_dropping(), 5u);
 }
 
 TEST_F(SnapshotShelfTest, SendsTheNewestReadableSnapshotThatIsOfUse) {
