@@ -49,6 +49,12 @@ Result<void> validate(const NodeOptions& options) {
   return {};
 }
 
+// A joiner writes its notes before its first entry, and notes how far it must catch up before it answers a leader.
+bool is_of_interrupted_join(ByteView stored_notes) {
+  const auto notes = decode_notes(stored_notes);
+  return notes && notes->joining && notes->acknowledged == unknown_end && notes->founding == 0;
+}
+
 // A voter is bootstrapped exactly once, and never runs without its log afterwards.
 Result<void> check_bootstrap(bool first, const FoundLog& found) {
   if (found.damage) return first ? Result<void>(std::unexpected(*found.damage)) : Result<void>();
@@ -61,7 +67,7 @@ Result<void> check_bootstrap(bool first, const FoundLog& found) {
                             "or give it an empty data directory",
                             empty ? "a vote" : "entries"));
   }
-  if (empty && !recovered.notes.empty()) {
+  if (empty && !recovered.notes.empty() && (voted || !is_of_interrupted_join(recovered.notes))) {
     return fail(
         ErrorCode::corrupt,
         "the log is missing, but this node has been a member of its cluster: restore the log; a node without its "
@@ -249,6 +255,7 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
     notes->joining = false;
     notes->acknowledged = {};
   }
+  first.joins = first.joins || (first.genesis != nullptr && notes->joining);
   auto snapshots = open_snapshots(pilot.snapshots);
   if (!snapshots) return refuse(snapshots.error());
   if (auto left = give_up_damaged(*found, snapshots->snapshots, *notes); !left) return refuse(left.error());
@@ -281,11 +288,7 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   notes->pledges = pledges_of(*raft, notes->pledges, !notes->peers.empty());
   raft->limit_promises(
       notes->pledges.longest_promise.value_or(Duration()));  // nothing is sent before the notes are durable
-  // A power cut during a joiner's first write can keep the first entry and lose the notes.
-  const bool joins_again = first.genesis == nullptr && found->recovered.notes.empty() &&
-                           raft->log().last().index == Index(1) &&
-                           raft->configurations().current()->find(options.raft.id) == nullptr;
-  if (!joins_again && !notes->pledges.distrusts_machine && *applied > notes->pledges.distrusted_index) {
+  if (!notes->pledges.distrusts_machine && *applied > notes->pledges.distrusted_index) {
     if (auto good = check_applied(*applied, found->recovered); !good) return refuse(good.error());
   }
   const std::vector<Index> useless = take_useless(snapshots->snapshots, raft->log());
@@ -295,9 +298,9 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   }
   const Index newest = snapshots->snapshots.empty() ? Index() : snapshots->snapshots.back().base.position.index;
   const auto judged = call_part<void>("the state machine", "when asked for its history", [&] {
-    return judge_machine_history({machine, *applied, *raft->configurations().current(), newest,
-                                  pilot.snapshots != nullptr, first.joins || joins_again},
-                                 *notes);
+    return judge_machine_history(
+        {machine, *applied, *raft->configurations().current(), newest, pilot.snapshots != nullptr, first.joins},
+        *notes);
   });
   if (!judged) return refuse(judged.error());
   if (notes->pledges.distrusts_machine) *applied = Index();
@@ -355,6 +358,8 @@ void Node::Impl::begin() {
   jobs_.standing.start();
   jobs_.membership.start();
   jobs_.clock.start(jobs_.pilot.log, {log.first(), log.stable()}, jobs_.state.log_time(), alive());
+  // Otherwise a power cut could leave the first entry alone, which is what a founder begins with.
+  if (log.stable() == Index(0) && jobs_.notebook.notes().joining) jobs_.notebook.write();
   // Start writing a new log's first entry before any message can ask this node for a vote or an acknowledgement.
   if (log.stable() == Index(0)) guard([this] { do_work(); });
   jobs_.founding.recall(jobs_.shelf.newest());

@@ -192,16 +192,37 @@ TEST(Join, NewDirectoryDoesNotAcknowledgeForTheOldOne) {
   EXPECT_FALSE(leader.cluster().is_voter(NodeId(3)));
 }
 
-TEST(Join, OldFilesAreJudgedAsAtTheFirstStartIfAPowerCutHasLostTheNotes) {
+// Node 3 is in the log's first entry, so only its notes can say that it is no founder.
+TEST(Join, AJoinerStaysOneWhereverAPowerCutEndsItsFirstWrites) {
+  for (int writes = 0; writes < 4; ++writes) {
+    SCOPED_TRACE(writes);
+    TestCluster cluster{3};
+    cluster.crash(3);
+    cluster.log(3).lose_all_but({});
+    cluster.log(3).mode = FakeLog::Mode::manual;
+    ASSERT_TRUE(cluster.try_start(3, true));
+    for (int write = 0; write < writes && cluster.log(3).waiting() > 0; ++write)
+      cluster.log(3).finish_one();
+    cluster.crash(3);
+    Result<void> started = cluster.try_start(3);
+    if (!started && started.error().code == ErrorCode::not_found) started = cluster.try_start(3, true);
+    ASSERT_TRUE(started) << started.error().message;
+    EXPECT_TRUE(cluster.node(3).status().is_joining);
+  }
+}
+
+TEST(Join, AJoinerThatHasHeardALeaderDoesNotStartWithoutItsLog) {
   TestCluster cluster{3};
-  cluster.add(4).machine->applied_at_start = Index(9);
-  const Result<void> first = cluster.try_start(4, true);
-  cluster.log(4).bootstrap(cluster.genesis);
-  const Result<void> second = cluster.try_start(4);
-  ASSERT_FALSE(first);
-  ASSERT_FALSE(second);
-  EXPECT_EQ(second.error().code, ErrorCode::wrong_cluster);
-  EXPECT_EQ(second.error().message, first.error().message);
+  cluster.elect(1);
+  cluster.join(4);
+  cluster.change(1, {{.id = NodeId(4), .role = MemberRole::learner, .address = "10.0.0.4:7100"}});
+  cluster.executor.advance(1s);
+  cluster.crash(4);
+  FakeLog::Contents contents = cluster.log(4).copy();
+  ASSERT_GT(contents.entries.size(), 1u);
+  contents.entries.clear();
+  cluster.log(4).restore(contents);
+  EXPECT_EQ(cluster.try_start(4).error().code, ErrorCode::corrupt);
 }
 
 TEST(Join, NodeIsNotToldOfTheRemovalOfItsEarlierLife) {
