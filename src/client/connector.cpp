@@ -8,16 +8,6 @@
 #include "tls/tls_stream.hpp"
 
 namespace keel::client {
-namespace {
-
-// Temporary, because a server with a newer history may take this address.
-Error older_history() {
-  return {ErrorCode::no_leader,
-          "this server has an older history than one that this client has seen, so it is from before a restore or "
-          "recovery: stop it; or open a new client if you do want that cluster"};
-}
-
-}  // namespace
 
 // The connection to one server.
 class Connector::Line final : public FrameConnection {
@@ -54,11 +44,11 @@ class Connector::Line final : public FrameConnection {
     if (!answer) return fail_with(answer.error());
     const auto history = history_in(*answer);
     if (history) history_ = *history;
-    const bool is_admitted = known_.admit(history_, answer->leader != nobody);
-    if (state_ == State::comparing) return is_admitted ? begin_requests() : fail_with(older_history());
+    const Result<void> admitted = known_.admit(history_, answer->leader != nobody);
+    if (state_ == State::comparing) return admitted ? begin_requests() : fail_with(admitted.error());
     if (history) return;
     // A refusal is still passed on, because it says that the command was not appended.
-    if (!is_admitted && !answer->error) return fail_with(older_history());
+    if (!admitted && !answer->error) return fail_with(admitted.error());
     if (confirming_.erase(answer->id) != 0 && !answer->error && history_.id.number != 0) known_.confirm();
     owner_.dispatcher_.on_answer(server_, std::move(*answer));
   }

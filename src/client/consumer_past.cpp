@@ -4,10 +4,12 @@
 
 #include <fmt/format.h>
 
+#include "wire/checksum.hpp"
+
 namespace keel::client {
 
 ConsumerPast::Fingerprint ConsumerPast::fingerprint_of(const FollowedCommand& command) {
-  return {{command.term, command.index}, command.time, command.bytes.size()};
+  return {{command.term, command.index}, command.time, wire::checksum_of(command.bytes)};
 }
 
 void ConsumerPast::got(const FollowedCommand& last) { last_ = fingerprint_of(last); }
@@ -18,6 +20,7 @@ std::optional<Index> ConsumerPast::last_index() const {
 
 bool ConsumerPast::is_in(const HistoryRecord& next, HistoryId own, const Result<LogPart>& read) const {
   if (!last_) return false;
+  if (next.taken_until != Index() && last_->position.index > next.taken_until) return false;
   if (read) return !read->commands.empty() && fingerprint_of(read->commands.front()) == *last_;
   return next.parent == own.number && last_->position.index <= next.shared_until;
 }

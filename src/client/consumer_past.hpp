@@ -9,8 +9,8 @@ namespace keel::client {
 
 // What a consumer has got so far, and whether a new history has all of that too.
 //
-// In two histories, commands with the same index, term, time and size are the same command, and so are all before them. So the
-// consumer reads its last command again. If a snapshot has replaced that one, the new history says how far it is its source's.
+// A command that a new history has taken from its source is the consumer's if index, term, time and bytes are the same, and then
+// so are all before it. So the consumer reads its last command again. If a snapshot has replaced that one, the new history says how far it is its source's.
 class ConsumerPast {
  public:
   void got(const FollowedCommand& last);
@@ -26,7 +26,7 @@ class ConsumerPast {
   struct Fingerprint {
     LogPosition position;
     WallTime time;
-    std::size_t size = 0;
+    std::uint64_t checksum = 0;
     bool operator==(const Fingerprint&) const = default;
   };
   [[nodiscard]] static Fingerprint fingerprint_of(const FollowedCommand& command);

@@ -10,7 +10,20 @@
 namespace keel::client {
 namespace {
 
-constexpr std::size_t history_record_size = 4 * sizeof(std::uint64_t);
+constexpr std::size_t history_record_size = 5 * sizeof(std::uint64_t);
+constexpr Duration longest_step_of_search = std::chrono::seconds(1);
+
+std::unexpected<Error> older_history() {
+  return fail(ErrorCode::no_leader,
+              "this server has an older history than one that this client has seen, so it is from before a restore or "
+              "recovery: stop it; or open a new client if you do want that cluster");
+}
+
+std::unexpected<Error> unrelated_history() {
+  return fail(ErrorCode::no_leader,
+              "this server belongs to a newly founded cluster of the same name, which this client uses only if its own "
+              "stays without a leader: stop the server if it was founded by mistake");
+}
 
 }  // namespace
 
@@ -31,7 +44,7 @@ std::optional<std::uint64_t> history_in(const Request& request) {
 Answer history_answer(const HistoryRecord& history, NodeId leader) {
   Answer answer{.leader = leader, .body = std::string(history_record_size, '\0')};
   wire::Writer writer(std::as_writable_bytes(std::span(answer.body)).data());
-  writer(history.id.number, history.id.rank, history.parent, history.shared_until);
+  writer(history.id.number, history.id.rank, history.parent, history.shared_until, history.taken_until);
   return answer;
 }
 
@@ -40,21 +53,43 @@ std::optional<HistoryRecord> history_in(const Answer& answer) {
   HistoryRecord history;
   wire::Reader reader(std::as_bytes(std::span(answer.body)));
   reader(history.id.number, history.id.rank, history.parent, history.shared_until);
+  if (answer.body.size() >= history_record_size) reader(history.taken_until);
   return reader.ok() ? std::optional(history) : std::nullopt;
 }
 
-bool KnownHistory::admit(const HistoryRecord& history, bool has_leader) {
-  if (history.id.number == 0) return true;
+Result<void> KnownHistory::admit(const HistoryRecord& history, bool has_leader) {
+  if (history.id.number == 0) return {};
   if (history.id.number == number()) {
     if (history.id.rank >= current_.id.rank) current_ = history;
-    return true;
+    if (has_leader) search_.reset();
+    return {};
   }
-  const bool was_left = std::ranges::find(left_, history.id.number) != left_.end();
-  const std::partial_ordering age = compare_age(history.id, current_);
-  if (was_left || age < 0) return false;
-  if (age == std::partial_ordering::unordered && number() != 0 && !has_leader) return false;
+  if (number() != 0) {
+    const std::partial_ordering age = age_of(history.id);
+    if (age < 0 || (age == std::partial_ordering::unordered && !has_leader)) return older_history();
+    if (!has_source(history) && !(has_leader && has_searched_in_vain())) return unrelated_history();
+  }
   current_ = history;
-  return true;
+  search_.reset();
+  return {};
+}
+
+void KnownHistory::remember(HistoryId stored) {
+  if (stored.number == 0 || stored.number == number()) return;
+  if (number() == 0 || age_of(stored) > 0) current_ = {stored};
+}
+
+std::partial_ordering KnownHistory::age_of(HistoryId other) const {
+  const bool was_left = std::ranges::find(left_, other.number) != left_.end();
+  return was_left ? std::partial_ordering::less : compare_age(other, current_);
+}
+
+// The client tries its servers in turn, but only while it has a call. So a long pause between two attempts counts as a short one.
+bool KnownHistory::has_searched_in_vain() {
+  const Instant now = executor_.now();
+  if (!search_) search_ = {.last_attempt = now};
+  search_->length += std::min(now - std::exchange(search_->last_attempt, now), longest_step_of_search);
+  return search_->length >= search_time;
 }
 
 void KnownHistory::confirm() {

@@ -24,9 +24,7 @@ class RemoteSource final : public LogSource {
   void read_snapshot(SnapshotPlace place, Index needed, std::size_t max_bytes, Duration timeout,
                      Completion<SnapshotBytes> done) override;
   [[nodiscard]] HistoryRecord history() const override { return connector_->history().current(); }
-  void remember(HistoryId history) override {
-    if (history.number != connector_->history().number()) connector_->history().admit({history}, false);
-  }
+  void remember(HistoryId history) override { connector_->history().remember(history); }
 
  private:
   template <class T, class Decode>

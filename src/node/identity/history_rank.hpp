@@ -1,8 +1,8 @@
 // How histories are ordered (HistoryId::rank).
 //
 // From format level 3 on, the rank is the time at which the history began, so that the later of two restores of one backup is the
-// newer. It is always above the source's rank, whatever the clocks say. Below that level only the term shows how often a cluster
-// was restored or recovered.
+// newer. For a recovery that is when its directory was made; otherwise it is when the first leader was elected. The rank is always
+// above the source's, whatever the clocks say. Below that level only the term shows how often a cluster was restored or recovered.
 #pragma once
 
 #include <algorithm>
@@ -36,12 +36,18 @@ inline constexpr std::uint64_t highest_counted_rank =
           .taken_until = last};
 }
 
+[[nodiscard]] constexpr bool is_counted(std::uint64_t rank) { return rank > 0 && rank <= highest_counted_rank; }
+
+// Whether it is known to come from a restore or recovery. Otherwise its cluster may have been founded empty.
+[[nodiscard]] constexpr bool has_source(const HistoryRecord& history) {
+  return history.shared_until != Index() || is_counted(history.id.rank);
+}
+
 // How `other` compares to `known`, whose number is another. A time cannot be compared with a count of restores: an old backup may
 // have been restored after a cluster of level 3 was founded.
 [[nodiscard]] constexpr std::partial_ordering compare_age(HistoryId other, const HistoryRecord& known) {
   if (other.number == known.parent) return std::partial_ordering::less;
-  const bool is_counted = other.rank > 0 && other.rank <= highest_counted_rank;
-  if (other.rank == known.id.rank || (is_counted && known.id.rank > highest_counted_rank))
+  if (other.rank == known.id.rank || (is_counted(other.rank) && known.id.rank > highest_counted_rank))
     return std::partial_ordering::unordered;
   return other.rank <=> known.id.rank;
 }

@@ -50,6 +50,13 @@ Result<FollowedBatch> LastingClient::next_batch() {
   return wait_at<FollowedBatch>(crew_.site(), [&](Completion<FollowedBatch> done) { consumer_.next(std::move(done)); });
 }
 
+bool LastingClient::can_read(Duration timeout) {
+  const auto read = [&](Completion<client::Answer> done) {
+    connector_.call({.kind = client::RequestKind::read}, timeout, std::move(done));
+  };
+  return wait_at<client::Answer>(crew_.site(), read).has_value();
+}
+
 void LastingClient::write_and_follow() {
   Result<Applied> applied;
   crew_.until("the lasting client has had a command applied", [&] {
@@ -90,15 +97,15 @@ void LastingClient::begin_again(const Error& why) {
 
 void LastingClient::expect_no_service() {
   Site& site = crew_.site();
-  const bool is_served =
-      crew_.users().submit_through(connector_, crew_.ledger(), lasting_timeout) ||
-      wait_at<client::Answer>(site,
-                              [&](Completion<client::Answer> done) {
-                                connector_.call({.kind = client::RequestKind::read}, lasting_timeout, std::move(done));
-                              }) ||
-      next_batch();
+  const bool is_served = crew_.users().submit_through(connector_, crew_.ledger(), lasting_timeout) ||
+                         can_read(lasting_timeout) || next_batch();
   if (is_served) site.fail("history", "a client has returned to the cluster from before a restore or recovery");
   site.journal().count("clients: kept from an old cluster");
+}
+
+void LastingClient::expect_no_service_for(Duration timeout) {
+  if (can_read(timeout)) crew_.site().fail("history", "a client has left its cluster for one that was founded empty");
+  crew_.site().journal().count("clients: kept from an empty cluster");
 }
 
 }  // namespace keel::sim

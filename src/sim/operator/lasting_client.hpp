@@ -25,9 +25,12 @@ class LastingClient {
   void write_and_follow();
   // While the crew's cluster is switched off, no call may succeed.
   void expect_no_service();
+  // The same for one read with this timeout, while a cluster that was founded empty runs.
+  void expect_no_service_for(Duration timeout);
 
  private:
   [[nodiscard]] Result<FollowedBatch> next_batch();
+  [[nodiscard]] bool can_read(Duration timeout);
   void follow_once();
   void begin_again(const Error& why);
 

@@ -55,6 +55,7 @@ class Succession {
     use_cluster();
     if (has_own_files() && crew_.random().chance(0.5)) join_with_old_files();
     if (client_ && crew_.random().chance(0.5)) let_old_cluster_return();
+    if (client_ && crew_.random().chance(0.3)) found_empty_cluster_during_outage();
   }
 
  private:
@@ -85,6 +86,29 @@ class Succession {
     client_->expect_no_service();
     for (Server* server : old_members_)
       server->switch_off();
+    start_all(crew_);
+    use_cluster();
+  }
+
+  // It has the cluster's name, and an address that the client knows.
+  void found_empty_cluster_during_outage() {
+    crew_.calm_down();
+    use_cluster();
+    for (Server* server : crew_.members())
+      server->switch_off();
+    const Server& old = *old_members_.front();
+    const std::uint64_t id = crew_.new_id();
+    const ReplicaOptions options{.cluster = crew_.cluster(),
+                                 .id = id,
+                                 .members = {{id, old.address()}},
+                                 .directory = {},
+                                 .start = Start::new_cluster};
+    Server& empty = site_.add_server(site_.add_ledger(Ledger(site_.journal())), old.host(), options);
+    empty.set_purpose(Purpose::stray);
+    crew_.switch_on(empty);
+    crew_.until("an empty cluster is founded", [&] { return crew_.console().is_ready(empty); });
+    client_->expect_no_service_for(client::KnownHistory::search_time / 2);
+    empty.switch_off();
     start_all(crew_);
     use_cluster();
   }

@@ -201,7 +201,8 @@ Names operator_must_reach(std::uint64_t seeds) {
   if (seeds < 2000) return names;
   names.insert(names.end(), {"sessions: repetitions in the log", "operator: restore repeated",
                              "operator: restore interrupted and repeated", "operator: joined with old files",
-                             "clients: kept from an old cluster", "consumers: told of another history"});
+                             "clients: kept from an old cluster", "clients: kept from an empty cluster",
+                             "consumers: told of another history"});
   names.insert(names.end(), steps.begin(), steps.end());
   return names;
 }

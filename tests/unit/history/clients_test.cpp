@@ -1,4 +1,5 @@
 // Clients and consumers that keep running while their cluster is restored or recovered.
+#include "client/consumer_past.hpp"
 #include "histories.hpp"
 
 namespace keel::test {
@@ -116,6 +117,60 @@ TEST_P(OutlivingClient, MovesToARestoredBackupAfterEmptyServersHaveFoundedAClust
   stop(restored);
   serve({&mistake});
   expect_unreachable(caller);
+}
+
+TEST_P(OutlivingClient, StaysWithItsClusterWhileAnEmptyOneRunsAtOneOfItsAddresses) {
+  const Cluster own = found({1, 2, 3});
+  Caller& caller = connect({1, 2, 3, 4});
+  must(call(caller, RequestKind::command, "a"));
+  Server& mistake = *found({4})[0];
+  for (int outages = 0; outages < 4; ++outages) {
+    stop(own);
+    run_for(100ms);
+    EXPECT_FALSE(call(caller, RequestKind::command, "lost", 1s));
+    serve(own);
+    run_for(1min);
+    must(call(caller, RequestKind::command, "b"));
+  }
+  EXPECT_EQ(read(*own[0]), "a b b b b ");
+  EXPECT_EQ(read(mistake), "");
+}
+
+// Hosts are recovered in this way: their groups are imported into a new cluster.
+TEST_P(OutlivingClient, MovesToANewlyFoundedClusterOnceItsOwnIsGoneAndDoesNotReturn) {
+  const Cluster old = found({1, 2, 3});
+  Caller& patient = connect({1, 2, 3, 4});
+  Caller& hasty = connect({4, 1});
+  must(call(patient, RequestKind::command, "old"));
+  must(call(hasty, RequestKind::command, "old"));
+  stop(old);
+  Server& fresh = *found({4})[0];
+  must(call(patient, RequestKind::command, "a", 5s));
+  for (int calls = 0; calls < 10 && !call(hasty, RequestKind::command, "b", 50ms); ++calls)
+    run_for(1min);
+  EXPECT_EQ(read(fresh), "a b ");
+  fresh.stop();
+  serve(old);
+  expect_unreachable(patient);
+  expect_unreachable(hasty);
+}
+
+TEST_P(OutlivingClient, IgnoresAnAbandonedRecoveryThatIsStartedLater) {
+  if (GetParam() < format_with_histories) return;  // the two cannot be ordered
+  const Cluster old = found({1, 2, 3});
+  stop(old);
+  Server& abandoned = recover(*old[1]);
+  run_for(1min);
+  Server& heir = recover(*old[0]);
+  serve({&heir});
+  Caller& caller = connect();
+  must(call(caller, RequestKind::command, "a"));
+  serve({&abandoned});
+  heir.stop();
+  run_for(1s);
+  expect_unreachable(caller);
+  serve({&heir});
+  EXPECT_EQ(must(call(caller, RequestKind::read)).body, "a ");
 }
 
 // With `keep_position` both sessions are opened at the same index.
@@ -280,6 +335,35 @@ TEST_P(OutlivingConsumer, AStoredPositionIsCheckedWithItsHistory) {
   EXPECT_EQ(next(local).error().code, ErrorCode::wrong_cluster);
   Consumer remote = connect().consumers->follow(Index(3), stored);
   EXPECT_EQ(next(remote).error().code, ErrorCode::no_leader);
+}
+
+// The log's time stands still while it is ahead of the clocks, so two histories can give their commands the same time.
+class LookalikeCommand : public testing::Test {
+ protected:
+  static FollowedCommand command(std::string_view text) {
+    Payload payload = Payload::copy_of(std::as_bytes(std::span(text)));
+    return {Index(7), Term(3), WallTime(1s), EntryKind::command, payload.bytes(), {}, std::move(payload)};
+  }
+  static bool is_taken_for_own(std::string_view text, const HistoryRecord& next) {
+    client::ConsumerPast past;
+    past.got(command("own"));
+    client::LogPart part;
+    part.commands.push_back(command(text));
+    return past.is_in(next, {.number = 1}, part);
+  }
+};
+
+TEST_F(LookalikeCommand, DiffersByItsBytes) {
+  EXPECT_TRUE(is_taken_for_own("own", {.id = {.number = 2}}));
+  EXPECT_FALSE(is_taken_for_own("new", {.id = {.number = 2}}));
+}
+
+TEST_F(LookalikeCommand, DiffersIfTheNewHistoryHasAddedIt) {
+  HistoryRecord next{.id = {.number = 2}, .parent = 1, .shared_until = Index(4), .taken_until = Index(7)};
+  const auto as_received = [&] { return client::history_in(client::history_answer(next, nobody)).value(); };
+  EXPECT_TRUE(is_taken_for_own("own", as_received()));
+  next.taken_until = Index(6);
+  EXPECT_FALSE(is_taken_for_own("own", as_received()));
 }
 
 }  // namespace

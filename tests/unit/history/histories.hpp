@@ -318,9 +318,9 @@ class Histories : public testing::TestWithParam<std::uint16_t> {
       options.servers.push_back(host_of(id) + ":7201");
     return callers_.emplace_back(users_computer_, options);
   }
-  Result<client::Answer> call(Caller& caller, client::RequestKind kind, std::string body = {}) {
+  Result<client::Answer> call(Caller& caller, client::RequestKind kind, std::string body = {}, Duration timeout = 15s) {
     return await<client::Answer>([&](Completion<client::Answer> done) {
-      caller.connector.call({.kind = kind, .body = std::move(body)}, 15s, std::move(done));
+      caller.connector.call({.kind = kind, .body = std::move(body)}, timeout, std::move(done));
     });
   }
 
