@@ -80,7 +80,7 @@ void add_restore_command(CLI::App& app, Chosen& chosen) {
   add_fencing_flags(*command, options->fencing);
   command->footer(
       "Run it for every node, with the same FILE and the same flags but --id. Then start the nodes with that id, name "
-      "and cluster.");
+      "and cluster. Once the cluster has started, do not restore a node again: let it join with an empty directory.");
   command->callback([options, &chosen] { chosen = [options] { return restore(*options); }; });
 }
 

@@ -40,6 +40,15 @@ Configuration with_members_of(const Genesis& genesis, const HistoryRecord& histo
   return configuration;
 }
 
+// A survivor that has joined may not have replaced its state machine's old files yet: see machine_history.hpp.
+std::vector<std::byte> with_distrust_of(ByteView survivors_notes, ByteView new_notes) {
+  const Pledges old = decode_notes(survivors_notes).value_or(Notes()).pledges;
+  Notes notes = decode_notes(new_notes).value();
+  notes.pledges.distrusts_machine = old.distrusts_machine;
+  notes.pledges.distrusted_index = old.distrusted_index;
+  return encode(notes);
+}
+
 }  // namespace
 
 // Reads a snapshot's state while it is saved elsewhere.
@@ -250,24 +259,33 @@ Result<std::uint32_t> SurvivorData::level_at_founding() {
   return level_of_founding(wire::envelope_of(entry->front().payload).origin_tag);
 }
 
+// The history gets its rank now. If its first leader gave it one, a recovery that was abandoned and is started later by accident
+// would be newer than the one in use.
+HistoryRecord SurvivorData::new_history(std::uint64_t founding) const {
+  HistoryId source = info_.members->history.id;
+  if (source.number == 0) source.number = decode_notes(recovered_.notes).value_or(Notes()).founding;
+  HistoryRecord history = history_after(source, info_.term, info_.committed, info_.last.index);
+  history.id = {founding, std::max(history.id.rank, rank_of_time(executor_.wall_now()))};
+  return history;
+}
+
 Result<void> SurvivorData::copy_to(NewDirectory& made, const Genesis& genesis, const Progress& progress, Term term) {
   progress_ = progress;
   done_ = 0;
-  HistoryId source = info_.members->history.id;
-  if (source.number == 0) source.number = decode_notes(recovered_.notes).value_or(Notes()).founding;
-  const HistoryRecord history = history_after(source, info_.term, info_.committed, info_.last.index);
+  const auto level = level_at_founding();
+  if (!level) return std::unexpected(level.error());
+  const std::uint64_t founding = make_founding(made.random_number() | 1, static_cast<std::uint8_t>(*level));
+  const HistoryRecord history = new_history(founding);
   LogBase base = info_.snapshot ? info_.snapshot->base : LogBase();
   base.position = start();
   base.genesis = std::make_shared<const Genesis>(genesis);
   base.configuration = std::make_shared<const Configuration>(
       info_.snapshot ? with_members_of(genesis, history, *base.configuration) : genesis.configuration);
 
-  const auto level = level_at_founding();
-  if (!level) return std::unexpected(level.error());
-  const std::uint64_t founding = make_founding(made.random_number() | 1, static_cast<std::uint8_t>(*level));
   WriteBatch first =
       first_write_of_restored(base, founding, made.random_number(), std::max(*level, info_.members->format_level));
   first.hard_state = HardState{std::max(term, info_.term), nobody};
+  first.notes = with_distrust_of(recovered_.notes, *first.notes);
   Index next = base.position.index.next();
   const auto entries = [&]() -> Result<std::vector<Entry>> {
     if (next > info_.last.index) return {};

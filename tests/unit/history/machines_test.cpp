@@ -91,6 +91,27 @@ TEST_P(OldFiles, AJoinerReplacesThemAgainIfAPowerCutHasBroughtThemBack) {
   }
 }
 
+TEST_P(OldFiles, AJoinerThatIsRecoveredBeforeItHasReplacedThemIsRefused) {
+  const TapeFiles old = recover_and_diverge({.keep_position = true});
+  kind_.has_snapshots = false;  // so the leader never sends one
+  serve({heir_});
+  kind_.has_snapshots = true;
+  Server& joiner = add_server(2, {});
+  joiner.files = old;
+  start({&joiner});
+  ASSERT_TRUE(run_until([&] { return joiner.node().raft().log().stable() > old.applied; }));
+  heir_->stop();
+  Server& heir = recover(joiner);
+  heir.files = joiner.files;
+  ASSERT_EQ(heir.files.text, old.text);
+  const Result<void> started = try_start(heir);
+  ASSERT_FALSE(started);
+  EXPECT_THAT(started.error().message, HasSubstr("move its files aside"));
+  heir.files = {};
+  serve({&heir});
+  EXPECT_THAT(read(heir), testing::StartsWith("a 1 "));
+}
+
 TEST_P(OldFiles, ARestoredMemberLoadsTheBackupEvenIfTheyHaveTheSameIndex) {
   Server& source = *found({9})[0];
   submit(source, {"saved"});
