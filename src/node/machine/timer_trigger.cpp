@@ -20,6 +20,7 @@ void TimerTrigger::run() {
   if (round_end_.term != raft.term()) {
     round_end_ = {raft.term(), raft.log().last().index};
     round_.clear();
+    max_round_ = unlimited;
   }
   if (applier.position() < round_end_.index || state.is_broken() || !clock.known()) return;
   end_round();
@@ -50,23 +51,24 @@ void TimerTrigger::end_round() {
   }
 }
 
-// A timer that keeps setting itself for the same time would always be the earliest. Such a round therefore has all that are due.
+// A round that the log refuses does not count for the chains.
 void TimerTrigger::begin_round(WallTime now) {
   const bool has_order = raft.configurations().current()->format_level >= format_with_histories;
   const Index first_overtaker = has_order && max_round_ != unlimited ? raft.log().last().index.next() : Index();
   std::vector<TimerRef> due = timed.table().due(now, timer_round_bytes);
   if (due.empty()) return;
-  const PendingTimer& first = *due.front();
-  const bool is_from_last_round = max_round_ != unlimited && first.set_by + max_round_ > round_end_.index;
-  const bool stands_still = std::exchange(round_begun_at_, first.when) >= first.when && is_from_last_round;
+  TimerChains chains = max_round_ == unlimited ? TimerChains() : chains_;
+  chains.round_begins(*due.front(), now, raft.log().last().index);
+  const bool fires_all = chains.starve_others();
   for (TimerRef& timer : due) {
-    if (round_.size() == max_round_ && !stands_still) break;
-    const auto position = append(*timer, stands_still && has_order ? no_overtaker : first_overtaker);
+    if (round_.size() == max_round_ && !fires_all) break;
+    const auto position = append(*timer, fires_all && has_order ? no_overtaker : first_overtaker);
     if (!position && position.error().code != ErrorCode::too_large) break;
     if (!position) continue;
     round_end_ = *position;
     round_.push_back(std::move(timer));
   }
+  if (!round_.empty()) chains_ = chains;
 }
 
 Result<LogPosition> TimerTrigger::append(const PendingTimer& timer, Index first_overtaker) {

@@ -11,6 +11,7 @@
 #include "node/log_clock.hpp"
 #include "node/machine/applier.hpp"
 #include "node/machine/machine_state.hpp"
+#include "node/machine/timer_chains.hpp"
 #include "node/runtime.hpp"
 
 namespace keel {
@@ -46,8 +47,8 @@ class TimerTrigger : private TimerTriggerNeeds {
   void begin_round(WallTime now);
   Result<LogPosition> append(const PendingTimer& timer, Index first_overtaker);
 
-  LogPosition round_end_;    // at the start of a term, the end of the log: it may have entries for the same timers
-  WallTime round_begun_at_;  // the time of the earliest timer in the last round
+  LogPosition round_end_;  // at the start of a term, the end of the log: it may have entries for the same timers
+  TimerChains chains_;     // of the rounds since `max_round_` has a limit
   std::vector<TimerRef> round_;
   std::size_t max_round_ = unlimited;  // has a limit since a round was overtaken
   std::optional<Instant> look_at_;

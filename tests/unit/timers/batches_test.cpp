@@ -208,6 +208,96 @@ TEST(TimerOrder, ATimerThatKeepsSettingItselfForAtOnceStarvesNoOther) {
   EXPECT_EQ(noted_on(world, leader).order, "fired");
 }
 
+// Timers that repeat at these periods until `end`, which a last timer marks. Notes whether all fire in the order of their times.
+struct Tickers final : NotedAlarms {
+  Reply execute(const Command& command) override {
+    const auto set = [&](const std::string& id, std::int64_t due) {
+      (void)command.schedule(id, begin + std::chrono::milliseconds(due), std::to_string(due));
+    };
+    if (!command.is_timer()) {
+      if (command.text() != "begin") return {};
+      begin = command.time() + 100ms;
+      for (std::size_t i = 0; i < periods.size(); ++i)
+        set(std::to_string(i), periods[i]);
+      set("end", end);
+      return {};
+    }
+    const std::int64_t due = std::stoll(std::string(command.text()));
+    if (due < latest && order.empty()) order = fmt::format("{} after {}", due, latest);
+    latest = std::max(latest, due);
+    has_ended = has_ended || command.timer_id == "end";
+    if (command.timer_id == "end") return {};
+    const std::int64_t next = due + periods[std::stoul(std::string(command.timer_id))];
+    if (next < end) set(std::string(command.timer_id), next);
+    return {};
+  }
+
+  std::vector<std::int64_t> periods;  // in milliseconds, like the next two
+  std::int64_t end = 0;
+  std::int64_t latest = 0;
+  WallTime begin;
+  bool has_ended = false;
+};
+
+WorldOptions world_of_tickers(const std::vector<std::int64_t>& periods, std::int64_t end) {
+  WorldOptions options = world_of<Tickers>();
+  options.machine = [periods, end](NodeId) {
+    auto machine = std::make_unique<Tickers>();
+    machine->periods = periods;
+    machine->end = end;
+    return machine;
+  };
+  return options;
+}
+
+TEST(TimerOrder, RepeatingTimersThatAreOftenDueTogetherCatchUpInOrder) {
+  Random random(1);
+  for (int round = 0; round < 20; ++round) {
+    std::vector<std::int64_t> periods(2 + random.below(8));
+    for (std::int64_t& period : periods)
+      period = 5 * static_cast<std::int64_t>(1 + random.below(4));
+    World world(world_of_tickers(periods, 200));
+    const NodeId leader = world.elect();
+    world.submit("begin");
+    suspend_all(world, 400ms);
+    world.run_for(2s);
+    EXPECT_EQ(world.node(leader).status().timers, 0u);
+    EXPECT_EQ(noted_on(world, leader).order, "") << testing::PrintToString(periods);
+  }
+}
+
+TEST(TimerOrder, AFewOverdueTimersThatSetEachOtherForTheSameTimeComeFirst) {
+  struct Steps final : NotedAlarms {
+    Reply execute(const Command& command) override {
+      if (!command.is_timer()) {
+        begin = command.time() + 100ms;
+        (void)command.schedule("z", begin + 1ms);
+      }
+      order += command.timer_id;
+      if (order.size() < 8 && command.timer_id != "z") (void)command.schedule("a", begin);
+      return {};
+    }
+    WallTime begin;
+  };
+  World world(world_of<Steps>());
+  const NodeId leader = world.elect();
+  world.submit("");
+  suspend_all(world, 300ms);
+  world.run_for(1s);
+  EXPECT_EQ(noted_on(world, leader).order, "aaaaaaaaz");
+}
+
+// Each round takes longer than the period, so the timer would reach the time of the last one much later.
+TEST(TimerOrder, ARepeatingTimerThatKeepsFallingBehindStarvesNoOther) {
+  WorldOptions options = world_of_tickers({1}, 15'000);
+  options.machine_latency = 20ms;
+  World world(options);
+  const NodeId leader = world.elect();
+  world.submit("begin");
+  world.run_for(30s);
+  EXPECT_TRUE(dynamic_cast<Tickers&>(world.machine(leader)).has_ended);
+}
+
 // A log of commands and of timer entries, some of them stale, for machines without a node.
 class TimerLog {
  public:
