@@ -130,6 +130,7 @@ void TimerMachine::apply_part(std::span<Command> part, Index up_to) {
 
 void TimerMachine::part_applied(std::size_t count, Result<Replies> replies) {
   if (!done_ || is_stopped_) return;
+  ++parts_applied_;
   if (replies && replies->size() != count) {
     replies = fail(ErrorCode::failed,
                    fmt::format("the state machine returned {} replies to {} commands", replies->size(), count));

@@ -36,6 +36,7 @@ class TimerMachine final : public ForwardingMachine, public std::enable_shared_f
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override;
   void compute_digest(Completion<StateDigest> done) override;
   void use_node_executor(Executor* executor) override;
+  [[nodiscard]] std::uint64_t steps_finished() const override { return inner().steps_finished() + parts_applied_; }
   void use_history(std::uint64_t number) override;
   [[nodiscard]] std::uint64_t applied_history() override;
 
@@ -59,6 +60,7 @@ class TimerMachine final : public ForwardingMachine, public std::enable_shared_f
   MachineStack stack_;
   bool is_stopped_ = false;
   std::set<Index> skipped_;
+  std::uint64_t parts_applied_ = 0;  // progress that the node would not see, because its own batch goes on
 
   // A batch with timer entries, which is applied in parts.
   std::span<Command> left_;

@@ -298,6 +298,40 @@ TEST(TimerOrder, ARepeatingTimerThatKeepsFallingBehindStarvesNoOther) {
   EXPECT_TRUE(dynamic_cast<Tickers&>(world.machine(leader)).has_ended);
 }
 
+// Works beside the executor, does not count its steps, and gets each timer in a call of its own.
+struct SlowAlarms final : StateMachine {
+  Index applied() override { return {}; }
+  [[nodiscard]] bool state_is_in_memory() const override { return true; }
+  void use_node_executor(Executor* given) override { executor = given; }
+  void apply(std::span<Command> commands, Index /*up_to*/, Completion<Replies> done) override {
+    for (const Command& command : commands) {
+      fired += command.is_timer() ? 1 : 0;
+      for (int i = 0; i < 300 && !command.is_timer(); ++i)
+        EXPECT_TRUE(command.schedule(std::to_string(i), command.time() + 1s));
+    }
+    executor->at(executor->now() + 50ms,
+                 [count = commands.size(), done = std::move(done)]() mutable { done(Replies(count)); });
+  }
+
+  Executor* executor = nullptr;
+  int fired = 0;
+};
+
+TEST(TimerBatches, ACallForEachTimerCountsAsProgress) {
+  WorldOptions options;
+  options.node.start = Start::automatic;
+  options.node.check_interval = {};
+  options.machine = [](NodeId) { return std::make_unique<SlowAlarms>(); };
+  World world(options);
+  const NodeId leader = world.elect();
+  world.submit("");
+  for (int i = 0; i < 20; ++i) {
+    world.run_for(1s);
+    ASSERT_FALSE(world.node(leader).status().not_ready) << "after " << i << " s";
+  }
+  EXPECT_EQ(dynamic_cast<SlowAlarms&>(world.machine(leader)).fired, 300);
+}
+
 // A log of commands and of timer entries, some of them stale, for machines without a node.
 class TimerLog {
  public:
