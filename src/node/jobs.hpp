@@ -133,7 +133,7 @@ struct Jobs {
                            digests, repair, restorer, room_maker, founding}};
   SnapshotSender sender{{node, pilot.snapshots, messenger, reports, state, shelf, snapshotter, holds}};
   SnapshotReceiver receiver{{node, pilot.snapshots, notebook, messenger, clock, applier, room, state, shelf, digests,
-                             restorer, room_maker, snapshotter, member_changes, submitter, holds}};
+                             restorer, room_maker, snapshotter, member_changes, submitter, holds, progress}};
   Scrubber scrubber{{node, pilot.log, state, shelf, repair, restorer}};
   Checker checker{{node, notebook, messenger, digester, reports, founding, state, shelf, space, versions, digests,
                    proposer, applier}};

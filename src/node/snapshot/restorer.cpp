@@ -90,6 +90,8 @@ std::unique_ptr<SnapshotSource> Restorer::source_for(const std::shared_ptr<Attem
 void Restorer::end_restore(const std::shared_ptr<Attempt>& attempt, const Result<void>& result) {
   if (!node.runs() || restoring_ != attempt) return;
   restoring_ = nullptr;
+  // A newer snapshot has replaced the log meanwhile, and is restored next.
+  if (installing_ && installing_->base.position != attempt->info.base.position) return node.wake();
   installing_.reset();
   node.feed([&] {
     const Result<void> checked = result ? digests.check_restored(attempt->info.base.position.index) : result;

@@ -42,11 +42,17 @@ void SnapshotReceiver::ask_for_snapshot() {
   messenger.send(leader, SnapshotRequest{.id = {.position = raft.log().base(), .checksum = 0}});
 }
 
+// The restore of a hung machine may never end. Without a newer snapshot, this node would store no more entries, and be missing in
+// each majority.
+bool SnapshotReceiver::waits_for_restore(Index offered) const {
+  return restorer.is_installing() && !(progress.is_hung() && offered > raft.commit());
+}
+
 void SnapshotReceiver::handle_offer(NodeId from, const SnapshotOffer& offer) {
   const Index index = offer.id.position.index;
   const bool is_new = index > raft.commit() || (state.is_lost() && index >= raft.log().base().index);
   const bool is_needed = from == raft.leader() && is_new;
-  if (store == nullptr || !is_needed || restorer.is_installing() || state.is_broken()) return;
+  if (store == nullptr || !is_needed || waits_for_restore(index) || state.is_broken()) return;
   auto offered = base_of(offer);
   if (offered && raft.is_possible(offered->names.entry)) holds.take(offered->names.entry, offered->names.table);
   // Its own one at this position has the same state, even if the bytes differ.
@@ -87,6 +93,7 @@ void SnapshotReceiver::receive_snapshot(NodeId from, const SnapshotOffer& offer,
     node.wake();
     feed_store(*std::shared_ptr(transfer));  // the store may destroy this source
   });
+  if (restorer.is_installing()) shelf.remove_obsolete(offer.id.position.index);  // they would pile up
   room_maker.prepare_save();
   shelf.save(
       SnapshotShelf::Origin::peer, std::move(base), std::move(read), [this, transfer](Result<SnapshotInfo> saved) {

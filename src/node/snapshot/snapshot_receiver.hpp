@@ -11,6 +11,7 @@
 #include "node/log_clock.hpp"
 #include "node/machine/applier.hpp"
 #include "node/machine/machine_state.hpp"
+#include "node/machine/progress_watch.hpp"
 #include "node/members/member_changes.hpp"
 #include "node/messenger.hpp"
 #include "node/runtime.hpp"
@@ -54,6 +55,7 @@ struct SnapshotReceiverNeeds {
   MemberChanges& member_changes;
   Submitter& submitter;
   Holds& holds;
+  const ProgressWatch& progress;
   Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };
@@ -72,6 +74,7 @@ class SnapshotReceiver : private SnapshotReceiverNeeds {
 
  private:
   void ask_for_snapshot();
+  [[nodiscard]] bool waits_for_restore(Index offered) const;
   void receive_snapshot(NodeId from, const SnapshotOffer& offer, LogBase base);
   void snapshot_received(const SnapshotTransfer& transfer, const SnapshotInfo& saved);
   void receipt_failed(const SnapshotTransfer& transfer, const Error& why);

@@ -23,6 +23,10 @@ bool is_worth_a_snapshot(const SnapshotSituation& now, std::size_t stored, const
   return is_half_full(now.log) && now.log_bytes >= now.log.bytes / 8;
 }
 
+std::unexpected<Error> abandoned_for_leader() {
+  return fail(ErrorCode::stopping, "a snapshot from the leader is needed instead");
+}
+
 }  // namespace
 
 void Snapshotter::run() {
@@ -120,9 +124,14 @@ void Snapshotter::save_snapshot() {
     return snapshot_failed(source.error());
   }
   const auto abandoned = std::make_shared<bool>(false);
-  auto read = [taken = std::move(*source), abandoned](std::size_t max_bytes, Completion<Bytes> done) {
-    if (*abandoned) return done(fail(ErrorCode::stopping, "a snapshot from the leader is needed instead"));
-    taken->read(max_bytes, once(std::move(done)));
+  auto reading = std::make_shared<Reading>(std::move(*source));
+  reading_ = reading;
+  auto read = [reading = std::move(reading), abandoned](std::size_t max_bytes, Completion<Bytes> done) {
+    if (*abandoned) return done(abandoned_for_leader());
+    reading->waiting = std::move(done);
+    reading->source->read(max_bytes, once([weak = std::weak_ptr(reading)](Result<Bytes> piece) {
+                            if (auto waiting = take_waiting(weak)) waiting(std::move(piece));
+                          }));
   };
   abandoned_ = abandoned;
   digests.note_own(base.position.index);
@@ -143,11 +152,19 @@ void Snapshotter::save_snapshot() {
              });
 }
 
-// The snapshot is still due afterwards. If it began again at once, every offer of the leader would find the store busy.
+// Empty if no read waits.
+Completion<Bytes> Snapshotter::take_waiting(const std::weak_ptr<Reading>& weak) {
+  const auto reading = weak.lock();
+  return reading == nullptr ? nullptr : std::exchange(reading->waiting, nullptr);
+}
+
+// The snapshot is still due afterwards. If it began again at once, every offer of the leader would find the store busy. A read in
+// progress is not waited for, because the machine may hang.
 void Snapshotter::abandon_save() {
   if (!shelf.is_saving()) return;
   *abandoned_ = true;
   leader_first_until_ = node.now() + raft.options().election_timeout;
+  if (auto waiting = take_waiting(reading_)) waiting(abandoned_for_leader());
 }
 
 void Snapshotter::snapshot_saved(const SnapshotInfo& saved) {

@@ -65,18 +65,25 @@ class Snapshotter : private SnapshotterNeeds {
     Index wanted;  // waits for a snapshot that includes this entry
     Completion<Index> done;
   };
+  // The machine's source, and the store's read that waits for it. Ends when the store lets go of the source.
+  struct Reading {
+    std::unique_ptr<SnapshotSource> source;
+    Completion<Bytes> waiting = nullptr;
+  };
 
   [[nodiscard]] bool keeps_for_consumers(Index damaged) const;
   void commit_applied();
   void warn_of_growth();
   bool needs_snapshot();
   void save_snapshot();
+  static Completion<Bytes> take_waiting(const std::weak_ptr<Reading>& weak);
   void snapshot_saved(const SnapshotInfo& saved);
   void snapshot_failed(const Error& why);
   void answer_callers();
 
   std::vector<Caller> callers_;
   std::shared_ptr<bool> abandoned_;  // shared with the source of the latest save
+  std::weak_ptr<Reading> reading_;
   Index wanted_;
   std::optional<Index> skipped_in_log_;  // the latest skipped command, until a snapshot has replaced it
   Instant next_try_{};                   // after a failure

@@ -1,0 +1,97 @@
+// What waits for a machine that hangs: snapshots, backups and checks.
+#include <gmock/gmock.h>
+
+#include "virtual_hosts.hpp"
+
+namespace keel::test {
+namespace {
+
+class HungMember : public Hosts {
+ protected:
+  static std::string address_of(const Server& server) { return fmt::format("10.0.0.{}", server.options.id); }
+  void set_connected(const Server& server, bool is_connected) {
+    for (const Server& other : servers_) {
+      for (const auto& [from, to] : {std::pair(&server, &other), std::pair(&other, &server)}) {
+        if (from == to) continue;
+        is_connected ? fabric_.heal(address_of(*from), address_of(*to))
+                     : fabric_.cut(address_of(*from), address_of(*to));
+      }
+    }
+  }
+  // The member is cut off until the leader has compacted entries that it lacks.
+  void leave_behind(const Server& member, const Server& leader) {
+    set_connected(member, false);
+    run_for(30s);
+    for (int i = 0; i < 3; ++i) {
+      ASSERT_TRUE(submit(leader, "x"));
+      ASSERT_TRUE(await<Index>([&](auto done) { leader.node().take_snapshot(std::move(done)); }));
+      run_for(5s);
+    }
+    ASSERT_GT(leader.node().raft().log().base().index, member.node().raft().log().last().index);
+    set_connected(member, true);
+    run_for(30s);
+  }
+  // The leader and the hung member are a majority.
+  void expect_commit_with(Server& hung, Server& leader) {
+    set_connected(after(hung), false);
+    EXPECT_TRUE(submit(leader, "y"));
+    hung.worker().resume();
+    run_for(2s);
+    EXPECT_FALSE(hung.node().status().not_ready);
+    EXPECT_EQ(hung.scroll.text, leader.scroll.text);
+  }
+};
+
+TEST_F(HungMember, InItsOwnSnapshotStillTakesTheLeaders) {
+  found(3);
+  Server& first = leader();
+  Server& hung = after(first);
+  ASSERT_TRUE(submit(hung, "a"));
+  hung.worker().pause();
+  hung.node().take_snapshot({});
+  leave_behind(hung, first);
+  expect_commit_with(hung, first);
+}
+
+TEST_F(HungMember, InACommandTakesOneSnapshotAfterAnother) {
+  found(3);
+  Server& first = leader();
+  Server& hung = after(first);
+  hung.worker().pause();
+  ASSERT_TRUE(submit(first, "a"));
+  run_for(1s);
+  for (int i = 0; i < 5; ++i)
+    leave_behind(hung, first);
+  const auto is_snapshot = [](const std::string& name) { return name.contains("snapshot"); };
+  EXPECT_LE(std::ranges::count_if(hung.computer.media.files(), is_snapshot), 4) << "two snapshots of two files each";
+  expect_commit_with(hung, first);
+}
+
+// With no batch outstanding, the restore of the first snapshot begins, and waits for the thread.
+TEST_F(HungMember, InARestoreEndsWithTheNewestSnapshot) {
+  found(3);
+  Server& first = leader();
+  Server& hung = after(first);
+  ASSERT_TRUE(submit(hung, "a"));
+  hung.worker().pause();
+  for (int i = 0; i < 2; ++i)
+    leave_behind(hung, first);
+  expect_commit_with(hung, first);
+}
+
+TEST_F(HungMember, RestartsFromTheNewestSnapshot) {
+  found(3);
+  Server& first = leader();
+  Server& hung = after(first);
+  hung.worker().pause();
+  for (int i = 0; i < 3; ++i)
+    leave_behind(hung, first);
+  const Index base = hung.node().raft().log().base().index;
+  EXPECT_EQ(base, first.node().status().snapshot);
+  start(hung);
+  run_for(2s);
+  expect_commit_with(hung, first);
+}
+
+}  // namespace
+}  // namespace keel::test
