@@ -129,6 +129,7 @@ class Replay {
     NodeOptions options = settings_.node;
     options.snapshot_policy = [](const SnapshotSituation&) { return false; };
     options.check_interval = Duration();
+    options.max_machine_stall = Duration();  // no other node could do this work
     NoPeers transport;
     MissingData missing;
     const auto store = make_log();

@@ -34,7 +34,8 @@ void CopyReplay::start(const HostOptions& host, GroupInfo info, NodeOptions opti
   options.start = Start::automatic;
   options.snapshot_policy = [](const SnapshotSituation&) { return false; };
   options.check_interval = Duration();
-  options.max_apply_entries = 1;  // so that a failure names its entry
+  options.max_apply_entries = 1;           // so that a failure names its entry
+  options.max_machine_stall = Duration();  // no other node could do this work
   const auto timers = std::make_shared<TimerTable>(false);
   timers->set_paused(true);  // they fire in the group that imports the backup
   auto node = Node::start(

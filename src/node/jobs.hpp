@@ -130,7 +130,7 @@ struct Jobs {
   // Work beside them.
   RoomMaker room_maker{{node, pilot.log, pilot.snapshots, applier, room, state, shelf, space, restorer}};
   Snapshotter snapshotter{{node, pilot.log, pilot.machine, pilot.snapshots, applier, digester, room, state, shelf,
-                           digests, repair, restorer, room_maker, founding}};
+                           digests, repair, restorer, room_maker, founding, health}};
   SnapshotSender sender{{node, pilot.snapshots, messenger, reports, state, shelf, snapshotter, holds}};
   SnapshotReceiver receiver{{node, pilot.snapshots, notebook, messenger, clock, applier, room, state, shelf, digests,
                              restorer, room_maker, snapshotter, member_changes, submitter, holds, progress}};

@@ -40,6 +40,7 @@ void Snapshotter::run() {
   room_maker.make_room_if_needed(node.now() >= next_try_);
   if (restorer.has_state() && !state.is_broken()) shelf.remove_obsolete(applier.applied());
   answer_callers();
+  if (!callers_.empty()) end_hopeless_calls();
   if (!callers_.empty()) commit_applied();
   if (!shelf.is_supported()) warn_of_growth();
   if (!needs_snapshot()) return;
@@ -224,6 +225,12 @@ void Snapshotter::answer_callers() {
     node.completions().add<Index>(std::move(caller.done), shelf.newest());
     return true;
   });
+}
+
+// Callers have no deadline. A save that began before the machine failed may still end well.
+void Snapshotter::end_hopeless_calls() {
+  if (const auto hung = health.why_hung()) end_all(*hung);
+  if (state.is_broken() && !shelf.is_saving()) end_all(state.why_stopped());
 }
 
 void Snapshotter::end_all(const Error& why) {

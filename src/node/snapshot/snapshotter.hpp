@@ -8,6 +8,7 @@
 #include "node/machine/applier.hpp"
 #include "node/machine/digester.hpp"
 #include "node/machine/machine_state.hpp"
+#include "node/members/health.hpp"
 #include "node/repair/log_repair.hpp"
 #include "node/runtime.hpp"
 #include "node/snapshot/restorer.hpp"
@@ -33,6 +34,7 @@ struct SnapshotterNeeds {
   const Restorer& restorer;
   RoomMaker& room_maker;
   const Founding& founding;
+  const Health& health;
   Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };
@@ -80,6 +82,7 @@ class Snapshotter : private SnapshotterNeeds {
   void snapshot_saved(const SnapshotInfo& saved);
   void snapshot_failed(const Error& why);
   void answer_callers();
+  void end_hopeless_calls();
 
   std::vector<Caller> callers_;
   std::shared_ptr<bool> abandoned_;  // shared with the source of the latest save

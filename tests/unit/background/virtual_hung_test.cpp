@@ -93,5 +93,56 @@ TEST_F(HungMember, RestartsFromTheNewestSnapshot) {
   expect_commit_with(hung, first);
 }
 
+TEST_F(HungMember, EndsABackupThatWaitsForItsSnapshot) {
+  found(1);
+  Server& sole = leader();
+  ASSERT_TRUE(submit(sole, "a"));
+  sole.worker().pause();
+  const auto backup = std::make_shared<std::optional<Result<BackupInfo>>>();
+  const auto back_up = [&] {
+    backup->reset();
+    sole.process->host.group().save_for_backup({}, [backup](auto saved) { *backup = std::move(saved); });
+    return run_until([&] { return backup->has_value(); });
+  };
+  ASSERT_TRUE(back_up());
+  EXPECT_EQ((*backup)->error().code, ErrorCode::no_leader);
+  EXPECT_THAT((*backup)->error().message, testing::HasSubstr("max_machine_stall"));
+  sole.worker().resume();
+  ASSERT_TRUE(back_up());
+  EXPECT_TRUE(**backup);
+}
+
+TEST_F(HungMember, RefusesASnapshotThatWouldWaitForItsBatch) {
+  found(3);
+  Server& hung = after(leader());
+  ASSERT_TRUE(submit(hung, "a"));
+  hung.worker().pause();
+  ASSERT_TRUE(submit(leader(), "b"));
+  run_for(12s);
+  const auto taken = std::make_shared<std::optional<Result<Index>>>();
+  hung.node().take_snapshot([taken](auto result) { *taken = std::move(result); });
+  run_for(1s);
+  ASSERT_TRUE(*taken);
+  EXPECT_EQ((*taken)->error().code, ErrorCode::no_leader);
+  hung.worker().resume();
+}
+
+TEST_F(HungMember, WhoseBatchThenFailsEndsTheCallForASnapshot) {
+  found(1);
+  Server& sole = leader();
+  ASSERT_TRUE(submit(sole, "a"));
+  sole.worker().pause();
+  sole.scroll.on_call = [](const std::string&) { throw std::runtime_error("broken"); };
+  sole.node().submit({}, {}, {});
+  run_for(1s);
+  const auto taken = std::make_shared<std::optional<Result<Index>>>();
+  sole.node().take_snapshot([taken](auto result) { *taken = std::move(result); });
+  run_for(1s);
+  sole.worker().resume();
+  run_for(1s);
+  ASSERT_TRUE(*taken);
+  EXPECT_EQ((*taken)->error().code, ErrorCode::failed);
+}
+
 }  // namespace
 }  // namespace keel::test
