@@ -136,7 +136,7 @@ struct Jobs {
                              restorer, room_maker, snapshotter, member_changes, submitter, holds, progress}};
   Scrubber scrubber{{node, pilot.log, state, shelf, repair, restorer}};
   Checker checker{{node, notebook, messenger, digester, reports, founding, state, shelf, space, versions, digests,
-                   proposer, applier}};
+                   proposer, applier, progress}};
   TimerTrigger timer_trigger{{node, timed, clock, applier, state, space, proposer}};
 
   // Input and output.

@@ -73,7 +73,7 @@ void Checker::note_own_verdict() {
 MachineFacts Checker::own_facts() const {
   const Index wanted = std::max(verifiers_.wanted_after(), last_skipped_);
   return {.version = versions.own(),
-          .is_applying = !state.is_broken() && versions.held_at() == Index(),
+          .is_applying = !state.is_broken() && versions.held_at() == Index() && !progress.is_hung(),
           .check = own_digest_,
           .snapshot = digests.newest(),
           .restored_at = state.restored_at(),

@@ -13,6 +13,7 @@
 #include "node/machine/digester.hpp"
 #include "node/machine/machine_reports.hpp"
 #include "node/machine/machine_state.hpp"
+#include "node/machine/progress_watch.hpp"
 #include "node/machine/verifiers.hpp"
 #include "node/machine/versions.hpp"
 #include "node/messenger.hpp"
@@ -36,6 +37,7 @@ struct CheckerNeeds {
   const SnapshotDigests& digests;
   Proposer& proposer;
   Applier& applier;
+  const ProgressWatch& progress;
   Raft& raft = node.raft();
   const NodeOptions& options = node.options();
 };

@@ -144,5 +144,20 @@ TEST_F(HungMember, WhoseBatchThenFailsEndsTheCallForASnapshot) {
   EXPECT_EQ((*taken)->error().code, ErrorCode::failed);
 }
 
+TEST_F(HungMember, DoesNotHoldUpACheck) {
+  found(3);
+  Server& first = leader();
+  after(first).worker().pause();
+  ASSERT_TRUE(submit(first, "a"));
+  run_for(12s);
+  const auto verify = [&] { return await<StateCheck>([&](auto done) { first.node().verify(50s, std::move(done)); }); };
+  const auto begun = timeline_.now();
+  EXPECT_EQ(verify().value().outcome, CheckOutcome::incomplete);
+  EXPECT_LT(timeline_.now() - begun, 2s);
+  after(first).worker().resume();
+  run_for(2s);
+  EXPECT_EQ(verify().value().outcome, CheckOutcome::equal);
+}
+
 }  // namespace
 }  // namespace keel::test
