@@ -21,7 +21,8 @@ struct BackupOptions {
   // replica with a gate refuses it, unless this says that you save that data yourself
   // (docs/guide/backup-and-recovery.md).
   bool without_gate_data = false;
-  // How long to wait for a leader, and for this replica to catch up. Saving and copying take as long as they need.
+  // How long to wait for a leader, and for this replica to catch up. Saving and copying take as long as they need,
+  // unless the state machine counts as hung (`max_machine_stall`): then the backup fails with `no_leader`.
   Duration timeout = std::chrono::seconds(10);
   // Only for `back_up_through` the admin port of a keel::Host, which must have a replica of this group.
   std::uint64_t group = 0;
