@@ -25,6 +25,7 @@ class Connector::Line final : public FrameConnection {
   }
   void ask(const Request& request) {
     if (told_ != known_.number()) tell_history();
+    has_sent_call_ = has_sent_call_ || request.kind != RequestKind::ping;
     const bool needs_majority = request.kind == RequestKind::command ||
                                 (request.kind == RequestKind::read && request.level == ReadLevel::linearizable);
     if (needs_majority && (told_ == 0 || !known_.is_confirmed())) confirming_.insert(request.id);
@@ -49,7 +50,9 @@ class Connector::Line final : public FrameConnection {
     if (history) return;
     // A refusal is still passed on, because it says that the command was not appended.
     if (!admitted && !answer->error) return fail_with(admitted.error());
-    if (confirming_.erase(answer->id) != 0 && !answer->error && history_.id.number != 0) known_.confirm();
+    const bool is_served = !answer->error && history_.id.number != 0;
+    if (is_served && has_sent_call_) known_.mark_used();
+    if (confirming_.erase(answer->id) != 0 && is_served) known_.confirm();
     owner_.dispatcher_.on_answer(server_, std::move(*answer));
   }
   // A client that knows no history yet has nothing to compare, and saves the round trip.
@@ -87,6 +90,7 @@ class Connector::Line final : public FrameConnection {
   KnownHistory& known_ = owner_.history();
   State state_ = State::connecting;
   Welcome welcome_;
+  bool has_sent_call_ = false;          // other than a ping
   std::set<std::uint64_t> confirming_;  // ids of requests whose success confirms the history
   HistoryRecord history_;               // the server's
   std::uint64_t told_ = 0;              // the history that the server takes this client's requests to be meant for
@@ -111,17 +115,20 @@ void Connector::use(ReadCredentials read, Credentials first, net::Worker::Kind k
 }
 
 std::unique_ptr<Connector> Connector::make_for_consumer(GroupId group) {
-  return make_other({.servers = servers_, .is_for_consumer = true},
+  return make_other({.servers = servers_, .log = log_, .is_for_consumer = true},
                     group == GroupId() ? version_with_following : version_with_groups);
 }
 
 std::unique_ptr<Connector> Connector::make_for_host(std::size_t server) {
-  return make_other({.servers = {servers_[server]}, .tries_once = true}, version_with_groups);
+  return make_other({.servers = {servers_[server]}, .log = log_, .tries_once = true}, version_with_groups);
+}
+
+std::unique_ptr<Connector> Connector::make_probe(std::size_t server) {
+  return make_other({.servers = {servers_[server]}, .tries_once = true}, hello_.version);
 }
 
 std::unique_ptr<Connector> Connector::make_other(Dispatcher::Options options, std::uint32_t version) {
   options.seed = seeds_.next();
-  options.log = log_;
   Hello hello = hello_;
   hello.version = version;
   auto other = std::make_unique<Connector>(network_, options, std::move(hello));

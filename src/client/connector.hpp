@@ -5,7 +5,7 @@
 
 #include "client/credentials.hpp"
 #include "client/dispatcher.hpp"
-#include "client/known_history.hpp"
+#include "client/history_search.hpp"
 #include "net/network.hpp"
 #include "net/worker.hpp"
 
@@ -28,13 +28,18 @@ class Connector final : private Connections {
   void call(Request request, Duration timeout, Completion<Answer> done) {
     dispatcher_.call(std::move(request), timeout, std::move(done));
   }
-  void close() { dispatcher_.close(); }
+  void close() {
+    search_.close();
+    dispatcher_.close();
+  }
   [[nodiscard]] std::optional<NodeId> answering() const { return dispatcher_.answering(); }
   [[nodiscard]] std::size_t servers() const { return servers_.size(); }
   [[nodiscard]] KnownHistory& history() const { return *history_; }
   // Another client with the same credentials and history: of all servers for one consumer, or of one server for a GroupRouter.
   [[nodiscard]] std::unique_ptr<Connector> make_for_consumer(GroupId group);
   [[nodiscard]] std::unique_ptr<Connector> make_for_host(std::size_t server);
+  // The same for a HistorySearch. It logs nothing.
+  [[nodiscard]] std::unique_ptr<Connector> make_probe(std::size_t server);
 
  private:
   class Line;
@@ -57,6 +62,7 @@ class Connector final : private Connections {
   std::vector<net::Worker::Ticket> reading_;  // for each server, before it is dialled
   std::vector<std::shared_ptr<Line>> lines_;  // to each server; null: none
   Dispatcher dispatcher_;
+  HistorySearch search_{*this, history_, network_.executor()};  // idle in those that share another one's history
 };
 
 }  // namespace keel::client

@@ -11,7 +11,6 @@ namespace keel::client {
 namespace {
 
 constexpr std::size_t history_record_size = 5 * sizeof(std::uint64_t);
-constexpr Duration longest_step_of_search = std::chrono::seconds(1);
 
 std::unexpected<Error> older_history() {
   return fail(ErrorCode::no_leader,
@@ -21,8 +20,8 @@ std::unexpected<Error> older_history() {
 
 std::unexpected<Error> unrelated_history() {
   return fail(ErrorCode::no_leader,
-              "this server belongs to a newly founded cluster of the same name, which this client uses only if its own "
-              "stays without a leader: stop the server if it was founded by mistake");
+              "this server belongs to another cluster of the same name, which this client uses only if its own stays "
+              "without a leader: stop the server if it was started by mistake");
 }
 
 }  // namespace
@@ -61,35 +60,58 @@ Result<void> KnownHistory::admit(const HistoryRecord& history, bool has_leader) 
   if (history.id.number == 0) return {};
   if (history.id.number == number()) {
     if (history.id.rank >= current_.id.rank) current_ = history;
-    if (has_leader) search_.reset();
+    if (search_) search_->has_met_own = true;
+    if (search_ && has_leader) search_->has_found_leader = true;
     return {};
   }
-  if (number() != 0) {
-    const std::partial_ordering age = age_of(history.id);
-    if (age < 0 || (age == std::partial_ordering::unordered && !has_leader)) return older_history();
-    if (!has_source(history) && !(has_leader && has_searched_in_vain())) return unrelated_history();
-  }
-  current_ = history;
-  search_.reset();
-  return {};
+  if (number() == 0) return move_to(history), Result<void>();
+  const std::partial_ordering age = age_of(history.id);
+  if (age < 0) return older_history();
+  // Below format level 3 a history does not name its source.
+  const bool is_successor = history.parent == number() || (age > 0 && is_counted(history.id.rank));
+  if (is_successor) return move_to(history), Result<void>();
+  if (has_leader) search_before(history);
+  return unrelated_history();
 }
 
 void KnownHistory::remember(HistoryId stored) {
-  if (stored.number == 0 || stored.number == number()) return;
-  if (number() == 0 || age_of(stored) > 0) current_ = {stored};
+  if (stored.number == 0) return;
+  if (number() == 0 || (stored.number != number() && age_of(stored) > 0)) move_to({stored});
+  if (stored.number == number()) mark_used();
 }
 
+// A cluster that began empty, and that this client has only greeted, must not shut it out of the one that it was opened for.
 std::partial_ordering KnownHistory::age_of(HistoryId other) const {
-  const bool was_left = std::ranges::find(left_, other.number) != left_.end();
-  return was_left ? std::partial_ordering::less : compare_age(other, current_);
+  if (std::ranges::find(left_, other.number) != left_.end()) return std::partial_ordering::less;
+  const std::partial_ordering age = compare_age(other, current_);
+  return age < 0 && !is_used_ && !has_source(current_) ? std::partial_ordering::unordered : age;
 }
 
-// The client tries its servers in turn, but only while it has a call. So a long pause between two attempts counts as a short one.
-bool KnownHistory::has_searched_in_vain() {
+void KnownHistory::search_before(const HistoryRecord& other) {
   const Instant now = executor_.now();
-  if (!search_) search_ = {.last_attempt = now};
-  search_->length += std::min(now - std::exchange(search_->last_attempt, now), longest_step_of_search);
-  return search_->length >= search_time;
+  if (!search_) {
+    search_ = {.other = other, .began = now, .met_other = now};
+    if (search_begun_) search_begun_();
+  }
+  if (other.id.rank >= search_->other.id.rank) search_->other = other;
+  if (other.id.number == search_->other.id.number) search_->met_other = now;
+}
+
+bool KnownHistory::continue_search() {
+  if (!search_) return false;
+  const Instant now = executor_.now();
+  const bool is_long = search_->has_met_own && !has_source(search_->other);
+  if (!search_->has_found_leader && now < search_->began + (is_long ? long_search_time : search_time)) return true;
+  const Search ended = *search_;
+  search_.reset();
+  if (!ended.has_found_leader && now < ended.met_other + search_time / 2) move_to(ended.other);
+  return false;
+}
+
+void KnownHistory::move_to(const HistoryRecord& history) {
+  current_ = history;
+  is_used_ = false;
+  search_.reset();
 }
 
 void KnownHistory::confirm() {

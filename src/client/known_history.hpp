@@ -11,8 +11,10 @@
 #include <compare>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "client/protocol.hpp"
 #include "keel/base/history.hpp"
@@ -26,41 +28,62 @@ namespace keel::client {
 [[nodiscard]] std::optional<HistoryRecord> history_in(const Answer& answer);
 
 // The newest history that a client has seen. All its connections share this, on one executor.
+//
+//   a server's history is                                   the client
+//   ------------------------------------------------------  -----------------------------------------------------------------
+//   restored or recovered from the client's                 moves to it at once
+//   older, or one that the client has left                  never uses it
+//   any other: another restore, or one that began empty     moves to it only if a search finds no leader of its own history
+//
+// The last kind is often a mistake, such as a server whose disk was not mounted, or a directory that was abandoned. A HistorySearch
+// asks the servers meanwhile.
 class KnownHistory {
  public:
-  // A cluster that was founded empty may be a mistake, for example of a server whose disk was not mounted. So the client moves
-  // to one only after it has looked for a leader of its own history for this long.
   static constexpr Duration search_time = std::chrono::seconds(2);
+  // If the other cluster began empty, and servers of the own one answer: they may be electing a leader.
+  static constexpr Duration long_search_time = std::chrono::seconds(10);
 
   explicit KnownHistory(const Executor& executor) : executor_(executor) {}
 
   [[nodiscard]] const HistoryRecord& current() const { return current_; }
   [[nodiscard]] std::uint64_t number() const { return current_.id.number; }
   // A server has this history. Succeeds if the client may use that server; the history is then the current one, if it is known.
-  // Where the order of the two is unknown, the client moves only to a cluster that has a leader. Error: `no_leader`, which is
-  // temporary, because a server with another history may take that address.
+  // Error: `no_leader`, which is temporary, because a server with another history may take that address.
   Result<void> admit(const HistoryRecord& history, bool has_leader);
   // The program has stored this history with a consumer's position.
   void remember(HistoryId stored);
+  // A server of the current history has answered a request without an error.
+  void mark_used() { is_used_ = true; }
   // Whether a majority of the current history has answered, as for a command or a linearizable read. Only that
   // ends the earlier history for good: a single node that was left behind must not shut a client out of a working cluster.
   [[nodiscard]] bool is_confirmed() const { return confirmed_ == number(); }
   void confirm();
 
+  // `begun` is called from `admit`.
+  void on_search(std::function<void()> begun) { search_begun_ = std::move(begun); }
+  // Call this regularly during a search. Returns whether the search goes on.
+  [[nodiscard]] bool continue_search();
+
  private:
   static constexpr std::size_t max_left = 64;
 
   struct Search {
-    Instant last_attempt;
-    Duration length = {};
+    HistoryRecord other;
+    Instant began;
+    Instant met_other;
+    bool has_met_own = false;
+    bool has_found_leader = false;
   };
 
   [[nodiscard]] std::partial_ordering age_of(HistoryId other) const;
-  [[nodiscard]] bool has_searched_in_vain();
+  void search_before(const HistoryRecord& other);
+  void move_to(const HistoryRecord& history);
 
   const Executor& executor_;
-  std::optional<Search> search_;  // since a leader of the current history was last heard of
+  std::function<void()> search_begun_;
+  std::optional<Search> search_;
   HistoryRecord current_;
+  bool is_used_ = false;
   std::uint64_t confirmed_ = 0;     // the number of the latest history that was
   std::deque<std::uint64_t> left_;  // and of those before it
 };

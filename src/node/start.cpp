@@ -308,7 +308,8 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   if (notes->pledges.distrusts_machine && newest == Index()) lost_state = distrusted_machine_error();
   if (!lost_state)
     lost_state = check_reload_ended(*notes, *applied, *snapshots, !is_alone(*raft) && pilot.snapshots != nullptr);
-  if (lost_state && (is_alone(*raft) || pilot.snapshots == nullptr)) return refuse(lost_for_good(*lost_state));
+  if (lost_state && (is_alone(*raft) || pilot.snapshots == nullptr))
+    return refuse(lost_state->code == ErrorCode::wrong_cluster ? *lost_state : lost_for_good(*lost_state));
 
   const Index known = last_known(*applied, raft->log().base().index, snapshots->snapshots);
   auto impl = std::make_shared<Impl>(

@@ -259,29 +259,21 @@ Result<std::uint32_t> SurvivorData::level_at_founding() {
   return level_of_founding(wire::envelope_of(entry->front().payload).origin_tag);
 }
 
-// The history gets its rank now. If its first leader gave it one, a recovery that was abandoned and is started later by accident
-// would be newer than the one in use.
-HistoryRecord SurvivorData::new_history(std::uint64_t founding) const {
-  HistoryId source = info_.members->history.id;
-  if (source.number == 0) source.number = decode_notes(recovered_.notes).value_or(Notes()).founding;
-  HistoryRecord history = history_after(source, info_.term, info_.committed, info_.last.index);
-  history.id = {founding, std::max(history.id.rank, rank_of_time(executor_.wall_now()))};
-  return history;
-}
-
 Result<void> SurvivorData::copy_to(NewDirectory& made, const Genesis& genesis, const Progress& progress, Term term) {
   progress_ = progress;
   done_ = 0;
-  const auto level = level_at_founding();
-  if (!level) return std::unexpected(level.error());
-  const std::uint64_t founding = make_founding(made.random_number() | 1, static_cast<std::uint8_t>(*level));
-  const HistoryRecord history = new_history(founding);
+  HistoryId source = info_.members->history.id;
+  if (source.number == 0) source.number = decode_notes(recovered_.notes).value_or(Notes()).founding;
+  const HistoryRecord history = history_after(source, info_.term, info_.committed, info_.last.index);
   LogBase base = info_.snapshot ? info_.snapshot->base : LogBase();
   base.position = start();
   base.genesis = std::make_shared<const Genesis>(genesis);
   base.configuration = std::make_shared<const Configuration>(
       info_.snapshot ? with_members_of(genesis, history, *base.configuration) : genesis.configuration);
 
+  const auto level = level_at_founding();
+  if (!level) return std::unexpected(level.error());
+  const std::uint64_t founding = make_founding(made.random_number() | 1, static_cast<std::uint8_t>(*level));
   WriteBatch first =
       first_write_of_restored(base, founding, made.random_number(), std::max(*level, info_.members->format_level));
   first.hard_state = HardState{std::max(term, info_.term), nobody};

@@ -46,7 +46,6 @@ class SurvivorData {
   [[nodiscard]] LogPosition start() const;
   [[nodiscard]] Result<std::shared_ptr<const Configuration>> newest_members() const;
   Result<std::uint32_t> level_at_founding();
-  [[nodiscard]] HistoryRecord new_history(std::uint64_t founding) const;
   void count(std::uint64_t bytes);
 
   ReadOnlyDisk disk_;

@@ -155,20 +155,74 @@ TEST_P(OutlivingClient, MovesToANewlyFoundedClusterOnceItsOwnIsGoneAndDoesNotRet
   expect_unreachable(hasty);
 }
 
-TEST_P(OutlivingClient, IgnoresAnAbandonedRecoveryThatIsStartedLater) {
-  if (GetParam() < format_with_histories) return;  // the two cannot be ordered
+TEST_P(OutlivingClient, AsksItsOwnServersAgainHoweverLongAnEarlierOutageWas) {
+  Server& own = *found({1})[0];
+  Caller& caller = connect({1, 4});
+  must(call(caller, RequestKind::command, "a"));
+  Server& mistake = *found({4})[0];
+  for (Duration outage = 200ms; outage < 1500ms; outage += 200ms) {
+    own.stop();
+    run_for(10ms);
+    EXPECT_FALSE(call(caller, RequestKind::command, "lost", outage));
+    serve({&own});
+    run_for(10min);
+    must(call(caller, RequestKind::command, "b"));
+  }
+  EXPECT_EQ(read(mistake), "");
+}
+
+TEST_P(OutlivingClient, WaitsLongerForItsOwnClusterWhileOneOfItsServersAnswers) {
+  const Cluster own = found({1, 2, 3});
+  Caller& caller = connect({1, 2, 3, 4});
+  must(call(caller, RequestKind::command, "a"));
+  found({4});
+  stop({own[0], own[1]});
+  run_for(3s);
+  EXPECT_FALSE(call(caller, RequestKind::read, {}, 8s));
+  serve({own[0], own[1]});
+  EXPECT_EQ(must(call(caller, RequestKind::read)).body, "a ");
+}
+
+TEST_P(OutlivingClient, IsNotBoundToAnEmptyClusterThatItHasOnlyGreeted) {
+  Server& own = *found({1})[0];
+  submit(own, {"a"});
+  own.stop();
+  Server& mistake = *found({4})[0];
+  Caller& caller = connect({1, 4});
+  must(call(caller, RequestKind::ping));
+  mistake.stop();
+  serve({&own});
+  EXPECT_EQ(must(call(caller, RequestKind::read)).body, "a ");
+}
+
+TEST_P(OutlivingClient, StaysWithItsRecoveryThroughARestartWhileAnAbandonedOneRuns) {
   const Cluster old = found({1, 2, 3});
   stop(old);
-  Server& abandoned = recover(*old[1]);
-  run_for(1min);
   Server& heir = recover(*old[0]);
+  Server& abandoned = recover(*old[1]);
   serve({&heir});
   Caller& caller = connect();
   must(call(caller, RequestKind::command, "a"));
   serve({&abandoned});
   heir.stop();
-  run_for(1s);
-  expect_unreachable(caller);
+  run_for(10ms);
+  EXPECT_FALSE(call(caller, RequestKind::command, "lost", 1s));
+  serve({&heir});
+  must(call(caller, RequestKind::command, "b"));
+  EXPECT_EQ(read(heir), "a b ");
+}
+
+TEST_P(OutlivingClient, MovesToARecoveryThatIsStartedAfterABackupWasTried) {
+  const Cluster old = found({1, 2, 3});
+  const Backup backup = back_up(*old[0]);
+  submit(*old[0], {"a"});
+  stop(old);
+  Server& heir = recover(*old[0]);
+  const Cluster tried = restore(backup, {2}, {2});
+  serve(tried);
+  Caller& caller = connect();
+  EXPECT_EQ(must(call(caller, RequestKind::read)).body, "");
+  stop(tried);
   serve({&heir});
   EXPECT_EQ(must(call(caller, RequestKind::read)).body, "a ");
 }

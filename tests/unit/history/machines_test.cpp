@@ -106,7 +106,7 @@ TEST_P(OldFiles, AJoinerThatIsRecoveredBeforeItHasReplacedThemIsRefused) {
   ASSERT_EQ(heir.files.text, old.text);
   const Result<void> started = try_start(heir);
   ASSERT_FALSE(started);
-  EXPECT_THAT(started.error().message, HasSubstr("move its files aside"));
+  EXPECT_THAT(started.error().message, testing::EndsWith("move its files aside and start again"));
   heir.files = {};
   serve({&heir});
   EXPECT_THAT(read(heir), testing::StartsWith("a 1 "));

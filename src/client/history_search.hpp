@@ -1,0 +1,38 @@
+#pragma once
+
+#include <deque>
+#include <memory>
+
+#include "client/known_history.hpp"
+
+namespace keel::client {
+
+class Connector;
+
+// While a KnownHistory searches, this asks all servers of a client again and again which history they have. The client's calls would
+// not do: they go only to some servers, and may end at any moment. Lives on the client's executor.
+class HistorySearch {
+ public:
+  static constexpr Duration interval = std::chrono::milliseconds(500);
+
+  HistorySearch(Connector& client, std::shared_ptr<KnownHistory> known, Executor& executor);
+  ~HistorySearch();
+  HistorySearch(const HistorySearch&) = delete;
+  HistorySearch& operator=(const HistorySearch&) = delete;
+
+  // For good.
+  void close();
+
+ private:
+  void ask_at(Instant when);
+  void ask_all();
+  void keep_probes(std::size_t most);
+
+  Connector& client_;
+  const std::shared_ptr<KnownHistory> known_;
+  Executor& executor_;
+  std::deque<std::unique_ptr<Connector>> probes_;  // oldest first
+  TimerId timer_;
+};
+
+}  // namespace keel::client
