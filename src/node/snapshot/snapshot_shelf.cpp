@@ -11,8 +11,6 @@ namespace {
 
 // If the newest is damaged, the one before and the log give the same state.
 constexpr std::size_t kept_snapshots = 2;
-// A receiver that can catch up at all lags by about one snapshot's size when its transfer ends.
-constexpr std::uint64_t snapshots_of_lag = 4;
 
 }  // namespace
 
@@ -122,7 +120,7 @@ void SnapshotShelf::drop_old() {
   const bool is_short = is_half_full(stats_of(log));
   while (!is_short && stored_.size() > kept_snapshots && !unreadable_.empty())
     drop(*unreadable_.begin());  // rather than an older one that can be read
-  needed_by_receivers_ = first_needed_by_receivers();
+  follow_receivers();
   std::vector<Index> useless;
   for (std::size_t i = 0; i + kept_snapshots < stored_.size(); ++i) {
     const Index index = stored_[i].base.position.index;
@@ -135,9 +133,7 @@ void SnapshotShelf::drop_old() {
 
 void SnapshotShelf::compact_unheld() {
   const LogBase& oldest = stored_.front().base;
-  const Retention::Need of_receivers{
-      needed_by_receivers_, std::max(node.options().max_held_log_bytes, snapshots_of_lag * stored_.back().bytes)};
-  raft.compact(is_half_full(stats_of(log)) ? oldest : retention.limit(oldest, of_receivers));
+  raft.compact(is_half_full(stats_of(log)) ? oldest : retention.limit(oldest, need_of_receivers_));
   has_held_entries_ = raft.log().base().index < oldest.position.index;
 }
 
@@ -164,7 +160,7 @@ std::optional<Index> SnapshotShelf::first_needed_by_receivers() const {
   if (leader == nullptr || stored_.size() < kept_snapshots) return std::nullopt;
   const Index oldest_kept = stored_[stored_.size() - kept_snapshots].base.position.index;
   const bool has_sent_older = !served_.empty() && served_.begin()->first < oldest_kept;
-  if (!has_sent_older && !needed_by_receivers_) return std::nullopt;
+  if (!has_sent_older && !need_of_receivers_.first) return std::nullopt;
   std::optional<Index> first;
   for (const Progress& peer : leader->peers) {
     const bool is_alive = node.now() < peer.last_heard + raft.options().election_timeout;
@@ -172,6 +168,16 @@ std::optional<Index> SnapshotShelf::first_needed_by_receivers() const {
       first = std::min(peer.match.next(), first.value_or(peer.match.next()));
   }
   return first;
+}
+
+// How far a receiver lags after its transfer depends on how long that took, so no fixed bound would let each one catch up. One that
+// lags twice as far as it did then is not catching up, and gets only what a named consumer would.
+void SnapshotShelf::follow_receivers() {
+  const std::optional<Index> first = first_needed_by_receivers();
+  const std::uint64_t lag = first ? newest() - *first : 0;
+  if (!need_of_receivers_.first) first_lag_ = lag;
+  const bool is_catching_up = lag <= 2 * first_lag_;
+  need_of_receivers_ = {first, is_catching_up ? ~std::uint64_t{0} : node.options().max_held_log_bytes};
 }
 
 // Gives up everything before the stored snapshot with this base.

@@ -105,12 +105,14 @@ class SnapshotShelf : private SnapshotShelfNeeds {
   void read_failed(Index index, const Error& why);
   [[nodiscard]] bool is_in_use(Index index) const;
   [[nodiscard]] std::optional<Index> first_needed_by_receivers() const;
+  void follow_receivers();
 
   RemovalFailed removal_failed_;
   std::vector<SnapshotInfo> stored_;
   std::map<Index, Instant> served_;  // when each of them was last read, by a peer or a caller
   Index newest_sent_;
-  std::optional<Index> needed_by_receivers_;  // the first entry, as it was when the last snapshot was saved
+  Retention::Need need_of_receivers_;  // as it was when the last snapshot was saved
+  std::uint64_t first_lag_ = 0;        // in entries, when that need began
   bool has_held_entries_ =
       retention.has_ever_held();  // the log may begin before the oldest snapshot, for named consumers
   std::set<Index> unreadable_;

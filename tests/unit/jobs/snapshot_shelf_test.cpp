@@ -1,5 +1,3 @@
-#include <gmock/gmock.h>
-
 #include "job_test.hpp"
 
 namespace keel::test {
@@ -28,10 +26,10 @@ class SnapshotShelfTest : public JobTest {
   }
   // Node 3 has read the snapshot at 3 a while ago, and has the log up to `match`.
   void lead_with_peer_at(std::uint64_t match, const Numbers& snapshots = {3, 5, 7}) {
-    log.space.bytes = 100 * snapshots.back();
+    log.space.bytes = 7000;
     log.space.left = 2 * log.space.bytes;
-    start({.last = snapshots.back(), .applied = snapshots.back(), .snapshots = snapshots, .base = 3});
-    apply(snapshots.back());
+    start({.last = 70, .applied = 70, .snapshots = snapshots, .base = 3});
+    apply(70);
     lead();
     shelf().mark_served(Index(3));
     pass(5s);
@@ -94,11 +92,14 @@ TEST_F(SnapshotShelfTest, OnlyTheEntriesThatALiveReceiverLacksStayWhileItCatches
   EXPECT_EQ(base_after_dropping(), 5u);
 }
 
-TEST_F(SnapshotShelfTest, AReceiverThatIsStuckKeepsNoMoreOfTheLogThanTheBound) {
+TEST_F(SnapshotShelfTest, AReceiverKeepsMoreOfTheLogThanTheBoundOnlyWhileItCatchesUp) {
   options.max_held_log_bytes = 1;
-  lead_with_peer_at(3, {3, 60, 70});
-  EXPECT_THAT(base_after_dropping(), testing::AllOf(testing::Gt(40u), testing::Lt(60u)));
-  EXPECT_EQ(base_after_dropping(), 60u) << "the rest is of no use to it";
+  lead_with_peer_at(3, {3, 20, 30});
+  EXPECT_EQ(base_after_dropping(), 3u);
+  shelf().add(snapshot(40));
+  EXPECT_EQ(base_after_dropping(), 3u);
+  shelf().add(snapshot(70));
+  EXPECT_EQ(base_after_dropping(), 40u);
 }
 
 TEST_F(SnapshotShelfTest, NothingStaysForAPeerThatHasNotInstalledTheSnapshot) {
