@@ -12,6 +12,8 @@
 namespace keel {
 namespace {
 
+constexpr int more_stalls_for_a_save = 5;
+
 // A snapshot is worth its cost when the log has grown by as much as the state is large: then snapshots at most double
 // what is written. Long before the log is full, one is taken in any case. A second one is taken before the log can use
 // up the space for it: from then on, the older one holds the place of the next.
@@ -40,7 +42,7 @@ void Snapshotter::run() {
   room_maker.make_room_if_needed(node.now() >= next_try_);
   if (restorer.has_state() && !state.is_broken()) shelf.remove_obsolete(applier.applied());
   answer_callers();
-  if (!callers_.empty()) end_hopeless_calls();
+  end_hopeless_calls();
   if (!callers_.empty()) commit_applied();
   if (!shelf.is_supported()) warn_of_growth();
   if (!needs_snapshot()) return;
@@ -50,8 +52,8 @@ void Snapshotter::run() {
 }
 
 std::optional<Instant> Snapshotter::next_deadline() const {
-  return earliest(earliest(room_maker.next_deadline(), shelf.next_removal()),
-                  earliest(node.if_ahead(next_try_), node.if_ahead(leader_first_until_)));
+  const auto own = earliest(earliest(node.if_ahead(next_try_), node.if_ahead(leader_first_until_)), patience_ends_);
+  return earliest(earliest(room_maker.next_deadline(), shelf.next_removal()), own);
 }
 
 // A peer's copy may repair the entry in a moment.
@@ -227,9 +229,13 @@ void Snapshotter::answer_callers() {
   });
 }
 
-// Callers have no deadline. A save that began before the machine failed may still end well.
+// Callers have no deadline. A save that began before the machine failed may still end well, and so may one that makes it seem to hang.
 void Snapshotter::end_hopeless_calls() {
-  if (const auto hung = health.why_hung()) end_all(*hung);
+  const std::optional<Error> hung = callers_.empty() ? std::nullopt : health.why_hung();
+  if (!hung) patience_ends_.reset();
+  if (hung && !patience_ends_) patience_ends_ = node.now() + (more_stalls_for_a_save * options.max_machine_stall);
+  if (hung && (!shelf.is_saving() || node.now() >= *patience_ends_)) end_all(*hung);
+  if (callers_.empty()) return patience_ends_.reset();
   if (state.is_broken() && !shelf.is_saving()) end_all(state.why_stopped());
 }
 

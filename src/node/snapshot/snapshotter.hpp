@@ -87,6 +87,7 @@ class Snapshotter : private SnapshotterNeeds {
   std::vector<Caller> callers_;
   std::shared_ptr<bool> abandoned_;  // shared with the source of the latest save
   std::weak_ptr<Reading> reading_;
+  std::optional<Instant> patience_ends_;  // of the callers, with a machine that counts as hung during a save
   Index wanted_;
   std::optional<Index> skipped_in_log_;  // the latest skipped command, until a snapshot has replaced it
   Instant next_try_{};                   // after a failure

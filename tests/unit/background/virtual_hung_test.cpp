@@ -102,9 +102,12 @@ TEST_F(HungMember, EndsABackupThatWaitsForItsSnapshot) {
   const auto back_up = [&] {
     backup->reset();
     sole.process->host.group().save_for_backup({}, [backup](auto saved) { *backup = std::move(saved); });
-    return run_until([&] { return backup->has_value(); });
+    run_for(55s);
+    return backup->has_value();
   };
-  ASSERT_TRUE(back_up());
+  ASSERT_FALSE(back_up()) << "a save may only be slow";
+  run_for(10s);
+  ASSERT_TRUE(*backup);
   EXPECT_EQ((*backup)->error().code, ErrorCode::no_leader);
   EXPECT_THAT((*backup)->error().message, testing::HasSubstr("max_machine_stall"));
   sole.worker().resume();
