@@ -102,6 +102,12 @@ void BridgedLog::read(IndexRange range, std::size_t max_bytes, Completion<std::v
   });
 }
 
+void BridgedLog::replace(Entry entry, Completion<void> done) {
+  bridge_.to_host.send([stores = stores_, entry = std::move(entry), done = held_.hold(std::move(done))]() mutable {
+    if (stores->log.is_open()) stores->log.replace(std::move(entry), std::move(done));
+  });
+}
+
 LogStats BridgedLog::stats() const {
   LogStats stats = stats_;
   gauge_.fill_in(stats);

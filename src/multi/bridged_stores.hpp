@@ -84,6 +84,8 @@ class BridgedLog final : public LogStore {
   Result<Recovered> open() override { return std::move(stores_->contents->log); }
   void write(WriteBatch batch, Completion<void> done) override;
   void read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done) override;
+  [[nodiscard]] bool can_replace() const override { return true; }
+  void replace(Entry entry, Completion<void> done) override;
   // The group's own figures, except `last`, are those after its last durable write.
   [[nodiscard]] LogStats stats() const override;
   void close() override;

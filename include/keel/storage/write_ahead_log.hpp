@@ -111,6 +111,7 @@ class WriteAheadLog final : public LogStore {
   void replace(Entry entry, Completion<void> done) override;
 
  private:
+  friend struct DamagedEntry;
   class Log;
   std::shared_ptr<Log> log_;
 };

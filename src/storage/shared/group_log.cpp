@@ -44,6 +44,7 @@ struct GroupLog::Reading {
   std::size_t bytes = 0;
   bool is_full = false;
   bool is_careful = false;  // one carrier at a time, because a read of several has found damage
+  Index carrier = {};       // the first one of the read in progress
 
   [[nodiscard]] Index next() const { return wanted.first + entries.size(); }
 };
@@ -76,19 +77,24 @@ void GroupLog::read_more(std::unique_ptr<Reading> reading) {
   if (run == nullptr || run->place.carrier == Index())
     return answer_later(std::move(reading), {ErrorCode::corrupt, fmt::format("entry {} is damaged", next.value())});
 
-  IndexRange carriers{run->place.carrier, run->place.carrier};
-  for (std::size_t bytes = reading->bytes + run->place.bytes; !reading->is_careful &&
-                                                              bytes < std::min(reading->max_bytes, read_at_once) &&
-                                                              run->entries.last < reading->wanted.last;) {
+  const Place first = run->place;
+  IndexRange carriers{first.carrier, first.carrier};
+  std::size_t bytes = first.bytes;
+  const bool is_alone = reading->is_careful || first.bytes <= SmallCarriers::max_carrier_bytes;
+  while (!is_alone && reading->bytes + bytes < std::min(reading->max_bytes, read_at_once) &&
+         run->entries.last < reading->wanted.last) {
     run = group_.run_with(run->entries.last.next());
     if (run == nullptr || run->place.carrier <= carriers.last || run->place.carrier > carriers.last + widest_gap) break;
     carriers.last = run->place.carrier;
     bytes += run->place.bytes;
   }
-  log_.read(carriers, read_at_once,
-            [this, is_open = is_open_, reading = std::move(reading)](const Result<std::vector<Entry>>& found) mutable {
-              if (*is_open) took(std::move(reading), found);
-            });
+  reading->carrier = first.carrier;
+  auto take = [this, is_open = is_open_,
+               reading = std::move(reading)](const Result<std::vector<Entry>>& found) mutable {
+    if (*is_open) took(std::move(reading), found);
+  };
+  if (carriers.first == carriers.last) return log_.read(first, std::move(take));
+  log_.read(carriers, std::min(2 * bytes, read_at_once), std::move(take));
 }
 
 // The places are looked up again, because the group has gone on writing, and the cleaner copying.
@@ -100,6 +106,10 @@ void GroupLog::took(std::unique_ptr<Reading> reading, const Result<std::vector<E
   Result<void> taken;
   if (!carriers) {
     const ErrorCode code = carriers.error().code;
+    const PlacedRun* const run = group_.run_with(reading->next());
+    if (code == ErrorCode::corrupt && reading->is_careful && run != nullptr) {
+      return run->place.carrier == reading->carrier ? rescue(std::move(reading), *run) : read_more(std::move(reading));
+    }
     const bool tries_again =
         code == ErrorCode::compacted || (code == ErrorCode::corrupt && !std::exchange(reading->is_careful, true));
     if (!tries_again) taken = std::unexpected(carriers.error());
@@ -110,6 +120,33 @@ void GroupLog::took(std::unique_ptr<Reading> reading, const Result<std::vector<E
   if (taken && !reading->is_full) return read_more(std::move(reading));
   if (reading->entries.empty()) return reading->done(std::unexpected(std::move(taken).error()));
   reading->done(std::move(reading->entries));
+}
+
+// One flipped bit must cost one entry, not all in its carrier: the peers may have lost others of those.
+void GroupLog::rescue(std::unique_ptr<Reading> reading, const PlacedRun& run) {
+  log_.read_damaged(run.place.carrier, [this, run, is_open = is_open_,
+                                        reading = std::move(reading)](const Result<std::vector<Entry>>& found) mutable {
+    if (!*is_open) return;
+    if (!found && found.error().code != ErrorCode::compacted) return answer_later(std::move(reading), found.error());
+    if (found) log_.carry_again(id_, run.entries.first, run.place.carrier, found->front().payload.bytes());
+    took(std::move(reading), std::vector<Entry>());
+  });
+}
+
+// No two runs may share a carrier, so the rest of a run that could not be rescued counts as lost too.
+void GroupLog::replace(Entry entry, Completion<void> done) {
+  const Index index = entry.index;
+  read({index, index}, 1,
+       [this, entry = std::move(entry), done = std::move(done)](const Result<std::vector<Entry>>& old) mutable {
+         if (!old && old.error().code != ErrorCode::corrupt) return done(std::unexpected(old.error()));
+         if (group_.term_at(entry.index) != entry.term)
+           return done(fail(ErrorCode::not_found, "the log does not have the entry that is to be replaced"));
+         Change change{.group = id_};
+         const PlacedRun* const run = group_.run_with(entry.index);
+         if (!old && run != nullptr && run->place.carrier != Index()) change.runs.push_back({run->entries, {}});
+         if (!old) log_.carry(std::span(&entry, 1), change);
+         log_.change(change, std::move(done), is_open_);
+       });
 }
 
 Result<void> GroupLog::take_run(Reading& reading, const Entry& carrier) const {

@@ -18,6 +18,8 @@ class GroupLog final : public LogStore {
   Result<Recovered> open() override { return group_.recovered(); }
   void write(WriteBatch batch, Completion<void> done) override;
   void read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done) override;
+  [[nodiscard]] bool can_replace() const override { return true; }
+  void replace(Entry entry, Completion<void> done) override;
   // Syncs and free bytes are those of all groups together.
   [[nodiscard]] LogStats stats() const override;
   // Once it is closed, any thread may destroy it.
@@ -31,6 +33,7 @@ class GroupLog final : public LogStore {
 
   void read_more(std::unique_ptr<Reading> reading);
   void took(std::unique_ptr<Reading> reading, const Result<std::vector<Entry>>& carriers);
+  void rescue(std::unique_ptr<Reading> reading, const PlacedRun& run);
   [[nodiscard]] Result<void> take_run(Reading& reading, const Entry& carrier) const;
   void answer_later(std::unique_ptr<Reading> reading, Error why);
 

@@ -102,18 +102,17 @@ void GroupSnapshots::read(Index index, std::uint64_t offset, std::size_t max_byt
     return answer(
         fail(ErrorCode::corrupt, fmt::format("the snapshot at {} is damaged at byte {}", index.value(), offset)));
 
-  log_.read({piece->place.carrier, piece->place.carrier}, 1,
-            [=, this, is_open = is_open_, skipped = offset - piece->offset,
-             done = std::move(done)](const Result<std::vector<Entry>>& carrier) mutable {
-              if (!*is_open) return;
-              if (!carrier && carrier.error().code == ErrorCode::compacted)
-                return read(index, offset, max_bytes, std::move(done));
-              if (!carrier) return done(std::unexpected(carrier.error()));
-              ByteView bytes = carrier->front().payload.bytes();
-              if (skipped >= bytes.size()) return done(fail(ErrorCode::corrupt, "a piece of a snapshot is too short"));
-              bytes = bytes.subspan(skipped, std::min(max_bytes, bytes.size() - skipped));
-              done(std::vector(bytes.begin(), bytes.end()));
-            });
+  log_.read(piece->place, [=, this, is_open = is_open_, skipped = offset - piece->offset,
+                           done = std::move(done)](const Result<std::vector<Entry>>& carrier) mutable {
+    if (!*is_open) return;
+    if (!carrier && carrier.error().code == ErrorCode::compacted)
+      return read(index, offset, max_bytes, std::move(done));
+    if (!carrier) return done(std::unexpected(carrier.error()));
+    ByteView bytes = carrier->front().payload.bytes();
+    if (skipped >= bytes.size()) return done(fail(ErrorCode::corrupt, "a piece of a snapshot is too short"));
+    bytes = bytes.subspan(skipped, std::min(max_bytes, bytes.size() - skipped));
+    done(std::vector(bytes.begin(), bytes.end()));
+  });
 }
 
 void GroupSnapshots::drop(Index index, Completion<void> done) {

@@ -39,36 +39,36 @@ void LogCleaner::read(bool only_one) {
 void LogCleaner::took(const Result<std::vector<Entry>>& carriers, bool only_one) {
   if (!carriers && carriers.error().code != ErrorCode::corrupt) return done_(std::unexpected(carriers.error()));
   if (!carriers && !only_one) return read(true);
-  if (!carriers) {
-    const auto load = loads_.extract(loads_.begin());
-    copy(load.key(), load.mapped(), {});
-    return read(false);
-  }
+  if (!carriers) return copy_damaged();
   for (const Entry& carrier : *carriers) {
     if (const auto load = loads_.extract(carrier.index)) copy(carrier.index, load.mapped(), carrier.payload.bytes());
   }
   written_ < cleaned_at_once ? read(false) : go_on_when_durable();
 }
 
+// Each entry has a checksum of its own, but a piece of a snapshot has none.
+void LogCleaner::copy_damaged() {
+  log_.read_damaged(loads_.begin()->first, [weak = weak_from_this()](const Result<std::vector<Entry>>& found) {
+    const auto self = weak.lock();
+    if (self == nullptr) return;
+    if (!found && found.error().code != ErrorCode::corrupt) return self->done_(std::unexpected(found.error()));
+    const auto load = self->loads_.extract(self->loads_.begin());
+    const bool has_entries = found && load.mapped().snapshot == Index();
+    self->copy(load.key(), load.mapped(), has_entries ? found->front().payload.bytes() : ByteView());
+    self->read(false);
+  });
+}
+
 void LogCleaner::copy(Index carrier, const Load& load, ByteView bytes) {
-  const StoredGroup& group = log_.groups().at(load.group);
-  Change change{.group = load.group};
-  if (load.snapshot != Index()) {
-    const PlacedPiece* piece = group.piece_with(load.snapshot, load.position);
-    if (piece == nullptr || piece->place.carrier != carrier) return;
-    const Place place = bytes.empty() ? Place{Index(), piece->place.bytes} : log_.carry(Payload::copy_of(bytes));
-    change.pieces.push_back({piece->snapshot, piece->offset, place});
-  } else {
-    const PlacedRun* run = group.run_with(std::max(Index(load.position), group.entries().first));
-    if (run == nullptr || run->place.carrier != carrier) return;
-    std::vector<Entry> entries = decode_frames(bytes).value_or(std::vector<Entry>());
-    std::erase_if(entries,
-                  [&](const Entry& each) { return each.index < run->entries.first || each.index > run->entries.last; });
-    if (entries.empty()) change.runs.push_back({run->entries, {}});
-    log_.carry(entries, change);
+  if (load.snapshot == Index()) {
+    written_ += bytes.size();
+    return log_.carry_again(load.group, Index(load.position), carrier, bytes);
   }
+  const PlacedPiece* piece = log_.groups().at(load.group).piece_with(load.snapshot, load.position);
+  if (piece == nullptr || piece->place.carrier != carrier) return;
+  const Place place = bytes.empty() ? Place{Index(), piece->place.bytes} : log_.carry(Payload::copy_of(bytes));
   written_ += bytes.size();
-  log_.change(change, {});
+  log_.change({.group = load.group, .pieces = {{piece->snapshot, piece->offset, place}}}, {});
 }
 
 void LogCleaner::summarize() {

@@ -31,7 +31,8 @@ class LogCleaner : public std::enable_shared_from_this<LogCleaner> {
 
   void read(bool only_one);
   void took(const Result<std::vector<Entry>>& carriers, bool only_one);
-  // `bytes` is empty if the carrier is damaged.
+  void copy_damaged();
+  // `bytes` is empty if nothing in the carrier is of use.
   void copy(Index carrier, const Load& load, ByteView bytes);
   void summarize();
   void go_on_when_durable();

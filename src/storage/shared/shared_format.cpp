@@ -183,4 +183,18 @@ Result<std::vector<Entry>> decode_frames(ByteView frames) {
   return entries;
 }
 
+// A search for the next header could be misled by the bytes of a command.
+std::vector<Entry> intact_frames(ByteView frames) {
+  const BlockPtr block(Block::make(frames.size()));
+  std::ranges::copy(frames, block->data());
+  std::vector<Entry> entries;
+  for (std::size_t at = 0; at < frames.size();) {
+    const auto header = wire::decode_header(frames.subspan(at));
+    if (!header || header->frame_size() > frames.size() - at) break;
+    if (auto entry = wire::decode_frame(*header, *block, at, frames.size())) entries.push_back(std::move(*entry));
+    at += header->frame_size();
+  }
+  return entries;
+}
+
 }  // namespace keel::shared

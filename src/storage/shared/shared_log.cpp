@@ -5,6 +5,7 @@
 #include "keel/base/assert.hpp"
 #include "keel/wire/frame.hpp"
 #include "storage/shared/log_cleaner.hpp"
+#include "storage/wal/damaged_entry.hpp"
 
 namespace keel::shared {
 namespace {
@@ -45,7 +46,7 @@ void SharedLog::open(Completion<void> done) {
                      "the end of the log of the groups is lost: let this host join again with an empty directory"));
   }
   const IndexRange entries{found->base.position.index.next(), found->last};
-  replay(log_, entries, segment_bytes_ / 2,
+  replay(log_, entries, segment_bytes_ / 2, small_,
          guarded([this, found = std::move(*found), done = std::move(done)](Result<Replayed> replayed) mutable {
            if (!replayed) return done(std::unexpected(std::move(replayed).error()));
            start(found, std::move(*replayed), std::move(done));
@@ -56,11 +57,8 @@ void SharedLog::open(Completion<void> done) {
 void SharedLog::start(const Recovered& found, Replayed replayed, Completion<void> done) {
   groups_ = std::move(replayed.groups);
   stretches_ = std::move(replayed.stretches);
-  small_carriers_ = std::move(replayed.small_carriers);
-  if (!small_carriers_.empty())
-    forget_small_ =
-        executor_.at(executor_.now() + std::chrono::minutes(1), guarded([this] { small_carriers_.clear(); }));
   next_ = replayed.end.next();
+  small_.forget_from(next_);
   WriteBatch first;
   if (found.last == Index()) {
     first.hard_state = HardState{only_term};
@@ -84,7 +82,7 @@ void SharedLog::start(const Recovered& found, Replayed replayed, Completion<void
 
 void SharedLog::close() {
   if (!std::exchange(is_open_, false)) return;
-  executor_.cancel(forget_small_);
+  small_.close();
   log_.close();
   cleaner_.reset();
 }
@@ -144,6 +142,25 @@ void SharedLog::carry(std::span<const Entry> entries, Change& change) {
     change.runs.push_back({{entries.front().index, entries[count - 1].index}, carry(std::move(frames))});
     entries = entries.subspan(count);
   }
+}
+
+void SharedLog::carry_again(GroupId group, Index first, Index carrier, ByteView bytes) {
+  const StoredGroup& stored = groups_.at(group);
+  const PlacedRun* const run = stored.run_with(std::max(first, stored.entries().first));
+  if (run == nullptr || run->place.carrier != carrier) return;
+  std::vector<Entry> entries = intact_frames(bytes);
+  std::erase_if(entries,
+                [&](const Entry& each) { return each.index < run->entries.first || each.index > run->entries.last; });
+  Change again{.group = group};
+  if (run->entries.first + entries.size() <= run->entries.last) again.runs.push_back({run->entries, {}});
+  for (std::span<const Entry> left(entries); !left.empty();) {
+    std::size_t count = 1;
+    while (count < left.size() && left[count].index == left[count - 1].index.next())
+      ++count;
+    carry(left.first(count), again);
+    left = left.subspan(count);
+  }
+  change(again, {});
 }
 
 void SharedLog::change(const Change& change, Completion<void> done, std::shared_ptr<const bool> is_wanted) {
@@ -223,13 +240,7 @@ void SharedLog::fail_all(const Error& why) {
 }
 
 void SharedLog::read(IndexRange carriers, std::size_t max_bytes, Completion<std::vector<Entry>> done) {
-  const auto answer = [&](Entry carrier) {
-    executor_.post(
-        guarded([carrier = std::move(carrier), done = std::move(done)]() mutable { done(std::vector{carrier}); }));
-  };
-  if (const auto kept = small_carriers_.find(carriers.first); kept != small_carriers_.end())
-    return answer({kept->first, only_term, carrier_kind, kept->second});
-  if (waiting_.empty() || carriers.first < waiting_.front().head.first) {
+  if (is_in_log(carriers.first)) {
     ++reads_waiting_;
     return log_.read(carriers, max_bytes,
                      guarded([this, done = std::move(done)](Result<std::vector<Entry>> found) mutable {
@@ -239,7 +250,19 @@ void SharedLog::read(IndexRange carriers, std::size_t max_bytes, Completion<std:
   }
   const auto batch =
       std::ranges::upper_bound(waiting_, carriers.first, {}, [](const Batch& each) { return each.head.first; });
-  answer(std::prev(batch)->carriers.at(carriers.first - std::prev(batch)->head.first));
+  Entry carrier = std::prev(batch)->carriers.at(carriers.first - std::prev(batch)->head.first);
+  executor_.post(
+      guarded([carrier = std::move(carrier), done = std::move(done)]() mutable { done(std::vector{carrier}); }));
+}
+
+void SharedLog::read(const Place& place, Completion<std::vector<Entry>> done) {
+  if (place.bytes > SmallCarriers::max_carrier_bytes || !is_in_log(place.carrier))
+    return read({place.carrier, place.carrier}, place.bytes, std::move(done));
+  small_.read(place.carrier, guarded(std::move(done)));
+}
+
+void SharedLog::read_damaged(Index carrier, Completion<std::vector<Entry>> done) {
+  DamagedEntry::read(log_, carrier, guarded(std::move(done)));
 }
 
 LogStats SharedLog::stats() const {

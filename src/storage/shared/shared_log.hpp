@@ -7,6 +7,7 @@
 
 #include "keel/storage/write_ahead_log.hpp"
 #include "storage/shared/shared_replay.hpp"
+#include "storage/shared/small_carriers.hpp"
 
 namespace keel::shared {
 
@@ -47,18 +48,25 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   [[nodiscard]] Place carry(Payload bytes);
   // Adds the runs of these entries to `change`, which must be the next one.
   void carry(std::span<const Entry> entries, Change& change);
+  // Writes again what the group still has of the run in this carrier, which began with entry `first`. `bytes` are the carrier's, and
+  // may be damaged: entries that they lack count as lost from now on, until GroupLog::replace brings them back.
+  void carry_again(GroupId group, Index first, Index carrier, ByteView bytes);
   // `done` runs when the change is durable, unless `is_wanted` is false by then. Both may be empty. An error is final.
   void change(const Change& change, Completion<void> done, std::shared_ptr<const bool> is_wanted = {});
   // `done` runs when all changes so far are durable.
   void when_durable(Completion<void> done);
   // Reads carriers, and the heads between them, like LogStore::read. `compacted`: what is needed of them has moved.
   void read(IndexRange carriers, std::size_t max_bytes, Completion<std::vector<Entry>> done);
+  // The same for one carrier. A small one may come from the cache.
+  void read(const Place& place, Completion<std::vector<Entry>> done);
+  // As DamagedEntry::read.
+  void read_damaged(Index carrier, Completion<std::vector<Entry>> done);
 
   // Of the whole log. `free_bytes` leaves out what cleaning needs, and half of that again for snapshots.
   [[nodiscard]] LogStats stats() const;
   [[nodiscard]] bool has_room_for_snapshot(std::size_t bytes) const;
   // Of the disk, which does one after the other.
-  [[nodiscard]] std::size_t reads_waiting() const { return reads_waiting_; }
+  [[nodiscard]] std::size_t reads_waiting() const { return reads_waiting_ + small_.reads_waiting(); }
   // Of the carriers that wait for the write in progress.
   [[nodiscard]] std::uint64_t waiting_bytes() const { return waiting_bytes_; }
   [[nodiscard]] bool is_writing() const { return is_writing_; }
@@ -80,6 +88,9 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   template <class F>
   auto guarded(F f);
   void start(const Recovered& found, Replayed replayed, Completion<void> done);
+  [[nodiscard]] bool is_in_log(Index carrier) const {
+    return waiting_.empty() || carrier < waiting_.front().head.first;
+  }
   Batch& open_batch();
   void seal();
   [[nodiscard]] Entry framed(Index index, EntryKind kind, Payload bytes) const;
@@ -104,8 +115,7 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   std::deque<Batch> waiting_;  // only the last may be open, which means that its head has no index yet
   std::uint64_t waiting_bytes_ = 0;
   std::vector<Waiter> writing_;
-  std::map<Index, Payload> small_carriers_;  // from the replay, for a minute
-  TimerId forget_small_;
+  SmallCarriers small_{log_, executor_};
   std::shared_ptr<LogCleaner> cleaner_;
   std::optional<Error> failure_;
   bool is_posted_ = false;

@@ -8,13 +8,13 @@ namespace keel::shared {
 namespace {
 
 constexpr std::size_t replayed_at_once = 1u << 20;
-constexpr std::size_t small_carrier_bytes = 4096;
-constexpr std::size_t max_kept_bytes = 64u << 20;
 
 class Replay : public std::enable_shared_from_this<Replay> {
  public:
-  Replay(LogStore& log, IndexRange entries, std::uint64_t stretch_bytes, Completion<Replayed> done)
+  Replay(LogStore& log, IndexRange entries, std::uint64_t stretch_bytes, SmallCarriers& small,
+         Completion<Replayed> done)
       : log_(log),
+        small_(small),
         left_(entries),
         found_{.groups = {}, .stretches = Stretches(stretch_bytes), .end = entries.first.previous()},
         done_(std::move(done)) {}
@@ -45,28 +45,16 @@ class Replay : public std::enable_shared_from_this<Replay> {
 
   Result<void> take_all(const Result<std::vector<Entry>>& entries) {
     if (!entries) return std::unexpected(entries.error());
+    small_.keep(*entries);
     for (const Entry& entry : *entries) {
       left_.first = entry.index.next();
       found_.lone_head = {};
       if (entry.index <= found_.end) continue;
       batch_bytes_ += entry.payload.frame().size();
-      if (entry.kind != head_kind) {
-        keep_if_small(entry);
-        continue;
-      }
+      if (entry.kind != head_kind) continue;
       if (auto taken = take_head(entry); !taken) return taken;
     }
     return {};
-  }
-
-  // The oldest go first, because they are least likely to be needed.
-  void keep_if_small(const Entry& carrier) {
-    const auto cost = [](const Payload& bytes) { return bytes.size() + 256; };
-    if (carrier.payload.size() > small_carrier_bytes) return;
-    kept_bytes_ +=
-        cost(kept_.emplace_hint(kept_.end(), carrier.index, Payload::copy_of(carrier.payload.bytes()))->second);
-    while (kept_bytes_ > max_kept_bytes)
-      kept_bytes_ -= cost(kept_.extract(kept_.begin()).mapped());
   }
 
   Result<void> take_head(const Entry& entry) {
@@ -96,10 +84,6 @@ class Replay : public std::enable_shared_from_this<Replay> {
         return done_(
             fail(ErrorCode::corrupt, fmt::format("the log of the groups lacks the beginning of group {}", id.value())));
       group.drop_unfinished();
-      for (const auto& [last, run] : group.runs())
-        found_.small_carriers.insert(kept_.extract(run.place.carrier));
-      for (const auto& [key, piece] : group.pieces())
-        found_.small_carriers.insert(kept_.extract(piece.place.carrier));
     }
     done_(std::move(found_));
   }
@@ -111,6 +95,7 @@ class Replay : public std::enable_shared_from_this<Replay> {
   }
 
   LogStore& log_;
+  SmallCarriers& small_;
   IndexRange left_;
   Replayed found_;
   Completion<Replayed> done_;
@@ -118,14 +103,13 @@ class Replay : public std::enable_shared_from_this<Replay> {
   Index last_damaged_;
   bool may_lack_head_ = false;  // two neighbours after the last head are damaged
   std::vector<std::byte> encoded_;
-  std::map<Index, Payload> kept_;
-  std::size_t kept_bytes_ = 0;
 };
 
 }  // namespace
 
-void replay(LogStore& log, IndexRange entries, std::uint64_t stretch_bytes, Completion<Replayed> done) {
-  std::make_shared<Replay>(log, entries, stretch_bytes, std::move(done))->read(false);
+void replay(LogStore& log, IndexRange entries, std::uint64_t stretch_bytes, SmallCarriers& small,
+            Completion<Replayed> done) {
+  std::make_shared<Replay>(log, entries, stretch_bytes, small, std::move(done))->read(false);
 }
 
 }  // namespace keel::shared

@@ -1,9 +1,9 @@
 #pragma once
 
 #include <deque>
-#include <map>
 
 #include "keel/port/log_store.hpp"
+#include "storage/shared/small_carriers.hpp"
 #include "storage/shared/stored_group.hpp"
 
 namespace keel::shared {
@@ -45,12 +45,12 @@ struct Replayed {
   Stretches stretches;
   Index end;               // of the last batch. Later entries were never acknowledged
   Payload lone_head = {};  // if not empty, the log ends before `end`: this copy of the last head was not written yet
-  // Small carriers that are still needed, as far as they fit. Each group reads its own next, which would take a read of the disk each.
-  std::map<Index, Payload> small_carriers = {};
 };
 
-// Reads `entries` of an open log, which begin with a batch. The log must not be destroyed while it is open.
+// Reads `entries` of an open log, which begin with a batch. The log must not be destroyed while it is open. `small` keeps
+// the carriers, which the groups read next.
 // Errors: `corrupt` if both copies of a head are damaged, `wrong_version`, `io`.
-void replay(LogStore& log, IndexRange entries, std::uint64_t stretch_bytes, Completion<Replayed> done);
+void replay(LogStore& log, IndexRange entries, std::uint64_t stretch_bytes, SmallCarriers& small,
+            Completion<Replayed> done);
 
 }  // namespace keel::shared

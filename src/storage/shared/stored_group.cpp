@@ -151,6 +151,11 @@ Result<Recovered> StoredGroup::recovered() const {
   return found;
 }
 
+Term StoredGroup::term_at(Index entry) const {
+  const auto after = std::ranges::upper_bound(terms_, entry, {}, &TermRun::first);
+  return after == terms_.begin() || entry > last_ ? Term() : std::prev(after)->term;
+}
+
 const SnapshotInfo* StoredGroup::snapshot_at(Index index) const {
   const auto found = std::ranges::find(snapshots_, index, index_of_snapshot);
   return found == snapshots_.end() ? nullptr : &*found;

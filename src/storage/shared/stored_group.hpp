@@ -34,6 +34,8 @@ class StoredGroup {
   [[nodiscard]] LogPosition last_position() const {
     return {terms_.empty() ? base_.position.term : terms_.back().term, last_};
   }
+  // 0 if the log does not have this entry.
+  [[nodiscard]] Term term_at(Index entry) const;
   [[nodiscard]] const std::vector<SnapshotInfo>& snapshots() const { return snapshots_; }
   [[nodiscard]] const SnapshotInfo* snapshot_at(Index index) const;
   // The frame of entry 1; empty if that was compacted.

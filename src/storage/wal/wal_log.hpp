@@ -25,6 +25,7 @@ class WriteAheadLog::Log : public std::enable_shared_from_this<Log> {
   Result<Recovered> open_damaged();
   void write(WriteBatch batch, Completion<void> done);
   void read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done);
+  void read_unchecked(Index index, Completion<std::vector<Entry>> done);
   void replace(Entry entry, Completion<void> done);
   [[nodiscard]] LogStats stats() const;
   void close();

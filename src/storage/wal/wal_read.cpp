@@ -4,6 +4,7 @@
 
 #include "keel/base/assert.hpp"
 #include "keel/wire/frame.hpp"
+#include "storage/wal/damaged_entry.hpp"
 #include "storage/wal/wal_correct.hpp"
 #include "storage/wal/wal_log.hpp"
 
@@ -30,6 +31,10 @@ class WriteAheadLog::Log::Reading : public std::enable_shared_from_this<Reading>
   void start() {
     go_to(range_.first);
     fetch(0);
+  }
+  void start_unchecked() {
+    checks_payloads_ = false;
+    start();
   }
   // Instead of reading the first entry, which may be damaged, stops at its frame: `done` then gets no entry.
   void locate(const Entry& entry, std::shared_ptr<Point> place) {
@@ -168,6 +173,10 @@ class WriteAheadLog::Log::Reading : public std::enable_shared_from_this<Reading>
       }
       const std::size_t from = at_.offset - chunk_at_;
       auto entry = wire::decode_frame(*header, *chunk_, from, from + header->frame_size());
+      if (!entry && !checks_payloads_) {
+        entry = Entry{header->index, header->term, header->kind,
+                      Payload::copy_of(rest().subspan(header->header_size, header->payload_size))};
+      }
       if (!entry) {
         corrupt(entry.error().message);  // which names the entry
         return false;
@@ -263,6 +272,7 @@ class WriteAheadLog::Log::Reading : public std::enable_shared_from_this<Reading>
   Completion<std::vector<Entry>> done_;
   const std::uint64_t rewrites_;
 
+  bool checks_payloads_ = true;
   Entry sought_;
   std::shared_ptr<Point> place_;  // null unless an entry is sought
 
@@ -286,6 +296,17 @@ void WriteAheadLog::Log::locate(const Entry& entry, Completion<Point> done) {
   std::make_shared<Reading>(shared_from_this(), IndexRange{entry.index, entry.index}, std::vector<Entry>(), 1,
                             std::move(found))
       ->locate(entry, place);
+}
+
+void DamagedEntry::read(WriteAheadLog& log, Index index, Completion<std::vector<Entry>> done) {
+  log.log_->read_unchecked(index, std::move(done));
+}
+
+void WriteAheadLog::Log::read_unchecked(Index index, Completion<std::vector<Entry>> done) {
+  const bool is_on_disk = index >= first_ && index <= last_ && (tail_.empty() || index < tail_.front().entry.index);
+  if (!is_on_disk) return read({index, index}, 1, std::move(done));
+  std::make_shared<Reading>(shared_from_this(), IndexRange{index, index}, std::vector<Entry>(), 1, std::move(done))
+      ->start_unchecked();
 }
 
 void WriteAheadLog::Log::read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done) {

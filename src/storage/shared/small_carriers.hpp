@@ -1,0 +1,71 @@
+#pragma once
+
+#include <list>
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "keel/port/executor.hpp"
+#include "keel/port/log_store.hpp"
+
+namespace keel::shared {
+
+// Reads the small carriers of a shared log ahead, and keeps them for a while.
+//
+// When many groups write in turns, each carrier has one small entry, and its neighbours belong to other groups. Groups that replay or
+// lag would need a read of the disk for each entry. They need the same part of the log at about the same time, though. So one read at a
+// time goes through the log in order, and serves all that wait for a carrier in it.
+class SmallCarriers {
+ public:
+  static constexpr std::size_t max_carrier_bytes = 8u << 10;
+  static constexpr std::size_t max_bytes = 64u << 20;
+  static constexpr std::size_t read_at_once = 256u << 10;
+  // All are forgotten when none was read for this long.
+  static constexpr Duration lifetime = std::chrono::minutes(1);
+
+  SmallCarriers(LogStore& log, Executor& executor) : log_(log), executor_(executor) {}
+  ~SmallCarriers() { close(); }
+  SmallCarriers(const SmallCarriers&) = delete;
+  SmallCarriers& operator=(const SmallCarriers&) = delete;
+
+  // `entries` are consecutive ones of the log.
+  void keep(std::span<const Entry> entries);
+  // The log has cut off these entries, and uses their indexes again.
+  void forget_from(Index first);
+  // As LogStore::read of this one entry. The result has only its index and payload.
+  void read(Index carrier, Completion<std::vector<Entry>> done);
+  [[nodiscard]] std::size_t reads_waiting() const { return waiting_.size(); }
+  // Close the log too: no read may complete afterwards.
+  void close() { executor_.cancel(std::exchange(expiry_, TimerId())); }
+
+ private:
+  // Consecutive entries of the log. Those that are no small carriers have no bytes.
+  struct Part {
+    Index first;
+    std::vector<std::uint32_t> ends = {};  // in `bytes`, for each entry
+    std::vector<std::byte> bytes = {};
+
+    [[nodiscard]] std::size_t cost() const { return bytes.size() + (ends.size() * sizeof(std::uint32_t)) + 256; }
+  };
+  using Parts = std::map<Index, std::list<Part>::iterator>;
+
+  [[nodiscard]] std::optional<Entry> find(Index carrier);
+  void read_next();
+  void took(Index first, const Result<std::vector<Entry>>& entries);
+  void forget(Parts::iterator part);
+  void expire();
+
+  LogStore& log_;
+  Executor& executor_;
+  std::list<Part> by_use_;  // the one that was used last is at the end
+  Parts parts_;             // by their first entry
+  std::size_t bytes_ = 0;
+  std::multimap<Index, Completion<std::vector<Entry>>> waiting_;
+  Index read_until_;
+  bool is_reading_ = false;
+  bool was_used_ = false;  // since the timer was set
+  TimerId expiry_;
+};
+
+}  // namespace keel::shared

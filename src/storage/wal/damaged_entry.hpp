@@ -1,0 +1,13 @@
+#pragma once
+
+#include "keel/storage/write_ahead_log.hpp"
+
+namespace keel {
+
+// For an owner of a write-ahead log whose payloads have checksums of their own, so that their intact parts are of use.
+struct DamagedEntry {
+  // Like LogStore::read of this one entry, but its payload is not checked. `corrupt`: the payload cannot be found.
+  static void read(WriteAheadLog& log, Index index, Completion<std::vector<Entry>> done);
+};
+
+}  // namespace keel
