@@ -12,7 +12,8 @@ GroupRouter::GroupRouter(Connector& client, Executor& executor, bool exactly_onc
 
 void GroupRouter::call(Request request, Duration timeout, Completion<Answer> done) {
   if (is_closed_) return done(fail(ErrorCode::stopping, "this client is closed"));
-  if (auto room = calls_.check_room(request); !room) return done(std::unexpected(std::move(room).error()));
+  if (auto room = calls_.check_room(request); !room && !may_use_reserve(request))
+    return done(std::unexpected(std::move(room).error()));
   if (routes_.size() >= max_routes) {
     std::erase_if(routes_, [](const auto& each) { return each.second.calls == 0 && each.second.pause == TimerId(); });
   }
@@ -21,11 +22,24 @@ void GroupRouter::call(Request request, Duration timeout, Completion<Answer> don
   proceed(group);
 }
 
+// Groups that cannot serve keep their calls until they time out, and can fill the client. So there is half as much room again for
+// groups that have little pending.
+bool GroupRouter::may_use_reserve(const Request& request) const {
+  constexpr std::size_t shares = 16;
+  const auto route = routes_.find(request.group);
+  const bool is_modest =
+      route == routes_.end() || route->second.calls == 0 ||
+      (route->second.calls < max_pending_calls / shares && route->second.bytes < max_pending_bytes / shares);
+  return is_modest && calls_.size() < max_pending_calls * 3 / 2 &&
+         calls_.bytes() + request.body.size() <= max_pending_bytes * 3 / 2;
+}
+
 void GroupRouter::start(Request request, Duration timeout, Completion<Answer> done) {
   const auto [found, is_new] = routes_.try_emplace(request.group, Route{ClientSession(exactly_once_)});
   Route& route = found->second;
   if (is_new) route.server = static_cast<std::uint32_t>(random_.next());
   ++route.calls;
+  route.bytes += request.body.size();
   const Call& call = calls_.add(std::move(request), timeout, std::move(done), [this](std::uint64_t id) { expire(id); });
   route.waiting.insert(call.request.id);
 }
@@ -151,6 +165,7 @@ void GroupRouter::fail_waiting(Route& route, const Error& why, bool only_numberl
 void GroupRouter::finish(std::uint64_t id, Result<Answer> result) {
   const auto call = calls_.find(id);
   Route& route = routes_.at(call->second.request.group);
+  route.bytes -= call->second.request.body.size();
   if (--route.calls == 0) route.last_failure.reset();
   route.waiting.erase(id);
   calls_.finish(call, route.session, std::move(result));

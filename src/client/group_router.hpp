@@ -20,7 +20,7 @@ class GroupRouter {
   GroupRouter(const GroupRouter&) = delete;
   GroupRouter& operator=(const GroupRouter&) = delete;
 
-  // As in Dispatcher, with its limits. The request names its group.
+  // As in Dispatcher, with its limits and a reserve. The request names its group.
   void call(Request request, Duration timeout, Completion<Answer> done);
   void close();
 
@@ -31,6 +31,7 @@ class GroupRouter {
     NodeId leader = nobody;  // or a host that was said to have the group
     std::size_t server = 0;  // where to begin if that does not answer
     std::size_t calls = 0;
+    std::size_t bytes = 0;                 // of their commands and queries
     std::set<std::uint64_t> waiting = {};  // ids of the calls that are to be sent
     int failures = 0;                      // since the last success
     std::optional<Error> last_failure = {};
@@ -38,6 +39,7 @@ class GroupRouter {
     TimerId pause = {};  // nothing is sent before it fires
   };
 
+  [[nodiscard]] bool may_use_reserve(const Request& request) const;
   void start(Request request, Duration timeout, Completion<Answer> done);
   void proceed(GroupId group);
   void open_session(GroupId group);

@@ -96,6 +96,8 @@ class PendingCalls {
   [[nodiscard]] Iterator begin() { return calls_.begin(); }
   [[nodiscard]] Iterator end() { return calls_.end(); }
   [[nodiscard]] bool empty() const { return calls_.empty(); }
+  [[nodiscard]] std::size_t size() const { return calls_.size(); }
+  [[nodiscard]] std::size_t bytes() const { return bytes_; }
 
  private:
   Executor& executor_;

@@ -11,6 +11,7 @@ Result<void> Admission::enter(std::size_t bytes, std::size_t calls) {
   const std::size_t pending = calls_.fetch_add(calls) + calls;
   const std::size_t held = bytes_.fetch_add(bytes) + bytes;
   Result<void> of_whole = whole_ == nullptr ? Result<void>() : whole_->enter(bytes, calls);
+  if (of_whole && whole_ != nullptr && pending > calls) of_whole = whole_->check_share(pending, held);
   if (pending <= most_calls_ && (held <= most_bytes_ || (held == bytes && calls == 1))) return of_whole;
   if (calls > max_calls || (calls > 1 && bytes > max_bytes)) {
     return fail(ErrorCode::too_large,
@@ -23,6 +24,15 @@ Result<void> Admission::enter(std::size_t bytes, std::size_t calls) {
       fmt::format("{} calls with {} bytes of commands are pending, which leaves no room for {} more with {} bytes "
                   "(limits: {} calls, {} bytes); try again later",
                   pending - calls, held - bytes, calls, bytes, most_calls_, most_bytes_));
+}
+
+// A group that cannot serve keeps its calls until they time out. One such group gets half of the whole, and two get a third each.
+Result<void> Admission::check_share(std::size_t calls, std::size_t bytes) const {
+  if (calls_ + calls <= most_calls_ && bytes_ + bytes <= most_bytes_) return {};
+  return fail(ErrorCode::overloaded,
+              fmt::format("{} calls with {} bytes of commands are pending for this group, and the rest of the host's "
+                          "memory is kept for others; try again later",
+                          calls, bytes));
 }
 
 bool Admission::leave(std::size_t bytes, std::size_t calls) {

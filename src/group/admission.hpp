@@ -31,6 +31,8 @@ class Admission {
   void end();
 
  private:
+  // Of a whole: one part, with these calls and bytes, may have as much as is still free.
+  [[nodiscard]] Result<void> check_share(std::size_t calls, std::size_t bytes) const;
   [[nodiscard]] bool has_room() const { return calls_ <= max_calls / 2 && bytes_ <= max_bytes / 2; }
 
   Admission* const whole_ = nullptr;

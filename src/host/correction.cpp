@@ -7,6 +7,7 @@
 #include "group/genesis.hpp"
 #include "keel/storage/read_only_disk.hpp"
 #include "node/identity/peers.hpp"
+#include "storage/catalogue_group.hpp"
 #include "storage/wal/wal_format.hpp"
 #include "storage/wal/wal_recovery.hpp"
 #include "transport/tcp/tcp_hub.hpp"
@@ -113,7 +114,8 @@ Result<void> begin_again(Disk& disk, const RunUntil& run, const DirectoryIdentit
     if (auto removed = remove("identity"); !removed) return removed;
   }
   for (const std::string& name : *names) {
-    if (name != vote_file_name && name != notes_file_name && !segment_sequence(name)) continue;
+    const bool is_of_log = name == vote_file_name || name == notes_file_name || segment_sequence(name);
+    if (!is_of_log && !name.starts_with(prefix_of_shared_log)) continue;  // an unused host has no groups
     if (auto removed = remove(name); !removed) return removed;
   }
   if (auto assigned = assign_data_directory(disk, identity); !assigned) return assigned;

@@ -28,12 +28,14 @@ class Balancer {
   void tick(std::uint64_t on_other_loops, bool is_draining);
 
  private:
+  [[nodiscard]] std::uint64_t expected_leads(const PeerState& peer) const;
   [[nodiscard]] bool takes_more(const PeerState& peer, std::uint64_t own) const;
   [[nodiscard]] NodeId successor_in(const Raft& raft, std::uint64_t own) const;
 
   const HostedGroups& groups_;
   LoopLinks& links_;
   std::set<GroupId> led_;
+  std::set<GroupId> leaving_;  // those of them that are being handed over
   std::atomic<std::size_t> leads_ = 0;
   GroupId looked_until_;
   bool is_draining_ = false;

@@ -43,6 +43,7 @@ Result<void> check_new(const Request& request, const Hosts& founders) {
 // An empty reply, or the number of an error's code and its message.
 Reply Catalogue::execute(const Command& command) {
   state_.index = command.index;
+  level_ = command.format_level;
   const auto request = decode_record<Request>(command.bytes);
   const Result<void> result =
       request ? carry_out(*request) : fail(ErrorCode::invalid, "a host takes commands only for a group");
@@ -81,6 +82,11 @@ bool Catalogue::load(std::string_view state) {
 const Listing* Catalogue::find(GroupId group) const {
   const auto found = state_.groups.find(group);
   return found == state_.groups.end() ? nullptr : &found->second;
+}
+
+bool Catalogue::has_refused(NodeId host, GroupId child) const {
+  const auto found = state_.refused_on.find(child);
+  return found != state_.refused_on.end() && has_host(found->second, host);
 }
 
 Error Catalogue::why_missing(GroupId group) const {
@@ -221,14 +227,25 @@ Result<void> Catalogue::move(Listing& listing, NodeId from, NodeId to) {
   return {};
 }
 
+// A split that cannot end is given up with its parent. A child that some host has already stays, because a backup of the parent from
+// that host lacks the child's keys. It can then be removed by itself.
 Result<void> Catalogue::remove(const Listing& listing) {
-  if (listing.child != GroupId() || (listing.is_unborn && !is_imported(listing))) return busy(listing);
-  const GroupId id = listing.origin.group;
+  const bool is_split_off = listing.is_unborn && find(listing.origin.parent) != nullptr;
+  if (is_split_off || (listing.child != GroupId() && level_ < format_with_histories)) return busy(listing);
+  if (const Listing* const child = find(listing.child); child != nullptr && child->born_on.empty()) {
+    state_.removed.insert(listing.child);
+    erase(listing.child);
+  }
+  state_.removed.insert(listing.origin.group);
+  erase(listing.origin.group);
+  return {};
+}
+
+void Catalogue::erase(GroupId id) {
   state_.groups.erase(id);
-  state_.removed.insert(id);
+  state_.refused_on.erase(id);
   changing_.erase(id);
   touched_.insert(id);
-  return {};
 }
 
 void Catalogue::born(Listing& child, const Request& request) {
@@ -240,6 +257,7 @@ void Catalogue::born(Listing& child, const Request& request) {
   if (child.born_on.size() <= child.origin.founders.size() / 2) return;
   child.is_unborn = false;
   child.born_on = {};
+  state_.refused_on.erase(child.origin.group);
   for (const NodeId voter : child.voters) {
     if (child.holders.try_emplace(voter, state_.index).second) child.changed_at = state_.index;
   }
@@ -248,23 +266,30 @@ void Catalogue::born(Listing& child, const Request& request) {
 }
 
 void Catalogue::end_split(GroupId parent) {
-  if (parent == GroupId()) return;
-  Listing& listing = state_.groups.at(parent);
-  listing.child = {};
-  touch(listing);
+  const auto found = state_.groups.find(parent);
+  if (found == state_.groups.end()) return;
+  found->second.child = {};
+  touch(found->second);
 }
 
+// The other machines may have given the child's keys away. So a split is taken back only when no majority can make the child any more.
 void Catalogue::refuse(const Listing& child, const Request& request) {
   const GroupId id = child.origin.group;
+  if (request.from != nobody && level_ >= format_with_histories) {
+    const Hosts& founders = child.origin.founders;
+    if (!has_host(founders, request.from) || has_host(child.born_on, request.from) || has_refused(request.from, id))
+      return;
+    Hosts& refusers = state_.refused_on[id];
+    add_host(refusers, request.from);
+    if (founders.size() - refusers.size() > founders.size() / 2) return;
+  }
   end_split(child.origin.parent);
   if (state_.refusals.size() == max_refusals)
     state_.refusals.erase(
         std::ranges::min_element(state_.refusals, {}, [](const auto& each) { return each.second.created; }));
   const ErrorCode code = wire::error_code_of(static_cast<std::uint8_t>(request.number)).value_or(ErrorCode::failed);
   state_.refusals[id] = {child.origin.created, {code, request.data.substr(0, max_data_bytes)}};
-  state_.groups.erase(id);
-  changing_.erase(id);
-  touched_.insert(id);
+  erase(id);
 }
 
 }  // namespace keel::multi

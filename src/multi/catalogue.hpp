@@ -30,6 +30,7 @@ class Catalogue final : public SimpleMachine {
 
   [[nodiscard]] const Listings& state() const { return state_; }
   [[nodiscard]] const Listing* find(GroupId group) const;
+  [[nodiscard]] bool has_refused(NodeId host, GroupId child) const;
   [[nodiscard]] Error why_missing(GroupId group) const;
   [[nodiscard]] const std::set<GroupId>& changing() const { return changing_; }
   // The groups whose holders may have changed since the last call.
@@ -45,11 +46,13 @@ class Catalogue final : public SimpleMachine {
   Result<void> remove(const Listing& listing);
   void born(Listing& child, const Request& request);
   void refuse(const Listing& child, const Request& request);
+  void erase(GroupId id);
   void end_split(GroupId parent);
   void touch(const Listing& listing);
 
   const std::function<void()> changed_;
   Listings state_;
+  std::uint32_t level_ = 0;  // the format level of the command that is being executed
   std::set<GroupId> changing_;
   std::set<GroupId> touched_;
 };

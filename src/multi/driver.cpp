@@ -7,45 +7,60 @@
 namespace keel::multi {
 namespace {
 
-// A member whose replica was lost goes first, because its successor has the same id.
-std::vector<MemberChange> changes_towards(const Listing& listing, const Configuration& now) {
+std::unexpected<Error> not_now() { return fail(ErrorCode::no_leader, "not now"); }
+
+bool leads_in(const HostedGroup& group, Term term) { return group.leads() && group.raft()->term() == term; }
+
+bool has_caught_up(NodeId host, const Raft& raft) {
+  const auto& peers = std::get<Leader>(raft.role_state()).peers;
+  const auto peer = std::ranges::find(peers, host, &Progress::id);
+  return peer != peers.end() && peer->match >= raft.configurations().changed_at() &&
+         raft.now() < peer->last_heard + raft.options().election_timeout;
+}
+
+// The next short step towards the listed voters, for a leader. It is empty if they are reached, and an error while the leader must wait,
+// so that nothing is held while a learner catches up. `unready`: hosts that cannot be added yet.
+//
+// A member whose replica was lost goes first, because its successor has the same id. Then learners come and go, and last the voters.
+Result<std::vector<MemberChange>> next_step(const Listing& listing, const Hosts& unready, const Raft& raft) {
+  const Configurations& known = raft.configurations();
+  const Configuration& now = *known.current();
+  if (now.joint || raft.commit() < known.current_index()) return not_now();
   std::vector<MemberChange> lost;
-  std::vector<MemberChange> others;
+  std::vector<MemberChange> learners;
+  std::vector<MemberChange> voters;
+  bool must_wait = false;
   for (const NodeId host : listing.voters) {
     const Member wanted = member_on(host, listing.holders.at(host));
     const Member* const member = now.find(host);
     if (member != nullptr && member->data != wanted.data) {
       lost.push_back({.id = host, .role = MemberRole::none});
+    } else if (member == nullptr && !std::ranges::binary_search(unready, host)) {
+      learners.push_back({.id = host, .role = MemberRole::learner, .address = wanted.address, .data = wanted.data});
     } else if (member == nullptr || member->role != MemberRole::voter) {
-      others.push_back({.id = host, .role = MemberRole::voter, .address = wanted.address, .data = wanted.data});
+      must_wait = must_wait || member == nullptr || !has_caught_up(host, raft);
+      voters.push_back({.id = host, .role = MemberRole::voter});
     }
   }
   for (const Member& member : now.members) {
-    if (!std::ranges::binary_search(listing.voters, member.id))
-      others.push_back({.id = member.id, .role = MemberRole::none});
+    if (std::ranges::binary_search(listing.voters, member.id)) continue;
+    (member.role == MemberRole::learner ? learners : voters).push_back({.id = member.id, .role = MemberRole::none});
   }
-  return lost.empty() ? others : lost;
+  if (!lost.empty()) return lost;
+  if (!learners.empty()) return learners;
+  if (must_wait) return not_now();
+  return voters;
 }
 
-std::unexpected<Error> not_now() { return fail(ErrorCode::no_leader, "not now"); }
-
-bool leads_in(const HostedGroup& group, Term term) { return group.leads() && group.raft()->term() == term; }
-
-// On the leader's loop. The result says whether the members were right already. `unready`: hosts that cannot be added yet.
+// On the leader's loop. The result says whether the members were right already.
 void approach(const Listing& listing, const Hosts& unready, Node& node, Completion<bool> done) {
-  const Configurations& known = node.raft().configurations();
-  if (known.current()->joint || node.raft().commit() < known.current_index()) return done(not_now());
-  std::vector<MemberChange> changes = changes_towards(listing, *known.current());
-  if (changes.empty()) return done(true);
-  const auto waits = [&](const MemberChange& each) {
-    return each.role == MemberRole::voter && std::ranges::binary_search(unready, each.id);
-  };
-  if (std::ranges::any_of(changes, waits)) return done(not_now());
-  // A large state takes long to send, and a learner that is removed would begin again.
-  node.change_members(std::move(changes), {.expected = known.changed_at(), .timeout = std::chrono::hours(1)},
-                      [done = std::move(done)](const Result<Index>& changed) mutable {
-                        done(changed ? Result<bool>(false) : not_now());
-                      });
+  auto changes = next_step(listing, unready, node.raft());
+  if (!changes || changes->empty()) return done(changes ? Result<bool>(true) : not_now());
+  const ChangeOptions options{.expected = node.raft().configurations().changed_at(),
+                              .timeout = 4 * node.raft().options().election_timeout};
+  node.change_members(std::move(*changes), options, [done = std::move(done)](const Result<Index>& changed) mutable {
+    done(changed ? Result<bool>(false) : not_now());
+  });
 }
 
 }  // namespace
@@ -59,21 +74,30 @@ void Driver::run() {
       report(goal, {.kind = goal.kind, .from = NodeId(needs_.options.id), .number = steward.log_id()});
     return;
   }
-  for (const GroupId id : needs_.catalogue.changing()) {
-    const Listing& listing = *needs_.catalogue.find(id);
-    if (listing.is_unborn) report_birth(listing);
-    const auto group = steward.find(id);
-    if (group == nullptr || !group->seems_to_lead()) continue;
-    if (listing.child != GroupId()) append_split(*needs_.catalogue.find(listing.child));
-    const Goal goal{id, Request::Kind::settle, listing.changed_at};
-    if (listing.changed_at == Index() || listing.is_unborn || !begin(goal)) continue;
-    needs_.loops.ask<Term>(
-        id,
-        [](HostedGroup& own, Completion<Term> done) {
-          done(own.leads() ? Result<Term>(own.raft()->term()) : not_now());
-        },
-        [this, goal](const Result<Term>& term) { term ? check_members(goal, *term) : end(goal, false); });
+  // The groups take turns, so that those which cannot go on keep no step from the others.
+  const std::set<GroupId>& changing = needs_.catalogue.changing();
+  for (std::size_t left = changing.size(); left > 0 && steps_ < max_steps; --left) {
+    const auto next = changing.upper_bound(last_driven_);
+    last_driven_ = next == changing.end() ? *changing.begin() : *next;
+    drive(*needs_.catalogue.find(last_driven_));
   }
+}
+
+void Driver::drive(const Listing& listing) {
+  const GroupId id = listing.origin.group;
+  if (listing.is_unborn) report_birth(listing);
+  const auto group = needs_.steward.find(id);
+  if (group == nullptr || !group->seems_to_lead()) return;
+  if (listing.child != GroupId()) append_split(*needs_.catalogue.find(listing.child));
+  const Goal goal{id, Request::Kind::settle, listing.changed_at};
+  if (listing.changed_at == Index() || listing.is_unborn || !begin(goal)) return;
+  needs_.loops.ask<Term>(
+      id,
+      [listing, unready = unready_in(listing)](HostedGroup& own, Completion<Term> done) {
+        const bool has_step = own.leads() && next_step(listing, unready, *own.raft());
+        done(has_step ? Result<Term>(own.raft()->term()) : not_now());
+      },
+      [this, goal](const Result<Term>& term) { term ? check_members(goal, *term) : end(goal, false); });
 }
 
 bool Driver::begin(const Goal& goal) {
@@ -110,11 +134,9 @@ void Driver::check_members(const Goal& goal, Term term) {
 
 // The loop takes this step before any step towards a later goal, because its tasks stay in order.
 void Driver::change_members(const Goal& goal, Term term, const Listing& listing) {
-  Hosts unready = listing.voters;
-  std::erase_if(unready, [&](NodeId host) { return can_be_added(host, listing); });
   needs_.loops.ask<bool>(
       goal.group,
-      [term, listing, unready](HostedGroup& group, Completion<bool> done) {
+      [term, listing, unready = unready_in(listing)](HostedGroup& group, Completion<bool> done) {
         leads_in(group, term) ? approach(listing, unready, *group.node(), std::move(done)) : done(not_now());
       },
       [this, goal](const Result<bool>& is_reached) {
@@ -124,9 +146,13 @@ void Driver::change_members(const Goal& goal, Term term, const Listing& listing)
 }
 
 // A host that lags may still have an earlier replica of the group, which would answer as the new member, and be deleted afterwards.
-bool Driver::can_be_added(NodeId host, const Listing& listing) const {
-  const auto peer = needs_.links.peers().find(host);
-  return peer != needs_.links.peers().end() && peer->second.last.followed >= listing.holders.at(host);
+Hosts Driver::unready_in(const Listing& listing) const {
+  Hosts unready = listing.voters;
+  std::erase_if(unready, [&](NodeId host) {
+    const auto peer = needs_.links.peers().find(host);
+    return peer != needs_.links.peers().end() && peer->second.last.followed >= listing.holders.at(host);
+  });
+  return unready;
 }
 
 void Driver::append_split(const Listing& child) {
@@ -147,7 +173,11 @@ void Driver::report_birth(const Listing& child) {
   const NodeId self(needs_.options.id);
   if (const Error* const refusal = needs_.steward.refusal_of(origin)) {
     const Goal goal{origin.group, Request::Kind::refuse, origin.created};
-    if (begin(goal)) report(goal, Catalogue::refusal(origin, *refusal));
+    Request request = Catalogue::refusal(origin, *refusal);
+    request.from = self;
+    const bool is_known =
+        needs_.catalogue.has_refused(self, origin.group) || std::ranges::binary_search(child.born_on, self);
+    if (!is_known && std::ranges::binary_search(origin.founders, self) && begin(goal)) report(goal, request);
   }
   const auto here = needs_.steward.find(origin.group);
   const Goal goal{origin.group, Request::Kind::born, origin.created};

@@ -10,7 +10,7 @@ namespace keel::multi {
 // It keeps nothing that another host would need to take over. Lives on the host's executor.
 class Driver {
  public:
-  static constexpr std::size_t max_steps = 64;  // in progress, and so groups that this host sends to new members
+  static constexpr std::size_t max_steps = 64;  // in progress
 
   struct Needs {
     Executor& executor;
@@ -35,12 +35,13 @@ class Driver {
     auto operator<=>(const Goal&) const = default;
   };
 
+  void drive(const Listing& listing);
   [[nodiscard]] bool begin(const Goal& goal);
   void end(const Goal& goal, bool has_worked);
   void report(const Goal& goal, const Request& request);
   void check_members(const Goal& goal, Term term);
   void change_members(const Goal& goal, Term term, const Listing& listing);
-  [[nodiscard]] bool can_be_added(NodeId host, const Listing& listing) const;
+  [[nodiscard]] Hosts unready_in(const Listing& listing) const;
   void append_split(const Listing& child);
   void report_birth(const Listing& child);
   void report_import(const Goal& goal, const Request& born, const Origin& origin);
@@ -48,6 +49,7 @@ class Driver {
   const Needs needs_;
   std::map<Goal, Instant> busy_until_;
   std::size_t steps_ = 0;
+  GroupId last_driven_;
 };
 
 }  // namespace keel::multi

@@ -114,11 +114,19 @@ void GroupLoop::on_group_message(PeerMessage&& message) {
 
 bool GroupLoop::has_room_for(const SnapshotOffer& offer, GroupId id) {
   if (offer.bytes <= shared::SharedLog::carrier_bytes || receiving_.contains(id)) return true;
-  std::erase_if(receiving_, [this](GroupId each) {
-    const HostedGroup* const group = find_in(groups_, each);
-    return group == nullptr || group->raft() == nullptr || group->node()->status().snapshot_bytes_wanted == 0;
-  });
-  return receiving_.size() < max_receiving && receiving_.insert(id).second;
+  for (auto each = receiving_.begin(); each != receiving_.end();)
+    each = keeps_place(each->first, each->second) ? std::next(each) : receiving_.erase(each);
+  return receiving_.size() < max_receiving && receiving_.emplace(id, Transfer{0, shared_.executor.now()}).second;
+}
+
+// The sender of a transfer may be dead, and its group without a leader that would end it.
+bool GroupLoop::keeps_place(GroupId id, Transfer& transfer) const {
+  const HostedGroup* const group = find_in(groups_, id);
+  if (group == nullptr || group->raft() == nullptr) return false;
+  const NodeStatus status = group->node()->status();
+  const Instant now = shared_.executor.now();
+  if (status.snapshot_bytes_received != transfer.bytes) transfer = {status.snapshot_bytes_received, now};
+  return status.snapshot_bytes_wanted != 0 && now < transfer.since + 2 * options_.election_timeout;
 }
 
 void GroupLoop::on_host_gone(NodeId host) {

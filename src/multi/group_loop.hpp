@@ -99,7 +99,13 @@ class GroupLoop final : private HostedGroup::Listener {
     Completion<void> done;
   };
 
+  struct Transfer {
+    std::uint64_t bytes = 0;  // that were received
+    Instant since;
+  };
+
   [[nodiscard]] bool has_room_for(const SnapshotOffer& offer, GroupId id);
+  [[nodiscard]] bool keeps_place(GroupId id, Transfer& transfer) const;
   void trim_caches();
   void warn(const std::string& line) const { log_.write(LogSubject::replication, LogLevel::warn, line); }
 
@@ -122,7 +128,7 @@ class GroupLoop final : private HostedGroup::Listener {
   Sleepers sleepers_{groups_, links_};
   Balancer balancer_{groups_, links_};
   std::deque<GroupId> unstarted_;
-  std::set<GroupId> receiving_;                              // a large snapshot, perhaps not any more
+  std::map<GroupId, Transfer> receiving_;                    // a large snapshot, perhaps not any more
   std::map<GroupId, std::shared_ptr<Delivery>> deliveries_;  // by parent
   std::unique_ptr<CopyReplay> replay_;
   std::size_t lines_ = 0;  // since the last tick

@@ -41,6 +41,9 @@ void HostLinks::tick(std::span<const Member> hosts, Duration timeout) {
   for (auto& [id, peer] : peers_) {
     if (pause > timeout / 2) peer.heard_at = std::min(now, peer.heard_at + pause);
     if (now >= peer.heard_at + timeout) on_stopped(id);
+    peer.probation.set_election_timeout(timeout);
+    while (!peer.handed_at.empty() && now >= peer.handed_at.front() + timeout)
+      peer.handed_at.pop_front();
   }
   std::erase_if(peers_, [&](const auto& peer) {
     return !peer.second.is_up && std::ranges::find(hosts, peer.first, &Member::id) == hosts.end();
@@ -122,6 +125,7 @@ void HostLinks::take_beat(NodeId host, Beat beat) {
   if (peer.last.run != beat.run) on_stopped(host);
   const bool has_lapsed = peer.is_up && peer.last.lapses != beat.lapses;
   if (!std::exchange(peer.is_up, true)) listener_.on_host_back(host);
+  peer.probation.hear(executor_.now(), executor_.now() - peer.heard_at);
   peer.heard_at = executor_.now();
   if (has_lapsed) listener_.on_lapse(host);
   listener_.on_notes(host, beat);
@@ -141,8 +145,9 @@ void HostLinks::on_unreachable(NodeId peer) {
 
 void HostLinks::on_stopped(NodeId peer) {
   const auto found = peers_.find(peer);
-  if (connections_ != nullptr && found != peers_.end() && std::exchange(found->second.is_up, false))
-    listener_.on_host_gone(peer);
+  if (connections_ == nullptr || found == peers_.end() || !std::exchange(found->second.is_up, false)) return;
+  found->second.probation.fail(executor_.now());
+  listener_.on_host_gone(peer);
 }
 
 }  // namespace keel::multi

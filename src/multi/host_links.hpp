@@ -1,8 +1,10 @@
 #pragma once
 
+#include <deque>
 #include <map>
 
 #include "multi/fair_queue.hpp"
+#include "multi/probation.hpp"
 #include "multi/records.hpp"
 #include "transport/tcp/tcp_hub.hpp"
 
@@ -15,6 +17,9 @@ struct PeerHost {
   bool is_up = false;
   int rank = 0;    // its priority, less that of this host
   Beat next = {};  // the notes for it, and the lapses so far
+  Probation probation = {};
+  std::deque<Instant> handed_at =
+      {};  // for each leadership that was handed to it lately, and that its beats may not count yet
 };
 
 // Carries the messages of all groups of a host over the connections of its catalogue, and the beats between the hosts. The beats stand in
@@ -57,8 +62,9 @@ class HostLinks final : public TransportReceiver {
   [[nodiscard]] NodeId self() const { return self_; }
   [[nodiscard]] bool is_up(NodeId host) const;
   [[nodiscard]] const std::map<NodeId, PeerHost>& peers() const { return peers_; }
-  // A leadership is on its way there, which its next beat will count.
-  void count_transfer(NodeId host) { ++peers_[host].last.leads; }
+  // A leadership is on its way there.
+  void count_transfer(NodeId host) { peers_[host].handed_at.push_back(executor_.now()); }
+  [[nodiscard]] bool is_on_probation(const PeerHost& peer) const { return !peer.probation.is_over(executor_.now()); }
 
   void send(PeerMessage message);
   // After the turns of all groups that are ready now.

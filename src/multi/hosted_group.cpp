@@ -114,7 +114,13 @@ bool HostedGroup::is_worth_a_snapshot(const SnapshotSituation& now) const {
   constexpr std::uint64_t least_bytes = 16u << 10;
   const bool is_short_of_space = now.log.free_bytes < shared_.options.log_bytes / 4;
   const std::uint64_t enough = std::max(now.snapshot_bytes, is_short_of_space ? 0 : shared_.listener.share_of_log());
-  return now.log_bytes >= std::max(least_bytes, enough) && machine_->may_save();
+  return (now.log_bytes >= std::max(least_bytes, enough) || has_snapshot_from_before_split()) && machine_->may_save();
+}
+
+bool HostedGroup::has_snapshot_from_before_split() const {
+  if (split_at_ == Index()) return false;
+  const std::vector<SnapshotInfo> stored = node_->snapshots();
+  return !stored.empty() && stored.front().base.position.index < split_at_ && stored.size() <= 2;
 }
 
 void HostedGroup::stop(Error why) {
@@ -129,6 +135,18 @@ void HostedGroup::stop(Error why) {
   calls_.stop();
   if (node_ != nullptr) node_->stop();
   consumers_->stop();
+}
+
+void HostedGroup::fail_with(const Error& why) {
+  stop({ErrorCode::stopping, fmt::format("group {} has stopped on this host: {}", id().value(), why.message)});
+  shared_.listener.on_event(*this, NodeFailed{why});
+}
+
+// The snapshot spares a restart the split, and begins to free the space of the child's keys.
+void HostedGroup::confirm_split(Index created) {
+  machine_->confirm_split(created);
+  split_at_ = raft_->last_applied();
+  if (machine_->may_save()) node_->take_snapshot([](const Result<Index>&) {});
 }
 
 void HostedGroup::release() {

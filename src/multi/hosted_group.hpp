@@ -77,6 +77,8 @@ class HostedGroup final : private Observer {
   void start();
   // Answers all calls. May be called from any callback, because it destroys nothing.
   void stop(Error why);
+  // The same, and reports the replica as failed.
+  void fail_with(const Error& why);
   // Afterwards, and not from a callback of this replica.
   void release();
   [[nodiscard]] bool is_waiting() const { return state_ == State::waiting; }
@@ -94,7 +96,8 @@ class HostedGroup final : private Observer {
   void hurry_first_election();
   // A leader raises its group to this format level. Call it now and then while the replica is awake.
   void raise_format(std::uint32_t level);
-  // These two only with a node.
+  // These three only with a node.
+  void confirm_split(Index created);
   [[nodiscard]] bool sleep(Task woken);
   [[nodiscard]] client::Service& service();
 
@@ -106,6 +109,7 @@ class HostedGroup final : private Observer {
   Result<void> make_machine();
   Result<void> start_node();
   [[nodiscard]] bool is_worth_a_snapshot(const SnapshotSituation& now) const;
+  [[nodiscard]] bool has_snapshot_from_before_split() const;
   [[nodiscard]] std::shared_ptr<client::ConsumerHub> make_consumers();
   [[nodiscard]] EventMask wants() const override { return bit_of<RoleChanged>(); }
   void on_event(const Event& event) override;
@@ -118,6 +122,7 @@ class HostedGroup final : private Observer {
   bool has_failed_ = false;
   bool is_published_ = false;  // and has slept since
   Instant next_raise_{};
+  Index split_at_;       // what was applied when the last split was confirmed
   Error why_stopped_{};  // set before the state says so
 
   mutable std::mutex mutex_;  // guards this group

@@ -20,7 +20,7 @@ void LoopLinks::lapse() {
 }
 
 void LoopLinks::count_transfer(NodeId host) {
-  ++peers_[host].leads;
+  ++peers_[host].arriving;
   to_host_.send([&links = links_, host] { links.count_transfer(host); });
 }
 

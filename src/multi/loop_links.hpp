@@ -13,7 +13,9 @@ struct PeerState {
   bool is_up = false;
   bool is_draining = false;
   std::uint64_t leads = 0;
-  int rank = 0;  // its priority in the catalogue, less that of this host
+  int rank = 0;                // its priority in the catalogue, less that of this host
+  std::uint64_t arriving = 0;  // leaderships from this host, which `leads` may lack
+  bool is_on_probation = false;
 };
 using PeerStates = std::map<NodeId, PeerState>;
 

@@ -65,7 +65,12 @@ void Loops::deliver_notes(NodeId host, const Beat& beat) {
 void Loops::tick(bool is_draining) {
   GroupLoop::Tick tick{.peers = {}, .is_draining = is_draining};
   for (const auto& [id, peer] : links_.peers())
-    tick.peers[id] = {peer.is_up, peer.last.is_draining, peer.last.leads, peer.rank};
+    tick.peers[id] = {.is_up = peer.is_up,
+                      .is_draining = peer.last.is_draining,
+                      .leads = peer.last.leads,
+                      .rank = peer.rank,
+                      .arriving = peer.handed_at.size(),
+                      .is_on_probation = links_.is_on_probation(peer)};
   const Lane& balancing = lanes_[ticks_++ % lanes_.size()];
   for (Lane& lane : lanes_) {
     if (lane.open_ticks == patience_) {

@@ -5,12 +5,12 @@
 #include <fmt/format.h>
 
 #include "group/genesis.hpp"
+#include "multi/both_logs.hpp"
 #include "storage/catalogue_group.hpp"
 
 namespace keel::multi {
 namespace {
 
-constexpr std::string_view prefix_of_shared_log = "groups.";
 // A group may always receive this much at a time, however much others have waiting for the disk.
 constexpr std::size_t least_append_bytes = 4u << 10;
 
@@ -56,6 +56,7 @@ MultiHost::MultiHost(Platform& platform, HostOptions options, std::vector<Execut
 
 Result<void> MultiHost::open_catalogue() {
   if (auto valid = check(options_); !valid) return valid;
+  if (auto whole = check_catalogue_is_there(platform_, options_.directory); !whole) return whole;
   const auto tune = [](ReplicaSettings& settings) {
     settings.log.segment_bytes = 4u << 20;
     settings.node.snapshot_log_bytes = 4u << 20;
@@ -98,7 +99,7 @@ void MultiHost::open(Completion<void> done) {
         stop();
       });
   opened_ = std::move(done);
-  log_->open([this, cluster](Result<void> opened) {
+  auto finish = [this, cluster](Result<void> opened) {
     if (opened) opened = start(cluster);
     if (!opened) {
       Error& why = opened.error();
@@ -106,7 +107,9 @@ void MultiHost::open(Completion<void> done) {
       if (why.code == ErrorCode::io) why.code = ErrorCode::storage_failed;
     }
     if (opened_) std::exchange(opened_, nullptr)(std::move(opened));
-  });
+  };
+  auto whole = check_shared_log_is_there(core_.disk(), core_.group().node().raft().log().last().index);
+  whole ? log_->open(std::move(finish)) : finish(std::move(whole));
 }
 
 Result<void> MultiHost::start(ClusterId cluster) {
@@ -137,8 +140,23 @@ void MultiHost::tick() {
   if (!std::exchange(was_disk_stalled_, is_stalled) && is_stalled)
     on_line(LogSubject::log, LogLevel::warn, "the disk is not responding: handing over all leaderships");
   parts_->loops.tick(parts_->management.is_draining() || is_stalled);
+  if (parts_->management.is_draining()) hand_over_catalogue();
   beat();
   follow_soon();
+}
+
+// A host with a lower priority would hand it back.
+void MultiHost::hand_over_catalogue() {
+  Node& node = core_.group().node();
+  const auto* leader = std::get_if<Leader>(&node.raft().role_state());
+  if (leader == nullptr || leader->transfer || is_closing_) return;
+  for (const Progress& peer : leader->peers) {
+    const auto host = links_.peers().find(peer.id);
+    if (host == links_.peers().end() || !host->second.is_up || host->second.last.is_draining || host->second.rank < 0)
+      continue;
+    if (node.raft().cluster().can_lead(peer.id) && peer.is_fit && peer.match >= node.raft().commit())
+      return node.transfer_leadership(peer.id, {});
+  }
 }
 
 void MultiHost::beat() {

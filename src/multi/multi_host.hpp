@@ -54,6 +54,7 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   [[nodiscard]] Result<void> start(ClusterId cluster);
   void on_core_stopped();
   void tick();
+  void hand_over_catalogue();
   void follow_soon();
   void beat();
   [[nodiscard]] bool is_draining() const { return parts_->management.is_draining() || parts_->stall(); }

@@ -116,6 +116,9 @@ std::string encode_record(const Record& record) {
   ByteWriter out(bytes);
   out.put(record_format);
   put_part(out, record);
+  if constexpr (std::same_as<Record, Listings>) {
+    if (!record.refused_on.empty()) put_part(out, record.refused_on);
+  }
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
@@ -128,6 +131,12 @@ Result<Record> decode_record(ByteView bytes) {
   }
   Record record;
   take_part(in, record);
+  if constexpr (std::same_as<Record, Listings>) {
+    if (in.ok() && in.left() > 0) {
+      take_part(in, record.refused_on);
+      in.require(!record.refused_on.empty());
+    }
+  }
   if (!in.ok() || in.left() != 0) return fail(ErrorCode::corrupt, "malformed record of a group");
   return record;
 }

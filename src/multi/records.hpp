@@ -81,6 +81,7 @@ struct Request {
     split,   // `group` is the child; `number` as for `create`
     born,    // host `from` has the child that was created at `version`
     refuse,  // a machine has refused to give or take that group's state: `number` is the error's code, and `data` its message
+             // `from` names the host if the others may have another result
     remove,
     import_backup,  // as `create`, but host `from` alone begins the group, at `birth`
   };
@@ -114,6 +115,8 @@ struct Listings {
   std::map<GroupId, Listing> groups;
   std::set<GroupId> removed;
   std::map<GroupId, Refusal> refusals;  // the last few, by child
+  // From format level 3 on: for an unborn child, the founders that have refused it. Stored only if there are any.
+  std::map<GroupId, Hosts> refused_on = {};
 
   bool operator==(const Listings&) const = default;
 };

@@ -38,7 +38,7 @@ GroupStatus Roll::status_of(const Listing& listing, const std::optional<ReplicaS
   return status;
 }
 
-// A catalogue that lags lacks some of the replicas here.
+// A catalogue that lags lacks some of the replicas here, and so does one that has forgotten why a split was refused.
 template <class Visit>
 void Roll::for_each_after(GroupId after, Visit visit) const {
   const Listings& listed = catalogue_.state();
@@ -51,7 +51,7 @@ void Roll::for_each_after(GroupId after, Visit visit) const {
     }
     if (next != listed.groups.end() && next->first == replica->id()) {
       goes_on = visit((next++)->second, state_of(*replica));
-    } else if (replica->label().since > listed.index) {
+    } else if (replica->label().since > listed.index || !listed.removed.contains(replica->id())) {
       goes_on = visit(Listing{replica->label().origin, steward_.voters_of(*replica)}, state_of(*replica));
     }
     replica = steward_.next_after(replica->id());

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include <fmt/format.h>
+
 #include "keel/node/restore.hpp"
 #include "keel/raft/configurations.hpp"
 #include "keel/raft/random.hpp"
@@ -89,19 +91,38 @@ void Steward::run() {
   needs_.loops.tell_all([room](GroupLoop& loop) { loop.start_waiting(room); });
 }
 
+// Ending one split can let its parent apply the next.
 void Steward::confirm_splits() {
-  std::erase_if(splits_, [this](const auto& each) {
-    const auto& [parent, split] = each;
+  std::vector<GroupId> ended;
+  for (const auto& [parent, split] : splits_) {
     const Listing* const child = catalogue_.find(split.child);
-    if (catalogue_.state().index < split.created ||
-        (child != nullptr && child->is_unborn && child->origin.created == split.created))
-      return false;
-    needs_.loops.tell(parent, [id = parent, created = split.created](GroupLoop& loop) {
-      const HostedGroup* const group = loop.find_started(id);
-      if (group != nullptr && group->node() != nullptr) group->machine().confirm_split(created);
-    });
-    return true;
+    const bool is_open = child != nullptr && child->is_unborn && child->origin.created == split.created;
+    if (catalogue_.state().index >= split.created && !is_open) ended.push_back(parent);
+  }
+  for (const GroupId parent : ended) {
+    if (!is_stopped_) end_split(parent, std::move(splits_.extract(parent).mapped()));
+  }
+}
+
+// A replica whose machine had another result than the catalogue has saved no snapshot since, so its next start tries the split again.
+void Steward::end_split(GroupId parent, OpenSplit split) {
+  const Listing* const child = catalogue_.find(split.child);
+  const auto refusal = catalogue_.state().refusals.find(split.child);
+  const bool was_born = child != nullptr && child->origin.created == split.created;
+  const bool was_refused = refusal != catalogue_.state().refusals.end() && refusal->second.created == split.created;
+  std::optional<std::string> difference;
+  if (was_born && split.refusal)
+    difference = "its state machine has refused what the others did: " + split.refusal->message;
+  if (was_refused && !split.refusal) difference = "the split was refused elsewhere: " + refusal->second.error.message;
+  needs_.loops.tell(parent, [parent, id = split.child, created = split.created, difference](GroupLoop& loop) {
+    HostedGroup* const group = loop.find_started(parent);
+    if (group == nullptr || group->node() == nullptr) return;
+    if (!difference) return group->confirm_split(created);
+    group->fail_with({ErrorCode::failed, fmt::format("this replica differs since group {} was split off, because {}; "
+                                                     "restart this host, or move the replica",
+                                                     id.value(), *difference)});
   });
+  if (split.resume) split.resume({});
 }
 
 // A removed replica serves until the news has reached its loop.
@@ -117,14 +138,29 @@ void Steward::confirm(Index index) {
   followed_ < last_removal_ ? needs_.loops.survey(false, when_durable) : when_durable();
 }
 
+// Whether the catalogue says that this replica's group is gone. An unborn replica has nothing that its parent lacks.
+bool Steward::is_given_up(const Label& label) const {
+  const Listings& state = catalogue_.state();
+  const auto refusal = state.refusals.find(label.origin.group);
+  return label.state == Label::State::unborn || state.removed.contains(label.origin.group) ||
+         (refusal != state.refusals.end() && refusal->second.created >= label.origin.created);
+}
+
 void Steward::follow(GroupId id) {
-  if (births_.contains(id)) return;  // it is due again afterwards
   const std::optional<Label> label = label_of(id);
+  if (births_.contains(id)) {
+    // A child may wait for space forever. Any other birth ends, and is due again then.
+    if (label->origin.parent == GroupId() || !catalogue_.state().removed.contains(id)) return;
+    births_.erase(id);
+  }
   if (label && label->since > catalogue_.state().index) return;
   const Listing* const listing = catalogue_.find(id);
   const NodeId self = needs_.self;
   const Index wanted = listing != nullptr && listing->holders.contains(self) ? listing->holders.at(self) : Index();
-  if (label && label->state != Label::State::removed && label->since != wanted) remove(id, label->since);
+  if (label && label->state != Label::State::removed && label->since != wanted) {
+    if (listing == nullptr && !is_given_up(*label)) return;
+    remove(id, label->since);
+  }
   const bool is_new =
       !label || wanted > label->since || (wanted == label->since && label->state == Label::State::unborn);
   if (wanted != Index() && is_new) create(*listing, wanted);
@@ -148,6 +184,7 @@ void Steward::remove(GroupId id, Index since) {
   std::unique_lock lock(mutex_);
   const auto removed = replicas_.extract(id);
   lock.unlock();
+  splits_.erase(id);
   if (removed) {
     needs_.loops.tell(id, [id](GroupLoop& loop) { loop.remove(id); });
     removed.mapped().stores->close();
@@ -167,10 +204,13 @@ void Steward::add(Label label) {
 // A replica of the parent that came here after the split only replays it. This host's part in the child, if any, is in the past.
 void Steward::deliver(AppliedSplit split, Completion<void> done) {
   const Origin& child = split.child;
-  splits_[split.parent] = {child.group, child.created, split.state ? std::nullopt : std::optional(split.state.error())};
   needs_.moved_on();
+  // If the others have split, this machine would go on accepting commands for the child's keys.
+  if (!split.state)
+    return void(splits_[split.parent] = {child.group, child.created, split.state.error(), std::move(done)});
+  splits_[split.parent] = {child.group, child.created, std::nullopt};
   const bool is_founder = std::ranges::binary_search(child.founders, needs_.self) && split.parent_since < child.created;
-  is_founder&& split.state ? bear(child, split.birth, std::move(*split.state), std::move(done)) : done({});
+  is_founder ? bear(child, split.birth, std::move(*split.state), std::move(done)) : done({});
 }
 
 // A replica that was to get the state from its peers has no snapshot until then.
@@ -245,6 +285,7 @@ void Steward::stop() {
 
 void Steward::release() {
   births_.clear();
+  splits_.clear();
   const std::scoped_lock lock(mutex_);
   replicas_.clear();
 }

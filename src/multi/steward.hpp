@@ -13,7 +13,8 @@ namespace keel::multi {
 // of a group ever creates one. Lives on the host's executor.
 //
 // The catalogue is replayed after each restart, and may then say what is long past. So each replica has a label with the entry that has
-// put it here, which outlasts the replica. Only a later entry than that can remove it, or create another.
+// put it here, which outlasts the replica. Only a later entry than that can remove it, or create another. A replica that the catalogue
+// does not know stays: it may be the last copy.
 class Steward {
  public:
   struct Needs {
@@ -73,11 +74,14 @@ class Steward {
     GroupId child;
     Index created;
     std::optional<Error> refusal;
+    Completion<void> resume = {};  // after a refusal the parent applies nothing until the outcome is known
   };
 
   void follow(GroupId id);
   void confirm(Index index);
   void confirm_splits();
+  void end_split(GroupId parent, OpenSplit split);
+  [[nodiscard]] bool is_given_up(const Label& label) const;
   void create(const Listing& listing, Index since);
   void remove(GroupId id, Index since);
   void finish_birth(Label label, Completion<void> done);

@@ -1,0 +1,212 @@
+// Hosts whose disks are damaged or have lost files, and machines that disagree about a split.
+#include <map>
+#include <set>
+
+#include "keel/port/forwarding_machine.hpp"
+#include "virtual_hosts.hpp"
+
+namespace keel::test {
+namespace {
+
+using testing::HasSubstr;
+
+class GroupDamage : public HostsTest {
+ protected:
+  using Files = std::map<std::string, std::vector<std::byte>>;
+
+  static std::string key_of(int write) { return fmt::format("key-{:03}", write); }
+  void found_with_long_logs() {
+    found(3, [](HostOptions& options) { options.log_bytes = options.segment_bytes = 1u << 20; });
+    create_many(1);
+  }
+  void write_all(bool is_pipelined) {
+    int done = 0;
+    for (int write = 0; write < 100; ++write) {
+      begin_add(1, 1, key_of(write), 10s, [&](const Result<std::string>& reply) { done += reply ? 1 : 0; });
+      if (!is_pipelined) run_until([&] { return done > write; });
+    }
+    ASSERT_TRUE(run_until([&] { return done == 100; }));
+    ASSERT_EQ(add(1, 1, "last"), "1");
+    run_for(2s);
+  }
+  void flip(std::uint64_t id, int write) { ASSERT_EQ(flip_first(server(id).computer.media, key_of(write)), 1); }
+  void expect_all_writes() {
+    for (std::uint64_t id = 1; id <= 3; ++id)
+      start(id);
+    for (std::uint64_t id = 1; id <= 3; ++id) {
+      for (int write = 0; write < 100; ++write)
+        ASSERT_EQ(get(id, 1, key_of(write), 30s), "1") << "write " << write << " on host " << id;
+    }
+  }
+  Files take_files(std::uint64_t id, bool of_groups) {
+    Files taken;
+    sim::SimMedia& media = server(id).computer.media;
+    for (const std::string& name : media.files()) {
+      if (name.starts_with("groups.") != of_groups || name == "identity") continue;
+      taken[name] = media.contents(name);
+      media.erase(name);
+    }
+    return taken;
+  }
+};
+INSTANTIATE_TEST_SUITE_P(Threads, GroupDamage, one_thread_and_three);
+
+TEST_P(GroupDamage, EachHostRepairsAnotherEntryFromThePeers) {
+  found_with_long_logs();
+  write_all(false);
+  kill_all();
+  for (std::uint64_t id = 1; id <= 3; ++id)
+    flip(id, 10 * static_cast<int>(id));
+  expect_all_writes();
+  kill_all();
+  start(1);
+  start(2);
+  EXPECT_EQ(get(1, 1, key_of(10)), "1") << "the repair is durable";
+}
+
+TEST_P(GroupDamage, AFlippedBitCostsOneEntryOfThoseThatWereWrittenTogether) {
+  found_with_long_logs();
+  write_all(true);
+  kill_all();
+  for (std::uint64_t id = 1; id <= 3; ++id)
+    flip(id, 10 * static_cast<int>(id));
+  expect_all_writes();
+}
+
+TEST_P(GroupDamage, TwoHostsRepairEachOtherWhileTheThirdLags) {
+  found_with_long_logs();
+  kill(3);
+  write_all(false);
+  kill_all();
+  flip(1, 10);
+  flip(2, 20);
+  expect_all_writes();
+}
+
+TEST_P(GroupDamage, AHostWithoutOneOfItsTwoLogsIsRefusedUntilTheFilesAreBack) {
+  found(3);
+  ASSERT_TRUE(create({1, {1, 2, 3}}));
+  ASSERT_TRUE(create({2, {1}}));
+  for (const bool of_groups : {true, false}) {
+    const std::string count = add(1, 2, "a");
+    kill(1);
+    const Files taken = take_files(1, of_groups);
+    for (int starts = 0; starts < 2; ++starts) {
+      const Result<void> started = try_start(1);
+      ASSERT_EQ(code_of(started), ErrorCode::corrupt);
+      EXPECT_THAT(started.error().message, HasSubstr("put the missing files back"));
+    }
+    for (const auto& [name, bytes] : taken)
+      server(1).computer.media.put(name, bytes);
+    start(1);
+    run_for(5s);
+    EXPECT_EQ(get(1, 2, "a"), count);
+    EXPECT_EQ(add(1, 1, "a"), count);
+  }
+}
+
+TEST_P(GroupDamage, AReplicaThatTheCatalogueDoesNotKnowIsKeptAndListed) {
+  found(1);
+  ASSERT_TRUE(create({1, {1}}));
+  EXPECT_EQ(add(1, 1, "a"), "1");
+  kill(1);
+  const Files groups = take_files(1, true);
+  lose_disk(1);
+  start(1);
+  run_for(5s);
+  kill(1);
+  take_files(1, true);
+  for (const auto& [name, bytes] : groups)
+    server(1).computer.media.put(name, bytes);
+  start(1);
+  for (std::uint64_t group = 2; group < 8; ++group)
+    ASSERT_TRUE(create({group, {1}}));
+  EXPECT_EQ(get(1, 1, "a"), "1");
+  EXPECT_EQ(list(1).groups.at(0).info.id, 1u);
+}
+
+TEST_P(GroupDamage, AMistypedAddressCanBeCorrected) {
+  found(3, [](HostOptions& options) {
+    if (options.id == 3) options.hosts[1] = "10.0.0.9:7101";
+  });
+  kill(3);
+  server(3).options.hosts = server(1).options.hosts;
+  start(3);
+  ASSERT_TRUE(create({1, {1, 2, 3}}));
+  EXPECT_EQ(add(3, 1, "a"), "1");
+}
+
+TEST_P(GroupDamage, AHostThatRestartsWithoutSessionsServesNoOtherState) {
+  found(3, [](HostOptions& options) { options.sessions.emplace(); });
+  create_many(1);
+  EXPECT_EQ(add(add_client(true), 1, "a"), "1");
+  kill(3);
+  server(3).options.sessions.reset();
+  start(3);
+  run_for(3s);
+  EXPECT_THAT(get(3, 1, "a"), HasSubstr("SessionMachine"));
+  EXPECT_EQ(get(1, 1, "a"), "1");
+}
+
+// Counters whose `split` fails when the test says so.
+class FlakyCounters final : public ForwardingMachine, public Splittable {
+ public:
+  FlakyCounters(std::unique_ptr<Counters> own, std::function<bool()> fails)
+      : ForwardingMachine(*own), own_(std::move(own)), fails_(std::move(fails)) {}
+  Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& info) override {
+    if (fails_()) return fail(ErrorCode::io, "no space for temporary files");
+    return own_->split(info);
+  }
+
+ private:
+  const std::unique_ptr<Counters> own_;
+  const std::function<bool()> fails_;
+};
+
+class DisputedSplit : public HostsTest {
+ protected:
+  void begin() {
+    found(3, [this](HostOptions& options) {
+      options.make_machine = [this, id = options.id](const GroupInfo&) {
+        return std::make_unique<FlakyCounters>(std::make_unique<Counters>(),
+                                               [this, id] { return failing_.contains(id); });
+      };
+    });
+    create_many(1);
+    ASSERT_EQ(add(1, 1, "z"), "1");
+  }
+
+  std::set<std::uint64_t> failing_;
+};
+INSTANTIATE_TEST_SUITE_P(Threads, DisputedSplit, one_thread_and_three);
+
+TEST_P(DisputedSplit, OneMachineThatRefusesStopsOnlyItsOwnReplica) {
+  begin();
+  const std::uint64_t odd = leader_of(1);
+  const std::uint64_t other = odd % 3 + 1;
+  failing_ = {odd};
+  const Index before = replica(odd, 1)->raft()->commit();
+  on(other).split(GroupId(1), {2, "m"}, 20s, [](const Result<void>&) {});
+  ASSERT_TRUE(run_until([&] { return replica(odd, 1)->raft()->commit() > before; }));
+  EXPECT_NE(add(odd, 1, "z"), "2") << "the key is the child's";
+  ASSERT_TRUE(split(1, {2, "m"}, other));
+  EXPECT_EQ(add(other, 2, "z"), "2");
+  EXPECT_EQ(add(other, 1, "z"), "elsewhere");
+  EXPECT_THAT(add(odd, 1, "a"), HasSubstr("no space for temporary files"));
+  failing_.clear();
+  start(odd);
+  EXPECT_EQ(add(odd, 1, "z"), "elsewhere");
+  EXPECT_EQ(add(odd, 2, "z"), "3");
+}
+
+TEST_P(DisputedSplit, OneMachineThatSplitsAloneStopsOnlyItsOwnReplica) {
+  begin();
+  failing_ = {1, 2};
+  EXPECT_EQ(code_of(split(1, {2, "m"})), ErrorCode::io);
+  run_for(5s);
+  EXPECT_EQ(add(1, 1, "z"), "2");
+  EXPECT_THAT(add(3, 1, "z"), HasSubstr("refused elsewhere"));
+}
+
+}  // namespace
+}  // namespace keel::test

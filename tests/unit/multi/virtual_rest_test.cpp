@@ -1,0 +1,193 @@
+// Changes that cannot end hold up nothing else, and hosts come to rest.
+#include "virtual_hosts.hpp"
+
+namespace keel::test {
+namespace {
+
+class GroupRest : public HostsTest {
+ protected:
+  std::uint64_t leads(std::uint64_t id) { return list(id, {.limit = 0}).led_here; }
+  std::uint64_t sum_of_terms(std::uint64_t groups) {
+    std::uint64_t sum = 0;
+    for (std::uint64_t group = 1; group <= groups; ++group) {
+      Term highest;
+      for (std::uint64_t id = 1; id <= size(); ++id) {
+        if (const auto each = replica(id, group); each && each->raft())
+          highest = std::max(highest, each->raft()->term());
+      }
+      sum += highest.value();
+    }
+    return sum;
+  }
+  void freeze(std::uint64_t id, Duration time) {
+    server(id).process->on_each_thread(&sim::SimExecutor::pause);
+    run_for(time);
+    server(id).process->on_each_thread(&sim::SimExecutor::resume);
+  }
+};
+INSTANTIATE_TEST_SUITE_P(Threads, GroupRest, one_thread_and_three);
+
+TEST_P(GroupRest, AGroupWithoutAMajorityCanBeRemovedInTheMiddleOfASplit) {
+  found(5);
+  create_many(1, {1, 4, 5});
+  kill(4);
+  kill(5);
+  EXPECT_EQ(code_of(split(1, {2, "m"})), ErrorCode::timed_out);
+  EXPECT_EQ(code_of(remove(2)), ErrorCode::conflict);
+  EXPECT_TRUE(remove(1));
+  EXPECT_TRUE(list(1).groups.empty());
+}
+
+TEST_P(GroupRest, AGroupWhoseChildDoesNotFitCanBeRemoved) {
+  found(1);
+  ASSERT_TRUE(create({1, {1}}));
+  for (char key = 'n'; key <= 'z'; ++key)
+    ASSERT_EQ(add(1, 1, std::string(40'000, key)), "1");
+  run_for(10s);
+  sim::SimMedia& media = server(1).computer.media;
+  media.set_capacity(media.used_bytes() + (200u << 10));
+  run_for(10s);
+  ASSERT_EQ(code_of(split(1, {2, "m"})), ErrorCode::timed_out);
+  EXPECT_TRUE(remove(1));
+  EXPECT_EQ(list(1).here, 0u);
+}
+
+TEST_P(GroupRest, MovesToAHostThatHasDiedHoldUpNoOtherChangeAndCanBeCancelled) {
+  constexpr std::uint64_t groups = 240;
+  found(5);
+  create_many(groups + 1);
+  for (std::uint64_t group = 1; group <= groups; ++group)
+    on(1).move(GroupId(group), {3, 4}, 1s, [](const Result<void>&) {});
+  ASSERT_TRUE(run_until(
+      [&] { return replica(4, groups) != nullptr && host(4).parts().steward.followed() > Index(2 * groups); }));
+  run_for(2ms);
+  kill(4);
+  run_for(3s);
+  EXPECT_TRUE(move(groups + 1, {3, 5}, 5s));
+  std::uint64_t ended = 0;
+  for (std::uint64_t group = 1; group <= groups; ++group)
+    on(1).move(GroupId(group), {4, 3}, 20s, [&](const Result<void>& done) { ended += done ? 1 : 0; });
+  EXPECT_TRUE(run_until([&] { return ended == groups; }, 20s)) << ended;
+}
+
+TEST_P(GroupRest, LeadershipsComeToRestOnSlowDisks) {
+  constexpr std::uint64_t groups = 200;
+  found(5);
+  std::uint64_t created = 0;
+  for (std::uint64_t group = 1; group <= groups; ++group) {
+    const std::uint64_t step = 1 + (group / 5 % 2);
+    on(1).create({group, {1 + (group % 5), 1 + ((group + step) % 5), 1 + ((group + (2 * step)) % 5)}}, 1min,
+                 [&](const Result<void>& done) { created += done ? 1 : 0; });
+  }
+  ASSERT_TRUE(run_until([&] { return created == groups; }));
+  run_for(5s);
+  for (std::uint64_t id = 1; id <= 5; ++id)
+    server(id).computer.media.slow_down(30ms);
+  kill(3);
+  run_for(5s);
+  const std::uint64_t before = sum_of_terms(groups);
+  start(3);
+  run_for(15s);
+  EXPECT_TRUE(is_quiet());
+  EXPECT_GE(leads(3), groups / 5 - 4);
+  EXPECT_LE(sum_of_terms(groups) - before, 2 * groups / 5);
+}
+
+TEST_P(GroupRest, AHostThatKeepsFreezingGetsNoLeadershipsUntilItHasBeenWellForAWhile) {
+  found(3);
+  create_many(30);
+  for (int round = 0; round < 6; ++round) {
+    freeze(3, 2500ms);
+    run_for(2500ms);
+    if (round > 0) {
+      EXPECT_EQ(leads(3), 0u) << round;
+    }
+  }
+  EXPECT_TRUE(poll_until([&] { return leads(3) >= 8; }, 70s));
+}
+
+TEST_P(GroupRest, ADrainedHostDoesNotLeadTheCatalogue) {
+  found(3);
+  const auto leader = [&] { return host(1).core().group().node().raft().leader().value(); };
+  const std::uint64_t drained = leader();
+  EXPECT_TRUE(wait<void>([&](Completion<void> done) { on(drained).drain(5s, std::move(done)); }));
+  run_for(1s);
+  EXPECT_THAT(leader(), testing::AllOf(testing::Ne(drained), testing::Ne(0u)));
+}
+
+TEST_P(GroupRest, AGroupWithoutAMajorityLeavesRoomForTheCallsOfOthers) {
+  found(5, [](HostOptions& options) { options.memory_bytes = multi::Budget::least_bytes; });
+  ASSERT_TRUE(create({1, {1, 4, 5}}));
+  ASSERT_TRUE(create({2, {1, 2, 3}}));
+  Remote& client = add_client(false);
+  EXPECT_EQ(add(client, 2, "a"), "1");
+  kill(4);
+  kill(5);
+  run_for(3s);
+  const std::string command = "a" + std::string((1u << 20) - 1, ' ');
+  for (int count = 0; count < 70; ++count) {
+    begin_add(1, 1, command, 1min, [](const Result<std::string>&) {});
+    client.call(client::RequestKind::command, 1, command, 1min, [](const Result<std::string>&) {});
+  }
+  EXPECT_THAT(add(1, 1, command), testing::StartsWith("overloaded"));
+  EXPECT_THAT(add(client, 1, command), testing::StartsWith("overloaded"));
+  EXPECT_EQ(add(1, 2, command), "2");
+  EXPECT_EQ(add(client, 2, command), "3");
+}
+
+TEST_P(GroupRest, AfterASplitTheParentDropsTheSnapshotsThatHaveTheChildsKeys) {
+  found(1);
+  create_many(1, {1});
+  for (char key = 'n'; key <= 'z'; ++key)
+    ASSERT_EQ(add(1, 1, std::string(40'000, key)), "1");
+  ASSERT_TRUE(split(1, {2, "m"}));
+  run_for(1s);
+  EXPECT_EQ(add(1, 1, "a"), "1");
+  run_for(1s);
+  for (const SnapshotInfo& snapshot : replica(1, 1)->node()->snapshots())
+    EXPECT_LT(snapshot.bytes, 1000u);
+}
+
+TEST_P(GroupRest, GroupsThatWroteInTurnsCatchUpAndRestartWithFewReads) {
+  constexpr std::uint64_t groups = 50;
+  constexpr std::uint64_t rounds = 100;
+  found(3, [](HostOptions& options) { options.log_bytes = options.segment_bytes = 16u << 20; });
+  create_many(groups);
+  kill(3);
+  std::uint64_t written = 0;
+  for (std::uint64_t round = 1; round <= rounds; ++round) {
+    for (std::uint64_t group = 1; group <= groups; ++group)
+      begin_add(1, group, "a" + std::string(100, ' '), 10s, [&](const Result<std::string>&) { ++written; });
+    ASSERT_TRUE(run_until([&] { return written == round * groups; }));
+  }
+  ASSERT_TRUE(poll_until([&] { return is_quiet(); }));
+  const auto reads = [&] {
+    return server(1).computer.media.ops(sim::DiskOp::read) + server(2).computer.media.ops(sim::DiskOp::read);
+  };
+  for (const std::uint64_t id : {3, 1}) {
+    const std::uint64_t before = reads();
+    start(id);
+    for (std::uint64_t group = 1; group <= groups; ++group)
+      ASSERT_EQ(get(id, group, "a"), std::to_string(rounds));
+    EXPECT_LT(reads() - before, groups * rounds / 20) << "host " << id;
+  }
+}
+
+TEST_P(GroupRest, AClientStaysWithItsHostsWhileOneGroupIsDownAndAnEmptyClusterRuns) {
+  found(3);
+  ASSERT_TRUE(create({1, {1, 2, 3}}));
+  ASSERT_TRUE(create({2, {3}}));
+  add_server().options.start = Start::new_cluster;
+  Remote& client = add_client(false);
+  EXPECT_EQ(add(client, 1, "a"), "1");
+  start(4);
+  run_for(3s);
+  ASSERT_TRUE(create({1, {4}}, 4));
+  kill(3);
+  for (const std::uint64_t group : {2, 9, 2, 9})
+    EXPECT_NE(add(client, group, "a"), "1");
+  EXPECT_EQ(add(client, 1, "a"), "2");
+}
+
+}  // namespace
+}  // namespace keel::test
