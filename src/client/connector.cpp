@@ -45,7 +45,9 @@ class Connector::Line final : public FrameConnection {
     if (!answer) return fail_with(answer.error());
     const auto history = history_in(*answer);
     if (history) history_ = *history;
-    const Result<void> admitted = known_.admit(history_, answer->leader != nobody);
+    // In a refusal or in the answer to a ping, a node that has failed still names its last leader.
+    const bool is_sure_of_leader = history || (has_sent_call_ && answer->id != 0 && !answer->error);
+    const Result<void> admitted = known_.admit(history_, is_sure_of_leader && answer->leader != nobody);
     if (state_ == State::comparing) return admitted ? begin_requests() : fail_with(admitted.error());
     if (history) return;
     // A refusal is still passed on, because it says that the command was not appended.
@@ -59,7 +61,10 @@ class Connector::Line final : public FrameConnection {
   void greet(ByteView frame) {
     const auto welcome = decode<Welcome>(frame);
     if (!welcome) return fail_with(welcome.error());
-    if (!welcome->reason.empty()) return fail_with({welcome->refusal, welcome->reason});
+    if (!welcome->reason.empty()) {
+      known_.note_refusal();
+      return fail_with({welcome->refusal, welcome->reason});
+    }
     welcome_ = *welcome;
     state_ = State::comparing;
     reader_.set_longest(max_body_bytes + max_overhead_bytes);

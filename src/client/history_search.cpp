@@ -26,13 +26,13 @@ void HistorySearch::ask_at(Instant when) {
 
 // A server tells its history when a connection begins, so each round makes new ones. A slow one has until the search could end.
 void HistorySearch::ask_all() {
-  constexpr auto rounds = static_cast<std::size_t>(KnownHistory::search_time / interval);
+  constexpr auto rounds = static_cast<std::size_t>(KnownHistory::search_time / KnownHistory::search_interval);
   timer_ = TimerId();
   if (!known_->continue_search()) return keep_probes(0);
   for (std::size_t server = 0; server < client_.servers(); ++server)
     probes_.emplace_back(client_.make_probe(server))->call({}, KnownHistory::search_time, [](const Result<Answer>&) {});
   keep_probes(rounds * client_.servers());
-  ask_at(executor_.now() + interval);
+  ask_at(executor_.now() + KnownHistory::search_interval);
 }
 
 void HistorySearch::keep_probes(std::size_t most) {

@@ -13,8 +13,6 @@ class Connector;
 // not do: they go only to some servers, and may end at any moment. Lives on the client's executor.
 class HistorySearch {
  public:
-  static constexpr Duration interval = std::chrono::milliseconds(500);
-
   HistorySearch(Connector& client, std::shared_ptr<KnownHistory> known, Executor& executor);
   ~HistorySearch();
   HistorySearch(const HistorySearch&) = delete;

@@ -74,6 +74,10 @@ Result<void> KnownHistory::admit(const HistoryRecord& history, bool has_leader) 
   return unrelated_history();
 }
 
+void KnownHistory::note_refusal() {
+  if (search_ && !has_source(search_->other)) search_->has_found_leader = true;
+}
+
 void KnownHistory::remember(HistoryId stored) {
   if (stored.number == 0) return;
   if (number() == 0 || (stored.number != number() && age_of(stored) > 0)) move_to({stored});
@@ -83,6 +87,8 @@ void KnownHistory::remember(HistoryId stored) {
 // A cluster that began empty, and that this client has only greeted, must not shut it out of the one that it was opened for.
 std::partial_ordering KnownHistory::age_of(HistoryId other) const {
   if (std::ranges::find(left_, other.number) != left_.end()) return std::partial_ordering::less;
+  if (other.number != last_used_.id.number && last_used_.id.number != 0 && compare_age(other, last_used_) < 0)
+    return std::partial_ordering::less;
   const std::partial_ordering age = compare_age(other, current_);
   return age < 0 && !is_used_ && !has_source(current_) ? std::partial_ordering::unordered : age;
 }
@@ -101,7 +107,8 @@ bool KnownHistory::continue_search() {
   if (!search_) return false;
   const Instant now = executor_.now();
   const bool is_long = search_->has_met_own && !has_source(search_->other);
-  if (!search_->has_found_leader && now < search_->began + (is_long ? long_search_time : search_time)) return true;
+  const Instant end = search_->began + (is_long ? long_search_time : search_time) + search_interval;
+  if (!search_->has_found_leader && now < end) return true;
   const Search ended = *search_;
   search_.reset();
   if (!ended.has_found_leader && now < ended.met_other + search_time / 2) move_to(ended.other);
@@ -109,8 +116,8 @@ bool KnownHistory::continue_search() {
 }
 
 void KnownHistory::move_to(const HistoryRecord& history) {
+  if (std::exchange(is_used_, false)) last_used_ = current_;
   current_ = history;
-  is_used_ = false;
   search_.reset();
 }
 

@@ -42,6 +42,8 @@ class KnownHistory {
   static constexpr Duration search_time = std::chrono::seconds(2);
   // If the other cluster began empty, and servers of the own one answer: they may be electing a leader.
   static constexpr Duration long_search_time = std::chrono::seconds(10);
+  // Between two rounds of questions. The last one begins when the time is over.
+  static constexpr Duration search_interval = std::chrono::milliseconds(250);
 
   explicit KnownHistory(const Executor& executor) : executor_(executor) {}
 
@@ -50,6 +52,8 @@ class KnownHistory {
   // A server has this history. Succeeds if the client may use that server; the history is then the current one, if it is known.
   // Error: `no_leader`, which is temporary, because a server with another history may take that address.
   Result<void> admit(const HistoryRecord& history, bool has_leader);
+  // A server has refused the connection, so its history is unknown. It may be the client's own, and only be full.
+  void note_refusal();
   // The program has stored this history with a consumer's position.
   void remember(HistoryId stored);
   // A server of the current history has answered a request without an error.
@@ -84,6 +88,7 @@ class KnownHistory {
   std::optional<Search> search_;
   HistoryRecord current_;
   bool is_used_ = false;
+  HistoryRecord last_used_;         // before the current one
   std::uint64_t confirmed_ = 0;     // the number of the latest history that was
   std::deque<std::uint64_t> left_;  // and of those before it
 };

@@ -187,8 +187,9 @@ Result<void> ClientPort::Connection::authorize(const client::Request& request) {
 }
 
 void ClientPort::Connection::announce_history() {
-  announced_ = port_.parts_.node.history();
-  send(client::history_answer(*announced_, port_.parts_.node.raft().leader()));
+  const Node& node = port_.parts_.node;
+  announced_ = node.history();
+  send(client::history_answer(*announced_, node.status().state == NodeState::running ? node.raft().leader() : nobody));
 }
 
 // Null if the client's requests are meant for this node's history.

@@ -183,6 +183,52 @@ TEST_P(OutlivingClient, WaitsLongerForItsOwnClusterWhileOneOfItsServersAnswers) 
   EXPECT_EQ(must(call(caller, RequestKind::read)).body, "a ");
 }
 
+TEST_P(OutlivingClient, StaysWithItsClusterWhileThatHasNoRoomForAConnection) {
+  Server& own = *found({1})[0];
+  own.options.clients.max_connections = 1;
+  Caller& caller = connect({1, 4});
+  must(call(caller, RequestKind::command, "a"));
+  Server& mistake = *found({4})[0];
+  serve({&own});
+  must(call(connect({1}), RequestKind::read));
+  EXPECT_FALSE(call(caller, RequestKind::command, "lost"));
+  EXPECT_EQ(read(mistake), "");
+}
+
+TEST_P(OutlivingClient, IsNotHeldBackByAFailedNodeThatRemembersItsLeader) {
+  Server& source = *found({9})[0];
+  const Backup backup = back_up(source);
+  source.stop();
+  Cluster first = restore(backup, {1, 2, 3}, {1, 2, 3});
+  serve(first);
+  std::ranges::partition(first, [](const Server* each) { return each->node().raft().role() == RoleName::leader; });
+  Caller& caller = connect();
+  must(call(caller, RequestKind::command, "a"));
+  first[2]->computer.media.fail_all(sim::DiskOp::write, true);
+  submit(*first[0], {"b"});
+  run_for(2s);
+  stop({first[0], first[1]});
+  serve(restore(backup, {first[0]->options.id, first[1]->options.id}, {1, 2, 3}));
+  EXPECT_EQ(must(call(caller, RequestKind::read)).body, "");
+}
+
+TEST_P(OutlivingClient, DoesNotReturnToTheOldClusterByWayOfAnEmptyOne) {
+  const Cluster old = found({1, 2, 3});
+  stop(old);
+  Server& heir = recover(*old[0]);
+  serve({&heir});
+  Caller& caller = connect({1, 2, 3, 4});
+  must(call(caller, RequestKind::command, "new"));
+  Server& mistake = *found({4})[0];
+  heir.stop();
+  run_for(10ms);
+  EXPECT_FALSE(call(caller, RequestKind::read, {}, 1s));
+  run_for(3s);
+  mistake.stop();
+  serve({old[1], old[2]});
+  expect_unreachable(caller);
+}
+
 TEST_P(OutlivingClient, IsNotBoundToAnEmptyClusterThatItHasOnlyGreeted) {
   Server& own = *found({1})[0];
   submit(own, {"a"});
