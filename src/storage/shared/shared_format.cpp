@@ -8,6 +8,7 @@
 #include "keel/port/disk.hpp"
 #include "keel/wire/frame.hpp"
 #include "raft/bytes.hpp"
+#include "storage/wal/wal_correct.hpp"
 
 namespace keel::shared {
 namespace {
@@ -189,7 +190,9 @@ std::vector<Entry> intact_frames(ByteView frames) {
   std::ranges::copy(frames, block->data());
   std::vector<Entry> entries;
   for (std::size_t at = 0; at < frames.size();) {
-    const auto header = wire::decode_header(frames.subspan(at));
+    const std::span rest(block->data() + at, frames.size() - at);
+    correct_frame_header(rest);
+    const auto header = wire::decode_header(rest);
     if (!header || header->frame_size() > frames.size() - at) break;
     if (auto entry = wire::decode_frame(*header, *block, at, frames.size())) entries.push_back(std::move(*entry));
     at += header->frame_size();

@@ -80,7 +80,7 @@ void encode(const Change& change, std::vector<std::byte>& out);
 
 // The entries of consecutive frames, in memory of their own. Errors: as for wire::decode_frame.
 [[nodiscard]] Result<std::vector<Entry>> decode_frames(ByteView frames);
-// The same for frames that may be damaged. It leaves out each damaged one, and all after a damaged header.
+// The same for frames that may be damaged. It leaves out each damaged one, and all after a header with more than one flipped bit.
 [[nodiscard]] std::vector<Entry> intact_frames(ByteView frames);
 
 }  // namespace keel::shared

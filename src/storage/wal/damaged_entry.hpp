@@ -6,7 +6,7 @@ namespace keel {
 
 // For an owner of a write-ahead log whose payloads have checksums of their own, so that their intact parts are of use.
 struct DamagedEntry {
-  // Like LogStore::read of this one entry, but its payload is not checked. `corrupt`: the payload cannot be found.
+  // Like LogStore::read of this one entry, but its payload is not checked, and its header may have one flipped bit. `corrupt`: the payload cannot be found.
   static void read(WriteAheadLog& log, Index index, Completion<std::vector<Entry>> done);
 };
 

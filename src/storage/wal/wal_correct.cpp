@@ -110,6 +110,18 @@ std::optional<RecordExtent> corrected_extent(ByteView bytes, std::uint64_t salt)
   return record_extent(fixed, salt);
 }
 
+bool correct_frame_header(std::span<std::byte> bytes) {
+  if (wire::decode_header(bytes)) return true;
+  for (std::byte& byte : bytes.first(std::min(bytes.size(), wire::frame_header_max))) {
+    for (unsigned bit = 0; bit < 8; ++bit) {
+      byte ^= std::byte{1} << bit;
+      if (wire::decode_header(bytes)) return true;
+      byte ^= std::byte{1} << bit;
+    }
+  }
+  return false;
+}
+
 Result<std::size_t> correct_flipped_bits(Disk& disk) {
   const auto names = disk.list();
   if (!names) return std::unexpected(names.error());

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <optional>
+#include <span>
 
 #include "keel/port/disk.hpp"
 #include "storage/wal/wal_format.hpp"
@@ -13,6 +14,9 @@ namespace keel {
 
 // Like record_extent, but tolerates one flipped bit. Only for readers that check each frame afterwards: this checksum has 32 bits.
 [[nodiscard]] std::optional<RecordExtent> corrected_extent(ByteView bytes, std::uint64_t salt);
+
+// Undoes one flipped bit in the frame header at the start of `bytes`, if there is one. Returns whether the header is intact now.
+bool correct_frame_header(std::span<std::byte> bytes);
 
 // Corrects, on disk, every head and configuration entry of the log that has one flipped bit. Returns their number. Reads the
 // whole log, and blocks. Errors: `io`.

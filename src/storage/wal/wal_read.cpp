@@ -145,9 +145,16 @@ class WriteAheadLog::Log::Reading : public std::enable_shared_from_this<Reading>
     return move_to(frames);
   }
 
+  [[nodiscard]] Result<wire::FrameHeader> corrected_header() const {
+    const ByteView stored = rest().first(std::min(rest().size(), wire::frame_header_max));
+    std::vector bytes(stored.begin(), stored.end());
+    correct_frame_header(bytes);
+    return wire::decode_header(bytes);
+  }
+
   bool take_entry() {
     if (!have(std::min<std::size_t>(at_.frames_end - at_.offset, wire::frame_header_max))) return false;
-    const auto header = wire::decode_header(rest());
+    const auto header = checks_payloads_ ? wire::decode_header(rest()) : corrected_header();
     if (!header && header.error().code == ErrorCode::wrong_version) {
       end(keel::fail(ErrorCode::wrong_version, fmt::format("{}: entry {}: {}", segment_name(at_.segment),
                                                            at_.index.value(), header.error().message)));
