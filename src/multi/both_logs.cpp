@@ -19,8 +19,8 @@ constexpr std::string_view lost_log_advice =
 
 Result<void> check_catalogue_is_there(Platform& platform, const std::filesystem::path& directory) {
   const bool has_groups = platform.has_file(directory / fmt::format("{}{}", prefix_of_shared_log, vote_file_name));
-  if (!has_groups || platform.has_file(directory / vote_file_name) || platform.has_file(directory / correcting_file))
-    return {};
+  const auto has = [&](std::string_view name) { return platform.has_file(directory / name); };
+  if (!has_groups || has(vote_file_name) || has(notes_file_name) || has(correcting_file)) return {};
   return fail(ErrorCode::corrupt, fmt::format("{} has the log of the groups, but the catalogue's log is missing: {}",
                                               directory.string(), lost_log_advice));
 }

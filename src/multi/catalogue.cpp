@@ -84,6 +84,17 @@ const Listing* Catalogue::find(GroupId group) const {
   return found == state_.groups.end() ? nullptr : &found->second;
 }
 
+// Only a refusal frees an id for another group.
+SplitOutcome Catalogue::outcome_of(GroupId child, Index created) const {
+  if (state_.index < created) return SplitOutcome::not_reached;
+  if (const Listing* const listing = find(child); listing != nullptr && listing->origin.created == created)
+    return listing->is_unborn ? SplitOutcome::open : SplitOutcome::made;
+  if (!state_.removed.contains(child)) return SplitOutcome::refused;
+  const auto known = state_.removed_origins.find(child);
+  if (known == state_.removed_origins.end()) return SplitOutcome::forgotten;
+  return known->second == created ? SplitOutcome::made : SplitOutcome::refused;
+}
+
 bool Catalogue::has_refused(NodeId host, GroupId child) const {
   const auto found = state_.refused_on.find(child);
   return found != state_.refused_on.end() && has_host(found->second, host);
@@ -227,17 +238,23 @@ Result<void> Catalogue::move(Listing& listing, NodeId from, NodeId to) {
   return {};
 }
 
-// A split that cannot end is given up with its parent. A child that some host has already stays, because a backup of the parent from
-// that host lacks the child's keys. It can then be removed by itself.
+// A split that cannot end is given up with its parent. But a child that some host has already becomes a group, because a backup of the
+// parent from that host lacks the child's keys.
 Result<void> Catalogue::remove(const Listing& listing) {
-  const bool is_split_off = listing.is_unborn && find(listing.origin.parent) != nullptr;
-  if (is_split_off || (listing.child != GroupId() && level_ < format_with_histories)) return busy(listing);
-  if (const Listing* const child = find(listing.child); child != nullptr && child->born_on.empty()) {
-    state_.removed.insert(listing.child);
-    erase(listing.child);
+  const GroupId id = listing.origin.group;
+  const GroupId child = listing.child;
+  if ((listing.is_unborn && !is_imported(listing)) || (child != GroupId() && level_ < format_with_histories))
+    return busy(listing);
+  if (child != GroupId() && !state_.groups.at(child).born_on.empty()) {
+    finish_birth(state_.groups.at(child));
+  } else if (child != GroupId()) {
+    state_.removed.insert(child);
+    erase(child);
   }
-  state_.removed.insert(listing.origin.group);
-  erase(listing.origin.group);
+  if (listing.origin.parent != GroupId() && level_ >= format_with_histories)
+    state_.removed_origins[id] = listing.origin.created;
+  state_.removed.insert(id);
+  erase(id);
   return {};
 }
 
@@ -254,7 +271,10 @@ void Catalogue::born(Listing& child, const Request& request) {
     return;
   add_host(child.born_on, request.from);
   child.birth = request.birth;
-  if (child.born_on.size() <= child.origin.founders.size() / 2) return;
+  if (child.born_on.size() > child.origin.founders.size() / 2) finish_birth(child);
+}
+
+void Catalogue::finish_birth(Listing& child) {
   child.is_unborn = false;
   child.born_on = {};
   state_.refused_on.erase(child.origin.group);
@@ -266,10 +286,10 @@ void Catalogue::born(Listing& child, const Request& request) {
 }
 
 void Catalogue::end_split(GroupId parent) {
-  const auto found = state_.groups.find(parent);
-  if (found == state_.groups.end()) return;
-  found->second.child = {};
-  touch(found->second);
+  if (parent == GroupId()) return;
+  Listing& listing = state_.groups.at(parent);
+  listing.child = {};
+  touch(listing);
 }
 
 // The other machines may have given the child's keys away. So a split is taken back only when no majority can make the child any more.

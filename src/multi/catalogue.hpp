@@ -7,6 +7,14 @@
 
 namespace keel::multi {
 
+enum class SplitOutcome : std::uint8_t {
+  not_reached,  // this copy of the catalogue has not come to the split yet
+  open,
+  made,
+  refused,
+  forgotten,  // the child's id was removed below format level 3, perhaps after another split with that id
+};
+
 // The state machine that all hosts replicate: which groups there are, where each should be, and what is unfinished. It only says what
 // should be. Each host makes its own replicas agree (Steward), and each leader its group (Driver).
 class Catalogue final : public SimpleMachine {
@@ -30,6 +38,7 @@ class Catalogue final : public SimpleMachine {
 
   [[nodiscard]] const Listings& state() const { return state_; }
   [[nodiscard]] const Listing* find(GroupId group) const;
+  [[nodiscard]] SplitOutcome outcome_of(GroupId child, Index created) const;
   [[nodiscard]] bool has_refused(NodeId host, GroupId child) const;
   [[nodiscard]] Error why_missing(GroupId group) const;
   [[nodiscard]] const std::set<GroupId>& changing() const { return changing_; }
@@ -45,6 +54,7 @@ class Catalogue final : public SimpleMachine {
   Result<void> move(Listing& listing, NodeId from, NodeId to);
   Result<void> remove(const Listing& listing);
   void born(Listing& child, const Request& request);
+  void finish_birth(Listing& child);
   void refuse(const Listing& child, const Request& request);
   void erase(GroupId id);
   void end_split(GroupId parent);

@@ -35,6 +35,7 @@ class CopyReplay final : private SplitMachine::Nursery {
   void wait_until_elected();
   void save();
   void end(Result<BackupInMemory> result);
+  void ask_to_split(GroupId /*parent*/, const Origin& /*child*/, Completion<void> done) override { done({}); }
   void deliver(GroupId parent, const Origin& child, const Birth& birth, Result<std::unique_ptr<SnapshotSource>> state,
                Completion<void> done) override;
 

@@ -14,8 +14,7 @@ bool leads_in(const HostedGroup& group, Term term) { return group.leads() && gro
 bool has_caught_up(NodeId host, const Raft& raft) {
   const auto& peers = std::get<Leader>(raft.role_state()).peers;
   const auto peer = std::ranges::find(peers, host, &Progress::id);
-  return peer != peers.end() && peer->match >= raft.configurations().changed_at() &&
-         raft.now() < peer->last_heard + raft.options().election_timeout;
+  return peer != peers.end() && peer->match >= raft.configurations().changed_at();
 }
 
 // The next short step towards the listed voters, for a leader. It is empty if they are reached, and an error while the leader must wait,
@@ -33,12 +32,13 @@ Result<std::vector<MemberChange>> next_step(const Listing& listing, const Hosts&
   for (const NodeId host : listing.voters) {
     const Member wanted = member_on(host, listing.holders.at(host));
     const Member* const member = now.find(host);
+    const bool is_ready = !std::ranges::binary_search(unready, host);
     if (member != nullptr && member->data != wanted.data) {
       lost.push_back({.id = host, .role = MemberRole::none});
-    } else if (member == nullptr && !std::ranges::binary_search(unready, host)) {
+    } else if (member == nullptr && is_ready) {
       learners.push_back({.id = host, .role = MemberRole::learner, .address = wanted.address, .data = wanted.data});
     } else if (member == nullptr || member->role != MemberRole::voter) {
-      must_wait = must_wait || member == nullptr || !has_caught_up(host, raft);
+      must_wait = must_wait || !is_ready || !has_caught_up(host, raft);
       voters.push_back({.id = host, .role = MemberRole::voter});
     }
   }
@@ -150,7 +150,8 @@ Hosts Driver::unready_in(const Listing& listing) const {
   Hosts unready = listing.voters;
   std::erase_if(unready, [&](NodeId host) {
     const auto peer = needs_.links.peers().find(host);
-    return peer != needs_.links.peers().end() && peer->second.last.followed >= listing.holders.at(host);
+    return peer != needs_.links.peers().end() && peer->second.is_up &&
+           peer->second.last.followed >= listing.holders.at(host);
   });
   return unready;
 }
@@ -171,7 +172,7 @@ void Driver::append_split(const Listing& child) {
 void Driver::report_birth(const Listing& child) {
   const Origin& origin = child.origin;
   const NodeId self(needs_.options.id);
-  if (const Error* const refusal = needs_.steward.refusal_of(origin)) {
+  if (const Error* const refusal = needs_.steward.splits().refusal_of(origin)) {
     const Goal goal{origin.group, Request::Kind::refuse, origin.created};
     Request request = Catalogue::refusal(origin, *refusal);
     request.from = self;

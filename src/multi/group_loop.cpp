@@ -139,22 +139,30 @@ void GroupLoop::on_host_back(NodeId host) {
   sleepers_.on_host_back(host);
 }
 
-// The state and the completion stay here, and end with the parent.
-void GroupLoop::deliver(GroupId parent, const Origin& child, const Birth& birth,
-                        Result<std::unique_ptr<SnapshotSource>> state, Completion<void> done) {
+// Returns a completion for the host's executor. `done` stays here, and ends with the parent.
+Completion<void> GroupLoop::hold(GroupId parent, Completion<void> done) {
   const auto delivery = deliveries_[parent] = std::make_shared<Delivery>(Delivery{{}, std::move(done)});
-  if (state) {
-    delivery->state = std::move(*state);
-    state = source_across(bridge_, delivery->state);
-  }
-  auto resume = [this, parent, weak = std::weak_ptr(delivery)](Result<void> born) {
-    bridge_.to_loop.send([this, parent, weak, born = std::move(born)] {
+  return [this, parent, weak = std::weak_ptr(delivery)](Result<void> result) {
+    bridge_.to_loop.send([this, parent, weak, result = std::move(result)] {
       const auto waiting = weak.lock();
       if (waiting == nullptr) return;
       deliveries_.erase(parent);
-      if (groups_.at(parent)->node() != nullptr) waiting->done(born);
+      if (groups_.at(parent)->node() != nullptr) waiting->done(result);
     });
   };
+}
+
+void GroupLoop::ask_to_split(GroupId parent, const Origin& child, Completion<void> done) {
+  bridge_.to_host.send([&owner = owner_, parent, child, resume = hold(parent, std::move(done))]() mutable {
+    owner.before_split(parent, child, std::move(resume));
+  });
+}
+
+// The state stays here too.
+void GroupLoop::deliver(GroupId parent, const Origin& child, const Birth& birth,
+                        Result<std::unique_ptr<SnapshotSource>> state, Completion<void> done) {
+  Completion<void> resume = hold(parent, std::move(done));
+  if (state) state = source_across(bridge_, deliveries_.at(parent)->state = std::move(*state));
   AppliedSplit split{parent, groups_.at(parent)->label().since, child, birth, std::move(state)};
   bridge_.to_host.send([&owner = owner_, split = std::move(split), resume = std::move(resume)]() mutable {
     owner.on_split(std::move(split), std::move(resume));

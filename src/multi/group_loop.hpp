@@ -37,6 +37,7 @@ class GroupLoop final : private HostedGroup::Listener {
   class Owner {
    public:
     virtual ~Owner() = default;
+    virtual void before_split(GroupId parent, const Origin& child, Completion<void> done) = 0;
     virtual void on_split(AppliedSplit split, Completion<void> done) = 0;
     virtual void on_line(LogSubject subject, LogLevel level, const std::string& line) = 0;
   };
@@ -106,9 +107,11 @@ class GroupLoop final : private HostedGroup::Listener {
 
   [[nodiscard]] bool has_room_for(const SnapshotOffer& offer, GroupId id);
   [[nodiscard]] bool keeps_place(GroupId id, Transfer& transfer) const;
+  [[nodiscard]] Completion<void> hold(GroupId parent, Completion<void> done);
   void trim_caches();
   void warn(const std::string& line) const { log_.write(LogSubject::replication, LogLevel::warn, line); }
 
+  void ask_to_split(GroupId parent, const Origin& child, Completion<void> done) override;
   void deliver(GroupId parent, const Origin& child, const Birth& birth, Result<std::unique_ptr<SnapshotSource>> state,
                Completion<void> done) override;
   void on_started(HostedGroup& group) override { sleepers_.add(group.id()); }

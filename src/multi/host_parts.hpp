@@ -34,7 +34,7 @@ struct HostParts {
   Random random{platform.random_number()};
   DiskWatch disk_watch{log, options.heartbeat_interval};
   Loops loops{common, executor, executors, random.next()};
-  Steward steward{{NodeId(options.id), common.cluster, log, catalogue, loops, random, moved_on}};
+  Steward steward{{NodeId(options.id), common.cluster, log, catalogue, catalogue_calls, loops, random, moved_on}};
   Driver driver{{executor, options, catalogue, catalogue_calls, steward, links, loops}};
   Management management{
       {executor, options, catalogue, catalogue_calls, catalogue_replica.node().raft(), steward, links, loops}};

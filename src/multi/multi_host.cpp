@@ -198,6 +198,10 @@ void MultiHost::tell_loops(void (GroupLoop::*news)(NodeId), NodeId host) {
   parts_->loops.tell_all([news, host](GroupLoop& loop) { (loop.*news)(host); });
 }
 
+void MultiHost::before_split(GroupId parent, const Origin& child, Completion<void> done) {
+  if (is_running_) parts_->steward.ask_to_split(parent, child, std::move(done));
+}
+
 void MultiHost::on_split(AppliedSplit split, Completion<void> done) {
   if (is_running_) parts_->steward.deliver(std::move(split), std::move(done));
 }

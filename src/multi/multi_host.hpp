@@ -68,6 +68,7 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   void on_lapse(NodeId host) override { tell_loops(&GroupLoop::on_lapse, host); }
   void tell_loops(void (GroupLoop::*news)(NodeId), NodeId host);
 
+  void before_split(GroupId parent, const Origin& child, Completion<void> done) override;
   void on_split(AppliedSplit split, Completion<void> done) override;
   void on_line(LogSubject subject, LogLevel level, const std::string& line) override;
 

@@ -39,6 +39,8 @@ auto parts_of(Of<Beat> auto& each) {
   return std::tie(each.run, each.lapses, each.leads, each.followed, each.is_draining, each.sleep, each.wake);
 }
 
+bool has_later_parts(const Listings& state) { return !state.refused_on.empty() || !state.removed_origins.empty(); }
+
 constexpr auto last_of(Label::State /*any*/) { return Label::State::removed; }
 constexpr auto last_of(Request::Kind /*any*/) { return Request::Kind::import_backup; }
 
@@ -117,7 +119,7 @@ std::string encode_record(const Record& record) {
   out.put(record_format);
   put_part(out, record);
   if constexpr (std::same_as<Record, Listings>) {
-    if (!record.refused_on.empty()) put_part(out, record.refused_on);
+    if (has_later_parts(record)) put_part(out, std::pair(record.refused_on, record.removed_origins));
   }
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
@@ -134,7 +136,8 @@ Result<Record> decode_record(ByteView bytes) {
   if constexpr (std::same_as<Record, Listings>) {
     if (in.ok() && in.left() > 0) {
       take_part(in, record.refused_on);
-      in.require(!record.refused_on.empty());
+      take_part(in, record.removed_origins);
+      in.require(has_later_parts(record));
     }
   }
   if (!in.ok() || in.left() != 0) return fail(ErrorCode::corrupt, "malformed record of a group");

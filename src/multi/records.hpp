@@ -115,8 +115,9 @@ struct Listings {
   std::map<GroupId, Listing> groups;
   std::set<GroupId> removed;
   std::map<GroupId, Refusal> refusals;  // the last few, by child
-  // From format level 3 on: for an unborn child, the founders that have refused it. Stored only if there are any.
-  std::map<GroupId, Hosts> refused_on = {};
+  // These two are used from format level 3 on, and stored only if one of them has an element.
+  std::map<GroupId, Hosts> refused_on = {};       // for an unborn child, the founders that have refused it
+  std::map<GroupId, Index> removed_origins = {};  // Origin::created of each child that was removed
 
   bool operator==(const Listings&) const = default;
 };

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "machine/has_sessions.hpp"
+#include "node/machine/call_machine.hpp"
 #include "port/snapshot_beginning.hpp"
 #include "raft/bytes.hpp"
 
@@ -140,21 +141,35 @@ void SplitMachine::split(const Command& command, Completion<void> done) {
   const auto child = decode_record<Origin>(command.bytes);
   if (!child) return done(std::unexpected(child.error()));
   if (child->created <= last_split_) return done({});
+  nursery_.ask_to_split(group_, *child,
+                        [this, &command, child = *child, done = std::move(done)](const Result<void>& may) mutable {
+                          if (!may) {
+                            last_split_ = child.created;
+                            return done({});
+                          }
+                          const auto called = call_machine<void>([&] { return call_split(command, child, done); });
+                          if (!called && done) done(called);
+                        });
+}
+
+// Takes `done` unless it fails.
+Result<void> SplitMachine::call_split(const Command& command, const Origin& child, Completion<void>& done) {
   // Some host could split this group, so one that cannot would differ from it.
-  if (auto able = check_splittable(); !able) return done(std::move(able));
+  if (auto able = check_splittable(); !able) return able;
 
   inner().use_format_level(command.format_level);
-  auto state = dynamic_cast<Splittable&>(*stack_->own).split(child->info());
+  auto state = dynamic_cast<Splittable&>(*stack_->own).split(child.info());
   if (state && *state == nullptr)
-    return done(fail(ErrorCode::failed, "the state machine has returned no state from `split`"));
-  last_split_ = child->created;
+    return fail(ErrorCode::failed, "the state machine has returned no state from `split`");
+  last_split_ = child.created;
   is_split_open_ = true;
   if (state) {
     stack_->source.hand_in(std::move(*state));
     state = std::make_unique<AfterSplitHead>(Index(), inner().snapshot().value());
   }
   const Birth birth{{command.term, command.index}, command.time(), command.version};
-  nursery_.deliver(group_, *child, birth, std::move(state), std::move(done));
+  nursery_.deliver(group_, child, birth, std::move(state), std::exchange(done, nullptr));
+  return {};
 }
 
 Result<std::unique_ptr<SnapshotSource>> SplitMachine::snapshot() {

@@ -20,6 +20,8 @@ class SplitMachine final : public ForwardingMachine {
   class Nursery {
    public:
     virtual ~Nursery() = default;
+    // Before the machine is called. Error: `discarded` if the split is known to have been refused. `done` may run at once.
+    virtual void ask_to_split(GroupId parent, const Origin& child, Completion<void> done) = 0;
     // Gives this host's replica of the child its state, unless it has or had one. An error in place of the state is the machine's
     // refusal. Nothing is applied until `done`, which may run at once. `confirm_split` follows later.
     virtual void deliver(GroupId parent, const Origin& child, const Birth& birth,
@@ -55,6 +57,7 @@ class SplitMachine final : public ForwardingMachine {
   SplitMachine(std::unique_ptr<Stack> stack, GroupId group, Nursery& nursery);
   void go_on(const std::shared_ptr<Batch>& batch);
   void split(const Command& command, Completion<void> done);
+  [[nodiscard]] Result<void> call_split(const Command& command, const Origin& child, Completion<void>& done);
 
   const std::unique_ptr<Stack> stack_;
   const GroupId group_;

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include <fmt/format.h>
-
 #include "keel/node/restore.hpp"
 #include "keel/raft/configurations.hpp"
 #include "keel/raft/random.hpp"
@@ -86,43 +84,9 @@ void Steward::run() {
       follow(due_.extract(due_.begin()).value());
     if (due_.empty() && births_.empty()) confirm(catalogue_.state().index);
   }
-  confirm_splits();
+  splits_.run();
   const std::size_t room = max_replaying - std::min(max_replaying, log_.reads_waiting());
   needs_.loops.tell_all([room](GroupLoop& loop) { loop.start_waiting(room); });
-}
-
-// Ending one split can let its parent apply the next.
-void Steward::confirm_splits() {
-  std::vector<GroupId> ended;
-  for (const auto& [parent, split] : splits_) {
-    const Listing* const child = catalogue_.find(split.child);
-    const bool is_open = child != nullptr && child->is_unborn && child->origin.created == split.created;
-    if (catalogue_.state().index >= split.created && !is_open) ended.push_back(parent);
-  }
-  for (const GroupId parent : ended) {
-    if (!is_stopped_) end_split(parent, std::move(splits_.extract(parent).mapped()));
-  }
-}
-
-// A replica whose machine had another result than the catalogue has saved no snapshot since, so its next start tries the split again.
-void Steward::end_split(GroupId parent, OpenSplit split) {
-  const Listing* const child = catalogue_.find(split.child);
-  const auto refusal = catalogue_.state().refusals.find(split.child);
-  const bool was_born = child != nullptr && child->origin.created == split.created;
-  const bool was_refused = refusal != catalogue_.state().refusals.end() && refusal->second.created == split.created;
-  std::optional<std::string> difference;
-  if (was_born && split.refusal)
-    difference = "its state machine has refused what the others did: " + split.refusal->message;
-  if (was_refused && !split.refusal) difference = "the split was refused elsewhere: " + refusal->second.error.message;
-  needs_.loops.tell(parent, [parent, id = split.child, created = split.created, difference](GroupLoop& loop) {
-    HostedGroup* const group = loop.find_started(parent);
-    if (group == nullptr || group->node() == nullptr) return;
-    if (!difference) return group->confirm_split(created);
-    group->fail_with({ErrorCode::failed, fmt::format("this replica differs since group {} was split off, because {}; "
-                                                     "restart this host, or move the replica",
-                                                     id.value(), *difference)});
-  });
-  if (split.resume) split.resume({});
 }
 
 // A removed replica serves until the news has reached its loop.
@@ -151,7 +115,8 @@ void Steward::follow(GroupId id) {
   if (births_.contains(id)) {
     // A child may wait for space forever. Any other birth ends, and is due again then.
     if (label->origin.parent == GroupId() || !catalogue_.state().removed.contains(id)) return;
-    births_.erase(id);
+    std::exchange(births_.extract(id).mapped().done, nullptr)({});
+    return void(due_.insert(id));
   }
   if (label && label->since > catalogue_.state().index) return;
   const Listing* const listing = catalogue_.find(id);
@@ -184,7 +149,7 @@ void Steward::remove(GroupId id, Index since) {
   std::unique_lock lock(mutex_);
   const auto removed = replicas_.extract(id);
   lock.unlock();
-  splits_.erase(id);
+  splits_.forget(id);
   if (removed) {
     needs_.loops.tell(id, [id](GroupLoop& loop) { loop.remove(id); });
     removed.mapped().stores->close();
@@ -201,14 +166,20 @@ void Steward::add(Label label) {
   replicas_.emplace(id, std::move(replica));
 }
 
+// A replay of a split whose child is here needs no catalogue.
+void Steward::ask_to_split(GroupId parent, const Origin& child, Completion<void> done) {
+  const std::optional<Label> label = label_of(child.group);
+  if (label && label->state == Label::State::live && label->origin.created == child.created) return done({});
+  splits_.ask(parent, child, std::move(done));
+  needs_.moved_on();
+}
+
 // A replica of the parent that came here after the split only replays it. This host's part in the child, if any, is in the past.
 void Steward::deliver(AppliedSplit split, Completion<void> done) {
   const Origin& child = split.child;
   needs_.moved_on();
-  // If the others have split, this machine would go on accepting commands for the child's keys.
-  if (!split.state)
-    return void(splits_[split.parent] = {child.group, child.created, split.state.error(), std::move(done)});
-  splits_[split.parent] = {child.group, child.created, std::nullopt};
+  if (!split.state) return splits_.note_refusal(split.parent, child, split.state.error(), std::move(done));
+  splits_.note_split(split.parent, child);
   const bool is_founder = std::ranges::binary_search(child.founders, needs_.self) && split.parent_since < child.created;
   is_founder ? bear(child, split.birth, std::move(*split.state), std::move(done)) : done({});
 }
@@ -219,13 +190,6 @@ bool Steward::has_had_state_of(const Origin& child) const {
   if (!label || label->since < child.created) return false;
   return label->state == Label::State::removed ||
          (label->state == Label::State::live && !log_.groups().at(child.group).snapshots().empty());
-}
-
-const Error* Steward::refusal_of(const Origin& child) const {
-  const auto found = splits_.find(child.parent);
-  if (found == splits_.end() || found->second.created != child.created) return nullptr;
-  const std::optional<Error>& refusal = found->second.refusal;
-  return refusal ? &*refusal : nullptr;
 }
 
 void Steward::bear(const Origin& origin, const Birth& birth, std::unique_ptr<SnapshotSource> state,
@@ -241,14 +205,14 @@ void Steward::bear(const Origin& origin, const Birth& birth, std::unique_ptr<Sna
   log_.begin_group(origin.group, label_bytes(label));
   // An import can be taken back, but the parent's machine has given the child's state away.
   using IfFull = shared::GroupSnapshots::IfFull;
-  auto& store = births_[origin.group] = std::make_unique<shared::GroupSnapshots>(
-      log_, origin.group, origin.parent == GroupId() ? IfFull::fail : IfFull::wait);
-  store->save(base_of(label), std::move(state),
-              [this, label, done = std::move(done)](const Result<SnapshotInfo>& saved) mutable {
-                births_.erase(label.origin.group);
-                due_.insert(label.origin.group);
-                saved ? finish_birth(label, std::move(done)) : done(std::unexpected(saved.error()));
-              });
+  auto store = std::make_unique<shared::GroupSnapshots>(log_, origin.group,
+                                                        origin.parent == GroupId() ? IfFull::fail : IfFull::wait);
+  const Saving& saving = births_[origin.group] = {std::move(store), std::move(done)};
+  saving.store->save(base_of(label), std::move(state), [this, label](const Result<SnapshotInfo>& saved) {
+    Completion<void> waiting = std::move(births_.extract(label.origin.group).mapped().done);
+    due_.insert(label.origin.group);
+    saved ? finish_birth(label, std::move(waiting)) : waiting(std::unexpected(saved.error()));
+  });
 }
 
 // The label comes last, so a crash leaves a whole child or none.
@@ -277,15 +241,16 @@ LogBase Steward::base_of(const Label& child) const {
 
 void Steward::stop() {
   if (std::exchange(is_stopped_, true)) return;
-  for (const auto& [id, store] : births_)
-    store->close();
+  splits_.stop();
+  for (const auto& [id, saving] : births_)
+    saving.store->close();
   for (const auto& [id, replica] : replicas_)
     replica.stores->close();
 }
 
 void Steward::release() {
   births_.clear();
-  splits_.clear();
+  splits_.release();
   const std::scoped_lock lock(mutex_);
   replicas_.clear();
 }

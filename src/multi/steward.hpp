@@ -4,8 +4,7 @@
 #include <mutex>
 #include <set>
 
-#include "multi/catalogue.hpp"
-#include "multi/loops.hpp"
+#include "multi/open_splits.hpp"
 
 namespace keel::multi {
 
@@ -22,6 +21,7 @@ class Steward {
     ClusterId cluster;
     shared::SharedLog& log;
     Catalogue& catalogue;
+    CallQueue& catalogue_calls;
     Loops& loops;
     Random& random;
     std::function<void()>
@@ -55,12 +55,12 @@ class Steward {
   // stalled.
   [[nodiscard]] Index followed() const { return followed_; }
 
-  // As SplitMachine::Nursery::deliver.
+  // As in SplitMachine::Nursery.
+  void ask_to_split(GroupId parent, const Origin& child, Completion<void> done);
   void deliver(AppliedSplit split, Completion<void> done);
   // Whether this host stores the state of that child, or has removed its replica.
   [[nodiscard]] bool has_had_state_of(const Origin& child) const;
-  // Null unless this host's replica of the parent has refused that child.
-  [[nodiscard]] const Error* refusal_of(const Origin& child) const;
+  [[nodiscard]] const OpenSplits& splits() const { return splits_; }
   // Gives the first replica of a group its state, unless it has or had one. `done` may run at once.
   void bear(const Origin& origin, const Birth& birth, std::unique_ptr<SnapshotSource> state, Completion<void> done);
 
@@ -69,18 +69,13 @@ class Steward {
     std::shared_ptr<HostedGroup> group;
     std::shared_ptr<GroupStores> stores;
   };
-  // One that was applied here, until the catalogue has its outcome.
-  struct OpenSplit {
-    GroupId child;
-    Index created;
-    std::optional<Error> refusal;
-    Completion<void> resume = {};  // after a refusal the parent applies nothing until the outcome is known
+  struct Saving {
+    std::unique_ptr<shared::GroupSnapshots> store;
+    Completion<void> done;
   };
 
   void follow(GroupId id);
   void confirm(Index index);
-  void confirm_splits();
-  void end_split(GroupId parent, OpenSplit split);
   [[nodiscard]] bool is_given_up(const Label& label) const;
   void create(const Listing& listing, Index since);
   void remove(GroupId id, Index since);
@@ -94,9 +89,9 @@ class Steward {
   Catalogue& catalogue_ = needs_.catalogue;
   mutable std::mutex mutex_;  // held while `replicas_` is changed or searched
   std::map<GroupId, Replica> replicas_;
-  std::set<GroupId> due_;                                              // to be compared with the catalogue
-  std::map<GroupId, OpenSplit> splits_;                                // by parent
-  std::map<GroupId, std::unique_ptr<shared::GroupSnapshots>> births_;  // groups whose first state is being saved
+  std::set<GroupId> due_;  // to be compared with the catalogue
+  OpenSplits splits_{catalogue_, needs_.catalogue_calls, needs_.loops};
+  std::map<GroupId, Saving> births_;  // groups whose first state is being saved
   std::set<GroupId> unwritten_;
   std::uint64_t log_id_ = 0;
   Index followed_;

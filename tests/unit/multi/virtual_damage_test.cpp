@@ -73,6 +73,19 @@ TEST_P(GroupDamage, AFlippedBitCostsOneEntryOfThoseThatWereWrittenTogether) {
   expect_all_writes();
 }
 
+// A frame's header has 56 bytes, and the first entry of a write follows the header of its carrier.
+TEST_P(GroupDamage, AFlippedBitInAHeaderCostsNoEntry) {
+  found_with_long_logs();
+  write_all(true);
+  kill_all();
+  for (std::uint64_t id = 1; id <= 3; ++id) {
+    ASSERT_EQ(flip_first(server(id).computer.media, key_of(10 * static_cast<int>(id)), 20), 1);
+    ASSERT_EQ(flip_first(server(id).computer.media, "last", 56 + 20), 1);
+  }
+  expect_all_writes();
+  EXPECT_EQ(get(1, 1, "last"), "1");
+}
+
 TEST_P(GroupDamage, TwoHostsRepairEachOtherWhileTheThirdLags) {
   found_with_long_logs();
   kill(3);
@@ -206,6 +219,25 @@ TEST_P(DisputedSplit, OneMachineThatSplitsAloneStopsOnlyItsOwnReplica) {
   run_for(5s);
   EXPECT_EQ(add(1, 1, "z"), "2");
   EXPECT_THAT(add(3, 1, "z"), HasSubstr("refused elsewhere"));
+  EXPECT_EQ(code_of(split(1, {2, "m"})), ErrorCode::io);
+  failing_.clear();
+  start(3);
+  EXPECT_EQ(add(3, 1, "z"), "3") << "it skips both splits";
+  ASSERT_TRUE(split(1, {2, "m"}));
+  ASSERT_TRUE(remove(2));
+  start(3);
+  EXPECT_EQ(add(3, 1, "z"), "elsewhere");
+}
+
+TEST_P(DisputedSplit, AMachineThatRefusesAfterTheChildWasRemovedStopsToo) {
+  begin();
+  kill(3);
+  ASSERT_TRUE(split(1, {2, "m"}));
+  ASSERT_TRUE(remove(2));
+  failing_ = {3};
+  start(3);
+  run_for(5s);
+  EXPECT_THAT(add(3, 1, "z"), testing::AnyOf(HasSubstr("no space for temporary files"), "elsewhere"));
 }
 
 }  // namespace

@@ -172,13 +172,14 @@ class VirtualHosts : public sim::HostFarm {
   std::deque<Remote> remotes_;
 };
 
-// Returns in how many files the text is.
-inline int flip_first(sim::SimMedia& media, std::string_view text) {
+// Flips a bit of the text, or so many bytes before it. Returns in how many files the text is.
+inline int flip_first(sim::SimMedia& media, std::string_view text, std::uint64_t before = 0) {
   int flipped = 0;
   for (const std::string& file : media.files()) {
     const auto bytes = media.contents(file);
     const auto found = std::ranges::search(bytes, multi::bytes_in(text));
-    if (!found.empty()) media.flip(file, static_cast<std::uint64_t>(found.begin() - bytes.begin()), 0), ++flipped;
+    if (!found.empty())
+      media.flip(file, static_cast<std::uint64_t>(found.begin() - bytes.begin()) - before, 0), ++flipped;
   }
   return flipped;
 }

@@ -19,6 +19,17 @@ class GroupRest : public HostsTest {
     }
     return sum;
   }
+  static std::string large_key(int number) { return fmt::format("n{}{}", number, std::string(100'000, 'x')); }
+  // Saving the child of group 1 takes these hosts several seconds.
+  void begin_with_slow_hosts(const std::vector<std::uint64_t>& slow) {
+    found(3, [](HostOptions& options) { options.segment_bytes = 4u << 20; });
+    create_many(1);
+    for (int key = 0; key < 100; ++key)
+      ASSERT_EQ(add(1, 1, large_key(key)), "1");
+    run_for(10s);
+    for (const std::uint64_t id : slow)
+      server(id).computer.media.slow_down(30ms);
+  }
   void freeze(std::uint64_t id, Duration time) {
     server(id).process->on_each_thread(&sim::SimExecutor::pause);
     run_for(time);
@@ -50,6 +61,40 @@ TEST_P(GroupRest, AGroupWhoseChildDoesNotFitCanBeRemoved) {
   ASSERT_EQ(code_of(split(1, {2, "m"})), ErrorCode::timed_out);
   EXPECT_TRUE(remove(1));
   EXPECT_EQ(list(1).here, 0u);
+}
+
+TEST_P(GroupRest, RemovingAChildThatASlowHostStillSavesLetsItsParentGoOn) {
+  begin_with_slow_hosts({3});
+  ASSERT_TRUE(split(1, {2, "m"}));
+  ASSERT_TRUE(remove(2));
+  server(3).computer.media.heal();
+  EXPECT_EQ(add(3, 1, "a", 1min), "1");
+}
+
+TEST_P(GroupRest, AChildThatOneHostHasServesAfterItsParentWasRemoved) {
+  begin_with_slow_hosts({2, 3});
+  on(1).split(GroupId(1), {2, "m"}, 20s, [](const Result<void>&) {});
+  ASSERT_TRUE(run_until([&] {
+    const multi::Listing* const child = host(1).parts().catalogue.find(GroupId(2));
+    return child != nullptr && !child->born_on.empty();
+  }));
+  ASSERT_TRUE(remove(1));
+  EXPECT_EQ(add(1, 2, large_key(0), 1min), "2");
+}
+
+TEST_P(GroupRest, AMoveEndsAlthoughItsTargetWasAwayAndTheGroupSleeps) {
+  found(4);
+  create_many(1);
+  on(1).move(GroupId(1), {3, 4}, 1h, [](const Result<void>&) {});
+  ASSERT_TRUE(run_until([&] {
+    const auto target = replica(4, 1);
+    return target != nullptr && target->raft() != nullptr && target->raft()->commit() > Index(2);
+  }));
+  run_for(10ms);
+  kill(4);
+  run_for(8s);
+  start(4);
+  EXPECT_TRUE(move(1, {3, 4}));
 }
 
 TEST_P(GroupRest, MovesToAHostThatHasDiedHoldUpNoOtherChangeAndCanBeCancelled) {
