@@ -22,7 +22,8 @@ struct BackupOptions {
   // (docs/guide/backup-and-recovery.md).
   bool without_gate_data = false;
   // How long to wait for a leader, and for this replica to catch up. Saving and copying take as long as they need,
-  // unless the state machine hangs: the backup fails with `no_leader` after `max_machine_stall`, or after six times that in a save.
+  // unless the state machine hangs: the backup fails with `no_leader` after `max_machine_stall`, or after six times
+  // that in a save.
   Duration timeout = std::chrono::seconds(10);
   // Only for `back_up_through` the admin port of a keel::Host, which must have a replica of this group.
   std::uint64_t group = 0;

@@ -42,6 +42,7 @@ class Splittable {
   // Removes the child's part from the state, and returns it as a snapshot, from which the child's machine is restored. Called between
   // two batches, at the same index on every replica and again in each replay, so it must depend on the state and `child` alone. The
   // source must own its bytes. An error refuses the split, and must leave the state as it was; the caller gets it.
+  // If the machines disagree, the result of the majority counts, and the other replicas stop until their hosts restart.
   virtual Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& child) = 0;
 };
 
