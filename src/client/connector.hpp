@@ -55,7 +55,7 @@ class Connector final : private Connections {
   Hello hello_;
   const std::function<void(std::string_view)> log_;
   Random seeds_;
-  std::shared_ptr<KnownHistory> history_ = std::make_shared<KnownHistory>(network_.executor());
+  std::shared_ptr<KnownHistory> history_ = std::make_shared<KnownHistory>();
   ReadCredentials read_;
   Credentials credentials_;
   std::shared_ptr<net::Worker> worker_;       // null without credentials

@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "client/known_history.hpp"
+#include "keel/port/executor.hpp"
 
 namespace keel::client {
 

@@ -94,24 +94,23 @@ std::partial_ordering KnownHistory::age_of(HistoryId other) const {
 }
 
 void KnownHistory::search_before(const HistoryRecord& other) {
-  const Instant now = executor_.now();
   if (!search_) {
-    search_ = {.other = other, .began = now, .met_other = now};
+    search_ = {.other = other};
     if (search_begun_) search_begun_();
   }
   if (other.id.rank >= search_->other.id.rank) search_->other = other;
-  if (other.id.number == search_->other.id.number) search_->met_other = now;
+  if (other.id.number == search_->other.id.number) search_->met_other_in = search_->rounds;
 }
 
 bool KnownHistory::continue_search() {
   if (!search_) return false;
-  const Instant now = executor_.now();
   const bool is_long = search_->has_met_own && !has_source(search_->other);
-  const Instant end = search_->began + (is_long ? long_search_time : search_time) + search_interval;
-  if (!search_->has_found_leader && now < end) return true;
+  const Duration searched = search_->rounds++ * search_interval;
+  if (!search_->has_found_leader && searched <= (is_long ? long_search_time : search_time)) return true;
   const Search ended = *search_;
   search_.reset();
-  if (!ended.has_found_leader && now < ended.met_other + search_time / 2) move_to(ended.other);
+  const bool is_other_still_there = (ended.rounds - ended.met_other_in) * search_interval <= search_time / 2;
+  if (!ended.has_found_leader && is_other_still_there) move_to(ended.other);
   return false;
 }
 

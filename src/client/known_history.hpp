@@ -18,7 +18,7 @@
 
 #include "client/protocol.hpp"
 #include "keel/base/history.hpp"
-#include "keel/port/executor.hpp"
+#include "keel/base/time.hpp"
 
 namespace keel::client {
 
@@ -45,8 +45,6 @@ class KnownHistory {
   // Between two rounds of questions. The last one begins when the time is over.
   static constexpr Duration search_interval = std::chrono::milliseconds(250);
 
-  explicit KnownHistory(const Executor& executor) : executor_(executor) {}
-
   [[nodiscard]] const HistoryRecord& current() const { return current_; }
   [[nodiscard]] std::uint64_t number() const { return current_.id.number; }
   // A server has this history. Succeeds if the client may use that server; the history is then the current one, if it is known.
@@ -65,7 +63,7 @@ class KnownHistory {
 
   // `begun` is called from `admit`.
   void on_search(std::function<void()> begun) { search_begun_ = std::move(begun); }
-  // Call this regularly during a search. Returns whether the search goes on.
+  // Call this before each round of a search. Returns whether the search goes on.
   [[nodiscard]] bool continue_search();
 
  private:
@@ -73,8 +71,9 @@ class KnownHistory {
 
   struct Search {
     HistoryRecord other;
-    Instant began;
-    Instant met_other;
+    // Rounds are counted, so that a pause of this client's thread is no time in which it has searched.
+    std::int64_t rounds = 0;
+    std::int64_t met_other_in = 0;
     bool has_met_own = false;
     bool has_found_leader = false;
   };
@@ -83,7 +82,6 @@ class KnownHistory {
   void search_before(const HistoryRecord& other);
   void move_to(const HistoryRecord& history);
 
-  const Executor& executor_;
   std::function<void()> search_begun_;
   std::optional<Search> search_;
   HistoryRecord current_;

@@ -21,6 +21,8 @@ class Responder {
   // Each attempt is made once: if it cannot be served now, the client knows best where to try next. `reply` may be called at once.
   virtual void handle(Request request, Reply reply) = 0;
   [[nodiscard]] virtual NodeId leader() const = 0;
+  // Whether a host leads one of its groups. Such a cluster serves, even if its catalogue has no leader.
+  [[nodiscard]] virtual bool leads_a_group() const { return false; }
 };
 
 // Does so with a node, whose calls it must outlive.

@@ -189,7 +189,9 @@ Result<void> ClientPort::Connection::authorize(const client::Request& request) {
 void ClientPort::Connection::announce_history() {
   const Node& node = port_.parts_.node;
   announced_ = node.history();
-  send(client::history_answer(*announced_, node.status().state == NodeState::running ? node.raft().leader() : nobody));
+  NodeId leader = node.status().state == NodeState::running ? node.raft().leader() : nobody;
+  if (leader == nobody && port_.service_.leads_a_group()) leader = node.raft().options().id;
+  send(client::history_answer(*announced_, leader));
 }
 
 // Null if the client's requests are meant for this node's history.

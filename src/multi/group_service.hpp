@@ -14,6 +14,7 @@ class GroupService final : public client::Responder {
 
   void handle(client::Request request, Reply reply) override;
   [[nodiscard]] NodeId leader() const override { return nobody; }
+  [[nodiscard]] bool leads_a_group() const override { return host_ != nullptr && host_->loops.leads() > 0; }
 
  private:
   void send_elsewhere(std::uint64_t id, GroupId group, Duration timeout, Reply reply);

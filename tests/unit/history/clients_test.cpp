@@ -195,6 +195,20 @@ TEST_P(OutlivingClient, StaysWithItsClusterWhileThatHasNoRoomForAConnection) {
   EXPECT_EQ(read(mistake), "");
 }
 
+TEST_P(OutlivingClient, DoesNotCountAPauseOfItsThreadAsASearch) {
+  found({1});
+  Caller& caller = connect({1, 4});
+  must(call(caller, RequestKind::command, "a"));
+  const HistoryRecord other = found({4})[0]->node().history();
+  EXPECT_FALSE(caller.connector.history().admit(other, true));
+  caller.platform.executor().pause();
+  run_for(5s);
+  caller.platform.executor().resume();
+  EXPECT_FALSE(caller.connector.history().admit(other, true)) << "an answer that has waited";
+  run_for(5s);
+  EXPECT_EQ(must(call(caller, RequestKind::read)).body, "a ");
+}
+
 TEST_P(OutlivingClient, IsNotHeldBackByAFailedNodeThatRemembersItsLeader) {
   Server& source = *found({9})[0];
   const Backup backup = back_up(source);

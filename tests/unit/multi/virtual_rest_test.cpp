@@ -234,5 +234,21 @@ TEST_P(GroupRest, AClientStaysWithItsHostsWhileOneGroupIsDownAndAnEmptyClusterRu
   EXPECT_EQ(add(client, 1, "a"), "2");
 }
 
+TEST_P(GroupRest, AClientStaysWithItsHostsWhileOnlyOneGroupHasALeader) {
+  found(3);
+  ASSERT_TRUE(create({1, {3}}));
+  ASSERT_TRUE(create({2, {1, 2}}));
+  add_server().options.start = Start::new_cluster;
+  Remote& client = add_client(false);
+  EXPECT_EQ(add(client, 1, "a"), "1");
+  start(4);
+  kill(1);
+  kill(2);
+  run_for(5s);
+  EXPECT_NE(add(client, 2, "a", 3s), "1");
+  run_for(30s);
+  EXPECT_EQ(add(client, 1, "a"), "2");
+}
+
 }  // namespace
 }  // namespace keel::test
