@@ -221,6 +221,7 @@ TEST(Join, AJoinerThatHasHeardALeaderDoesNotStartWithoutItsLog) {
   FakeLog::Contents contents = cluster.log(4).copy();
   ASSERT_GT(contents.entries.size(), 1u);
   contents.entries.clear();
+  contents.hard_state = {};
   cluster.log(4).restore(contents);
   EXPECT_EQ(cluster.try_start(4).error().code, ErrorCode::corrupt);
 }
