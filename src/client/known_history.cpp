@@ -98,7 +98,9 @@ void KnownHistory::search_before(const HistoryRecord& other) {
     search_ = {.other = other};
     if (search_begun_) search_begun_();
   }
-  if (other.id.rank >= search_->other.id.rank) search_->other = other;
+  // A restore is more likely to be meant than a cluster that began empty.
+  const auto order = [](const HistoryRecord& each) { return std::pair(has_source(each), each.id.rank); };
+  if (order(other) >= order(search_->other)) search_->other = other;
   if (other.id.number == search_->other.id.number) search_->met_other_in = search_->rounds;
 }
 

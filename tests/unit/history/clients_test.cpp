@@ -209,6 +209,21 @@ TEST_P(OutlivingClient, DoesNotCountAPauseOfItsThreadAsASearch) {
   EXPECT_EQ(must(call(caller, RequestKind::read)).body, "a ");
 }
 
+TEST_P(OutlivingClient, PrefersAnotherRestoreToAnEmptyClusterThatWasFoundedLater) {
+  Server& source = *found({9})[0];
+  submit(source, {"saved"});
+  const Backup backup = back_up(source);
+  source.stop();
+  const Cluster first = restore(backup, {1}, {1});
+  serve(first);
+  Caller& caller = connect();
+  must(call(caller, RequestKind::command, "a"));
+  stop(first);
+  serve(restore(backup, {2}, {2}));
+  found({3});
+  EXPECT_EQ(must(call(caller, RequestKind::read)).body, "saved ");
+}
+
 TEST_P(OutlivingClient, IsNotHeldBackByAFailedNodeThatRemembersItsLeader) {
   Server& source = *found({9})[0];
   const Backup backup = back_up(source);
