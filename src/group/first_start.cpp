@@ -45,7 +45,9 @@ Result<void> fill_store(StartingDirectory& directory, const ReplicaOptions& opti
   WriteAheadLog log(disk, directory.executor(), {.salt_seed = 1}, directory.owner());
   const auto found = log.open();
   if (!found) return std::unexpected(found.error());
-  if (found->last == Index() || found->torn_tail || found->doubt || found->acknowledged.index > found->last)
+  // An intact log that ends at a sector's boundary counts as perhaps torn. This one was durable before the directory got its identity.
+  const bool has_lost_end = found->torn_tail || found->doubt.end == LogEnd::lost;
+  if (found->last == Index() || has_lost_end || found->acknowledged.index > found->last)
     return fail(ErrorCode::corrupt, "the log is incomplete: empty the directory, and restore or recover it again");
   const auto store = options.make_log(directory.executor(), directory.owner());
   if (auto opened = open_unused_store(*store, found->notes); !opened) return opened;

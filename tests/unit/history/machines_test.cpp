@@ -1,5 +1,6 @@
 // State machines whose own files are from before a restore or recovery, and fencing tokens over several recoveries.
 #include "histories.hpp"
+#include "keel/storage/memory_log_store.hpp"
 
 namespace keel::test {
 namespace {
@@ -132,6 +133,26 @@ TEST_P(OldFiles, ADurableMachineStoresItsHistoryByItselfFromLevelThreeOn) {
   kind_ = {.has_snapshots = false, .is_on_disk = true, .stores_values = true};
   expect_refusal_beside_the_new_log();
   EXPECT_EQ(heir_->files.values.empty(), GetParam() < format_with_histories);
+}
+
+using RecoveryIntoAStore = Histories;
+INSTANTIATE_TEST_SUITE_P(Level, RecoveryIntoAStore, format_levels());
+
+// The recovered directory has a write-ahead log, which the first start moves into the store.
+TEST_P(RecoveryIntoAStore, StartsWhereverInASectorItsLogEnds) {
+  for (std::size_t size = 1; size <= 512; size += 8) {
+    SCOPED_TRACE(size);
+    const Cluster old = found({1, 2, 3});
+    submit(*old[0], {std::string(size, 'a')});
+    stop(old);
+    Server& heir = recover(*old[0]);
+    heir.options.make_log = [image = std::make_shared<LogImage>()](Executor& executor, const LogIdentity&) {
+      return std::make_unique<MemoryLogStore>(executor, image);
+    };
+    serve({&heir});
+    EXPECT_EQ(read(heir).size(), size + 1);
+    heir.stop();
+  }
 }
 
 class RepeatedRecovery : public Histories {
