@@ -12,6 +12,7 @@ namespace keel {
 namespace {
 
 constexpr Duration step_pause = std::chrono::milliseconds(500);
+constexpr Duration pause_after_other_change = std::chrono::milliseconds(20);  // with another node that joins
 constexpr Duration progress_interval = std::chrono::seconds(10);
 constexpr Duration longest_query = std::chrono::seconds(5);
 constexpr Duration longest_change = std::chrono::minutes(3);  // the cluster waits for a leader, then for this node
@@ -57,8 +58,10 @@ void Joiner::stop() {
   call_.reset();
 }
 
-void Joiner::continue_soon() {
-  timer_ = executor_.at(executor_.now() + step_pause, [this] {
+void Joiner::continue_soon() { continue_after(step_pause); }
+
+void Joiner::continue_after(Duration pause) {
+  timer_ = executor_.at(executor_.now() + pause, [this] {
     timer_ = TimerId();
     take_step();
   });
@@ -72,6 +75,7 @@ void Joiner::take_step() {
   // and keeps that member's address.
   if (self != nullptr && self->directory == status.directory && status.raft.commit >= status.members_index)
     is_added_ = self->added != Index() || self->address == address_;
+  if (self == nullptr && has_log(parts_.node)) is_added_ = true;  // and perhaps removed since
   if (!is_added_) return request_invitation();
   if (status.is_joining) return follow_log();
   if (self == nullptr) return tell("this node was removed before it had joined; start it with an empty directory");
@@ -92,6 +96,8 @@ void Joiner::request_invitation() {
     election_timeout_ = std::max(invitation->members.settings.election_timeout.value_or(Duration()),
                                  parts_.node.raft().options().election_timeout);
     if (invitation->leader == nobody) return tell(std::string(waiting)), continue_soon();
+    const Index changed_at = invitation->members.changed_at;
+    are_members_new_ = changed_at > std::exchange(members_index_, changed_at);
     if (invitation->members.format_level >= format_with_directories) return request_join();
     const Member* earlier = invitation->members.find(id_);
     if (!promotion_) promotion_ = MemberChange{.id = id_, .role = MemberRole::voter};
@@ -103,6 +109,8 @@ void Joiner::request_invitation() {
   });
 }
 
+// A node that is cut off may pass the request on much later, when this node has joined through another one and was removed again. So
+// the request holds only for the members that the invitation has named.
 void Joiner::request_join() {
   const std::string role = promotion_ ? fmt::format(" {}", name_of(*promotion_->role)) : "";
   ask("/members",
@@ -167,11 +175,17 @@ void Joiner::ask(const std::string& target, std::optional<std::string> changes, 
   if (!runs()) return;
   const AdminTarget& port = ports_[port_];
   std::optional<std::string> body;
-  if (changes) body = JsonObject().add("changes", *changes).text();
+  if (changes) {
+    JsonObject json;
+    if (members_index_ != Index()) json.add("expected", members_index_.value());
+    body = json.add("changes", *changes).text();
+  }
   auto answered = [this, name = fmt::format("{}:{}", port.address.host, port.address.port),
                    next = std::move(next)](Result<AdminReply> reply) mutable {
     executor_.cancel(std::exchange(timer_, TimerId()));
     if (reply && reply->status == 200) return next(*reply);
+    if (reply && std::exchange(are_members_new_, false) && is_refused_with(*reply, ErrorCode::conflict))
+      return continue_after(pause_after_other_change);
     if (reply && is_final(*reply)) {
       const ErrorCode code = taken_since_ ? ErrorCode::exists : ErrorCode::invalid;
       return parts_.node.give_up_joining({code, "cannot join the cluster: " + refusal_in(*reply)});

@@ -40,6 +40,7 @@ class Joiner {
   [[nodiscard]] bool runs() const { return parts_.node.status().state == NodeState::running; }
   void take_step();
   void continue_soon();
+  void continue_after(Duration pause);
   void request_invitation();
   void request_join();
   void remove_earlier_member();
@@ -61,6 +62,8 @@ class Joiner {
   bool is_added_ = false;                  // the cluster has accepted the request, which is never made again
   bool was_interrupted_ = false;           // by a restart, after it was added
   Duration election_timeout_{};            // of the cluster, as far as known
+  Index members_index_;                    // of the last invitation; 0 at format level 1
+  bool are_members_new_ = false;           // that is higher than in the one before
   std::optional<Instant> taken_since_;     // when the cluster first said that a running member has this id
   std::optional<MemberChange> promotion_;  // what is left to do at format level 1
   bool has_earlier_role_ = false;          // `promotion_` is final

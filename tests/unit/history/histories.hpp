@@ -196,6 +196,10 @@ class Histories : public testing::TestWithParam<std::uint16_t> {
   }
 
   static std::string host_of(std::uint64_t id) { return fmt::format("10.0.0.{}", id); }
+  void set_cut(std::uint64_t one, std::uint64_t other, bool is_cut) {
+    for (const auto& [from, to] : {std::pair(one, other), std::pair(other, one)})
+      is_cut ? fabric_.cut(host_of(from), host_of(to)) : fabric_.heal(host_of(from), host_of(to));
+  }
   // An empty directory. Without `founders`, it joins.
   Server& add_server(std::uint64_t id, const std::vector<std::uint64_t>& founders) {
     const std::string host = host_of(id);
