@@ -44,13 +44,21 @@ void TcpHub::members(GroupId group, std::span<const Member> members) {
   others.clear();
   for (const Member& member : members) {
     if (member.id == options_.self.node) {
-      own_address_ = member.address;
+      set_own_address(member.address);
     } else {
       others[member.id] = member;
     }
     guests_.erase(member.id);
   }
   update_peers();
+}
+
+// Peers tell machines apart by the address in their Hello, so no connection may keep an old one.
+void TcpHub::set_own_address(const std::string& address) {
+  const std::string old = std::exchange(own_address_, address);
+  if (old.empty() || old == address || !options_.self.address.empty()) return;
+  for (const auto& [id, peer] : peers_)
+    peer->redial();
 }
 
 void TcpHub::set_addresses(std::map<NodeId, std::string> addresses) {
@@ -123,6 +131,7 @@ void TcpHub::update_peers() {
 
 void TcpHub::enqueue(const PeerMessage& message) {
   if (stopped_) return;
+  if (own_directory_ != message.sender.incarnation && identifies(message)) own_directory_ = message.sender.incarnation;
   if (!peers_.contains(message.to)) add_guest(message.to);
   if (const auto peer = peers_.find(message.to); peer != peers_.end()) return peer->second->send(message);
   ++others_.dropped_messages;

@@ -40,10 +40,14 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   [[nodiscard]] std::string listening_at() const;
   void attach(GroupId group, TransportReceiver& receiver) override { receivers_[group] = &receiver; }
   // Gives `receiver` all hints, and the messages of the groups that are not attached. Each of those has its own genesis and directories,
-  // so only the attached groups identify a peer. Call it before `listen`.
+  // so only messages of the transport's own cluster identify a peer, and `receiver` gets none from a machine that is known not to be
+  // the member. Call it before `listen`.
   void attach_others(TransportReceiver& receiver) { other_groups_ = &receiver; }
   [[nodiscard]] bool has_other_groups() const { return other_groups_ != nullptr; }
-  [[nodiscard]] bool identifies(GroupId group) const { return other_groups_ == nullptr || receivers_.contains(group); }
+  [[nodiscard]] bool identifies(const PeerMessage& message) const {
+    return is_attached(message.group) || message.sender.cluster == options_.self.cluster;
+  }
+  [[nodiscard]] bool is_attached(GroupId group) const { return other_groups_ == nullptr || receivers_.contains(group); }
   // For a sender with queues of its own: the bytes that wait for the next write on the bulk connection to `peer`, and a function that
   // is called when a write on any has ended. That function must not call this object.
   [[nodiscard]] std::size_t bulk_backlog(NodeId peer) const;
@@ -103,6 +107,8 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   void gone(TcpInbound& connection);
   // A connection's messages have named their sender, for the first time or differently.
   void identified(const TcpInbound& connection);
+  // Whether the sender leads a cluster of which this very directory is a member.
+  [[nodiscard]] bool is_from_own_leader(const PeerMessage& message) const;
   // The receiver may stop the transport: check `is_closed` before going on.
   void deliver(PeerMessage message);
 
@@ -112,7 +118,11 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   [[nodiscard]] const TcpInbound* connection_from(NodeId node) const;
   [[nodiscard]] const Member* find_member(NodeId node) const;
   [[nodiscard]] bool is_single(const TcpInbound& connection, const std::string& rival_address) const;
+  [[nodiscard]] const TcpInbound* best_connection_from(NodeId node) const;
+  [[nodiscard]] const TcpInbound* leader_among(NodeId node) const;
+  void mark_strays(const TcpPeer& peer);
   void choose_machine(NodeId node);
+  void set_own_address(const std::string& address);
   void add_guest(NodeId node);
   void update_peers();
   void tell_receivers(void (TransportReceiver::*hint)(NodeId), NodeId peer);
@@ -130,6 +140,7 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   std::map<GroupId, std::map<NodeId, Member>> members_;  // without this node
   std::map<NodeId, std::string> guests_;                 // connected nodes that no group names, but that are answered
   std::string own_address_;                              // as a group has named it
+  Incarnation own_directory_{};                          // as this node's messages name it
   std::map<NodeId, std::unique_ptr<TcpPeer>> peers_;
   std::set<NodeId> unreachable_;  // to be reported; if not empty, a task for that is queued
   std::unique_ptr<net::Listener> listener_;

@@ -109,16 +109,22 @@ void TcpInbound::on_bytes(std::size_t count) {
                                                            message.from.value(), message.to.value())});
     }
     ++hub_.counters(peer_).received_messages;
-    if ((message.sender.incarnation != directory_ || message.sender.added != added_) &&
-        hub_.identifies(message.group)) {
-      directory_ = message.sender.incarnation;
-      added_ = message.sender.added;
-      hub_.identified(*this);
-    }
-    hub_.deliver(std::move(message));
+    identify(message);
+    if (!is_stray_ || hub_.is_attached(message.group)) hub_.deliver(std::move(message));
     if (is_closed()) return;
   }
   receive();
+}
+
+void TcpInbound::identify(const PeerMessage& message) {
+  const bool has_led = has_led_ || hub_.is_from_own_leader(message);
+  const bool is_same =
+      message.sender.incarnation == directory_ && message.sender.added == added_ && has_led == has_led_;
+  if (is_same || !hub_.identifies(message)) return;
+  directory_ = message.sender.incarnation;
+  added_ = message.sender.added;
+  has_led_ = has_led;
+  hub_.identified(*this);
 }
 
 void TcpInbound::malformed(const Error& error) {

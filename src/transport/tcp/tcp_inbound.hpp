@@ -28,6 +28,10 @@ class TcpInbound final : public TcpConnection {
   // Sender::incarnation and Sender::added of its last message; 0 before the first.
   [[nodiscard]] Incarnation directory() const { return directory_; }
   [[nodiscard]] Index added() const { return added_; }
+  // Whether it has carried a heartbeat of this node's leader.
+  [[nodiscard]] bool has_led() const { return has_led_; }
+  // A stray is known not to be the member with its id. Its messages reach only attached groups, which tell it so.
+  void set_stray(bool is_stray) { is_stray_ = is_stray; }
   [[nodiscard]] bool is_from_machine_of(const TcpInbound& other) const {
     return peer_ == other.peer_ && host_ == other.host_ && reached_at_ == other.reached_at_;
   }
@@ -42,6 +46,7 @@ class TcpInbound final : public TcpConnection {
   void on_welcome(const wire::Hello& hello, ByteView bytes);
   void receive();
   void on_bytes(std::size_t count);
+  void identify(const PeerMessage& message);
   void malformed(const Error& error);
   [[nodiscard]] std::string who() const;
 
@@ -52,6 +57,8 @@ class TcpInbound final : public TcpConnection {
   NodeId peer_{};
   Incarnation directory_{};
   Index added_{};
+  bool has_led_ = false;
+  bool is_stray_ = false;
   bool bulk_ = false;     // the connection's purpose, from the peer's Hello
   bool writing_ = false;  // a keepalive is being written
   MessageReader reader_;

@@ -18,6 +18,10 @@ std::string TcpPeer::name() const { return fmt::format("node {} at {}", id().val
 void TcpPeer::set_address(const std::string& address) {
   if (address == counters_.address) return;
   counters_.address = address;
+  redial();
+}
+
+void TcpPeer::redial() {
   urgent_.redial();
   bulk_.redial();
 }

@@ -32,6 +32,7 @@ class TcpPeer {
   // Queues the message, or drops it and reports the peer as unreachable.
   void send(const PeerMessage& message);
   void flush();
+  void redial();
   [[nodiscard]] std::size_t bulk_backlog() const { return bulk_.backlog(); }
   void restart_keepalives();
   void recheck();

@@ -14,6 +14,18 @@ namespace {
 
 constexpr std::size_t max_twins = 4;  // connections with the same id and purpose
 
+// Of two machines with one id, the one with the higher rank is the member.
+std::tuple<Index, bool, bool> rank_of(const TcpInbound& connection, const Member* member) {
+  if (member == nullptr) return {connection.added(), false, connection.has_led()};
+  return {std::max(connection.added(), member->added), connection.directory() == member->directory,
+          connection.has_led()};
+}
+
+bool was_replaced(const TcpInbound& connection, const Member* member) {
+  return member != nullptr && member->directory != Incarnation() && connection.directory() != Incarnation() &&
+         connection.directory() != member->directory && connection.added() <= member->added;
+}
+
 }  // namespace
 
 const Member* TcpHub::find_member(NodeId node) const {
@@ -74,11 +86,54 @@ void TcpHub::admitted(TcpInbound& connection) {
     each->close();
     std::erase(inbound_, each);
   }
+  if (const auto peer = peers_.find(connection.peer()); peer != peers_.end()) mark_strays(*peer->second);
+}
+
+bool TcpHub::is_from_own_leader(const PeerMessage& message) const {
+  const auto* protocol = std::get_if<Message>(&message.body);
+  return protocol != nullptr && std::holds_alternative<Heartbeat>(protocol->body) && own_directory_ != Incarnation() &&
+         message.sender.peer == own_directory_;
+}
+
+// Null if none has named its directory.
+const TcpInbound* TcpHub::best_connection_from(NodeId node) const {
+  const Member* member = find_member(node);
+  const TcpInbound* best = nullptr;
+  for (const auto& each : inbound_) {
+    if (each->peer() != node || each->directory() == Incarnation()) continue;
+    if (best == nullptr || rank_of(*best, member) < rank_of(*each, member)) best = each.get();
+  }
+  return best;
+}
+
+// A majority has taken a leader for the member, so its own address counts for more than the one in a log that may lag. Null if no
+// machine with this id has led.
+const TcpInbound* TcpHub::leader_among(NodeId node) const {
+  const TcpInbound* const best = best_connection_from(node);
+  const bool counts = best != nullptr && best->has_led() && !best->reached_at().empty();
+  return counts && !was_replaced(*best, find_member(node)) ? best : nullptr;
+}
+
+void TcpHub::mark_strays(const TcpPeer& peer) {
+  if (other_groups_ == nullptr) return;
+  const Member* member = find_member(peer.id());
+  for (const auto& each : inbound_) {
+    if (each->peer() != peer.id()) continue;
+    const auto shows_replacement = [&](const auto& other) {
+      const bool speaks_for_it =
+          other == each || (each->directory() == Incarnation() && other->is_from_machine_of(*each));
+      return speaks_for_it && was_replaced(*other, member);
+    };
+    each->set_stray(std::ranges::any_of(inbound_, shows_replacement) ||
+                    is_other_machine(peer, each->reached_at(), each->reached_at()));
+  }
 }
 
 // A machine that was replaced may answer at a second address of the member, and never connect to this node. It differs from the
 // member in the address that it claims.
 bool TcpHub::is_other_machine(const TcpPeer& peer, const std::string& dialled, const std::string& claimed) const {
+  if (const TcpInbound* leader = leader_among(peer.id()))
+    return !claimed.empty() && claimed != leader->reached_at() && dialled != leader->reached_at();
   const Member* member = find_member(peer.id());
   if (member == nullptr || member->directory == Incarnation()) return false;
   if (dialled == peer.address() || claimed == peer.address() || claimed.empty()) return false;
@@ -100,23 +155,16 @@ void TcpHub::choose_machine(NodeId node) {
   const auto peer = peers_.find(node);
   const Member* member = find_member(node);
   if (peer == peers_.end()) return;
-  const auto rank = [&](const TcpInbound& connection) {
-    if (member == nullptr) return std::tuple(connection.added(), false);
-    return std::tuple(std::max(connection.added(), member->added), connection.directory() == member->directory);
-  };
-  const TcpInbound* best = nullptr;
-  const auto is_identified = [&](const TcpInbound& each) {
-    return each.peer() == node && each.directory() != Incarnation();
-  };
-  for (const auto& each : inbound_) {
-    if (is_identified(*each) && (best == nullptr || rank(*best) < rank(*each))) best = each.get();
-  }
+  mark_strays(*peer->second);
+  const TcpInbound* const best = best_connection_from(node);
   std::vector<std::string> replaced;
   for (const auto& each : inbound_) {
-    if (is_identified(*each) && rank(*each) < rank(*best) && each->reached_at() != best->reached_at())
+    if (best == nullptr || each->peer() != node || each->directory() == Incarnation()) continue;
+    if (rank_of(*each, member) < rank_of(*best, member) && each->reached_at() != best->reached_at())
       replaced.push_back(each->reached_at());
   }
-  std::string instead = replaced.empty() ? std::string() : best->reached_at();
+  const bool is_preferred = best != nullptr && (!replaced.empty() || leader_among(node) != nullptr);
+  std::string instead = is_preferred ? best->reached_at() : std::string();
   peer->second->avoid(std::move(replaced), std::move(instead));
 }
 

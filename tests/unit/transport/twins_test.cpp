@@ -43,6 +43,20 @@ class TwinMachine final : private TransportReceiver {
     hub_->send({GroupId(), id_, NodeId(3 - id_.value()), Introduction{}, sender});
     hub_->flush();
   }
+  // As node 2, which knows node 1 by the directory `follower`.
+  void send_heartbeat(Incarnation directory, Index added, Incarnation follower) {
+    Sender sender;
+    sender.incarnation = directory;
+    sender.added = added;
+    sender.peer = follower;
+    Message heartbeat;
+    heartbeat.from = id_;
+    heartbeat.to = NodeId(1);
+    heartbeat.term = Term(1);
+    heartbeat.body = Heartbeat{};
+    hub_->send({GroupId(), id_, NodeId(1), heartbeat, sender});
+    hub_->flush();
+  }
   [[nodiscard]] const TcpHub& hub() const { return *hub_; }
   [[nodiscard]] int received() const { return received_; }
 
@@ -104,6 +118,24 @@ TEST_F(Twins, MessagesGoToTheConfiguredAddressAndNotToAClone) {
   wait();
   EXPECT_EQ(member.received(), 1);
   EXPECT_EQ(clone.received() + replaced_.received(), 0);
+}
+
+TEST_F(Twins, ALinkFollowsALeaderThatHasMovedAlthoughAnotherMachineAnswersAtItsOldAddress) {
+  const TwinMachine silent(fabric_, time_, 2, "10.0.0.2");
+  TwinMachine leader(fabric_, time_, 2, "10.0.0.4");
+  const auto answer = [this] {
+    wait();
+    first_.send(Incarnation(11), Index());
+    wait();
+  };
+  answer();
+  replaced_.send_heartbeat(Incarnation(21), Index(), Incarnation(11));
+  leader.send_heartbeat(Incarnation(23), Index(9), Incarnation(12));
+  answer();
+  ASSERT_EQ(silent.received(), 2) << "neither a replaced machine counts, nor the leader of another directory";
+  leader.send_heartbeat(Incarnation(23), Index(9), Incarnation(11));
+  answer();
+  EXPECT_EQ(leader.received(), 1);
 }
 
 }  // namespace
