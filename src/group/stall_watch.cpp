@@ -186,9 +186,10 @@ void StallWatch::took(Duration time, Activity activity, IndexRange entries) cons
   const std::uint64_t others = std::exchange(unreported_, 0);
   log_.write(
       LogSubject::election, LogLevel::warn,
-      fmt::format("the state machine {} blocked this replica's thread for {} ms in {}, at {}{}; no heartbeat is "
+      fmt::format("{}the state machine {} blocked this replica's thread for {} ms in {}, at {}{}; no heartbeat is "
                   "sent or answered meanwhile, and the election timeout is {} ms: {} (docs/guide/background-work.md)",
-                  name_of_machine(inner()), whole_milliseconds(time), call, where,
+                  group_ == GroupId() ? "" : fmt::format("group {}: ", group_.value()), name_of_machine(inner()),
+                  whole_milliseconds(time), call, where,
                   others == 0 ? "" : fmt::format(", and {} more times since the last warning", others),
                   whole_milliseconds(timeouts.election),
                   has_threaded_part(&inner())

@@ -22,8 +22,9 @@ class StallWatch final : public ForwardingMachine {
     Duration heartbeat;
     Duration election;
   };
-  StallWatch(StateMachine& inner, const Executor& executor, const EventLog& log)
-      : ForwardingMachine(inner), executor_(executor), log_(log) {}
+  // The warnings name `group`, unless that is 0.
+  StallWatch(StateMachine& inner, const Executor& executor, const EventLog& log, GroupId group = {})
+      : ForwardingMachine(inner), executor_(executor), log_(log), group_(group) {}
   // Calls before this one delay only the start. `timeouts` returns those in force.
   void start(std::function<Timeouts()> timeouts) { timeouts_ = std::move(timeouts); }
 
@@ -45,6 +46,7 @@ class StallWatch final : public ForwardingMachine {
 
   const Executor& executor_;
   const EventLog& log_;
+  const GroupId group_;
   std::function<Timeouts()> timeouts_;
   Index reached_;  // by the latest batch or restore
   mutable Instant quiet_until_ = Instant::min();

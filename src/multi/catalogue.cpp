@@ -51,6 +51,13 @@ Reply Catalogue::execute(const Command& command) {
   return result ? Reply() : static_cast<char>(wire::number_of(result.error().code)) + result.error().message;
 }
 
+// All that ends a change, or takes a replica off a host, must work on a full disk.
+bool Catalogue::frees_space(ByteView command) const {
+  const auto request = decode_record<Request>(command);
+  return request && request->kind != Request::Kind::create && request->kind != Request::Kind::split &&
+         request->kind != Request::Kind::import_backup;
+}
+
 Result<void> Catalogue::result_in(const Reply& reply) {
   if (reply.empty()) return {};
   return fail(wire::error_code_of(static_cast<std::uint8_t>(reply.front())).value_or(ErrorCode::failed),
@@ -117,6 +124,7 @@ void Catalogue::touch(const Listing& listing) {
 Result<void> Catalogue::carry_out(const Request& request) {
   using enum Request::Kind;
   if (request.kind == enrol) return this->enrol(request.from, request.number), Result<void>();
+  if (request.kind == declare) return this->declare(request), Result<void>();
   if ((request.kind == create || request.kind == import_backup) && request.parent != GroupId())
     return fail(ErrorCode::invalid, "only a split has a parent");
   if (request.kind == create) return this->create(request, request.voters);
@@ -152,6 +160,15 @@ void Catalogue::enrol(NodeId host, std::uint64_t log) {
     }
     touch(listing);
   }
+}
+
+void Catalogue::declare(const Request& request) {
+  if (level_ < format_with_histories || state_.sessions != SessionChoice::unknown) return;
+  const SessionChoice choice =
+      request.number == std::to_underlying(SessionChoice::with) ? SessionChoice::with : SessionChoice::without;
+  state_.declared[request.from] = choice;
+  const auto agrees = [&](const auto& host) { return host.second == choice && has_host(request.voters, host.first); };
+  if (std::ranges::count_if(state_.declared, agrees) > std::ssize(request.voters) / 2) state_.sessions = choice;
 }
 
 Result<void> Catalogue::create(const Request& request, Hosts founders) {
@@ -248,14 +265,16 @@ Result<void> Catalogue::remove(const Listing& listing) {
   if (child != GroupId() && !state_.groups.at(child).born_on.empty()) {
     finish_birth(state_.groups.at(child));
   } else if (child != GroupId()) {
-    state_.removed.insert(child);
-    erase(child);
+    record_removal(child);
   }
-  if (listing.origin.parent != GroupId() && level_ >= format_with_histories)
-    state_.removed_origins[id] = listing.origin.created;
+  record_removal(id);
+  return {};
+}
+
+void Catalogue::record_removal(GroupId id) {
+  if (level_ >= format_with_histories) state_.removed_origins[id] = state_.groups.at(id).origin.created;
   state_.removed.insert(id);
   erase(id);
-  return {};
 }
 
 void Catalogue::erase(GroupId id) {
@@ -292,7 +311,7 @@ void Catalogue::end_split(GroupId parent) {
   touch(listing);
 }
 
-// The other machines may have given the child's keys away. So a split is taken back only when no majority can make the child any more.
+// One founder's refusal takes a split back only when no majority can make the child any more.
 void Catalogue::refuse(const Listing& child, const Request& request) {
   const GroupId id = child.origin.group;
   if (request.from != nobody && level_ >= format_with_histories) {

@@ -7,14 +7,6 @@
 
 namespace keel::multi {
 
-enum class SplitOutcome : std::uint8_t {
-  not_reached,  // this copy of the catalogue has not come to the split yet
-  open,
-  made,
-  refused,
-  forgotten,  // the child's id was removed below format level 3, perhaps after another split with that id
-};
-
 // The state machine that all hosts replicate: which groups there are, where each should be, and what is unfinished. It only says what
 // should be. Each host makes its own replicas agree (Steward), and each leader its group (Driver).
 class Catalogue final : public SimpleMachine {
@@ -29,6 +21,7 @@ class Catalogue final : public SimpleMachine {
   Reply execute(const Command& command) override;
   [[nodiscard]] std::optional<std::string> save() const override { return encode_record(state_); }
   bool load(std::string_view state) override;
+  [[nodiscard]] bool frees_space(ByteView command) const override;
 
   // What `execute` has replied.
   [[nodiscard]] static Result<void> result_in(const Reply& reply);
@@ -48,6 +41,7 @@ class Catalogue final : public SimpleMachine {
  private:
   Result<void> carry_out(const Request& request);
   void enrol(NodeId host, std::uint64_t log);
+  void declare(const Request& request);
   Result<void> create(const Request& request, Hosts founders);
   Result<void> import_backup(const Request& request);
   Result<void> split(const Request& request);
@@ -56,6 +50,7 @@ class Catalogue final : public SimpleMachine {
   void born(Listing& child, const Request& request);
   void finish_birth(Listing& child);
   void refuse(const Listing& child, const Request& request);
+  void record_removal(GroupId id);
   void erase(GroupId id);
   void end_split(GroupId parent);
   void touch(const Listing& listing);

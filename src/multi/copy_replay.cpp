@@ -24,9 +24,10 @@ CopyReplay::CopyReplay(Executor& executor, LogCopy copy)
   image_->snapshots.emplace(index, std::move(*copy.snapshot));
 }
 
-void CopyReplay::start(const HostOptions& host, GroupInfo info, NodeOptions options, Completion<BackupInMemory> done) {
+void CopyReplay::start(const HostOptions& host, GroupInfo info, NodeOptions options, const EventLog& log,
+                       Completion<BackupInMemory> done) {
   info.is_copy = true;
-  auto machine = SplitMachine::make(host, info, *this);
+  auto machine = SplitMachine::make(host, info, *this, executor_, log);
   if (!machine) return done(std::unexpected(std::move(machine).error()));
   machine_ = std::move(*machine);
 
@@ -83,10 +84,9 @@ void CopyReplay::end(Result<BackupInMemory> result) {
 }
 
 // Only splits whose child has its state already are in the copy.
-void CopyReplay::deliver(GroupId /*parent*/, const Origin& child, const Birth& /*birth*/,
-                         Result<std::unique_ptr<SnapshotSource>> /*state*/, Completion<void> done) {
-  machine_->confirm_split(child.created);
-  done({});
+void CopyReplay::deliver(GroupId /*parent*/, const Origin& /*child*/, const Birth& /*birth*/,
+                         Result<std::unique_ptr<SnapshotSource>> state, Completion<SplitOutcome> done) {
+  done(state ? SplitOutcome::made : SplitOutcome::refused);
 }
 
 void CopyReplay::stop() {

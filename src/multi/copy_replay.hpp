@@ -27,7 +27,8 @@ class CopyReplay final : private SplitMachine::Nursery {
   CopyReplay& operator=(const CopyReplay&) = delete;
 
   // `done` may run at once, and must not destroy this object. Errors: those of the machine.
-  void start(const HostOptions& host, GroupInfo info, NodeOptions options, Completion<BackupInMemory> done);
+  void start(const HostOptions& host, GroupInfo info, NodeOptions options, const EventLog& log,
+             Completion<BackupInMemory> done);
   // Ends the call.
   void stop();
 
@@ -35,9 +36,11 @@ class CopyReplay final : private SplitMachine::Nursery {
   void wait_until_elected();
   void save();
   void end(Result<BackupInMemory> result);
-  void ask_to_split(GroupId /*parent*/, const Origin& /*child*/, Completion<void> done) override { done({}); }
+  void ask_to_split(GroupId /*parent*/, const Origin& /*child*/, Completion<SplitOutcome> done) override {
+    done(SplitOutcome::made);
+  }
   void deliver(GroupId parent, const Origin& child, const Birth& birth, Result<std::unique_ptr<SnapshotSource>> state,
-               Completion<void> done) override;
+               Completion<SplitOutcome> done) override;
 
   Executor& executor_;
   const LogPosition last_;

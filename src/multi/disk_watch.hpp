@@ -22,7 +22,7 @@ class DiskWatch {
     const LogStats stats = log_.stats();
     if (std::exchange(syncs_, stats.syncs) != stats.syncs) idle_ticks_ = 0;
     writing_ticks_ = log_.is_writing() && idle_ticks_ > 0 ? writing_ticks_ + 1 : 0;
-    if (++idle_ticks_ > ticks_to_probe_ && !log_.is_writing() && stats.free_bytes > 0)
+    if (++idle_ticks_ > ticks_to_probe_ && !log_.is_writing() && log_.room_for_snapshots() > 0)
       log_.when_durable([](const Result<void>&) {});  // an error stops the host
   }
   [[nodiscard]] bool is_stalled() const { return writing_ticks_ > patience_; }

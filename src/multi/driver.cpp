@@ -7,6 +7,10 @@
 namespace keel::multi {
 namespace {
 
+// In election timeouts: how long a parent stays paused if too few founders are left, and if they are up but report nothing.
+constexpr int patience_without_founders = 10;
+constexpr int patience_with_founders = 120;
+
 std::unexpected<Error> not_now() { return fail(ErrorCode::no_leader, "not now"); }
 
 bool leads_in(const HostedGroup& group, Term term) { return group.leads() && group.raft()->term() == term; }
@@ -74,8 +78,10 @@ void Driver::run() {
       report(goal, {.kind = goal.kind, .from = NodeId(needs_.options.id), .number = steward.log_id()});
     return;
   }
+  declare_sessions();
   // The groups take turns, so that those which cannot go on keep no step from the others.
   const std::set<GroupId>& changing = needs_.catalogue.changing();
+  std::erase_if(pauses_, [&](const auto& each) { return !changing.contains(each.first); });
   for (std::size_t left = changing.size(); left > 0 && steps_ < max_steps; --left) {
     const auto next = changing.upper_bound(last_driven_);
     last_driven_ = next == changing.end() ? *changing.begin() : *next;
@@ -83,9 +89,23 @@ void Driver::run() {
   }
 }
 
+void Driver::declare_sessions() {
+  const Listings& state = needs_.catalogue.state();
+  if (needs_.format.level() < format_with_histories || state.sessions != SessionChoice::unknown) return;
+  const NodeId self(needs_.options.id);
+  const SessionChoice own = session_choice_of(needs_.options);
+  const Goal goal{GroupId(), Request::Kind::declare, Index()};
+  if ((state.declared.contains(self) && state.declared.at(self) == own) || !begin(goal)) return;
+  const std::span<const NodeId> voters = needs_.catalogue_raft.cluster().incoming();
+  report(
+      goal,
+      {.kind = goal.kind, .from = self, .voters = {voters.begin(), voters.end()}, .number = std::to_underlying(own)});
+}
+
 void Driver::drive(const Listing& listing) {
   const GroupId id = listing.origin.group;
   if (listing.is_unborn) report_birth(listing);
+  if (listing.is_unborn && listing.origin.parent != GroupId()) abandon_if_hopeless(listing);
   const auto group = needs_.steward.find(id);
   if (group == nullptr || !group->seems_to_lead()) return;
   if (listing.child != GroupId()) append_split(*needs_.catalogue.find(listing.child));
@@ -156,17 +176,42 @@ Hosts Driver::unready_in(const Listing& listing) const {
   return unready;
 }
 
+// The step does not wait until the entry is applied, because that takes further steps.
 void Driver::append_split(const Listing& child) {
-  const Goal goal{child.origin.parent, Request::Kind::split, child.origin.created};
+  const Origin& origin = child.origin;
+  const Goal goal{origin.parent, Request::Kind::split, origin.created};
   if (!begin(goal)) return;
-  needs_.loops.ask<Applied>(
-      goal.group,
-      [origin = child.origin](HostedGroup& parent, Completion<Applied> done) {
-        if (!parent.leads() || parent.machine().last_split() >= origin.created) return done(not_now());
-        parent.node()->submit(bytes_in(encode_record(origin)),
-                              {.kind = EntryKind::split, .timeout = CallOptions().timeout}, std::move(done));
-      },
-      [this, goal](const Result<Applied>& applied) { end(goal, applied.has_value()); });
+  needs_.loops.ask<void>(
+      goal.group, [origin](HostedGroup& parent, Completion<void> done) { done(parent.propose_split(origin)); },
+      [this, goal, origin](const Result<void>& proposed) {
+        const bool is_full = !proposed && proposed.error().code == ErrorCode::overloaded;
+        is_full&& may_abandon_splits(needs_.format) ? report(goal, Catalogue::refusal(origin, proposed.error()))
+                                                    : end(goal, false);
+      });
+}
+
+void Driver::abandon_if_hopeless(const Listing& child) {
+  const Origin& origin = child.origin;
+  const bool has_paused = !child.born_on.empty() || needs_.catalogue.state().refused_on.contains(origin.group);
+  if (!has_paused || !may_abandon_splits(needs_.format) || needs_.steward.find(origin.parent) == nullptr) return;
+  const Instant now = needs_.executor.now();
+  Pause& pause = pauses_[origin.group];
+  if (pause.created != origin.created) pause = {origin.created, now, now};
+  const auto counts = [&](NodeId host) {
+    if (std::ranges::binary_search(child.born_on, host)) return true;
+    return needs_.links.is_up(host) && child.holders.at(host) == origin.created &&
+           !needs_.catalogue.has_refused(host, origin.group);
+  };
+  if (std::ranges::count_if(origin.founders, counts) > std::ssize(origin.founders) / 2) pause.last_possible = now;
+  const Duration timeout = needs_.options.election_timeout;
+  const Instant due = std::min(pause.last_possible + patience_without_founders * timeout,
+                               pause.began + patience_with_founders * timeout);
+  const Goal goal{origin.group, Request::Kind::refuse, origin.created};
+  if (now < due || !begin(goal)) return;
+  report(goal,
+         Catalogue::refusal(origin, {ErrorCode::no_quorum,
+                                     "too few of the group's hosts have made the child, so the split was abandoned, "
+                                     "and nothing has changed: try again when they are up and have disk space"}));
 }
 
 void Driver::report_birth(const Listing& child) {
@@ -180,13 +225,10 @@ void Driver::report_birth(const Listing& child) {
         needs_.catalogue.has_refused(self, origin.group) || std::ranges::binary_search(child.born_on, self);
     if (!is_known && std::ranges::binary_search(origin.founders, self) && begin(goal)) report(goal, request);
   }
-  const auto here = needs_.steward.find(origin.group);
+  const std::optional<Birth> birth = needs_.steward.birth_of(origin);
   const Goal goal{origin.group, Request::Kind::born, origin.created};
-  if (here == nullptr || here->label().since != origin.created || !needs_.steward.is_durable(origin.group) ||
-      std::ranges::binary_search(child.born_on, self) || !begin(goal))
-    return;
-  const Request born{
-      .kind = goal.kind, .group = goal.group, .from = self, .version = goal.version, .birth = here->label().birth};
+  if (!birth || std::ranges::binary_search(child.born_on, self) || !begin(goal)) return;
+  const Request born{.kind = goal.kind, .group = goal.group, .from = self, .version = goal.version, .birth = *birth};
   origin.parent == GroupId() ? report_import(goal, born, origin) : report(goal, born);
 }
 

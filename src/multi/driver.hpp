@@ -20,6 +20,8 @@ class Driver {
     const Steward& steward;
     const HostLinks& links;
     Loops& loops;
+    const Raft& catalogue_raft;
+    const HostsFormat& format;
   };
   explicit Driver(const Needs& needs) : needs_(needs) {}
 
@@ -35,6 +37,14 @@ class Driver {
     auto operator<=>(const Goal&) const = default;
   };
 
+  // Of a split for which some replica of the parent has paused.
+  struct Pause {
+    Index created;
+    Instant began;
+    Instant last_possible;  // when a majority of the founders last seemed able to make the child
+  };
+
+  void declare_sessions();
   void drive(const Listing& listing);
   [[nodiscard]] bool begin(const Goal& goal);
   void end(const Goal& goal, bool has_worked);
@@ -43,11 +53,13 @@ class Driver {
   void change_members(const Goal& goal, Term term, const Listing& listing);
   [[nodiscard]] Hosts unready_in(const Listing& listing) const;
   void append_split(const Listing& child);
+  void abandon_if_hopeless(const Listing& child);
   void report_birth(const Listing& child);
   void report_import(const Goal& goal, const Request& born, const Origin& origin);
 
   const Needs needs_;
   std::map<Goal, Instant> busy_until_;
+  std::map<GroupId, Pause> pauses_;  // by child
   std::size_t steps_ = 0;
   GroupId last_driven_;
 };

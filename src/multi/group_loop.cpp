@@ -35,6 +35,7 @@ void GroupLoop::remove(GroupId id) {
   sleepers_.remove(id);
   removed.mapped()->stop({ErrorCode::not_found, fmt::format("group {} was removed from this host", id.value())});
   balancer_.set_leading(id, false);
+  reclaimer_.remove(id);
   deliveries_.erase(id);
   removed.mapped()->release();
 }
@@ -66,18 +67,34 @@ void GroupLoop::replay(GroupId id, LogCopy copy, Completion<BackupInMemory> done
                        "first. If it has none, let its state_is_in_memory return true"));
   }
   replay_ = std::make_unique<CopyReplay>(shared_.executor, std::move(copy));
-  replay_->start(options_, group->info(), node_options(), std::move(answer));
+  replay_->start(options_, group->info(), node_options(), log_, std::move(answer));
 }
 
 void GroupLoop::tick(Tick tick) {
   if (const std::size_t lines = std::exchange(lines_, 0); lines > max_lines_per_tick)
     warn(fmt::format("{} more problems of groups are not shown", lines - max_lines_per_tick));
   links_.set_peers(std::move(tick.peers));
-  for (const GroupId id : sleepers_.awake())
-    groups_.at(id)->raise_format(format_.level());
+  for (const GroupId id : sleepers_.awake()) {
+    HostedGroup& group = *groups_.at(id);
+    group.raise_format(format_.level());
+    backlog_.look(group);
+  }
+  backlog_.end_tick(shared_.executor.now());
+  reclaimer_.tick(std::max<std::uint64_t>(share_of_log() / 8, 16u << 10));
+  sleepers_.set_space(space());
   sleepers_.tick();
   if (tick.balances || tick.is_draining) balancer_.tick(tick.leads_on_other_loops, tick.is_draining);
   trim_caches();
+}
+
+// The limits are those of a node: see LogSpace.
+Sleepers::Space GroupLoop::space() const {
+  LogStats stats;
+  shared_.gauge.fill_in(stats);
+  const std::uint64_t reserve = shared::SpaceBudget::min_free_bytes(options_.segment_bytes);
+  if (stats.free_bytes < reserve - (reserve / 4)) return Sleepers::Space::none;
+  const std::uint64_t to_lead = reserve + std::max<std::uint64_t>(reserve, RaftOptions{.seed = 0}.max_entry_bytes);
+  return stats.free_bytes < to_lead ? Sleepers::Space::to_follow : Sleepers::Space::to_lead;
 }
 
 // Sleeping groups have no cache. Those below an equal share keep theirs.
@@ -101,7 +118,9 @@ void GroupLoop::publish() {
     group->publish();
 }
 
-GroupLoop::Totals GroupLoop::totals() const { return {sleepers_.awake().size(), balancer_.is_drained()}; }
+GroupLoop::Totals GroupLoop::totals() const {
+  return {sleepers_.awake().size(), balancer_.is_drained(), backlog_.is_busy(shared_.executor.now())};
+}
 
 void GroupLoop::on_group_message(PeerMessage&& message) {
   HostedGroup* const group = find_started(message.group);
@@ -140,9 +159,9 @@ void GroupLoop::on_host_back(NodeId host) {
 }
 
 // Returns a completion for the host's executor. `done` stays here, and ends with the parent.
-Completion<void> GroupLoop::hold(GroupId parent, Completion<void> done) {
+Completion<SplitOutcome> GroupLoop::hold(GroupId parent, Completion<SplitOutcome> done) {
   const auto delivery = deliveries_[parent] = std::make_shared<Delivery>(Delivery{{}, std::move(done)});
-  return [this, parent, weak = std::weak_ptr(delivery)](Result<void> result) {
+  return [this, parent, weak = std::weak_ptr(delivery)](Result<SplitOutcome> result) {
     bridge_.to_loop.send([this, parent, weak, result = std::move(result)] {
       const auto waiting = weak.lock();
       if (waiting == nullptr) return;
@@ -152,18 +171,18 @@ Completion<void> GroupLoop::hold(GroupId parent, Completion<void> done) {
   };
 }
 
-void GroupLoop::ask_to_split(GroupId parent, const Origin& child, Completion<void> done) {
-  bridge_.to_host.send([&owner = owner_, parent, child, resume = hold(parent, std::move(done))]() mutable {
-    owner.before_split(parent, child, std::move(resume));
+void GroupLoop::ask_to_split(GroupId parent, const Origin& child, Completion<SplitOutcome> done) {
+  bridge_.to_host.send([&owner = owner_, child, resume = hold(parent, std::move(done))]() mutable {
+    owner.before_split(child, std::move(resume));
   });
 }
 
 // The state stays here too.
 void GroupLoop::deliver(GroupId parent, const Origin& child, const Birth& birth,
-                        Result<std::unique_ptr<SnapshotSource>> state, Completion<void> done) {
-  Completion<void> resume = hold(parent, std::move(done));
+                        Result<std::unique_ptr<SnapshotSource>> state, Completion<SplitOutcome> done) {
+  Completion<SplitOutcome> resume = hold(parent, std::move(done));
   if (state) state = source_across(bridge_, deliveries_.at(parent)->state = std::move(*state));
-  AppliedSplit split{parent, groups_.at(parent)->label().since, child, birth, std::move(state)};
+  AppliedSplit split{groups_.at(parent)->label().since, child, birth, std::move(state)};
   bridge_.to_host.send([&owner = owner_, split = std::move(split), resume = std::move(resume)]() mutable {
     owner.on_split(std::move(split), std::move(resume));
   });
@@ -193,7 +212,7 @@ NodeOptions GroupLoop::node_options() {
   node.max_apply_bytes = 256u << 10;
   node.max_apply_entries = 512;
   node.max_machine_stall = options_.max_machine_stall;
-  node.min_free_bytes = options_.segment_bytes / 8;
+  node.min_free_bytes = shared::SpaceBudget::min_free_bytes(options_.segment_bytes);
   node.founding_format = format_.level();
   return node;
 }

@@ -4,10 +4,12 @@
 #include <set>
 
 #include "keel/raft/random.hpp"
+#include "multi/backlog_watch.hpp"
 #include "multi/balancer.hpp"
 #include "multi/copy_replay.hpp"
 #include "multi/hosts_format.hpp"
 #include "multi/sleepers.hpp"
+#include "multi/space_reclaimer.hpp"
 
 namespace keel::multi {
 
@@ -18,7 +20,6 @@ namespace keel::multi {
 
 // A split that a replica on this host has applied.
 struct AppliedSplit {
-  GroupId parent;
   Index parent_since;  // of that replica's label
   Origin child;
   Birth birth;
@@ -37,8 +38,8 @@ class GroupLoop final : private HostedGroup::Listener {
   class Owner {
    public:
     virtual ~Owner() = default;
-    virtual void before_split(GroupId parent, const Origin& child, Completion<void> done) = 0;
-    virtual void on_split(AppliedSplit split, Completion<void> done) = 0;
+    virtual void before_split(const Origin& child, Completion<SplitOutcome> done) = 0;
+    virtual void on_split(AppliedSplit split, Completion<SplitOutcome> done) = 0;
     virtual void on_line(LogSubject subject, LogLevel level, const std::string& line) = 0;
   };
   // What all loops of a host have in common.
@@ -61,6 +62,7 @@ class GroupLoop final : private HostedGroup::Listener {
   struct Totals {
     std::uint64_t awake = 0;
     bool is_drained = false;
+    bool is_busy = false;  // see BacklogWatch
   };
 
   GroupLoop(const Common& common, Executor& executor, Bridge& bridge, std::uint64_t seed);
@@ -97,7 +99,7 @@ class GroupLoop final : private HostedGroup::Listener {
  private:
   struct Delivery {
     std::shared_ptr<SnapshotSource> state;
-    Completion<void> done;
+    Completion<SplitOutcome> done;
   };
 
   struct Transfer {
@@ -107,13 +109,14 @@ class GroupLoop final : private HostedGroup::Listener {
 
   [[nodiscard]] bool has_room_for(const SnapshotOffer& offer, GroupId id);
   [[nodiscard]] bool keeps_place(GroupId id, Transfer& transfer) const;
-  [[nodiscard]] Completion<void> hold(GroupId parent, Completion<void> done);
+  [[nodiscard]] Completion<SplitOutcome> hold(GroupId parent, Completion<SplitOutcome> done);
   void trim_caches();
+  [[nodiscard]] Sleepers::Space space() const;
   void warn(const std::string& line) const { log_.write(LogSubject::replication, LogLevel::warn, line); }
 
-  void ask_to_split(GroupId parent, const Origin& child, Completion<void> done) override;
+  void ask_to_split(GroupId parent, const Origin& child, Completion<SplitOutcome> done) override;
   void deliver(GroupId parent, const Origin& child, const Birth& birth, Result<std::unique_ptr<SnapshotSource>> state,
-               Completion<void> done) override;
+               Completion<SplitOutcome> done) override;
   void on_started(HostedGroup& group) override { sleepers_.add(group.id()); }
   void on_event(HostedGroup& group, const NodeEvent& event) override;
   [[nodiscard]] NodeOptions node_options() override;
@@ -130,6 +133,8 @@ class GroupLoop final : private HostedGroup::Listener {
   HostedGroups groups_;
   Sleepers sleepers_{groups_, links_};
   Balancer balancer_{groups_, links_};
+  SpaceReclaimer reclaimer_{groups_, shared_.executor};
+  BacklogWatch backlog_{options_};
   std::deque<GroupId> unstarted_;
   std::map<GroupId, Transfer> receiving_;                    // a large snapshot, perhaps not any more
   std::map<GroupId, std::shared_ptr<Delivery>> deliveries_;  // by parent

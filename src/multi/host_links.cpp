@@ -15,12 +15,14 @@ constexpr GroupId group_of_beats{~std::uint64_t{1}};
 
 }  // namespace
 
-void HostLinks::start(TcpHub& connections, NodeId self, std::uint64_t run) {
+void HostLinks::start(TcpHub& connections, NodeId self, ClusterId cluster, Incarnation directory, std::uint64_t run) {
   connections_ = &connections;
   connections.when_bulk_is_written([this] {
     if (!queues_.empty()) flush();
   });
   self_ = self;
+  sender_.cluster = cluster;
+  sender_.incarnation = directory;
   run_ = run;
   ticked_at_ = executor_.now();
 }
@@ -35,6 +37,7 @@ void HostLinks::tick(std::span<const Member> hosts, Duration timeout) {
   const Instant now = executor_.now();
   const Duration pause = now - std::exchange(ticked_at_, now);
   const auto own = std::ranges::find(hosts, self_, &Member::id);
+  sender_.added = own != hosts.end() && own->directory == sender_.incarnation ? own->added : Index();
   for (const Member& host : hosts) {
     if (host.id != self_) peers_[host.id].rank = host.priority - (own == hosts.end() ? 0 : own->priority);
   }
@@ -59,7 +62,7 @@ void HostLinks::beat(const Beat& own) {
                     .is_draining = own.is_draining,
                     .sleep = std::exchange(peer.next.sleep, {}),
                     .wake = std::exchange(peer.next.wake, {})};
-    send({group_of_beats, self_, id, DataRequest{.name = Payload::copy_of(bytes_in(encode_record(beat)))}});
+    send({group_of_beats, self_, id, DataRequest{.name = Payload::copy_of(bytes_in(encode_record(beat)))}, sender_});
   }
   flush();
 }

@@ -46,8 +46,8 @@ class HostLinks final : public TransportReceiver {
   HostLinks(Executor& executor, Listener& listener, std::size_t max_queued_bytes)
       : executor_(executor), listener_(listener), max_queued_bytes_(max_queued_bytes) {}
 
-  // Until then, nothing is delivered. `run` is a new random number.
-  void start(TcpHub& connections, NodeId self, std::uint64_t run);
+  // Until then, nothing is delivered. `cluster` and `directory` are those of the catalogue, and `run` is a new random number.
+  void start(TcpHub& connections, NodeId self, ClusterId cluster, Incarnation directory, std::uint64_t run);
   void stop() { connections_ = nullptr; }
 
   // With each heartbeat interval. `hosts`: all that there are.
@@ -87,6 +87,7 @@ class HostLinks final : public TransportReceiver {
   const std::size_t max_queued_bytes_;
   TcpHub* connections_ = nullptr;
   NodeId self_;
+  Sender sender_;  // of the beats. Two followers of the catalogue exchange nothing else that names their directories
   std::uint64_t run_ = 0;
   std::map<NodeId, PeerHost> peers_;
   std::map<NodeId, FairQueue> queues_;  // none is empty

@@ -34,8 +34,10 @@ struct HostParts {
   Random random{platform.random_number()};
   DiskWatch disk_watch{log, options.heartbeat_interval};
   Loops loops{common, executor, executors, random.next()};
-  Steward steward{{NodeId(options.id), common.cluster, log, catalogue, catalogue_calls, loops, random, moved_on}};
-  Driver driver{{executor, options, catalogue, catalogue_calls, steward, links, loops}};
+  Steward steward{{NodeId(options.id), common.cluster, log, catalogue, catalogue_calls, loops, random, options,
+                   common.format, moved_on}};
+  Driver driver{{executor, options, catalogue, catalogue_calls, steward, links, loops, catalogue_replica.node().raft(),
+                 common.format}};
   Management management{
       {executor, options, catalogue, catalogue_calls, catalogue_replica.node().raft(), steward, links, loops}};
   Imports imports{executor, platform.worker_kind(), options, catalogue_replica.node().raft(), management, steward};

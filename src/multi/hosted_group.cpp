@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "client/node_source.hpp"
+#include "keel/port/call_options.hpp"
 #include "machine/has_sessions.hpp"
 
 namespace keel::multi {
@@ -78,7 +79,7 @@ void HostedGroup::start() {
 }
 
 Result<void> HostedGroup::make_machine() {
-  auto machine = SplitMachine::make(shared_.options, info_, shared_.listener);
+  auto machine = SplitMachine::make(shared_.options, info_, shared_.listener, shared_.executor, shared_.log);
   if (!machine) return std::unexpected(std::move(machine).error());
   machine_ = std::move(*machine);
   return {};
@@ -110,17 +111,13 @@ Result<void> HostedGroup::start_node() {
   return {};
 }
 
-bool HostedGroup::is_worth_a_snapshot(const SnapshotSituation& now) const {
+bool HostedGroup::is_worth_a_snapshot(const SnapshotSituation& now) {
   constexpr std::uint64_t least_bytes = 16u << 10;
   const bool is_short_of_space = now.log.free_bytes < shared_.options.log_bytes / 4;
   const std::uint64_t enough = std::max(now.snapshot_bytes, is_short_of_space ? 0 : shared_.listener.share_of_log());
-  return (now.log_bytes >= std::max(least_bytes, enough) || has_snapshot_from_before_split()) && machine_->may_save();
-}
-
-bool HostedGroup::has_snapshot_from_before_split() const {
-  if (split_at_ == Index()) return false;
-  const std::vector<SnapshotInfo> stored = node_->snapshots();
-  return !stored.empty() && stored.front().base.position.index < split_at_ && stored.size() <= 2;
+  if (now.log_bytes >= std::max(least_bytes, enough)) return true;
+  // A snapshot spares a restart the split, and begins to free the space of the child's keys.
+  return std::exchange(saved_split_, machine_->split_at()) != machine_->split_at();
 }
 
 void HostedGroup::stop(Error why) {
@@ -137,16 +134,13 @@ void HostedGroup::stop(Error why) {
   consumers_->stop();
 }
 
-void HostedGroup::fail_with(const Error& why) {
-  stop({ErrorCode::stopping, fmt::format("group {} has stopped on this host: {}", id().value(), why.message)});
-  shared_.listener.on_event(*this, NodeFailed{why});
-}
-
-// The snapshot spares a restart the split, and begins to free the space of the child's keys.
-void HostedGroup::confirm_split(Index created) {
-  machine_->confirm_split(created);
-  split_at_ = raft_->last_applied();
-  if (machine_->may_save()) node_->take_snapshot([](const Result<Index>&) {});
+Result<void> HostedGroup::propose_split(const Origin& child) {
+  if (!leads() || machine_->last_split() >= child.created || proposed_split_ == child.created) return {};
+  if (const auto why = node_->status().not_ready) return std::unexpected(*why);
+  proposed_split_ = child.created;
+  node_->submit(bytes_in(encode_record(child)), {.kind = EntryKind::split, .timeout = CallOptions().timeout},
+                [this](const Result<Applied>&) { proposed_split_ = {}; });
+  return {};
 }
 
 void HostedGroup::release() {

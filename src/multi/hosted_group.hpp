@@ -77,8 +77,6 @@ class HostedGroup final : private Observer {
   void start();
   // Answers all calls. May be called from any callback, because it destroys nothing.
   void stop(Error why);
-  // The same, and reports the replica as failed.
-  void fail_with(const Error& why);
   // Afterwards, and not from a callback of this replica.
   void release();
   [[nodiscard]] bool is_waiting() const { return state_ == State::waiting; }
@@ -96,8 +94,9 @@ class HostedGroup final : private Observer {
   void hurry_first_election();
   // A leader raises its group to this format level. Call it now and then while the replica is awake.
   void raise_format(std::uint32_t level);
-  // These three only with a node.
-  void confirm_split(Index created);
+  // A leader appends the entry for this split, unless it has done so. Errors: as NodeStatus::not_ready.
+  [[nodiscard]] Result<void> propose_split(const Origin& child);
+  // These two only with a node.
   [[nodiscard]] bool sleep(Task woken);
   [[nodiscard]] client::Service& service();
 
@@ -108,8 +107,7 @@ class HostedGroup final : private Observer {
       : shared_(shared), label_(std::move(label)), stores_(std::move(stores)) {}
   Result<void> make_machine();
   Result<void> start_node();
-  [[nodiscard]] bool is_worth_a_snapshot(const SnapshotSituation& now) const;
-  [[nodiscard]] bool has_snapshot_from_before_split() const;
+  [[nodiscard]] bool is_worth_a_snapshot(const SnapshotSituation& now);
   [[nodiscard]] std::shared_ptr<client::ConsumerHub> make_consumers();
   [[nodiscard]] EventMask wants() const override { return bit_of<RoleChanged>(); }
   void on_event(const Event& event) override;
@@ -122,8 +120,9 @@ class HostedGroup final : private Observer {
   bool has_failed_ = false;
   bool is_published_ = false;  // and has slept since
   Instant next_raise_{};
-  Index split_at_;       // what was applied when the last split was confirmed
-  Error why_stopped_{};  // set before the state says so
+  Index proposed_split_;  // Origin::created, while the entry is on its way
+  Index saved_split_;     // the last split that has caused a snapshot
+  Error why_stopped_{};   // set before the state says so
 
   mutable std::mutex mutex_;  // guards this group
   std::optional<ReplicaState> published_;

@@ -24,4 +24,9 @@ class HostsFormat {
   std::atomic<std::uint16_t> level_ = format_with_directories;  // every version that has hosts reads it
 };
 
+// Hosts of version 0.3 serve a child before its split is decided, so at their level only a state machine can refuse a split.
+[[nodiscard]] inline bool may_abandon_splits(const HostsFormat& format) {
+  return format.level() >= format_with_histories;
+}
+
 }  // namespace keel::multi

@@ -28,7 +28,7 @@ void LogBackups::save(GroupId group, Index last, Completion<BackupInfo> done) {
   done_ = std::move(done);
   // A replica that came after a split has never had the child's keys to itself.
   const auto has_child = [this, since = steward_.find(group)->label().since](const Origin& child) {
-    return since > child.created || steward_.has_had_state_of(child);
+    return since > child.created ? steward_.was_made(child) : steward_.has_had_state_of(child);
   };
   copier_ = std::make_unique<LogCopier>(log_, LogCopier::Wish{NodeId(options_.id), group, last, has_child});
   copier_->start([this, group](Result<LogCopy> copy) {

@@ -70,7 +70,7 @@ void Loops::tick(bool is_draining) {
                       .leads = peer.last.leads,
                       .rank = peer.rank,
                       .arriving = peer.handed_at.size(),
-                      .is_on_probation = links_.is_on_probation(peer)};
+                      .is_on_probation = links_.is_on_probation(peer) || peer.last.leads == Beat::too_busy};
   const Lane& balancing = lanes_[ticks_++ % lanes_.size()];
   for (Lane& lane : lanes_) {
     if (lane.open_ticks == patience_) {
@@ -127,6 +127,7 @@ GroupLoop::Totals Loops::totals() const {
   GroupLoop::Totals all{.is_drained = true};
   for (const Lane& lane : lanes_) {
     all.awake += lane.totals.awake;
+    all.is_busy = all.is_busy || lane.totals.is_busy || lane.open_ticks > 1 + (patience_ / 2);
     all.is_drained = all.is_drained && lane.totals.is_drained;
   }
   return all;

@@ -58,7 +58,10 @@ Result<void> MultiHost::open_catalogue() {
   if (auto valid = check(options_); !valid) return valid;
   if (auto whole = check_catalogue_is_there(platform_, options_.directory); !whole) return whole;
   const auto tune = [](ReplicaSettings& settings) {
-    settings.log.segment_bytes = 4u << 20;
+    // A log always has its next file ready. With this reserve, that is enough to remove and move groups on a disk that is full.
+    settings.log.segment_bytes = 1u << 20;
+    settings.log.first_segment_bytes = 512u << 10;
+    settings.node.min_free_bytes = 64u << 10;
     settings.node.snapshot_log_bytes = 4u << 20;
     settings.node.raft.log_cache_bytes = 1u << 20;
     settings.snapshots.reserve_bytes = 8u << 20;
@@ -123,7 +126,7 @@ Result<void> MultiHost::start(ClusterId cluster) {
                              *log_,
                              [this] { follow_soon(); }});
   if (auto opened = parts_->steward.open(); !opened) return opened;
-  links_.start(*hub_, NodeId(options_.id), platform_.random_number());
+  links_.start(*hub_, NodeId(options_.id), cluster, core_.group().node().status().directory, platform_.random_number());
   service_.serve(parts_.get());
   routes_.serve(parts_.get());
   is_running_ = true;
@@ -135,6 +138,7 @@ void MultiHost::tick() {
   next_tick_ = executor_.at(executor_.now() + options_.heartbeat_interval, [this] { tick(); });
   links_.tick(core_.group().node().raft().configurations().current()->members, options_.election_timeout);
   gauge_.set(log_->stats());
+  log_->clean_if_due();
   parts_->disk_watch.tick();
   const bool is_stalled = parts_->disk_watch.is_stalled();
   if (!std::exchange(was_disk_stalled_, is_stalled) && is_stalled)
@@ -161,7 +165,9 @@ void MultiHost::hand_over_catalogue() {
 
 void MultiHost::beat() {
   beaten_followed_ = parts_->steward.followed();
-  links_.beat({.leads = parts_->loops.leads(), .followed = beaten_followed_, .is_draining = is_draining()});
+  links_.beat({.leads = parts_->loops.totals().is_busy ? Beat::too_busy : parts_->loops.leads(),
+               .followed = beaten_followed_,
+               .is_draining = is_draining()});
 }
 
 // Not from inside a callback of a node, which the steward may destroy.
@@ -169,6 +175,7 @@ void MultiHost::follow_soon() {
   if (!is_running_ || std::exchange(is_posted_, true)) return;
   executor_.post([this] {
     is_posted_ = false;
+    if (is_running_) stop_if_options_differ();
     if (is_running_) format_.follow(core_.group().node().raft());
     if (is_running_) parts_->steward.run();
     if (is_running_) parts_->driver.run();
@@ -176,6 +183,13 @@ void MultiHost::follow_soon() {
     if (is_running_) parts_->imports.run();
     if (is_running_) parts_->management.run();
   });
+}
+
+void MultiHost::stop_if_options_differ() {
+  const Result<void> same = check_sessions(catalogue_.state().sessions, options_);
+  if (same) return;
+  on_line(LogSubject::membership, LogLevel::error, "this host has stopped, because " + same.error().message);
+  stop();
 }
 
 // For its leader, a dropped append is lost on the way.
@@ -198,11 +212,11 @@ void MultiHost::tell_loops(void (GroupLoop::*news)(NodeId), NodeId host) {
   parts_->loops.tell_all([news, host](GroupLoop& loop) { (loop.*news)(host); });
 }
 
-void MultiHost::before_split(GroupId parent, const Origin& child, Completion<void> done) {
-  if (is_running_) parts_->steward.ask_to_split(parent, child, std::move(done));
+void MultiHost::before_split(const Origin& child, Completion<SplitOutcome> done) {
+  if (is_running_) parts_->steward.ask_to_split(child, std::move(done));
 }
 
-void MultiHost::on_split(AppliedSplit split, Completion<void> done) {
+void MultiHost::on_split(AppliedSplit split, Completion<SplitOutcome> done) {
   if (is_running_) parts_->steward.deliver(std::move(split), std::move(done));
 }
 

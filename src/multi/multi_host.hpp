@@ -56,6 +56,7 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   void tick();
   void hand_over_catalogue();
   void follow_soon();
+  void stop_if_options_differ();
   void beat();
   [[nodiscard]] bool is_draining() const { return parts_->management.is_draining() || parts_->stall(); }
 
@@ -68,8 +69,8 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   void on_lapse(NodeId host) override { tell_loops(&GroupLoop::on_lapse, host); }
   void tell_loops(void (GroupLoop::*news)(NodeId), NodeId host);
 
-  void before_split(GroupId parent, const Origin& child, Completion<void> done) override;
-  void on_split(AppliedSplit split, Completion<void> done) override;
+  void before_split(const Origin& child, Completion<SplitOutcome> done) override;
+  void on_split(AppliedSplit split, Completion<SplitOutcome> done) override;
   void on_line(LogSubject subject, LogLevel level, const std::string& line) override;
 
   // Stops the host when the catalogue's replica fails: its directory may be an old copy, or its disk broken.

@@ -39,10 +39,13 @@ auto parts_of(Of<Beat> auto& each) {
   return std::tie(each.run, each.lapses, each.leads, each.followed, each.is_draining, each.sleep, each.wake);
 }
 
-bool has_later_parts(const Listings& state) { return !state.refused_on.empty() || !state.removed_origins.empty(); }
+bool has_later_parts(const Listings& state) {
+  return !state.refused_on.empty() || !state.removed_origins.empty() || !state.declared.empty();
+}
 
 constexpr auto last_of(Label::State /*any*/) { return Label::State::removed; }
-constexpr auto last_of(Request::Kind /*any*/) { return Request::Kind::import_backup; }
+constexpr auto last_of(Request::Kind /*any*/) { return Request::Kind::declare; }
+constexpr auto last_of(SessionChoice /*any*/) { return SessionChoice::with; }
 
 template <class T>
 concept IsId = requires(T id) { T(id.value()); };
@@ -120,6 +123,7 @@ std::string encode_record(const Record& record) {
   put_part(out, record);
   if constexpr (std::same_as<Record, Listings>) {
     if (has_later_parts(record)) put_part(out, std::pair(record.refused_on, record.removed_origins));
+    if (!record.declared.empty()) put_part(out, std::pair(record.declared, record.sessions));
   }
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
@@ -137,6 +141,11 @@ Result<Record> decode_record(ByteView bytes) {
     if (in.ok() && in.left() > 0) {
       take_part(in, record.refused_on);
       take_part(in, record.removed_origins);
+      if (in.ok() && in.left() > 0) {
+        take_part(in, record.declared);
+        take_part(in, record.sessions);
+        in.require(!record.declared.empty());
+      }
       in.require(has_later_parts(record));
     }
   }
@@ -154,6 +163,13 @@ template Result<Label> decode_record(ByteView);
 template Result<Request> decode_record(ByteView);
 template Result<Listings> decode_record(ByteView);
 template Result<Beat> decode_record(ByteView);
+
+Result<void> check_sessions(SessionChoice of_cluster, const HostOptions& options) {
+  if (of_cluster == SessionChoice::unknown || of_cluster == session_choice_of(options)) return {};
+  return fail(ErrorCode::invalid, options.sessions
+                                      ? "the groups of this cluster have no sessions: leave HostOptions::sessions empty"
+                                      : "the groups of this cluster have sessions: set HostOptions::sessions");
+}
 
 // The hosts have the addresses. These only have to differ.
 Member member_on(NodeId host, Index since) {

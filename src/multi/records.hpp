@@ -84,6 +84,7 @@ struct Request {
              // `from` names the host if the others may have another result
     remove,
     import_backup,  // as `create`, but host `from` alone begins the group, at `birth`
+    declare,  // from format level 3 on: host `from` has the SessionChoice `number`; `voters` are those of the catalogue
   };
 
   Kind kind = Kind::enrol;
@@ -108,6 +109,22 @@ struct Refusal {
   bool operator==(const Refusal&) const = default;
 };
 
+enum class SplitOutcome : std::uint8_t {
+  not_reached,  // this copy of the catalogue has not come to the split yet
+  open,
+  made,
+  refused,
+  forgotten,  // the child's id was removed below format level 3, perhaps after another split with that id
+};
+
+// Whether a host puts sessions around its state machines.
+enum class SessionChoice : std::uint8_t { unknown, without, with };
+[[nodiscard]] inline SessionChoice session_choice_of(const HostOptions& options) {
+  return options.sessions ? SessionChoice::with : SessionChoice::without;
+}
+// Error: `invalid` if the cluster's choice is known, and is not this host's.
+[[nodiscard]] Result<void> check_sessions(SessionChoice of_cluster, const HostOptions& options);
+
 // The state of the catalogue.
 struct Listings {
   Index index;                           // of the last request
@@ -117,7 +134,10 @@ struct Listings {
   std::map<GroupId, Refusal> refusals;  // the last few, by child
   // These two are used from format level 3 on, and stored only if one of them has an element.
   std::map<GroupId, Hosts> refused_on = {};       // for an unborn child, the founders that have refused it
-  std::map<GroupId, Index> removed_origins = {};  // Origin::created of each child that was removed
+  std::map<GroupId, Index> removed_origins = {};  // Origin::created of each group that was removed
+  // Likewise these two. The first choice that a majority of the hosts has declared is the cluster's, for good.
+  std::map<NodeId, SessionChoice> declared = {};
+  SessionChoice sessions = SessionChoice::unknown;
 
   bool operator==(const Listings&) const = default;
 };
@@ -130,6 +150,9 @@ struct Beat {
 
     bool operator==(const Sleeper&) const = default;
   };
+
+  // In place of `leads`: the sender is too busy for more leaderships. For version 0.3 that is just a large number.
+  static constexpr std::uint64_t too_busy = std::uint64_t{1} << 40;
 
   std::uint64_t run = 0;     // drawn at each start
   std::uint64_t lapses = 0;  // rises when the receiver may have missed that a sleeping group has lost its leader

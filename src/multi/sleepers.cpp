@@ -9,6 +9,7 @@ namespace {
 // and more groups would make that worse.
 constexpr int longest_settling_ticks = 200;
 constexpr int ticks_without_hope = 10;  // a tick with new entries, or without a quorum, counts as so many
+constexpr int ticks_to_trust_space = 10;
 
 }  // namespace
 
@@ -31,7 +32,7 @@ void Sleepers::tick() {
     break_tie(group, seen);
     const LogPosition last = raft->log().last();
     const bool has_grown = std::exchange(seen.last, last.index) != last.index;
-    if (has_grown || !may_sleep(*raft) || !sleep(group)) {
+    if (has_grown || !may_sleep(group) || !sleep(group)) {
       seen.ticks_to_settle =
           std::max(seen.ticks_to_settle - (has_grown || !has_quorum(*raft) ? ticks_without_hope : 1), 0);
       if (seen.ticks_to_settle > 0) ++settling_;
@@ -72,12 +73,30 @@ bool Sleepers::has_quorum(const Raft& raft) const {
 }
 
 // The balancer goes by what the peers have reported last, so one that has just restarted must report that it is fit again.
-bool Sleepers::may_sleep(const Raft& raft) const {
+// A full peer is not waited for: it wakes the group when it has space.
+bool Sleepers::may_sleep(const HostedGroup& group) const {
+  const Raft& raft = *group.raft();
   const auto* leader = std::get_if<Leader>(&raft.role_state());
+  const auto is_full = [&](const Progress& peer) {
+    if (peer.is_fit) return false;
+    const std::map<NodeId, Fitness> reports = group.node()->status().peer_fitness;
+    return reports.contains(peer.id) && reports.at(peer.id) == Fitness::full;
+  };
   return leader != nullptr && has_quorum(raft) && std::ranges::all_of(leader->peers, [&](const Progress& peer) {
            const bool is_current = peer.match == raft.commit() && peer.commit_sent == raft.commit() && peer.is_fit;
-           return !peer.leaves && (is_current || !links_.is_up(peer.id));
+           return !peer.leaves && (is_current || !links_.is_up(peer.id) || is_full(peer));
          });
+}
+
+// The leaders of groups that are awake now may still go to sleep on an old report, so more space counts only after a while.
+void Sleepers::set_space(Space space) {
+  ticks_with_more_space_ = space > space_ ? ticks_with_more_space_ + 1 : 0;
+  if (space > space_ && ticks_with_more_space_ < ticks_to_trust_space) return;
+  if (space <= std::exchange(space_, space)) return;
+  std::erase_if(short_of_space_, [&](const auto& each) {
+    if (each.second < space) alarms_.try_emplace(each.first, Alarm::check);
+    return each.second < space;
+  });
 }
 
 bool Sleepers::sleep(HostedGroup& group) {
@@ -113,7 +132,9 @@ void Sleepers::on_notes(NodeId host, const Beat& beat) {
     HostedGroup* const group = find_in(groups_, id);
     const Raft* const raft = group == nullptr ? nullptr : group->raft();
     if (raft == nullptr) continue;
-    const bool agrees = raft->leader() == host && raft->term() == last.term && raft->log().last() == last;
+    const bool agrees =
+        raft->leader() == host && raft->term() == last.term && (raft->log().last() == last || space_ == Space::none);
+    if (space_ != Space::to_lead) short_of_space_[id] = space_;
     if (agrees && (raft->is_asleep() || sleep(*group))) {
       awake_.erase(id);
     } else {
@@ -122,7 +143,11 @@ void Sleepers::on_notes(NodeId host, const Beat& beat) {
   }
   for (const GroupId id : beat.wake) {
     const HostedGroup* const group = find_in(groups_, id);
-    if (group != nullptr && group->leads()) group->node()->wake();
+    if (group == nullptr || !group->leads()) continue;
+    group->node()->wake();
+    const auto is_unfit = [host](const Progress& peer) { return peer.id == host && !peer.is_fit; };
+    if (group->leads() && std::ranges::any_of(std::get<Leader>(group->raft()->role_state()).peers, is_unfit))
+      group->node()->expire(Timer::heartbeat);  // for a new report
   }
 }
 

@@ -18,10 +18,18 @@ class Sleepers {
   // delay the heartbeats of the others, and cause more elections.
   static constexpr std::size_t max_settling = 512;
 
+  // What the space on this host's disk is enough for.
+  enum class Space : std::uint8_t { none, to_follow, to_lead };
+
   Sleepers(const HostedGroups& groups, LoopLinks& links) : groups_(groups), links_(links) {}
 
   void add(GroupId group);
-  void remove(GroupId group) { awake_.erase(group); }
+  void remove(GroupId group) {
+    awake_.erase(group);
+    short_of_space_.erase(group);
+  }
+  // Before each tick.
+  void set_space(Space space);
   // With each heartbeat interval, before the beat.
   void tick();
   // Whether another group may begin to elect now.
@@ -46,7 +54,7 @@ class Sleepers {
   enum class Alarm : std::uint8_t { check, leader_is_gone };
 
   [[nodiscard]] bool has_quorum(const Raft& raft) const;
-  [[nodiscard]] bool may_sleep(const Raft& raft) const;
+  [[nodiscard]] bool may_sleep(const HostedGroup& group) const;
   void break_tie(HostedGroup& group, Awake& seen);
   bool sleep(HostedGroup& group);
   void woken(GroupId id);
@@ -56,6 +64,9 @@ class Sleepers {
   LoopLinks& links_;
   std::map<GroupId, Awake> awake_;
   std::map<GroupId, Alarm> alarms_;
+  std::map<GroupId, Space> short_of_space_;  // followers, with the space that there was when they went to sleep
+  int ticks_with_more_space_ = 0;
+  Space space_ = Space::to_lead;
   std::size_t settling_ = 0;
 };
 

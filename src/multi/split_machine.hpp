@@ -3,6 +3,7 @@
 #include <memory>
 #include <optional>
 
+#include "keel/port/executor.hpp"
 #include "keel/port/forwarding_machine.hpp"
 #include "multi/records.hpp"
 
@@ -11,6 +12,15 @@ namespace keel::multi {
 // All that a host puts around a user's machine: the sessions, and the entries that split the group.
 //
 // A split entry may be in the log twice, so the last one that was applied is part of the state.
+//
+// The catalogue decides each split from the results of the founders' machines. Until then the parent applies nothing more, and so saves
+// no snapshot, and the child does not start. No caller has therefore seen a split that is still open, and it can always be given up.
+//
+//   the split was  and this machine    so the replica
+//   -------------  ------------------  ----------------------------------------
+//   refused        has not come to it  skips the entry
+//   refused        has split           rolls back to a checkpoint
+//   made           has refused         fails, and tries again after a restart
 class SplitMachine final : public ForwardingMachine {
  public:
   // A snapshot begins with the last split's Origin::created.
@@ -20,17 +30,17 @@ class SplitMachine final : public ForwardingMachine {
   class Nursery {
    public:
     virtual ~Nursery() = default;
-    // Before the machine is called. Error: `discarded` if the split is known to have been refused. `done` may run at once.
-    virtual void ask_to_split(GroupId parent, const Origin& child, Completion<void> done) = 0;
+    // Before the machine is called: what is known of the split. `done` may run at once.
+    virtual void ask_to_split(GroupId parent, const Origin& child, Completion<SplitOutcome> done) = 0;
     // Gives this host's replica of the child its state, unless it has or had one. An error in place of the state is the machine's
-    // refusal. Nothing is applied until `done`, which may run at once. `confirm_split` follows later.
+    // refusal. `done` runs when the split is decided, perhaps at once.
     virtual void deliver(GroupId parent, const Origin& child, const Birth& birth,
-                         Result<std::unique_ptr<SnapshotSource>> state, Completion<void> done) = 0;
+                         Result<std::unique_ptr<SnapshotSource>> state, Completion<SplitOutcome> done) = 0;
   };
 
   // Around what HostOptions::make_machine returns. Errors: `failed`, `invalid`, `unsupported`.
-  static Result<std::unique_ptr<SplitMachine>> make(const HostOptions& options, const GroupInfo& info,
-                                                    Nursery& nursery);
+  static Result<std::unique_ptr<SplitMachine>> make(const HostOptions& options, const GroupInfo& info, Nursery& nursery,
+                                                    const Executor& executor, const EventLog& log);
   ~SplitMachine() override;
   SplitMachine(const SplitMachine&) = delete;
   SplitMachine& operator=(const SplitMachine&) = delete;
@@ -40,10 +50,10 @@ class SplitMachine final : public ForwardingMachine {
   [[nodiscard]] Result<void> check_splittable() const;
   // Origin::created of the last child.
   [[nodiscard]] Index last_split() const { return last_split_; }
-  // A replica that got a snapshot from after a split would never make the child. So there is none until a majority has.
-  [[nodiscard]] bool may_save() const { return !is_split_open_; }
-  // The catalogue knows that a majority has the child that was created by this entry, or that it was refused.
-  void confirm_split(Index created) { is_split_open_ = is_split_open_ && created != last_split_; }
+  // The last entries since the start that may have changed the state, that may have made it smaller, and that have split it.
+  [[nodiscard]] Index changed_at() const { return changed_at_; }
+  [[nodiscard]] Index shrunk_at() const { return shrunk_at_; }
+  [[nodiscard]] Index split_at() const { return split_at_; }
 
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
@@ -56,14 +66,21 @@ class SplitMachine final : public ForwardingMachine {
 
   SplitMachine(std::unique_ptr<Stack> stack, GroupId group, Nursery& nursery);
   void go_on(const std::shared_ptr<Batch>& batch);
-  void split(const Command& command, Completion<void> done);
-  [[nodiscard]] Result<void> call_split(const Command& command, const Origin& child, Completion<void>& done);
+  void note_changes(std::span<const Command> commands);
+  template <class Call>
+  void guarded(const std::shared_ptr<Batch>& batch, Call call);
+  void split(const std::shared_ptr<Batch>& batch, const Command& command);
+  void call_split(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth);
+  void end_split(const std::shared_ptr<Batch>& batch, Index index, const Result<void>& own, SplitOutcome outcome);
+  void end_part(const std::shared_ptr<Batch>& batch, Result<Replies> replies);
 
   const std::unique_ptr<Stack> stack_;
   const GroupId group_;
   Nursery& nursery_;
   Index last_split_;
-  bool is_split_open_ = false;  // that split was applied here, and is not confirmed
+  Index changed_at_;
+  Index shrunk_at_;
+  Index split_at_;
 };
 
 }  // namespace keel::multi

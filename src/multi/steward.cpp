@@ -22,16 +22,23 @@ std::vector<std::byte> label_bytes(const Label& label) {
 
 }  // namespace
 
-// The log's id is the label of the catalogue's group, which has nothing else there.
+// The label of the catalogue's group, which has nothing else here, is the log's id and then perhaps the cluster's SessionChoice.
+//
+// Only an entry from a leader of its own shows that a child's split was made.
 Result<void> Steward::open() {
   for (const auto& [id, stored] : log_.groups()) {
     if (id == catalogue_group) {
-      log_id_ = ByteReader(stored.label()).take<std::uint64_t>();
+      ByteReader in(stored.label());
+      log_id_ = in.take<std::uint64_t>();
+      if (in.left() > 0) recorded_sessions_ = static_cast<SessionChoice>(in.take<std::uint8_t>());
+      if (auto same = check_sessions(recorded_sessions_, needs_.options); !same) return same;
       continue;
     }
     auto label = decode_record<Label>(stored.label());
     if (!label) return std::unexpected(std::move(label).error());
-    if (label->state == Label::State::live) add(std::move(*label));
+    const bool is_undecided =
+        label->origin.parent != GroupId() && label->is_founder() && stored.last_position() == label->birth.position;
+    if (label->state == Label::State::live) is_undecided ? void(undecided_.insert(id)) : add(std::move(*label));
     due_.insert(id);
   }
   if (log_id_ != 0) return {};
@@ -82,11 +89,37 @@ void Steward::run() {
     due_.merge(catalogue_.take_touched());
     for (std::size_t count = 0; count < followed_at_once && !due_.empty() && !is_stopped_; ++count)
       follow(due_.extract(due_.begin()).value());
+    start_decided();
+    record_sessions();
     if (due_.empty() && births_.empty()) confirm(catalogue_.state().index);
   }
   splits_.run();
   const std::size_t room = max_replaying - std::min(max_replaying, log_.reads_waiting());
   needs_.loops.tell_all([room](GroupLoop& loop) { loop.start_waiting(room); });
+}
+
+// The parent of a child that has never run has all its keys, unless the catalogue is of another history and knows neither.
+void Steward::start_decided() {
+  for (auto each = undecided_.begin(); each != undecided_.end() && !is_stopped_;) {
+    const GroupId id = *each++;
+    Label label = label_of(id).value_or(Label());
+    const SplitOutcome outcome = catalogue_.outcome_of(id, label.origin.created);
+    if (outcome == SplitOutcome::not_reached || outcome == SplitOutcome::open) continue;
+    const GroupId parent = label.origin.parent;
+    const bool knows_parent = catalogue_.find(parent) != nullptr || catalogue_.state().removed.contains(parent);
+    undecided_.erase(id);
+    outcome == SplitOutcome::refused&& knows_parent ? remove(id, label.since) : add(std::move(label));
+  }
+}
+
+// So that the next start can refuse other options before it has the catalogue.
+void Steward::record_sessions() {
+  const SessionChoice choice = catalogue_.state().sessions;
+  if (choice == SessionChoice::unknown || is_stopped_ || std::exchange(recorded_sessions_, choice) == choice) return;
+  std::vector<std::byte> label;
+  ByteWriter(label).put(log_id_);
+  label.push_back(static_cast<std::byte>(choice));
+  log_.relabel(catalogue_group, std::move(label));
 }
 
 // A removed replica serves until the news has reached its loop.
@@ -113,8 +146,10 @@ bool Steward::is_given_up(const Label& label) const {
 void Steward::follow(GroupId id) {
   const std::optional<Label> label = label_of(id);
   if (births_.contains(id)) {
-    // A child may wait for space forever. Any other birth ends, and is due again then.
-    if (label->origin.parent == GroupId() || !catalogue_.state().removed.contains(id)) return;
+    // A child that was given up may wait for space forever. Any other birth ends, and is due again then.
+    const bool is_wanted =
+        !catalogue_.state().removed.contains(id) && catalogue_.outcome_of(id, label->since) != SplitOutcome::refused;
+    if (label->origin.parent == GroupId() || is_wanted) return;
     std::exchange(births_.extract(id).mapped().done, nullptr)({});
     return void(due_.insert(id));
   }
@@ -149,7 +184,7 @@ void Steward::remove(GroupId id, Index since) {
   std::unique_lock lock(mutex_);
   const auto removed = replicas_.extract(id);
   lock.unlock();
-  splits_.forget(id);
+  undecided_.erase(id);
   if (removed) {
     needs_.loops.tell(id, [id](GroupLoop& loop) { loop.remove(id); });
     removed.mapped().stores->close();
@@ -166,30 +201,52 @@ void Steward::add(Label label) {
   replicas_.emplace(id, std::move(replica));
 }
 
-// A replay of a split whose child is here needs no catalogue.
-void Steward::ask_to_split(GroupId parent, const Origin& child, Completion<void> done) {
-  const std::optional<Label> label = label_of(child.group);
-  if (label && label->state == Label::State::live && label->origin.created == child.created) return done({});
-  splits_.ask(parent, child, std::move(done));
+// If so, the split was made, and its replay needs no catalogue.
+bool Steward::runs_here(const Origin& child) const {
+  const auto found = replicas_.find(child.group);
+  return found != replicas_.end() && found->second.group->label().origin.created == child.created;
+}
+
+void Steward::ask_to_split(const Origin& child, Completion<SplitOutcome> done) {
+  if (runs_here(child)) return done(SplitOutcome::made);
+  splits_.when_reached(child, std::move(done));
   needs_.moved_on();
 }
 
 // A replica of the parent that came here after the split only replays it. This host's part in the child, if any, is in the past.
-void Steward::deliver(AppliedSplit split, Completion<void> done) {
+void Steward::deliver(AppliedSplit split, Completion<SplitOutcome> done) {
   const Origin& child = split.child;
-  needs_.moved_on();
-  if (!split.state) return splits_.note_refusal(split.parent, child, split.state.error(), std::move(done));
-  splits_.note_split(split.parent, child);
+  if (runs_here(child)) return done(SplitOutcome::made);
+  auto await = [this, child, has_split = split.state.has_value(),
+                done = std::move(done)](const Result<void>& made) mutable {
+    // At a lower level one refusal would delete the child, which hosts of version 0.3 may be serving.
+    if (!made && has_split && !may_abandon_splits(needs_.format)) return done(std::unexpected(made.error()));
+    splits_.when_decided(child, made ? std::nullopt : std::optional(made.error()), std::move(done));
+    needs_.moved_on();
+  };
+  if (!split.state) return await(std::unexpected(split.state.error()));
   const bool is_founder = std::ranges::binary_search(child.founders, needs_.self) && split.parent_since < child.created;
-  is_founder ? bear(child, split.birth, std::move(*split.state), std::move(done)) : done({});
+  is_founder ? bear(child, split.birth, std::move(*split.state), std::move(await)) : await({});
 }
 
-// A replica that was to get the state from its peers has no snapshot until then.
+std::optional<Birth> Steward::birth_of(const Origin& origin) const {
+  const std::optional<Label> label = label_of(origin.group);
+  if (!label || label->state != Label::State::live || label->since != origin.created ||
+      unwritten_.contains(origin.group))
+    return std::nullopt;
+  return label->birth;
+}
+
+bool Steward::was_made(const Origin& child) const {
+  const SplitOutcome outcome = catalogue_.outcome_of(child.group, child.created);
+  return runs_here(child) || outcome == SplitOutcome::made || outcome == SplitOutcome::forgotten;
+}
+
+// A replica that was to get the state from its peers has no snapshot until then. A removed one may be of a split that was refused.
 bool Steward::has_had_state_of(const Origin& child) const {
+  if (runs_here(child)) return !log_.groups().at(child.group).snapshots().empty();
   const std::optional<Label> label = label_of(child.group);
-  if (!label || label->since < child.created) return false;
-  return label->state == Label::State::removed ||
-         (label->state == Label::State::live && !log_.groups().at(child.group).snapshots().empty());
+  return was_made(child) && label && label->since >= child.created && label->state == Label::State::removed;
 }
 
 void Steward::bear(const Origin& origin, const Birth& birth, std::unique_ptr<SnapshotSource> state,
@@ -200,13 +257,13 @@ void Steward::bear(const Origin& origin, const Birth& birth, std::unique_ptr<Sna
                                   (known->since == origin.created && known->state != Label::State::unborn));
   if (was_born || births_.contains(origin.group)) return done({});
 
-  if (known && known->state == Label::State::live) remove(origin.group, known->since);  // of an import that was refused
+  if (known && known->state == Label::State::live)
+    remove(origin.group, known->since);  // of an attempt that was refused
   const Label label{Label::State::unborn, origin.created, origin, birth};
   log_.begin_group(origin.group, label_bytes(label));
-  // An import can be taken back, but the parent's machine has given the child's state away.
   using IfFull = shared::GroupSnapshots::IfFull;
-  auto store = std::make_unique<shared::GroupSnapshots>(log_, origin.group,
-                                                        origin.parent == GroupId() ? IfFull::fail : IfFull::wait);
+  const bool may_refuse = origin.parent == GroupId() || may_abandon_splits(needs_.format);
+  auto store = std::make_unique<shared::GroupSnapshots>(log_, origin.group, may_refuse ? IfFull::fail : IfFull::wait);
   const Saving& saving = births_[origin.group] = {std::move(store), std::move(done)};
   saving.store->save(base_of(label), std::move(state), [this, label](const Result<SnapshotInfo>& saved) {
     Completion<void> waiting = std::move(births_.extract(label.origin.group).mapped().done);
@@ -227,7 +284,7 @@ void Steward::finish_birth(Label label, Completion<void> done) {
     needs_.moved_on();
     if (done) done(std::move(written));
   });
-  add(std::move(label));
+  label.origin.parent == GroupId() ? add(std::move(label)) : void(undecided_.insert(id));
 }
 
 LogBase Steward::base_of(const Label& child) const {

@@ -4,6 +4,7 @@
 #include <mutex>
 #include <set>
 
+#include "multi/loops.hpp"
 #include "multi/open_splits.hpp"
 
 namespace keel::multi {
@@ -24,12 +25,13 @@ class Steward {
     CallQueue& catalogue_calls;
     Loops& loops;
     Random& random;
-    std::function<void()>
-        moved_on;  // asks for another `run`, and says that `followed` or `is_durable` may have changed
+    const HostOptions& options;
+    const HostsFormat& format;
+    std::function<void()> moved_on;  // asks for another `run`, and says that `followed` or `birth_of` may have changed
   };
   explicit Steward(Needs needs) : needs_(std::move(needs)) {}
 
-  // Errors: `corrupt`, `wrong_version`.
+  // Errors: `corrupt`, `wrong_version`; those of `check_sessions`.
   [[nodiscard]] Result<void> open();
   // Starts, creates and removes as many replicas as there is room for.
   void run();
@@ -49,15 +51,17 @@ class Steward {
   // Of the shared log; 0 until that is durable. The catalogue must have it before this host creates any replica.
   [[nodiscard]] std::uint64_t log_id() const { return log_id_; }
   [[nodiscard]] bool is_enrolled() const;
-  // False while a crash could still undo the birth of this child here.
-  [[nodiscard]] bool is_durable(GroupId child) const { return !unwritten_.contains(child); }
+  // Empty until the first state of this child or imported group is durable here.
+  [[nodiscard]] std::optional<Birth> birth_of(const Origin& origin) const;
   // The replicas are as this entry of the catalogue says, also after a crash. Those that it removes have ended, unless their loop is
   // stalled.
   [[nodiscard]] Index followed() const { return followed_; }
 
   // As in SplitMachine::Nursery.
-  void ask_to_split(GroupId parent, const Origin& child, Completion<void> done);
-  void deliver(AppliedSplit split, Completion<void> done);
+  void ask_to_split(const Origin& child, Completion<SplitOutcome> done);
+  void deliver(AppliedSplit split, Completion<SplitOutcome> done);
+  // False also if this host cannot tell yet.
+  [[nodiscard]] bool was_made(const Origin& child) const;
   // Whether this host stores the state of that child, or has removed its replica.
   [[nodiscard]] bool has_had_state_of(const Origin& child) const;
   [[nodiscard]] const OpenSplits& splits() const { return splits_; }
@@ -75,6 +79,9 @@ class Steward {
   };
 
   void follow(GroupId id);
+  void start_decided();
+  void record_sessions();
+  [[nodiscard]] bool runs_here(const Origin& child) const;
   void confirm(Index index);
   [[nodiscard]] bool is_given_up(const Label& label) const;
   void create(const Listing& listing, Index since);
@@ -90,9 +97,12 @@ class Steward {
   mutable std::mutex mutex_;  // held while `replicas_` is changed or searched
   std::map<GroupId, Replica> replicas_;
   std::set<GroupId> due_;  // to be compared with the catalogue
-  OpenSplits splits_{catalogue_, needs_.catalogue_calls, needs_.loops};
+  OpenSplits splits_{catalogue_, needs_.catalogue_calls};
   std::map<GroupId, Saving> births_;  // groups whose first state is being saved
   std::set<GroupId> unwritten_;
+  std::set<GroupId>
+      undecided_;  // children that have their state, and do not run until the catalogue says that their split was made
+  SessionChoice recorded_sessions_ = SessionChoice::unknown;
   std::uint64_t log_id_ = 0;
   Index followed_;
   Index following_;     // the same, without waiting for the loops and the disk

@@ -47,8 +47,7 @@ bool Jobs::have_more() const {
 bool Jobs::are_idle() const {
   return submitter.waiting() == 0 && !member_changes.next_deadline() && !change_forwarder.next_deadline() &&
          !checker.has_callers() && !progress.is_hung() && !state.is_broken() && restorer.has_state() &&
-         !shelf.is_receiving() && !repair.unreadable_from() && !outbox.is_paused() && !space.drops_entries() &&
-         !notebook.notes().joining &&
+         !shelf.is_receiving() && !repair.unreadable_from() && !outbox.is_paused() && !notebook.notes().joining &&
          (node.raft().role() == RoleName::leader || identity.is_known_to(node.raft().leader()));
 }
 

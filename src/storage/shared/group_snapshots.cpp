@@ -1,6 +1,7 @@
 #include "storage/shared/group_snapshots.hpp"
 
 #include <algorithm>
+#include <limits>
 
 #include <fmt/format.h>
 
@@ -10,6 +11,15 @@
 #include "wire/checksum.hpp"
 
 namespace keel::shared {
+namespace {
+
+constexpr std::uint64_t unknown_size = std::numeric_limits<std::uint64_t>::max();
+
+std::unexpected<Error> no_space_for_snapshot() {
+  return fail(ErrorCode::overloaded, "the disk has no space for a snapshot");
+}
+
+}  // namespace
 
 struct GroupSnapshots::Save {
   SnapshotInfo info;
@@ -27,7 +37,14 @@ GroupSnapshots::~GroupSnapshots() { close(); }
 void GroupSnapshots::close() {
   if (!*is_open_) return;
   *is_open_ = false;
+  release_claim(claimed_);
   save_.reset();
+}
+
+void GroupSnapshots::release_claim(std::uint64_t bytes) {
+  bytes = std::min(bytes, claimed_);
+  claimed_ -= bytes;
+  if (bytes > 0) log_.budget().release(bytes);
 }
 
 void GroupSnapshots::save(LogBase base, std::unique_ptr<SnapshotSource> source, Completion<SnapshotInfo> done) {
@@ -38,6 +55,11 @@ void GroupSnapshots::save(LogBase base, std::unique_ptr<SnapshotSource> source, 
     return done(snapshot_exists(index));
   }
   save_ = std::make_unique<Save>(Save{{.base = std::move(base)}, std::move(source), std::move(done)});
+  const std::uint64_t last = group_.snapshots().empty() ? 0 : group_.snapshots().back().bytes;
+  const std::uint64_t expected = std::exchange(measured_, std::nullopt).value_or(last);
+  is_measuring_ = expected > log_.room_for_snapshots();
+  claimed_ = is_measuring_ ? 0 : expected;
+  log_.budget().claim(claimed_);
   read_source();
 }
 
@@ -51,14 +73,28 @@ void GroupSnapshots::read_source() {
 void GroupSnapshots::took(const Result<std::vector<std::byte>>& bytes) {
   if (!bytes) return end_save(std::unexpected(bytes.error()));
   save_->piece.insert(save_->piece.end(), bytes->begin(), bytes->end());
-  bytes->empty() || save_->piece.size() >= SharedLog::carrier_bytes ? write_piece(bytes->empty()) : read_source();
+  const bool is_last = bytes->empty();
+  if (!is_last && save_->piece.size() < SharedLog::carrier_bytes) return read_source();
+  if (is_last && save_->info.bytes == 0) is_measuring_ = false;  // the only piece is still here
+  is_measuring_ ? measure_piece(is_last) : write_piece(is_last);
+}
+
+void GroupSnapshots::measure_piece(bool is_last) {
+  save_->info.bytes += std::exchange(save_->piece, {}).size();
+  if (!is_last && save_->info.bytes <= log_.room_for_snapshots()) return read_source();
+  measured_ = is_last ? save_->info.bytes : unknown_size;
+  end_save(no_space_for_snapshot());
 }
 
 // The first change drops what a save that a crash interrupted has left at this index.
 void GroupSnapshots::write_piece(bool is_last) {
   auto& [info, source, done, piece, checksum] = *save_;
-  if (!log_.has_room_for_snapshot(piece.size())) {
-    if (if_full_ == IfFull::fail) return end_save(fail(ErrorCode::overloaded, "the disk has no space for a snapshot"));
+  release_claim(piece.size());
+  if (log_.room_for_snapshots(claimed_) < piece.size()) {
+    if (if_full_ == IfFull::fail) {
+      measured_ = unknown_size;
+      return end_save(no_space_for_snapshot());
+    }
     log_.executor().at(log_.executor().now() + std::chrono::seconds(1), [this, is_open = is_open_, is_last] {
       if (*is_open) write_piece(is_last);
     });
@@ -82,8 +118,10 @@ void GroupSnapshots::write_piece(bool is_last) {
 void GroupSnapshots::end_save(const Result<void>& result) {
   const std::unique_ptr<Save> save = std::move(save_);
   save->source.reset();
+  release_claim(claimed_);
   if (result) return save->done(save->info);
-  log_.change({.group = id_, .dropped_snapshot = save->info.base.position.index}, {});
+  if (!is_measuring_ && save->info.bytes > 0)
+    log_.change({.group = id_, .dropped_snapshot = save->info.base.position.index}, {});
   save->done(std::unexpected(result.error()));
 }
 

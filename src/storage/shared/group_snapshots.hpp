@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 
 #include "keel/port/snapshot_store.hpp"
 #include "storage/shared/shared_log.hpp"
@@ -9,6 +10,9 @@ namespace keel::shared {
 
 // One group's snapshots, in pieces in a shared log, which must outlive this object and have the group. A save has one piece in
 // flight, so it delays others' writes by no more than that. Damage is found when a piece is read.
+//
+// The pieces of a save that fails take space until the cleaner has gone through the whole log. So a save that is unlikely to fit only
+// measures the state, and fails with `overloaded`. The next one is written if that size fits.
 class GroupSnapshots final : public SnapshotStore {
  public:
   // What a save does when the disk is full.
@@ -32,6 +36,8 @@ class GroupSnapshots final : public SnapshotStore {
 
   void read_source();
   void took(const Result<std::vector<std::byte>>& bytes);
+  void measure_piece(bool is_last);
+  void release_claim(std::uint64_t bytes);
   void write_piece(bool is_last);
   void end_save(const Result<void>& result);
 
@@ -40,6 +46,9 @@ class GroupSnapshots final : public SnapshotStore {
   const StoredGroup& group_;
   const IfFull if_full_;
   std::unique_ptr<Save> save_;
+  std::optional<std::uint64_t> measured_;  // by the last save, if that did not fit; max() if it has not reached the end
+  std::uint64_t claimed_ = 0;              // of the SpaceBudget
+  bool is_measuring_ = false;
   const std::shared_ptr<bool> is_open_ = std::make_shared<bool>(true);
 };
 

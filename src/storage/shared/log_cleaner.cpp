@@ -10,21 +10,30 @@ namespace {
 // Between two waits for the disk, so that the groups' own writes share it.
 constexpr std::size_t cleaned_at_once = 256u << 10;
 constexpr std::size_t usual_summary_bytes = 2048;
+constexpr std::size_t carrier_overhead = 160;
 
 }  // namespace
 
-void LogCleaner::start() {
-  const auto goes = [this](const Place& place) { return place.carrier != Index() && place.carrier <= until_; };
+std::uint64_t LogCleaner::plan() {
+  std::uint64_t bytes = 0;
+  const auto add = [&](const Place& place, const Load& load) {
+    if (place.carrier == Index() || place.carrier > until_) return;
+    loads_.emplace(place.carrier, load);
+    bytes += place.bytes + carrier_overhead;
+  };
   for (const auto& [id, group] : log_.groups()) {
     if (group.summarized_at() <= until_) summarized_.push_back(id);
-    for (const auto& [last, run] : group.runs()) {
-      if (goes(run.place)) loads_.emplace(run.place.carrier, Load{id, Index(), run.entries.first.value()});
-    }
-    for (const auto& [key, piece] : group.pieces()) {
-      if (goes(piece.place)) loads_.emplace(piece.place.carrier, Load{id, piece.snapshot, piece.offset});
-    }
+    for (const auto& [last, run] : group.runs())
+      add(run.place, {id, Index(), run.entries.first.value()});
+    for (const auto& [key, piece] : group.pieces())
+      add(piece.place, {id, piece.snapshot, piece.offset});
   }
-  read(false);
+  for (const GroupId id : summarized_) {
+    std::vector<std::byte> summary;
+    encode(log_.groups().at(id).summary(id), summary);
+    bytes += 2 * summary.size();
+  }
+  return bytes;
 }
 
 void LogCleaner::read(bool only_one) {

@@ -19,7 +19,9 @@ class LogCleaner : public std::enable_shared_from_this<LogCleaner> {
   // `done` runs when the entries up to `until` may go, unless this object is destroyed before. Its error is the log's.
   LogCleaner(SharedLog& log, Index until, Completion<void> done) : log_(log), until_(until), done_(std::move(done)) {}
 
-  void start();
+  // Call this first. Returns about how many bytes will be written.
+  [[nodiscard]] std::uint64_t plan();
+  void start() { read(false); }
 
  private:
   // What a carrier had at the start.

@@ -75,6 +75,8 @@ void SharedLog::start(const Recovered& found, Replayed replayed, Completion<void
   for (auto& [id, group] : groups_) {
     if (found.doubt) group.cast_doubt();
     live_bytes_ += group.live_bytes();
+    for (const auto& [last, run] : group.runs())
+      budget_.note_carrier(run.place.bytes);
   }
   if (first.empty()) return done({});
   log_.write(std::move(first), guarded(std::move(done)));
@@ -124,6 +126,7 @@ Place SharedLog::carry(Payload bytes) {
       batch.carriers.emplace_back(framed(next_, carrier_kind, std::move(bytes))).payload.frame().size();
   ++next_;
   batch.bytes += size;
+  budget_.note_carrier(size);
   waiting_bytes_ += size;
   return place;
 }
@@ -169,9 +172,10 @@ void SharedLog::change(const Change& change, Completion<void> done, std::shared_
   const std::size_t before = batch.changes.size();
   encode(change, batch.changes);
   StoredGroup& group = groups_[change.group];
-  live_bytes_ -= group.live_bytes();
+  const std::uint64_t was_live = group.live_bytes();
   group.apply(change, batch.head.first, batch.changes.size() - before);
-  live_bytes_ += group.live_bytes();
+  live_bytes_ = live_bytes_ - was_live + group.live_bytes();
+  budget_.note_freed(was_live - std::min(was_live, group.live_bytes()));
   batch.has_promise = batch.has_promise || change.hard_state || change.notes || change.label;
   if (done) batch.waiters.push_back({std::move(done), std::move(is_wanted)});
   if (batch.bytes + 2 * batch.changes.size() >= std::min(largest_batch, segment_bytes_ / 8)) seal();
@@ -267,24 +271,18 @@ void SharedLog::read_damaged(Index carrier, Completion<std::vector<Entry>> done)
 
 LogStats SharedLog::stats() const {
   LogStats stats = log_.stats();
-  stats.free_bytes -= std::min(stats.free_bytes, waiting_bytes_ + segment_bytes_ * 3 / 2);
+  stats.free_bytes = budget_.free_bytes(budget_.left_in(stats, waiting_bytes_));
   stats.room = stats.room_from_keel = stats.left = stats.free_bytes;
   return stats;
 }
 
-bool SharedLog::has_room_for_snapshot(std::size_t bytes) const {
-  return log_.stats().free_bytes >= waiting_bytes_ + segment_bytes_ + bytes;
-}
-
-// Cleaning when half of the log is garbage writes each byte twice at most. A disk that is filling up cannot afford so much garbage.
 void SharedLog::clean_if_due() {
   const std::optional<Index> until = stretches_.oldest_end();
-  const std::uint64_t garbage = stretches_.bytes() - std::min(stretches_.bytes(), live_bytes_);
-  if (cleaner_ != nullptr || failure_ || !until || garbage < segment_bytes_ + live_bytes_ / 8) return;
-  if (garbage < segment_bytes_ + live_bytes_ && stats().free_bytes > stretches_.bytes() / 2) return;
+  if (cleaner_ != nullptr || failure_ || !until) return;
+  if (!budget_.wants_cleaning(bytes_left(), {stretches_.bytes(), live_bytes_, *until, next_})) return;
   cleaner_ = std::make_shared<LogCleaner>(
       *this, *until, [this, until = *until](const Result<void>& result) { cleaned(until, result); });
-  cleaner_->start();
+  budget_.allows_copying(bytes_left(), cleaner_->plan()) ? cleaner_->start() : cleaner_.reset();
 }
 
 void SharedLog::cleaned(Index until, const Result<void>& result) {

@@ -8,6 +8,7 @@
 #include "keel/storage/write_ahead_log.hpp"
 #include "storage/shared/shared_replay.hpp"
 #include "storage/shared/small_carriers.hpp"
+#include "storage/shared/space_budget.hpp"
 
 namespace keel::shared {
 
@@ -62,9 +63,14 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   // As DamagedEntry::read.
   void read_damaged(Index carrier, Completion<std::vector<Entry>> done);
 
-  // Of the whole log. `free_bytes` leaves out what cleaning needs, and half of that again for snapshots.
+  // Of the whole log. `free_bytes` is that of SpaceBudget.
   [[nodiscard]] LogStats stats() const;
-  [[nodiscard]] bool has_room_for_snapshot(std::size_t bytes) const;
+  [[nodiscard]] std::uint64_t room_for_snapshots(std::uint64_t own_claim = 0) const {
+    return budget_.room_for_snapshots(bytes_left(), own_claim);
+  }
+  [[nodiscard]] SpaceBudget& budget() { return budget_; }
+  // Each write does this. Call it now and then too, because other programs take and free space.
+  void clean_if_due();
   // Of the disk, which does one after the other.
   [[nodiscard]] std::size_t reads_waiting() const { return reads_waiting_ + small_.reads_waiting(); }
   // Of the carriers that wait for the write in progress.
@@ -97,7 +103,7 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   void write_soon();
   void write_next();
   void written(const Result<void>& result);
-  void clean_if_due();
+  [[nodiscard]] std::uint64_t bytes_left() const { return budget_.left_in(log_.stats(), waiting_bytes_); }
   void cleaned(Index until, const Result<void>& result);
   void fail_all(const Error& why);
   [[nodiscard]] LogBase base_at(Index index) const;
@@ -109,6 +115,7 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   WriteAheadLog log_;
   StoredGroups groups_;
   Stretches stretches_;
+  SpaceBudget budget_{segment_bytes_};
   std::uint64_t live_bytes_ = 0;  // of what the groups still need
   std::size_t reads_waiting_ = 0;
   Index next_;                 // entry of `log_` that nothing has been put into

@@ -1,8 +1,7 @@
-// Hosts whose disks are damaged or have lost files, and machines that disagree about a split.
+// Hosts whose disks are damaged or have lost files.
 #include <map>
 #include <set>
 
-#include "keel/port/forwarding_machine.hpp"
 #include "virtual_hosts.hpp"
 
 namespace keel::test {
@@ -147,97 +146,6 @@ TEST_P(GroupDamage, AMistypedAddressCanBeCorrected) {
   start(3);
   ASSERT_TRUE(create({1, {1, 2, 3}}));
   EXPECT_EQ(add(3, 1, "a"), "1");
-}
-
-TEST_P(GroupDamage, AHostThatRestartsWithoutSessionsServesNoOtherState) {
-  found(3, [](HostOptions& options) { options.sessions.emplace(); });
-  create_many(1);
-  EXPECT_EQ(add(add_client(true), 1, "a"), "1");
-  kill(3);
-  server(3).options.sessions.reset();
-  start(3);
-  run_for(3s);
-  EXPECT_THAT(get(3, 1, "a"), HasSubstr("SessionMachine"));
-  EXPECT_EQ(get(1, 1, "a"), "1");
-}
-
-// Counters whose `split` fails when the test says so.
-class FlakyCounters final : public ForwardingMachine, public Splittable {
- public:
-  FlakyCounters(std::unique_ptr<Counters> own, std::function<bool()> fails)
-      : ForwardingMachine(*own), own_(std::move(own)), fails_(std::move(fails)) {}
-  Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& info) override {
-    if (fails_()) return fail(ErrorCode::io, "no space for temporary files");
-    return own_->split(info);
-  }
-
- private:
-  const std::unique_ptr<Counters> own_;
-  const std::function<bool()> fails_;
-};
-
-class DisputedSplit : public HostsTest {
- protected:
-  void begin() {
-    found(3, [this](HostOptions& options) {
-      options.make_machine = [this, id = options.id](const GroupInfo&) {
-        return std::make_unique<FlakyCounters>(std::make_unique<Counters>(),
-                                               [this, id] { return failing_.contains(id); });
-      };
-    });
-    create_many(1);
-    ASSERT_EQ(add(1, 1, "z"), "1");
-  }
-
-  std::set<std::uint64_t> failing_;
-};
-INSTANTIATE_TEST_SUITE_P(Threads, DisputedSplit, one_thread_and_three);
-
-TEST_P(DisputedSplit, OneMachineThatRefusesStopsOnlyItsOwnReplica) {
-  begin();
-  const std::uint64_t odd = leader_of(1);
-  const std::uint64_t other = odd % 3 + 1;
-  failing_ = {odd};
-  const Index before = replica(odd, 1)->raft()->commit();
-  on(other).split(GroupId(1), {2, "m"}, 20s, [](const Result<void>&) {});
-  ASSERT_TRUE(run_until([&] { return replica(odd, 1)->raft()->commit() > before; }));
-  EXPECT_NE(add(odd, 1, "z"), "2") << "the key is the child's";
-  ASSERT_TRUE(split(1, {2, "m"}, other));
-  EXPECT_EQ(add(other, 2, "z"), "2");
-  EXPECT_EQ(add(other, 1, "z"), "elsewhere");
-  EXPECT_THAT(add(odd, 1, "a"), HasSubstr("no space for temporary files"));
-  failing_.clear();
-  start(odd);
-  EXPECT_EQ(add(odd, 1, "z"), "elsewhere");
-  EXPECT_EQ(add(odd, 2, "z"), "3");
-}
-
-TEST_P(DisputedSplit, OneMachineThatSplitsAloneStopsOnlyItsOwnReplica) {
-  begin();
-  failing_ = {1, 2};
-  EXPECT_EQ(code_of(split(1, {2, "m"})), ErrorCode::io);
-  run_for(5s);
-  EXPECT_EQ(add(1, 1, "z"), "2");
-  EXPECT_THAT(add(3, 1, "z"), HasSubstr("refused elsewhere"));
-  EXPECT_EQ(code_of(split(1, {2, "m"})), ErrorCode::io);
-  failing_.clear();
-  start(3);
-  EXPECT_EQ(add(3, 1, "z"), "3") << "it skips both splits";
-  ASSERT_TRUE(split(1, {2, "m"}));
-  ASSERT_TRUE(remove(2));
-  start(3);
-  EXPECT_EQ(add(3, 1, "z"), "elsewhere");
-}
-
-TEST_P(DisputedSplit, AMachineThatRefusesAfterTheChildWasRemovedStopsToo) {
-  begin();
-  kill(3);
-  ASSERT_TRUE(split(1, {2, "m"}));
-  ASSERT_TRUE(remove(2));
-  failing_ = {3};
-  start(3);
-  run_for(5s);
-  EXPECT_THAT(add(3, 1, "z"), testing::AnyOf(HasSubstr("no space for temporary files"), "elsewhere"));
 }
 
 }  // namespace

@@ -162,7 +162,7 @@ TEST_P(GroupLife, ASplitGivesTheChildItsKeysOnceAlsoIfItIsReplayed) {
   EXPECT_GT(replica(1, 2)->raft()->term(), term);
 }
 
-TEST_P(GroupLife, ASplitWaitsForDiskSpace) {
+TEST_P(GroupLife, ASplitWithoutDiskSpaceCanBeRepeated) {
   found(1);
   ASSERT_TRUE(create({1, {1}}));
   for (char key = 'n'; key <= 'z'; ++key)
@@ -171,8 +171,9 @@ TEST_P(GroupLife, ASplitWaitsForDiskSpace) {
   sim::SimMedia& media = server(1).computer.media;
   media.set_capacity(media.used_bytes() + (200u << 10));
   run_for(10s);
-  EXPECT_EQ(code_of(split(1, {2, "m"})), ErrorCode::timed_out);
+  EXPECT_EQ(code_of(split(1, {2, "m"})), ErrorCode::overloaded);
   media.heal();
+  run_for(2s);
   EXPECT_TRUE(split(1, {2, "m"}));
   EXPECT_EQ(get(1, 2, std::string(40'000, 'z')), "1");
   EXPECT_EQ(add(1, 1, "a"), "1");

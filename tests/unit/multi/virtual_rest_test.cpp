@@ -49,20 +49,6 @@ TEST_P(GroupRest, AGroupWithoutAMajorityCanBeRemovedInTheMiddleOfASplit) {
   EXPECT_TRUE(list(1).groups.empty());
 }
 
-TEST_P(GroupRest, AGroupWhoseChildDoesNotFitCanBeRemoved) {
-  found(1);
-  ASSERT_TRUE(create({1, {1}}));
-  for (char key = 'n'; key <= 'z'; ++key)
-    ASSERT_EQ(add(1, 1, std::string(40'000, key)), "1");
-  run_for(10s);
-  sim::SimMedia& media = server(1).computer.media;
-  media.set_capacity(media.used_bytes() + (200u << 10));
-  run_for(10s);
-  ASSERT_EQ(code_of(split(1, {2, "m"})), ErrorCode::timed_out);
-  EXPECT_TRUE(remove(1));
-  EXPECT_EQ(list(1).here, 0u);
-}
-
 TEST_P(GroupRest, RemovingAChildThatASlowHostStillSavesLetsItsParentGoOn) {
   begin_with_slow_hosts({3});
   ASSERT_TRUE(split(1, {2, "m"}));
@@ -186,9 +172,7 @@ TEST_P(GroupRest, AfterASplitTheParentDropsTheSnapshotsThatHaveTheChildsKeys) {
   for (char key = 'n'; key <= 'z'; ++key)
     ASSERT_EQ(add(1, 1, std::string(40'000, key)), "1");
   ASSERT_TRUE(split(1, {2, "m"}));
-  run_for(1s);
-  EXPECT_EQ(add(1, 1, "a"), "1");
-  run_for(1s);
+  run_for(5s);
   for (const SnapshotInfo& snapshot : replica(1, 1)->node()->snapshots())
     EXPECT_LT(snapshot.bytes, 1000u);
 }

@@ -289,7 +289,7 @@ TEST(SharedLog, AFullDiskIsFreedWithoutNewSpace) {
   shared::GroupLog kept(*shared.log, GroupId(1));
   shared::GroupLog removed(*shared.log, GroupId(2));
   Index last;
-  while (kept.stats().free_bytes > 4000) {
+  while (kept.stats().free_bytes > shared::SpaceBudget::min_free_bytes(64u << 10)) {
     ++last;
     kept.write(conformance::append(last, last, Term(1), 1000), {});
     ASSERT_TRUE(shared.wait<void>([&](Completion<void> done) {

@@ -1,0 +1,45 @@
+#pragma once
+
+#include <deque>
+#include <memory>
+#include <string>
+
+#include "keel/port/executor.hpp"
+#include "keel/port/forwarding_machine.hpp"
+
+namespace keel::multi {
+
+// Can keep one snapshot of a state machine in memory, and roll the machine back to it. No completion runs once the node has stopped.
+class CheckpointMachine final : public ForwardingMachine {
+ public:
+  using ForwardingMachine::ForwardingMachine;
+
+  // Call this between two commands, and apply nothing until `then`. If the machine gives no snapshot, only `roll_back` says so.
+  void take_checkpoint(Task then);
+  // Both use the checkpoint up. `index`: of the last entry before it.
+  void roll_back(Index index, Completion<void> done);
+  void drop_checkpoint() { checkpoint_.reset(); }
+
+  Result<std::unique_ptr<SnapshotSource>> snapshot() override;
+  void compute_digest(Completion<StateDigest> done) override;
+  void use_node_executor(Executor* executor) override;
+  [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
+
+ private:
+  struct Checkpoint {
+    Task then;
+    std::unique_ptr<SnapshotSource> source = {};  // until it has been read
+    Result<std::deque<std::string>> pieces = {};
+  };
+
+  void begin_reading();
+  void read_more();
+  void end_reading(const Result<void>& result);
+
+  Executor* executor_ = nullptr;
+  std::shared_ptr<Checkpoint> checkpoint_;
+  // Shared with each snapshot and digest in progress. A machine has one source at a time, and a restore would spoil a digest.
+  const std::shared_ptr<void> readers_ = std::make_shared<bool>();
+};
+
+}  // namespace keel::multi

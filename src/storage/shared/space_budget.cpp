@@ -1,0 +1,51 @@
+#include "storage/shared/space_budget.hpp"
+
+#include <limits>
+
+namespace keel::shared {
+namespace {
+
+std::uint64_t without(std::uint64_t bytes, std::uint64_t taken) { return bytes - std::min(bytes, taken); }
+
+}  // namespace
+
+// Only the log's `free_bytes`, which is half of its space, leaves out the write in progress. A log that has failed claims to have
+// space, so that a write comes and gets the error.
+std::uint64_t SpaceBudget::left_in(const LogStats& log, std::uint64_t waiting_bytes) const {
+  if (log.free_bytes == std::numeric_limits<std::uint64_t>::max()) return log.free_bytes;
+  return without(std::min(log.left, (2 * log.free_bytes) + (segment_ / 2)), waiting_bytes);
+}
+
+// The last four segments count as `min_free_bytes`. Others count half, because a large batch may leave half a segment empty.
+std::uint64_t SpaceBudget::free_bytes(std::uint64_t left) const {
+  left = without(left, largest_carrier_);
+  return (std::min(left, 4 * segment_) / 8) + (without(left, 4 * segment_) / 2);
+}
+
+std::uint64_t SpaceBudget::room_for_snapshots(std::uint64_t left, std::uint64_t own_claim) const {
+  return without(left, (segment_ * 3 / 2) + largest_carrier_ + claimed_ - own_claim);
+}
+
+// Cleaning when a third of the log is garbage writes each byte three times at most. A disk that is filling up cannot afford so much
+// garbage. One that refuses commands gets a pass through the whole log, but only for what the groups have freed: each pass leaves a
+// little garbage of its own, and would otherwise start the next.
+bool SpaceBudget::wants_cleaning(std::uint64_t left, const Contents& log) {
+  if (left < needed_to_copy_) return false;
+  const std::uint64_t garbage = without(log.bytes, log.live_bytes);
+  const bool is_filling = left < log.bytes + (4 * segment_);
+  if (garbage >= segment_ + (log.live_bytes / (is_filling ? 8 : 2))) return true;
+  if (garbage < segment_ / 4 || free_bytes(left) >= 2 * min_free_bytes(segment_)) return false;
+  if (freed_ >= segment_ / 2) {
+    freed_ = 0;
+    pass_ends_ = log.end;
+  }
+  return log.oldest_end <= pass_ends_;
+}
+
+bool SpaceBudget::allows_copying(std::uint64_t left, std::uint64_t bytes) {
+  const std::uint64_t needed = bytes + std::min(bytes, largest_carrier_) + (segment_ / 16);
+  needed_to_copy_ = left < needed ? needed : 0;
+  return left >= needed;
+}
+
+}  // namespace keel::shared

@@ -1,0 +1,63 @@
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+#include "keel/port/log_store.hpp"
+
+namespace keel::shared {
+
+// Divides the space that a shared log has left, so that each way to free space works after those above it have stopped:
+//
+//   segments left  are needed by
+//   4              commands
+//   3              commands that free space
+//   2              followers, whose leaders may have more space
+//   1.5            snapshots
+//   the rest       the cleaner, votes, and the removal of groups
+//
+// The steps are so wide because space comes back in whole segments.
+class SpaceBudget {
+ public:
+  explicit SpaceBudget(std::uint64_t segment_bytes) : segment_(segment_bytes) {}
+
+  // For NodeOptions::min_free_bytes. A node takes its three steps at all, three quarters and half of this.
+  [[nodiscard]] static std::uint64_t min_free_bytes(std::uint64_t segment_bytes) { return segment_bytes / 2; }
+
+  // The bytes that the write-ahead log can still take, after those that wait. The next three functions take this as `left`.
+  [[nodiscard]] std::uint64_t left_in(const LogStats& log, std::uint64_t waiting_bytes) const;
+  [[nodiscard]] std::uint64_t free_bytes(std::uint64_t left) const;
+  [[nodiscard]] std::uint64_t room_for_snapshots(std::uint64_t left, std::uint64_t own_claim) const;
+
+  struct Contents {
+    std::uint64_t bytes = 0;
+    std::uint64_t live_bytes = 0;
+    Index oldest_end;  // of the stretch that would be cleaned
+    Index end;         // of the log
+  };
+  [[nodiscard]] bool wants_cleaning(std::uint64_t left, const Contents& log);
+  // Whether the cleaner can copy so many bytes. If not, `wants_cleaning` is false until that may have changed.
+  [[nodiscard]] bool allows_copying(std::uint64_t left, std::uint64_t bytes);
+
+  // A carrier cannot be divided, so the space for a copy of the largest one is kept too.
+  void note_carrier(std::uint64_t bytes) {
+    if (bytes > segment_ / 8) largest_carrier_ = std::max(largest_carrier_, bytes);
+  }
+  void note_freed(std::uint64_t bytes) {
+    freed_ += bytes;
+    needed_to_copy_ -= std::min(needed_to_copy_, bytes);
+  }
+  // A snapshot that is being saved keeps the space that it expects to need from other snapshots.
+  void claim(std::uint64_t bytes) { claimed_ += bytes; }
+  void release(std::uint64_t bytes) { claimed_ -= bytes; }
+
+ private:
+  const std::uint64_t segment_;
+  std::uint64_t largest_carrier_ = 0;
+  std::uint64_t claimed_ = 0;
+  std::uint64_t needed_to_copy_ = 0;
+  std::uint64_t freed_ = segment_;  // by the groups, since the last pass began; unknown at the start
+  Index pass_ends_;                 // of the pass through the whole log, on a full disk
+};
+
+}  // namespace keel::shared

@@ -1,0 +1,90 @@
+// Servers that are not the host that they seem to be, and hosts whose options differ.
+#include "virtual_hosts.hpp"
+
+namespace keel::test {
+namespace {
+
+class HostIdentity : public HostsTest {
+ protected:
+  static constexpr std::uint64_t groups = 12;
+
+  // A server at another address, with the id of host 3.
+  Server& add_twin() {
+    Server& twin = add_server();
+    twin.options.id = 3;
+    twin.options.hosts = {{3, address_of(4) + ":7101"}};
+    return twin;
+  }
+  std::vector<Term> terms() {
+    std::vector<Term> all;
+    for (std::uint64_t group = 1; group <= groups; ++group)
+      all.push_back(replica(1, group)->raft()->term());
+    return all;
+  }
+  void expect_rest_beside(std::uint64_t stray, std::uint64_t member) {
+    ASSERT_TRUE(poll_until([&] { return list(member).led_here >= 3 && is_quiet(); }));
+    const std::vector<Term> before = terms();
+    start(stray);
+    run_for(10s);
+    EXPECT_EQ(terms(), before);
+    for (int look = 0; look < 20; ++look, run_for(100ms))
+      ASSERT_EQ(list(1).awake + list(member).awake, 0u);
+    for (std::uint64_t group = 1; group <= groups; ++group)
+      EXPECT_EQ(add(member, group, "a"), "1");
+  }
+};
+INSTANTIATE_TEST_SUITE_P(Threads, HostIdentity, one_thread_and_three);
+
+TEST_P(HostIdentity, AReplacedServerThatBootsAgainDisturbsNoGroup) {
+  found(3);
+  create_many(groups);
+  kill(3);
+  run_for(3s);
+  add_twin();
+  join(4);
+  run_for(20s);
+  expect_rest_beside(3, 4);
+}
+
+TEST_P(HostIdentity, ACloneAtAnotherAddressDisturbsNoGroup) {
+  found(3);
+  create_many(groups);
+  Server& clone = add_twin();
+  clone.options.hosts.insert(server(3).options.hosts.begin(), server(3).options.hosts.end());
+  clone.computer.media = server(3).computer.media.copy(1);
+  expect_rest_beside(4, 3);
+}
+
+TEST_P(HostIdentity, AHostThatRestartsWithAnotherChoiceOfSessionsIsRefused) {
+  found(3, [](HostOptions& options) { options.sessions.emplace(); });
+  create_many(1);
+  EXPECT_EQ(add(add_client(true), 1, "a"), "1");
+  server(3).options.sessions.reset();
+  const Result<void> started = try_start(3);
+  ASSERT_EQ(code_of(started), ErrorCode::invalid);
+  EXPECT_THAT(started.error().message, testing::HasSubstr("HostOptions::sessions"));
+  server(3).options.sessions.emplace();
+  start(3);
+  EXPECT_EQ(get(3, 1, "a"), "1");
+}
+
+TEST_P(HostIdentity, ANewHostWithAnotherChoiceOfSessionsStopsUntilThatIsCorrected) {
+  found(3, [](HostOptions& options) {
+    if (options.id != 1) options.sessions.emplace();
+  });
+  run_for(5s);
+  add_server();
+  join(4);
+  run_for(10s);
+  for (const std::uint64_t id : {1, 4}) {
+    EXPECT_FALSE(runs(id));
+    server(id).options.sessions.emplace();
+    start(id);
+  }
+  ASSERT_TRUE(create({1, {1, 2, 4}}));
+  EXPECT_EQ(add(add_client(true), 1, "a"), "1");
+  EXPECT_EQ(get(4, 1, "a"), "1");
+}
+
+}  // namespace
+}  // namespace keel::test

@@ -1,0 +1,184 @@
+// Disk use follows the state, and nothing that frees space needs any.
+#include <set>
+
+#include "virtual_hosts.hpp"
+
+namespace keel::test {
+namespace {
+
+// Counters that the command "clear" deletes.
+class ClearableCounters final : public SimpleMachine, public Splittable {
+ public:
+  explicit ClearableCounters(bool names_deletions) : names_deletions_(names_deletions) {}
+  Reply execute(const Command& command) override {
+    if (command.text() != "clear") return own_.execute(command);
+    return own_.load("~") ? "done" : "";
+  }
+  [[nodiscard]] bool frees_space(ByteView command) const override {
+    return names_deletions_ && std::ranges::equal(command, multi::bytes_in("clear"));
+  }
+  [[nodiscard]] std::optional<std::string> save() const override { return own_.save(); }
+  bool load(std::string_view state) override { return own_.load(state); }
+  Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& info) override { return own_.split(info); }
+
+ private:
+  const bool names_deletions_;
+  Counters own_;
+};
+
+class GroupSpace : public HostsTest {
+ protected:
+  static constexpr std::uint64_t segment = 256u << 10;
+
+  void begin(std::uint64_t hosts, std::uint64_t groups, bool names_deletions = true) {
+    found(hosts, [=](HostOptions& options) {
+      options.segment_bytes = segment;
+      options.make_machine = [=](const GroupInfo&) { return std::make_unique<ClearableCounters>(names_deletions); };
+    });
+    create_many(groups, hosts == 1 ? std::vector<std::uint64_t>{1} : std::vector<std::uint64_t>{1, 2, 3});
+  }
+  static std::string key(int number) { return fmt::format("n{:04}{}", number, std::string(10'000, 'x')); }
+  void grow(std::uint64_t group, int keys) {
+    for (int number = 0; number < keys; ++number)
+      ASSERT_EQ(add(1, group, key(number)), "1");
+  }
+  sim::SimMedia& disk(std::uint64_t id) { return server(id).computer.media; }
+  std::uint64_t log_bytes(std::uint64_t id) { return list(id, {.limit = 0}).log_bytes; }
+  // A log looks at the free space of a large disk only at its start, and with each new file.
+  void leave_free(std::uint64_t id, std::uint64_t bytes) {
+    run_for(3s);
+    disk(id).set_capacity(disk(id).used_bytes() + bytes);
+    start(id);
+    run_for(5s);
+  }
+  // Until no group takes anything more.
+  void fill_disks(std::uint64_t groups) {
+    for (int number = 0, refusals = 0; refusals < 2 * static_cast<int>(groups); ++number) {
+      ASSERT_LT(number, 3000);
+      refusals = add(1, 1 + (number % groups), key(number), 3s) == "1" ? 0 : refusals + 1;
+    }
+  }
+};
+INSTANTIATE_TEST_SUITE_P(Threads, GroupSpace, one_thread_and_three);
+
+TEST_P(GroupSpace, AnIdleGroupGivesBackTheSpaceOfWhatWasDeleted) {
+  begin(3, 1);
+  grow(1, 200);
+  ASSERT_GT(log_bytes(2), 8 * segment);
+  ASSERT_EQ(add(1, 1, "clear"), "done");
+  run_for(15s);
+  for (std::uint64_t id = 1; id <= 3; ++id)
+    EXPECT_LT(log_bytes(id), 3 * segment);
+  EXPECT_TRUE(is_quiet());
+}
+
+TEST_P(GroupSpace, AMachineThatNamesNoDeletionsGivesItsSpaceBackLater) {
+  begin(1, 1, false);
+  grow(1, 200);
+  ASSERT_EQ(add(1, 1, "clear"), "done");
+  run_for(90s);
+  EXPECT_LT(log_bytes(1), 3 * segment);
+}
+
+TEST_P(GroupSpace, AStateThatDoesNotShrinkIsSavedLessAndLessOften) {
+  begin(1, 1);
+  grow(1, 50);
+  std::set<Index> snapshots;
+  for (int count = 0; count < 100; ++count, run_for(10s)) {
+    ASSERT_EQ(add(1, 1, "a"), std::to_string(count + 1));
+    snapshots.insert(replica(1, 1)->node()->status().snapshot);
+  }
+  EXPECT_LE(snapshots.size(), 6u);
+}
+
+TEST_P(GroupSpace, DisksThatTheGroupsHaveFilledComeToRestAndTakeADeletion) {
+  begin(3, 3);
+  for (std::uint64_t id = 1; id <= 3; ++id)
+    leave_free(id, 20 * segment);
+  fill_disks(3);
+  run_for(30s);
+  const std::uint64_t written = host(1).parts().log.stats().bytes_written;
+  run_for(20s);
+  EXPECT_LT(host(1).parts().log.stats().bytes_written - written, segment / 4);
+  EXPECT_EQ(add(1, 1, "clear"), "done");
+  EXPECT_EQ(add(1, 2, key(9999), 1min), "1");
+}
+
+TEST_P(GroupSpace, AGroupCanBeRemovedFromDisksThatTheGroupsHaveFilled) {
+  begin(3, 12);
+  for (std::uint64_t id = 1; id <= 3; ++id)
+    leave_free(id, 30 * segment);
+  fill_disks(12);
+  ASSERT_TRUE(remove(1));
+  EXPECT_EQ(add(1, 2, key(9999), 1min), "1");
+}
+
+TEST_P(GroupSpace, AGroupCanBeRemovedFromDisksThatAnotherProgramHasFilled) {
+  begin(3, 2);
+  grow(1, 200);
+  for (std::uint64_t id = 1; id <= 3; ++id)
+    leave_free(id, 0);
+  ASSERT_TRUE(remove(1));
+  EXPECT_EQ(add(1, 2, "a", 1min), "1");
+}
+
+TEST_P(GroupSpace, AFullHostDropsAReplicaThatWasMovedAway) {
+  begin(4, 2);
+  grow(1, 200);
+  leave_free(3, 0);
+  ASSERT_TRUE(move(1, {3, 4}));
+  run_for(5s);
+  EXPECT_EQ(replica(3, 1), nullptr);
+  EXPECT_EQ(add(3, 2, "a"), "1");
+}
+
+TEST_P(GroupSpace, GroupsSleepBesideAFullHostWhichCatchesUpWhenItHasSpace) {
+  constexpr std::uint64_t groups = 12;
+  begin(3, groups);
+  leave_free(3, 0);
+  for (std::uint64_t group = 1; group <= groups / 2; ++group)
+    ASSERT_EQ(add(1, group, key(0)), "1");
+  run_for(5s);
+  for (int look = 0; look < 20; ++look, run_for(250ms))
+    ASSERT_TRUE(is_quiet());
+  disk(3).heal();
+  run_for(15s);
+  for (std::uint64_t group = 1; group <= groups; ++group)
+    EXPECT_EQ(replica(3, group)->raft()->commit(), replica(1, group)->raft()->commit());
+  EXPECT_GE(list(3).led_here, 2u);
+}
+
+TEST_P(GroupSpace, ASplitWhoseChildDoesNotFitIsRefusedAndChangesNothing) {
+  begin(3, 1);
+  grow(1, 300);
+  for (std::uint64_t id = 2; id <= 3; ++id)
+    leave_free(id, 5 * segment);
+  EXPECT_EQ(code_of(split(1, {2, "m"})), ErrorCode::overloaded);
+  for (std::uint64_t id = 1; id <= 3; ++id) {
+    EXPECT_EQ(add(id, 1, key(7), 1min), std::to_string(id + 1));
+    disk(id).heal();
+  }
+  run_for(3s);
+  ASSERT_TRUE(split(1, {2, "m"}));
+  EXPECT_EQ(add(3, 2, key(7)), "5");
+}
+
+TEST_P(GroupSpace, AHostWithoutSpaceForAChildGoesOnWithTheParent) {
+  begin(3, 1);
+  grow(1, 300);
+  leave_free(3, 5 * segment);
+  ASSERT_TRUE(split(1, {2, "m"}));
+  EXPECT_EQ(add(3, 1, key(7), 1min), "elsewhere");
+  disk(3).heal();
+  EXPECT_EQ(add(3, 2, key(7), 1min), "2");
+}
+
+TEST_P(GroupSpace, ASplitOnAFullDiskIsRefused) {
+  begin(1, 1);
+  leave_free(1, 0);
+  EXPECT_EQ(code_of(split(1, {2, "m"})), ErrorCode::overloaded);
+  EXPECT_FALSE(list(1).groups.at(0).is_changing);
+}
+
+}  // namespace
+}  // namespace keel::test

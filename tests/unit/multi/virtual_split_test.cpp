@@ -1,0 +1,129 @@
+// Splits whose replicas disagree or die.
+#include <set>
+
+#include "keel/port/forwarding_machine.hpp"
+#include "virtual_hosts.hpp"
+
+namespace keel::test {
+namespace {
+
+using testing::HasSubstr;
+
+// Counters whose `split` fails when the test says so.
+class FlakyCounters final : public ForwardingMachine, public Splittable {
+ public:
+  FlakyCounters(std::unique_ptr<Counters> own, std::function<bool()> fails)
+      : ForwardingMachine(*own), own_(std::move(own)), fails_(std::move(fails)) {}
+  Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& info) override {
+    if (fails_()) return fail(ErrorCode::io, "no space for temporary files");
+    return own_->split(info);
+  }
+
+ private:
+  const std::unique_ptr<Counters> own_;
+  const std::function<bool()> fails_;
+};
+
+class DisputedSplit : public HostsTest {
+ protected:
+  void begin() {
+    found(3, [this](HostOptions& options) {
+      options.make_machine = [this, id = options.id](const GroupInfo&) {
+        return std::make_unique<FlakyCounters>(std::make_unique<Counters>(),
+                                               [this, id] { return failing_.contains(id); });
+      };
+    });
+    create_many(1);
+    ASSERT_EQ(add(1, 1, "z"), "1");
+  }
+
+  std::set<std::uint64_t> failing_;
+};
+INSTANTIATE_TEST_SUITE_P(Threads, DisputedSplit, one_thread_and_three);
+
+TEST_P(DisputedSplit, OneMachineThatRefusesStopsOnlyItsOwnReplica) {
+  begin();
+  const std::uint64_t odd = leader_of(1);
+  const std::uint64_t other = odd % 3 + 1;
+  failing_ = {odd};
+  const Index before = replica(odd, 1)->raft()->commit();
+  on(other).split(GroupId(1), {2, "m"}, 20s, [](const Result<void>&) {});
+  ASSERT_TRUE(run_until([&] { return replica(odd, 1)->raft()->commit() > before; }));
+  EXPECT_NE(add(odd, 1, "z"), "2") << "the key is the child's";
+  ASSERT_TRUE(split(1, {2, "m"}, other));
+  EXPECT_EQ(add(other, 2, "z"), "2");
+  EXPECT_EQ(add(other, 1, "z"), "elsewhere");
+  EXPECT_THAT(add(odd, 1, "a"), HasSubstr("failed"));
+  EXPECT_THAT(log, HasSubstr("no space for temporary files"));
+  failing_.clear();
+  start(odd);
+  EXPECT_EQ(add(odd, 1, "z"), "elsewhere");
+  EXPECT_EQ(add(odd, 2, "z"), "3");
+}
+
+TEST_P(DisputedSplit, AMachineThatHasSplitAloneIsRolledBack) {
+  begin();
+  failing_ = {1, 2};
+  EXPECT_EQ(code_of(split(1, {2, "m"})), ErrorCode::io);
+  run_for(5s);
+  EXPECT_EQ(add(1, 1, "z"), "2");
+  EXPECT_EQ(add(3, 1, "z"), "3");
+  EXPECT_EQ(code_of(split(1, {2, "m"})), ErrorCode::io);
+  failing_.clear();
+  start(3);
+  EXPECT_EQ(add(3, 1, "z"), "4") << "it skips both splits";
+  ASSERT_TRUE(split(1, {2, "m"}));
+  ASSERT_TRUE(remove(2));
+  start(3);
+  EXPECT_EQ(add(3, 1, "z"), "elsewhere");
+}
+
+TEST_P(DisputedSplit, AMachineThatRefusesAfterTheChildWasRemovedStopsToo) {
+  begin();
+  kill(3);
+  ASSERT_TRUE(split(1, {2, "m"}));
+  ASSERT_TRUE(remove(2));
+  failing_ = {3};
+  start(3);
+  run_for(5s);
+  EXPECT_THAT(add(3, 1, "z"), testing::AnyOf(HasSubstr("failed"), "elsewhere"));
+}
+
+TEST_P(DisputedSplit, ASplitIsAbandonedIfOneMachineRefusesAndOneHostIsDead) {
+  begin();
+  kill(3);
+  failing_ = {2};
+  Result<void> result;
+  on(1).split(GroupId(1), {2, "m"}, 1min, [&](const Result<void>& ended) { result = ended; });
+  run_for(5s);
+  EXPECT_EQ(replica(1, 2), nullptr) << "a child that may be given up must not serve";
+  EXPECT_EQ(add(1, 1, "z", 1min), "2") << "'elsewhere' would make the caller repeat a command that is applied";
+  EXPECT_EQ(add(2, 1, "z"), "3");
+  EXPECT_EQ(code_of(result), ErrorCode::no_quorum);
+  start(3);
+  EXPECT_EQ(add(3, 1, "z"), "4");
+}
+
+TEST_P(DisputedSplit, ARefusedSplitStaysRefusedAfterItsIdWasUsedAndRemoved) {
+  begin();
+  kill(3);
+  failing_ = {1, 2};
+  EXPECT_EQ(code_of(split(1, {2, "m"})), ErrorCode::io);
+  ASSERT_TRUE(create({2, {1}}));
+  ASSERT_TRUE(remove(2));
+  start(3);
+  EXPECT_EQ(add(3, 1, "z"), "2");
+}
+
+TEST_P(DisputedSplit, MoreSplitsThanAHostHasStepsEndWithoutATimeout) {
+  constexpr std::uint64_t groups = 2 * multi::Driver::max_steps;
+  found(1);
+  create_many(groups, {1});
+  std::uint64_t made = 0;
+  for (std::uint64_t group = 1; group <= groups; ++group)
+    on(1).split(GroupId(group), {groups + group, "m"}, 5s, [&](const Result<void>& ended) { made += ended ? 1 : 0; });
+  EXPECT_TRUE(run_until([&] { return made == groups; }, 5s)) << made;
+}
+
+}  // namespace
+}  // namespace keel::test
