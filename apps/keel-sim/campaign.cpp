@@ -12,6 +12,7 @@
 #include "commands.hpp"
 #include "output.hpp"
 #include "report.hpp"
+#include "sim/hosts_run.hpp"
 #include "twice.hpp"
 
 namespace keel::sim {
@@ -37,23 +38,26 @@ class Campaign {
   }
 
  private:
+  [[nodiscard]] Runner runner_of(std::uint64_t seed) const {
+    if (options_.profile == &hosts_profile) return std::bind_front(run_hosts, seed);
+    return std::bind_front(run_schedule, draw_schedule(seed, *options_.profile));
+  }
+
   void work() {
     for (std::uint64_t i = next_++; i < options_.seeds; i = next_++) {
-      const std::uint64_t seed = options_.from + i;
-      const Schedule schedule = draw_schedule(seed, *options_.profile);
-      RunTwice ran =
-          options_.twice ? run_twice(schedule, options_.run) : RunTwice{run_schedule(schedule, options_.run)};
-      if (ran.report.failed && ran.report.check != differing) ran.report = look_closer(ran.report, schedule);
+      const Runner runner = runner_of(options_.from + i);
+      RunTwice ran = options_.twice ? run_twice(runner, options_.run) : RunTwice{runner(options_.run)};
+      if (ran.report.failed && ran.report.check != differing) ran.report = look_closer(ran.report, runner);
       take(ran);
     }
   }
 
   // Repeats a failed run to record its last events. A run that does not fail again is not determined by its seed, which
   // is a worse error.
-  [[nodiscard]] RunReport look_closer(const RunReport& failed, const Schedule& schedule) const {
+  [[nodiscard]] RunReport look_closer(const RunReport& failed, const Runner& runner) const {
     RunOptions options = options_.run;
     options.tail = tail_lines;
-    RunReport again = run_schedule(schedule, options);
+    RunReport again = runner(options);
     if (again.failed) return again;
     again.failed = true;
     again.check = differing;
@@ -101,15 +105,15 @@ class Campaign {
 CampaignReport run_campaign(const CampaignOptions& options) { return Campaign(options).run(); }
 
 std::vector<std::string> never_reached(const CampaignOptions& options, const CampaignReport& report) {
-  std::vector<std::string> missing;
-  for (const std::string_view name : must_reach(*options.profile, report.seeds)) {
-    if (report.counters.of(name) == 0) missing.emplace_back(name);
-  }
+  const auto names = must_reach(*options.profile, report.seeds);
+  std::vector<std::string> missing(names.begin(), names.end());
+  if (options.profile == &hosts_profile) missing = hosts_must_reach(report.seeds);
+  std::erase_if(missing, [&](const std::string& name) { return report.counters.of(name) > 0; });
   return missing;
 }
 
 int campaign(const Flags& flags) {
-  const CampaignOptions options{.profile = find_profile(flags.profile),
+  const CampaignOptions options{.profile = profile_named(flags.profile),
                                 .from = flags.from,
                                 .seeds = flags.seeds,
                                 .jobs = flags.jobs,

@@ -10,6 +10,7 @@
 #include "common/command_line.hpp"
 #include "databases.hpp"
 #include "output.hpp"
+#include "sim/hosts_run.hpp"
 
 namespace keel::sim {
 namespace {
@@ -55,7 +56,7 @@ void add_what_to_run(CLI::App& app, Flags& flags) {
       ->group(group);
   app.add_option("--profile", flags.profile, "Profile: which faults to inject; see --list-profiles")
       ->transform(apps::any_spelling())
-      ->check(name(&find_profile, "see --list-profiles"))
+      ->check(name(&profile_named, "see --list-profiles"))
       ->option_text(fmt::format("NAME ({})", flags.profile))
       ->excludes("--schedule")
       ->group(group);
@@ -150,12 +151,20 @@ std::optional<int> parse(int argc, char** argv, Flags& flags) {
   } catch (const CLI::ParseError& error) {
     return app.exit(error) == 0 ? 0 : usage_error;
   }
-  if (flags.one_run() || !flags.read.empty()) return std::nullopt;
+  const bool is_hosts = flags.profile == hosts_profile.name;
+  if (!is_hosts && (flags.one_run() || !flags.read.empty())) return std::nullopt;
   for (const auto& [flag, given] : {std::pair("--trace", !flags.trace.empty()),
                                     std::pair("--save", !flags.save.empty()), std::pair("--shrink", flags.shrink)}) {
+    if (given && is_hosts) {
+      return print_error(fmt::format("{} does not work with --profile hosts: --seed alone prints the whole run", flag));
+    }
     if (given) return print_error(fmt::format("{} requires --seed or --schedule", flag));
   }
   return std::nullopt;
+}
+
+const Profile* profile_named(std::string_view name) {
+  return name == hosts_profile.name ? &hosts_profile : find_profile(name);
 }
 
 TraceFormat format_of(const Flags& flags) {
@@ -181,7 +190,7 @@ std::string shell_quoted(const std::string& word) {
 
 Origin origin_of_seed(std::uint64_t seed, std::string_view profile, std::string_view planted) {
   return {fmt::format("keel-sim --profile {} --seed {}{}", profile, seed, with_planted(planted)),
-          fmt::format("{}-{}", profile, seed)};
+          fmt::format("{}-{}", profile, seed), profile != hosts_profile.name};
 }
 
 Origin origin_of_schedule(const std::string& file, std::string_view planted) {

@@ -47,14 +47,17 @@ struct Flags {
 // Parses the command line. Returns the exit status if the program should end now; help or the error is then printed.
 [[nodiscard]] std::optional<int> parse(int argc, char** argv, Flags& flags);
 
+// As `find_profile`, but it also knows the profile `hosts`.
+[[nodiscard]] const Profile* profile_named(std::string_view name);
 // The format given by --trace-format, or else by the extension of the trace file.
 [[nodiscard]] TraceFormat format_of(const Flags& flags);
 // The options for a run, including the planted bug.
 [[nodiscard]] RunOptions run_options(const Flags& flags);
 // Where a run comes from: a seed or a schedule file, and the planted bug, if any.
 struct Origin {
-  std::string command;  // the shell command that repeats the run
-  std::string name;     // name for files about the run, without extension
+  std::string command;       // the shell command that repeats the run
+  std::string name;          // name for files about the run, without extension
+  bool has_schedule = true;  // so it can be saved, shrunk and traced
 };
 [[nodiscard]] Origin origin_of_seed(std::uint64_t seed, std::string_view profile, std::string_view planted);
 [[nodiscard]] Origin origin_of_schedule(const std::string& file, std::string_view planted);

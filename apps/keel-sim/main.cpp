@@ -3,6 +3,7 @@
 
 #include "commands.hpp"
 #include "output.hpp"
+#include "sim/hosts_run.hpp"
 
 namespace {
 
@@ -12,6 +13,7 @@ int run(const Flags& flags) {
   if (flags.list) return list_profiles();
   if (!flags.read.empty()) return convert_traces(flags);
   if (!flags.tla_trace.empty()) return write_tla_trace(flags);
+  if (flags.seed && flags.profile == hosts_profile.name) return one_run_of_hosts(flags);
   return flags.one_run() ? one_run(flags) : campaign(flags);
 }
 

@@ -28,10 +28,7 @@ class OneRun {
       if (auto saved = save(); !saved) return print_error(saved.error().message);
     }
     if (auto done = run(); !done) return print_error(done.error().message);
-    say(describe_counters(report_.counters));
-    if (report_.failed) say(describe_failure(report_, origin_));
-    say(fmt::format("{} steps, digest {:016x}\n1 seeds, {} failed\n", report_.steps, report_.digest,
-                    report_.failed ? 1 : 0));
+    say(describe_run(report_, origin_));
     return report_.failed ? run_failed : 0;
   }
 
@@ -109,7 +106,7 @@ class OneRun {
     RunOptions options = run_options(flags_);
     options.tail = tail_lines;
     if (flags_.twice) {
-      auto [report, lines] = run_twice(schedule_, options);
+      auto [report, lines] = run_twice(std::bind_front(run_schedule, schedule_), options);
       report_ = std::move(report);
       if (report_.check != differing) say(fmt::format("two runs with identical traces: {} lines\n", lines));
       return {};

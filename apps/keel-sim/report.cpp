@@ -9,6 +9,7 @@ namespace keel::sim {
 std::string describe_failure(const RunReport& report, const Origin& origin) {
   std::string text = fmt::format("seed {} failed: {}\n", report.seed, report.text);
   if (report.check == differing) return text + fmt::format("to repeat it: {} --twice\n", origin.command);
+  if (!origin.has_schedule) return text + fmt::format("to view it: {}\n", origin.command);
   return text + fmt::format("to view it: {} --trace {}\nto shrink it: {} --shrink\n", origin.command,
                             shell_quoted(origin.name + ".html"), origin.command);
 }
@@ -37,6 +38,12 @@ std::string describe_counters(const Counters& counters) {
   }
   end_group();
   return text;
+}
+
+std::string describe_run(const RunReport& report, const Origin& origin) {
+  return describe_counters(report.counters) + (report.failed ? describe_failure(report, origin) : "") +
+         fmt::format("{} steps, digest {:016x}\n1 seeds, {} failed\n", report.steps, report.digest,
+                     report.failed ? 1 : 0);
 }
 
 }  // namespace keel::sim

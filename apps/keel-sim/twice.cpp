@@ -21,13 +21,13 @@ class CountedTrace final : public TraceSink {
 
 }  // namespace
 
-RunTwice run_twice(const Schedule& schedule, RunOptions options) {
+RunTwice run_twice(const Runner& run, RunOptions options) {
   CountedTrace first;
   CountedTrace second;
   options.sink = &first;
-  RunReport report = run_schedule(schedule, options);
+  RunReport report = run(options);
   options.sink = &second;
-  const RunReport again = run_schedule(schedule, options);
+  const RunReport again = run(options);
   const bool alike = first.digest() == second.digest() && again.digest == report.digest && again.text == report.text;
   if (!alike) {
     report.failed = true;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string_view>
 
 #include "keel/sim/random_run.hpp"
@@ -15,7 +16,10 @@ struct RunTwice {
   std::uint64_t lines = 0;  // trace lines compared
 };
 
-// Runs a schedule twice and compares the traces by length and hash.
-[[nodiscard]] RunTwice run_twice(const Schedule& schedule, RunOptions options);
+// Runs one schedule or seed.
+using Runner = std::function<RunReport(const RunOptions&)>;
+
+// Runs twice and compares the traces by length and hash.
+[[nodiscard]] RunTwice run_twice(const Runner& run, RunOptions options);
 
 }  // namespace keel::sim

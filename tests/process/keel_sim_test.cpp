@@ -132,6 +132,7 @@ TEST_F(KeelSim, RefusesFlagsThatContradictEachOther) {
   refuses({"--seed", "1", "--trace", "f", "--twice"}, "--twice excludes --trace\n");
   refuses({"--seed", "1", "--tla-trace", "f", "--trace", "g"}, "--trace excludes --tla-trace\n");
   refuses({"--seed", "1", "--read", "f", "--trace", "g.html"}, "--seed excludes --read\n");
+  refuses({"--profile", "hosts", "--seed", "1", "--shrink"}, "--shrink does not work with --profile hosts");
   refuses({"--trace", "f"}, "--trace requires --seed or --schedule\n");
   refuses({"--save", "f"}, "--save requires --seed or --schedule\n");
   refuses({"--shrink"}, "--shrink requires --seed or --schedule\n");

@@ -69,7 +69,7 @@ void HostFarm::lose_disk(std::uint64_t id) {
     server(id).computer.media.erase(name);
   server(id).options.join_through.clear();
   for (std::uint64_t other = 1; other <= size(); ++other) {
-    if (other != id) server(id).options.join_through.push_back(address_of(other) + ":9101");
+    if (other != id) server(id).options.join_through.push_back(server(other).options.admin.listen);
   }
 }
 
@@ -93,7 +93,9 @@ void HostFarm::cut_power(std::uint64_t id) {
 }
 
 void HostFarm::set_cut(std::uint64_t from, std::uint64_t to, bool is_cut) {
-  is_cut ? fabric_.cut(address_of(from), address_of(to)) : fabric_.heal(address_of(from), address_of(to));
+  const std::string& sender = server(from).computer.host;
+  const std::string& receiver = server(to).computer.host;
+  is_cut ? fabric_.cut(sender, receiver) : fabric_.heal(sender, receiver);
 }
 
 void HostFarm::set_isolated(std::uint64_t id, bool is_cut) {
@@ -141,6 +143,22 @@ std::uint64_t HostFarm::leader_of(std::uint64_t group) {
     if (const auto each = replica(id, group); each && each->leads()) best = std::max(best, {each->raft()->term(), id});
   }
   return best.second;
+}
+
+Result<std::string> HostFarm::whole_log_of(std::uint64_t id, std::uint64_t group) {
+  multi::HostParts& parts = host(id).parts();
+  const auto saved =
+      wait<BackupInfo>([&](auto done) { parts.save_for_backup(GroupId(group), {.whole_log = true}, std::move(done)); });
+  if (!saved) return std::unexpected(saved.error());
+  std::string state;
+  while (state.size() < saved->snapshot.bytes) {
+    const auto piece = wait<std::vector<std::byte>>([&](auto done) {
+      parts.read_backup(GroupId(group), saved->snapshot.base.position.index, state.size(), std::move(done));
+    });
+    if (!piece) return std::unexpected(piece.error());
+    state.append(reinterpret_cast<const char*>(piece->data()), piece->size());
+  }
+  return state;
 }
 
 }  // namespace keel::sim

@@ -80,6 +80,8 @@ class HostFarm {
   std::shared_ptr<multi::HostedGroup> replica(std::uint64_t id, std::uint64_t group);
   // The host that leads in the highest term; 0: none.
   std::uint64_t leader_of(std::uint64_t group);
+  // The state in a backup with BackupOptions::whole_log. It ends with what the machine has saved.
+  Result<std::string> whole_log_of(std::uint64_t id, std::uint64_t group);
 
  private:
   const std::uint64_t seed_;

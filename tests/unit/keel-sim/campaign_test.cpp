@@ -4,6 +4,8 @@
 
 #include <gtest/gtest.h>
 
+#include "sim/hosts_run.hpp"
+
 namespace keel::sim {
 namespace {
 
@@ -40,6 +42,13 @@ TEST(Twice, EachSeedIsComparedByteForByte) {
   const CampaignReport report = run_campaign(options);
   EXPECT_EQ(report.failed, 0u);
   EXPECT_GT(report.compared_lines, 10'000u);
+}
+
+TEST(Twice, ComparesRunsOfHostsToo) {
+  const CampaignReport report = run_campaign({.profile = &hosts_profile, .seeds = 2, .jobs = 2, .twice = true});
+  EXPECT_EQ(report.failed, 0u);
+  EXPECT_GT(report.counters.of("changes: create done"), 0u);
+  EXPECT_GT(report.compared_lines, 100u);
 }
 
 }  // namespace

@@ -28,15 +28,7 @@ class VirtualBackup final : public BackupSource {
 
 // The state in such a backup. It ends with what the machine has saved.
 inline Result<std::string> whole_log_of(VirtualHosts& hosts, std::uint64_t id, std::uint64_t group) {
-  VirtualBackup source(hosts, id, group, {.whole_log = true});
-  const auto saved = source.begin();
-  if (!saved) return std::unexpected(saved.error());
-  std::string state;
-  while (state.size() < saved->snapshot.bytes) {
-    const auto piece = source.read(saved->snapshot.base.position.index, state.size()).value();
-    state.append(reinterpret_cast<const char*>(piece.data()), piece.size());
-  }
-  return state;
+  return hosts.whole_log_of(id, group);
 }
 
 class BackupTest : public HostsTest {

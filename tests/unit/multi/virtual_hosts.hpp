@@ -11,9 +11,9 @@
 #include <fmt/ranges.h>
 #include <gmock/gmock.h>
 
-#include "client/group_router.hpp"
 #include "group/invitation.hpp"
 #include "key_counters.hpp"
+#include "sim/groups/group_client.hpp"
 #include "sim/groups/host_farm.hpp"
 
 namespace keel::test {
@@ -22,27 +22,7 @@ using namespace std::chrono_literals;
 
 class VirtualHosts : public sim::HostFarm {
  public:
-  // A keel::Client on a computer of its own.
-  struct Remote {
-    Remote(sim::Computer own, const std::vector<std::string>& servers, bool exactly_once)
-        : computer(std::move(own)),
-          connector(platform.network(), {.servers = servers, .seed = computer.random.next()},
-                    {.cluster = "shop", .token = std::string(sim::simulated_token)}),
-          router(connector, platform.executor(), exactly_once, computer.random.next()) {}
-
-    void call(client::RequestKind kind, std::uint64_t group, std::string body, Duration timeout,
-              Completion<std::string> done) {
-      router.call({.kind = kind, .body = std::move(body), .group = GroupId(group)}, timeout,
-                  [done = std::move(done)](Result<client::Answer> answer) mutable {
-                    done(answer ? Result<std::string>(answer->body) : std::unexpected(answer.error()));
-                  });
-    }
-
-    sim::Computer computer;
-    sim::SimPlatform platform{computer};
-    client::Connector connector;
-    client::GroupRouter router;
-  };
+  using Remote = sim::GroupClient;
 
   explicit VirtualHosts(std::uint64_t seed = 1, std::size_t threads = 1, net::MemoryFabric::Options network = {})
       : HostFarm(seed, [this, threads](HostOptions& options) { complete(options, threads); }, network), seed_(seed) {}

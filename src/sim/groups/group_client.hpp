@@ -1,0 +1,45 @@
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "client/consumer_hub.hpp"
+#include "client/group_router.hpp"
+#include "client/remote_source.hpp"
+#include "sim/operator/sim_platform.hpp"
+
+namespace keel::sim {
+
+// A keel::Client of a HostFarm, on a computer of its own.
+struct GroupClient {
+  GroupClient(Computer own, const std::vector<std::string>& servers, bool exactly_once)
+      : computer(std::move(own)),
+        connector(platform.network(), {.servers = servers, .seed = computer.random.next()},
+                  {.cluster = "shop", .token = std::string(simulated_token)}),
+        router(connector, platform.executor(), exactly_once, computer.random.next()) {}
+  ~GroupClient() { consumers->stop(); }
+  GroupClient(const GroupClient&) = delete;
+  GroupClient& operator=(const GroupClient&) = delete;
+
+  void call(client::RequestKind kind, std::uint64_t group, std::string body, Duration timeout,
+            Completion<std::string> done) {
+    router.call({.kind = kind, .body = std::move(body), .group = GroupId(group)}, timeout,
+                [done = std::move(done)](Result<client::Answer> answer) mutable {
+                  done(answer ? Result<std::string>(answer->body) : std::unexpected(answer.error()));
+                });
+  }
+  Consumer follow(std::uint64_t group, Index from, FollowOptions options) {
+    return consumers->follow(from, std::move(options), [this, group] {
+      return std::make_unique<client::RemoteSource>(connector, GroupId(group));
+    });
+  }
+
+  Computer computer;
+  SimPlatform platform{computer};
+  client::Connector connector;
+  client::GroupRouter router;
+  std::shared_ptr<client::ConsumerHub> consumers = std::make_shared<client::ConsumerHub>(platform.executor());
+};
+
+}  // namespace keel::sim

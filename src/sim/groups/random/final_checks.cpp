@@ -1,0 +1,122 @@
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "sim/groups/random/host_steps.hpp"
+#include "storage/catalogue_group.hpp"
+
+namespace keel::sim {
+namespace {
+
+using namespace std::chrono_literals;
+
+const RangeMachine& machine_on(HostSite& site, std::uint64_t id, const KeyRange& group) {
+  const auto replica = site.replica(id, group.info.id);
+  if (replica == nullptr) site.fail("recovery", fmt::format("host {} has lost group {}", id, group.info.id));
+  return range_in(replica->machine().own());
+}
+
+// The write also decides the fate of all earlier ones.
+void check_replicas_agree(HostsScene& scene, const KeyRange& group) {
+  HostSite& site = scene.site;
+  site.await(
+      "recovery",
+      [&] {
+        auto reply = scene.users.write(scene.random.pick(group.voters), group.info.id, {.key = group.info.data}, 5s);
+        for (const std::uint64_t id : group.voters) {
+          if (reply) reply = scene.users.read(id, group.info.id, group.info.data);
+        }
+        return reply ? "" : fmt::format("group {} does not serve ({})", group.info.id, reply.error().message);
+      },
+      10s);
+  const std::string first = machine_on(site, group.voters.front(), group).summary();
+  for (const std::uint64_t id : group.voters) {
+    if (const std::string own = machine_on(site, id, group).summary(); own != first)
+      site.fail("equal states", fmt::format("group {} has the states '{}' and '{}'", group.info.id, first, own));
+  }
+}
+
+void check_whole_log(HostSite& site, const KeyRange& group) {
+  const std::uint64_t id = site.random().pick(group.voters);
+  const std::string what = fmt::format("a backup of the whole log of group {} on host {}", group.info.id, id);
+  const Result<std::string> state = site.whole_log_of(id, group.info.id);
+  if (!state) site.fail("backup", what + " fails: " + state.error().message);
+  if (!state->ends_with(machine_on(site, id, group).save().value_or("")))
+    site.fail("backup", what + " differs from the state");
+}
+
+// A group keeps two snapshots and the log since the older one, and the shared log takes up to twice what the groups need.
+// Segments that are spare, partly used or not yet worth cleaning come on top.
+std::string why_too_large(HostSite& site, std::uint64_t id) {
+  std::uint64_t allowed = 10 * site.server(id).options.segment_bytes;
+  for (const auto& group : site.replicas_on(id))
+    allowed += (64u << 10) + 8 * range_in(group->machine().own()).stored_bytes();
+  std::uint64_t used = 0;
+  for (const std::string& name : site.disk(id).files())
+    used += name.starts_with(prefix_of_shared_log) ? site.disk(id).size(name) : 0;
+  return used <= allowed ? "" : fmt::format("the groups of host {} take {} bytes, not {} at most,", id, used, allowed);
+}
+
+// Of all groups and the catalogue.
+std::uint64_t sum_of_terms(HostSite& site) {
+  std::map<GroupId, Term> terms;
+  for (const std::uint64_t id : site.running_hosts()) {
+    terms[GroupId()] = std::max(terms[GroupId()], site.host(id).core().group().node().raft().term());
+    for (const auto& group : site.replicas_on(id)) {
+      if (group->raft() != nullptr) terms[group->id()] = std::max(terms[group->id()], group->raft()->term());
+    }
+  }
+  std::uint64_t sum = 0;
+  for (const auto& [group, term] : terms)
+    sum += term.value();
+  return sum;
+}
+
+std::string who_is_awake(HostSite& site) {
+  for (const std::uint64_t id : site.all_hosts()) {
+    for (const auto& group : site.replicas_on(id)) {
+      if (group->raft() == nullptr || !group->raft()->is_asleep())
+        return fmt::format("group {} is awake on host {}", group->id().value(), id);
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+void check_group_states(HostsScene& scene) {
+  HostSite& site = scene.site;
+  std::map<std::string, std::uint64_t> counts;
+  for (const KeyRange& group : scene.admin.groups()) {
+    check_replicas_agree(scene, group);
+    if (scene.random.chance(0.1)) check_whole_log(site, group);
+    for (const auto& [key, value] : machine_on(site, group.voters.front(), group).values()) {
+      if (!counts.emplace(key, value.count).second) site.fail("equal states", "two groups have the key " + key);
+    }
+  }
+  for (const auto& [name, key] : site.ledger().keys()) {
+    if (counts[name] != key.executed && (counts[name] != 0 || !key.may_be_removed))
+      site.fail("durability", fmt::format("key {} has {} of its {} writes", name, counts[name], key.executed));
+  }
+}
+
+void check_disk_use(HostSite& site) {
+  for (const std::uint64_t id : site.all_hosts())
+    site.await("disk use", [&] { return why_too_large(site, id); }, 2min);
+}
+
+// The balancer may still move leaders, whenever a host's probation ends.
+void check_hosts_rest(HostSite& site) {
+  const std::uint64_t allowed = 2 * (site.catalogue(site.running_hosts().at(0)).groups.size() + 1);
+  const std::uint64_t before = sum_of_terms(site);
+  std::uint64_t last = before;
+  SimTime changed_at = site.now();
+  site.await("rest", [&] {
+    const std::uint64_t terms = sum_of_terms(site);
+    if (terms > before + allowed) site.fail("rest", fmt::format("{} elections without a fault", terms - before));
+    if (std::exchange(last, terms) != terms) changed_at = site.now();
+    return site.now() < changed_at + 2500ms ? "elections go on" : who_is_awake(site);
+  });
+}
+
+}  // namespace keel::sim

@@ -1,0 +1,167 @@
+#include "sim/groups/random/group_users.hpp"
+
+#include <fmt/format.h>
+
+namespace keel::sim {
+
+using namespace std::chrono_literals;
+
+GroupUsers::GroupUsers(HostSite& site, GroupAdmin& admin, ReadLevel reads)
+    : site_(site), admin_(admin), reads_(reads) {}
+
+void GroupUsers::start() {
+  std::vector<std::string> addresses;
+  for (const std::uint64_t id : site_.all_hosts())
+    addresses.push_back(site_.server(id).options.clients.listen);
+  client_.emplace(Computer(site_.surroundings(), HostFarm::address_of(200), random_.fork(1)), addresses,
+                  site_.shape().has_sessions);
+  for (int caller = 0; caller < 3; ++caller)
+    call_soon();
+  if (site_.shape().has_consumers) follow_soon();
+}
+
+void GroupUsers::stop() {
+  is_stopped_ = true;
+  reader_.consumer.reset();
+}
+
+void GroupUsers::close() {
+  stop();
+  if (client_) client_->router.close();
+}
+
+// In bursts, between which groups fall asleep.
+void GroupUsers::call_soon() {
+  const Duration longest = random_.chance(0.25) ? 3s : 10ms;
+  site_.later(random_.between(Duration(), longest), [this] { call(); });
+}
+
+void GroupUsers::call() {
+  if (is_stopped_) return;
+  const std::optional<KeyRange> group = admin_.any_group();
+  if (!group) return call_soon();
+  const std::string key = random_.pick(group->keys);
+  const std::uint64_t host = random_.chance(0.3) ? through_client : random_.pick(group->voters);
+  ++unanswered_;
+  const auto again = [this](const Result<Reply>&) {
+    --unanswered_;
+    call_soon();
+  };
+  if (random_.chance(0.3)) return begin_read(host, group->info.id, key, 2s, again);
+  begin_write(host, group->info.id, {.key = key, .padding = random_.below(6000)}, 2s, again);
+}
+
+Result<Reply> GroupUsers::write(std::uint64_t host, std::uint64_t group, KeyWrite write, Duration timeout) {
+  return site_.wait<Reply>([&](Completion<Reply> done) { begin_write(host, group, write, timeout, std::move(done)); });
+}
+
+Result<Reply> GroupUsers::read(std::uint64_t host, std::uint64_t group, const std::string& key) {
+  return site_.wait<Reply>([&](Completion<Reply> done) { begin_read(host, group, key, 10s, std::move(done)); });
+}
+
+Result<CallQueue*> GroupUsers::calls_of(std::uint64_t host, std::uint64_t group) {
+  const auto replica = site_.replica(host, group);
+  return replica != nullptr ? replica->calls() : fail(ErrorCode::not_found, "no replica runs here");
+}
+
+void GroupUsers::tell(std::uint64_t host, std::uint64_t group, const KeyWrite& call, const Result<Reply>& reply) {
+  std::string text;
+  if (site_.journal().is_traced())
+    text = fmt::format("{} in group {}: {}", call.key, group, reply ? *reply : reply.error().message);
+  site_.journal().trace({.at = {},
+                         .kind = TraceKind::client,
+                         .node = NodeId(host),
+                         .number = call.number,
+                         .name = call.number == 0 ? "read" : "write",
+                         .text = text});
+}
+
+void GroupUsers::begin_write(std::uint64_t host, std::uint64_t group, KeyWrite write, Duration timeout,
+                             Completion<Reply> done) {
+  write.number = site_.ledger().begin_write();
+  auto answer = [this, host, group, write, done = std::move(done)](Result<Reply> reply) mutable {
+    tell(host, group, write, reply);
+    site_.ledger().answered(write, reply);
+    if (reply && host == through_client && site_.shape().has_sessions)
+      site_.journal().count("commands: acknowledged in a session");
+    done(std::move(reply));
+  };
+  if (host == through_client)
+    return client_->call(client::RequestKind::command, group, write.text(), timeout, std::move(answer));
+  const auto calls = calls_of(host, group);
+  if (!calls) return answer(std::unexpected(calls.error()));
+  (*calls)->submit(write.text(), timeout, [answer = std::move(answer)](const Result<Applied>& applied) mutable {
+    answer(applied ? Result<Reply>(applied->reply) : std::unexpected(applied.error()));
+  });
+}
+
+void GroupUsers::begin_read(std::uint64_t host, std::uint64_t group, const std::string& key, Duration timeout,
+                            Completion<Reply> done) {
+  auto answer = [this, host, group, key, seen = site_.ledger().key(key).seen,
+                 done = std::move(done)](Result<Reply> reply) mutable {
+    tell(host, group, {.key = key}, reply);
+    site_.ledger().read(key, seen, reply);
+    done(std::move(reply));
+  };
+  if (host == through_client) return client_->call(client::RequestKind::read, group, key, timeout, std::move(answer));
+  const auto calls = calls_of(host, group);
+  if (!calls) return answer(std::unexpected(calls.error()));
+  const auto value = std::make_shared<Reply>();
+  (*calls)->query(
+      {.level = reads_, .timeout = timeout},
+      [&replica = *site_.replica(host, group), key, value](ReadPoint) {
+        *value = range_in(replica.machine().own()).get(key);
+      },
+      [value, answer = std::move(answer)](const Result<void>& ran) mutable {
+        answer(ran ? Result<Reply>(*value) : std::unexpected(ran.error()));
+      });
+}
+
+void GroupUsers::follow_soon() {
+  site_.later(random_.between(Duration(), Duration(600ms)), [this] {
+    if (is_stopped_) return;
+    if (!reader_.consumer || random_.chance(0.2)) subscribe();
+    if (!reader_.consumer) return follow_soon();
+    reader_.consumer->next([this](const Result<FollowedBatch>& batch) { received(batch); });
+  });
+}
+
+void GroupUsers::subscribe() {
+  reader_.consumer.reset();
+  const std::optional<KeyRange> group = admin_.any_group();
+  if (!group) return;
+  if (group->info.id != reader_.group) reader_ = {group->info.id, Index(1)};
+  const FollowOptions options{.wait = 500ms, .timeout = 2s, .max_bytes = random_.between(1000, 100'000)};
+  if (random_.chance(0.5)) {
+    reader_.consumer = client_->follow(reader_.group, reader_.position, options);
+  } else if (const auto replica = site_.replica(random_.pick(group->voters), reader_.group)) {
+    reader_.consumer = replica->follow(reader_.position, options);
+  }
+}
+
+void GroupUsers::received(const Result<FollowedBatch>& batch) {
+  if (is_stopped_) return;
+  if (batch) {
+    const Index next = reader_.consumer->position();
+    site_.ledger().followed(reader_.group, std::exchange(reader_.position, next), next, *batch);
+  } else if (batch.error().code == ErrorCode::compacted) {
+    return site_.later({}, [this] { read_snapshot(); });
+  } else {
+    site_.later({}, [this] { reader_.consumer.reset(); });
+  }
+  follow_soon();
+}
+
+void GroupUsers::read_snapshot() {
+  if (is_stopped_) return;
+  reader_.consumer->read_snapshot([this](const Result<SnapshotPiece>& piece) {
+    if (piece && !piece->is_last) return site_.later({}, [this] { read_snapshot(); });
+    if (piece) {
+      site_.journal().count("consumers: snapshots");
+      reader_.position = piece->index.next();
+    }
+    follow_soon();
+  });
+}
+
+}  // namespace keel::sim

@@ -1,0 +1,55 @@
+#pragma once
+
+#include "sim/groups/group_client.hpp"
+#include "sim/groups/random/group_admin.hpp"
+
+namespace keel::sim {
+
+// Those who write, read and follow the groups: in the hosts' own programs, and through a Client. Every answer goes to the ledger.
+class GroupUsers {
+ public:
+  GroupUsers(HostSite& site, GroupAdmin& admin, ReadLevel reads);
+
+  void start();
+  // Begins no further call.
+  void stop();
+  // Also ends the calls of the client.
+  void close();
+  [[nodiscard]] bool are_answered() const { return unanswered_ == 0; }
+
+  // These two wait for the answer.
+  Result<Reply> write(std::uint64_t host, std::uint64_t group, KeyWrite write, Duration timeout);
+  Result<Reply> read(std::uint64_t host, std::uint64_t group, const std::string& key);
+
+ private:
+  struct Reader {
+    std::uint64_t group = 0;
+    Index position = {};
+    std::optional<Consumer> consumer = {};
+  };
+  static constexpr std::uint64_t through_client = 0;  // in place of a host
+
+  void call_soon();
+  void call();
+  Result<CallQueue*> calls_of(std::uint64_t host, std::uint64_t group);
+  void begin_write(std::uint64_t host, std::uint64_t group, KeyWrite write, Duration timeout, Completion<Reply> done);
+  void begin_read(std::uint64_t host, std::uint64_t group, const std::string& key, Duration timeout,
+                  Completion<Reply> done);
+  void tell(std::uint64_t host, std::uint64_t group, const KeyWrite& call, const Result<Reply>& reply);
+
+  void follow_soon();
+  void subscribe();
+  void received(const Result<FollowedBatch>& batch);
+  void read_snapshot();
+
+  HostSite& site_;
+  GroupAdmin& admin_;
+  const ReadLevel reads_;
+  Random random_ = site_.random().fork(100);
+  bool is_stopped_ = false;
+  std::size_t unanswered_ = 0;
+  std::optional<GroupClient> client_;
+  Reader reader_;
+};
+
+}  // namespace keel::sim

@@ -1,0 +1,131 @@
+// Changes that cannot finish, and states that outgrow their disks or shrink.
+#include <algorithm>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "sim/groups/random/host_steps.hpp"
+
+namespace keel::sim {
+namespace {
+
+using namespace std::chrono_literals;
+
+// A write may get lost with its leader.
+void write_to_each_key(HostsScene& scene, const KeyRange& group, KeyWrite::Kind kind, std::size_t padding = 0) {
+  for (const std::string& key : group.keys) {
+    scene.site.await("availability", [&] {
+      const auto reply = scene.users.write(scene.random.pick(group.voters), group.info.id, {kind, key, 0, padding}, 5s);
+      return reply ? "" : fmt::format("a write to {} fails ({})", key, reply.error().message);
+    });
+  }
+}
+
+// A host that dies takes the answer with it, so the run goes by what the others list.
+bool is_listed_on(HostSite& site, std::uint64_t group, std::uint64_t voter) {
+  const multi::Listing& listing = site.catalogue(site.running_hosts().front()).groups.at(GroupId(group));
+  return std::ranges::binary_search(listing.voters, NodeId(voter));
+}
+
+void move_off(HostsScene& scene, const KeyRange& group, std::uint64_t from, std::uint64_t to) {
+  scene.admin.must_succeed("a move away from a full disk", scene.admin.move(group, {from, to}));
+  scene.site.await("disk use", [&] {
+    return scene.site.replica(from, group.info.id) == nullptr ? "" : "a full host keeps a replica that was moved away";
+  });
+}
+
+}  // namespace
+
+void cancel_move_to_dead_host(HostsScene& scene) {
+  const KeyRange group = scene.admin.splittable_group();
+  const std::uint64_t from = scene.random.pick(group.voters);
+  const std::uint64_t to = scene.admin.host_outside(group);
+  if (scene.random.chance(0.3)) scene.site.crash(to);
+  const GroupAdmin::Pending move = scene.admin.move(group, {from, to}, 1s);
+  scene.site.pass_up_to(scene.random.chance(0.5) ? 5ms : 500ms);
+  if (scene.site.is_up(to)) scene.site.crash(to);
+  (void)scene.admin.result_of(move);
+  if (!is_listed_on(scene.site, group.info.id, to)) return;
+  scene.admin.must_succeed("cancelling a move", scene.admin.move(group, {to, from}));
+  scene.site.journal().count("abandoned: moves to a dead host");
+}
+
+void split_without_majority(HostsScene& scene) {
+  const KeyRange group = scene.admin.splittable_group();
+  const std::uint64_t survivor = scene.random.pick(group.voters);
+  const GroupAdmin::Pending split = scene.admin.split({group.info, {survivor}, group.keys}, 1s);
+  scene.site.pass_up_to(3ms);
+  for (const std::uint64_t id : group.voters) {
+    if (id != survivor) scene.site.crash(id);
+  }
+  if (scene.admin.result_of(split) || scene.random.chance(0.4)) return;
+  scene.admin.must_succeed("removing a group without a majority", scene.admin.remove(group));
+  scene.site.journal().count("abandoned: splits without a majority");
+}
+
+// The replicas of the minority stop until their hosts restart.
+void dispute_split(HostsScene& scene) {
+  HostSite& site = scene.site;
+  const KeyRange group = scene.admin.splittable_group();
+  std::set<std::uint64_t> refusing;
+  for (std::uint64_t draws = scene.random.between(1, 4); draws > 0; --draws)
+    refusing.insert(scene.random.pick(group.voters));
+  site.tell(0, fmt::format("the machines on hosts {} refuse the next split", refusing));
+  site.refuse_split(scene.admin.next_id(), refusing);
+  const Result<void> result = scene.admin.result_of(scene.admin.split(group));
+  if (refusing.size() == 1) site.require("changes end", "a split that one machine refuses", result);
+  if (refusing.size() > 1 && (result || result.error().code != ErrorCode::io))
+    site.fail("changes end", "a split that most machines refuse does not end with their error");
+  if (!result) site.journal().count("abandoned: splits that most machines refuse");
+  site.pass_up_to(1s);
+  site.refuse_split(0, {});
+  for (const std::uint64_t id : group.voters) {
+    if (refusing.contains(id) == result.has_value()) site.crash(id);
+  }
+}
+
+void remove_during_change(HostsScene& scene) {
+  const KeyRange group = scene.admin.splittable_group();
+  const std::uint64_t to = scene.admin.host_outside(group);
+  const bool moves = to != 0 && scene.random.chance(0.5);
+  const GroupAdmin::Pending change =
+      moves ? scene.admin.move(group, {scene.random.pick(group.voters), to}) : scene.admin.split(group);
+  scene.site.pass_up_to(moves ? 50ms : 4ms);
+  scene.admin.must_succeed("removing a group during a change", scene.admin.remove(group));
+  if (!scene.admin.result_of(change)) scene.site.journal().count("abandoned: changes of removed groups");
+}
+
+// The check at the end of the run notices if the space stays in use.
+void shrink_state(HostsScene& scene) {
+  const KeyRange group = scene.admin.splittable_group();
+  write_to_each_key(scene, group, KeyWrite::Kind::store, 600'000 / group.keys.size());
+  if (scene.random.chance(0.5)) return write_to_each_key(scene, group, KeyWrite::Kind::erase);
+  const KeyRange child{{scene.admin.next_id()}, group.voters, {group.keys.begin() + 1, group.keys.end()}};
+  scene.admin.must_succeed("a split", scene.admin.split({group.info, group.voters, {group.keys[0], group.keys[1]}}));
+  scene.admin.must_succeed("removing a group", scene.admin.remove(child));
+}
+
+// The hosts fill their disks themselves, so none may stop, and each way out must work.
+void outgrow_disks(HostsScene& scene) {
+  HostSite& site = scene.site;
+  const KeyRange group = scene.admin.splittable_group();
+  const std::uint64_t to = scene.admin.host_outside(group);
+  const bool moves = to != 0 && scene.random.chance(0.4);
+  const std::uint64_t from = scene.random.pick(group.voters);
+  for (const std::uint64_t id : moves ? std::vector{from} : group.voters) {
+    const std::uint64_t free = scene.random.between(400'000, 600'000);
+    site.tell(id, fmt::format("the disk has {} bytes free", free));
+    site.disk(id).set_capacity(site.disk(id).used_bytes() + free);
+  }
+  for (std::size_t count = 0; count < 30; ++count) {
+    const KeyWrite write{KeyWrite::Kind::store, group.keys[count % group.keys.size()], 0, 20'000};
+    if (scene.users.write(from, group.info.id, write, 1s)) continue;
+    site.journal().count("hosts: writes refused on full disks");
+    break;
+  }
+  if (moves) return move_off(scene, group, from, to);
+  if (scene.random.chance(0.5)) (void)scene.admin.result_of(scene.admin.split(group, 2s));
+  if (scene.random.chance(0.7)) scene.admin.must_succeed("removing a group from full disks", scene.admin.remove(group));
+}
+
+}  // namespace keel::sim

@@ -1,0 +1,183 @@
+// Damaged files, lost files and lost machines.
+#include <algorithm>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "sim/groups/random/host_steps.hpp"
+#include "storage/catalogue_group.hpp"
+#include "storage/other_formats.hpp"
+#include "storage/wal/wal_format.hpp"
+
+namespace keel::sim {
+namespace {
+
+using namespace std::chrono_literals;
+
+struct DiskPlace {
+  std::string file;
+  std::uint64_t offset = 0;
+};
+
+std::string_view text_in(const std::vector<std::byte>& bytes) {
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+
+std::vector<std::string> files_of_groups(const SimMedia& disk) {
+  std::vector<std::string> files = disk.files();
+  std::erase_if(files, [](const std::string& name) { return !name.starts_with(prefix_of_shared_log); });
+  return files;
+}
+
+// In the shared log. Most bytes there are unused or padding, so this prefers the others.
+DiskPlace any_place(const SimMedia& disk, Random& random) {
+  std::vector<std::string> files = files_of_groups(disk);
+  std::erase_if(files, [&](const std::string& name) { return !name.contains(".log") || disk.size(name) == 0; });
+  DiskPlace place{random.pick(files)};
+  const std::vector<std::byte> bytes = disk.contents(place.file);
+  for (int draw = 0; draw < 30; ++draw) {
+    place.offset = random.below(bytes.size());
+    if (bytes[place.offset] != std::byte{0} && bytes[place.offset] != std::byte{'.'}) break;
+  }
+  return place;
+}
+
+// By the writes' numbers.
+std::map<std::uint64_t, DiskPlace> places_of_writes(const SimMedia& disk) {
+  std::map<std::uint64_t, DiskPlace> places;
+  for (const std::string& file : files_of_groups(disk)) {
+    const std::vector<std::byte> bytes = disk.contents(file);
+    const std::string_view text = text_in(bytes);
+    for (auto at = text.find(KeyWrite::marker, 1); at != std::string_view::npos;
+         at = text.find(KeyWrite::marker, at + 1))
+      places[KeyWrite::parse(text.substr(at - 1)).number] = {file, at};
+  }
+  return places;
+}
+
+void flip_bit_at(HostSite& site, std::uint64_t id, const DiskPlace& place) {
+  site.tell(id, fmt::format("a bit flips in byte {} of {}", place.offset, place.file));
+  site.disk(id).flip(place.file, place.offset, static_cast<unsigned>(site.random().below(8)));
+  site.journal().count("damage: flipped bits");
+}
+
+// One file, the shared log, or the catalogue's files.
+std::vector<std::string> files_to_lose(const SimMedia& disk, Random& random) {
+  std::vector<std::string> files = disk.files();
+  if (random.chance(0.6)) return {random.pick(files)};
+  if (random.chance(0.5)) return files_of_groups(disk);
+  std::erase_if(files, [](const std::string& name) {
+    return name.starts_with(prefix_of_shared_log) || name == identity_file_name;
+  });
+  return files;
+}
+
+// The others accept a replacement only for a host that they miss.
+void join_with_empty_disk(HostSite& site, std::uint64_t id) {
+  site.tell(id, "gets an empty disk");
+  site.lose_disk(id);
+  site.pass(3s);
+  site.revive(id);
+}
+
+void set_address(HostFarm::Server& server, const std::string& address) {
+  server.computer.host = address;
+  server.options.listen = address + ":7101";
+  server.options.admin.listen = address + ":9101";
+  server.options.clients.listen = address + ":7201";
+}
+
+}  // namespace
+
+void flip_any_bits(HostsScene& scene) {
+  std::set<std::uint64_t> hosts{scene.site.any_host()};
+  if (scene.random.chance(0.5)) hosts.insert(scene.site.any_host());
+  for (const std::uint64_t id : hosts) {
+    scene.site.crash(id);
+    flip_bit_at(scene.site, id, any_place(scene.site.disk(id), scene.random));
+  }
+}
+
+// No write is damaged twice. The newest ones are the likeliest to be in no snapshot.
+void damage_entries_everywhere(HostsScene& scene) {
+  std::set<std::uint64_t> damaged;
+  for (const std::uint64_t id : scene.site.all_hosts()) {
+    scene.site.crash(id);
+    const auto places = places_of_writes(scene.site.disk(id));
+    std::uint64_t left = scene.random.between(1, 3);
+    for (auto each = places.rbegin(); each != places.rend() && left > 0; ++each) {
+      if (!scene.random.chance(0.3) || !damaged.insert(each->first).second) continue;
+      flip_bit_at(scene.site, id, each->second);
+      --left;
+    }
+  }
+}
+
+void zero_host_sector(HostsScene& scene) {
+  const std::uint64_t id = scene.site.any_host();
+  scene.site.crash(id);
+  SimMedia& disk = scene.site.disk(id);
+  const DiskPlace place = any_place(disk, scene.random);
+  std::vector<std::byte> bytes = disk.contents(place.file);
+  const std::size_t size = scene.random.chance(0.5) ? sector_bytes : 4096;
+  const std::size_t first = place.offset / size * size;
+  std::ranges::fill(std::span(bytes).subspan(first, std::min(size, bytes.size() - first)), std::byte{0});
+  disk.put(place.file, bytes);
+  scene.site.tell(id, fmt::format("{} bytes become zeros at byte {} of {}", size, first, place.file));
+}
+
+// A host that starts must recover by itself. One that is refused must not have made things worse.
+void lose_host_files(HostsScene& scene) {
+  HostSite& site = scene.site;
+  const std::uint64_t id = site.any_host();
+  site.crash(id);
+  const SimMedia before = site.disk(id).copy(0);
+  const std::vector<std::string> lost = files_to_lose(before, scene.random);
+  for (const std::string& name : lost)
+    site.disk(id).erase(name);
+  site.tell(id, fmt::format("starts without {}", fmt::join(lost, ", ")));
+  const Result<void> started = site.try_start(id);
+  if (started) return site.journal().count("lost files: the host starts without them");
+  site.tell(id, "is refused: " + started.error().message);
+  if (scene.random.chance(0.3)) {
+    site.journal().count("lost files: the host joins again");
+    return join_with_empty_disk(site, id);
+  }
+  site.journal().count("lost files: put back");
+  site.tell(id, "gets its files back");
+  for (const std::string& name : lost)
+    site.disk(id).put(name, before.contents(name));
+}
+
+void replace_host_disk(HostsScene& scene) {
+  if (scene.random.chance(0.5)) scene.admin.begin_any_change();
+  scene.site.pass_up_to(5ms);
+  join_with_empty_disk(scene.site, scene.site.any_host());
+}
+
+// Either machine may be the one with a new address.
+void boot_replaced_host(HostsScene& scene) {
+  HostSite& site = scene.site;
+  const std::uint64_t id = site.any_host();
+  site.crash(id);
+  HostFarm::Server& server = site.server(id);
+  HostFarm::Server old{Computer(site.surroundings(), server.computer.host, scene.random.fork(id)), server.options};
+  old.computer.media = server.computer.media.copy(scene.random.next());
+  const std::string address = fmt::format("10.0.1.{}", old.computer.boot);
+  if (scene.random.chance(0.5)) {
+    set_address(old, address);
+  } else {
+    set_address(server, address);
+    server.options.hosts = {{id, server.options.listen}};
+  }
+  join_with_empty_disk(site, id);
+  site.await("recovery", [&] {
+    return site.host(id).core().group().node().status().not_ready ? "the new machine has not joined" : "";
+  });
+  scene.random.chance(0.5) ? scene.admin.settle() : site.pass_up_to(500ms);
+  site.tell(id, "the old machine boots at " + old.computer.host);
+  site.start_stray(std::move(old));
+  site.pass_up_to(2s);
+}
+
+}  // namespace keel::sim

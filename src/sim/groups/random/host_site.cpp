@@ -1,0 +1,205 @@
+#include "sim/groups/random/host_site.hpp"
+
+#include <algorithm>
+#include <numeric>
+
+#include <fmt/format.h>
+
+namespace keel::sim {
+
+using namespace std::chrono_literals;
+
+HostSite::HostSite(std::uint64_t seed, const HostsShape& shape, const RunOptions& options)
+    : HostFarm(seed, [this](HostOptions& each) { complete(each); }),
+      shape_(shape),
+      random_(Random(seed).fork(1)),
+      journal_(surroundings().timeline, options) {}
+
+void HostSite::switch_off() {
+  kill_all();
+  for (Server& stray : strays_)
+    stray.process.reset();
+  executor_.drop();
+}
+
+void HostSite::complete(HostOptions& options) {
+  const std::uint64_t id = options.id;
+  machine_threads_.emplace_back(executor_, 200us, random_.fork(id));
+  options.make_machine = [this, id](const GroupInfo& group) { return make_machine(id, group); };
+  options.log = [this, id](const LogLine& line) { on_line(id, line); };
+  options.threads = shape_.loops;
+  options.heartbeat_interval = 250ms;  // idle hosts cost most of a run's time
+  options.max_machine_stall = 2s;
+  if (shape_.has_sessions) options.sessions.emplace();
+  options.clients = {.listen = address_of(id) + ":7201", .token_file = "token"};
+  options.answer = [](const GroupInfo&, const StateMachine& machine, std::string_view key) {
+    return range_in(machine).get(std::string(key));
+  };
+}
+
+bool HostSite::is_threaded(const GroupInfo& group) const {
+  return shape_.has_threaded_machines && group.parent == 0 && group.id % 2 == 0;
+}
+
+std::unique_ptr<StateMachine> HostSite::make_machine(std::uint64_t id, const GroupInfo& group) {
+  RangeMachine::Hooks hooks;
+  if (!group.is_copy) hooks.executed = std::bind_front(&KeyLedger::executed, &ledger_, group.id);
+  hooks.refuses_split = [this, id](const GroupInfo& child) {
+    return child.id == refusal_.first && refusal_.second.contains(id);
+  };
+  if (is_threaded(group)) return make_threaded_range(std::move(hooks), machine_thread(id));
+  return std::make_unique<RangeMachine>(std::move(hooks));
+}
+
+void HostSite::on_line(std::uint64_t id, const LogLine& line) {
+  journal_.note(TraceKind::event, NodeId(id), {}, line.text);
+  // A split fails with the disk, like its host.
+  const bool has_machine_failed = line.text.contains("MachineFailed") && !may_stop_.contains(id);
+  if (has_machine_failed || line.text.contains("invariant") || line.text.contains("violation"))
+    journal_.violate("assertion", fmt::format("host {}: {}", id, line.text));
+}
+
+void HostSite::fail(std::string_view check, std::string text) {
+  journal_.violate(check, std::move(text));
+  throw_if_violated();
+  std::unreachable();
+}
+
+void HostSite::require(std::string_view check, std::string_view what, const Result<void>& result) {
+  if (!result) fail(check, fmt::format("{} fails: {}", what, result.error().message));
+}
+
+void HostSite::throw_if_violated() {
+  const std::optional<Violation>& violation = journal_.violation();
+  if (!violation) return;
+  std::string text = violation->text;
+  for (const std::uint64_t id : all_hosts())
+    text += describe(id);
+  throw Failed(violation->check, text + journal_.last_lines());
+}
+
+std::string HostSite::describe(std::uint64_t id) {
+  if (!runs(id)) return fmt::format("\n  host {} is down", id);
+  std::string text = fmt::format("\n  host {}: catalogue at {}", id, catalogue(id).index.value());
+  for (const auto& group : replicas_on(id)) {
+    text += fmt::format("\n    group {}:", group->id().value());
+    if (const Raft* const raft = group->raft()) {
+      text += fmt::format(" term {}, leader {}, last {}, commit {}, applied {}, {}, members", raft->term().value(),
+                          raft->leader().value(), raft->log().last().index.value(), raft->commit().value(),
+                          raft->last_applied().value(), raft->is_asleep() ? "asleep" : "awake");
+      for (const NodeId member : raft->cluster().members())
+        text += fmt::format(" {}", member.value());
+    }
+    if (const auto problem = group->problem()) text += fmt::format(" ({})", problem->message);
+  }
+  return text;
+}
+
+void HostSite::pass(Duration time) {
+  run_until([this] { return journal_.violation().has_value(); }, time);
+  throw_if_violated();
+}
+
+void HostSite::await(std::string_view check, const Complaint& complaint, Duration longest) {
+  const SimTime begin = now();
+  for (std::string wrong = complaint(); !wrong.empty(); wrong = complaint()) {
+    if (now() >= begin + longest) fail(check, fmt::format("{} after {} s", wrong, longest / 1s));
+    pass(50ms + (now() - begin) / 8);
+  }
+}
+
+std::vector<std::uint64_t> HostSite::all_hosts() const {
+  std::vector<std::uint64_t> ids(size());
+  std::iota(ids.begin(), ids.end(), 1);
+  return ids;
+}
+
+std::vector<std::uint64_t> HostSite::running_hosts() {
+  std::vector<std::uint64_t> ids = all_hosts();
+  std::erase_if(ids, [this](std::uint64_t id) { return !runs(id); });
+  return ids;
+}
+
+std::vector<std::shared_ptr<multi::HostedGroup>> HostSite::replicas_on(std::uint64_t id) {
+  std::vector<std::shared_ptr<multi::HostedGroup>> all;
+  if (!runs(id)) return all;
+  const multi::Steward& steward = host(id).parts().steward;
+  for (const auto* each = steward.next_after(GroupId()); each != nullptr; each = steward.next_after(each->id()))
+    all.push_back(steward.find(each->id()));
+  return all;
+}
+
+void HostSite::crash(std::uint64_t id) {
+  tell(id, "is killed");
+  kill(id);
+}
+
+void HostSite::revive(std::uint64_t id) {
+  disk(id).heal();
+  if (runs(id)) return;
+  if (is_up(id) && !may_stop_.contains(id)) fail("availability", fmt::format("host {} has stopped by itself", id));
+  if (is_up(id)) journal_.count("hosts: stopped by their disks");
+  tell(id, "starts");
+  require("recovery", fmt::format("the start of host {}", id), try_start(id));
+  may_stop_.erase(id);
+}
+
+void HostSite::start_stray(Server stray) {
+  Server& kept = strays_.emplace_back(std::move(stray));
+  kept.options.log = [this, id = NodeId(kept.options.id)](const LogLine& line) {
+    journal_.note(TraceKind::event, id, "old machine:", line.text);
+  };
+  kept.process = std::make_unique<Process>(kept.computer, kept.options);
+  const auto opened = wait<void>([&](Completion<void> done) { kept.process->host.open(std::move(done)); });
+  if (opened) return journal_.count("hosts: old machines started");
+  tell(kept.options.id, "the old machine does not start: " + opened.error().message);
+  kept.process.reset();
+}
+
+void HostSite::heal() {
+  tell(0, "all faults end");
+  for (const std::uint64_t id : all_hosts()) {
+    set_isolated(id, false);
+    disk(id).heal();
+    machine_thread(id).hang(false);
+    server(id).computer.clock.set_rate(1'000'000);
+    if (is_up(id)) server(id).process->on_each_thread(&SimExecutor::clock_changed);
+  }
+  for (const std::uint64_t id : all_hosts())
+    revive(id);
+}
+
+void HostSite::settle() {
+  heal();
+  await("recovery", [this] {
+    for (const std::uint64_t id : all_hosts())
+      revive(id);  // a host on a slow disk learns late that a write has failed
+    for (const std::uint64_t id : all_hosts()) {
+      if (const std::string why = why_unsettled(id); !why.empty()) return fmt::format("on host {}, {}", id, why);
+    }
+    return std::string();
+  });
+  tell(0, "all hosts serve");
+}
+
+std::string HostSite::why_unsettled(std::uint64_t id) {
+  if (!runs(id)) return "nothing runs";
+  const Node& node = host(id).core().group().node();
+  if (const auto why = node.status().not_ready) return "the catalogue is not ready: " + why->message;
+  const multi::Listings& listed = catalogue(id);
+  const bool lags = listed.index != catalogue(1).index || node.raft().last_applied() != node.raft().log().last().index;
+  if (lags || !host(id).parts().steward.is_enrolled()) return "the catalogue lags";
+  if (node.raft().cluster().incoming().size() != size()) return "the catalogue lacks a voter";
+  std::size_t expected = 0;
+  for (const auto& [group, listing] : listed.groups) {
+    if (listing.is_changing()) return fmt::format("a change of group {} has not ended", group.value());
+    if (!listing.holders.contains(NodeId(id))) continue;
+    ++expected;
+    const auto here = replica(id, group.value());
+    if (here == nullptr) return fmt::format("group {} is missing", group.value());
+    if (const auto why = here->problem()) return fmt::format("group {} is not ready: {}", group.value(), why->message);
+  }
+  return host(id).parts().steward.replicas() == expected ? "" : "a replica is left over";
+}
+
+}  // namespace keel::sim

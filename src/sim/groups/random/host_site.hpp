@@ -1,0 +1,93 @@
+#pragma once
+
+#include <deque>
+#include <set>
+
+#include "sim/groups/host_farm.hpp"
+#include "sim/groups/random/key_ledger.hpp"
+#include "sim/operator/sim_thread.hpp"
+
+namespace keel::sim {
+
+// What a seed draws for all of its hosts.
+struct HostsShape {
+  std::uint64_t hosts = 3;
+  std::size_t loops = 1;
+  bool has_sessions = false;
+  bool has_consumers = false;
+  bool has_threaded_machines = false;
+};
+
+// The hosts of one random run, with its journal and ledger. Functions that let time pass throw Failed once a rule is broken, so
+// callbacks must not call them.
+class HostSite : public HostFarm {
+ public:
+  // Says what is still wrong, or returns an empty string.
+  using Complaint = std::function<std::string()>;
+
+  HostSite(std::uint64_t seed, const HostsShape& shape, const RunOptions& options);
+  ~HostSite() { switch_off(); }
+  HostSite(const HostSite&) = delete;
+  HostSite& operator=(const HostSite&) = delete;
+  // Ends all processes, which answers their calls.
+  void switch_off();
+
+  [[nodiscard]] const HostsShape& shape() const { return shape_; }
+  Random& random() { return random_; }
+  Journal& journal() { return journal_; }
+  KeyLedger& ledger() { return ledger_; }
+  // Adds a line to the story. `host` may be 0.
+  void tell(std::uint64_t host, std::string_view text) { journal_.note(TraceKind::fault, NodeId(host), {}, text); }
+  [[noreturn]] void fail(std::string_view check, std::string text);
+  void require(std::string_view check, std::string_view what, const Result<void>& result);
+
+  void pass(Duration time);
+  void pass_up_to(Duration longest) { pass(random_.between(Duration(), longest)); }
+  void await(std::string_view check, const Complaint& complaint, Duration longest = std::chrono::minutes(1));
+
+  [[nodiscard]] std::vector<std::uint64_t> all_hosts() const;
+  std::vector<std::uint64_t> running_hosts();
+  std::uint64_t any_host() { return random_.between(1, size()); }
+  SimMedia& disk(std::uint64_t id) { return server(id).computer.media; }
+  // Of a running host.
+  const multi::Listings& catalogue(std::uint64_t id) { return host(id).parts().catalogue.state(); }
+  std::vector<std::shared_ptr<multi::HostedGroup>> replicas_on(std::uint64_t id);
+  // All threaded machines of a host share it.
+  SimThread& machine_thread(std::uint64_t id) { return machine_threads_.at(id - 1); }
+  [[nodiscard]] bool is_threaded(const GroupInfo& group) const;
+  // Replaces the earlier refusal.
+  void refuse_split(std::uint64_t child, std::set<std::uint64_t> hosts) { refusal_ = {child, std::move(hosts)}; }
+
+  void crash(std::uint64_t id);
+  // Heals the host's disk, and starts the host unless it runs.
+  void revive(std::uint64_t id);
+  // Until its next start, this host may stop by itself.
+  void expect_failure(std::uint64_t id) { may_stop_.insert(id); }
+  // Starts a computer that is not one of the hosts. It runs until the end, if it can.
+  void start_stray(Server stray);
+  // Ends all faults.
+  void heal();
+  // Also waits until no change is in progress, and every replica serves and is where the catalogue says.
+  void settle();
+
+ private:
+  void complete(HostOptions& options);
+  std::unique_ptr<StateMachine> make_machine(std::uint64_t id, const GroupInfo& group);
+  void on_line(std::uint64_t id, const LogLine& line);
+  std::string why_unsettled(std::uint64_t id);
+  std::string describe(std::uint64_t id);
+  void throw_if_violated();
+
+  const HostsShape shape_;
+  Random random_;
+  Journal journal_;
+  KeyLedger ledger_{journal_};
+  Clock clock_{surroundings().timeline, Instant(), WallTime()};
+  SimExecutor executor_{surroundings().timeline, clock_, ++surroundings().last_owner};  // of the machines' threads
+  std::deque<SimThread> machine_threads_;
+  std::pair<std::uint64_t, std::set<std::uint64_t>> refusal_;
+  std::set<std::uint64_t> may_stop_;
+  std::deque<Server> strays_;
+};
+
+}  // namespace keel::sim

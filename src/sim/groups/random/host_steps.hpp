@@ -1,0 +1,50 @@
+// What happens to the hosts in a random run.
+#pragma once
+
+#include "sim/groups/random/group_users.hpp"
+
+namespace keel::sim {
+
+// What a step works with.
+struct HostsScene {
+  HostSite& site;
+  GroupAdmin& admin;
+  GroupUsers& users;
+  Random& random = site.random();
+};
+
+// These strike a running host at any moment, on top of each other. Most last until HostSite::heal.
+void crash_host(HostsScene& scene, std::uint64_t id);
+void cut_host_power(HostsScene& scene, std::uint64_t id);
+void cut_host_links(HostsScene& scene, std::uint64_t id);
+void pause_host(HostsScene& scene, std::uint64_t id);
+void hang_host_loop(HostsScene& scene, std::uint64_t id);
+void hang_host_machines(HostsScene& scene, std::uint64_t id);
+void slow_host_disk(HostsScene& scene, std::uint64_t id);
+void fail_host_disk(HostsScene& scene, std::uint64_t id);
+void fill_host_disk(HostsScene& scene, std::uint64_t id);
+void change_host_clock(HostsScene& scene, std::uint64_t id);
+void change_host_priority(HostsScene& scene, std::uint64_t id);
+
+// These begin when the hosts have settled, because Keel survives a loss only while the other copies are whole.
+void flip_any_bits(HostsScene& scene);
+void damage_entries_everywhere(HostsScene& scene);
+void zero_host_sector(HostsScene& scene);
+void lose_host_files(HostsScene& scene);
+void replace_host_disk(HostsScene& scene);
+void boot_replaced_host(HostsScene& scene);
+
+// So do these, because they require certain changes to succeed.
+void cancel_move_to_dead_host(HostsScene& scene);
+void split_without_majority(HostsScene& scene);
+void dispute_split(HostsScene& scene);
+void remove_during_change(HostsScene& scene);
+void shrink_state(HostsScene& scene);
+void outgrow_disks(HostsScene& scene);
+
+// The checks at the end, when the hosts have settled and nobody calls.
+void check_group_states(HostsScene& scene);
+void check_disk_use(HostSite& site);
+void check_hosts_rest(HostSite& site);
+
+}  // namespace keel::sim

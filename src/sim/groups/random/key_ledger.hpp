@@ -1,0 +1,51 @@
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "keel/follow.hpp"
+#include "sim/groups/random/range_machine.hpp"
+#include "sim/operator/journal.hpp"
+
+namespace keel::sim {
+
+// Compares what the machines of all replicas execute with each other, and with what callers and consumers are told.
+class KeyLedger {
+ public:
+  struct Key {
+    std::uint64_t executed = 0;  // the highest count on any replica
+    std::uint64_t seen = 0;      // the highest count that a caller has got
+    bool may_be_removed = false;
+  };
+
+  explicit KeyLedger(Journal& journal) : journal_(journal) {}
+
+  // Returns its number.
+  std::uint64_t begin_write();
+  void executed(std::uint64_t group, Index index, const KeyWrite& write, const Reply& reply);
+  void answered(const KeyWrite& write, const Result<Reply>& reply);
+  // `seen`: Key::seen when the read began.
+  void read(const std::string& key, std::uint64_t seen, const Result<Reply>& reply);
+  // The batch has taken a consumer from position `from` to `next`.
+  void followed(std::uint64_t group, Index from, Index next, const FollowedBatch& batch);
+
+  Key& key(const std::string& name) { return keys_[name]; }
+  [[nodiscard]] const std::map<std::string, Key>& keys() const { return keys_; }
+
+ private:
+  struct Write {
+    Index index = {};  // 0: no replica has executed it
+    Reply reply = {};
+    bool is_refused = false;
+  };
+
+  void executed_first(Index index, const KeyWrite& write, const Reply& reply);
+
+  Journal& journal_;
+  std::vector<Write> writes_{1};  // by number, which begins at 1
+  std::map<std::string, Key> keys_;
+  std::map<std::uint64_t, std::map<Index, std::uint64_t>> logs_;  // the numbers of each group's writes
+};
+
+}  // namespace keel::sim

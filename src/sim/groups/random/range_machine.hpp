@@ -1,0 +1,67 @@
+#pragma once
+
+#include <functional>
+#include <map>
+#include <string>
+
+#include "keel/port/simple_machine.hpp"
+#include "keel/port/threaded_machine.hpp"
+#include "keel/replica/groups.hpp"
+
+namespace keel::sim {
+
+// A command of a RangeMachine. Each kind adds one to its key's count.
+struct KeyWrite {
+  enum class Kind : char { count = '+', store = '=', erase = '-' };  // `store` keeps the padding, and `erase` drops it
+  // What comes before the number in a command's text, and nowhere else on a disk.
+  static constexpr std::string_view marker = " write #";
+
+  Kind kind = Kind::count;
+  std::string key;
+  std::uint64_t number = 0;  // unique in a run
+  std::size_t padding = 0;
+
+  [[nodiscard]] std::string text() const;
+  [[nodiscard]] static KeyWrite parse(std::string_view text);
+};
+
+// Counts the writes to a range of keys. A split gives away the keys from the child's data on.
+class RangeMachine final : public SimpleMachine, public Splittable {
+ public:
+  // The reply for a key that was given away. Any other reply is the key's count.
+  static constexpr std::string_view elsewhere = "elsewhere";
+
+  struct Value {
+    std::uint64_t count = 0;
+    std::size_t bytes = 0;
+  };
+  struct Hooks {
+    std::function<void(Index, const KeyWrite&, const Reply&)> executed = {};
+    std::function<bool(const GroupInfo&)> refuses_split = {};
+  };
+  explicit RangeMachine(Hooks hooks) : hooks_(std::move(hooks)) {}
+
+  Reply execute(const Command& command) override;
+  [[nodiscard]] bool frees_space(ByteView command) const override;
+  [[nodiscard]] std::optional<std::string> save() const override;
+  bool load(std::string_view state) override;
+  Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& info) override;
+
+  [[nodiscard]] Reply get(const std::string& key) const;
+  [[nodiscard]] const std::map<std::string, Value>& values() const { return values_; }
+  // The state in one line, without the stored bytes.
+  [[nodiscard]] std::string summary() const;
+  [[nodiscard]] std::size_t stored_bytes() const;
+
+ private:
+  const Hooks hooks_;
+  std::string end_ = "~";
+  std::map<std::string, Value> values_;
+};
+
+// A RangeMachine in a ThreadedMachine, which cannot be split. `thread` must outlive it.
+[[nodiscard]] std::unique_ptr<StateMachine> make_threaded_range(RangeMachine::Hooks hooks, Executor& thread);
+// For a machine of either kind.
+[[nodiscard]] const RangeMachine& range_in(const StateMachine& machine);
+
+}  // namespace keel::sim

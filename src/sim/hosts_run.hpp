@@ -1,0 +1,16 @@
+// keel-sim's profile `hosts`. A run draws each step from the state that it finds, so it has no Schedule.
+#pragma once
+
+#include "keel/sim/random_run.hpp"
+
+namespace keel::sim {
+
+inline constexpr Profile hosts_profile{
+    "hosts", "whole hosts, whose groups split, move and sleep; damaged and full disks, lost files, abandoned changes"};
+
+// Of the options, only `sink`, `tail` and `reads` count. Needs a Keel that is built with KEEL_WITH_ASIO.
+[[nodiscard]] RunReport run_hosts(std::uint64_t seed, const RunOptions& options = {});
+// As `must_reach`.
+[[nodiscard]] std::vector<std::string> hosts_must_reach(std::uint64_t seeds);
+
+}  // namespace keel::sim
