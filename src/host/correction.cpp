@@ -8,6 +8,7 @@
 #include "keel/storage/read_only_disk.hpp"
 #include "node/identity/peers.hpp"
 #include "storage/catalogue_group.hpp"
+#include "storage/shared/log_survey.hpp"
 #include "storage/wal/wal_format.hpp"
 #include "storage/wal/wal_recovery.hpp"
 #include "transport/tcp/tcp_hub.hpp"
@@ -44,13 +45,50 @@ std::optional<UnusedLog> read_unused_log(StartingDirectory& directory) {
     return std::nullopt;
   auto notes = found->notes.empty() ? Notes() : decode_notes(found->notes);
   if (!notes || notes->founding != 0 || notes->outdated) return std::nullopt;
-  // A write that a power cut has torn cannot have been acknowledged to a peer that was never met.
-  if (found->doubt && !notes->peers.empty()) return std::nullopt;
+  // A write that a power cut has torn cannot have been acknowledged to a peer that was never met. An intact log that ends
+  // at a sector's boundary is in doubt too, but shows no such write.
+  if ((found->torn_tail || found->doubt.end == LogEnd::lost) && !notes->peers.empty()) return std::nullopt;
   if (!notes->joining && notes->acknowledged.index > Index(1)) return std::nullopt;
   if (found->configurations.empty()) return UnusedLog{std::nullopt, std::move(*notes)};
   auto genesis = decode_genesis(found->configurations.front().payload.bytes());
   if (!genesis) return std::nullopt;
   return UnusedLog{std::move(*genesis), std::move(*notes)};
+}
+
+// The owner that a segment names, because the directory may have no identity any more.
+Result<LogIdentity> owner_of_segment(Disk& disk, const std::string& name) {
+  const auto file = disk.open(name);
+  if (!file) return std::unexpected(file.error());
+  const auto bytes = disk.read_now(**file, 0, segment_prefix);
+  if (!bytes) return std::unexpected(bytes.error());
+  const auto header = decode_segment_header(*bytes);
+  if (!header) return std::unexpected(header.error());
+  return header->identity;
+}
+
+// An unused catalogue does not show that a host has no groups: release 0.3 founded a lost one again.
+bool has_no_groups(StartingDirectory& directory) {
+  if (directory.owner().group != catalogue_group) return true;
+  shared::LogSurvey survey(directory.disk(), directory.owner());
+  return survey.run() && survey.can_start() && survey.groups().empty();
+}
+
+// The same for what an interrupted correction has left: files may have been put back since.
+Result<void> check_no_groups_are_left(Disk& disk) {
+  PrefixedDisk files(disk, std::string(prefix_of_shared_log));
+  const auto names = files.list();
+  if (!names) return std::unexpected(names.error());
+  for (const std::string& name : *names) {
+    const auto owner = owner_of_segment(files, name);
+    if (!owner && owner.error().code == ErrorCode::io) return std::unexpected(owner.error());
+    if (!owner) continue;
+    shared::LogSurvey survey(disk, *owner);
+    if (auto read = survey.run(); !read || survey.groups().empty()) return read;
+    return fail(ErrorCode::exists,
+                "a correction of the first members was interrupted, but the files groups.* have data: move them to "
+                "the directory that they belong to");
+  }
+  return {};
 }
 
 std::string ids_of(const Genesis& genesis) {
@@ -115,7 +153,7 @@ Result<void> begin_again(Disk& disk, const RunUntil& run, const DirectoryIdentit
   }
   for (const std::string& name : *names) {
     const bool is_of_log = name == vote_file_name || name == notes_file_name || segment_sequence(name);
-    if (!is_of_log && !name.starts_with(prefix_of_shared_log)) continue;  // an unused host has no groups
+    if (!is_of_log && !name.starts_with(prefix_of_shared_log) && name != shared::mark_file) continue;
     if (auto removed = remove(name); !removed) return removed;
   }
   if (auto assigned = assign_data_directory(disk, identity); !assigned) return assigned;
@@ -128,6 +166,7 @@ Result<void> finish_interrupted(Platform& waiting, const ReplicaOptions& options
   if (!disk) return std::unexpected(disk.error());
   const auto found = read_data_directory(**disk);
   if (!found && found.error().code != ErrorCode::not_found) return std::unexpected(found.error());
+  if (auto empty = found ? Result<void>() : check_no_groups_are_left(**disk); !empty) return empty;
   if (!found) return begin_again(**disk, waiting.runner(), identity);
   return wait_for<void>(waiting.runner(),
                         [&](Completion<void> done) { (*disk)->remove(std::string(correcting_file), std::move(done)); });
@@ -159,6 +198,7 @@ Result<void> correct_first_members(Platform& platform, const ReplicaOptions& opt
   const auto unused = read_unused_log(**opened);
   if (!unused || !may_begin_again(*unused, options.start) || !has_same_ids((*opened)->disk(), *unused, *corrected))
     return {};
+  if (!has_no_groups(**opened)) return {};
   const auto guard = Guard::open(options, *waiting, log);
   if (!guard) return std::unexpected(guard.error());
   EarlierList earlier = ask_members(*waiting, **guard, tcp, (*opened)->owner().cluster, *corrected);

@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 
 #include "group/genesis.hpp"
-#include "multi/both_logs.hpp"
 #include "storage/catalogue_group.hpp"
 
 namespace keel::multi {
@@ -56,7 +55,7 @@ MultiHost::MultiHost(Platform& platform, HostOptions options, std::vector<Execut
 
 Result<void> MultiHost::open_catalogue() {
   if (auto valid = check(options_); !valid) return valid;
-  if (auto whole = check_catalogue_is_there(platform_, options_.directory); !whole) return whole;
+  if (auto whole = check_both_logs(platform_, options_.directory); !whole) return whole;
   const auto tune = [](ReplicaSettings& settings) {
     // A log always has its next file ready. With this reserve, that is enough to remove and move groups on a disk that is full.
     settings.log.segment_bytes = 1u << 20;
@@ -94,25 +93,22 @@ void MultiHost::open(Completion<void> done) {
   const WriteAheadLogOptions log{.segment_bytes = options_.segment_bytes,
                                  .salt_seed = platform_.random_number(),
                                  .first_segment_bytes = std::min<std::uint64_t>(options_.segment_bytes, 1u << 20)};
-  log_ = std::make_shared<shared::SharedLog>(
-      disk_.emplace(core_.disk(), std::string(prefix_of_shared_log)), executor_, log,
-      LogIdentity{cluster, GroupId(), NodeId(options_.id)}, [this](const Error& why) {
-        core_.log().write(LogSubject::log, LogLevel::error,
-                          "this host has stopped, because the log of its groups has failed: " + why.message);
-        stop();
-      });
-  opened_ = std::move(done);
-  auto finish = [this, cluster](Result<void> opened) {
-    if (opened) opened = start(cluster);
-    if (!opened) {
-      Error& why = opened.error();
-      why.message = fmt::format("{}*: {}", (options_.directory / prefix_of_shared_log).string(), why.message);
-      if (why.code == ErrorCode::io) why.code = ErrorCode::storage_failed;
-    }
-    if (opened_) std::exchange(opened_, nullptr)(std::move(opened));
+  const auto failed = [this](const Error& why) {
+    on_line(LogSubject::log, LogLevel::error,
+            "this host has stopped, because the log of its groups has failed: " + why.message);
+    stop();
   };
-  auto whole = check_shared_log_is_there(core_.disk(), core_.group().node().raft().log().last().index);
-  whole ? log_->open(std::move(finish)) : finish(std::move(whole));
+  log_ = std::make_shared<shared::SharedLog>(disk_.emplace(core_.disk(), std::string(prefix_of_shared_log)), executor_,
+                                             log, LogIdentity{cluster, GroupId(), NodeId(options_.id)}, failed);
+  mark_ = std::make_unique<MarkKeeper>(core_.disk(), cluster, *log_, failed);
+  opened_ = std::move(done);
+  mark_->open_log([this, cluster](Result<void> opened) {
+    for (const std::string& line : log_->restored())
+      on_line(LogSubject::log, LogLevel::warn, fmt::format("{}{}; check the disk", prefix_of_shared_log, line));
+    if (opened) opened = start(cluster);
+    if (!opened) opened = std::unexpected(of_shared_log(opened.error(), options_.directory));
+    if (opened_) std::exchange(opened_, nullptr)(std::move(opened));
+  });
 }
 
 Result<void> MultiHost::start(ClusterId cluster) {
@@ -139,6 +135,7 @@ void MultiHost::tick() {
   links_.tick(core_.group().node().raft().configurations().current()->members, options_.election_timeout);
   gauge_.set(log_->stats());
   log_->clean_if_due();
+  mark_->tick(parts_->steward.log_id());
   parts_->disk_watch.tick();
   const bool is_stalled = parts_->disk_watch.is_stalled();
   if (!std::exchange(was_disk_stalled_, is_stalled) && is_stalled)

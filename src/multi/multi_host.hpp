@@ -5,10 +5,11 @@
 #include <optional>
 
 #include "host/host_core.hpp"
+#include "multi/both_logs.hpp"
 #include "multi/budget.hpp"
 #include "multi/group_routes.hpp"
 #include "multi/group_service.hpp"
-#include "multi/prefixed_disk.hpp"
+#include "storage/disk/prefixed_disk.hpp"
 
 namespace keel::multi {
 
@@ -99,6 +100,7 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   HostCore core_;
   std::optional<PrefixedDisk> disk_;
   std::shared_ptr<shared::SharedLog> log_;
+  std::unique_ptr<MarkKeeper> mark_;
   LogGauge gauge_;
   HostsFormat format_;
   Admission admission_{max_calls, budget_.calls};

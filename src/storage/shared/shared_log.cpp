@@ -2,10 +2,13 @@
 
 #include <algorithm>
 
+#include <fmt/format.h>
+
 #include "keel/base/assert.hpp"
 #include "keel/wire/frame.hpp"
 #include "storage/shared/log_cleaner.hpp"
 #include "storage/wal/damaged_entry.hpp"
+#include "storage/wal/parity_disk.hpp"
 
 namespace keel::shared {
 namespace {
@@ -21,7 +24,8 @@ SharedLog::SharedLog(Disk& disk, Executor& executor, const WriteAheadLogOptions&
       segment_bytes_(options.segment_bytes),
       owner_(owner),
       failed_(std::move(failed)),
-      log_(disk, executor, options, owner),
+      disk_(std::make_unique<ParityDisk>(disk)),
+      log_(*disk_, executor, options, owner),
       stretches_(segment_bytes_ / 2) {}
 
 SharedLog::~SharedLog() = default;
@@ -34,7 +38,9 @@ auto SharedLog::guarded(F f) {
   };
 }
 
-void SharedLog::open(Completion<void> done) {
+// Damage in the last segment could pass for a torn write. In the others, the replay finds it.
+void SharedLog::open(Completion<void> done, ByteView spare_trailer) {
+  if (auto checked = disk_->restore(SealedSegments::trust, spare_trailer); !checked) return done(std::move(checked));
   auto found = log_.open();
   if (!found && found.error().code == ErrorCode::corrupt) {
     if (auto corrected = log_.open_corrected()) found = std::move(corrected);
@@ -42,11 +48,11 @@ void SharedLog::open(Completion<void> done) {
   if (!found) return done(std::unexpected(std::move(found).error()));
   is_open_ = true;
   if (found->doubt.end == LogEnd::lost || found->acknowledged.index > found->last) {
-    return done(fail(ErrorCode::corrupt,
-                     "the end of the log of the groups is lost: let this host join again with an empty directory"));
+    return done(fail(ErrorCode::corrupt, "the end of the log of the groups is lost"));
   }
   const IndexRange entries{found->base.position.index.next(), found->last};
-  replay(log_, entries, segment_bytes_ / 2, small_,
+  const auto restore = [this] { return disk_->restore(SealedSegments::read); };
+  replay(log_, entries, segment_bytes_ / 2, small_, restore,
          guarded([this, found = std::move(*found), done = std::move(done)](Result<Replayed> replayed) mutable {
            if (!replayed) return done(std::unexpected(std::move(replayed).error()));
            start(found, std::move(*replayed), std::move(done));
@@ -80,6 +86,18 @@ void SharedLog::start(const Recovered& found, Replayed replayed, Completion<void
   }
   if (first.empty()) return done({});
   log_.write(std::move(first), guarded(std::move(done)));
+}
+
+std::vector<std::string> SharedLog::restored() const {
+  std::vector<std::string> lines;
+  for (const auto& [file, offset, bytes] : disk_->restored())
+    lines.push_back(fmt::format("{} at byte {}: {} damaged bytes were restored from parity", file, offset, bytes));
+  return lines;
+}
+
+LogMark SharedLog::mark(std::uint64_t log_id) const {
+  const ByteView trailer = disk_->last_trailer();
+  return {log_id, durable_until_, disk_->last_segment(), {trailer.begin(), trailer.end()}};
 }
 
 void SharedLog::close() {
@@ -205,6 +223,7 @@ void SharedLog::write_next() {
   writing_ = std::move(batch.waiters);
 
   const Index at = batch.head.at;
+  writing_until_ = at;
   WriteBatch first;
   WriteBatch second;
   first.entries = std::move(batch.carriers);
@@ -222,6 +241,7 @@ void SharedLog::write_next() {
 void SharedLog::written(const Result<void>& result) {
   is_writing_ = false;
   if (!result) return fail_all(result.error());
+  durable_until_ = writing_until_;
   for (Waiter& waiter : std::exchange(writing_, {})) {
     if (is_open_ && (waiter.is_wanted == nullptr || *waiter.is_wanted)) waiter.done({});
   }

@@ -6,9 +6,14 @@
 #include <vector>
 
 #include "keel/storage/write_ahead_log.hpp"
+#include "storage/shared/log_mark.hpp"
 #include "storage/shared/shared_replay.hpp"
 #include "storage/shared/small_carriers.hpp"
 #include "storage/shared/space_budget.hpp"
+
+namespace keel {
+class ParityDisk;
+}
 
 namespace keel::shared {
 
@@ -33,7 +38,12 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   SharedLog& operator=(const SharedLog&) = delete;
 
   // Reads the whole log. Call it once, before anything else; `done` may run at once. Errors: those of WriteAheadLog::open and `replay`.
-  void open(Completion<void> done);
+  // Damaged sectors are restored from parity; `spare_trailer` is LogMark::trailer.
+  void open(Completion<void> done, ByteView spare_trailer = {});
+  // A line for each place that `open` has restored.
+  [[nodiscard]] std::vector<std::string> restored() const;
+  // Valid once a change is durable.
+  [[nodiscard]] LogMark mark(std::uint64_t log_id) const;
   // No completion runs afterwards.
   void close();
 
@@ -112,7 +122,10 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   const std::uint64_t segment_bytes_;
   const LogIdentity owner_;
   const std::function<void(const Error&)> failed_;
+  const std::unique_ptr<ParityDisk> disk_;
   WriteAheadLog log_;
+  Index writing_until_;
+  Index durable_until_;
   StoredGroups groups_;
   Stretches stretches_;
   SpaceBudget budget_{segment_bytes_};

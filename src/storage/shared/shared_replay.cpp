@@ -12,9 +12,10 @@ constexpr std::size_t replayed_at_once = 1u << 20;
 class Replay : public std::enable_shared_from_this<Replay> {
  public:
   Replay(LogStore& log, IndexRange entries, std::uint64_t stretch_bytes, SmallCarriers& small,
-         Completion<Replayed> done)
+         std::function<Result<void>()> restore, Completion<Replayed> done)
       : log_(log),
         small_(small),
+        restore_(std::move(restore)),
         left_(entries),
         found_{.groups = {}, .stretches = Stretches(stretch_bytes), .end = entries.first.previous()},
         done_(std::move(done)) {}
@@ -33,6 +34,7 @@ class Replay : public std::enable_shared_from_this<Replay> {
 
  private:
   Result<void> skip_damaged() {
+    if (restore_) return std::exchange(restore_, nullptr)();  // the entry is then read again
     const Index index = std::exchange(left_.first, left_.first.next());
     if (index <= found_.end) {  // the second copy
       found_.lone_head = {};
@@ -90,12 +92,13 @@ class Replay : public std::enable_shared_from_this<Replay> {
 
   [[nodiscard]] std::unexpected<Error> lost_head() const {
     return fail(ErrorCode::corrupt, fmt::format("the log of the groups is damaged after its entry {}, and votes may be "
-                                                "lost: let this host join again with an empty directory",
+                                                "lost",
                                                 found_.end.value()));
   }
 
   LogStore& log_;
   SmallCarriers& small_;
+  std::function<Result<void>()> restore_;  // empty once it was called
   IndexRange left_;
   Replayed found_;
   Completion<Replayed> done_;
@@ -108,8 +111,8 @@ class Replay : public std::enable_shared_from_this<Replay> {
 }  // namespace
 
 void replay(LogStore& log, IndexRange entries, std::uint64_t stretch_bytes, SmallCarriers& small,
-            Completion<Replayed> done) {
-  std::make_shared<Replay>(log, entries, stretch_bytes, small, std::move(done))->read(false);
+            std::function<Result<void>()> restore, Completion<Replayed> done) {
+  std::make_shared<Replay>(log, entries, stretch_bytes, small, std::move(restore), std::move(done))->read(false);
 }
 
 }  // namespace keel::shared

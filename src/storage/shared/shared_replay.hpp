@@ -1,6 +1,7 @@
 #pragma once
 
 #include <deque>
+#include <functional>
 
 #include "keel/port/log_store.hpp"
 #include "storage/shared/small_carriers.hpp"
@@ -48,9 +49,9 @@ struct Replayed {
 };
 
 // Reads `entries` of an open log, which begin with a batch. The log must not be destroyed while it is open. `small` keeps
-// the carriers, which the groups read next.
+// the carriers, which the groups read next. `restore` is called once if there is damage, and may undo it.
 // Errors: `corrupt` if both copies of a head are damaged, `wrong_version`, `io`.
 void replay(LogStore& log, IndexRange entries, std::uint64_t stretch_bytes, SmallCarriers& small,
-            Completion<Replayed> done);
+            std::function<Result<void>()> restore, Completion<Replayed> done);
 
 }  // namespace keel::shared

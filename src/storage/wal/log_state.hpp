@@ -34,9 +34,6 @@ struct Segment {
   // Upper bound of the footer's size now, and after a record with this head.
   [[nodiscard]] std::size_t footer_bytes() const;
   [[nodiscard]] std::size_t footer_bytes_with(const RecordHead& head) const;
-  [[nodiscard]] bool has_room_for(const RecordHead& head) const {
-    return records_end + head.size() + footer_bytes_with(head) <= header.size;
-  }
 };
 
 // An entry at which reading can start, and where the frames of its record end. Between one point and the next, entries

@@ -7,6 +7,7 @@
 
 #include "keel/storage/write_ahead_log.hpp"
 #include "storage/wal/log_state.hpp"
+#include "storage/wal/parity_disk.hpp"
 #include "storage/wal/segment_pool.hpp"
 #include "storage/wal/wal_recovery.hpp"
 #include "storage/wal/write_group.hpp"
@@ -62,6 +63,7 @@ class WriteAheadLog::Log : public std::enable_shared_from_this<Log> {
   void pump();
   void plan(const WriteGroup& group, const Segment* segment);
   void plan_entries(const std::vector<Entry>& entries);
+  [[nodiscard]] std::uint64_t size_with_record(const Segment& segment) const;
   void rotate(const WriteGroup& group);
   void seal();
   void take_next();
@@ -90,6 +92,7 @@ class WriteAheadLog::Log : public std::enable_shared_from_this<Log> {
   [[nodiscard]] std::uint64_t next_sequence() const { return last_sequence_ + 1; }
 
   Disk& disk_;
+  ParityDisk* const parity_ = dynamic_cast<ParityDisk*>(&disk_);  // null on any other disk
   Executor& executor_;
   const WriteAheadLogOptions options_;
   const LogIdentity identity_;

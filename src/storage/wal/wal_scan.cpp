@@ -101,6 +101,7 @@ class Scanner {
       const std::uint64_t place = offset + i;
       // A damaged footer also has the salt, in its last bytes.
       const bool is_salt = word == header_.salt && place + footer_trailer != reader_.size();
+      scan.torn_tail = scan.torn_tail || word == ~header_.salt;  // a trailer that fits no records: see ParityDisk
       if (is_salt) salts.push_back(place);
       if (!is_salt && header_.recycled) continue;
       scan.torn_tail = true;

@@ -43,6 +43,14 @@ std::uint32_t count_zero_sectors(const std::vector<Entry>& entries, std::uint64_
   return at % sector_bytes != 0 && only_zeros ? count + 1 : count;
 }
 
+Result<void> protect_segments(ParityDisk& disk, const RecoveredLog& log) {
+  for (const Segment& segment : log.segments) {
+    const bool is_open = &segment == &log.segments.back() && !segment.torn_tail;
+    if (auto done = disk.protect(segment, is_open); !done) return done;
+  }
+  return log.next ? disk.protect(*log.next, true) : Result<void>();
+}
+
 }  // namespace
 
 // Wraps a callback so that it does nothing once the log is closed or destroyed.
@@ -93,6 +101,8 @@ Result<Recovered> WriteAheadLog::Log::open_damaged() { return start_with(recover
 
 Result<Recovered> WriteAheadLog::Log::start_with(Result<RecoveredLog> found) {
   if (!found) return std::unexpected(std::move(found.error()));
+  if (auto done = parity_ == nullptr ? Result<void>() : protect_segments(*parity_, *found); !done)
+    return std::unexpected(std::move(done.error()));
 
   state_ = std::move(found->state);
   segments_ = std::move(found->segments);
@@ -210,7 +220,7 @@ void WriteAheadLog::Log::pump() {
   const Segment* const segment = active();
   if (segment == nullptr || segment->sealed || segment->torn_tail) return rotate(group);
   plan(group, segment);
-  if (!segment->has_room_for(head_)) return rotate(group);
+  if (size_with_record(*segment) > segment->header.size) return rotate(group);
   write_record();
 }
 
@@ -249,11 +259,16 @@ void WriteAheadLog::Log::plan_entries(const std::vector<Entry>& entries) {
   }
 }
 
+// The size that the segment must have for the record that `plan` has prepared.
+std::uint64_t WriteAheadLog::Log::size_with_record(const Segment& segment) const {
+  const std::uint64_t end = segment.records_end + head_.size();
+  return (parity_ == nullptr ? end : trailer_offset(end) + trailer_bytes) + segment.footer_bytes_with(head_);
+}
+
 // Switches to the next segment, once it is ready and the current one has its footer.
 void WriteAheadLog::Log::rotate(const WriteGroup& group) {
   plan(group, nullptr);
-  const Segment fresh;
-  const std::uint64_t needed = segment_prefix + head_.size() + fresh.footer_bytes_with(head_);
+  const std::uint64_t needed = size_with_record(Segment());
   const std::uint64_t size = std::max(pool_->next_size(), rounded_up(needed));
   if (!pool_->has_ready(size)) return pool_->prepare(next_sequence(), size, true);
   if (active() != nullptr && !active()->sealed) return seal();

@@ -1,4 +1,6 @@
 // The directory of a host that 0.3.0 has written (tests/golden/writers/host.cpp), and the format levels of its groups.
+#include <fstream>
+
 #include <gtest/gtest.h>
 
 #include "golden_data.hpp"
@@ -76,6 +78,14 @@ TEST_F(ReleasedHost, KeepsItsFormatLevelInOldAndNewGroups) {
   EXPECT_EQ(host.group(6)->status().get().value().timers, 1u);
   for (const std::uint64_t group : {1, 2, 4, 5, 6})
     EXPECT_EQ(level_of(host, group), format_with_directories) << "group " << group;
+}
+
+TEST_F(ReleasedHost, SurvivesADamagedBlockInEachOldSegmentAfterItsFirstStart) {
+  open().close();
+  for (const auto& file : std::filesystem::directory_iterator(folder_.path() / "host")) {
+    if (file.path().filename().string().starts_with("groups.log-")) std::fstream(file.path()) << std::string(4096, 'x');
+  }
+  expect_whole(open());
 }
 
 TEST_F(ReleasedHost, RaisesEveryGroupWithTheCatalogue) {

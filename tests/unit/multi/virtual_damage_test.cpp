@@ -128,6 +128,7 @@ TEST_P(GroupDamage, AReplicaThatTheCatalogueDoesNotKnowIsKeptAndListed) {
   run_for(5s);
   kill(1);
   take_files(1, true);
+  server(1).computer.media.erase("shared-log");  // as under release 0.3
   for (const auto& [name, bytes] : groups)
     server(1).computer.media.put(name, bytes);
   start(1);

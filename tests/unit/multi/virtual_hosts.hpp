@@ -11,6 +11,7 @@
 #include <fmt/ranges.h>
 #include <gmock/gmock.h>
 
+#include "damaged_media.hpp"
 #include "group/invitation.hpp"
 #include "key_counters.hpp"
 #include "sim/groups/group_client.hpp"
@@ -154,6 +155,7 @@ class VirtualHosts : public sim::HostFarm {
 
 // Flips a bit of the text, or so many bytes before it. Returns in how many files the text is.
 inline int flip_first(sim::SimMedia& media, std::string_view text, std::uint64_t before = 0) {
+  drop_parity(media);
   int flipped = 0;
   for (const std::string& file : media.files()) {
     const auto bytes = media.contents(file);

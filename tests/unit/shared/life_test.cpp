@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
+#include "damaged_media.hpp"
 #include "keel/conformance/log_store.hpp"
 #include "keel/port/snapshot_source.hpp"
 #include "keel/sim/random.hpp"
@@ -45,6 +46,15 @@ class SharedLife {
       if (random_.chance(0.4))
         (void)shared.wait<void>([&](Completion<void> done) { shared.log->when_durable(std::move(done)); });
     }
+  }
+
+  // Stops when all is acknowledged.
+  void settle(bool until_idle) {
+    do {
+      ASSERT_TRUE(shared.wait<void>([&](Completion<void> done) { shared.log->when_durable(std::move(done)); }));
+    } while (std::ranges::any_of(groups_, [](const auto& each) { return each.second.is_saving; }));
+    if (until_idle) shared.executor->run_until_idle();
+    shared.crash();
   }
 
   // What cannot be read counts as it should be, if `may_be_damaged`. Returns how many groups had that.
@@ -250,6 +260,7 @@ TEST(SharedLog, AFlippedBitCostsAtMostEntriesOrASnapshotOfOneGroup) {
     life.run(60);
     life.shared.executor->run_until_idle();
     life.shared.crash();
+    drop_parity(life.shared.media);
     sim::Random random(seed);
     const std::vector<std::string> files = life.shared.media.files();
     const std::string file = random.pick(files);
@@ -262,6 +273,62 @@ TEST(SharedLog, AFlippedBitCostsAtMostEntriesOrASnapshotOfOneGroup) {
     EXPECT_LE(life.reopen_and_check(true), now);
   }
   EXPECT_TRUE(damaged > 0 || !all_seeds);
+}
+
+// Odd seeds stop right after a write, when nothing else has recorded the end. The files are new at first, and recycled later.
+TEST(SharedLog, ADamagedSectorOrBlockCostsNothingWhereverItIs) {
+  for (std::uint64_t seed = 1; seed <= seed_count(4); ++seed) {
+    SharedLife life(seed);
+    sim::SimMedia& media = life.shared.media;
+    ASSERT_TRUE(life.shared.open());
+    life.run(seed % 4 < 2 ? 30 : 400);
+    life.settle(seed % 2 == 0);
+    const MediaFiles whole = files_of(media);
+    sim::Random random(seed);
+    for (const auto& [name, bytes] : whole) {
+      for (std::size_t block = 0; block < bytes.size() && !HasFailure(); block += name == "notes" ? 102'400 : 4096) {
+        for (const std::size_t size : {512u, 4096u}) {
+          const std::size_t offset = block + (size * random.below(4096 / size));
+          SCOPED_TRACE(fmt::format("seed {}: {} bytes at {} of {}", seed, size, offset, name));
+          life.shared.crash();
+          replace_files(media, whole);
+          wipe(media, name, offset, size, random.chance(0.5));
+          life.reopen_and_check();
+        }
+      }
+    }
+  }
+}
+
+// A power cut may tear the parity, and release 0.3 wrote none.
+TEST(SharedLog, AStartProtectsSegmentsThatHaveNoParity) {
+  for (std::uint64_t seed = 1; seed <= seed_count(40) && !HasFailure(); ++seed) {
+    SCOPED_TRACE(seed);
+    SharedLife life(seed);
+    sim::SimMedia& media = life.shared.media;
+    sim::Random random(seed);
+    ASSERT_TRUE(life.shared.open());
+    media.crash_at(random.between(5, 100));
+    life.run(200);
+    life.shared.crash();
+    if (seed % 2 == 0) drop_parity(media);
+    life.reopen_and_check();
+    life.run(static_cast<int>(random.below(10)));
+    life.settle(true);
+    for (const auto& [name, bytes] : files_of(media, "log-"))
+      wipe(media, name, 4096 * random.below(3), 4096);
+    life.reopen_and_check();
+  }
+}
+
+TEST(SharedLog, RestartsUseUpNoSegments) {
+  SharedLife life(1);
+  ASSERT_TRUE(life.shared.open());
+  for (int starts = 0; starts < 6; ++starts) {
+    life.settle(true);
+    life.reopen_and_check();
+  }
+  EXPECT_EQ(life.shared.media.files(), (std::vector<std::string>{"log-00000001", "log-00000002", "notes", "vote"}));
 }
 
 TEST(SharedLog, OneSyncServesAllGroupsThatWait) {

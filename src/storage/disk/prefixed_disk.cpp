@@ -1,6 +1,6 @@
-#include "multi/prefixed_disk.hpp"
+#include "storage/disk/prefixed_disk.hpp"
 
-namespace keel::multi {
+namespace keel {
 
 class PrefixedDisk::Named final : public File {
  public:
@@ -47,4 +47,4 @@ void PrefixedDisk::rename(File& file, std::string to, Completion<void> done) {
       });
 }
 
-}  // namespace keel::multi
+}  // namespace keel

@@ -4,7 +4,7 @@
 
 #include "keel/port/disk.hpp"
 
-namespace keel::multi {
+namespace keel {
 
 // The files of a disk whose names begin with a prefix, as a directory of their own: for a second log. The disk's owner stops it.
 class PrefixedDisk final : public Disk {
@@ -56,4 +56,4 @@ class PrefixedDisk final : public Disk {
   const std::string prefix_;
 };
 
-}  // namespace keel::multi
+}  // namespace keel
