@@ -10,7 +10,9 @@
 #include "keelctl/commands.hpp"
 #include "keelctl/entry_text.hpp"
 #include "keelctl/output.hpp"
+#include "keelctl/stopped_groups.hpp"
 #include "keelctl/stopped_node.hpp"
+#include "storage/catalogue_group.hpp"
 
 namespace keelctl {
 namespace {
@@ -98,15 +100,14 @@ int dump(const DumpOptions& options) {
   return node ? Dump(**node, options).run() : print_error(node.error());
 }
 
-int verify(const std::string& directory) {
-  const auto node = StoppedNode::open(directory);
-  if (!node) return print_error(node.error());
+// `if_intact` ends the last line.
+int verify_own_log(StoppedNode& node, const std::string& directory, const std::string& if_intact) {
   const auto checked = [&] {
     Progress progress("reading the log");
-    return keel::check_log((*node)->disk(), (*node)->owner(),
+    return keel::check_log(node.disk(), node.owner(),
                            [&](std::uint64_t done, std::uint64_t total) { progress.show(done, total); });
   }();
-  if (!checked) return print_error((*node)->in_directory(checked.error()));
+  if (!checked) return print_error(node.in_directory(checked.error()));
   for (const keel::LogDamage& damage : checked->damage) {
     say_line(fmt::format("{}/{} at byte {}: {}{}", directory, damage.file, damage.offset, damage.what,
                          damage.entries.empty() ? "" : ": " + range_text(damage.entries)));
@@ -117,11 +118,21 @@ int verify(const std::string& directory) {
   }
   const IndexRange entries{checked->found.base.position.index.next(), checked->found.last};
   say_line(
-      fmt::format("log of {}: {}, {} in {} files: {}", (*node)->name(),
+      fmt::format("log of {}: {}, {} in {} files: {}", node.name(),
                   entries.empty() ? fmt::format("no entries after {}", entries.last.value()) : range_text(entries),
                   size_text(checked->bytes), checked->files,
-                  checked->damage.empty() ? "no damage" : fmt::format("damaged places: {}", checked->damage.size())));
+                  checked->damage.empty() ? if_intact : fmt::format("damaged places: {}", checked->damage.size())));
   return checked->damage.empty() ? 0 : found_problem;
+}
+
+// A host has a second log.
+int verify(const std::string& directory) {
+  auto node = StoppedNode::open(directory);
+  if (!node) return print_error(node.error());
+  if ((*node)->identity().group != keel::catalogue_group) return verify_own_log(**node, directory, "no damage");
+  const int of_catalogue = verify_own_log(**node, directory, "the catalogue is intact");
+  node->reset();
+  return std::max(of_catalogue, verify_shared_log(directory));
 }
 
 void add_directory(CLI::App& command, std::string& directory) {
@@ -151,6 +162,7 @@ void add_log_commands(CLI::App& app, Chosen& chosen) {
   CLI::App* const check = log->add_subcommand("verify", "Read all of the log and name damaged places");
   add_directory(*check, *directory);
   check->callback([directory, &chosen] { chosen = [directory] { return verify(*directory); }; });
+  add_stopped_groups_commands(*log, chosen);
 }
 
 }  // namespace keelctl

@@ -85,7 +85,7 @@ Result<void> NewDirectory::finish() {
 }
 
 Result<void> make_directory(Platform& platform, const ReplicaOptions& options, const Genesis& genesis, ClusterId old,
-                            const std::function<Result<void>(NewDirectory&)>& fill) {
+                            const std::function<Result<void>(NewDirectory&)>& fill, GroupId group) {
   if (genesis.cluster_id() == old) {
     return fail(ErrorCode::exists,
                 fmt::format("the old cluster began with the same name (\"{}\"), members and addresses, so its nodes "
@@ -96,12 +96,10 @@ Result<void> make_directory(Platform& platform, const ReplicaOptions& options, c
   Executor& executor = waiting->executor();
   auto disk = waiting->open_directory(options.directory);
   if (!disk) return std::unexpected(std::move(disk.error()));
-  NewDirectory made(**disk, executor, waiting->runner(),
-                    {.cluster = genesis.cluster_id(),
-                     .cluster_name = options.cluster,
-                     .group = GroupId(),
-                     .node = NodeId(options.id)},
-                    platform.random_number(), tuned_snapshot_options(options));
+  NewDirectory made(
+      **disk, executor, waiting->runner(),
+      {.cluster = genesis.cluster_id(), .cluster_name = options.cluster, .group = group, .node = NodeId(options.id)},
+      platform.random_number(), tuned_snapshot_options(options));
   Result<void> done = made.lock_empty();
   const bool is_ours = done.has_value();
   if (done) done = check_store_is_unused(options, executor, made.owner());

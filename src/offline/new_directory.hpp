@@ -33,6 +33,9 @@ class NewDirectory {
   // For what must differ between directories.
   [[nodiscard]] std::uint64_t random_number() { return random_.next(); }
   [[nodiscard]] LogIdentity owner() const { return {owner_.cluster, owner_.group, owner_.node}; }
+  [[nodiscard]] Disk& disk() const { return disk_; }
+  [[nodiscard]] Executor& executor() const { return executor_; }
+  [[nodiscard]] const RunUntil& run() const { return run_; }
 
   // Locks the directory. Error: `exists` if it is not empty.
   Result<void> lock_empty();
@@ -56,6 +59,6 @@ class NewDirectory {
 // Makes the directory that `options` names, for a cluster that begins with `genesis`. `fill` writes log and snapshot.
 // `old`: the cluster whose data they are; its members must not be able to join. Nothing is left after an error.
 Result<void> make_directory(Platform& platform, const ReplicaOptions& options, const Genesis& genesis, ClusterId old,
-                            const std::function<Result<void>(NewDirectory&)>& fill);
+                            const std::function<Result<void>(NewDirectory&)>& fill, GroupId group = {});
 
 }  // namespace keel

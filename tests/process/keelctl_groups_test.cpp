@@ -44,8 +44,11 @@ class KeelctlGroups : public testing::Test {
   }
   // The exit status, a blank, and all that it has printed.
   [[nodiscard]] std::string tool(std::vector<std::string> words) const {
-    words.insert(words.begin(), KEEL_APP_KEELCTL);
     words.insert(words.end(), {"--admin", admin_});
+    return offline(std::move(words));
+  }
+  [[nodiscard]] static std::string offline(std::vector<std::string> words) {
+    words.insert(words.begin(), KEEL_APP_KEELCTL);
     const Ended ended = run(std::move(words));
     return std::to_string(ended.status.value_or(-1)) + " " + ended.out + ended.err;
   }
@@ -105,6 +108,33 @@ TEST_F(KeelctlGroups, BacksUpTheWholeLogOfTheMostCompleteReplicaAfterARestartWit
   open(1);
   ASSERT_TRUE(hosts_[0].import_group({7, {1}}, file).get());
   EXPECT_EQ(hosts_[0].group(7)->submit("a", patient_).get().value().reply, "3");
+}
+
+TEST_F(KeelctlGroups, SalvagesTheGroupsOfALastSurvivorThatCannotStart) {
+  const std::string old = folder_.path() / "old";
+  const std::string file = folder_.path() / "backup";
+  ASSERT_TRUE(hosts_[0].create_group({7, {1, 2, 3}, "a-m"}).get());
+  ASSERT_TRUE(hosts_[0].group(7)->submit("a", patient_).get());
+  ASSERT_TRUE(hosts_[0].create_group({8, {1}}).get());  // the first host has written both
+  EXPECT_THAT(offline({"log", "groups", folder_.path() / "1"}), AllOf(StartsWith("2"), HasSubstr("is running")));
+  hosts_.clear();
+  admin_.clear();
+  std::filesystem::rename(folder_.path() / "1", old);
+  EXPECT_THAT(offline({"log", "verify", old}), AllOf(StartsWith("0"), HasSubstr("2 groups found: no damage")));
+  std::fstream(old + "/groups.log-00000001") << std::string(4096, '\0');
+  std::filesystem::remove(old + "/groups.notes");
+  EXPECT_THAT(offline({"log", "verify", old}),
+              AllOf(StartsWith("1"), HasSubstr("is missing"), HasSubstr("group 7: "), Not(HasSubstr("no damage"))));
+  EXPECT_THAT(offline({"log", "groups", old}), AllOf(StartsWith("1"), HasSubstr("a-m"), HasSubstr("cannot start")));
+  EXPECT_THAT(offline({"recover", old}), AllOf(HasSubstr("log salvage"), Not(HasSubstr("start it"))));
+  for (const std::string& taken : {old, old + "/new", (folder_.path() / "2").string()})
+    EXPECT_THAT(offline({"log", "salvage", old, taken}), StartsWith("2"));
+
+  ASSERT_THAT(offline({"log", "salvage", old, folder_.path() / "1"}), StartsWith("0"));
+  open(1);
+  ASSERT_THAT(tool({"backup", file, "--group", "7", "--whole-log"}), StartsWith("0"));
+  ASSERT_TRUE(hosts_[0].import_group({9, {1}}, file).get());
+  EXPECT_EQ(hosts_[0].group(9)->submit("a", patient_).get().value().reply, "2");
 }
 
 TEST_F(KeelctlGroups, TakesAnotherHostsLogIfTheFirstIsDamaged) {

@@ -41,7 +41,8 @@ const std::map<std::string, LayerNames> built_on = {
     {"offline", {"group"}},
     {"client/thread", {"client", "asio"}},
     {"multi", {"host"}},
-    {"replica", {"multi", "offline", "client/thread"}},
+    {"offline/groups", {"offline", "multi"}},
+    {"replica", {"offline/groups", "client/thread"}},
     {"c/headers", {}},
     {"c", {"c/headers", "replica"}},
     {"sim", {"node", "storage", "transport", "machine", "events"}},
@@ -94,7 +95,7 @@ std::string layer_of(const File& file) {
   if (file == "include/keel/follow.hpp") return "client";
   if (file == "include/keel/keel.h" || file == "include/keel/keel17.hpp") return "c/headers";
   static const std::regex in_layer(
-      R"(^(?:include/keel|src/compat|src)/(net/system|sim/operator|sim/groups|[^/]+)/.+|^include/keel/(\w+)\.hpp|^apps/(keelkv/[^/]+|common)/.+|^apps/(keelkv)/.+hpp|^(apps)/.+)");
+      R"(^(?:include/keel|src/compat|src)/(net/system|offline/groups|sim/operator|sim/groups|[^/]+)/.+|^include/keel/(\w+)\.hpp|^apps/(keelkv/[^/]+|common)/.+|^apps/(keelkv)/.+hpp|^(apps)/.+)");
   std::smatch match;
   if (!std::regex_match(file, match, in_layer)) return {};
   return match.str(1) + match.str(2) + match.str(3) + match.str(4) + match.str(5);
