@@ -83,6 +83,8 @@ Usage OtherServers::usage_of(std::uint64_t id) const {
   double pages = 0;
   std::ifstream(process / "statm") >> pages >> pages;
   usage.resident_bytes = pages * static_cast<double>(sysconf(_SC_PAGESIZE));
+  std::string name;
+  std::ifstream(process / "io") >> name >> usage.read_bytes;
   return usage;
 }
 

@@ -43,6 +43,7 @@ struct Usage {
   double resident_bytes = 0;
   long threads = 0;
   long descriptors = 0;
+  double read_bytes = 0;  // from files
 };
 
 // Servers 2 and 3, each in a process of its own. This process is server 1.

@@ -23,6 +23,7 @@ constexpr keel::CallOptions patient{.timeout = 2min};
 
 struct GroupOptions {
   std::uint64_t groups = 10'000;
+  std::size_t commands = 466;  // for each group, before the restart of a used host
   double seconds = 0.25;
   int rounds = 11;
   std::size_t threads = 1;
@@ -83,9 +84,25 @@ class GroupBench {
     const double restarting_all = restart();
     fmt::print("creating {} and {} groups: {:.2f} and {:.2f} s; aim: linear\n", tenth, options_.groups, creating_tenth,
                creating_all);
-    fmt::print("restarting a host with them: {:.2f} and {:.2f} s; aim: linear\n", restarting_tenth, restarting_all);
+    fmt::print("restarting a host with them: {:.2f} and {:.2f} s ({:.2f} s of processor time); aim: 3 s for 10,000\n",
+               restarting_tenth, restarting_all, restarted_.cpu_seconds);
     compare_with_one_group(tenth);
     measure_fairness();
+  }
+
+  // The groups write in turns, so each entry has a carrier of its own. The hosts' logs have about the same size.
+  void measure_used_restart() {
+    create_up_to(options_.groups / 10);
+    const std::size_t commands = options_.commands * all_.size();
+    fmt::print(stderr, "submitting {} commands\n", commands);
+    keep_in_flight(to_each_of(all_), all_.size(), [&](std::size_t sent) { return sent < commands; });
+    settle();
+    const auto log_bytes = static_cast<double>(value_or_throw(host_.groups({.limit = 0}).get()).log_bytes);
+    const double seconds = restart();
+    fmt::print("restarting a host after {} commands in {} groups: {:.2f} s ({:.2f} s of processor time); aim: 5 s\n",
+               commands, all_.size(), seconds, restarted_.cpu_seconds);
+    fmt::print("bytes that this restart reads / its log: {:.1f} ({:.0f} MB of log); aim: at most 3\n",
+               others_.usage_of(3).read_bytes / log_bytes, log_bytes / 1e6);
   }
 
  private:
@@ -116,6 +133,7 @@ class GroupBench {
     others_.kill(3);
     settle();
     const double seconds = seconds_of([&] { others_.start(3); });
+    restarted_ = others_.usage_of(3);
     settle();
     return seconds;
   }
@@ -249,6 +267,7 @@ class GroupBench {
   OtherServers others_{options_.folder, false, options_.threads};
   keel::Host host_ = others_.own_seat().open_host();
   Groups all_;
+  Usage restarted_;  // of host 3, when its last restart had ended
 };
 
 }  // namespace
@@ -260,6 +279,10 @@ void add_groups_bench(CLI::App& app) {
       app.add_subcommand("groups", "Three hosts with many groups: idle cost, throughput, failover, fairness");
   groups->add_option("--groups", options->groups, "Number of groups")
       ->check(CLI::Range(100, 100'000))
+      ->capture_default_str();
+  groups
+      ->add_option("--commands", options->commands,
+                   "Commands for each of a tenth of the groups before a restart; 0: skip that")
       ->capture_default_str();
   groups->add_option("--seconds", options->seconds, "Seconds per round")
       ->check(CLI::PositiveNumber)
@@ -275,6 +298,7 @@ void add_groups_bench(CLI::App& app) {
   groups->callback([options] {
     bench::end_on_signals();
     std::setvbuf(stdout, nullptr, _IOLBF, 0);
+    if (options->commands > 0) bench::groups::GroupBench(*options).measure_used_restart();
     bench::groups::GroupBench(*options).run();
   });
 }
