@@ -26,11 +26,6 @@ class VirtualBackup final : public BackupSource {
   const BackupOptions options_;
 };
 
-// The state in such a backup. It ends with what the machine has saved.
-inline Result<std::string> whole_log_of(VirtualHosts& hosts, std::uint64_t id, std::uint64_t group) {
-  return hosts.whole_log_of(id, group);
-}
-
 class BackupTest : public HostsTest {
  protected:
   Result<BackupInfo> back_up(std::uint64_t id, std::uint64_t group, const BackupOptions& options = {}) {

@@ -119,8 +119,8 @@ TEST_P(GroupRescue, AfterAPowerCutAtEachStepOfASplitTheParentOrTheChildHasEachKe
     hosts.start(1);
     const bool has_child = hosts.replica(1, 2) != nullptr;
     was_split.insert(has_child);
-    EXPECT_THAT(whole_log_of(hosts, 1, 1).value(), testing::EndsWith(has_child ? "m" : "~ x 1"));
-    EXPECT_TRUE(!has_child || whole_log_of(hosts, 1, 2).value().ends_with("~ x 1"));
+    EXPECT_THAT(hosts.whole_log_of(1, 1).value(), testing::EndsWith(has_child ? "m" : "~ x 1"));
+    EXPECT_TRUE(!has_child || hosts.whole_log_of(1, 2).value().ends_with("~ x 1"));
   }
   EXPECT_EQ(was_split.size(), 2u);
 }
@@ -135,7 +135,7 @@ TEST_P(GroupRescue, AReplicaThatWasMovedHereHasEverything) {
   EXPECT_EQ(add(4, 1, "a"), "2");
   leave_only(4);
   EXPECT_EQ(list(4).groups.at(0).voters, (std::vector<std::uint64_t>{2, 3, 4}));
-  EXPECT_THAT(whole_log_of(*this, 4, 1).value(), testing::EndsWith("m a 2"));
+  EXPECT_THAT(whole_log_of(4, 1).value(), testing::EndsWith("m a 2"));
 }
 
 TEST_P(GroupRescue, ADamagedEntryIsNamedAndOnlyConsentLeavesItOut) {
@@ -166,7 +166,7 @@ TEST_P(GroupRescue, TheLogReplacesADamagedSnapshot) {
   kill(1);
   ASSERT_EQ(flip_first(server(1).computer.media, "~ key 1"), 1);
   leave_only(1);
-  EXPECT_THAT(whole_log_of(*this, 1, 1).value(), testing::EndsWith("~ key 2"));
+  EXPECT_THAT(whole_log_of(1, 1).value(), testing::EndsWith("~ key 2"));
 }
 
 TEST_P(GroupRescue, WhatCannotWorkGetsANamedError) {
