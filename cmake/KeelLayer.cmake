@@ -69,10 +69,23 @@ function(keel_embed target header namespace folder)
   set_source_files_properties("${embedded}" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)  # so clang-tidy needs no build
 endfunction()
 
+# In a unity build, makes this folder a second unit of the target, so that a change to hosts compiles little else again.
+function(keel_unit_of_hosts target folder)
+  get_target_property(sources ${target} SOURCES)
+  set_target_properties(${target} PROPERTIES UNITY_BUILD_MODE GROUP)
+  set_source_files_properties(${sources} PROPERTIES UNITY_GROUP nodes)
+  list(FILTER sources INCLUDE REGEX "/src/${folder}/")
+  if(sources)
+    set_source_files_properties(${sources} PROPERTIES UNITY_GROUP hosts)
+  endif()
+endfunction()
+
 # Private settings of single layers.
 function(keel_own_details)
   target_include_directories(keel_wire PUBLIC $<BUILD_INTERFACE:${KEEL_XXHASH_INCLUDE}>)  # for src/wire/checksum.hpp
+  keel_unit_of_hosts(keel_storage storage/shared)
   if(KEEL_WITH_ASIO)
+    keel_unit_of_hosts(keel_replica multi)
     keel_embed(keel_replica host/page.hpp keel "${PROJECT_SOURCE_DIR}/src/host/page" admin_page=admin.html)
     set_source_files_properties("${PROJECT_SOURCE_DIR}/src/admin/json_value.cpp" PROPERTIES
                                 SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
@@ -96,13 +109,8 @@ function(keel_own_details)
   else()
     list(FILTER sources EXCLUDE REGEX "/src/sim/(operator|groups)/")
   endif()
-  set_target_properties(keel_sim PROPERTIES SOURCES "${sources}" UNITY_BUILD_MODE GROUP)
-  # Two units, so that a change in src/multi/ does not compile the whole simulator again.
-  set_source_files_properties(${sources} PROPERTIES UNITY_GROUP nodes)
-  list(FILTER sources INCLUDE REGEX "/src/sim/groups/")
-  if(sources)
-    set_source_files_properties(${sources} PROPERTIES UNITY_GROUP hosts)
-  endif()
+  set_target_properties(keel_sim PROPERTIES SOURCES "${sources}")
+  keel_unit_of_hosts(keel_sim sim/groups)
   add_library(keel_trace ${trace})
   add_library(keel::trace ALIAS keel_trace)
   target_include_directories(keel_trace PRIVATE "${PROJECT_SOURCE_DIR}/src")

@@ -119,7 +119,8 @@ void GroupLoop::publish() {
 }
 
 GroupLoop::Totals GroupLoop::totals() const {
-  return {sleepers_.awake().size(), balancer_.is_drained(), backlog_.is_busy(shared_.executor.now())};
+  return {sleepers_.awake().size(), balancer_.is_drained(),
+          backlog_.is_busy(shared_.executor.now()) || space() != Sleepers::Space::to_lead};
 }
 
 void GroupLoop::on_group_message(PeerMessage&& message) {
@@ -132,7 +133,7 @@ void GroupLoop::on_group_message(PeerMessage&& message) {
 }
 
 bool GroupLoop::has_room_for(const SnapshotOffer& offer, GroupId id) {
-  if (offer.bytes <= shared::SharedLog::carrier_bytes || receiving_.contains(id)) return true;
+  if (offer.bytes <= shared::SharedLog::max_carrier_bytes || receiving_.contains(id)) return true;
   for (auto each = receiving_.begin(); each != receiving_.end();)
     each = keeps_place(each->first, each->second) ? std::next(each) : receiving_.erase(each);
   return receiving_.size() < max_receiving && receiving_.emplace(id, Transfer{0, shared_.executor.now()}).second;

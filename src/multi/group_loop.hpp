@@ -62,7 +62,7 @@ class GroupLoop final : private HostedGroup::Listener {
   struct Totals {
     std::uint64_t awake = 0;
     bool is_drained = false;
-    bool is_busy = false;  // see BacklogWatch
+    bool is_busy = false;  // too busy or too full for more leaderships
   };
 
   GroupLoop(const Common& common, Executor& executor, Bridge& bridge, std::uint64_t seed);

@@ -20,11 +20,13 @@ std::vector<std::byte> label_bytes(const Label& label) {
   return {bytes.begin(), bytes.end()};
 }
 
+// Until its split is decided, a child has a vote in the term of its birth. No election uses that term, and version 0.3, which reads
+// no further state of a label, is not disturbed by it.
+HardState mark_of_undecided(const Label& child, NodeId self) { return {child.birth.position.term, self}; }
+
 }  // namespace
 
 // The label of the catalogue's group, which has nothing else here, is the log's id and then perhaps the cluster's SessionChoice.
-//
-// Only an entry from a leader of its own shows that a child's split was made.
 Result<void> Steward::open() {
   for (const auto& [id, stored] : log_.groups()) {
     if (id == catalogue_group) {
@@ -36,8 +38,7 @@ Result<void> Steward::open() {
     }
     auto label = decode_record<Label>(stored.label());
     if (!label) return std::unexpected(std::move(label).error());
-    const bool is_undecided =
-        label->origin.parent != GroupId() && label->is_founder() && stored.last_position() == label->birth.position;
+    const bool is_undecided = label->birth != Birth() && stored.hard_state() == mark_of_undecided(*label, needs_.self);
     if (label->state == Label::State::live) is_undecided ? void(undecided_.insert(id)) : add(std::move(*label));
     due_.insert(id);
   }
@@ -108,7 +109,12 @@ void Steward::start_decided() {
     const GroupId parent = label.origin.parent;
     const bool knows_parent = catalogue_.find(parent) != nullptr || catalogue_.state().removed.contains(parent);
     undecided_.erase(id);
-    outcome == SplitOutcome::refused&& knows_parent ? remove(id, label.since) : add(std::move(label));
+    if (outcome == SplitOutcome::refused && knows_parent) {
+      remove(id, label.since);
+      continue;
+    }
+    log_.change({.group = id, .hard_state = HardState{label.birth.position.term, nobody}}, {});
+    add(std::move(label));
   }
 }
 
@@ -276,7 +282,9 @@ void Steward::bear(const Origin& origin, const Birth& birth, std::unique_ptr<Sna
 void Steward::finish_birth(Label label, Completion<void> done) {
   const GroupId id = label.origin.group;
   const std::uint64_t founding = Random(needs_.cluster.value() ^ label.origin.created.value()).next() | 1;
-  shared::GroupLog(log_, id).write(first_write_of_restored(base_of(label), founding, needs_.random.next()), {});
+  WriteBatch first = first_write_of_restored(base_of(label), founding, needs_.random.next());
+  if (label.origin.parent != GroupId()) first.hard_state = mark_of_undecided(label, needs_.self);
+  shared::GroupLog(log_, id).write(std::move(first), {});
   label.state = Label::State::live;
   unwritten_.insert(id);
   log_.relabel(id, label_bytes(label), [this, id, done = std::move(done)](Result<void> written) mutable {

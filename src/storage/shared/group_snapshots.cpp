@@ -64,7 +64,7 @@ void GroupSnapshots::save(LogBase base, std::unique_ptr<SnapshotSource> source, 
 }
 
 void GroupSnapshots::read_source() {
-  read_piece(log_.executor(), *save_->source, SharedLog::carrier_bytes - save_->piece.size(),
+  read_piece(log_.executor(), *save_->source, log_.carrier_bytes() - save_->piece.size(),
              [this, is_open = is_open_](const Result<std::vector<std::byte>>& bytes) {
                if (*is_open) took(bytes);
              });
@@ -74,7 +74,7 @@ void GroupSnapshots::took(const Result<std::vector<std::byte>>& bytes) {
   if (!bytes) return end_save(std::unexpected(bytes.error()));
   save_->piece.insert(save_->piece.end(), bytes->begin(), bytes->end());
   const bool is_last = bytes->empty();
-  if (!is_last && save_->piece.size() < SharedLog::carrier_bytes) return read_source();
+  if (!is_last && save_->piece.size() < log_.carrier_bytes()) return read_source();
   if (is_last && save_->info.bytes == 0) is_measuring_ = false;  // the only piece is still here
   is_measuring_ ? measure_piece(is_last) : write_piece(is_last);
 }
@@ -82,7 +82,7 @@ void GroupSnapshots::took(const Result<std::vector<std::byte>>& bytes) {
 void GroupSnapshots::measure_piece(bool is_last) {
   save_->info.bytes += std::exchange(save_->piece, {}).size();
   if (!is_last && save_->info.bytes <= log_.room_for_snapshots()) return read_source();
-  measured_ = is_last ? save_->info.bytes : unknown_size;
+  measured_ = is_last ? save_->info.bytes + (save_->info.bytes / 16 * margin_) : unknown_size;
   end_save(no_space_for_snapshot());
 }
 
@@ -93,6 +93,7 @@ void GroupSnapshots::write_piece(bool is_last) {
   if (log_.room_for_snapshots(claimed_) < piece.size()) {
     if (if_full_ == IfFull::fail) {
       measured_ = unknown_size;
+      if (info.bytes > 0) margin_ = std::min<std::uint64_t>(2 * margin_, 256);
       return end_save(no_space_for_snapshot());
     }
     log_.executor().at(log_.executor().now() + std::chrono::seconds(1), [this, is_open = is_open_, is_last] {
@@ -119,6 +120,7 @@ void GroupSnapshots::end_save(const Result<void>& result) {
   const std::unique_ptr<Save> save = std::move(save_);
   save->source.reset();
   release_claim(claimed_);
+  if (result) margin_ = 1;
   if (result) return save->done(save->info);
   if (!is_measuring_ && save->info.bytes > 0)
     log_.change({.group = id_, .dropped_snapshot = save->info.base.position.index}, {});

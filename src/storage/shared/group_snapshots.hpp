@@ -48,6 +48,7 @@ class GroupSnapshots final : public SnapshotStore {
   std::unique_ptr<Save> save_;
   std::optional<std::uint64_t> measured_;  // by the last save, if that did not fit; max() if it has not reached the end
   std::uint64_t claimed_ = 0;              // of the SpaceBudget
+  std::uint64_t margin_ = 1;  // sixteenths that are added to a measured size; doubles when a save has written in vain
   bool is_measuring_ = false;
   const std::shared_ptr<bool> is_open_ = std::make_shared<bool>(true);
 };

@@ -153,7 +153,7 @@ void SharedLog::carry(std::span<const Entry> entries, Change& change) {
   while (!entries.empty()) {
     std::size_t count = 0;
     std::size_t size = 0;
-    for (; count < entries.size() && (count == 0 || size + entries[count].payload.frame().size() <= carrier_bytes);
+    for (; count < entries.size() && (count == 0 || size + entries[count].payload.frame().size() <= carrier_bytes());
          ++count)
       size += entries[count].payload.frame().size();
     Payload frames = Payload::with_size(size);

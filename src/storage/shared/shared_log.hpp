@@ -27,8 +27,7 @@ class LogCleaner;
 // last record can look like a write that was never finished.
 class SharedLog : public std::enable_shared_from_this<SharedLog> {
  public:
-  // A carrier has about this much, unless one entry is larger.
-  static constexpr std::size_t carrier_bytes = 128u << 10;
+  static constexpr std::size_t max_carrier_bytes = 128u << 10;
 
   // `failed` is called once, after the completions of the writes that have failed.
   SharedLog(Disk& disk, Executor& executor, const WriteAheadLogOptions& options, LogIdentity owner,
@@ -55,6 +54,10 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   // For the stores of the groups, and the cleaner.
 
   [[nodiscard]] Executor& executor() const { return executor_; }
+  // A carrier has at most this much, unless one entry is larger. Larger ones would leave much of each segment empty.
+  [[nodiscard]] std::size_t carrier_bytes() const {
+    return std::min<std::size_t>(max_carrier_bytes, segment_bytes_ / 8);
+  }
   // The place must be named by the next `change`.
   [[nodiscard]] Place carry(Payload bytes);
   // Adds the runs of these entries to `change`, which must be the next one.

@@ -41,7 +41,7 @@ class SpaceBudget {
 
   // A carrier cannot be divided, so the space for a copy of the largest one is kept too.
   void note_carrier(std::uint64_t bytes) {
-    if (bytes > segment_ / 8) largest_carrier_ = std::max(largest_carrier_, bytes);
+    if (bytes > segment_ / 4) largest_carrier_ = std::max(largest_carrier_, bytes);
   }
   void note_freed(std::uint64_t bytes) {
     freed_ += bytes;

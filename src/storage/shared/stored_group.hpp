@@ -30,6 +30,7 @@ class StoredGroup {
   [[nodiscard]] Result<Recovered> recovered() const;
 
   [[nodiscard]] ByteView label() const { return label_; }
+  [[nodiscard]] const HardState& hard_state() const { return hard_state_; }
   [[nodiscard]] IndexRange entries() const { return {base_.position.index.next(), last_}; }
   [[nodiscard]] LogPosition last_position() const {
     return {terms_.empty() ? base_.position.term : terms_.back().term, last_};

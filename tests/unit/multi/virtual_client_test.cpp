@@ -219,9 +219,20 @@ TEST_P(GroupClients, ReplicasThatDifferAreReported) {
   EXPECT_THAT(ask(1, "/groups"), HasSubstr("the states differ"));
 }
 
+// Sessions that the host does not know of.
+struct OwnSessions {
+  Counters counters;
+  SessionMachine sessions{counters};
+};
+class CountersWithSessions final : private OwnSessions, public ForwardingMachine {
+ public:
+  CountersWithSessions() : ForwardingMachine(sessions) {}
+};
+
 TEST_P(GroupClients, AReplicaWithoutTheSessionsOfItsGroupStopsBeforeItDiffers) {
   found(3, [](HostOptions& options) {
-    if (options.id != 3) options.sessions.emplace();
+    if (options.id == 3) return;
+    options.make_machine = [](const GroupInfo&) { return std::make_unique<CountersWithSessions>(); };
   });
   ASSERT_TRUE(create({1, {1, 2, 3}}));
   const auto opens_session = [&] {  // unless the client asks host 3 first

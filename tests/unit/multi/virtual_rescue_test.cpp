@@ -102,7 +102,7 @@ TEST_P(GroupRescue, TheReplicaGoesOnAsIfNothingHadHappenedWhenItsMajorityReturns
 
 TEST_P(GroupRescue, AfterAPowerCutAtEachStepOfASplitTheParentOrTheChildHasEachKey) {
   std::set<bool> was_split;
-  for (std::uint64_t nth = 1; nth <= 24 && !HasFailure(); ++nth) {
+  for (std::uint64_t nth = 1; nth <= 32 && !HasFailure(); ++nth) {
     SCOPED_TRACE(nth);
     VirtualHosts hosts(nth, GetParam());
     hosts.found(3);

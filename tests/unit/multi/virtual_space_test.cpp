@@ -170,7 +170,8 @@ TEST_P(GroupSpace, AHostWithoutSpaceForAChildGoesOnWithTheParent) {
   ASSERT_TRUE(split(1, {2, "m"}));
   EXPECT_EQ(add(3, 1, key(7), 1min), "elsewhere");
   disk(3).heal();
-  EXPECT_EQ(add(3, 2, key(7), 1min), "2");
+  run_for(15s);
+  EXPECT_EQ(add(3, 2, key(7)), "2");
 }
 
 TEST_P(GroupSpace, ASplitOnAFullDiskIsRefused) {
