@@ -94,7 +94,8 @@ class Group {
   [[nodiscard]] std::future<Result<void>> move(GroupMove move, CallOptions options = management_call) const;
   // Gives part of the state to a new group with the same voters: see Splittable. Timers stay with this group. Done when a majority has
   // the child. Errors, besides those of Host::create_group: `unsupported` (the machine is not Splittable), `conflict` (a move or another
-  // split is in progress), and that of Splittable::split.
+  // split is in progress), `overloaded` (the child does not fit on the disks), `no_quorum` (hosts failed in the middle), and that of
+  // Splittable::split. After the last three, this group has all its state again.
   [[nodiscard]] std::future<Result<void>> split(GroupSplit split, CallOptions options = management_call) const;
 
  private:

@@ -80,7 +80,7 @@ void GroupLoop::tick(Tick tick) {
     backlog_.look(group);
   }
   backlog_.end_tick(shared_.executor.now());
-  reclaimer_.tick(std::max<std::uint64_t>(share_of_log() / 8, 16u << 10));
+  reclaimer_.tick(std::max<std::uint64_t>(share_of_log() / 8, 16u << 10), space() != Sleepers::Space::to_lead);
   sleepers_.set_space(space());
   sleepers_.tick();
   if (tick.balances || tick.is_draining) balancer_.tick(tick.leads_on_other_loops, tick.is_draining);
@@ -215,6 +215,7 @@ NodeOptions GroupLoop::node_options() {
   node.max_machine_stall = options_.max_machine_stall;
   node.min_free_bytes = shared::SpaceBudget::min_free_bytes(options_.segment_bytes);
   node.founding_format = format_.level();
+  node.shares_space = true;
   return node;
 }
 

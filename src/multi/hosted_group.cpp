@@ -114,7 +114,8 @@ Result<void> HostedGroup::start_node() {
 bool HostedGroup::is_worth_a_snapshot(const SnapshotSituation& now) {
   constexpr std::uint64_t least_bytes = 16u << 10;
   const bool is_short_of_space = now.log.free_bytes < shared_.options.log_bytes / 4;
-  const std::uint64_t enough = std::max(now.snapshot_bytes, is_short_of_space ? 0 : shared_.listener.share_of_log());
+  const std::uint64_t enough =
+      is_short_of_space ? now.snapshot_bytes / 2 : std::max(now.snapshot_bytes, shared_.listener.share_of_log());
   if (now.log_bytes >= std::max(least_bytes, enough)) return true;
   // A snapshot spares a restart the split, and begins to free the space of the child's keys.
   return std::exchange(saved_split_, machine_->split_at()) != machine_->split_at();

@@ -2,7 +2,6 @@
 
 #include <cstdint>
 #include <map>
-#include <optional>
 
 #include "multi/hosted_group.hpp"
 
@@ -25,18 +24,20 @@ class SpaceReclaimer {
 
   SpaceReclaimer(const HostedGroups& groups, const Executor& executor) : groups_(groups), executor_(executor) {}
 
-  // Snapshots of up to `small_bytes` are left alone.
-  void tick(std::uint64_t small_bytes);
+  // Snapshots of up to `small_bytes` are left alone. On a disk that is nearly full, each deletion gets its attempt soon.
+  void tick(std::uint64_t small_bytes, bool is_nearly_full);
   void remove(GroupId group) { waits_.erase(group); }
 
  private:
   struct Wait {
-    std::optional<Instant> since;  // the group has had a reason for a snapshot
-    Index newest;                  // snapshot at the last look
-    int doublings = 0;
+    Instant since;         // the group has had a reason for a snapshot
+    Index newest;          // snapshot at the last look
+    Index tried_deletion;  // SplitMachine::shrunk_at at the last attempt
+    int doublings_after_deletion = 0;
+    int doublings_after_change = 0;
   };
 
-  [[nodiscard]] bool is_due(const HostedGroup& group, std::uint64_t small_bytes);
+  [[nodiscard]] bool is_due(const HostedGroup& group, std::uint64_t small_bytes, bool is_nearly_full);
   void reclaim(const HostedGroup& group);
 
   const HostedGroups& groups_;

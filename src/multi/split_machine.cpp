@@ -205,7 +205,7 @@ void SplitMachine::end_split(const std::shared_ptr<Batch>& batch, Index index, c
   stack_->checkpoints.drop_checkpoint();
   if (!own && outcome == SplitOutcome::made)
     return differ("refused a split that the other replicas have made: " + own.error().message);
-  if (own) split_at_ = index;
+  if (own) split_at_ = shrunk_at_ = index;
   end_part(batch, Replies(1));
 }
 

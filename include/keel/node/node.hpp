@@ -218,6 +218,9 @@ struct NodeOptions {
 
   // A new cluster whose first leader is this node gets at most this format level, so that older versions can still run in it.
   std::uint16_t founding_format = keel::newest_format;
+  // For nodes whose stores share one budget of space, as in a keel::Host. A full log then causes no snapshot beyond those of
+  // `snapshot_policy`, and the node keeps no space for its next one, because the others would take it.
+  bool shares_space = false;
 };
 
 // A part of the log, for a consumer that follows it.

@@ -42,7 +42,8 @@ class Splittable {
   // Removes the child's part from the state, and returns it as a snapshot, from which the child's machine is restored. Called between
   // two batches, at the same index on every replica and again in each replay, so it must depend on the state and `child` alone. The
   // source must own its bytes. An error refuses the split, and must leave the state as it was; the caller gets it.
-  // If the machines disagree, the result of the majority counts, and the other replicas stop until their hosts restart.
+  // If the machines disagree, the result of the majority counts. A machine that has split in vain is restored from a snapshot that was
+  // taken just before, and one that has refused in vain fails until its host restarts.
   virtual Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& child) = 0;
 };
 
@@ -57,7 +58,8 @@ struct HostOptions {
   // Makes an empty state machine for a replica on this host: when a group is created, split off or moved here, and after each restart.
   // See also GroupInfo::is_copy. Called on the group's thread. If it throws, or returns null or a DurableMachine, that replica fails.
   std::function<std::unique_ptr<StateMachine>(const GroupInfo&)> make_machine = {};
-  // If set, each machine gets a SessionMachine around it. It must be the same on all hosts, from the cluster's beginning.
+  // If set, each machine gets a SessionMachine around it. It must be the same on all hosts, from the cluster's beginning. A host
+  // that differs from the majority in having it stops; if it has run correctly before, `Host::open` fails with `invalid`.
   std::optional<SessionLimits> sessions = {};
   std::vector<std::string> join_through = {};
   std::string listen = {};

@@ -8,7 +8,7 @@ namespace keel {
 void RoomMaker::make_room_if_needed(bool may_save) {
   if (!may_make_room()) return;
   if (space.free_bytes() < options.min_free_bytes) room.log_refused(node.now());
-  const bool has_more_to_save = applier.position() > shelf.newest() && may_save;
+  const bool has_more_to_save = applier.position() > shelf.newest() && may_save && !options.shares_space;
   if (room.is_log_full() && !has_more_to_save) room.want_room();
   if (room.wants_room()) make_room();
 }
@@ -67,7 +67,7 @@ void RoomMaker::prepare_save() {
 // any case, the log keeps its allowance: it may serve for long, while the operator adds space.
 void RoomMaker::set_space_aside() {
   const LogStats stats = log.stats();
-  if (!stats.disk_limits) return;
+  if (!stats.disk_limits || options.shares_space) return;
   const std::uint64_t newest = shelf.stored().empty() ? 0 : shelf.stored().back().bytes;
   std::uint64_t older = 0;
   for (std::size_t i = 0; i + 1 < shelf.stored().size(); ++i)

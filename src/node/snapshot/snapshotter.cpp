@@ -91,7 +91,7 @@ bool Snapshotter::needs_snapshot() {
   if (shelf.is_being_removed(applier.position()) || room.delays_saving(node.now())) return false;
   if (!callers_.empty()) return true;
   if (node.now() < next_try_) return false;
-  if (room.wants_snapshot()) return true;
+  if (room.wants_snapshot() && !options.shares_space) return true;
   if (repair.unreadable_from() && applier.position() >= *repair.unreadable_from()) return true;
   if (skipped_in_log_ && applier.position() >= *skipped_in_log_) return true;
   if (wanted_ > shelf.newest() && applier.position() >= wanted_) return true;
@@ -189,7 +189,7 @@ void Snapshotter::snapshot_failed(const Error& why) {
 Instant Snapshotter::did_not_fit(const Error& why, bool is_own) {
   const Instant now = node.now();
   node.wake();
-  if (!room.did_not_fit(is_own)) return now;
+  if (!room.did_not_fit(is_own && !options.shares_space)) return now;
   const Duration timeout = raft.options().election_timeout;
   if (now >= next_space_report_) {
     next_space_report_ = now + 10 * timeout;

@@ -51,6 +51,11 @@ class GroupSpace : public HostsTest {
     start(id);
     run_for(5s);
   }
+  // On a full disk the groups first drop what they can.
+  void leave_just_enough_for_commands(std::uint64_t id) {
+    leave_free(id, segment);
+    leave_free(id, 4 * segment);
+  }
   // Until no group takes anything more.
   void fill_disks(std::uint64_t groups) {
     for (int number = 0, refusals = 0; refusals < 2 * static_cast<int>(groups); ++number) {
@@ -152,7 +157,7 @@ TEST_P(GroupSpace, ASplitWhoseChildDoesNotFitIsRefusedAndChangesNothing) {
   begin(3, 1);
   grow(1, 300);
   for (std::uint64_t id = 2; id <= 3; ++id)
-    leave_free(id, 5 * segment);
+    leave_just_enough_for_commands(id);
   EXPECT_EQ(code_of(split(1, {2, "m"})), ErrorCode::overloaded);
   for (std::uint64_t id = 1; id <= 3; ++id) {
     EXPECT_EQ(add(id, 1, key(7), 1min), std::to_string(id + 1));
@@ -166,7 +171,7 @@ TEST_P(GroupSpace, ASplitWhoseChildDoesNotFitIsRefusedAndChangesNothing) {
 TEST_P(GroupSpace, AHostWithoutSpaceForAChildGoesOnWithTheParent) {
   begin(3, 1);
   grow(1, 300);
-  leave_free(3, 5 * segment);
+  leave_just_enough_for_commands(3);
   ASSERT_TRUE(split(1, {2, "m"}));
   EXPECT_EQ(add(3, 1, key(7), 1min), "elsewhere");
   disk(3).heal();
