@@ -36,13 +36,16 @@ void check_replicas_agree(HostsScene& scene, const KeyRange& group) {
   }
 }
 
+// The backup also has the keys of a child that never got its state on this host.
 void check_whole_log(HostSite& site, const KeyRange& group) {
   const std::uint64_t id = site.random().pick(group.voters);
   const std::string what = fmt::format("a backup of the whole log of group {} on host {}", group.info.id, id);
   const Result<std::string> state = site.whole_log_of(id, group.info.id);
   if (!state) site.fail("backup", what + " fails: " + state.error().message);
-  if (!state->ends_with(machine_on(site, id, group).save().value_or("")))
-    site.fail("backup", what + " differs from the state");
+  for (const auto& [key, value] : machine_on(site, id, group).values()) {
+    if (!state->contains(fmt::format(" {} {} ", key, value.count)))
+      site.fail("backup", what + " lacks writes to " + key);
+  }
 }
 
 // A group keeps two snapshots and the log since the older one, and the shared log takes up to twice what the groups need.
@@ -89,7 +92,7 @@ void check_group_states(HostsScene& scene) {
   std::map<std::string, std::uint64_t> counts;
   for (const KeyRange& group : scene.admin.groups()) {
     check_replicas_agree(scene, group);
-    if (scene.random.chance(0.1)) check_whole_log(site, group);
+    if (scene.random.chance(0.3)) check_whole_log(site, group);
     for (const auto& [key, value] : machine_on(site, group.voters.front(), group).values()) {
       if (!counts.emplace(key, value.count).second) site.fail("equal states", "two groups have the key " + key);
     }

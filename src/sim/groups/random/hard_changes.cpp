@@ -34,6 +34,21 @@ void move_off(HostsScene& scene, const KeyRange& group, std::uint64_t from, std:
   });
 }
 
+// Neither side has a majority.
+void refuse_split_beside_dead_host(HostsScene& scene) {
+  const KeyRange group = scene.admin.splittable_group();
+  const std::size_t first = scene.random.below(group.voters.size());
+  const std::uint64_t refusing = group.voters[(first + 1) % group.voters.size()];
+  scene.site.crash(group.voters[first]);
+  scene.site.tell(refusing, "refuses the next split");
+  scene.site.refuse_split(scene.admin.next_id(), {refusing});
+  const Result<void> result = scene.admin.result_of(scene.admin.split(group));
+  if (result || result.error().code == ErrorCode::timed_out)
+    scene.site.fail("changes end", "a split that only one of three machines makes is not given up");
+  write_to_each_key(scene, group, KeyWrite::Kind::count);
+  scene.site.journal().count("abandoned: splits that cannot be decided");
+}
+
 }  // namespace
 
 void cancel_move_to_dead_host(HostsScene& scene) {
@@ -63,9 +78,10 @@ void split_without_majority(HostsScene& scene) {
   scene.site.journal().count("abandoned: splits without a majority");
 }
 
-// The replicas of the minority stop until their hosts restart.
+// A machine that refuses what the majority has done stops until its host restarts.
 void dispute_split(HostsScene& scene) {
   HostSite& site = scene.site;
+  if (scene.random.chance(0.25)) return refuse_split_beside_dead_host(scene);
   const KeyRange group = scene.admin.splittable_group();
   std::set<std::uint64_t> refusing;
   for (std::uint64_t draws = scene.random.between(1, 4); draws > 0; --draws)
@@ -80,7 +96,7 @@ void dispute_split(HostsScene& scene) {
   site.pass_up_to(1s);
   site.refuse_split(0, {});
   for (const std::uint64_t id : group.voters) {
-    if (refusing.contains(id) == result.has_value()) site.crash(id);
+    if (result && refusing.contains(id)) site.crash(id);
   }
 }
 
@@ -122,6 +138,10 @@ void outgrow_disks(HostsScene& scene) {
     if (scene.users.write(from, group.info.id, write, 1s)) continue;
     site.journal().count("hosts: writes refused on full disks");
     break;
+  }
+  if (scene.random.chance(0.3)) {
+    site.tell(from, "restarts");
+    site.require("recovery", "a start on a full disk", site.try_start(from));
   }
   if (moves) return move_off(scene, group, from, to);
   if (scene.random.chance(0.5)) (void)scene.admin.result_of(scene.admin.split(group, 2s));

@@ -14,6 +14,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
+constexpr std::size_t block_bytes = 4096;
+
 struct DiskPlace {
   std::string file;
   std::uint64_t offset = 0;
@@ -42,15 +44,18 @@ DiskPlace any_place(const SimMedia& disk, Random& random) {
   return place;
 }
 
-// By the writes' numbers.
+// By the writes' numbers. Only those that are longer than a block.
 std::map<std::uint64_t, DiskPlace> places_of_writes(const SimMedia& disk) {
   std::map<std::uint64_t, DiskPlace> places;
   for (const std::string& file : files_of_groups(disk)) {
     const std::vector<std::byte> bytes = disk.contents(file);
     const std::string_view text = text_in(bytes);
     for (auto at = text.find(KeyWrite::marker, 1); at != std::string_view::npos;
-         at = text.find(KeyWrite::marker, at + 1))
-      places[KeyWrite::parse(text.substr(at - 1)).number] = {file, at};
+         at = text.find(KeyWrite::marker, at + 1)) {
+      const std::size_t padding = text.find('.', at);
+      if (at + block_bytes < std::min(text.find_first_not_of('.', padding), text.size()) && padding < at + 20)
+        places[KeyWrite::parse(text.substr(at - 1)).number] = {file, at};
+    }
   }
   return places;
 }
@@ -93,21 +98,30 @@ void flip_any_bits(HostsScene& scene) {
   std::set<std::uint64_t> hosts{scene.site.any_host()};
   if (scene.random.chance(0.5)) hosts.insert(scene.site.any_host());
   for (const std::uint64_t id : hosts) {
-    scene.site.crash(id);
+    if (scene.random.chance(0.8)) scene.site.crash(id);
     flip_bit_at(scene.site, id, any_place(scene.site.disk(id), scene.random));
   }
 }
 
-// No write is damaged twice. The newest ones are the likeliest to be in no snapshot.
+// Two flips that are a block apart defeat the log's parity, so only a peer can help. No write is damaged on two hosts. The newest
+// ones are the likeliest to be in no snapshot.
 void damage_entries_everywhere(HostsScene& scene) {
   std::set<std::uint64_t> damaged;
+  const KeyRange group = scene.admin.splittable_group();
+  for (const std::uint64_t id : group.voters)
+    (void)scene.users.write(id, group.info.id, {.key = group.info.data, .padding = block_bytes}, 2s);
+  scene.site.pass_up_to(100ms);
   for (const std::uint64_t id : scene.site.all_hosts()) {
+    // A start appends a record. Such damage in the last one may hide a vote, and keeps the host from starting.
+    scene.site.crash(id);
+    scene.site.revive(id);
     scene.site.crash(id);
     const auto places = places_of_writes(scene.site.disk(id));
     std::uint64_t left = scene.random.between(1, 3);
     for (auto each = places.rbegin(); each != places.rend() && left > 0; ++each) {
-      if (!scene.random.chance(0.3) || !damaged.insert(each->first).second) continue;
+      if (!scene.random.chance(0.5) || !damaged.insert(each->first).second) continue;
       flip_bit_at(scene.site, id, each->second);
+      flip_bit_at(scene.site, id, {each->second.file, each->second.offset + block_bytes});
       --left;
     }
   }
@@ -119,7 +133,7 @@ void zero_host_sector(HostsScene& scene) {
   SimMedia& disk = scene.site.disk(id);
   const DiskPlace place = any_place(disk, scene.random);
   std::vector<std::byte> bytes = disk.contents(place.file);
-  const std::size_t size = scene.random.chance(0.5) ? sector_bytes : 4096;
+  const std::size_t size = scene.random.chance(0.5) ? sector_bytes : block_bytes;
   const std::size_t first = place.offset / size * size;
   std::ranges::fill(std::span(bytes).subspan(first, std::min(size, bytes.size() - first)), std::byte{0});
   disk.put(place.file, bytes);

@@ -54,7 +54,8 @@ std::unique_ptr<StateMachine> HostSite::make_machine(std::uint64_t id, const Gro
 void HostSite::on_line(std::uint64_t id, const LogLine& line) {
   journal_.note(TraceKind::event, NodeId(id), {}, line.text);
   // A split fails with the disk, like its host.
-  const bool has_machine_failed = line.text.contains("MachineFailed") && !may_stop_.contains(id);
+  const bool may_fail = may_stop_.contains(id) || refusal_.second.contains(id);
+  const bool has_machine_failed = line.text.contains("MachineFailed") && !may_fail;
   if (has_machine_failed || line.text.contains("invariant") || line.text.contains("violation"))
     journal_.violate("assertion", fmt::format("host {}: {}", id, line.text));
 }
@@ -89,6 +90,9 @@ std::string HostSite::describe(std::uint64_t id) {
                           raft->last_applied().value(), raft->is_asleep() ? "asleep" : "awake");
       for (const NodeId member : raft->cluster().members())
         text += fmt::format(" {}", member.value());
+      text += fmt::format(", log of {} bytes", group->node()->status().log.bytes);
+      for (const SnapshotInfo& each : group->node()->snapshots())
+        text += fmt::format(", snapshot at {} of {} bytes", each.base.position.index.value(), each.bytes);
     }
     if (const auto problem = group->problem()) text += fmt::format(" ({})", problem->message);
   }

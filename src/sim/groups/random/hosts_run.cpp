@@ -36,6 +36,7 @@ struct Incident {
 };
 constexpr auto incidents = std::to_array<Incident>({{"flipped bits", flip_any_bits},
                                                     {"damaged entries on all hosts", damage_entries_everywhere},
+                                                    {"zeroed sector", zero_host_sector},
                                                     {"lost files", lose_host_files},
                                                     {"lost disk", replace_host_disk},
                                                     {"replaced machine boots", boot_replaced_host},
@@ -89,7 +90,7 @@ class HostsRun {
       admin_.settle();
       announce(0, "incidents", incident.name);
       incident.happen(scene_);
-      admin_.settle();
+      site_.heal();  // the next faults strike while the hosts recover
     }
     storm();
     finish();
@@ -182,10 +183,11 @@ std::vector<std::string> hosts_must_reach(std::uint64_t seeds) {
   if (seeds < 2000) return names;
   for (const Incident& incident : incidents)
     names.push_back(fmt::format("incidents: {}", incident.name));
-  names.insert(names.end(), {"abandoned: moves to a dead host", "abandoned: splits without a majority",
-                             "abandoned: splits that most machines refuse", "abandoned: changes of removed groups",
-                             "lost files: put back", "lost files: the host joins again", "hosts: old machines started",
-                             "hosts: writes refused on full disks"});
+  names.insert(names.end(),
+               {"abandoned: moves to a dead host", "abandoned: splits without a majority",
+                "abandoned: splits that most machines refuse", "abandoned: changes of removed groups",
+                "abandoned: splits that cannot be decided", "lost files: put back", "lost files: the host joins again",
+                "hosts: old machines started", "hosts: writes refused on full disks"});
   return names;
 }
 
