@@ -122,7 +122,7 @@ foreach(folder IN LISTS unit_folders)
   if(name MATCHES "^(access|follow|history|shared|timers)$")  # whole replicas on simulated machines
     set(links keel_sim)
   endif()
-  if(name STREQUAL "multi")  # whole hosts, likewise
+  if(name MATCHES "^(guarantees|multi)$")  # whole hosts, likewise
     set(links keel_replica keel_sim)
   endif()
   if(name STREQUAL "background")  # threads beside a replica's own

@@ -8,12 +8,12 @@
 
 # These have neither threads nor bytes from outside, or the random runs go through the same code.
 set(left_out_sources "unit/(base|common|raft|port|sim|layers|keel-[a-z]+|keelctl)/" "scenario/")
-set(run_as_one unit_access unit_wire unit_node unit_jobs unit_storage unit_keelkv unit_client unit_rocksdb unit_lmdb)
+set(run_as_one unit_access unit_guarantees unit_wire unit_node unit_jobs unit_storage unit_keelkv unit_client unit_rocksdb unit_lmdb)
 
 if(KEEL_SANITIZE MATCHES "thread")
   list(APPEND left_out_sources
        # Only one thread.
-       "sim/" "fuzz/" "unit/(wire|node|jobs|client|access|history|shared|timers)/" "unit/(background|multi)/virtual_"
+       "sim/" "fuzz/" "unit/(wire|node|jobs|client|access|guarantees|history|shared|timers)/" "unit/(background|multi)/virtual_"
        "unit/follow/(executed|hosts|node)_" "unit/multi/group_world_"
        "unit/storage/(content_store|data_directory|log_check|memory|posix_io|sim_disk|snapshot|wal)_"
        "unit/asio/(limited_log|message_reader|stream_corpus|tcp_(bytes|conformance|options|refusal|silence))_"
@@ -41,7 +41,7 @@ else()
   if("$ENV{KEEL_ASAN_TURN}" STREQUAL "0")
     list(APPEND left_out_sources "unit/(backup|jobs|keelkv|lmdb|node|rocksdb|sqlite|timers|wire)/" "sim/" "fuzz/[l-z]")
   elseif("$ENV{KEEL_ASAN_TURN}" STREQUAL "1")
-    list(APPEND left_out_sources "unit/(access|asio|background|client|follow|history|multi|net|replica|shared|storage)/" "process/" "fuzz/[a-k]")
+    list(APPEND left_out_sources "unit/(access|asio|background|client|follow|guarantees|history|multi|net|replica|shared|storage)/" "process/" "fuzz/[a-k]")
   endif()
   set(left_out_tests
       # They repeat a few lines up to a limit or for a long time.

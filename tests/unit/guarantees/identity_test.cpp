@@ -1,0 +1,90 @@
+// Directories that are not the member's own, or no longer.
+#include "guarantees.hpp"
+
+namespace keel::test {
+namespace {
+
+TEST_P(Guarantees, ADirectoryIsRefusedForAnotherMemberOrCluster) {
+  found();
+  write(1);
+  kill_all();
+  std::swap(disk(1), disk(2));
+  EXPECT_FALSE(cluster().start(1));
+  std::swap(disk(1), disk(2));
+  farm().server(1).options.cluster = "other";
+  EXPECT_EQ(code_of(cluster().start(1)), "wrong_cluster");
+  farm().server(1).options.cluster = "shop";
+  start_all();
+  expect_all_writes();
+}
+
+TEST_P(Guarantees, ADirectoryOfAnotherClusterWithTheSameNameAndMembersTakesNoPart) {
+  found();
+  write(30);
+  kill_all();
+  sim::SimMedia foreign = disk(1).copy(1);
+  found();
+  write(5);
+  kill_all();
+  std::swap(disk(1), foreign);
+  start(2);
+  EXPECT_FALSE(cluster().start(1) && count_on(1));
+  EXPECT_FALSE(count_on(2));
+  kill_all();
+  std::swap(disk(1), foreign);
+  start_all();
+  expect_all_writes();
+}
+
+TEST_P(Guarantees, AMemberWithAnEmptyDirectoryFormsNoMajorityWithOneThatLags) {
+  found();
+  cluster().kill(3);
+  write(5);
+  kill_all();
+  disk(1) = sim::SimMedia(1);
+  start(3);
+  (void)cluster().start(1);
+  farm().run_for(5s);
+  EXPECT_FALSE(count_on(3));
+  start(2);
+  EXPECT_EQ(must(count_on(3)), 5u);
+}
+
+TEST_P(Guarantees, ACopyFromBeforeTheLastStartFormsNoMajorityWithAMemberThatLags) {
+  found();
+  kill_all();
+  sim::SimMedia copy = disk(1).copy(1);
+  start_all();
+  expect_all_writes();
+  farm().run_for(2s);
+  cluster().kill(3);
+  write(4);
+  kill_all();
+  std::swap(disk(1), copy);
+  start(3);
+  EXPECT_FALSE(cluster().start(1) && count_on(1));
+  EXPECT_FALSE(count_on(3));
+  start(2);
+  EXPECT_EQ(must(count_on(3)), 5u);
+}
+
+TEST_P(Guarantees, AReplacedMachineThatBootsAgainIsRefusedAndCausesNoElection) {
+  found();
+  write(5);
+  cluster().kill(1);
+  sim::SimMedia old = disk(1).copy(1);
+  farm().lose_disk(1);
+  farm().run_for(3s);
+  start(1);
+  farm().run_for(5s);
+  cluster().kill(1);
+  const Term term = write(1).term;
+  std::swap(disk(1), old);
+  EXPECT_FALSE(cluster().start(1) && count_on(1));
+  farm().run_for(10s);
+  EXPECT_FALSE(is_ready(1));
+  EXPECT_EQ(write(1).term, term);
+}
+
+}  // namespace
+}  // namespace keel::test

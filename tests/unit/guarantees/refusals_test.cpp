@@ -1,0 +1,98 @@
+// What a group does not promise is refused with a named error.
+#include "guarantees.hpp"
+#include "keel/port/durable_machine.hpp"
+
+namespace keel::test {
+namespace {
+
+using testing::HasSubstr;
+
+struct DatabaseStub final : DurableMachine {
+  Index applied() override { return {}; }
+  void apply_with(std::span<Command>, Index, Finish, Completion<Replies>) override { ADD_FAILURE(); }
+  void restore_with(std::unique_ptr<SnapshotSource>, Index, Values, Completion<void>) override { ADD_FAILURE(); }
+  Result<Values> values() override { return Values(); }
+};
+
+struct MachineWithFiles final : SimpleMachine, Splittable {
+  Reply execute(const Command& /*command*/) override { return {}; }
+  [[nodiscard]] bool state_is_in_memory() const override { return false; }
+  Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& /*child*/) override { return nullptr; }
+};
+
+class GroupRefusals : public Guarantees {
+ protected:
+  template <class Machine>
+  void found_with() {
+    deploy({.members = 1});
+    farm().server(1).options.make_machine = [](const GroupInfo&) { return std::make_unique<Machine>(); };
+    cluster().found();
+  }
+  Result<void> split() {
+    return farm().wait<void>([&](auto done) { farm().on(1).split(GroupId(1), {2, "m"}, 10s, std::move(done)); });
+  }
+};
+INSTANTIATE_TEST_SUITE_P(Group, GroupRefusals, testing::Values(std::size_t{1}));
+
+TEST_P(GroupRefusals, ADatabaseStoreDoesNotStart) {
+  found_with<DatabaseStub>();
+  const auto member = cluster().member(1);
+  ASSERT_FALSE(member);
+  EXPECT_THAT(member.error().message, HasSubstr("cannot be a DurableMachine"));
+}
+
+TEST_P(GroupRefusals, AMachineWithItsOwnFilesIsNeitherSplitNorRecoveredFromItsWholeLog) {
+  found_with<MachineWithFiles>();
+  await_ready(1);
+  EXPECT_EQ(code_of(split()), "unsupported");
+  EXPECT_EQ(code_of(cluster().back_up(1, {.whole_log = true})), "unsupported");
+}
+
+TEST_P(GroupRefusals, AThreadedMachineIsNotSplit) {
+  found({.is_threaded = true});
+  EXPECT_EQ(code_of(split()), "unsupported");
+  expect_all_writes();
+}
+
+// A Replica starts, and fetches the rest from its leader. But in a shared log, the lost records may have had votes.
+TEST_P(GroupRefusals, AHostWhoseLogHasLostItsEndMustJoinAgain) {
+  found();
+  write(5, large);
+  farm().run_for(1min);
+  kill_all();
+  const Place place = place_of_write(1, 4);
+  std::vector<std::byte> bytes = disk(1).contents(place.file);
+  std::ranges::fill(std::span(bytes).subspan(place.offset), std::byte{0});
+  disk(1).put(place.file, bytes);
+  EXPECT_EQ(code_of(cluster().start(1)), "corrupt");
+  start(2);
+  start(3);
+  farm().lose_disk(1);
+  farm().run_for(5s);
+  start(1);
+  expect_all_writes();
+}
+
+TEST_P(GroupRefusals, AWholeHostHasNoBackup) {
+  found({.members = 1});
+  const auto saved =
+      farm().wait<BackupInfo>([&](auto done) { farm().host(1).core().group().save_for_backup({}, std::move(done)); });
+  EXPECT_EQ(code_of(saved), "unsupported");
+}
+
+TEST_P(GroupRefusals, ABackupOfAGroupIsNotRestoredAsReplicas) {
+  found({.members = 1});
+  const SavedState backup = must(cluster().back_up(1, {}));
+  EXPECT_THAT([&] { deploy_replicas({})->restore(backup); },
+              testing::ThrowsMessage<std::runtime_error>(HasSubstr("backup of a group")));
+}
+
+TEST_P(GroupRefusals, AHostsDirectoryIsNotRecoveredAsAReplica) {
+  found({.members = 1});
+  kill_all();
+  EXPECT_THAT([&] { deploy_replicas({.members = 1})->recover(cluster()); },
+              testing::ThrowsMessage<std::runtime_error>(HasSubstr("Host")));
+}
+
+}  // namespace
+}  // namespace keel::test
