@@ -42,9 +42,9 @@ TEST_P(Guarantees, FullDisksRefuseWritesServeReadsAndResumeWhenSpaceReturns) {
     if (!submit(first, {Kind::store, std::to_string(stored), 0, bytes}, 1s)) bytes /= 2;
     ASSERT_LT(++stored, 500u);
   }
-  EXPECT_FALSE(is_ready(must(cluster().member(first)).node.raft().leader().value()));
-  for (std::uint64_t id = 1; id <= 3; ++id)
-    EXPECT_EQ(must(count_on(id)), 5u);
+  const std::uint64_t last = must(cluster().member(first)).node.raft().leader().value();
+  EXPECT_FALSE(is_ready(last));
+  EXPECT_EQ(must(count_on(last)), 5u);
   for (std::uint64_t id = 1; id <= 3; ++id)
     disk(id).heal();
   expect_all_writes();

@@ -186,7 +186,8 @@ void boot_replaced_host(HostsScene& scene) {
   }
   join_with_empty_disk(site, id);
   site.await("recovery", [&] {
-    return site.host(id).core().group().node().status().not_ready ? "the new machine has not joined" : "";
+    const bool has_joined = site.runs(id) && !site.host(id).core().group().node().status().not_ready;
+    return has_joined ? "" : "the new machine has not joined";
   });
   scene.random.chance(0.5) ? scene.admin.settle() : site.pass_up_to(500ms);
   site.tell(id, "the old machine boots at " + old.computer.host);

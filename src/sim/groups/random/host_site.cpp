@@ -144,7 +144,9 @@ void HostSite::revive(std::uint64_t id) {
   if (is_up(id) && !may_stop_.contains(id)) fail("availability", fmt::format("host {} has stopped by itself", id));
   if (is_up(id)) journal_.count("hosts: stopped by their disks");
   tell(id, "starts");
-  require("recovery", fmt::format("the start of host {}", id), try_start(id));
+  const Result<void> started = try_start(id);
+  if (!started && started.error().message.contains("cannot join the cluster")) return tell(id, started.error().message);
+  require("recovery", fmt::format("the start of host {}", id), started);
   may_stop_.erase(id);
 }
 

@@ -59,7 +59,7 @@ class HostSite : public HostFarm {
   void refuse_split(std::uint64_t child, std::set<std::uint64_t> hosts) { refusal_ = {child, std::move(hosts)}; }
 
   void crash(std::uint64_t id);
-  // Heals the host's disk, and starts the host unless it runs.
+  // Heals the host's disk, and starts the host unless it runs. One that has not joined yet stays down while it reaches no other.
   void revive(std::uint64_t id);
   // Until its next start, this host may stop by itself.
   void expect_failure(std::uint64_t id) { may_stop_.insert(id); }
