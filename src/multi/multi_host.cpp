@@ -100,6 +100,7 @@ void MultiHost::open(Completion<void> done) {
   };
   log_ = std::make_shared<shared::SharedLog>(disk_.emplace(core_.disk(), std::string(prefix_of_shared_log)), executor_,
                                              log, LogIdentity{cluster, GroupId(), NodeId(options_.id)}, failed);
+  log_->cache().allow_bytes(budget_.caches);
   mark_ = std::make_unique<MarkKeeper>(core_.disk(), cluster, *log_, failed);
   opened_ = std::move(done);
   mark_->open_log([this, cluster](Result<void> opened) {

@@ -11,6 +11,7 @@ namespace {
 // A read takes the runs that lie this close together. Others' carriers between them are read in vain.
 constexpr std::uint64_t widest_gap = 16;
 constexpr std::size_t read_at_once = 1u << 20;
+constexpr std::size_t cached_at_once = 64;  // carriers in one task
 
 }  // namespace
 
@@ -115,8 +116,9 @@ void GroupLog::took(std::unique_ptr<Reading> reading, const Result<std::vector<E
     if (!tries_again) taken = std::unexpected(carriers.error());
   } else {
     for (auto each = carriers->begin(); each != carriers->end() && taken && !reading->is_full; ++each)
-      taken = take_run(*reading, *each);
+      taken = take_run(*reading, each->index, each->payload.bytes());
   }
+  if (taken) taken = take_cached(*reading);
   if (taken && !reading->is_full) return read_more(std::move(reading));
   if (reading->entries.empty()) return reading->done(std::unexpected(std::move(taken).error()));
   reading->done(std::move(reading->entries));
@@ -149,10 +151,21 @@ void GroupLog::replace(Entry entry, Completion<void> done) {
        });
 }
 
-Result<void> GroupLog::take_run(Reading& reading, const Entry& carrier) const {
+// A task for each small carrier would cost more than its entries.
+Result<void> GroupLog::take_cached(Reading& reading) {
+  for (std::size_t count = 0; count < cached_at_once && !reading.is_full; ++count) {
+    const PlacedRun* const run = group_.run_with(reading.next());
+    const ByteView frames = run == nullptr ? ByteView() : log_.cache().find(run->place.carrier);
+    if (frames.empty()) break;
+    if (auto taken = take_run(reading, run->place.carrier, frames); !taken) return taken;
+  }
+  return {};
+}
+
+Result<void> GroupLog::take_run(Reading& reading, Index carrier, ByteView frames) const {
   const PlacedRun* run = group_.run_with(reading.next());
-  if (run == nullptr || run->place.carrier != carrier.index) return {};
-  auto entries = decode_frames(carrier.payload.bytes());
+  if (run == nullptr || run->place.carrier != carrier) return {};
+  auto entries = decode_frames(frames);
   if (!entries) return std::unexpected(std::move(entries).error());
   for (Entry& entry : *entries) {
     if (entry.index != reading.next() || entry.index > run->entries.last) continue;

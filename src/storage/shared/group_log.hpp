@@ -34,7 +34,8 @@ class GroupLog final : public LogStore {
   void read_more(std::unique_ptr<Reading> reading);
   void took(std::unique_ptr<Reading> reading, const Result<std::vector<Entry>>& carriers);
   void rescue(std::unique_ptr<Reading> reading, const PlacedRun& run);
-  [[nodiscard]] Result<void> take_run(Reading& reading, const Entry& carrier) const;
+  [[nodiscard]] Result<void> take_run(Reading& reading, Index carrier, ByteView frames) const;
+  [[nodiscard]] Result<void> take_cached(Reading& reading);
   void answer_later(std::unique_ptr<Reading> reading, Error why);
 
   SharedLog& log_;

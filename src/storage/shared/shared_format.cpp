@@ -150,7 +150,7 @@ Payload encode(const Head& head, ByteView changes) {
   store(bytes + 1, static_cast<std::uint8_t>(head.casts_doubt));
   store(bytes + 2, head.first.value());
   store(bytes + 10, head.at.value());
-  std::ranges::copy(changes, bytes + head_prefix_bytes);
+  std::copy_n(changes.data(), changes.size(), bytes + head_prefix_bytes);
   return payload;
 }
 
@@ -173,7 +173,7 @@ Result<Head> decode_head(ByteView bytes) {
 
 Result<std::vector<Entry>> decode_frames(ByteView frames) {
   const BlockPtr block(Block::make(frames.size()));
-  std::ranges::copy(frames, block->data());
+  std::copy_n(frames.data(), frames.size(), block->data());
   std::vector<Entry> entries;
   for (std::size_t at = 0; at < frames.size();) {
     auto entry = wire::decode_frame(*block, at, frames.size());

@@ -159,7 +159,7 @@ void SharedLog::carry(std::span<const Entry> entries, Change& change) {
     Payload frames = Payload::with_size(size);
     std::byte* end = frames.mutable_bytes().data();
     for (const Entry& entry : entries.first(count))
-      end = std::ranges::copy(entry.payload.frame(), end).out;
+      end = std::copy_n(entry.payload.frame().data(), entry.payload.frame().size(), end);
     change.runs.push_back({{entries.front().index, entries[count - 1].index}, carry(std::move(frames))});
     entries = entries.subspan(count);
   }

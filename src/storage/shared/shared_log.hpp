@@ -73,6 +73,7 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   void read(IndexRange carriers, std::size_t max_bytes, Completion<std::vector<Entry>> done);
   // The same for one carrier. A small one may come from the cache.
   void read(const Place& place, Completion<std::vector<Entry>> done);
+  [[nodiscard]] SmallCarriers& cache() { return small_; }
   // As DamagedEntry::read.
   void read_damaged(Index carrier, Completion<std::vector<Entry>> done);
 

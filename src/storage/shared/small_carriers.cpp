@@ -1,6 +1,7 @@
 #include "storage/shared/small_carriers.hpp"
 
 #include <iterator>
+#include <ranges>
 #include <utility>
 
 #include "storage/shared/shared_format.hpp"
@@ -9,20 +10,22 @@ namespace keel::shared {
 
 void SmallCarriers::keep(std::span<const Entry> entries) {
   if (entries.empty()) return;
+  const auto kept_of = [](const Entry& entry) {
+    return entry.kind == carrier_kind && entry.payload.size() <= max_carrier_bytes ? entry.payload.bytes() : ByteView();
+  };
   Part part{entries.front().index};
   part.ends.reserve(entries.size());
-  for (const Entry& entry : entries) {
-    const ByteView bytes = entry.payload.bytes();
-    if (entry.kind == carrier_kind && bytes.size() <= max_carrier_bytes)
-      part.bytes.insert(part.bytes.end(), bytes.begin(), bytes.end());
-    part.ends.push_back(static_cast<std::uint32_t>(part.bytes.size()));
-  }
-  if (part.bytes.empty()) return;
-  part.bytes.shrink_to_fit();
+  std::size_t size = 0;
+  for (const Entry& entry : entries)
+    part.ends.push_back(static_cast<std::uint32_t>(size += kept_of(entry).size()));
+  if (size == 0) return;
+  part.bytes.reserve(size);
+  for (const ByteView bytes : entries | std::views::transform(kept_of))
+    part.bytes.insert(part.bytes.end(), bytes.data(), bytes.data() + bytes.size());
   if (const auto same = parts_.find(part.first); same != parts_.end()) forget(same);
   bytes_ += part.cost();
   parts_.emplace(entries.front().index, by_use_.insert(by_use_.end(), std::move(part)));
-  while (bytes_ > max_bytes)
+  while (bytes_ > max_bytes_)
     forget(parts_.find(by_use_.front().first));
   if (expiry_ == TimerId()) expiry_ = executor_.at(executor_.now() + lifetime, [this] { expire(); });
 }
@@ -45,23 +48,23 @@ void SmallCarriers::expire() {
     forget(parts_.begin());
 }
 
-std::optional<Entry> SmallCarriers::find(Index carrier) {
+ByteView SmallCarriers::find(Index carrier) {
   const auto after = parts_.upper_bound(carrier);
-  if (after == parts_.begin()) return std::nullopt;
+  if (after == parts_.begin()) return {};
   const auto part = std::prev(after)->second;
   const std::size_t place = carrier - part->first;
-  if (place >= part->ends.size()) return std::nullopt;
+  if (place >= part->ends.size()) return {};
   const std::size_t begin = place == 0 ? 0 : part->ends[place - 1];
-  if (begin == part->ends[place]) return std::nullopt;
+  if (begin == part->ends[place]) return {};
   by_use_.splice(by_use_.end(), by_use_, part);
   was_used_ = true;
-  const ByteView bytes = ByteView(part->bytes).subspan(begin, part->ends[place] - begin);
-  return Entry{carrier, Term(), carrier_kind, Payload::copy_of(bytes)};
+  return ByteView(part->bytes).subspan(begin, part->ends[place] - begin);
 }
 
 void SmallCarriers::read(Index carrier, Completion<std::vector<Entry>> done) {
-  if (auto found = find(carrier)) {
-    return executor_.post([entry = std::move(*found), done = std::move(done)]() mutable { done(std::vector{entry}); });
+  if (const ByteView found = find(carrier); !found.empty()) {
+    Entry entry{carrier, Term(), carrier_kind, Payload::copy_of(found)};
+    return executor_.post([entry = std::move(entry), done = std::move(done)]() mutable { done(std::vector{entry}); });
   }
   waiting_.emplace(carrier, std::move(done));
   read_next();
@@ -78,9 +81,9 @@ void SmallCarriers::read_next() {
             [this, first](const Result<std::vector<Entry>>& entries) { took(first, entries); });
 }
 
-// A completion may close or destroy this object, so each runs in a task of its own.
+// A completion may close or destroy this object, so each runs in a task of its own. The next read is chosen after those, when
+// their groups have asked for more: otherwise it would turn to other groups, and each set would go through the log by itself.
 void SmallCarriers::took(Index first, const Result<std::vector<Entry>>& entries) {
-  is_reading_ = false;
   read_until_ = entries ? entries->back().index : first;
   if (entries) keep(*entries);
   for (auto each = waiting_.lower_bound(first); each != waiting_.end() && each->first <= read_until_;) {
@@ -88,7 +91,11 @@ void SmallCarriers::took(Index first, const Result<std::vector<Entry>>& entries)
     executor_.post([own = std::move(own), done = std::move(each->second)]() mutable { done(std::move(own)); });
     each = waiting_.erase(each);
   }
-  read_next();
+  executor_.post([this, is_open = is_open_] {
+    if (!*is_open) return;
+    is_reading_ = false;
+    read_next();
+  });
 }
 
 }  // namespace keel::shared

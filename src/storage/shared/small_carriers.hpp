@@ -1,9 +1,9 @@
 #pragma once
 
+#include <algorithm>
 #include <list>
 #include <map>
 #include <memory>
-#include <optional>
 #include <vector>
 
 #include "keel/port/executor.hpp"
@@ -19,7 +19,6 @@ namespace keel::shared {
 class SmallCarriers {
  public:
   static constexpr std::size_t max_carrier_bytes = 8u << 10;
-  static constexpr std::size_t max_bytes = 64u << 20;
   static constexpr std::size_t read_at_once = 256u << 10;
   // All are forgotten when none was read for this long.
   static constexpr Duration lifetime = std::chrono::minutes(1);
@@ -29,6 +28,10 @@ class SmallCarriers {
   SmallCarriers(const SmallCarriers&) = delete;
   SmallCarriers& operator=(const SmallCarriers&) = delete;
 
+  // The cache may always have 64 MiB.
+  void allow_bytes(std::size_t bytes) { max_bytes_ = std::max(max_bytes_, bytes); }
+  // The carrier's payload until the next task; empty if it is not kept.
+  [[nodiscard]] ByteView find(Index carrier);
   // `entries` are consecutive ones of the log.
   void keep(std::span<const Entry> entries);
   // The log has cut off these entries, and uses their indexes again.
@@ -37,7 +40,10 @@ class SmallCarriers {
   void read(Index carrier, Completion<std::vector<Entry>> done);
   [[nodiscard]] std::size_t reads_waiting() const { return waiting_.size(); }
   // Close the log too: no read may complete afterwards.
-  void close() { executor_.cancel(std::exchange(expiry_, TimerId())); }
+  void close() {
+    executor_.cancel(std::exchange(expiry_, TimerId()));
+    *is_open_ = false;
+  }
 
  private:
   // Consecutive entries of the log. Those that are no small carriers have no bytes.
@@ -50,7 +56,6 @@ class SmallCarriers {
   };
   using Parts = std::map<Index, std::list<Part>::iterator>;
 
-  [[nodiscard]] std::optional<Entry> find(Index carrier);
   void read_next();
   void took(Index first, const Result<std::vector<Entry>>& entries);
   void forget(Parts::iterator part);
@@ -61,11 +66,13 @@ class SmallCarriers {
   std::list<Part> by_use_;  // the one that was used last is at the end
   Parts parts_;             // by their first entry
   std::size_t bytes_ = 0;
+  std::size_t max_bytes_ = 64u << 20;
   std::multimap<Index, Completion<std::vector<Entry>>> waiting_;
   Index read_until_;
   bool is_reading_ = false;
   bool was_used_ = false;  // since the timer was set
   TimerId expiry_;
+  const std::shared_ptr<bool> is_open_ = std::make_shared<bool>(true);
 };
 
 }  // namespace keel::shared
