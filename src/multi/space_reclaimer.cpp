@@ -33,13 +33,15 @@ void SpaceReclaimer::tick(std::uint64_t small_bytes, bool is_nearly_full) {
 bool SpaceReclaimer::is_due(const HostedGroup& group, std::uint64_t small_bytes, bool is_nearly_full) {
   if (group.raft() == nullptr) return false;
   const std::vector<SnapshotInfo> stored = group.node()->snapshots();
-  if (largest_of(stored) <= small_bytes) {
+  // A snapshot that was kept for a reader holds the log after it, and goes only when another is saved.
+  const bool has_extra = stored.size() > 2;
+  if (largest_of(stored) <= small_bytes && !has_extra) {
     remove(group.id());
     return false;
   }
   const Index newest = stored.back().base.position.index;
   const Index deletion = group.machine().shrunk_at();
-  const bool has_shrunk = deletion > newest || is_much_smaller(stored.back().bytes, largest_of(stored));
+  const bool has_shrunk = has_extra || deletion > newest || is_much_smaller(stored.back().bytes, largest_of(stored));
   const Instant now = executor_.now();
   Wait& wait = waits_[group.id()];
   // A group that keeps taking regular snapshots needs none by age.

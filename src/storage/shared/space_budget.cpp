@@ -2,6 +2,8 @@
 
 #include <limits>
 
+#include "storage/wal/segment_parity.hpp"
+
 namespace keel::shared {
 namespace {
 
@@ -43,7 +45,11 @@ bool SpaceBudget::wants_cleaning(std::uint64_t left, const Contents& log) {
 }
 
 bool SpaceBudget::allows_copying(std::uint64_t left, std::uint64_t bytes) {
-  const std::uint64_t needed = bytes + std::min(bytes, largest_carrier_) + (segment_ / 16);
+  // `left` includes the end of each segment, which has the trailer, and stays empty where the next batch does not fit.
+  constexpr std::uint64_t trailer = parity_bytes + trailer_bytes;
+  const std::uint64_t unused_end = std::min(bytes, std::max(largest_carrier_, segment_ / 8)) + trailer;
+  const std::uint64_t ends = (bytes + segment_ - 1) / segment_;
+  const std::uint64_t needed = bytes + (ends * unused_end) + trailer + (segment_ / 16);
   needed_to_copy_ = left < needed ? needed : 0;
   return left >= needed;
 }
