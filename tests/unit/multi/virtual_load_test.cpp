@@ -145,6 +145,37 @@ TEST(GroupMemory, AHostReceivesFewLargeSnapshotsAtATime) {
   EXPECT_TRUE(hosts.list(3, {.only = GroupFilter::unhealthy}).groups.empty());
 }
 
+TEST(GroupMemory, TransfersFromDeadHostsMakeWayForOthers) {
+  constexpr std::uint64_t stuck = multi::GroupLoop::max_receiving;
+  const std::string key(150'000, 'a');
+  VirtualHosts hosts(1, 1, {.delay = 20ms});
+  hosts.found(5, [](HostOptions& options) { options.segment_bytes = 1u << 20; });
+  hosts.create_many(stuck, {3, 4, 5});
+  ASSERT_TRUE(hosts.create({stuck + 1, {1, 2, 3}}));
+  hosts.kill(3);
+  for (std::uint64_t group = 1; group <= stuck + 1; ++group) {
+    for (int count = 1; count <= 5; ++count)
+      ASSERT_EQ(hosts.add(group <= stuck ? 4 : 1, group, key), std::to_string(count));
+  }
+  hosts.kill(1);
+  hosts.kill(2);
+  hosts.run_for(10s);
+  hosts.server(3).computer.media.slow_down(100ms);
+  hosts.start(3);
+  const auto receives = [&](std::uint64_t group) {
+    const Node* const node = hosts.replica(3, group)->node();
+    return node != nullptr && node->status().snapshot_bytes_wanted > 0;
+  };
+  ASSERT_TRUE(
+      hosts.run_until([&] { return std::ranges::all_of(std::views::iota(std::uint64_t{1}, stuck + 1), receives); }));
+  hosts.kill(4);
+  hosts.kill(5);
+  hosts.server(3).computer.media.heal();
+  hosts.start(1);
+  hosts.start(2);
+  EXPECT_EQ(hosts.get(3, stuck + 1, key, 20s), "5");
+}
+
 struct CostOfHost {
   double messages = 0;  // per second, like the rest
   double beats = 0;

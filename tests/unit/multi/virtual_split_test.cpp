@@ -94,9 +94,12 @@ TEST_P(DisputedSplit, ASplitIsAbandonedIfOneMachineRefusesAndOneHostIsDead) {
   kill(3);
   failing_ = {2};
   Result<void> result;
-  on(1).split(GroupId(1), {2, "m"}, 1min, [&](const Result<void>& ended) { result = ended; });
+  on(2).split(GroupId(1), {2, "m"}, 1min, [&](const Result<void>& ended) { result = ended; });
   run_for(5s);
   EXPECT_EQ(replica(1, 2), nullptr) << "a child that may be given up must not serve";
+  start(1);
+  run_for(3s);
+  EXPECT_EQ(replica(1, 2), nullptr);
   EXPECT_EQ(add(1, 1, "z", 1min), "2") << "'elsewhere' would make the caller repeat a command that is applied";
   EXPECT_EQ(add(2, 1, "z"), "3");
   EXPECT_EQ(code_of(result), ErrorCode::no_quorum);
