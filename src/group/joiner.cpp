@@ -75,7 +75,7 @@ void Joiner::take_step() {
   // and keeps that member's address.
   if (self != nullptr && self->directory == status.directory && status.raft.commit >= status.members_index)
     is_added_ = self->added != Index() || self->address == address_;
-  if (self == nullptr && has_log(parts_.node)) is_added_ = true;  // and perhaps removed since
+  if (may_be_added_ && self == nullptr && has_log(parts_.node)) is_added_ = true;  // and perhaps removed since
   if (!is_added_) return request_invitation();
   if (status.is_joining) return follow_log();
   if (self == nullptr) return tell("this node was removed before it had joined; start it with an empty directory");
@@ -181,17 +181,19 @@ void Joiner::ask(const std::string& target, std::optional<std::string> changes, 
     body = json.add("changes", *changes).text();
   }
   auto answered = [this, name = fmt::format("{}:{}", port.address.host, port.address.port),
-                   next = std::move(next)](Result<AdminReply> reply) mutable {
+                   is_change = changes.has_value(), next = std::move(next)](Result<AdminReply> reply) mutable {
     executor_.cancel(std::exchange(timer_, TimerId()));
     if (reply && reply->status == 200) return next(*reply);
-    if (reply && std::exchange(are_members_new_, false) && is_refused_with(*reply, ErrorCode::conflict))
-      return continue_after(pause_after_other_change);
+    const bool is_conflict = reply && is_refused_with(*reply, ErrorCode::conflict);
+    may_be_added_ = may_be_added_ || (is_change && !is_conflict);
+    if (std::exchange(are_members_new_, false) && is_conflict) return continue_after(pause_after_other_change);
     if (reply && is_final(*reply)) {
       const ErrorCode code = taken_since_ ? ErrorCode::exists : ErrorCode::invalid;
       return parts_.node.give_up_joining({code, "cannot join the cluster: " + refusal_in(*reply)});
     }
-    tell(
-        fmt::format("cannot join yet: {}: {}; trying again", name, reply ? refusal_in(*reply) : reply.error().message));
+    tell(fmt::format("cannot join yet: {}: {}; trying again{}", name,
+                     reply ? refusal_in(*reply) : reply.error().message,
+                     is_conflict ? ". If this lasts, that member lags: join through another one" : ""));
     port_ = (port_ + 1) % ports_.size();
     continue_soon();
   };

@@ -60,6 +60,7 @@ class Joiner {
   const NodeId id_;
   std::size_t port_ = 0;                   // the one that is asked
   bool is_added_ = false;                  // the cluster has accepted the request, which is never made again
+  bool may_be_added_ = false;              // a request has ended without a clear answer
   bool was_interrupted_ = false;           // by a restart, after it was added
   Duration election_timeout_{};            // of the cluster, as far as known
   Index members_index_;                    // of the last invitation; 0 at format level 1

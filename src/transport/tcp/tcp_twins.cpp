@@ -14,11 +14,23 @@ namespace {
 
 constexpr std::size_t max_twins = 4;  // connections with the same id and purpose
 
+using AcceptedConnections = std::vector<std::shared_ptr<TcpInbound>>;
+
+// The clone of a sole voter elects itself, so leading proves nothing for a directory that may have an original elsewhere.
+bool is_proven_leader(const TcpInbound& connection, const Member* member, const AcceptedConnections& all) {
+  if (!connection.has_led() || member == nullptr || connection.directory() == member->directory) return false;
+  return std::ranges::none_of(all, [&](const auto& each) {
+    return each->peer() == connection.peer() && each->directory() == connection.directory() &&
+           each->reached_at() != connection.reached_at();
+  });
+}
+
 // Of two machines with one id, the one with the higher rank is the member.
-std::tuple<Index, bool, bool> rank_of(const TcpInbound& connection, const Member* member) {
-  if (member == nullptr) return {connection.added(), false, connection.has_led()};
+std::tuple<Index, bool, bool> rank_of(const TcpInbound& connection, const Member* member,
+                                      const AcceptedConnections& all) {
+  if (member == nullptr) return {connection.added(), false, false};
   return {std::max(connection.added(), member->added), connection.directory() == member->directory,
-          connection.has_led()};
+          is_proven_leader(connection, member, all)};
 }
 
 bool was_replaced(const TcpInbound& connection, const Member* member) {
@@ -101,7 +113,7 @@ const TcpInbound* TcpHub::best_connection_from(NodeId node) const {
   const TcpInbound* best = nullptr;
   for (const auto& each : inbound_) {
     if (each->peer() != node || each->directory() == Incarnation()) continue;
-    if (best == nullptr || rank_of(*best, member) < rank_of(*each, member)) best = each.get();
+    if (best == nullptr || rank_of(*best, member, inbound_) < rank_of(*each, member, inbound_)) best = each.get();
   }
   return best;
 }
@@ -110,7 +122,8 @@ const TcpInbound* TcpHub::best_connection_from(NodeId node) const {
 // machine with this id has led.
 const TcpInbound* TcpHub::leader_among(NodeId node) const {
   const TcpInbound* const best = best_connection_from(node);
-  const bool counts = best != nullptr && best->has_led() && !best->reached_at().empty();
+  const bool counts =
+      best != nullptr && is_proven_leader(*best, find_member(node), inbound_) && !best->reached_at().empty();
   return counts && !was_replaced(*best, find_member(node)) ? best : nullptr;
 }
 
@@ -160,7 +173,7 @@ void TcpHub::choose_machine(NodeId node) {
   std::vector<std::string> replaced;
   for (const auto& each : inbound_) {
     if (best == nullptr || each->peer() != node || each->directory() == Incarnation()) continue;
-    if (rank_of(*each, member) < rank_of(*best, member) && each->reached_at() != best->reached_at())
+    if (rank_of(*each, member, inbound_) < rank_of(*best, member, inbound_) && each->reached_at() != best->reached_at())
       replaced.push_back(each->reached_at());
   }
   const bool is_preferred = best != nullptr && (!replaced.empty() || leader_among(node) != nullptr);

@@ -20,10 +20,11 @@ class LateJoin : public Histories {
   }
   void remove_once_joined(std::uint64_t id) {
     ASSERT_TRUE(run_until([&] { return is_voter(id); }));
-    must(await<Index>([&](auto done) {
-      leader_->process->host.group().calls().change_members({{.id = NodeId(id), .role = MemberRole::none}}, {},
-                                                            std::move(done));
-    }));
+    change({.id = NodeId(id), .role = MemberRole::none});
+  }
+  void change(const MemberChange& member) {
+    must(await<Index>(
+        [&](auto done) { leader_->process->host.group().calls().change_members({member}, {}, std::move(done)); }));
   }
   void join_through(Server& joiner, std::uint64_t id) {
     joiner.options.join_through = {host_of(id) + ":9101"};
@@ -59,6 +60,15 @@ TEST_P(LateJoin, ANodeWhoseAnswerWasLostDoesNotAskAgainAfterItsRemoval) {
   run_for(185s);
   set_cut(follower_, 4, false);
   EXPECT_FALSE(run_until([&] { return is_member(4); }, 20s)) << logs();
+}
+
+TEST_P(LateJoin, ANodeJoinsRightAfterItsIdWasRemoved) {
+  begin();
+  change({.id = NodeId(4), .role = MemberRole::learner, .address = host_of(4) + ":7101"});
+  run_for(3s);
+  change({.id = NodeId(4), .role = MemberRole::none});
+  join_through(add_server(4, {}), follower_);
+  EXPECT_TRUE(run_until([&] { return is_voter(4); })) << logs();
 }
 
 TEST_P(LateJoin, NodesThatAskAtOnceAllJoinSoon) {

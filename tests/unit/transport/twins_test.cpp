@@ -120,6 +120,18 @@ TEST_F(Twins, MessagesGoToTheConfiguredAddressAndNotToAClone) {
   EXPECT_EQ(clone.received() + replaced_.received(), 0);
 }
 
+TEST_F(Twins, ACloneThatHasElectedItselfGetsNoMessages) {
+  const TwinMachine member(fabric_, time_, 2, "10.0.0.2");
+  TwinMachine clone(fabric_, time_, 2, "10.0.0.4");
+  for (int round = 0; round < 2; ++round) {
+    wait();
+    first_.send(Incarnation(11), Index());
+    wait();
+    clone.send_heartbeat(Incarnation(22), Index(5), Incarnation(11));
+  }
+  EXPECT_EQ(member.received(), 2);
+}
+
 TEST_F(Twins, ALinkFollowsALeaderThatHasMovedAlthoughAnotherMachineAnswersAtItsOldAddress) {
   const TwinMachine silent(fabric_, time_, 2, "10.0.0.2");
   TwinMachine leader(fabric_, time_, 2, "10.0.0.4");
