@@ -97,8 +97,9 @@ SplitOutcome Catalogue::outcome_of(GroupId child, Index created) const {
   if (const Listing* const listing = find(child); listing != nullptr && listing->origin.created == created)
     return listing->is_unborn ? SplitOutcome::open : SplitOutcome::made;
   if (!state_.removed.contains(child)) return SplitOutcome::refused;
-  const auto known = state_.removed_origins.find(child);
-  if (known == state_.removed_origins.end()) return SplitOutcome::forgotten;
+  const auto& origins = unsaved_origins_.contains(child) ? unsaved_origins_ : state_.removed_origins;
+  const auto known = origins.find(child);
+  if (known == origins.end()) return SplitOutcome::forgotten;
   return known->second == created ? SplitOutcome::made : SplitOutcome::refused;
 }
 
@@ -272,7 +273,8 @@ Result<void> Catalogue::remove(const Listing& listing) {
 }
 
 void Catalogue::record_removal(GroupId id) {
-  if (level_ >= format_with_histories) state_.removed_origins[id] = state_.groups.at(id).origin.created;
+  auto& origins = level_ >= format_with_histories ? state_.removed_origins : unsaved_origins_;
+  origins[id] = state_.groups.at(id).origin.created;
   state_.removed.insert(id);
   erase(id);
 }

@@ -58,6 +58,8 @@ class Catalogue final : public SimpleMachine {
   const std::function<void()> changed_;
   Listings state_;
   std::uint32_t level_ = 0;  // the format level of the command that is being executed
+  std::map<GroupId, Index>
+      unsaved_origins_;  // Listings::removed_origins below format level 3, whose snapshots have no place for them
   std::set<GroupId> changing_;
   std::set<GroupId> touched_;
 };

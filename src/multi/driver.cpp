@@ -10,6 +10,7 @@ namespace {
 // In election timeouts: how long a parent stays paused if too few founders are left, and if they are up but report nothing.
 constexpr int patience_without_founders = 10;
 constexpr int patience_with_founders = 120;
+constexpr int patience_without_reports = 600;  // all state machines may have failed, or still be saving a large child
 
 std::unexpected<Error> not_now() { return fail(ErrorCode::no_leader, "not now"); }
 
@@ -185,18 +186,19 @@ void Driver::append_split(const Listing& child) {
       goal.group, [origin](HostedGroup& parent, Completion<void> done) { done(parent.propose_split(origin)); },
       [this, goal, origin](const Result<void>& proposed) {
         const bool is_full = !proposed && proposed.error().code == ErrorCode::overloaded;
-        is_full&& may_abandon_splits(needs_.format) ? report(goal, Catalogue::refusal(origin, proposed.error()))
-                                                    : end(goal, false);
+        if (!is_full || !may_abandon_splits(needs_.format)) return end(goal, false);
+        report(goal, Catalogue::refusal(origin, proposed.error()));
       });
 }
 
 void Driver::abandon_if_hopeless(const Listing& child) {
   const Origin& origin = child.origin;
   const bool has_paused = !child.born_on.empty() || needs_.catalogue.state().refused_on.contains(origin.group);
-  if (!has_paused || !may_abandon_splits(needs_.format) || needs_.steward.find(origin.parent) == nullptr) return;
+  if (!may_abandon_splits(needs_.format) || needs_.steward.find(origin.parent) == nullptr) return;
   const Instant now = needs_.executor.now();
   Pause& pause = pauses_[origin.group];
-  if (pause.created != origin.created) pause = {origin.created, now, now};
+  if (pause.created != origin.created) pause = {origin.created, now, now, now};
+  if (!has_paused) pause.began = pause.last_possible = now;
   const auto counts = [&](NodeId host) {
     if (std::ranges::binary_search(child.born_on, host)) return true;
     return needs_.links.is_up(host) && child.holders.at(host) == origin.created &&
@@ -204,8 +206,9 @@ void Driver::abandon_if_hopeless(const Listing& child) {
   };
   if (std::ranges::count_if(origin.founders, counts) > std::ssize(origin.founders) / 2) pause.last_possible = now;
   const Duration timeout = needs_.options.election_timeout;
-  const Instant due = std::min(pause.last_possible + patience_without_founders * timeout,
-                               pause.began + patience_with_founders * timeout);
+  const Instant due =
+      std::min({pause.last_possible + patience_without_founders * timeout,
+                pause.began + patience_with_founders * timeout, pause.listed + patience_without_reports * timeout});
   const Goal goal{origin.group, Request::Kind::refuse, origin.created};
   if (now < due || !begin(goal)) return;
   report(goal,

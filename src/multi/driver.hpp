@@ -37,10 +37,11 @@ class Driver {
     auto operator<=>(const Goal&) const = default;
   };
 
-  // Of a split for which some replica of the parent has paused.
+  // Of a split that is open.
   struct Pause {
     Index created;
-    Instant began;
+    Instant listed;
+    Instant began;          // with the first report of a founder
     Instant last_possible;  // when a majority of the founders last seemed able to make the child
   };
 

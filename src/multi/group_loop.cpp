@@ -80,7 +80,11 @@ void GroupLoop::tick(Tick tick) {
     backlog_.look(group);
   }
   backlog_.end_tick(shared_.executor.now());
-  reclaimer_.tick(std::max<std::uint64_t>(share_of_log() / 8, 16u << 10), space() != Sleepers::Space::to_lead);
+  const auto is_full = [](const auto& peer) {
+    return peer.second.is_up && peer.second.capacity >= Capacity::only_deletions;
+  };
+  const bool is_nearly_full = space() != Sleepers::Space::to_lead || std::ranges::any_of(links_.peers(), is_full);
+  reclaimer_.tick(is_nearly_full ? 1u << 10 : std::max<std::uint64_t>(share_of_log() / 8, 16u << 10), is_nearly_full);
   sleepers_.set_space(space());
   sleepers_.tick();
   if (tick.balances || tick.is_draining) balancer_.tick(tick.leads_on_other_loops, tick.is_draining);

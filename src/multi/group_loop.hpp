@@ -92,6 +92,7 @@ class GroupLoop final : private HostedGroup::Listener {
   void on_notes(NodeId host, const Beat& beat) { sleepers_.on_notes(host, beat); }
   void on_lost_messages(NodeId host) { sleepers_.on_lost_messages(host); }
   void on_dropped_queue(NodeId host, GroupId group) { links_.report_unreachable(group, host); }
+  void on_capacity(NodeId host, Capacity capacity) { links_.set_capacity(host, capacity); }
   void on_host_gone(NodeId host);
   void on_host_back(NodeId host);
   void on_lapse(NodeId host) { sleepers_.on_lapse(host); }
@@ -121,6 +122,7 @@ class GroupLoop final : private HostedGroup::Listener {
   void on_event(HostedGroup& group, const NodeEvent& event) override;
   [[nodiscard]] NodeOptions node_options() override;
   [[nodiscard]] std::uint64_t share_of_log() const override;
+  [[nodiscard]] Capacity capacity_of(const Cluster& group) const override { return links_.capacity_of(group); }
 
   const HostOptions& options_;
   const HostsFormat& format_;

@@ -67,13 +67,21 @@ void HostLinks::beat(const Beat& own) {
   flush();
 }
 
+// However short the break was, both sides may have missed that a sleeping group has lost its leader.
+void HostLinks::set_cut_off(bool is_cut_off) {
+  if (!std::exchange(is_cut_off_, is_cut_off) || is_cut_off) return;
+  lapse();
+  for (const auto& [id, peer] : peers_)
+    listener_.on_lapse(id);
+}
+
 void HostLinks::lapse() {
   for (auto& [id, peer] : peers_)
     ++peer.next.lapses;
 }
 
 void HostLinks::send(PeerMessage message) {
-  if (connections_ == nullptr) return;
+  if (connections_ == nullptr || is_cut_off_) return;
   ++sent_messages_;
   const bool waits =
       is_bulk(message) && (queues_.contains(message.to) || connections_->bulk_backlog(message.to) >= window_bytes);
@@ -116,7 +124,7 @@ void HostLinks::flush() {
 }
 
 void HostLinks::on_message(PeerMessage message) {
-  if (connections_ == nullptr) return;
+  if (connections_ == nullptr || is_cut_off_) return;
   if (message.group != group_of_beats) return listener_.on_group_message(std::move(message));
   const auto* carrier = std::get_if<DataRequest>(&message.body);
   if (carrier == nullptr) return;

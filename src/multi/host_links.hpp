@@ -50,6 +50,10 @@ class HostLinks final : public TransportReceiver {
   void start(TcpHub& connections, NodeId self, ClusterId cluster, Incarnation directory, std::uint64_t run);
   void stop() { connections_ = nullptr; }
 
+  // While it is cut off, no message of a group and no beat is sent or delivered.
+  void set_cut_off(bool is_cut_off);
+  [[nodiscard]] bool is_cut_off() const { return is_cut_off_; }
+
   // With each heartbeat interval. `hosts`: all that there are.
   void tick(std::span<const Member> hosts, Duration timeout);
   // Sends a beat to every host. The run, the lapses and the notes of `own` are ignored.
@@ -94,6 +98,7 @@ class HostLinks final : public TransportReceiver {
   std::uint64_t sent_messages_ = 0;
   std::uint64_t dropped_queues_ = 0;
   Instant ticked_at_{};
+  bool is_cut_off_ = false;
   bool is_flush_posted_ = false;
 };
 

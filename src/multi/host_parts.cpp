@@ -15,7 +15,14 @@ GroupList HostParts::list(const GroupQuery& query) const {
           .catalogue_problem = catalogue_replica.node().status().not_ready};
 }
 
+Error HostParts::no_space_error() {
+  return {ErrorCode::overloaded,
+          "this host's disk has no space left, so its groups are cut off from the other hosts: free disk space, or "
+          "move or remove groups"};
+}
+
 std::optional<Error> HostParts::stall() const {
+  if (links.is_cut_off()) return no_space_error();
   if (disk_watch.is_stalled()) return Error{ErrorCode::no_leader, "this host's disk is not responding"};
   return loops.stalled() > 0 ? std::optional(Loops::stall_error()) : std::nullopt;
 }

@@ -15,6 +15,7 @@ struct HostParts {
   [[nodiscard]] GroupList list(const GroupQuery& query) const;
   // Why this host as a whole should get neither leaderships nor clients; empty if it is well.
   [[nodiscard]] std::optional<Error> stall() const;
+  [[nodiscard]] static Error no_space_error();
   // A replica's part of a backup.
   void save_for_backup(GroupId group, const BackupOptions& backup, Completion<BackupInfo> done);
   void read_backup(GroupId group, Index index, std::uint64_t offset, Completion<std::vector<std::byte>> done);

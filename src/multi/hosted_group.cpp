@@ -99,6 +99,7 @@ Result<void> HostedGroup::start_node() {
     log = (bridged_log_ = std::make_unique<BridgedLog>(shared_.bridge, shared_.gauge, stores_)).get();
     snapshots = (bridged_snapshots_ = std::make_unique<BridgedSnapshots>(shared_.bridge, stores_)).get();
   }
+  log = &log_.emplace(*log, [this] { return free_bytes_of_majority(); });
   const Pilot pilot{
       .transport = shared_.transport, .log = *log, .machine = *machine_, .snapshots = snapshots, .observer = this};
   const auto first_start = label_.is_founder() ? Node::bootstrap : Node::join;
@@ -111,13 +112,29 @@ Result<void> HostedGroup::start_node() {
   return {};
 }
 
+// A command that no majority can store would stay in the leader's log, and hold up the deletion or the move after it. So a group is
+// as full as its majority. A follower then gets enough for any entry but too little to lead, or the leader would hand over in vain.
+std::uint64_t HostedGroup::free_bytes_of_majority() const {
+  const std::uint64_t reserve = shared::SpaceBudget::min_free_bytes(shared_.options.segment_bytes);
+  const Capacity capacity = raft() == nullptr ? Capacity::all : shared_.listener.capacity_of(raft_->cluster());
+  if (capacity < Capacity::only_deletions) return ~std::uint64_t{0};
+  if (!leads()) return reserve + raft_->options().max_entry_bytes - 1;
+  return (capacity == Capacity::only_deletions ? reserve : reserve - (reserve / 4)) - 1;
+}
+
+void HostedGroup::repair(const shared::SharedLog::Loss& loss) const {
+  if (node() == nullptr) return;
+  if (loss.snapshot != Index()) return node_->read_snapshot(loss.snapshot, loss.position, 1, {});
+  node_->read_applied(Index(loss.position), 1, Duration(), {});
+}
+
 bool HostedGroup::is_worth_a_snapshot(const SnapshotSituation& now) {
-  constexpr std::uint64_t least_bytes = 16u << 10;
+  const std::uint64_t least_bytes = now.log.free_bytes < shared_.options.segment_bytes ? 2u << 10 : 16u << 10;
   const bool is_short_of_space = now.log.free_bytes < shared_.options.log_bytes / 4;
   const std::uint64_t enough =
       is_short_of_space ? now.snapshot_bytes / 2 : std::max(now.snapshot_bytes, shared_.listener.share_of_log());
   if (now.log_bytes >= std::max(least_bytes, enough)) return true;
-  // A snapshot spares a restart the split, and begins to free the space of the child's keys.
+  // A snapshot spares a restart the split, which could need the catalogue, and begins to free the space of the child's keys.
   return std::exchange(saved_split_, machine_->split_at()) != machine_->split_at();
 }
 

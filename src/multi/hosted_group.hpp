@@ -10,6 +10,7 @@
 #include "group/call_queue.hpp"
 #include "group/leader_work.hpp"
 #include "multi/bridged_stores.hpp"
+#include "multi/capped_log.hpp"
 #include "multi/split_machine.hpp"
 
 namespace keel::multi {
@@ -33,6 +34,8 @@ class HostedGroup final : private Observer {
     virtual void on_event(HostedGroup& group, const NodeEvent& event) = 0;
     [[nodiscard]] virtual NodeOptions node_options() = 0;
     [[nodiscard]] virtual std::uint64_t share_of_log() const = 0;
+    // As LoopLinks::capacity_of.
+    [[nodiscard]] virtual Capacity capacity_of(const Cluster& group) const = 0;
   };
   // What all replicas of a loop use. It must outlive them.
   struct Shared {
@@ -94,6 +97,8 @@ class HostedGroup final : private Observer {
   void hurry_first_election();
   // A leader raises its group to this format level. Call it now and then while the replica is awake.
   void raise_format(std::uint32_t level);
+  // Lets the node find this damage, so that it gets a copy from a peer or saves its state again.
+  void repair(const shared::SharedLog::Loss& loss) const;
   // A leader appends the entry for this split, unless it has done so. Errors: as NodeStatus::not_ready.
   [[nodiscard]] Result<void> propose_split(const Origin& child);
   // These two only with a node.
@@ -107,6 +112,7 @@ class HostedGroup final : private Observer {
       : shared_(shared), label_(std::move(label)), stores_(std::move(stores)) {}
   Result<void> make_machine();
   Result<void> start_node();
+  [[nodiscard]] std::uint64_t free_bytes_of_majority() const;
   [[nodiscard]] bool is_worth_a_snapshot(const SnapshotSituation& now);
   [[nodiscard]] std::shared_ptr<client::ConsumerHub> make_consumers();
   [[nodiscard]] EventMask wants() const override { return bit_of<RoleChanged>(); }
@@ -134,6 +140,7 @@ class HostedGroup final : private Observer {
   std::shared_ptr<GroupStores> stores_;
   std::unique_ptr<BridgedLog> bridged_log_;  // both null if the stores are on this executor
   std::unique_ptr<BridgedSnapshots> bridged_snapshots_;
+  std::optional<CappedLog> log_;
   std::unique_ptr<client::Service> service_;  // null until a client comes
   std::unique_ptr<Node> node_;
   const Raft* raft_ = nullptr;  // the node's

@@ -7,6 +7,17 @@ bool LoopLinks::is_up(NodeId host) const {
   return host == self_ || (peer != peers_.end() && peer->second.is_up);
 }
 
+Capacity LoopLinks::capacity_of(const Cluster& group) const {
+  for (const Capacity least : {Capacity::only_commands, Capacity::only_deletions, Capacity::none}) {
+    const auto has_it = [&](NodeId host) {
+      const auto peer = peers_.find(host);
+      return host == self_ || (peer != peers_.end() && peer->second.is_up && peer->second.capacity <= least);
+    };
+    if (group.is_quorum(has_it)) return least;
+  }
+  return Capacity::all;
+}
+
 void LoopLinks::tell_to_sleep(NodeId host, const Beat::Sleeper& group) {
   to_host_.send([&links = links_, host, group] { links.tell_to_sleep(host, group); });
 }

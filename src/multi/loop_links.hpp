@@ -3,6 +3,7 @@
 #include <map>
 
 #include "keel/port/transport.hpp"
+#include "keel/raft/cluster.hpp"
 #include "multi/channel.hpp"
 #include "multi/host_links.hpp"
 
@@ -16,6 +17,7 @@ struct PeerState {
   int rank = 0;                // its priority in the catalogue, less that of this host
   std::uint64_t arriving = 0;  // leaderships from this host, which `leads` may lack
   bool is_on_probation = false;
+  Capacity capacity = Capacity::all;
 };
 using PeerStates = std::map<NodeId, PeerState>;
 
@@ -28,6 +30,9 @@ class LoopLinks final : public Transport {
   [[nodiscard]] const PeerStates& peers() const { return peers_; }
   [[nodiscard]] bool is_up(NodeId host) const;
   void set_peers(PeerStates peers) { peers_ = std::move(peers); }
+  void set_capacity(NodeId host, Capacity capacity) { peers_[host].capacity = capacity; }
+  // What a majority of this group has space for, going by the other hosts. Without any majority, space is not the problem.
+  [[nodiscard]] Capacity capacity_of(const Cluster& group) const;
   void set_up(NodeId host, bool is_up) { peers_[host].is_up = is_up; }
 
   // As in HostLinks.

@@ -70,7 +70,8 @@ void Loops::tick(bool is_draining) {
                       .leads = peer.last.leads,
                       .rank = peer.rank,
                       .arriving = peer.handed_at.size(),
-                      .is_on_probation = links_.is_on_probation(peer) || peer.last.leads == Beat::too_busy};
+                      .is_on_probation = links_.is_on_probation(peer) || peer.last.capacity() != Capacity::all,
+                      .capacity = peer.last.capacity()};
   const Lane& balancing = lanes_[ticks_++ % lanes_.size()];
   for (Lane& lane : lanes_) {
     if (lane.open_ticks == patience_) {

@@ -136,6 +136,8 @@ void MultiHost::tick() {
   links_.tick(core_.group().node().raft().configurations().current()->members, options_.election_timeout);
   gauge_.set(log_->stats());
   log_->clean_if_due();
+  watch_space();
+  report_losses();
   mark_->tick(parts_->steward.log_id());
   parts_->disk_watch.tick();
   const bool is_stalled = parts_->disk_watch.is_stalled();
@@ -145,6 +147,24 @@ void MultiHost::tick() {
   if (parts_->management.is_draining()) hand_over_catalogue();
   beat();
   follow_soon();
+}
+
+// Votes and Raft's own entries are never refused, and a write that finds no space stops the host. So its groups are cut off before
+// that, as by a partition, in which they write nothing. The catalogue goes on, and can take groups away.
+void MultiHost::watch_space() {
+  const bool is_exhausted = log_->spare_bytes() == 0;
+  if (is_exhausted && !links_.is_cut_off())
+    on_line(LogSubject::log, LogLevel::error, HostParts::no_space_error().message);
+  links_.set_cut_off(is_exhausted);
+  is_nearly_full_ = log_->stats().free_bytes < budget_.incoming + options_.segment_bytes;
+}
+
+void MultiHost::report_losses() {
+  for (const shared::SharedLog::Loss& loss : log_->take_losses()) {
+    parts_->loops.tell(loss.group, [loss](GroupLoop& loop) {
+      if (HostedGroup* const group = loop.find_started(loss.group)) group->repair(loss);
+    });
+  }
 }
 
 // A host with a lower priority would hand it back.
@@ -161,9 +181,18 @@ void MultiHost::hand_over_catalogue() {
   }
 }
 
+// A follower drops entries below half of the reserve.
+Capacity MultiHost::capacity() const {
+  const std::uint64_t reserve = shared::SpaceBudget::min_free_bytes(options_.segment_bytes);
+  const std::uint64_t free = log_->stats().free_bytes;
+  if (free < reserve) return free < reserve / 16 * 9 ? Capacity::none : Capacity::only_deletions;
+  return parts_->loops.totals().is_busy ? Capacity::only_commands : Capacity::all;
+}
+
 void MultiHost::beat() {
+  beaten_capacity_ = capacity();
   beaten_followed_ = parts_->steward.followed();
-  links_.beat({.leads = parts_->loops.totals().is_busy ? Beat::too_busy : parts_->loops.leads(),
+  links_.beat({.leads = Beat::leads_with(beaten_capacity_, parts_->loops.leads()),
                .followed = beaten_followed_,
                .is_draining = is_draining()});
 }
@@ -192,6 +221,10 @@ void MultiHost::stop_if_options_differ() {
 
 // For its leader, a dropped append is lost on the way.
 void MultiHost::on_group_message(PeerMessage&& message) {
+  if (is_nearly_full_) {
+    watch_space();
+    if (capacity() > beaten_capacity_) beat();
+  }
   const bool must_wait = log_->waiting_bytes() > budget_.incoming && std::holds_alternative<Message>(message.body) &&
                          weight_of(message) > least_append_bytes;
   if (!must_wait) parts_->loops.deliver(std::move(message));
@@ -199,6 +232,8 @@ void MultiHost::on_group_message(PeerMessage&& message) {
 
 void MultiHost::on_notes(NodeId host, const Beat& beat) {
   parts_->loops.deliver_notes(host, beat);
+  if (const Capacity now = beat.capacity(); now != links_.peers().at(host).last.capacity())
+    parts_->loops.tell_all([host, now](GroupLoop& loop) { loop.on_capacity(host, now); });
   if (links_.peers().at(host).last.followed != beat.followed) follow_soon();
 }
 

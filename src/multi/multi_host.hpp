@@ -55,6 +55,9 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   [[nodiscard]] Result<void> start(ClusterId cluster);
   void on_core_stopped();
   void tick();
+  void watch_space();
+  void report_losses();
+  [[nodiscard]] Capacity capacity() const;
   void hand_over_catalogue();
   void follow_soon();
   void stop_if_options_differ();
@@ -108,6 +111,8 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   Completion<void> opened_;  // set while the shared log is read
   TimerId next_tick_;
   Index beaten_followed_;
+  Capacity beaten_capacity_ = Capacity::all;
+  bool is_nearly_full_ = false;  // at the last tick: the space may be gone before the next one
   std::atomic<bool> is_running_ = false;
   bool is_posted_ = false;
   bool is_closing_ = false;

@@ -7,6 +7,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "keel/raft/write.hpp"
@@ -142,6 +143,9 @@ struct Listings {
   bool operator==(const Listings&) const = default;
 };
 
+// What a host has time and disk space for. Only `all` includes more leaderships.
+enum class Capacity : std::uint8_t { all, only_commands, only_deletions, none };
+
 // What a host tells each other host with every heartbeat interval, and when it has notes.
 struct Beat {
   struct Sleeper {
@@ -151,8 +155,12 @@ struct Beat {
     bool operator==(const Sleeper&) const = default;
   };
 
-  // In place of `leads`: the sender is too busy for more leaderships. For version 0.3 that is just a large number.
-  static constexpr std::uint64_t too_busy = std::uint64_t{1} << 40;
+  // A host that lacks capacity says so in place of `leads`, which for version 0.3 is just a large number.
+  static constexpr int capacity_shift = 40;
+  [[nodiscard]] static std::uint64_t leads_with(Capacity capacity, std::uint64_t leads) {
+    return capacity == Capacity::all ? leads : std::uint64_t{std::to_underlying(capacity)} << capacity_shift;
+  }
+  [[nodiscard]] Capacity capacity() const { return static_cast<Capacity>((leads >> capacity_shift) % 4); }
 
   std::uint64_t run = 0;     // drawn at each start
   std::uint64_t lapses = 0;  // rises when the receiver may have missed that a sleeping group has lost its leader

@@ -24,7 +24,7 @@ class SpaceReclaimer {
 
   SpaceReclaimer(const HostedGroups& groups, const Executor& executor) : groups_(groups), executor_(executor) {}
 
-  // Snapshots of up to `small_bytes` are left alone. On a disk that is nearly full, each deletion gets its attempt soon.
+  // Snapshots of up to `small_bytes` are left alone. While this disk or a peer's is nearly full, each deletion gets its attempt soon.
   void tick(std::uint64_t small_bytes, bool is_nearly_full);
   void remove(GroupId group) { waits_.erase(group); }
 

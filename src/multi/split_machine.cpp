@@ -151,7 +151,12 @@ void SplitMachine::go_on(const std::shared_ptr<Batch>& batch) {
 
 void SplitMachine::end_part(const std::shared_ptr<Batch>& batch, Result<Replies> replies) {
   if (!batch->done) return;
-  if (!replies) return std::exchange(batch->done, nullptr)(std::move(replies));
+  if (!replies) {
+    std::exchange(batch->done, nullptr)(std::move(replies));
+    for (HeldQuery& held : std::exchange(held_queries_, {}))
+      held.then();
+    return;
+  }
   std::ranges::move(*replies, std::back_inserter(batch->replies));
   go_on(batch);
 }
@@ -163,50 +168,81 @@ void SplitMachine::split(const std::shared_ptr<Batch>& batch, const Command& com
   last_split_ = child->created;
   inner().use_format_level(command.format_level);
   const Birth birth{{command.term, command.index}, command.time(), command.version};
-  const auto call = [this, batch, origin = *child, birth] {
-    guarded(batch, [&] { call_split(batch, origin, birth); });
+  const auto call = [this, batch, origin = *child, birth, level = command.format_level] {
+    guarded(batch, [&] { call_split(batch, origin, birth, level); });
   };
-  nursery_.ask_to_split(group_, *child, [this, batch, call](const Result<SplitOutcome>& known) {
-    if (known == SplitOutcome::refused) return end_part(batch, Replies(1));
+  nursery_.ask_to_split(group_, *child, [this, batch, call, index = command.index](const Result<SplitOutcome>& known) {
+    if (known == SplitOutcome::refused) return resume_after(batch, index);
     known == SplitOutcome::open ? stack_->checkpoints.take_checkpoint(call) : call();
   });
 }
 
-void SplitMachine::call_split(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth) {
-  // Some host could split this group, so one that cannot would differ from it.
-  if (auto able = check_splittable(); !able) return end_part(batch, std::unexpected(able.error()));
-
-  auto state = dynamic_cast<Splittable&>(*stack_->own).split(child.info());
-  if (state && *state == nullptr)
-    return end_part(batch, fail(ErrorCode::failed, "the state machine has returned no state from `split`"));
-  const Result<void> result = state ? Result<void>() : std::unexpected(state.error());
+// A machine that throws has refused too, but may have changed its state. Below format level 3 it fails instead, because one refusal
+// would delete a child that hosts of version 0.3 may be serving.
+void SplitMachine::call_split(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth,
+                              std::uint32_t level) {
+  using State = Result<std::unique_ptr<SnapshotSource>>;
+  is_splitting_ = true;
+  Attempt attempt{.index = birth.position.index};
+  State state = call_machine<std::unique_ptr<SnapshotSource>>([&]() -> State {
+    if (auto able = check_splittable(); !able) return std::unexpected(able.error());
+    State made = dynamic_cast<Splittable&>(*stack_->own).split(child.info());
+    if (made && *made == nullptr)
+      return fail(ErrorCode::failed, "the state machine has returned no state from `split`");
+    attempt.is_unchanged = !made;
+    return made;
+  });
   if (state) {
     stack_->source.hand_in(std::move(*state));
     state = std::make_unique<AfterSplitHead>(Index(), inner().snapshot().value());
+  } else {
+    attempt.result = std::unexpected(state.error());
+    if (!attempt.is_unchanged && level < format_with_histories) return end_part(batch, std::unexpected(state.error()));
   }
-  nursery_.deliver(group_, child, birth, std::move(state),
-                   [this, batch, index = birth.position.index, result](const Result<SplitOutcome>& outcome) {
-                     if (!outcome) return end_part(batch, std::unexpected(outcome.error()));
-                     guarded(batch, [&] { end_split(batch, index, result, *outcome); });
-                   });
+  nursery_.deliver(group_, child, birth, std::move(state), [this, batch, attempt](const Result<SplitOutcome>& outcome) {
+    if (!outcome) return end_part(batch, std::unexpected(outcome.error()));
+    guarded(batch, [&] { end_split(batch, attempt, *outcome); });
+  });
 }
 
-void SplitMachine::end_split(const std::shared_ptr<Batch>& batch, Index index, const Result<void>& own,
-                             SplitOutcome outcome) {
+void SplitMachine::end_split(const std::shared_ptr<Batch>& batch, const Attempt& own, SplitOutcome outcome) {
   const auto differ = [this, batch](const std::string& why) {
     end_part(batch, fail(ErrorCode::failed, why + "; restart this host, or move the replica"));
   };
-  if (own && outcome == SplitOutcome::refused) {
-    return stack_->checkpoints.roll_back(index.previous(), [this, batch, differ](const Result<void>& restored) {
-      restored ? end_part(batch, Replies(1))
-               : differ("cannot undo a split that was refused: " + restored.error().message);
-    });
+  if (!own.is_unchanged && outcome == SplitOutcome::refused) {
+    return stack_->checkpoints.roll_back(
+        own.index.previous(), [this, batch, differ, index = own.index](const Result<void>& restored) {
+          restored ? resume_after(batch, index)
+                   : differ("cannot undo a split that was refused: " + restored.error().message);
+        });
   }
   stack_->checkpoints.drop_checkpoint();
-  if (!own && outcome == SplitOutcome::made)
-    return differ("refused a split that the other replicas have made: " + own.error().message);
-  if (own) split_at_ = shrunk_at_ = index;
-  end_part(batch, Replies(1));
+  if (!own.result && (outcome == SplitOutcome::made || !own.is_unchanged))
+    return differ("refused a split that the other replicas have made: " + own.result.error().message);
+  if (own.result) shrunk_at_ = own.index;
+  resume_after(batch, own.index);
+}
+
+// A query may stop the node.
+void SplitMachine::resume_after(const std::shared_ptr<Batch>& batch, Index split) {
+  split_at_ = split;
+  is_splitting_ = false;
+  for (HeldQuery& held : std::exchange(held_queries_, {})) {
+    held.point.applied = std::max(held.point.applied, split);
+    if (!is_stopped_) inner().run_read_query(held.point, std::move(held.query), std::move(held.then));
+  }
+  if (!is_stopped_) end_part(batch, Replies(1));
+}
+
+void SplitMachine::run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) {
+  if (!is_splitting_) return inner().run_read_query(point, std::move(query), std::move(then));
+  held_queries_.push_back({point, std::move(query), std::move(then)});
+}
+
+void SplitMachine::use_node_executor(Executor* executor) {
+  is_stopped_ = executor == nullptr;
+  inner().use_node_executor(executor);
+  if (is_stopped_) (void)std::exchange(held_queries_, {});
 }
 
 Result<std::unique_ptr<SnapshotSource>> SplitMachine::snapshot() {

@@ -50,7 +50,8 @@ class SplitMachine final : public ForwardingMachine {
   [[nodiscard]] Result<void> check_splittable() const;
   // Origin::created of the last child.
   [[nodiscard]] Index last_split() const { return last_split_; }
-  // The last entries since the start that may have changed the state, that may have made it smaller, and that have split it.
+  // The last entries since the start that may have changed the state, that may have made it smaller, and that were a split,
+  // made or refused.
   [[nodiscard]] Index changed_at() const { return changed_at_; }
   [[nodiscard]] Index shrunk_at() const { return shrunk_at_; }
   [[nodiscard]] Index split_at() const { return split_at_; }
@@ -59,10 +60,23 @@ class SplitMachine final : public ForwardingMachine {
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
   [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
+  void run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) override;
+  void use_node_executor(Executor* executor) override;
 
  private:
   struct Stack;
   struct Batch;
+  // What this replica's machine has made of a split.
+  struct Attempt {
+    Index index;
+    Result<void> result = {};
+    bool is_unchanged = false;  // it has returned an error
+  };
+  struct HeldQuery {
+    ReadPoint point;
+    std::move_only_function<void(ReadPoint)> query;
+    Task then;
+  };
 
   SplitMachine(std::unique_ptr<Stack> stack, GroupId group, Nursery& nursery);
   void go_on(const std::shared_ptr<Batch>& batch);
@@ -70,8 +84,9 @@ class SplitMachine final : public ForwardingMachine {
   template <class Call>
   void guarded(const std::shared_ptr<Batch>& batch, Call call);
   void split(const std::shared_ptr<Batch>& batch, const Command& command);
-  void call_split(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth);
-  void end_split(const std::shared_ptr<Batch>& batch, Index index, const Result<void>& own, SplitOutcome outcome);
+  void call_split(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth, std::uint32_t level);
+  void end_split(const std::shared_ptr<Batch>& batch, const Attempt& own, SplitOutcome outcome);
+  void resume_after(const std::shared_ptr<Batch>& batch, Index split);
   void end_part(const std::shared_ptr<Batch>& batch, Result<Replies> replies);
 
   const std::unique_ptr<Stack> stack_;
@@ -81,6 +96,9 @@ class SplitMachine final : public ForwardingMachine {
   Index changed_at_;
   Index shrunk_at_;
   Index split_at_;
+  bool is_splitting_ = false;  // the state may be rolled back, so no query may see it
+  bool is_stopped_ = false;
+  std::vector<HeldQuery> held_queries_;
 };
 
 }  // namespace keel::multi

@@ -12,7 +12,8 @@ namespace keel::multi {
 namespace {
 
 constexpr std::size_t followed_at_once = 1024;
-constexpr std::size_t max_replaying = 512;  // more would delay the reads of a group that somebody waits for
+constexpr std::size_t written_by_a_start = 2048;  // bytes, for one replica
+constexpr std::size_t max_replaying = 512;        // more would delay the reads of a group that somebody waits for
 
 std::vector<std::byte> label_bytes(const Label& label) {
   const std::string text = encode_record(label);
@@ -88,6 +89,7 @@ std::optional<Label> Steward::label_of(GroupId id) const {
 void Steward::run() {
   if (is_enrolled()) {
     due_.merge(catalogue_.take_touched());
+    if (!postponed_.empty() && log_.room_for_snapshots() > 0) due_.merge(std::exchange(postponed_, {}));
     for (std::size_t count = 0; count < followed_at_once && !due_.empty() && !is_stopped_; ++count)
       follow(due_.extract(due_.begin()).value());
     start_decided();
@@ -95,7 +97,8 @@ void Steward::run() {
     if (due_.empty() && births_.empty()) confirm(catalogue_.state().index);
   }
   splits_.run();
-  const std::size_t room = max_replaying - std::min(max_replaying, log_.reads_waiting());
+  const std::size_t room = std::min<std::uint64_t>(max_replaying - std::min(max_replaying, log_.reads_waiting()),
+                                                   log_.spare_bytes() / written_by_a_start / needs_.options.threads);
   needs_.loops.tell_all([room](GroupLoop& loop) { loop.start_waiting(room); });
 }
 
@@ -133,10 +136,11 @@ void Steward::confirm(Index index) {
   if (std::exchange(following_, index) == index || is_stopped_) return;
   const auto when_durable = [this, index] {
     if (is_stopped_) return;
-    log_.when_durable([this, index](const Result<void>& written) {
+    const auto durable = [this, index](const Result<void>& written) {
       if (written) followed_ = std::max(followed_, index);
       needs_.moved_on();
-    });
+    };
+    log_.is_all_durable() ? durable({}) : log_.when_durable(durable);
   };
   followed_ < last_removal_ ? needs_.loops.survey(false, when_durable) : when_durable();
 }
@@ -169,7 +173,8 @@ void Steward::follow(GroupId id) {
   }
   const bool is_new =
       !label || wanted > label->since || (wanted == label->since && label->state == Label::State::unborn);
-  if (wanted != Index() && is_new) create(*listing, wanted);
+  if (wanted == Index() || !is_new) return;
+  log_.room_for_snapshots() > 0 ? create(*listing, wanted) : void(postponed_.insert(id));
 }
 
 // A child's founder normally gets the state from its own replica of the parent. If a majority was faster, it gets it from them. Its log

@@ -96,7 +96,8 @@ class Steward {
   Catalogue& catalogue_ = needs_.catalogue;
   mutable std::mutex mutex_;  // held while `replicas_` is changed or searched
   std::map<GroupId, Replica> replicas_;
-  std::set<GroupId> due_;  // to be compared with the catalogue
+  std::set<GroupId> due_;        // to be compared with the catalogue
+  std::set<GroupId> postponed_;  // to be created when the disk has space
   OpenSplits splits_{catalogue_, needs_.catalogue_calls};
   std::map<GroupId, Saving> births_;  // groups whose first state is being saved
   std::set<GroupId> unwritten_;

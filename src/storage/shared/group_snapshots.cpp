@@ -27,6 +27,7 @@ struct GroupSnapshots::Save {
   Completion<SnapshotInfo> done;
   std::vector<std::byte> piece = {};  // that is being filled
   wire::RunningChecksum checksum = {};
+  std::uint64_t max_bytes = 0;
 };
 
 GroupSnapshots::GroupSnapshots(SharedLog& log, GroupId group, IfFull if_full)
@@ -57,7 +58,9 @@ void GroupSnapshots::save(LogBase base, std::unique_ptr<SnapshotSource> source, 
   save_ = std::make_unique<Save>(Save{{.base = std::move(base)}, std::move(source), std::move(done)});
   const std::uint64_t last = group_.snapshots().empty() ? 0 : group_.snapshots().back().bytes;
   const std::uint64_t expected = std::exchange(measured_, std::nullopt).value_or(last);
-  is_measuring_ = expected > log_.room_for_snapshots();
+  // What a snapshot adds to its group, as the first one of a child does, stays. So that must leave the reserves alone.
+  save_->max_bytes = if_full_ == IfFull::wait ? unknown_size : group_.live_bytes() + log_.room_to_grow();
+  is_measuring_ = expected > std::min(log_.room_for_snapshots(), save_->max_bytes);
   claimed_ = is_measuring_ ? 0 : expected;
   log_.budget().claim(claimed_);
   read_source();
@@ -88,9 +91,11 @@ void GroupSnapshots::measure_piece(bool is_last) {
 
 // The first change drops what a save that a crash interrupted has left at this index.
 void GroupSnapshots::write_piece(bool is_last) {
-  auto& [info, source, done, piece, checksum] = *save_;
+  auto& [info, source, done, piece, checksum, max_bytes] = *save_;
   release_claim(piece.size());
-  if (log_.room_for_snapshots(claimed_) < piece.size()) {
+  const bool frees_much = is_last && info.bytes == 0 && piece.size() < group_.live_bytes() / 8;
+  if ((frees_much ? log_.spare_bytes() : log_.room_for_snapshots(claimed_)) < piece.size() ||
+      info.bytes + piece.size() > max_bytes) {
     if (if_full_ == IfFull::fail) {
       measured_ = unknown_size;
       if (info.bytes > 0) margin_ = std::min<std::uint64_t>(2 * margin_, 256);

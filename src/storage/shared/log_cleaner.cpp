@@ -64,8 +64,17 @@ void LogCleaner::copy_damaged() {
     const auto load = self->loads_.extract(self->loads_.begin());
     const bool has_entries = found && load.mapped().snapshot == Index();
     self->copy(load.key(), load.mapped(), has_entries ? found->front().payload.bytes() : ByteView());
+    self->report_loss(load.mapped());
     self->read(false);
   });
+}
+
+void LogCleaner::report_loss(const Load& load) {
+  if (load.snapshot != Index()) return log_.note_loss({load.group, load.snapshot, load.position});
+  const StoredGroup::Runs& runs = log_.groups().at(load.group).runs();
+  const auto lost = std::find_if(runs.lower_bound(Index(load.position)), runs.end(),
+                                 [](const auto& each) { return each.second.place.carrier == Index(); });
+  if (lost != runs.end()) log_.note_loss({load.group, Index(), lost->second.entries.first.value()});
 }
 
 void LogCleaner::copy(Index carrier, const Load& load, ByteView bytes) {

@@ -34,6 +34,7 @@ class LogCleaner : public std::enable_shared_from_this<LogCleaner> {
   void read(bool only_one);
   void took(const Result<std::vector<Entry>>& carriers, bool only_one);
   void copy_damaged();
+  void report_loss(const Load& load);
   // `bytes` is empty if nothing in the carrier is of use.
   void copy(Index carrier, const Load& load, ByteView bytes);
   void summarize();

@@ -84,6 +84,7 @@ void SharedLog::start(const Recovered& found, Replayed replayed, Completion<void
     for (const auto& [last, run] : group.runs())
       budget_.note_carrier(run.place.bytes);
   }
+  budget_.set_live_bytes(live_bytes_);
   if (first.empty()) return done({});
   log_.write(std::move(first), guarded(std::move(done)));
 }
@@ -193,10 +194,13 @@ void SharedLog::change(const Change& change, Completion<void> done, std::shared_
   const std::uint64_t was_live = group.live_bytes();
   group.apply(change, batch.head.first, batch.changes.size() - before);
   live_bytes_ = live_bytes_ - was_live + group.live_bytes();
+  budget_.set_live_bytes(live_bytes_);
   budget_.note_freed(was_live - std::min(was_live, group.live_bytes()));
   batch.has_promise = batch.has_promise || change.hard_state || change.notes || change.label;
   if (done) batch.waiters.push_back({std::move(done), std::move(is_wanted)});
-  if (batch.bytes + 2 * batch.changes.size() >= std::min(largest_batch, segment_bytes_ / 8)) seal();
+  // Small batches of the cleaner leave less of each segment empty.
+  const std::uint64_t enough = std::min(largest_batch, segment_bytes_ / (cleaner_ == nullptr ? 8 : 32));
+  if (batch.bytes + 2 * batch.changes.size() >= enough) seal();
   write_soon();
 }
 
@@ -299,7 +303,7 @@ LogStats SharedLog::stats() const {
 void SharedLog::clean_if_due() {
   const std::optional<Index> until = stretches_.oldest_end();
   if (cleaner_ != nullptr || failure_ || !until) return;
-  if (!budget_.wants_cleaning(bytes_left(), {stretches_.bytes(), live_bytes_, *until, next_})) return;
+  if (!budget_.wants_cleaning(bytes_left(), {stretches_.bytes(), *until, next_})) return;
   cleaner_ = std::make_shared<LogCleaner>(
       *this, *until, [this, until = *until](const Result<void>& result) { cleaned(until, result); });
   budget_.allows_copying(bytes_left(), cleaner_->plan()) ? cleaner_->start() : cleaner_.reset();

@@ -51,12 +51,21 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   void begin_group(GroupId group, std::vector<std::byte> label, Completion<void> done = {});
   void relabel(GroupId group, std::vector<std::byte> label, Completion<void> done = {});
 
+  // What the cleaner has found damaged, and could not copy. The group does not know of it yet.
+  struct Loss {
+    GroupId group;
+    Index snapshot;          // 0: an entry
+    std::uint64_t position;  // the offset in that snapshot, or the entry
+  };
+  void note_loss(const Loss& loss) { losses_.push_back(loss); }
+  [[nodiscard]] std::vector<Loss> take_losses() { return std::exchange(losses_, {}); }
+
   // For the stores of the groups, and the cleaner.
 
   [[nodiscard]] Executor& executor() const { return executor_; }
   // A carrier has at most this much, unless one entry is larger. Larger ones would leave much of each segment empty.
   [[nodiscard]] std::size_t carrier_bytes() const {
-    return std::min<std::size_t>(max_carrier_bytes, segment_bytes_ / 8);
+    return std::min<std::size_t>(max_carrier_bytes, std::max<std::size_t>(segment_bytes_ / 32, 8u << 10));
   }
   // The place must be named by the next `change`.
   [[nodiscard]] Place carry(Payload bytes);
@@ -82,6 +91,8 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   [[nodiscard]] std::uint64_t room_for_snapshots(std::uint64_t own_claim = 0) const {
     return budget_.room_for_snapshots(bytes_left(), own_claim);
   }
+  [[nodiscard]] std::uint64_t room_to_grow() const { return budget_.room_to_grow(bytes_left()); }
+  [[nodiscard]] std::uint64_t spare_bytes() const { return budget_.spare_bytes(bytes_left()); }
   [[nodiscard]] SpaceBudget& budget() { return budget_; }
   // Each write does this. Call it now and then too, because other programs take and free space.
   void clean_if_due();
@@ -89,6 +100,7 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   [[nodiscard]] std::size_t reads_waiting() const { return reads_waiting_ + small_.reads_waiting(); }
   // Of the carriers that wait for the write in progress.
   [[nodiscard]] std::uint64_t waiting_bytes() const { return waiting_bytes_; }
+  [[nodiscard]] bool is_all_durable() const { return !is_writing_ && waiting_.empty() && !failure_; }
   [[nodiscard]] bool is_writing() const { return is_writing_; }
 
  private:
@@ -141,6 +153,7 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   std::vector<Waiter> writing_;
   SmallCarriers small_{log_, executor_};
   std::shared_ptr<LogCleaner> cleaner_;
+  std::vector<Loss> losses_;
   std::optional<Error> failure_;
   bool is_posted_ = false;
   bool is_writing_ = false;

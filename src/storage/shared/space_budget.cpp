@@ -18,14 +18,31 @@ std::uint64_t SpaceBudget::left_in(const LogStats& log, std::uint64_t waiting_by
   return without(std::min(log.left, (2 * log.free_bytes) + (segment_ / 2)), waiting_bytes);
 }
 
-// The last four segments count as `min_free_bytes`. Others count half, because a large batch may leave half a segment empty.
+// On average half a batch of the cleaner stays empty at the end of each segment. Two steps cover that.
+std::uint64_t SpaceBudget::step() const {
+  const std::uint64_t batch =
+      std::max<std::uint64_t>(largest_carrier_, std::min<std::uint64_t>(segment_ / 8, 512u << 10));
+  return segment_ + (live_ / segment_ * std::min(batch, segment_ / 2) / 4);
+}
+
+// The last four steps count as `min_free_bytes`. Others count half, because a large batch may leave half a segment empty.
 std::uint64_t SpaceBudget::free_bytes(std::uint64_t left) const {
   left = without(left, largest_carrier_);
-  return (std::min(left, 4 * segment_) / 8) + (without(left, 4 * segment_) / 2);
+  const std::uint64_t steps = 4 * step();
+  return (min_free_bytes(segment_) * (std::min(left, steps) * 1024 / steps) / 1024) + (without(left, steps) / 2);
 }
 
 std::uint64_t SpaceBudget::room_for_snapshots(std::uint64_t left, std::uint64_t own_claim) const {
-  return without(left, (segment_ * 3 / 2) + largest_carrier_ + claimed_ - own_claim);
+  return without(left, (2 * step()) - (segment_ / 2) + largest_carrier_ + claimed_ - own_claim);
+}
+
+std::uint64_t SpaceBudget::room_to_grow(std::uint64_t left) const {
+  return without(left, (4 * step()) + largest_carrier_) / 8 * 7;
+}
+
+// A young log has small files, and little to copy.
+std::uint64_t SpaceBudget::spare_bytes(std::uint64_t left) const {
+  return without(left, std::min(segment_ * 3 / 4, (256u << 10) + (live_ / 4)));
 }
 
 // Cleaning when a third of the log is garbage writes each byte three times at most. A disk that is filling up cannot afford so much
@@ -33,9 +50,9 @@ std::uint64_t SpaceBudget::room_for_snapshots(std::uint64_t left, std::uint64_t 
 // little garbage of its own, and would otherwise start the next.
 bool SpaceBudget::wants_cleaning(std::uint64_t left, const Contents& log) {
   if (left < needed_to_copy_) return false;
-  const std::uint64_t garbage = without(log.bytes, log.live_bytes);
+  const std::uint64_t garbage = without(log.bytes, live_);
   const bool is_filling = left < log.bytes + (4 * segment_);
-  if (garbage >= segment_ + (log.live_bytes / (is_filling ? 8 : 2))) return true;
+  if (garbage >= segment_ + (live_ / (is_filling ? 8 : 2))) return true;
   if (garbage < segment_ / 4 || free_bytes(left) >= 2 * min_free_bytes(segment_)) return false;
   if (freed_ >= segment_ / 2) {
     freed_ = 0;

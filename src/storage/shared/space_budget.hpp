@@ -16,7 +16,8 @@ namespace keel::shared {
 //   1.5            snapshots
 //   the rest       the cleaner, votes, and the removal of groups
 //
-// The steps are so wide because space comes back in whole segments.
+// The steps are so wide because space comes back in whole segments. They grow a little with the live data, whose copies may fill
+// their segments less well than the originals, so that the cleaner loses space on its way to the garbage.
 class SpaceBudget {
  public:
   explicit SpaceBudget(std::uint64_t segment_bytes) : segment_(segment_bytes) {}
@@ -24,14 +25,16 @@ class SpaceBudget {
   // For NodeOptions::min_free_bytes. A node takes its three steps at all, three quarters and half of this.
   [[nodiscard]] static std::uint64_t min_free_bytes(std::uint64_t segment_bytes) { return segment_bytes / 2; }
 
-  // The bytes that the write-ahead log can still take, after those that wait. The next three functions take this as `left`.
+  // The bytes that the write-ahead log can still take, after those that wait. The next functions take this as `left`.
   [[nodiscard]] std::uint64_t left_in(const LogStats& log, std::uint64_t waiting_bytes) const;
   [[nodiscard]] std::uint64_t free_bytes(std::uint64_t left) const;
   [[nodiscard]] std::uint64_t room_for_snapshots(std::uint64_t left, std::uint64_t own_claim) const;
+  [[nodiscard]] std::uint64_t room_to_grow(std::uint64_t left) const;
+  // When this is 0, the groups must not even vote. What is left then is for starts, removals and the cleaner.
+  [[nodiscard]] std::uint64_t spare_bytes(std::uint64_t left) const;
 
   struct Contents {
     std::uint64_t bytes = 0;
-    std::uint64_t live_bytes = 0;
     Index oldest_end;  // of the stretch that would be cleaned
     Index end;         // of the log
   };
@@ -43,6 +46,7 @@ class SpaceBudget {
   void note_carrier(std::uint64_t bytes) {
     if (bytes > segment_ / 4) largest_carrier_ = std::max(largest_carrier_, bytes);
   }
+  void set_live_bytes(std::uint64_t bytes) { live_ = bytes; }
   void note_freed(std::uint64_t bytes) {
     freed_ += bytes;
     needed_to_copy_ -= std::min(needed_to_copy_, bytes);
@@ -52,7 +56,10 @@ class SpaceBudget {
   void release(std::uint64_t bytes) { claimed_ -= bytes; }
 
  private:
+  [[nodiscard]] std::uint64_t step() const;
+
   const std::uint64_t segment_;
+  std::uint64_t live_ = 0;
   std::uint64_t largest_carrier_ = 0;
   std::uint64_t claimed_ = 0;
   std::uint64_t needed_to_copy_ = 0;

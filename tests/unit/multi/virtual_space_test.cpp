@@ -31,7 +31,8 @@ class GroupSpace : public HostsTest {
   static constexpr std::uint64_t segment = 256u << 10;
 
   void begin(std::uint64_t hosts, std::uint64_t groups, bool names_deletions = true) {
-    found(hosts, [=](HostOptions& options) {
+    found(hosts, [=, this](HostOptions& options) {
+      options.log_bytes = log_bytes_;
       options.segment_bytes = segment;
       options.make_machine = [=](const GroupInfo&) { return std::make_unique<ClearableCounters>(names_deletions); };
     });
@@ -54,7 +55,7 @@ class GroupSpace : public HostsTest {
   // On a full disk the groups first drop what they can.
   void leave_just_enough_for_commands(std::uint64_t id) {
     leave_free(id, segment);
-    leave_free(id, 4 * segment);
+    leave_free(id, 6 * segment);
   }
   // Until no group takes anything more.
   void fill_disks(std::uint64_t groups) {
@@ -63,6 +64,8 @@ class GroupSpace : public HostsTest {
       refusals = add(1, 1 + (number % groups), key(number), 3s) == "1" ? 0 : refusals + 1;
     }
   }
+
+  std::uint64_t log_bytes_ = 0;
 };
 INSTANTIATE_TEST_SUITE_P(Threads, GroupSpace, one_thread_and_three);
 
@@ -153,6 +156,86 @@ TEST_P(GroupSpace, GroupsSleepBesideAFullHostWhichCatchesUpWhenItHasSpace) {
   EXPECT_GE(list(3).led_here, 2u);
 }
 
+TEST_P(GroupSpace, DeletionsFreeADiskThatIsMuchSmallerThanTheLogMayBe) {
+  log_bytes_ = HostOptions().log_bytes;
+  begin(1, 3);
+  leave_free(1, 30 * segment);
+  fill_disks(3);
+  run_for(30s);
+  fill_disks(3);
+  for (std::uint64_t group = 1; group <= 3; ++group)
+    EXPECT_EQ(add(1, group, "clear"), "done");
+  run_for(30s);
+  EXPECT_LT(log_bytes(1), 10 * segment);
+  EXPECT_EQ(add(1, 1, key(9999)), "1");
+}
+
+TEST_P(GroupSpace, AGroupWhoseMajorityIsFullRefusesCommandsAndCanBeEmptiedOrMoved) {
+  begin(4, 1);
+  leave_free(2, 10 * segment);
+  leave_free(3, 10 * segment);
+  fill_disks(1);
+  EXPECT_THAT(add(1, 1, key(9999)), testing::StartsWith("overloaded"));
+  EXPECT_EQ(add(1, 1, "clear"), "done");
+  run_for(30s);
+  EXPECT_EQ(add(1, 1, key(9999)), "1");
+  fill_disks(1);
+  EXPECT_TRUE(move(1, {3, 4}));
+}
+
+TEST_P(GroupSpace, AFullHostCreatesItsReplicasWhenItHasSpace) {
+  begin(3, 1);
+  leave_free(3, 0);
+  for (std::uint64_t group = 2; group <= 200; ++group)
+    ASSERT_TRUE(create({group, {1, 2, 3}}));
+  run_for(3s);
+  ASSERT_TRUE(runs(3));
+  disk(3).heal();
+  run_for(10s);
+  EXPECT_EQ(add(3, 200, "a"), "1");
+}
+
+TEST_P(GroupSpace, ElectionsDoNotUseUpTheSpaceThatAFullHostNeedsToStart) {
+  begin(3, 60);
+  for (std::uint64_t group = 1; group <= 60; ++group)
+    grow(group, 1);
+  run_for(3s);
+  for (std::uint64_t round = 0; round < 60 && !host(3).parts().stall(); ++round) {
+    disk(3).set_capacity(0);
+    start(1 + (round % 3));
+    run_for(3s);
+    ASSERT_TRUE(runs(3)) << round;
+  }
+  EXPECT_THAT(log, testing::HasSubstr("no space left"));
+  start(3);
+  disk(3).heal();
+  run_for(10s);
+  EXPECT_EQ(add(3, 60, "a"), "1");
+}
+
+TEST_P(GroupSpace, AnIdleGroupRepairsWhatTheCleanerFindsDamaged) {
+  begin(1, 3);
+  ASSERT_EQ(add(1, 1, "in-an-entry"), "1");
+  ASSERT_EQ(add(1, 2, "of-a-child"), "1");
+  ASSERT_TRUE(split(2, {4, "m"}));
+  grow(3, 3);
+  run_for(3s);
+  int flipped = 0;
+  for (const auto& [name, bytes] : files_of(disk(1), "groups.log")) {
+    for (const std::string_view text : {"in-an-entry", "of-a-child 1"}) {
+      const auto found = std::ranges::search(bytes, multi::bytes_in(text));
+      if (!found.empty()) disk(1).flip(name, static_cast<std::uint64_t>(found.begin() - bytes.begin()), 0), ++flipped;
+    }
+  }
+  ASSERT_EQ(flipped, 2);
+  for (int count = 2; count < 100; ++count)
+    ASSERT_EQ(add(1, 3, key(0)), std::to_string(count));
+  run_for(10s);
+  start(1);
+  EXPECT_EQ(add(1, 1, "in-an-entry"), "2");
+  EXPECT_EQ(add(1, 4, "of-a-child"), "2");
+}
+
 TEST_P(GroupSpace, ASplitWhoseChildDoesNotFitIsRefusedAndChangesNothing) {
   begin(3, 1);
   grow(1, 300);
@@ -177,6 +260,16 @@ TEST_P(GroupSpace, AHostWithoutSpaceForAChildGoesOnWithTheParent) {
   disk(3).heal();
   run_for(15s);
   EXPECT_EQ(add(3, 2, key(7)), "2");
+}
+
+TEST_P(GroupSpace, AChildLeavesTheSpaceThatDeletionsNeed) {
+  begin(1, 1);
+  grow(1, 300);
+  leave_free(1, segment);
+  leave_free(1, 8 * segment);
+  (void)split(1, {2, "n0150"});
+  run_for(30s);
+  EXPECT_EQ(add(1, 1, "clear"), "done");
 }
 
 TEST_P(GroupSpace, ASplitOnAFullDiskIsRefused) {

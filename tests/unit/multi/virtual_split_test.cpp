@@ -16,8 +16,11 @@ class FlakyCounters final : public ForwardingMachine, public Splittable {
       : ForwardingMachine(*own), own_(std::move(own)), fails_(std::move(fails)) {}
   Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& info) override {
     if (fails_()) return fail(ErrorCode::io, "no space for temporary files");
-    return own_->split(info);
+    auto child = own_->split(info);
+    if (info.data == "typo") throw std::invalid_argument("not a number");
+    return child;
   }
+  [[nodiscard]] std::string get(const std::string& key) const { return own_->get(key); }
 
  private:
   const std::unique_ptr<Counters> own_;
@@ -116,6 +119,66 @@ TEST_P(DisputedSplit, ARefusedSplitStaysRefusedAfterItsIdWasUsedAndRemoved) {
   ASSERT_TRUE(remove(2));
   start(3);
   EXPECT_EQ(add(3, 1, "z"), "2");
+}
+
+TEST_P(DisputedSplit, MachinesThatThrowHaveRefusedAndAreRolledBack) {
+  begin();
+  const Result<void> result = split(1, {2, "typo"});
+  ASSERT_EQ(code_of(result), ErrorCode::failed);
+  EXPECT_THAT(result.error().message, HasSubstr("not a number"));
+  EXPECT_EQ(add(1, 1, "z"), "2");
+}
+
+TEST_P(DisputedSplit, NoQuerySeesASplitThatIsOpen) {
+  begin();
+  kill(3);
+  run_for(3s);
+  failing_ = {2};
+  on(1).split(GroupId(1), {2, "m"}, 1min, [](const Result<void>&) {});
+  run_for(1s);
+  const auto parent = replica(1, 1);
+  std::string seen;
+  const auto look = [&](ReadPoint) { seen = dynamic_cast<const FlakyCounters&>(parent->machine().own()).get("z"); };
+  EXPECT_TRUE(wait<void>([&](Completion<void> done) {
+    parent->calls().value()->query({.level = ReadLevel::local, .timeout = 1min}, look, std::move(done));
+  }));
+  EXPECT_EQ(seen, "1");
+}
+
+TEST_P(DisputedSplit, ARestartAfterARefusedSplitNeedsNoCatalogue) {
+  begin();
+  ASSERT_TRUE(create({5, {1}}));
+  failing_ = {1};
+  EXPECT_EQ(code_of(split(5, {6, "m"})), ErrorCode::io);
+  run_for(1s);
+  kill_all();
+  start(1);
+  EXPECT_EQ(add(1, 5, "z"), "1");
+}
+
+TEST(CatalogueAtLevelTwo, TellsARefusedSplitFromALaterOneWhoseChildWasRemoved) {
+  using enum multi::Request::Kind;
+  multi::Catalogue catalogue;
+  Index index;
+  const auto execute = [&](const multi::Request& request) {
+    const std::string bytes = encode_record(request);
+    Command command{};
+    command.index = ++index;
+    command.bytes = multi::bytes_in(bytes);
+    command.format_level = 2;
+    EXPECT_EQ(catalogue.execute(command), "");
+    return index;
+  };
+  const GroupId child(2);
+  execute({.kind = create, .group = GroupId(1), .voters = {NodeId(1)}, .number = 9});
+  const Index first = execute({.kind = split, .group = child, .parent = GroupId(1), .number = 9});
+  execute({.kind = refuse, .group = child, .version = first});
+  const Index second = execute({.kind = split, .group = child, .parent = GroupId(1), .number = 9});
+  execute({.kind = born, .group = child, .from = NodeId(1), .version = second});
+  execute({.kind = remove, .group = child});
+  EXPECT_EQ(catalogue.outcome_of(child, first), multi::SplitOutcome::refused);
+  EXPECT_EQ(catalogue.outcome_of(child, second), multi::SplitOutcome::made);
+  EXPECT_TRUE(catalogue.state().removed_origins.empty()) << "version 0.3 could not load the snapshot";
 }
 
 TEST_P(DisputedSplit, MoreSplitsThanAHostHasStepsEndWithoutATimeout) {
