@@ -178,8 +178,11 @@ void HostSite::heal() {
 void HostSite::settle() {
   heal();
   await("recovery", [this] {
-    for (const std::uint64_t id : all_hosts())
-      revive(id);  // a host on a slow disk learns late that a write has failed
+    for (const std::uint64_t id : all_hosts()) {
+      // After an error in the background, a host stops only with its next write, which may be long in coming.
+      if (runs(id) && may_stop_.contains(id) && may_stop_.at(id).failed != disk(id).troubles().failed) crash(id);
+      revive(id);
+    }
     for (const std::uint64_t id : all_hosts()) {
       if (const std::string why = why_unsettled(id); !why.empty()) return fmt::format("on host {}, {}", id, why);
     }

@@ -62,7 +62,7 @@ class HostSite : public HostFarm {
   // Heals the host's disk, and starts the host unless it runs. One that has not joined yet stays down while it reaches no other.
   void revive(std::uint64_t id);
   // Until its next start, this host may stop by itself.
-  void expect_failure(std::uint64_t id) { may_stop_.insert(id); }
+  void expect_failure(std::uint64_t id) { may_stop_.try_emplace(id, disk(id).troubles()); }
   // Starts a computer that is not one of the hosts. It runs until the end, if it can.
   void start_stray(Server stray);
   // Ends all faults.
@@ -86,7 +86,7 @@ class HostSite : public HostFarm {
   SimExecutor executor_{surroundings().timeline, clock_, ++surroundings().last_owner};  // of the machines' threads
   std::deque<SimThread> machine_threads_;
   std::pair<std::uint64_t, std::set<std::uint64_t>> refusal_;
-  std::set<std::uint64_t> may_stop_;
+  std::map<std::uint64_t, SimMedia::Troubles> may_stop_;  // with what had happened to their disks before
   std::deque<Server> strays_;
 };
 
