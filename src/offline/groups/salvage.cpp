@@ -4,7 +4,6 @@
 
 #include "keel/node/restore.hpp"
 #include "keel/wire/frame.hpp"
-#include "multi/records.hpp"
 #include "node/identity/founding_number.hpp"
 #include "node/identity/peers.hpp"
 #include "offline/groups/stopped_host.hpp"
@@ -27,11 +26,6 @@ class GroupCopier {
 
   Result<void> copy(const std::vector<StoppedGroup>& groups) {
     if (auto opened = wait_for<void>(run_, [&](auto done) { log_->open(std::move(done)); }); !opened) return opened;
-    // The label of a removed child tells a backup of its parent that the split has happened.
-    for (const auto& [id, group] : from_.groups()) {
-      const auto label = multi::decode_record<multi::Label>(group.stored.label());
-      if (label && label->state == multi::Label::State::removed) begin(id, group.stored);
-    }
     for (const StoppedGroup& group : groups) {
       if (group.state == StoppedGroup::State::lost) continue;
       if (auto copied = copy_group(group.id, from_.groups().at(group.id)); !copied) return copied;
@@ -42,12 +36,8 @@ class GroupCopier {
  private:
   static constexpr std::uint64_t max_waiting_bytes = 8u << 20;
 
-  void begin(GroupId id, const shared::StoredGroup& group) {
-    log_->begin_group(id, {group.label().begin(), group.label().end()});
-  }
-
   Result<void> copy_group(GroupId id, const shared::SurveyedGroup& group) {
-    begin(id, group.stored);
+    log_->begin_group(id, {group.stored.label().begin(), group.stored.label().end()});
     if (auto copied = group.snapshot ? copy_snapshot(id, group.stored, *group.snapshot) : Result<void>(); !copied)
       return copied;
     for (Index next = group.start().index.next(); next <= group.readable_until;) {
