@@ -40,6 +40,9 @@ bool SpaceReclaimer::is_due(const HostedGroup& group, std::uint64_t small_bytes,
     return false;
   }
   const Index newest = stored.back().base.position.index;
+  // A node drops what its newest snapshot has replaced when it finds the disk full, but looks only when it has a turn.
+  if (is_nearly_full && (stored.size() > 1 || group.raft()->log().base().index < newest))
+    group.node()->read_snapshot(newest, stored.back().bytes, 1, {});
   const Index deletion = group.machine().shrunk_at();
   const bool has_shrunk = has_extra || deletion > newest || is_much_smaller(stored.back().bytes, largest_of(stored));
   const Instant now = executor_.now();

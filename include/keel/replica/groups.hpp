@@ -43,7 +43,8 @@ class Splittable {
   // two batches, at the same index on every replica and again in each replay, so it must depend on the state and `child` alone. The
   // source must own its bytes. An error refuses the split, and must leave the state as it was; the caller gets it.
   // If the machines disagree, the result of the majority counts. A machine that has split in vain is restored from a snapshot that was
-  // taken just before, and one that has refused in vain fails until its host restarts.
+  // taken just before, and one that has refused in vain fails until its host restarts. From format level 3 on, an exception is a
+  // refusal too.
   virtual Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& child) = 0;
 };
 
@@ -73,13 +74,15 @@ struct HostOptions {
   std::uint64_t max_groups = 100'000;
   // A group takes a snapshot when its log has grown by its share of this, but by 16 KiB and the size of its state at least.
   std::uint64_t log_bytes = 256u << 20;
-  // Of the files of the log that all groups share: 64 KiB to 1 GiB, a multiple of 4 KiB. Commands need five times this free on the disk.
+  // Of the files of the log that all groups share: 64 KiB to 1 GiB, a multiple of 4 KiB. Commands need five times this free on the disk,
+  // and a share of the stored data that is larger with small files: 2 % by default, and an eighth at 4 MiB and below.
   std::uint64_t segment_bytes = 32u << 20;
   // That run the groups: 1 to 256. Each group stays on one, which its id decides; the number may change with a restart. With more than
   // one, a further thread has the log, the connections and the ports, and `make_machine` and `answer` run on several threads at once.
   std::size_t threads = 1;
   // For what waits or is cached, in all groups together: half for the commands of this program's calls, a quarter for applied entries,
-  // an eighth each for messages to and from other hosts. At least 128 MiB. State machines and each group's fixed cost come on top.
+  // an eighth each for messages to and from other hosts. At least 128 MiB. State machines and each group's fixed cost come on top,
+  // and so does up to a quarter for entries that are read ahead while groups replay or catch up.
   std::uint64_t memory_bytes = 1u << 30;
   // For Client::group. Leave its `answer` empty, and set the next member.
   ClientPortOptions clients = {};
