@@ -209,9 +209,10 @@ NodeOptions GroupLoop::node_options() {
                             .seed = random_.next(),
                             .election_timeout = options_.election_timeout,
                             .heartbeat_interval = heartbeat_interval_of_groups(options_)}};
-  node.raft.max_append_bytes = 256u << 10;
+  // What is on its way when a follower becomes full must fit into that follower's reserve: see SpaceBudget.
+  node.raft.max_append_bytes = std::min<std::size_t>(256u << 10, options_.segment_bytes / 8);
+  node.raft.max_uncommitted_bytes = std::min<std::size_t>(8u << 20, options_.segment_bytes / 2);
   node.raft.max_inflight_bytes = 2u << 20;
-  node.raft.max_uncommitted_bytes = 8u << 20;
   node.raft.log_cache_bytes = 1u << 20;
   node.max_forwarded_bytes = 8u << 20;
   node.max_apply_bytes = 256u << 10;

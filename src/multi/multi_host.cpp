@@ -13,6 +13,17 @@ namespace {
 // A group may always receive this much at a time, however much others have waiting for the disk.
 constexpr std::size_t least_append_bytes = 4u << 10;
 
+constexpr const char* torn_end_warning =
+    "the log of the groups ended in bytes of an unfinished write, which were removed. That is normal after a power "
+    "cut. "
+    "If the disk was damaged too, groups without another voter may have lost their last commands";
+
+bool may_have_lost_writes(const shared::SharedLog& log) {
+  return std::ranges::any_of(log.groups(), [](const auto& each) {
+    return each.second.entries().last != Index() && each.second.summary(each.first).has_doubt;
+  });
+}
+
 }  // namespace
 
 Result<void> MultiHost::check(const HostOptions& options) {
@@ -106,6 +117,7 @@ void MultiHost::open(Completion<void> done) {
   mark_->open_log([this, cluster](Result<void> opened) {
     for (const std::string& line : log_->restored())
       on_line(LogSubject::log, LogLevel::warn, fmt::format("{}{}; check the disk", prefix_of_shared_log, line));
+    if (opened && may_have_lost_writes(*log_)) on_line(LogSubject::log, LogLevel::warn, torn_end_warning);
     if (opened) opened = start(cluster);
     if (!opened) opened = std::unexpected(of_shared_log(opened.error(), options_.directory));
     if (opened_) std::exchange(opened_, nullptr)(std::move(opened));

@@ -1,4 +1,4 @@
-// Hosts whose state machines are slow.
+// What a host makes of slow state machines, and what it warns of.
 #include "keel/port/forwarding_machine.hpp"
 #include "virtual_hosts.hpp"
 
@@ -57,6 +57,22 @@ TEST_P(HostHealth, AMachineThatBlocksItsThreadIsNamedWithItsGroup) {
   EXPECT_EQ(add(1, 7, "a"), "done");
   run_for(1s);
   EXPECT_THAT(log, testing::ContainsRegex("group 7: the state machine .*Blocking blocked .* for 700 ms"));
+}
+
+TEST_P(HostHealth, AStartWarnsOfAnUnfinishedWriteOnlyAfterAPowerCut) {
+  const std::string warning = "the log of the groups ended in bytes of an unfinished write";
+  found(1);
+  create_many(1, {1});
+  start(1);
+  EXPECT_FALSE(log.contains(warning));
+  for (int cuts = 0; cuts < 40 && !log.contains(warning); ++cuts) {
+    run_for(3s);
+    begin_add(1, 1, std::string(5000, 'a'), 1s, [](const Result<std::string>&) {});
+    ASSERT_TRUE(run_until([&] { return host(1).parts().log.is_writing(); }));
+    cut_power(1);
+    start(1);
+  }
+  EXPECT_THAT(log, testing::HasSubstr(warning));
 }
 
 }  // namespace

@@ -183,6 +183,18 @@ TEST_P(GroupSpace, AGroupWhoseMajorityIsFullRefusesCommandsAndCanBeEmptiedOrMove
   EXPECT_TRUE(move(1, {3, 4}));
 }
 
+TEST_P(GroupSpace, BurstsLeaveNoCommandsThatAFullMajorityCannotStore) {
+  begin(3, 1);
+  leave_free(2, 10 * segment);
+  leave_free(3, 10 * segment);
+  for (int number = 0; number < 400; ++number) {
+    begin_add(1, 1, key(number), 3s, [](const Result<std::string>&) {});
+    if (number % 50 == 49) run_for(1s);
+  }
+  run_for(20s);
+  EXPECT_EQ(add(1, 1, "clear"), "done");
+}
+
 TEST_P(GroupSpace, AFullHostCreatesItsReplicasWhenItHasSpace) {
   begin(3, 1);
   leave_free(3, 0);
