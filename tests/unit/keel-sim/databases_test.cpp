@@ -43,7 +43,8 @@ TEST_P(OperatedDatabase, ARotatingSeedPassesAndGivesTheSameRunTwice) {
   std::uint64_t seed = base == nullptr ? 1 : std::stoull(base);
   while (draw_schedule(seed, operator_profile()).machine.store != GetParam())
     ++seed;
-  const RunReport report = run_twice(draw_schedule(seed, operator_profile()), options_).report;
+  const auto run = [seed](const RunOptions& options) { return run_seed(seed, operator_profile(), options); };
+  const RunReport report = run_twice(run, options_).report;
   EXPECT_FALSE(report.failed) << "keel-sim --profile operator --seed " << seed << "\n" << report.text;
 }
 
