@@ -110,10 +110,11 @@ void Joiner::request_invitation() {
 }
 
 // A node that is cut off may pass the request on much later, when this node has joined through another one and was removed again. So
-// the request holds only for the members that the invitation has named.
+// the request holds only for the members that the invitation has named. That is in the query, because version 0.3 refuses any further
+// field in the body from a node's certificate.
 void Joiner::request_join() {
   const std::string role = promotion_ ? fmt::format(" {}", name_of(*promotion_->role)) : "";
-  ask("/members",
+  ask(fmt::format("/members?expected={}", members_index_.value()),
       fmt::format("{}{} {} directory={}", id_.value(), role, address_, directory_text(parts_.node.status().directory)),
       [this](const AdminReply&) {
         promotion_.reset();
@@ -175,11 +176,7 @@ void Joiner::ask(const std::string& target, std::optional<std::string> changes, 
   if (!runs()) return;
   const AdminTarget& port = ports_[port_];
   std::optional<std::string> body;
-  if (changes) {
-    JsonObject json;
-    if (members_index_ != Index()) json.add("expected", members_index_.value());
-    body = json.add("changes", *changes).text();
-  }
+  if (changes) body = JsonObject().add("changes", *changes).text();
   auto answered = [this, name = fmt::format("{}:{}", port.address.host, port.address.port),
                    is_change = changes.has_value(), next = std::move(next)](Result<AdminReply> reply) mutable {
     executor_.cancel(std::exchange(timer_, TimerId()));

@@ -288,6 +288,7 @@ void Admin::members(const AdminRequest& request, Answer answer) {
   const auto settings = body->text("settings");
   if (!settings) return answer(answer_to(settings.error()));
   ChangeOptions options;
+  if (const Index of_joiner(request.number("expected")); of_joiner != Index()) options.expected = of_joiner;
   if (*expected) options.expected = Index(**expected);
   Result<std::vector<MemberChange>> changes;
   if (*text || !*settings) changes = parse_member_changes(text->value_or(""));

@@ -207,7 +207,7 @@ void SplitMachine::call_split(const std::shared_ptr<Batch>& batch, const Origin&
 
 void SplitMachine::end_split(const std::shared_ptr<Batch>& batch, const Attempt& own, SplitOutcome outcome) {
   const auto differ = [this, batch](const std::string& why) {
-    end_part(batch, fail(ErrorCode::failed, why + "; restart this host, or move the replica"));
+    end_part(batch, fail(ErrorCode::failed, why + "; correct the cause and restart this host, or move the replica"));
   };
   if (!own.is_unchanged && outcome == SplitOutcome::refused) {
     return stack_->checkpoints.roll_back(

@@ -49,7 +49,7 @@ class ShellSupport : public testing::Test {
 TEST_F(ShellSupport, BashCompletesCommandsFlagsAndValues) {
   const std::string keelctl = KEEL_APP_KEELCTL;
   EXPECT_THAT(offered(keelctl, {"re"}), UnorderedElementsAre("recover", "remove", "restore"));
-  EXPECT_THAT(offered(keelctl, {"log", ""}), UnorderedElementsAre("dump", "verify"));
+  EXPECT_THAT(offered(keelctl, {"log", ""}), UnorderedElementsAre("dump", "verify", "groups", "salvage"));
   EXPECT_THAT(offered(keelctl, {"log", "dump", "--f"}), UnorderedElementsAre("--from", "--full"));
   EXPECT_THAT(offered(keelctl, {"status", "--admin", "h:1", ""}), IsSupersetOf({"--watch", "--token-file"}));
 

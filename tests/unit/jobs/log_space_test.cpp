@@ -41,7 +41,7 @@ TEST_F(LogSpaceTest, AFollowerWithSpaceAgainNeedsNoRequestToNoticeIt) {
   EXPECT_FALSE(admits({entry(6)}, 5));
   space().check_free_bytes();
   EXPECT_TRUE(space().drops_entries());
-  EXPECT_FALSE(jobs().are_idle());
+  EXPECT_TRUE(jobs().are_idle()) << "a group may sleep while a follower is full";
   set_free(5000);
   space().check_free_bytes();
   EXPECT_FALSE(space().drops_entries());

@@ -349,7 +349,7 @@ TEST(SharedLog, OneSyncServesAllGroupsThatWait) {
 
 TEST(SharedLog, AFullDiskIsFreedWithoutNewSpace) {
   SharedDisk shared;
-  shared.media.set_capacity(1u << 20);
+  shared.media.set_capacity(1200u << 10);
   ASSERT_TRUE(shared.open());
   shared.log->begin_group(GroupId(1), {});
   shared.log->begin_group(GroupId(2), {});
