@@ -47,6 +47,8 @@ else()
       # They repeat a few lines up to a limit or for a long time.
       "GlobSteps.*" "TransactionWork.GoesBy*" "*.ExpiredCommandsLeakNothing" "*.WhatItPromisesToHoldFits" "*.Benchmark*"
       "*.AClientWhoseReadsTakeLong*" "WalDamage.OfAnyByte*" "*.TooManyBytesAreRefusedByName" "*.AProducerThatIsTooFast*"
+      # Its planted fault throws through a landing pad in which the fast register allocator of this preset loses a pointer.
+      "GroupStorms.NoticeStaleReads"
       # They run the same code as other tests.
       "*DiskLarge*" "*DiskMiddle*" "*.AreTheSameTwice/*" "*AreFound" "Sessions.WithoutThem*" "Of/Seeds.Fixed/*")
   foreach(profile calm clock crash disk five lease network members)
