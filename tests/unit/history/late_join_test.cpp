@@ -38,6 +38,7 @@ INSTANTIATE_TEST_SUITE_P(Level, LateJoin, format_levels());
 
 TEST_P(LateJoin, ARequestThatWaitedInAPartitionDoesNotUndoARemoval) {
   begin();
+  change({.id = NodeId(1), .data = "changed since the founding"});
   Server& joiner = add_server(4, {});
   join_through(joiner, follower_);
   run_for(400ms);

@@ -160,7 +160,8 @@ TEST(GroupMemory, TransfersFromDeadHostsMakeWayForOthers) {
   hosts.kill(1);
   hosts.kill(2);
   hosts.run_for(10s);
-  hosts.server(3).computer.media.slow_down(100ms);
+  hosts.server(4).computer.media.slow_down(500ms);
+  hosts.server(5).computer.media.slow_down(500ms);
   hosts.start(3);
   const auto receives = [&](std::uint64_t group) {
     const Node* const node = hosts.replica(3, group)->node();
@@ -170,7 +171,6 @@ TEST(GroupMemory, TransfersFromDeadHostsMakeWayForOthers) {
       hosts.run_until([&] { return std::ranges::all_of(std::views::iota(std::uint64_t{1}, stuck + 1), receives); }));
   hosts.kill(4);
   hosts.kill(5);
-  hosts.server(3).computer.media.heal();
   hosts.start(1);
   hosts.start(2);
   EXPECT_EQ(hosts.get(3, stuck + 1, key, 20s), "5");

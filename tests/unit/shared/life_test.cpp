@@ -367,8 +367,8 @@ TEST(SharedLog, AFullDiskIsFreedWithoutNewSpace) {
   shared.log->begin_group(GroupId(2), {});
   const Instant end = shared.executor->now() + std::chrono::minutes(1);
   ASSERT_TRUE(
-      shared.executor->run_until([&] { return kept.stats().free_bytes > 50'000 || shared.executor->now() > end; }));
-  EXPECT_GT(kept.stats().free_bytes, 50'000u);
+      shared.executor->run_until([&] { return kept.stats().free_bytes > 100'000 || shared.executor->now() > end; }));
+  EXPECT_GT(kept.stats().free_bytes, 100'000u);
   EXPECT_TRUE(
       shared.wait<std::vector<Entry>>([&](auto done) { kept.read({Index(1), last}, 1u << 20, std::move(done)); }));
 }

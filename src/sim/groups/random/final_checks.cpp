@@ -75,8 +75,10 @@ std::uint64_t sum_of_terms(HostSite& site) {
   return sum;
 }
 
+// A host without any space cuts its groups off. They know no leader and cannot sleep, but must not wake those on other hosts.
 std::string who_is_awake(HostSite& site) {
   for (const std::uint64_t id : site.all_hosts()) {
+    if (site.runs(id) && site.host(id).parts().links.is_cut_off()) continue;
     for (const auto& group : site.replicas_on(id)) {
       if (group->raft() == nullptr || !group->raft()->is_asleep())
         return fmt::format("group {} is awake on host {}", group->id().value(), id);
