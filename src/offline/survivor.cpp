@@ -75,10 +75,9 @@ Result<void> SurvivorData::open(const Progress& progress) {
   const auto identity = read_data_directory(disk_);
   if (!identity) return std::unexpected(identity.error());
   if (identity->group == catalogue_group)
-    return fail(
-        ErrorCode::unsupported,
-        "this is the directory of a keel::Host, whose groups are saved one by one with `keelctl backup --whole-log`. "
-        "If the host cannot start, `keelctl log salvage DIR NEW_DIR` makes a copy that can");
+    return fail(ErrorCode::unsupported,
+                "this is the directory of a keel::Host, whose groups are saved one by one with `keelctl backup`. "
+                "If the host cannot start, `keelctl log salvage DIR NEW_DIR` makes a copy that can");
   info_.cluster = identity->cluster_name;
   info_.owner = {identity->cluster, identity->group, identity->node};
   if (auto opened = open_log(); !opened) return opened;
