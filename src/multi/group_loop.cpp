@@ -38,10 +38,12 @@ void GroupLoop::remove(GroupId id) {
   balancer_.set_leading(id, false);
   reclaimer_.remove(id);
   deliveries_.erase(id);
+  unpublished_.erase(id);
   removed.mapped()->release();
 }
 
 void GroupLoop::start_waiting(std::size_t most) {
+  starts_between_ticks_ = most >= Sleepers::max_settling / 2;
   for (; most > 0 && !unstarted_.empty() && sleepers_.has_room(); --most) {
     const GroupId id = unstarted_.front();
     unstarted_.pop_front();
@@ -117,13 +119,15 @@ void GroupLoop::trim_caches() {
 }
 
 void GroupLoop::publish() {
-  for (const auto& [id, group] : groups_)
-    group->publish();
+  std::erase_if(unpublished_, [this](GroupId id) {
+    HostedGroup* const group = find_in(groups_, id);
+    return group == nullptr || group->publish();
+  });
 }
 
 GroupLoop::Totals GroupLoop::totals() const {
-  return {sleepers_.awake().size(), balancer_.is_drained(),
-          backlog_.is_busy(shared_.executor.now()) || space() != Sleepers::Space::to_lead};
+  const bool is_busy = unstarted_.size() > Sleepers::max_settling || backlog_.is_busy(shared_.executor.now());
+  return {sleepers_.awake().size(), balancer_.is_drained(), is_busy || space() != Sleepers::Space::to_lead};
 }
 
 void GroupLoop::on_group_message(PeerMessage&& message) {
@@ -133,6 +137,9 @@ void GroupLoop::on_group_message(PeerMessage&& message) {
   if (offer != nullptr && !has_room_for(*offer, message.group)) return;
   sleepers_.before_message(*group, message);
   group->node()->receive(std::move(message));
+  sleepers_.after_message(*group);
+  if (!unstarted_.empty() && sleepers_.has_room() && std::exchange(starts_between_ticks_, false))
+    bridge_.to_host.send([&owner = owner_] { owner.on_room_for_starts(); });
 }
 
 bool GroupLoop::has_room_for(const SnapshotOffer& offer, GroupId id) {
@@ -241,6 +248,7 @@ void GroupLoop::release() {
     group->release();
   }
   groups_.clear();
+  unpublished_.clear();
 }
 
 }  // namespace keel::multi

@@ -41,6 +41,8 @@ class GroupLoop final : private HostedGroup::Listener {
     virtual void before_split(const Origin& child, Completion<SplitOutcome> done) = 0;
     virtual void on_split(AppliedSplit split, Completion<SplitOutcome> done) = 0;
     virtual void on_line(LogSubject subject, LogLevel level, const std::string& line) = 0;
+    // The loop wants another call of `start_waiting`.
+    virtual void on_room_for_starts() = 0;
   };
   // What all loops of a host have in common.
   struct Common {
@@ -119,6 +121,7 @@ class GroupLoop final : private HostedGroup::Listener {
   void deliver(GroupId parent, const Origin& child, const Birth& birth, Result<std::unique_ptr<SnapshotSource>> state,
                Completion<SplitOutcome> done) override;
   void on_started(HostedGroup& group) override { sleepers_.add(group.id()); }
+  void on_state_changed(HostedGroup& group) override { unpublished_.insert(group.id()); }
   void on_event(HostedGroup& group, const NodeEvent& event) override;
   [[nodiscard]] NodeOptions node_options() override;
   [[nodiscard]] std::uint64_t share_of_log() const override;
@@ -138,10 +141,12 @@ class GroupLoop final : private HostedGroup::Listener {
   SpaceReclaimer reclaimer_{groups_, shared_.executor};
   BacklogWatch backlog_{options_};
   std::deque<GroupId> unstarted_;
+  std::set<GroupId> unpublished_;                            // replicas whose published state may be out of date
   std::map<GroupId, Transfer> receiving_;                    // a large snapshot, perhaps not any more
   std::map<GroupId, std::shared_ptr<Delivery>> deliveries_;  // by parent
   std::unique_ptr<CopyReplay> replay_;
-  std::size_t lines_ = 0;  // since the last tick
+  bool starts_between_ticks_ = false;  // only while the disk has space and time for many
+  std::size_t lines_ = 0;              // since the last tick
 };
 
 }  // namespace keel::multi

@@ -64,6 +64,7 @@ client::Service& HostedGroup::service() {
 
 void HostedGroup::start() {
   if (!is_waiting()) return;
+  unpublish();
   Result<void> started = make_machine();
   if (started) started = start_node();
   if (!is_waiting()) return;  // the machine has closed the host
@@ -135,6 +136,7 @@ void HostedGroup::stop(Error why) {
   why_stopped_ = std::move(why);
   state_ = State::stopped;
   seems_to_lead_ = false;
+  unpublish();
   std::unique_lock lock(mutex_);
   const std::shared_ptr<LeaderWork> work = leader_work_;
   lock.unlock();
@@ -171,19 +173,18 @@ std::optional<Error> HostedGroup::problem() const {
                                               status.check->index.value())};
 }
 
-bool HostedGroup::sleep(Task woken) {
-  is_published_ = false;
-  return node_->sleep(std::move(woken));
+void HostedGroup::unpublish() {
+  if (std::exchange(is_published_, false)) shared_.listener.on_state_changed(*this);
 }
 
-void HostedGroup::publish() {
+bool HostedGroup::publish() {
   const Raft* const raft = this->raft();
   const bool is_asleep = raft != nullptr && raft->is_asleep();
-  if (is_published_ && is_asleep) return;
   ReplicaState now{raft == nullptr ? nobody : raft->leader(), leads(), is_asleep, problem()};
   is_published_ = is_asleep && !now.problem;
   const std::scoped_lock lock(mutex_);
   published_ = std::move(now);
+  return is_published_;
 }
 
 ReplicaState HostedGroup::published() const {
@@ -219,7 +220,7 @@ void HostedGroup::raise_format(std::uint32_t level) {
 void HostedGroup::on_event(const Event& event) {
   has_failed_ = has_failed_ || std::holds_alternative<NodeFailed>(event.what);
   seems_to_lead_ = leads();
-  is_published_ = false;
+  unpublish();
   shared_.listener.on_event(*this, event.what);
 }
 

@@ -31,6 +31,8 @@ class HostedGroup final : private Observer {
   class Listener : public SplitMachine::Nursery {
    public:
     virtual void on_started(HostedGroup& group) = 0;
+    // The published state may be out of date, until `publish` returns true.
+    virtual void on_state_changed(HostedGroup& group) = 0;
     virtual void on_event(HostedGroup& group, const NodeEvent& event) = 0;
     [[nodiscard]] virtual NodeOptions node_options() = 0;
     [[nodiscard]] virtual std::uint64_t share_of_log() const = 0;
@@ -90,8 +92,10 @@ class HostedGroup final : private Observer {
   [[nodiscard]] std::optional<Error> problem() const;
   // Whether a second machine for this group cannot get at the state of the first.
   [[nodiscard]] bool may_be_copied() const { return machine_ == nullptr || machine_->own().state_is_in_memory(); }
-  // Costs nothing if the replica has slept since the last call.
-  void publish();
+  // Returns whether the state will stay as it is until the next Listener::on_state_changed.
+  bool publish();
+  // Call this when the replica has woken.
+  void unpublish();
   // Shortens the first election of a new group. Call it now and then while the replica is awake.
   void hurry_first_election();
   // A leader raises its group to this format level. Call it now and then while the replica is awake.
@@ -100,8 +104,7 @@ class HostedGroup final : private Observer {
   void repair(const shared::SharedLog::Loss& loss) const;
   // A leader appends the entry for this split, unless it has done so. Errors: as NodeStatus::not_ready.
   [[nodiscard]] Result<void> propose_split(const Origin& child);
-  // These two only with a node.
-  [[nodiscard]] bool sleep(Task woken);
+  // Only with a node.
   [[nodiscard]] client::Service& service();
 
  private:
@@ -122,7 +125,7 @@ class HostedGroup final : private Observer {
   std::atomic<State> state_ = State::waiting;
   std::atomic<bool> seems_to_lead_ = false;
   bool has_failed_ = false;
-  bool is_published_ = false;  // and has slept since
+  bool is_published_ = true;  // what `publish` has returned, unless the state has changed since
   Instant next_raise_{};
   Index proposed_split_;  // Origin::created, while the entry is on its way
   Index saved_split_;     // the last split that has caused a snapshot

@@ -75,6 +75,7 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
 
   void before_split(const Origin& child, Completion<SplitOutcome> done) override;
   void on_split(AppliedSplit split, Completion<SplitOutcome> done) override;
+  void on_room_for_starts() override { follow_soon(); }
   void on_line(LogSubject subject, LogLevel level, const std::string& line) override;
 
   // Stops the host when the catalogue's replica fails: its directory may be an old copy, or its disk broken.

@@ -10,16 +10,51 @@ namespace {
 constexpr int longest_settling_ticks = 200;
 constexpr int ticks_without_hope = 10;  // a tick with new entries, or without a quorum, counts as so many
 constexpr int ticks_to_trust_space = 10;
+constexpr int ticks_to_find_leader = 10;
+constexpr std::uint64_t short_replay = 256;  // entries
 
 }  // namespace
 
 void Sleepers::add(GroupId group) {
+  begin_settling(group);
+  const Raft* const raft = groups_.at(group)->raft();
+  if (raft != nullptr && raft->log().stable() > Index(1)) restarted_.emplace(group, 0);
+}
+
+void Sleepers::begin_settling(GroupId group) {
   awake_[group].ticks_to_settle = longest_settling_ticks;
-  ++settling_;
+  load_ += load_of_election;
+}
+
+// A restarted replica that finds a leader needs no election.
+void Sleepers::after_message(const HostedGroup& group) {
+  if (restarted_.empty() || group.raft() == nullptr || group.raft()->leader() == nobody) return;
+  const auto seen = awake_.find(group.id());
+  if (restarted_.erase(group.id()) == 0 || seen == awake_.end()) return;
+  seen->second.load = 1;
+  load_ -= std::min(load_, load_of_election - 1);
+}
+
+// A leader answers a restarted replica at once. If none has, then probably all hosts have restarted, and each batch of groups would
+// wait for an election timeout. So the last leader asks for pre-votes at every other tick, unless it has much to replay.
+void Sleepers::recall_leaders() {
+  std::erase_if(restarted_, [this](const auto& each) {
+    const Raft* const raft = groups_.at(each.first)->raft();
+    return raft == nullptr || raft->leader() != nobody || each.second == ticks_to_find_leader;
+  });
+  for (auto& [id, ticks] : restarted_) {
+    const HostedGroup& group = *groups_.at(id);
+    const Raft& raft = *group.raft();
+    const auto* candidate = std::get_if<Candidate>(&raft.role_state());
+    if (++ticks % 2 != 0 || (candidate != nullptr && !candidate->pre_vote) || !has_quorum(raft)) continue;
+    if (raft.hard_state().vote == links_.self() && raft.log().last().index <= raft.last_applied() + short_replay)
+      group.node()->expire(Timer::election);
+  }
 }
 
 void Sleepers::tick() {
-  settling_ = 0;
+  recall_leaders();
+  load_ = 0;
   for (auto each = awake_.begin(); each != awake_.end();) {
     HostedGroup& group = *groups_.at(each->first);
     Awake& seen = each->second;
@@ -35,7 +70,7 @@ void Sleepers::tick() {
     if (has_grown || !may_sleep(group) || !sleep(group)) {
       seen.ticks_to_settle =
           std::max(seen.ticks_to_settle - (has_grown || !has_quorum(*raft) ? ticks_without_hope : 1), 0);
-      if (seen.ticks_to_settle > 0) ++settling_;
+      if (seen.ticks_to_settle > 0) load_ += seen.load;
       ++each;
       continue;
     }
@@ -100,12 +135,14 @@ void Sleepers::set_space(Space space) {
 }
 
 bool Sleepers::sleep(HostedGroup& group) {
-  return group.sleep([this, id = group.id()] { woken(id); });
+  return group.node()->sleep([this, id = group.id()] { woken(id); });
 }
 
 // Whoever has woken it waits, so its alarm need not.
 void Sleepers::woken(GroupId id) {
-  if (find_in(groups_, id) == nullptr) return;
+  HostedGroup* const group = find_in(groups_, id);
+  if (group == nullptr) return;
+  group->unpublish();
   awake_.try_emplace(id);
   if (const auto alarm = alarms_.extract(id)) ring(id, alarm.mapped());
 }
@@ -114,7 +151,7 @@ void Sleepers::ring(GroupId id, Alarm alarm) {
   const HostedGroup* const group = find_in(groups_, id);
   if (group == nullptr || group->raft() == nullptr) return;
   const NodeId leader = group->raft()->leader();
-  if (group->raft()->is_asleep()) add(id);
+  if (group->raft()->is_asleep()) begin_settling(id);
   group->node()->wake(alarm == Alarm::leader_is_gone);
   if (group->leads()) group->node()->expire(Timer::heartbeat);
   if (alarm == Alarm::check && leader != links_.self() && leader != nobody) links_.tell_to_wake(leader, id);

@@ -23,9 +23,11 @@ class Sleepers {
 
   Sleepers(const HostedGroups& groups, LoopLinks& links) : groups_(groups), links_(links) {}
 
+  // A replica that has just started.
   void add(GroupId group);
   void remove(GroupId group) {
     awake_.erase(group);
+    restarted_.erase(group);
     short_of_space_.erase(group);
   }
   // Before each tick.
@@ -33,11 +35,12 @@ class Sleepers {
   // With each heartbeat interval, before the beat.
   void tick();
   // Whether another group may begin to elect now.
-  [[nodiscard]] bool has_room() const { return settling_ < max_settling; }
+  [[nodiscard]] bool has_room() const { return load_ < max_settling * load_of_election; }
   [[nodiscard]] auto awake() const { return std::views::keys(awake_); }
 
   // As in HostLinks::Listener.
   void before_message(HostedGroup& group, const PeerMessage& message);
+  void after_message(const HostedGroup& group);
   void on_notes(NodeId host, const Beat& beat);
   void on_lost_messages(NodeId host);
   void on_host_gone(NodeId host);
@@ -45,16 +48,21 @@ class Sleepers {
   void on_lapse(NodeId host);
 
  private:
+  static constexpr std::size_t load_of_election = 4;  // relative to a replica that only catches up with its leader
+
   struct Awake {
     Index last;               // of its log at the last tick
     int tied_ticks = 0;       // since its election has ended without a winner
     int ticks_to_settle = 0;  // it counts towards `max_settling` for so long
+    std::size_t load = load_of_election;
   };
   // Why a sleeping group waits to be woken.
   enum class Alarm : std::uint8_t { check, leader_is_gone };
 
   [[nodiscard]] bool has_quorum(const Raft& raft) const;
   [[nodiscard]] bool may_sleep(const HostedGroup& group) const;
+  void begin_settling(GroupId group);
+  void recall_leaders();
   void break_tie(HostedGroup& group, Awake& seen);
   bool sleep(HostedGroup& group);
   void woken(GroupId id);
@@ -65,9 +73,10 @@ class Sleepers {
   std::map<GroupId, Awake> awake_;
   std::map<GroupId, Alarm> alarms_;
   std::map<GroupId, Space> short_of_space_;  // followers, with the space that there was when they went to sleep
+  std::map<GroupId, int> restarted_;         // replicas that have found no leader yet, with the ticks since their start
   int ticks_with_more_space_ = 0;
   Space space_ = Space::to_lead;
-  std::size_t settling_ = 0;
+  std::size_t load_ = 0;  // of the groups that are settling
 };
 
 }  // namespace keel::multi

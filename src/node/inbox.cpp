@@ -36,9 +36,13 @@ void Inbox::receive(PeerMessage message, ReplyPath path) {
   if (!ours) return node.reject(from, wire_name(message), RejectReason::not_for_us);
   // The sender has restarted. A follower is told by the leader's heartbeats, unless it was the leader that has.
   const auto* introduction = std::get_if<Introduction>(&message.body);
-  if (raft.is_asleep() && introduction != nullptr && introduction->wants_answer &&
-      (raft.role() == RoleName::leader || from == raft.leader()))
-    node.feed([this] { raft.wake(); });
+  const bool asks = introduction != nullptr && introduction->wants_answer;
+  if (raft.is_asleep() && asks && (raft.role() == RoleName::leader || from == raft.leader())) {
+    node.feed([this] {
+      raft.wake();
+      raft.expire(Timer::heartbeat);
+    });
+  }
 
   bool admitted = false;
   node.guard([&] {
@@ -46,6 +50,7 @@ void Inbox::receive(PeerMessage message, ReplyPath path) {
     if (admitted && from == raft.leader()) founding.learn_from_leader(message);
   });
   if (!admitted || !node.runs()) return;
+  if (asks) node.guard([&] { checker.repeat_report(from); });
   gate.observe(message);
   if (!std::holds_alternative<Introduction>(message.body)) node.feed([&] { dispatch(message, through); });
 }

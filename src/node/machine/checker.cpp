@@ -90,6 +90,11 @@ void Checker::handle_report(NodeId from, const Sender& sender, const MachineRepo
   if (raft.cluster().is_member(from) || notebook.notes().joining) results_.add(from, sender.incarnation, facts.check);
 }
 
+void Checker::repeat_report(NodeId member) {
+  if (const auto report = reports.unconfirmed_by(member); report && has_level_two(raft))
+    messenger.send(member, *report);
+}
+
 bool Checker::needs_check() {
   if (node.now() < schedule_.retry_at()) return false;
   const Index last = std::max(results_.newest(), schedule_.appended_in(raft.term()));

@@ -54,6 +54,8 @@ class Checker : private CheckerNeeds {
   void run();
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   void handle_report(NodeId from, const Sender& sender, const MachineReport& report);
+  // A member drops reports until it has met this start, and the group may be asleep before the next one is due.
+  void repeat_report(NodeId member);
   void heard_leader() { has_heard_leader_ = true; }
   // For Node::verify.
   void verify(Duration timeout, Completion<StateCheck> done);
