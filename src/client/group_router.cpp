@@ -34,6 +34,12 @@ bool GroupRouter::may_use_reserve(const Request& request) const {
          calls_.bytes() + request.body.size() <= max_pending_bytes * 3 / 2;
 }
 
+// Enough groups that cannot serve would fill the reserve too. So their calls do not wait while half of it is in use.
+bool GroupRouter::must_make_room(const Route& route, const Error& why) const {
+  return route.failures > 1 && why.code != ErrorCode::overloaded &&
+         (calls_.size() > max_pending_calls * 5 / 4 || calls_.bytes() > max_pending_bytes * 5 / 4);
+}
+
 void GroupRouter::start(Request request, Duration timeout, Completion<Answer> done) {
   const auto [found, is_new] = routes_.try_emplace(request.group, Route{ClientSession(exactly_once_)});
   Route& route = found->second;
@@ -120,6 +126,8 @@ void GroupRouter::leave(Route& route, std::size_t server, const Error& why) {
 void GroupRouter::try_again(Call& call, std::size_t server, Error why) {
   Route& route = routes_.at(call.request.group);
   leave(route, server, why);
+  if (must_make_room(route, why))
+    return finish(call.request.id, fail(ErrorCode::overloaded, "too many calls wait for a leader; " + why.message));
   route.waiting.insert(call.request.id);
   if (route.pause == TimerId()) {
     const bool is_first_hint = route.failures == 0 && why.code == ErrorCode::not_leader;

@@ -40,6 +40,7 @@ class GroupRouter {
   };
 
   [[nodiscard]] bool may_use_reserve(const Request& request) const;
+  [[nodiscard]] bool must_make_room(const Route& route, const Error& why) const;
   void start(Request request, Duration timeout, Completion<Answer> done);
   void proceed(GroupId group);
   void open_session(GroupId group);

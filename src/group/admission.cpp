@@ -35,6 +35,11 @@ Result<void> Admission::check_share(std::size_t calls, std::size_t bytes) const 
                           calls, bytes));
 }
 
+bool Admission::is_whole_crowded() const {
+  return whole_ != nullptr &&
+         (whole_->calls_ > whole_->most_calls_ / 4 * 3 || whole_->bytes_ > whole_->most_bytes_ / 4 * 3);
+}
+
 bool Admission::leave(std::size_t bytes, std::size_t calls) {
   if (whole_ != nullptr) (void)whole_->leave(bytes, calls);
   calls_ -= calls;

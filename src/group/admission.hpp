@@ -23,6 +23,8 @@ class Admission {
   Result<void> enter(std::size_t bytes, std::size_t calls = 1);
   // Whether `wake` is to be called, on the thread of those who wait.
   [[nodiscard]] bool leave(std::size_t bytes, std::size_t calls = 1);
+  // Whether more than three quarters of the whole are in use.
+  [[nodiscard]] bool is_whole_crowded() const;
 
   // Always on the same thread. Completes when at most half of each limit is used, at once if that is so.
   void wait(Completion<void> done);

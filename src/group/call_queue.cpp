@@ -44,6 +44,11 @@ class CallQueue::Call : public Retry {
   // A state machine that has failed does not recover, so the caller need not wait for its timeout.
   void refused(std::unique_ptr<Retry> self, Error why) {
     is_hopeless_ = !refusal_ && why.code != ErrorCode::overloaded && node().status().failure;
+    // Enough groups without a leader would fill their host, however small the share of each.
+    if (why.code == ErrorCode::no_leader && queue_.admission_.is_whole_crowded()) {
+      why = {ErrorCode::overloaded, "too many calls on this host wait for a leader; " + why.message};
+      is_hopeless_ = true;
+    }
     refusal_ = std::move(why);
     if (is_hopeless_) return give_up(std::move(self));
     queue_.retries_.add(std::move(self), refusal_->code == ErrorCode::overloaded);

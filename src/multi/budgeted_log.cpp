@@ -57,7 +57,9 @@ std::optional<Error> BudgetedLog::check_command(std::uint64_t bytes, bool frees_
   const std::uint64_t reserve = SpaceBudget::min_free_bytes(segment_bytes_);
   const std::uint64_t copy = SpaceBudget::is_large(bytes, segment_bytes_) ? bytes : 0;
   const std::uint64_t needed = frees_space ? (reserve / 2) + bytes : reserve + bytes + copy;
-  if (gauge_.free_bytes() >= needed && peers_.majority_has(raft_->cluster(), needed)) return std::nullopt;
+  const std::uint64_t of_other_hosts = frees_space ? 0 : (peers_.senders() - 1) * bytes;
+  if (gauge_.free_bytes() >= needed && peers_.majority_has(raft_->cluster(), needed + of_other_hosts))
+    return std::nullopt;
   return Error{
       ErrorCode::overloaded,
       "the group's hosts have too little disk space for this command; try again, free disk space, or delete data"};

@@ -36,6 +36,7 @@ class CopyReplay final : private SplitMachine::Nursery {
   void wait_until_elected();
   void save();
   void end(Result<BackupInMemory> result);
+  [[nodiscard]] bool counts_refusals() const override { return false; }
   void ask_to_split(GroupId /*parent*/, const Origin& /*child*/, Completion<SplitOutcome> done) override {
     done(SplitOutcome::made);
   }

@@ -22,6 +22,19 @@ bool has_caught_up(NodeId host, const Raft& raft) {
   return peer != peers.end() && peer->match >= raft.configurations().changed_at();
 }
 
+// A learner reports that it is loading until it has applied the entry that added it.
+bool has_working_machine(NodeId host, const Node& leader) {
+  const std::map<NodeId, Fitness> reports = leader.status().peer_fitness;
+  return reports.contains(host) && reports.at(host) > Fitness::loading;
+}
+
+bool all_replicas_serve(const Steward& steward) {
+  const HostedGroup* each = steward.next_after(GroupId());
+  while (each != nullptr && !each->published().problem)
+    each = steward.next_after(each->id());
+  return each == nullptr;
+}
+
 // How far a group's members agree with its listing.
 enum class Agreement : std::uint8_t {
   changed,       // a step was taken
@@ -39,7 +52,9 @@ struct MemberStep {
 //
 // A member whose replica was lost goes first, because its successor has the same id. Then learners come and go, and last the voters.
 // A voter that leaves waits only for the target of its move, because a replica that is being rebuilt may never catch up.
-Result<MemberStep> next_step(const Listing& listing, const Hosts& unready, const Raft& raft) {
+// The target needs a working state machine too, because the replica that it replaces is deleted.
+Result<MemberStep> next_step(const Listing& listing, const Hosts& unready, const Node& node) {
+  const Raft& raft = node.raft();
   const Configurations& known = raft.configurations();
   const Configuration& now = *known.current();
   if (now.joint || raft.commit() < known.current_index()) return not_now();
@@ -56,8 +71,9 @@ Result<MemberStep> next_step(const Listing& listing, const Hosts& unready, const
     } else if (member == nullptr && is_ready) {
       learners.push_back({.id = host, .role = MemberRole::learner, .address = wanted.address, .data = wanted.data});
     } else if (member == nullptr || member->role != MemberRole::voter) {
-      is_ready&& has_caught_up(host, raft) ? voters.push_back({.id = host, .role = MemberRole::voter})
-                                           : awaited.push_back(host);
+      const bool is_target = listing.is_moving() && host == listing.moved_to;
+      const bool may_vote = is_ready && has_caught_up(host, raft) && (!is_target || has_working_machine(host, node));
+      may_vote ? voters.push_back({.id = host, .role = MemberRole::voter}) : awaited.push_back(host);
     }
   }
   const bool awaits_target = std::ranges::binary_search(awaited, listing.moved_to);
@@ -74,9 +90,18 @@ Result<MemberStep> next_step(const Listing& listing, const Hosts& unready, const
   return MemberStep{{}, Agreement::move_is_done};
 }
 
+// Only the reply to a heartbeat has a report, and the group may have gone to sleep before the target got one.
+void ask_target_for_report(const Listing& listing, const Hosts& unready, Node& node) {
+  const NodeId target = listing.moved_to;
+  if (!listing.is_moving() || std::ranges::binary_search(unready, target)) return;
+  if (!has_caught_up(target, node.raft()) || has_working_machine(target, node)) return;
+  node.wake();
+  node.expire(Timer::heartbeat);
+}
+
 // On the leader's loop.
 void approach(const Listing& listing, const Hosts& unready, Node& node, Completion<Agreement> done) {
-  auto step = next_step(listing, unready, node.raft());
+  auto step = next_step(listing, unready, node);
   if (!step || step->changes.empty()) return done(step ? Result<Agreement>(step->reached) : not_now());
   const ChangeOptions options{.expected = node.raft().configurations().changed_at(),
                               .timeout = 4 * node.raft().options().election_timeout};
@@ -108,6 +133,7 @@ void Driver::run() {
   }
 }
 
+// The choice is final. After an upgrade or a salvage it must fit the replicas that exist, so those must serve first.
 void Driver::declare_sessions() {
   const Listings& state = needs_.catalogue.state();
   if (needs_.format.level() < format_with_histories || state.sessions != SessionChoice::unknown) return;
@@ -116,9 +142,14 @@ void Driver::declare_sessions() {
   const Goal goal{GroupId(), Request::Kind::declare, Index()};
   if ((state.declared.contains(self) && state.declared.at(self) == own) || !begin(goal)) return;
   const std::span<const NodeId> voters = needs_.catalogue_raft.cluster().incoming();
-  report(
-      goal,
-      {.kind = goal.kind, .from = self, .voters = {voters.begin(), voters.end()}, .number = std::to_underlying(own)});
+  const Request request{
+      .kind = goal.kind, .from = self, .voters = {voters.begin(), voters.end()}, .number = std::to_underlying(own)};
+  if (!needs_.steward.has_old_replicas()) return report(goal, request);
+  needs_.loops.survey(true, [this, goal, request] {
+    if (all_replicas_serve(needs_.steward)) return report(goal, request);
+    end(goal, false);
+    busy_until_[goal] += needs_.options.election_timeout;  // a survey visits every replica
+  });
 }
 
 void Driver::drive(const Listing& listing) {
@@ -133,7 +164,8 @@ void Driver::drive(const Listing& listing) {
   needs_.loops.ask<Term>(
       id,
       [listing, unready = unready_in(listing)](HostedGroup& own, Completion<Term> done) {
-        const bool has_step = own.leads() && next_step(listing, unready, *own.raft());
+        if (own.leads()) ask_target_for_report(listing, unready, *own.node());
+        const bool has_step = own.leads() && next_step(listing, unready, *own.node());
         done(has_step ? Result<Term>(own.raft()->term()) : not_now());
       },
       [this, goal](const Result<Term>& term) { term ? check_members(goal, *term) : end(goal, false); });

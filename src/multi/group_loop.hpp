@@ -116,6 +116,7 @@ class GroupLoop final : private HostedGroup::Listener {
   void warn(const std::string& line) const { log_.write(LogSubject::replication, LogLevel::warn, line); }
 
   void ask_to_split(GroupId parent, const Origin& child, Completion<SplitOutcome> done) override;
+  [[nodiscard]] bool counts_refusals() const override { return may_abandon_splits(format_); }
   void deliver(GroupId parent, const Origin& child, const Birth& birth, Result<std::unique_ptr<SnapshotSource>> state,
                Completion<SplitOutcome> done) override;
   void on_started(HostedGroup& group) override { sleepers_.add(group.id()); }

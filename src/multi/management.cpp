@@ -32,7 +32,7 @@ Request Management::request_for(NewGroup group) const {
 
 void Management::create(NewGroup group, Duration timeout, Completion<void> done) {
   const Request request = request_for(std::move(group));
-  check_hosts({request, deadline_after(timeout), std::move(done)}, request.voters);
+  check_and_submit({request, deadline_after(timeout), std::move(done)});
 }
 
 void Management::import_backup(NewGroup group, const Birth& birth, Duration timeout, Listed listed,
@@ -48,7 +48,7 @@ void Management::import_backup(NewGroup group, const Birth& birth, Duration time
     tell(nullptr);
     done(std::move(result));
   };
-  check_hosts({request, deadline_after(timeout), std::move(end), tell}, request.voters);
+  check_and_submit({request, deadline_after(timeout), std::move(end), tell});
 }
 
 void Management::refuse(const Origin& origin, const Error& why) {
@@ -57,7 +57,7 @@ void Management::refuse(const Origin& origin, const Error& why) {
 
 void Management::move(GroupId group, GroupMove move, Duration timeout, Completion<void> done) {
   const Request request{.kind = Request::Kind::move, .group = group, .from = NodeId(move.from), .to = NodeId(move.to)};
-  check_hosts({request, deadline_after(timeout), std::move(done)}, {request.to});
+  check_and_submit({request, deadline_after(timeout), std::move(done)});
 }
 
 void Management::split(GroupId group, GroupSplit split, Duration timeout, Completion<void> done) {
@@ -69,7 +69,7 @@ void Management::split(GroupId group, GroupSplit split, Duration timeout, Comple
   needs_.loops.ask<void>(
       group, [](HostedGroup& parent, Completion<void> checked) { checked(parent.machine().check_splittable()); },
       [this, call = Call{std::move(request), deadline_after(timeout), std::move(done)}](Result<void> able) mutable {
-        able ? submit(std::move(call)) : call.done(std::move(able));
+        able ? check_and_submit(std::move(call)) : call.done(std::move(able));
       });
 }
 
@@ -84,21 +84,29 @@ void Management::drain(Duration timeout, Completion<void> done) {
   });
 }
 
-// A host that this one does not know may have joined a moment ago.
-void Management::check_hosts(Call call, const Hosts& hosts) {
-  const auto unknown_in = [this](const Hosts& all) {
-    return std::ranges::find_if(all, [this](NodeId host) { return !needs_.catalogue_raft.cluster().is_member(host); });
-  };
-  if (unknown_in(hosts) == hosts.end()) return submit(std::move(call));
+// A new group would replace a replica that the catalogue has lost. Only one that was created can be created again, and then stays.
+Result<void> Management::check(const Request& request) const {
+  const bool is_move = request.kind == Request::Kind::move;
+  for (const NodeId host : is_move ? Hosts{request.to} : request.voters) {
+    if (!needs_.catalogue_raft.cluster().is_member(host))
+      return fail(ErrorCode::invalid, fmt::format("there is no host {}: let it join the cluster first", host.value()));
+  }
+  const Label* const unknown = is_move ? nullptr : needs_.steward.find_unknown(request.group);
+  if (unknown == nullptr || (request.kind == Request::Kind::create && unknown->birth == Birth())) return {};
+  return fail(
+      ErrorCode::exists,
+      fmt::format("this host has a group {} that the catalogue does not know: choose a new id", request.group.value()));
+}
+
+// This copy of the catalogue may lag, so only a fresh one refuses a call.
+void Management::check_and_submit(Call call) {
+  if (check(call.request.value_or(Request()))) return submit(std::move(call));
   const ReadOptions options{.timeout = call.deadline - needs_.executor.now()};
-  needs_.catalogue_calls.read(
-      options, [this, hosts, unknown_in, call = std::move(call)](const Result<ReadPoint>& fresh) mutable {
-        if (!fresh) return call.done(std::unexpected(fresh.error()));
-        const auto unknown = unknown_in(hosts);
-        if (unknown == hosts.end()) return submit(std::move(call));
-        call.done(fail(ErrorCode::invalid,
-                       fmt::format("there is no host {}: let it join the cluster first", unknown->value())));
-      });
+  needs_.catalogue_calls.read(options, [this, call = std::move(call)](const Result<ReadPoint>& fresh) mutable {
+    if (!fresh) return call.done(std::unexpected(fresh.error()));
+    const Result<void> valid = check(call.request.value_or(Request()));
+    valid ? submit(std::move(call)) : call.done(valid);
+  });
 }
 
 void Management::submit(Call call) {

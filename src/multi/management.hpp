@@ -51,7 +51,8 @@ class Management {
 
   [[nodiscard]] Instant deadline_after(Duration timeout) const;
   [[nodiscard]] Request request_for(NewGroup group) const;
-  void check_hosts(Call call, const Hosts& hosts);
+  [[nodiscard]] Result<void> check(const Request& request) const;
+  void check_and_submit(Call call);
   void submit(Call call);
   void wait(Call call);
   [[nodiscard]] std::optional<Result<void>> outcome_of(const Request& request) const;

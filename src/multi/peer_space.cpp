@@ -27,7 +27,8 @@ Capacity PeerSpace::capacity_of(const Cluster& group) const {
 bool PeerSpace::majority_has(const Cluster& group, std::uint64_t free_bytes) const {
   const auto has_space = [&](NodeId host, const PeerState& peer) {
     const auto sent = unreported_.find(host);
-    return peer.free_bytes >= free_bytes + (sent == unreported_.end() ? 0 : weight_ * sent->second.since_tick_before);
+    return peer.free_bytes >=
+           free_bytes + (sent == unreported_.end() ? 0 : senders() * threads_ * sent->second.since_tick_before);
   };
   return has_majority_with(group, links_, has_space) ||
          !group.is_quorum([this](NodeId host) { return links_.is_up(host); });

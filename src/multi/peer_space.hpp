@@ -11,10 +11,12 @@ namespace keel::multi {
 // leaders may have sent them since. Without any majority, space is not a group's problem, and counts as unlimited.
 class PeerSpace {
  public:
-  // Other loops and other hosts send entries too, so each byte of this loop counts twice for each of the host's `threads`.
-  PeerSpace(const LoopLinks& links, std::size_t threads) : links_(links), weight_(2 * threads) {}
+  // Other loops and other hosts send entries too, so each byte of this loop counts for all `threads` of all other hosts.
+  PeerSpace(const LoopLinks& links, std::size_t threads) : links_(links), threads_(threads) {}
 
   [[nodiscard]] Capacity capacity_of(const Cluster& group) const;
+  // How many hosts may be sending entries to a peer at this moment.
+  [[nodiscard]] std::uint64_t senders() const { return std::max<std::uint64_t>(links_.peers().size(), 2); }
   [[nodiscard]] bool majority_has(const Cluster& group, std::uint64_t free_bytes) const;
 
   void count_proposed(const Leader& leader, std::uint64_t bytes);
@@ -30,7 +32,7 @@ class PeerSpace {
   };
 
   const LoopLinks& links_;
-  const std::uint64_t weight_;
+  const std::uint64_t threads_;
   std::map<NodeId, Unreported> unreported_;
 };
 

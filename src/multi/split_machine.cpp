@@ -168,8 +168,8 @@ void SplitMachine::split(const std::shared_ptr<Batch>& batch, const Command& com
   last_split_ = child->created;
   inner().use_format_level(command.format_level);
   const Birth birth{{command.term, command.index}, command.time(), command.version};
-  const auto call = [this, batch, origin = *child, birth, level = command.format_level] {
-    guarded(batch, [&] { call_split(batch, origin, birth, level); });
+  const auto call = [this, batch, origin = *child, birth] {
+    guarded(batch, [&] { call_split(batch, origin, birth); });
   };
   nursery_.ask_to_split(group_, *child, [this, batch, call, index = command.index](const Result<SplitOutcome>& known) {
     if (known == SplitOutcome::refused) return resume_after(batch, index);
@@ -179,8 +179,7 @@ void SplitMachine::split(const std::shared_ptr<Batch>& batch, const Command& com
 
 // A machine that throws has refused too, but may have changed its state. Below format level 3 it fails instead, because one refusal
 // would delete a child that hosts of version 0.3 may be serving.
-void SplitMachine::call_split(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth,
-                              std::uint32_t level) {
+void SplitMachine::call_split(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth) {
   using State = Result<std::unique_ptr<SnapshotSource>>;
   is_splitting_ = true;
   Attempt attempt{.index = birth.position.index};
@@ -197,7 +196,7 @@ void SplitMachine::call_split(const std::shared_ptr<Batch>& batch, const Origin&
     state = std::make_unique<AfterSplitHead>(Index(), inner().snapshot().value());
   } else {
     attempt.result = std::unexpected(state.error());
-    if (!attempt.is_unchanged && level < format_with_histories) return end_part(batch, std::unexpected(state.error()));
+    if (!attempt.is_unchanged && !nursery_.counts_refusals()) return end_part(batch, std::unexpected(state.error()));
   }
   nursery_.deliver(group_, child, birth, std::move(state), [this, batch, attempt](const Result<SplitOutcome>& outcome) {
     if (!outcome) return end_part(batch, std::unexpected(outcome.error()));

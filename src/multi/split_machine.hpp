@@ -30,6 +30,8 @@ class SplitMachine final : public ForwardingMachine {
   class Nursery {
    public:
     virtual ~Nursery() = default;
+    // Whether a refusal is only one vote. That goes by the format level of the hosts: a group's own may be lower.
+    [[nodiscard]] virtual bool counts_refusals() const = 0;
     // Before the machine is called: what is known of the split. `done` may run at once.
     virtual void ask_to_split(GroupId parent, const Origin& child, Completion<SplitOutcome> done) = 0;
     // Gives this host's replica of the child its state, unless it has or had one. An error in place of the state is the machine's
@@ -84,7 +86,7 @@ class SplitMachine final : public ForwardingMachine {
   template <class Call>
   void guarded(const std::shared_ptr<Batch>& batch, Call call);
   void split(const std::shared_ptr<Batch>& batch, const Command& command);
-  void call_split(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth, std::uint32_t level);
+  void call_split(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth);
   void end_split(const std::shared_ptr<Batch>& batch, const Attempt& own, SplitOutcome outcome);
   void resume_after(const std::shared_ptr<Batch>& batch, Index split);
   void end_part(const std::shared_ptr<Batch>& batch, Result<Replies> replies);

@@ -43,6 +43,7 @@ Result<void> Steward::open() {
     if (label->state == Label::State::live) is_undecided ? void(undecided_.insert(id)) : add(std::move(*label));
     due_.insert(id);
   }
+  has_old_replicas_ = !replicas_.empty();
   if (log_id_ != 0) return {};
   const std::uint64_t drawn = needs_.random.next() | 1;
   std::vector<std::byte> label;
@@ -161,6 +162,13 @@ bool Steward::is_given_up(const Label& label) const {
   const auto refusal = state.refusals.find(label.origin.group);
   return label.state == Label::State::unborn || state.removed.contains(label.origin.group) ||
          (refusal != state.refusals.end() && refusal->second.created >= label.origin.created);
+}
+
+const Label* Steward::find_unknown(GroupId group) const {
+  const auto found = replicas_.find(group);
+  if (found == replicas_.end() || catalogue_.find(group) != nullptr) return nullptr;
+  const Label& label = found->second.group->label();
+  return is_given_up(label) ? nullptr : &label;
 }
 
 void Steward::follow(GroupId id) {

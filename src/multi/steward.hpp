@@ -55,6 +55,10 @@ class Steward {
   [[nodiscard]] bool may_enrol() const;
   // Whether the catalogue is known to name another log for this host, although this one has replicas of its groups.
   [[nodiscard]] bool is_log_replaced() const;
+  // The label of a replica here that the catalogue does not know, as after a salvage; null if there is none.
+  [[nodiscard]] const Label* find_unknown(GroupId group) const;
+  // Whether the log had replicas when it was opened.
+  [[nodiscard]] bool has_old_replicas() const { return has_old_replicas_; }
   // Empty until the first state of this child or imported group is durable here.
   [[nodiscard]] std::optional<Birth> birth_of(const Origin& origin) const;
   // The replicas are as this entry of the catalogue says, also after a crash. Those that it removes have ended, unless their loop is
@@ -112,6 +116,7 @@ class Steward {
   Index followed_;
   Index following_;     // the same, without waiting for the loops and the disk
   Index last_removal_;  // how far the catalogue was when a replica last left this host
+  bool has_old_replicas_ = false;
   bool is_stopped_ = false;
 };
 

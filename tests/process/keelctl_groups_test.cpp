@@ -170,6 +170,29 @@ TEST_F(KeelctlGroups, NoHostCanStopWhileGroupsCannotServeOnAnother) {
   EXPECT_THAT(await({"status"}, "one at a time: 1\n"), HasSubstr("one at a time: 1\n"));
 }
 
+TEST_F(KeelctlGroups, TheListOfAllGroupsWarnsOfUnavailableReplicasOnAnotherHost) {
+  ASSERT_TRUE(hosts_[0].create_group({7, {1, 2, 3}}).get());
+  hosts_[2].close();
+  options_.make_machine = [](const GroupInfo&) { return nullptr; };
+  open(3);
+  const std::string warning = "1 groups are unavailable on host 3";
+  EXPECT_THAT(await({"groups", "--all"}, warning), AllOf(HasSubstr("7  1,2,3"), HasSubstr(warning)));
+  EXPECT_THAT(tool({"groups", "--all", "--json"}), Not(HasSubstr(warning)));
+}
+
+TEST_F(KeelctlGroups, VerifySaysThatWholeGroupsMayBeLostWithAFile) {
+  const std::string directory = folder_.path() / "1";
+  ASSERT_TRUE(hosts_[0].create_group({7, {1}}).get());
+  ASSERT_TRUE(hosts_[0].group(7)->submit("a", patient_).get());
+  ASSERT_TRUE(hosts_[0].create_group({8, {1}}).get());
+  for (char key = 'a'; key < 'i'; ++key)
+    ASSERT_TRUE(hosts_[0].group(8)->submit(std::string(200'000, key), patient_).get());
+  hosts_.clear();
+  ASSERT_TRUE(std::filesystem::remove(directory + "/groups.log-00000001"));
+  EXPECT_THAT(offline({"log", "verify", directory}),
+              AllOf(StartsWith("1"), HasSubstr("lost, with any group that had all its changes there")));
+}
+
 TEST_F(KeelctlGroups, MarksAGroupThatIsBeingChanged) {
   ASSERT_TRUE(hosts_[0].create_group({7, {1, 2}}).get());
   hosts_[2].close();

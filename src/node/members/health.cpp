@@ -23,6 +23,7 @@ Fitness Health::fitness() {
   if (!restorer.has_state() || !clock.known() ||
       applier.position() < std::min(node.last_index_at_start(), raft.commit()) || gate.lacks_data(applier.position()))
     return Fitness::loading;
+  if (is_unproven_replica()) return Fitness::loading;
   space.check_free_bytes();
   const bool has_space = raft.role() == RoleName::leader ? !space.is_full() : space.has_space_to_lead();
   if (!has_space) return Fitness::full;
@@ -30,6 +31,12 @@ Fitness Health::fitness() {
   const bool lacks_gate = gate.gated_voter() != nobody && raft.cluster().can_lead(options.raft.id);
   const bool is_poor_source = repair.unreadable_from() || state.is_suspect();  // for a peer that lags or joins
   return is_poor_source || lacks_snapshot || lacks_gate ? Fitness::damaged : Fitness::fit;
+}
+
+// A new replica on a host, until its machine has applied all that came before it joined. The move that brings it waits for that.
+bool Health::is_unproven_replica() const {
+  if (!options.shares_space || raft.cluster().is_voter(options.raft.id) || space.drops_entries()) return false;
+  return !raft.is_member() || applier.position() < raft.configurations().changed_at();
 }
 
 // Why this node applies nothing for now, although it learns of commits; null if it does apply. Callers would wait for

@@ -53,6 +53,9 @@ class Health : private HealthNeeds {
   [[nodiscard]] std::optional<Error> why_hung() const;
   // For a node that would accept a command: what would refuse it later, or leave it waiting.
   [[nodiscard]] std::optional<Error> why_not_ready();
+
+ private:
+  [[nodiscard]] bool is_unproven_replica() const;
 };
 
 }  // namespace keel

@@ -155,6 +155,52 @@ TEST_P(GroupRest, AGroupWithoutAMajorityLeavesRoomForTheCallsOfOthers) {
   EXPECT_EQ(add(client, 2, command), "3");
 }
 
+TEST_P(GroupRest, ManyGroupsWithoutAMajorityLeaveRoomToo) {
+  found(5, [](HostOptions& options) { options.memory_bytes = multi::Budget::least_bytes; });
+  create_many(12, {1, 4, 5});
+  ASSERT_TRUE(create({20, {1, 2, 3}}));
+  Remote& client = add_client(false);
+  EXPECT_EQ(add(client, 20, "a"), "1");
+  kill(4);
+  kill(5);
+  run_for(5s);
+  const std::string command = "a" + std::string((1u << 20) - 1, ' ');
+  for (std::uint64_t group = 1; group <= 12; ++group) {
+    for (std::uint64_t count = 0; count < 64 / group; ++count) {
+      begin_add(1, group, command, 1min, [](const Result<std::string>&) {});
+      client.call(client::RequestKind::command, group, command, 1min, [](const Result<std::string>&) {});
+    }
+  }
+  run_for(300ms);
+  EXPECT_EQ(add(1, 20, command), "2");
+  EXPECT_EQ(add(client, 20, command), "3");
+}
+
+TEST_P(GroupRest, AMoveKeepsItsSourceUntilTheTargetsMachineWorks) {
+  struct Faulty final : SimpleMachine {
+    Reply execute(const Command& /*command*/) override { throw std::runtime_error("wrong program"); }
+    bool load(std::string_view /*state*/) override { return false; }
+  };
+  found(4, [](HostOptions& options) {
+    if (options.id == 4) options.make_machine = [](const GroupInfo&) { return std::make_unique<Faulty>(); };
+  });
+  create_many(2);
+  ASSERT_TRUE(create({3, {1}}));
+  fill(1, 2);  // so this one moves as a snapshot
+  for (std::uint64_t group = 1; group <= 3; ++group) {
+    ASSERT_EQ(add(1, group, "a"), "1");
+    EXPECT_EQ(code_of(move(group, {1, 4}, 5s)), ErrorCode::timed_out);
+    EXPECT_EQ(add(1, group, "a"), "2");
+  }
+  EXPECT_TRUE(move(3, {4, 1}));
+  server(4).options.make_machine = server(1).options.make_machine;
+  start(4);
+  for (std::uint64_t group = 1; group <= 2; ++group) {
+    EXPECT_TRUE(move(group, {1, 4}));
+    EXPECT_EQ(add(4, group, "a"), "3");
+  }
+}
+
 TEST_P(GroupRest, AfterASplitTheParentDropsTheSnapshotsThatHaveTheChildsKeys) {
   found(1);
   create_many(1, {1});

@@ -136,5 +136,30 @@ TEST_P(HostSalvage, ACopyFormsNoMajorityWithAnOldHostOrAnotherCopy) {
   EXPECT_EQ(saved(1, "a"), "2");
 }
 
+// Many programs create their groups at each start, and the catalogue of a copy knows none.
+TEST_P(HostSalvage, NoNewGroupReplacesASalvagedOne) {
+  ASSERT_NO_FATAL_FAILURE(start_salvaged(1));
+  for (std::uint64_t group = 10; group < 30; ++group)  // past the indices of the old catalogue
+    ASSERT_TRUE(create({group, {1}}));
+  ASSERT_EQ(add(1, 10, "b"), "1");
+  ASSERT_TRUE(back_up(1, 10));
+  EXPECT_EQ(code_of(import_on(*this, 1, {1, {1}})), ErrorCode::exists);
+  EXPECT_EQ(code_of(split(10, {2, "m"})), ErrorCode::exists);
+  EXPECT_EQ(code_of(create({3, {1}})), ErrorCode::exists);
+  std::filesystem::remove(file_);
+  EXPECT_EQ(saved(1, "a"), "2");
+  EXPECT_EQ(saved(2, "key-59"), "1");
+  EXPECT_EQ(saved(3, "z"), "1");
+}
+
+TEST_P(HostSalvage, AStartWithTheWrongChoiceOfSessionsCanBeCorrected) {
+  server(1).options.sessions.emplace();
+  ASSERT_NO_FATAL_FAILURE(start_salvaged(1));
+  run_for(30s);
+  server(1).options.sessions.reset();
+  ASSERT_NO_FATAL_FAILURE(start(1));
+  EXPECT_EQ(saved(1, "a"), "2");
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -249,6 +249,22 @@ TEST_P(GroupSpace, ManyLeadersDoNotSpendTheSameSpaceOfTheirFollowers) {
   expect_that_deletions_free_the_disks(30);
 }
 
+TEST_P(GroupSpace, ManyHostsDoNotSpendTheSameSpaceOfTheirFollowers) {
+  begin(16, 1);
+  for (std::uint64_t id = 3; id <= size(); ++id)
+    ASSERT_TRUE(create({id, {1, 2, id}}));
+  leave_free(1, 6 * segment);
+  leave_free(2, 6 * segment);
+  run_for(5s);
+  for (char letter = 'a'; letter < 'e'; ++letter) {
+    for (std::uint64_t id = 3; id <= size(); ++id)
+      begin_add(id, id, std::string(60'000, letter), 1s, [](const Result<std::string>&) {});
+  }
+  run_for(2s);
+  for (std::uint64_t id = 3; id <= size(); ++id)
+    ASSERT_EQ(add(id, id, "clear"), "done") << id;
+}
+
 TEST_P(GroupSpace, ACommandThatFitsOnlyOnTheLeaderIsRefused) {
   begin(3, 1);
   leave_free(2, 10 * segment);

@@ -129,6 +129,15 @@ TEST_P(DisputedSplit, MachinesThatThrowHaveRefusedAndAreRolledBack) {
   EXPECT_EQ(add(1, 1, "z"), "2");
 }
 
+// A child stays at format level 2 until it has heard from all its members.
+TEST_P(DisputedSplit, AChildWithADeadHostSurvivesMachinesThatThrow) {
+  begin();
+  kill(3);
+  ASSERT_TRUE(split(1, {2, "m"}));
+  EXPECT_EQ(code_of(split(2, {3, "typo"})), ErrorCode::failed);
+  EXPECT_EQ(add(1, 2, "z"), "2");
+}
+
 TEST_P(DisputedSplit, NoQuerySeesASplitThatIsOpen) {
   begin();
   kill(3);

@@ -49,12 +49,26 @@ void refuse_split_beside_dead_host(HostsScene& scene) {
   scene.site.journal().count("abandoned: splits that cannot be decided");
 }
 
+void cancel_move_to_broken_machine(HostsScene& scene, const KeyRange& group, std::uint64_t from, std::uint64_t to) {
+  write_to_each_key(scene, group, KeyWrite::Kind::count);
+  scene.site.tell(to, "makes a broken machine for the next replica");
+  scene.site.break_machines(to, group.info.id);
+  if (scene.admin.result_of(scene.admin.move(group, {from, to}, 3s)))
+    scene.site.fail("availability", "a replica whose machine has failed has replaced a working one");
+  scene.site.crash(to);
+  scene.site.break_machines(0, 0);
+  if (is_listed_on(scene.site, group.info.id, to))
+    scene.admin.must_succeed("cancelling a move", scene.admin.move(group, {to, from}));
+  scene.site.journal().count("abandoned: moves to a broken machine");
+}
+
 }  // namespace
 
 void cancel_move_to_dead_host(HostsScene& scene) {
   const KeyRange group = scene.admin.splittable_group();
   const std::uint64_t from = scene.random.pick(group.voters);
   const std::uint64_t to = scene.admin.host_outside(group);
+  if (scene.random.chance(0.25)) return cancel_move_to_broken_machine(scene, group, from, to);
   if (scene.random.chance(0.3)) scene.site.crash(to);
   const GroupAdmin::Pending move = scene.admin.move(group, {from, to}, 1s);
   scene.site.pass_up_to(scene.random.chance(0.5) ? 5ms : 500ms);

@@ -43,6 +43,7 @@ bool HostSite::is_threaded(const GroupInfo& group) const {
 
 std::unique_ptr<StateMachine> HostSite::make_machine(std::uint64_t id, const GroupInfo& group) {
   RangeMachine::Hooks hooks;
+  hooks.is_broken = broken_ == std::pair(id, group.id);
   if (!group.is_copy) hooks.executed = std::bind_front(&KeyLedger::executed, &ledger_, group.id);
   hooks.refuses_split = [this, id](const GroupInfo& child) {
     return child.id == refusal_.first && refusal_.second.contains(id);
@@ -54,7 +55,7 @@ std::unique_ptr<StateMachine> HostSite::make_machine(std::uint64_t id, const Gro
 void HostSite::on_line(std::uint64_t id, const LogLine& line) {
   journal_.note(TraceKind::event, NodeId(id), {}, line.text);
   // A split fails with the disk, like its host.
-  const bool may_fail = may_stop_.contains(id) || refusal_.second.contains(id);
+  const bool may_fail = may_stop_.contains(id) || refusal_.second.contains(id) || broken_.first == id;
   const bool has_machine_failed = line.text.contains("MachineFailed") && !may_fail;
   if (has_machine_failed || line.text.contains("invariant") || line.text.contains("violation"))
     journal_.violate("assertion", fmt::format("host {}: {}", id, line.text));

@@ -55,6 +55,8 @@ class HostSite : public HostFarm {
   // All threaded machines of a host share it.
   SimThread& machine_thread(std::uint64_t id) { return machine_threads_.at(id - 1); }
   [[nodiscard]] bool is_threaded(const GroupInfo& group) const;
+  // The machines that this host makes for this group from now on fail. Replaces the earlier choice.
+  void break_machines(std::uint64_t host, std::uint64_t group) { broken_ = {host, group}; }
   // Replaces the earlier refusal.
   void refuse_split(std::uint64_t child, std::set<std::uint64_t> hosts) { refusal_ = {child, std::move(hosts)}; }
 
@@ -86,6 +88,7 @@ class HostSite : public HostFarm {
   SimExecutor executor_{surroundings().timeline, clock_, ++surroundings().last_owner};  // of the machines' threads
   std::deque<SimThread> machine_threads_;
   std::pair<std::uint64_t, std::set<std::uint64_t>> refusal_;
+  std::pair<std::uint64_t, std::uint64_t> broken_;
   std::map<std::uint64_t, SimMedia::Troubles> may_stop_;  // with what had happened to their disks before
   std::deque<Server> strays_;
 };

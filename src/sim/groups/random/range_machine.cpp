@@ -2,6 +2,7 @@
 
 #include <charconv>
 #include <sstream>
+#include <stdexcept>
 
 #include <fmt/format.h>
 
@@ -39,6 +40,7 @@ KeyWrite KeyWrite::parse(std::string_view text) {
 }
 
 Reply RangeMachine::execute(const Command& command) {
+  if (hooks_.is_broken) throw std::runtime_error("this host runs the wrong program");
   const KeyWrite write = KeyWrite::parse(command.text());
   if (write.key < end_) {
     Value& value = values_[write.key];
@@ -81,6 +83,7 @@ std::optional<std::string> RangeMachine::save() const {
 }
 
 bool RangeMachine::load(std::string_view state) {
+  if (hooks_.is_broken) return false;
   const std::size_t line = state.find('\n');
   std::istringstream words{std::string(state.substr(0, line))};
   words >> end_;

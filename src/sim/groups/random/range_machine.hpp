@@ -38,6 +38,7 @@ class RangeMachine final : public SimpleMachine, public Splittable {
   struct Hooks {
     std::function<void(Index, const KeyWrite&, const Reply&)> executed = {};
     std::function<bool(const GroupInfo&)> refuses_split = {};
+    bool is_broken = false;  // it can neither apply nor load
   };
   explicit RangeMachine(Hooks hooks) : hooks_(std::move(hooks)) {}
 
