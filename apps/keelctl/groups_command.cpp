@@ -313,7 +313,7 @@ void add_groups_commands(CLI::App& app, Chosen& chosen) {
       .new_group()
       .number("--host", &GroupsFlags::host, "The voter that has the file (required)")
       .backup();
-  GroupsCommand(groups, chosen, "move", "Move one replica of a group to another host", move_group)
+  GroupsCommand(groups, chosen, "move", "Move a replica to another host; the opposite move cancels", move_group)
       .group()
       .number("--from", &GroupsFlags::from, "The host that has it (required)")
       .number("--to", &GroupsFlags::to, "The host that gets it (required)");

@@ -58,7 +58,17 @@ int report_shared_log(StoppedHost& host, const std::string& directory) {
 
 int report_with_advice(StoppedHost& host, const std::string& directory) {
   const int status = report_shared_log(host, directory);
-  if (host.survey().can_start()) return status;
+  if (host.survey().can_start()) {
+    if (host.configuration() == nullptr) {
+      say_line(
+          fmt::format("The catalogue's log cannot be read. If the host does not start, put missing files back, or save "
+                      "its groups: keelctl log salvage {} NEW_DIR",
+                      directory));
+    } else if (status != 0) {
+      say_line("The shared log can still be opened. A start repairs what it can.");
+    }
+    return status;
+  }
   say_line("The host cannot start on this directory. Put missing files back, or let it join with an empty one.");
   if (!host.groups().empty())
     say_line(fmt::format("To save groups that have no majority elsewhere: keelctl log salvage {} NEW_DIR", directory));

@@ -76,7 +76,7 @@ Error from_another_directory() {
 }
 
 Error of_shared_log(Error error, const std::filesystem::path& directory) {
-  error.message = fmt::format("{}*: {}", (directory / prefix_of_shared_log).string(), error.message);
+  error.message = (directory / "").string() + shared::with_file_name(error.message);
   if (error.code == ErrorCode::corrupt) error.message += fmt::format(". {}", lost_log_advice);
   if (error.code == ErrorCode::io) error.code = ErrorCode::storage_failed;
   return error;

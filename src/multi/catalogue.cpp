@@ -17,9 +17,15 @@ void add_host(Hosts& hosts, NodeId host) { hosts.insert(std::ranges::lower_bound
 bool is_imported(const Listing& listing) { return listing.is_unborn && listing.origin.parent == GroupId(); }
 
 std::unexpected<Error> busy(const Listing& listing) {
+  if (listing.is_moving()) {
+    return fail(ErrorCode::conflict,
+                fmt::format("group {0} is being moved from host {1} to host {2}: try again when that is done, or "
+                            "cancel it with a move from host {2}",
+                            listing.origin.group.value(), listing.moved_from.value(), listing.moved_to.value()));
+  }
   return fail(ErrorCode::conflict,
               fmt::format("group {} is being {}: try again when that is done", listing.origin.group.value(),
-                          listing.changed_at != Index() ? "moved"
+                          listing.changed_at != Index() ? "rebuilt"
                           : is_imported(listing)        ? "imported"
                                                         : "split"));
 }

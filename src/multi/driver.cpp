@@ -7,7 +7,7 @@
 namespace keel::multi {
 namespace {
 
-// In election timeouts: how long a parent stays paused if too few founders are left, and if they are up but report nothing.
+// In election timeouts: how long a split stays open if too few founders are left, and if they are up but report nothing.
 constexpr int patience_without_founders = 10;
 constexpr int patience_with_founders = 120;
 constexpr int patience_without_reports = 600;  // all state machines may have failed, or still be saving a large child
@@ -250,7 +250,7 @@ void Driver::abandon_if_hopeless(const Listing& child) {
   const Instant now = needs_.executor.now();
   Pause& pause = pauses_[origin.group];
   if (pause.created != origin.created) pause = {origin.created, now, now, now};
-  if (!has_paused) pause.began = pause.last_possible = now;
+  if (!has_paused) pause.began = now;
   const auto counts = [&](NodeId host) {
     if (std::ranges::binary_search(child.born_on, host)) return true;
     return needs_.links.is_up(host) && child.holders.at(host) == origin.created &&

@@ -198,8 +198,13 @@ void GroupLoop::on_event(HostedGroup& group, const NodeEvent& event) {
   // A child's replica that was too late for the split has no state yet, and has lost none.
   const auto* repair = std::get_if<RepairStarted>(&event);
   if (repair != nullptr && repair->error.code == ErrorCode::compacted && group.label().birth != Birth()) return;
-  if ((is_error(event) || std::holds_alternative<OptionsWarning>(event)) && ++lines_ <= max_lines_per_tick)
-    warn(fmt::format("group {}: {}", group.id().value(), describe_what(event)));
+  const bool is_warning = std::holds_alternative<OptionsWarning>(event);
+  if ((!is_error(event) && !is_warning) || ++lines_ > max_lines_per_tick) return;
+  // The node takes the pause of a split for a stall of its machine.
+  const bool is_paused = is_warning && deliveries_.contains(group.id());
+  warn(fmt::format("group {}{}: {}", group.id().value(),
+                   is_paused ? " is paused until its split is saved and a majority of all hosts has recorded it" : "",
+                   describe_what(event)));
 }
 
 // A group gets less of the connections, the disk and a turn than a Replica has, so that a busy one leaves room for the others.

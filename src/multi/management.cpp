@@ -11,6 +11,16 @@ std::unexpected<Error> host_is_closed() {
   return fail(ErrorCode::stopping, "this host is closed; a change that it has begun may still be completed");
 }
 
+std::string why_unfinished(const Request& request) {
+  const std::string_view needs =
+      "the change goes on: it needs a majority of all hosts, and one of the group with working state machines";
+  if (request.kind == Request::Kind::import_backup) return fmt::format("{}. An import needs all its voters too", needs);
+  if (request.kind != Request::Kind::move) return std::string(needs);
+  return fmt::format(
+      "{0}. The new replica on host {1} must work too; to cancel, move the group from host {1} to host {2}", needs,
+      request.to.value(), request.from.value());
+}
+
 }  // namespace
 
 Instant Management::deadline_after(Duration timeout) const {
@@ -173,11 +183,8 @@ std::optional<Result<void>> Management::result_of(Call& call) const {
     if (now >= call.patience_ends || std::ranges::none_of(needs_.links.peers(), lags)) return Result<void>();
   }
   if (now < call.deadline) return std::nullopt;
-  return fail(
-      ErrorCode::timed_out,
-      call.request
-          ? "the change goes on: it needs a majority of the group, with working state machines, and its new host"
-          : "some groups have no other voter that can lead now");
+  return fail(ErrorCode::timed_out,
+              call.request ? why_unfinished(*call.request) : "some groups have no other voter that can lead now");
 }
 
 void Management::run() {

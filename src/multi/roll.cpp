@@ -21,6 +21,15 @@ std::size_t Roll::voters_up(const Listing& listing) const {
       std::ranges::count_if(listing.voters, [this](NodeId host) { return links_.is_up(host); }));
 }
 
+// A host with a new disk is up before the catalogue knows of its loss. Until then it follows nothing.
+std::size_t Roll::voters_with_replica(const Listing& listing) const {
+  return static_cast<std::size_t>(std::ranges::count_if(listing.voters, [&](NodeId host) {
+    if (!links_.is_up(host)) return false;
+    const Index followed = host == links_.self() ? steward_.followed() : links_.peers().at(host).last.followed;
+    return followed >= listing.holders.at(host);
+  }));
+}
+
 GroupStatus Roll::status_of(const Listing& listing, const std::optional<ReplicaState>& here) const {
   GroupStatus status{
       .info = listing.origin.info(), .voters = {}, .is_changing = listing.is_changing(), .is_here = here.has_value()};
@@ -76,7 +85,7 @@ std::vector<GroupStatus> Roll::page(const GroupQuery& query) const {
 // The members of a group that is being changed are not known here, so each host that has a part in it is needed.
 void Roll::limit(Redundancy& redundancy) const {
   for (const auto& [id, listing] : catalogue_.state().groups) {
-    const std::size_t up = listing.is_changing() ? 0 : voters_up(listing);
+    const std::size_t up = listing.is_changing() ? 0 : voters_with_replica(listing);
     const std::size_t spare = up - std::min(up, listing.voters.size() / 2 + 1);
     redundancy.failures_tolerated = std::min(redundancy.failures_tolerated, spare);
     if (spare == 0)

@@ -32,6 +32,7 @@ class Roll {
   template <class Visit>
   void for_each_after(GroupId after, Visit visit) const;
   [[nodiscard]] std::size_t voters_up(const Listing& listing) const;
+  [[nodiscard]] std::size_t voters_with_replica(const Listing& listing) const;
   [[nodiscard]] bool is_deserted(const Listing& listing) const { return voters_up(listing) == 0; }
   [[nodiscard]] ReplicaState state_of(const HostedGroup& group) const;
   // The first voter whose host is down.

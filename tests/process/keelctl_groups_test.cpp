@@ -188,6 +188,9 @@ TEST_F(KeelctlGroups, VerifySaysThatWholeGroupsMayBeLostWithAFile) {
   for (char key = 'a'; key < 'i'; ++key)
     ASSERT_TRUE(hosts_[0].group(8)->submit(std::string(200'000, key), patient_).get());
   hosts_.clear();
+  std::filesystem::rename(directory + "/log-00000001", folder_.path() / "aside");
+  EXPECT_THAT(offline({"log", "verify", directory}), AllOf(StartsWith("1"), HasSubstr("log salvage")));
+  std::filesystem::rename(folder_.path() / "aside", directory + "/log-00000001");
   ASSERT_TRUE(std::filesystem::remove(directory + "/groups.log-00000001"));
   EXPECT_THAT(offline({"log", "verify", directory}),
               AllOf(StartsWith("1"), HasSubstr("lost, with any group that had all its changes there")));

@@ -13,7 +13,7 @@ namespace keel::shared {
 Result<void> LogSurvey::run() {
   const auto opened = log_.open(SealedSegments::read);
   if (!opened && opened.error().code != ErrorCode::corrupt) return std::unexpected(opened.error());
-  if (!opened) problems_.push_back(fmt::format("{}*: {}", prefix_of_shared_log, opened.error().message));
+  if (!opened) problems_.push_back(with_file_name(opened.error().message));
   can_start_ = opened.has_value();
   if (opened && opened->last == Index()) return {};
   if (auto checked = check_files(); !checked) return checked;

@@ -7,6 +7,12 @@
 
 namespace keel::shared {
 
+std::string with_file_name(std::string_view message) {
+  const std::string_view word = message.substr(0, message.find_first_of(" :"));
+  const bool names_file = word == vote_file_name || word == notes_file_name || segment_sequence(word);
+  return fmt::format("{}{}{}", prefix_of_shared_log, names_file ? "" : "*: ", message);
+}
+
 Result<Recovered> StoppedLog::open(SealedSegments sealed) {
   auto mark = read_mark(directory_, owner_.cluster);
   if (!mark) return std::unexpected(mark.error());

@@ -8,6 +8,9 @@
 
 namespace keel::shared {
 
+// An error's message, beginning with the file's name in the host's directory. The log itself knows its files without their prefix.
+[[nodiscard]] std::string with_file_name(std::string_view message);
+
 // The files of the shared log in a host's directory, as a start would find them. Blocks, and writes nothing.
 class StoppedLog {
  public:

@@ -86,5 +86,21 @@ TEST_P(HostIdentity, ANewHostWithAnotherChoiceOfSessionsStopsUntilThatIsCorrecte
   EXPECT_EQ(get(4, 1, "a"), "1");
 }
 
+TEST_P(HostIdentity, NoOtherVoterCanStopUntilAHostWithANewDiskHasItsReplica) {
+  found(5);
+  create_many(1);
+  kill(2);
+  run_for(3s);
+  join(2);
+  ASSERT_TRUE(run_until([&] {
+    Redundancy redundancy{.failures_tolerated = 1, .can_stop = {NodeId(3)}};
+    host(1).parts().roll.limit(redundancy);
+    return !redundancy.can_stop.empty();
+  }));
+  kill(3);
+  run_for(3s);
+  EXPECT_EQ(add(1, 1, "a"), "1");
+}
+
 }  // namespace
 }  // namespace keel::test

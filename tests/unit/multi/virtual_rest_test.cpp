@@ -1,4 +1,5 @@
 // Changes that cannot end hold up nothing else, and hosts come to rest.
+#include "keel/port/forwarding_machine.hpp"
 #include "virtual_hosts.hpp"
 
 namespace keel::test {
@@ -43,7 +44,8 @@ TEST_P(GroupRest, AGroupWithoutAMajorityCanBeRemovedInTheMiddleOfASplit) {
   create_many(1, {1, 4, 5});
   kill(4);
   kill(5);
-  EXPECT_EQ(code_of(split(1, {2, "m"})), ErrorCode::timed_out);
+  const auto begin = [&](auto done) { on(1).split(GroupId(1), {2, "m"}, 5s, std::move(done)); };
+  EXPECT_EQ(code_of(wait<void>(begin)), ErrorCode::timed_out);
   EXPECT_EQ(code_of(remove(2)), ErrorCode::conflict);
   EXPECT_TRUE(remove(1));
   EXPECT_TRUE(list(1).groups.empty());
@@ -193,12 +195,33 @@ TEST_P(GroupRest, AMoveKeepsItsSourceUntilTheTargetsMachineWorks) {
     EXPECT_EQ(add(1, group, "a"), "2");
   }
   EXPECT_TRUE(move(3, {4, 1}));
+  EXPECT_THAT(move(1, {1, 4}, 1s).error().message,
+              testing::HasSubstr("to cancel, move the group from host 4 to host 1"));
+  EXPECT_THAT(move(1, {2, 1}).error().message, testing::HasSubstr("cancel it with a move from host 4"));
   server(4).options.make_machine = server(1).options.make_machine;
   start(4);
   for (std::uint64_t group = 1; group <= 2; ++group) {
     EXPECT_TRUE(move(group, {1, 4}));
     EXPECT_EQ(add(4, group, "a"), "3");
   }
+}
+
+TEST_P(GroupRest, AMoveWaitsForAMachineThatIsStillApplying) {
+  struct Slow final : ForwardingMachine {
+    explicit Slow(std::unique_ptr<Counters> made) : ForwardingMachine(*made), own(std::move(made)) {}
+    void apply(std::span<Command> /*commands*/, Index /*up_to*/, Completion<Replies> done) override {
+      held = std::move(done);
+    }
+    std::unique_ptr<Counters> own;
+    Completion<Replies> held;
+  };
+  found(4, [](HostOptions& options) {
+    if (options.id == 4)
+      options.make_machine = [](const GroupInfo&) { return std::make_unique<Slow>(std::make_unique<Counters>()); };
+  });
+  create_many(1);
+  ASSERT_EQ(add(1, 1, "a"), "1");
+  EXPECT_EQ(code_of(move(1, {1, 4}, 5s)), ErrorCode::timed_out);
 }
 
 TEST_P(GroupRest, AfterASplitTheParentDropsTheSnapshotsThatHaveTheChildsKeys) {

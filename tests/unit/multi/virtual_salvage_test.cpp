@@ -91,7 +91,7 @@ TEST_P(HostSalvage, ReportsEachMissingFileAndWhetherTheHostStarts) {
     replace_files(media(), whole);
     media().erase(name);
     const Findings findings = inspect();
-    EXPECT_THAT(findings.problems, testing::AllOf(HasSubstr(name.substr(name.find('.') + 1)), HasSubstr("missing")));
+    EXPECT_THAT(findings.problems, testing::AllOf(HasSubstr(name), HasSubstr("missing")));
     EXPECT_EQ(findings.can_start, try_start(1).has_value()) << name;
     kill(1);
   }

@@ -129,6 +129,26 @@ TEST_P(DisputedSplit, MachinesThatThrowHaveRefusedAndAreRolledBack) {
   EXPECT_EQ(add(1, 1, "z"), "2");
 }
 
+TEST_P(DisputedSplit, ASplitThatNoLivingHostHasAppliedIsAbandonedToo) {
+  found(5);
+  create_many(1);
+  kill(2);
+  kill(3);
+  EXPECT_EQ(code_of(split(1, {2, "m"})), ErrorCode::no_quorum);
+  start(2);
+  EXPECT_EQ(add(1, 1, "z"), "1");
+}
+
+TEST_P(DisputedSplit, TheWarningOfAPausedParentNamesItsSplit) {
+  found(3);
+  create_many(1, {1});
+  on(1).split(GroupId(1), {2, "m"}, 1s, [](const Result<void>&) {});
+  ASSERT_TRUE(run_until([&] { return replica(1, 1)->machine().last_split() != Index(); }));
+  set_isolated(1, true);
+  run_for(15s);
+  EXPECT_THAT(log, HasSubstr("group 1 is paused until its split"));
+}
+
 // A child stays at format level 2 until it has heard from all its members.
 TEST_P(DisputedSplit, AChildWithADeadHostSurvivesMachinesThatThrow) {
   begin();
