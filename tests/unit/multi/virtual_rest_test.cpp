@@ -191,7 +191,7 @@ TEST_P(GroupRest, AMoveKeepsItsSourceUntilTheTargetsMachineWorks) {
   fill(1, 2);  // so this one moves as a snapshot
   for (std::uint64_t group = 1; group <= 3; ++group) {
     ASSERT_EQ(add(1, group, "a"), "1");
-    EXPECT_EQ(code_of(move(group, {1, 4}, 5s)), ErrorCode::timed_out);
+    ASSERT_EQ(code_of(move(group, {1, 4}, 5s)), ErrorCode::timed_out);
     EXPECT_EQ(add(1, group, "a"), "2");
   }
   EXPECT_TRUE(move(3, {4, 1}));

@@ -256,9 +256,10 @@ TEST_P(GroupSpace, ManyHostsDoNotSpendTheSameSpaceOfTheirFollowers) {
   leave_free(1, 6 * segment);
   leave_free(2, 6 * segment);
   run_for(5s);
-  for (char letter = 'a'; letter < 'e'; ++letter) {
+  for (const std::size_t bytes : {120'000u, 90'000u, 60'000u, 45'000u}) {
     for (std::uint64_t id = 3; id <= size(); ++id)
-      begin_add(id, id, std::string(60'000, letter), 1s, [](const Result<std::string>&) {});
+      begin_add(id, id, std::string(bytes, 'x'), 1s, [](const Result<std::string>&) {});
+    run_for(1s);
   }
   run_for(2s);
   for (std::uint64_t id = 3; id <= size(); ++id)
