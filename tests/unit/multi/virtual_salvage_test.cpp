@@ -91,7 +91,7 @@ TEST_P(HostSalvage, ReportsEachMissingFileAndWhetherTheHostStarts) {
     replace_files(media(), whole);
     media().erase(name);
     const Findings findings = inspect();
-    EXPECT_THAT(findings.problems, testing::AllOf(HasSubstr(name.substr(name.find('.') + 1)), HasSubstr("missing")));
+    EXPECT_THAT(findings.problems, testing::AllOf(HasSubstr(name), HasSubstr("missing")));
     EXPECT_EQ(findings.can_start, try_start(1).has_value()) << name;
     kill(1);
   }
@@ -133,6 +133,31 @@ TEST_P(HostSalvage, ACopyFormsNoMajorityWithAnOldHostOrAnotherCopy) {
     EXPECT_NE(add(id, 1, "a"), "3");
   EXPECT_EQ(leader_of(1), 0u);
   EXPECT_TRUE(runs(3));
+  EXPECT_EQ(saved(1, "a"), "2");
+}
+
+// Many programs create their groups at each start, and the catalogue of a copy knows none.
+TEST_P(HostSalvage, NoNewGroupReplacesASalvagedOne) {
+  ASSERT_NO_FATAL_FAILURE(start_salvaged(1));
+  for (std::uint64_t group = 10; group < 30; ++group)  // past the indices of the old catalogue
+    ASSERT_TRUE(create({group, {1}}));
+  ASSERT_EQ(add(1, 10, "b"), "1");
+  ASSERT_TRUE(back_up(1, 10));
+  EXPECT_EQ(code_of(import_on(*this, 1, {1, {1}})), ErrorCode::exists);
+  EXPECT_EQ(code_of(split(10, {2, "m"})), ErrorCode::exists);
+  EXPECT_EQ(code_of(create({3, {1}})), ErrorCode::exists);
+  std::filesystem::remove(file_);
+  EXPECT_EQ(saved(1, "a"), "2");
+  EXPECT_EQ(saved(2, "key-59"), "1");
+  EXPECT_EQ(saved(3, "z"), "1");
+}
+
+TEST_P(HostSalvage, AStartWithTheWrongChoiceOfSessionsCanBeCorrected) {
+  server(1).options.sessions.emplace();
+  ASSERT_NO_FATAL_FAILURE(start_salvaged(1));
+  run_for(30s);
+  server(1).options.sessions.reset();
+  ASSERT_NO_FATAL_FAILURE(start(1));
   EXPECT_EQ(saved(1, "a"), "2");
 }
 

@@ -249,6 +249,23 @@ TEST_P(GroupSpace, ManyLeadersDoNotSpendTheSameSpaceOfTheirFollowers) {
   expect_that_deletions_free_the_disks(30);
 }
 
+TEST_P(GroupSpace, ManyHostsDoNotSpendTheSameSpaceOfTheirFollowers) {
+  begin(16, 1);
+  for (std::uint64_t id = 3; id <= size(); ++id)
+    ASSERT_TRUE(create({id, {1, 2, id}}));
+  leave_free(1, 6 * segment);
+  leave_free(2, 6 * segment);
+  run_for(5s);
+  for (const std::size_t bytes : {120'000u, 90'000u, 60'000u, 45'000u}) {
+    for (std::uint64_t id = 3; id <= size(); ++id)
+      begin_add(id, id, std::string(bytes, 'x'), 1s, [](const Result<std::string>&) {});
+    run_for(1s);
+  }
+  run_for(2s);
+  for (std::uint64_t id = 3; id <= size(); ++id)
+    ASSERT_EQ(add(id, id, "clear"), "done") << id;
+}
+
 TEST_P(GroupSpace, ACommandThatFitsOnlyOnTheLeaderIsRefused) {
   begin(3, 1);
   leave_free(2, 10 * segment);
