@@ -107,6 +107,21 @@ std::string literal(std::string_view text) {
   return escape_controls(out) + '"';
 }
 
+// Version 0.3 printed every default, and so tls-mode = "required" even without TLS. A file in which a person asks for TLS lacks some of
+// these settings, or mentions tls-dir at least in a comment, as the example file and `show_config` do.
+bool is_plain_print_of_030(const toml::table& table, std::string_view toml) {
+  std::string_view names =
+      "tls-mode on-follower name election-timeout heartbeat disk-stall-timeout "
+      "absent-member-wait command-timeout spin segment-size max-log-bytes log-cache snapshot-rate max-append-bytes "
+      "max-append-delay max-append-entries max-inflight-messages max-inflight-bytes max-uncommitted-bytes "
+      "max-apply-bytes max-apply-entries max-waiting-commands max-waiting-reads protected-mode timeout max-clients "
+      "maxmemory max-bulk max-request max-client-output max-client-memory log-level";
+  while (!names.empty()) {
+    if (!table.contains(take_item(names, ' '))) return false;
+  }
+  return !toml.contains("tls-dir");
+}
+
 }  // namespace
 
 Result<std::vector<ConfigEntry>> parse_config(std::string_view text, std::string_view path) {
@@ -129,6 +144,7 @@ Result<std::vector<ConfigEntry>> parse_config(std::string_view text, std::string
                             why.contains("redefine") ? "" : advice_for_line(line_from(toml, at.line))));
   }
   std::vector<ConfigEntry> entries;
+  const bool is_printed = is_plain_print_of_030(parsed.table(), toml);
   for (const auto& [key, node] : parsed.table()) {
     auto entry = read_entry(key.str(), node, toml, path);
     if (!entry) return std::unexpected(entry.error());
@@ -137,6 +153,7 @@ Result<std::vector<ConfigEntry>> parse_config(std::string_view text, std::string
       return fail(ErrorCode::invalid,
                   fmt::format("{}:{}: {} is already set in line {}", path, second, entry->setting->name, first));
     }
+    entry->is_printed_by_030 = is_printed;
     entries.push_back(std::move(*entry));
   }
   std::ranges::sort(entries, {}, &ConfigEntry::line);
@@ -159,8 +176,10 @@ std::string show_config(const KvSettings& settings) {
   for (const Setting& setting : settings_table()) {
     const std::string value = setting.get(settings);
     if (setting.kind == SettingKind::one_start || (value.empty() && setting.kind != SettingKind::required)) continue;
-    // Written out, this default would be refused.
-    if (setting.name == "tls-mode" && settings.tls_mode == TlsMode::required && settings.tls_dir.empty()) continue;
+    if (setting.name == "tls-mode" && settings.tls_dir.empty()) {
+      text += "# tls-dir is not set, so all ports speak plain text\n";
+      if (settings.tls_mode == TlsMode::required) continue;  // written out, this default would be refused
+    }
     if (setting.secret) {
       text += fmt::format("# {} is set but not shown\n", setting.name);
     } else {

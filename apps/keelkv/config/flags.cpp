@@ -1,4 +1,5 @@
 // keelkv's command line, generated from the settings table, and the configuration file that it names.
+#include <algorithm>
 #include <map>
 
 #include <CLI/CLI.hpp>
@@ -71,13 +72,30 @@ std::expected<CommandLine, EarlyExit> read_command_line(int argc, const char* co
 // Where each setting that was set came from: "--name", or the file and line. Used in error messages.
 using Origins = std::map<std::string_view, std::string>;
 
+// Whether this is a security setting that has no effect, whatever else the file and the flags say.
+bool is_idle(const ConfigEntry& entry, const std::vector<ConfigEntry>& file, const CommandLine& line) {
+  const auto is_set = [&](std::string_view name) {
+    return !line.given.at(name).empty() || std::ranges::count(file, find_setting(name), &ConfigEntry::setting) > 0;
+  };
+  if (entry.setting->name == "tls-mode") return entry.value == "required" && !is_set("tls-dir");
+  return entry.setting->name == "admin-token-file" && !is_set("admin") && !is_set("join");
+}
+
 Result<void> apply_file(const CommandLine& line, KvSettings& settings, Origins& origins) {
   if (line.config.empty()) return {};
   const auto entries = read_config(line.config);
   if (!entries) return std::unexpected(entries.error());
   settings.config_file = line.config;
-  for (const auto& [setting, value, number] : *entries) {
+  for (const ConfigEntry& entry : *entries) {
+    const auto& [setting, value, number, is_printed_by_030] = entry;
     const std::string place = fmt::format("{}:{}: ", line.config, number);
+    if (is_printed_by_030 && is_idle(entry, *entries, line)) {
+      settings.warnings.push_back(
+          fmt::format("{}{} has no effect, {}: delete this line, which version 0.3 has printed", place, setting->name,
+                      setting->name == "tls-mode" ? "and all ports speak plain text without tls-dir"
+                                                  : "because there is no admin port"));
+      continue;
+    }
     if (const auto set = apply_setting(*setting, settings, value); !set)
       return fail(ErrorCode::invalid, place + set.error().message);
     origins[setting->name] = place;

@@ -83,7 +83,8 @@ struct KvSettings {
   LogLevels log_level = *LogLevels::parse("warn,audit=info");
   std::string trace;  // file name; empty: no trace
 
-  std::string config_file;  // what --config named, or empty
+  std::string config_file;            // what --config named, or empty
+  std::vector<std::string> warnings;  // about that file, for the log
 
   [[nodiscard]] bool has_tls() const { return !tls_dir.empty() && tls_mode != TlsMode::off; }
 };
@@ -130,6 +131,7 @@ struct ConfigEntry {
   const Setting* setting;
   std::string value;
   std::size_t line;
+  bool is_printed_by_030 = false;  // the file is what that release printed for a node without TLS
 };
 // `path` is used in error messages, which name the line and the allowed values. Errors: `invalid`; `io` if the file
 // cannot be read.

@@ -151,6 +151,8 @@ Result<void> KvProcess::open_trace() {
 }
 
 Result<void> KvProcess::open_replica() {
+  for (const std::string& warning : settings_.warnings)
+    logs_.of(LogSubject::audit).warn("{}", warning);
   for (const NodeId peer : settings_.forget) {
     logs_.of(LogSubject::membership)
         .warn("node {} is forgotten: its next data directory will be accepted; remove --forget before the next start",
