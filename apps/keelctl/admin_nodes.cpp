@@ -117,8 +117,7 @@ Result<void> check_flags_are_used(const AdminFlags& flags, UsedFlags used) {
                       "leave out --tls-dir");
   }
   if (!used.token_file && was_typed(flags.token_file, "KEELCTL_TOKEN_FILE"))
-    return keel::fail(ErrorCode::invalid,
-                      "--token-file has no effect with a user's password or with --from: leave it out");
+    fmt::print(stderr, "keelctl: warning: --token-file has no effect with a user's password or with --from\n");
   return {};
 }
 

@@ -39,7 +39,7 @@ struct UsedFlags {
   bool tls_directory = false;
   bool token_file = false;
 };
-// Error: `invalid`, if the command line has one of these flags, and the command would ignore it.
+// Warns of a token that the command would ignore. Error: `invalid`, if it would ignore certificates.
 [[nodiscard]] keel::Result<void> check_flags_are_used(const AdminFlags& flags, UsedFlags used);
 
 struct Endpoint {

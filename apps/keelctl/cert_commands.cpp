@@ -91,7 +91,7 @@ Result<void> issue_for_user(const CertFlags& flags, const CertDirectory& directo
   if (!made) return std::unexpected(made.error());
   say_made(flags, stem, fmt::format("user {} ({})", flags.user, to_string(*role)), *made, lifetime);
   say_line(fmt::format("Give ca.crt, {0}.crt and {0}.key to that user, but not ca.key.", stem));
-  if (old) say_line("The certificate that this one replaces stays valid: see 'keelctl cert revoke'.");
+  if (old) say_line("The certificate that this one replaces is not revoked by this: see 'keelctl cert revoke'.");
   return {};
 }
 
@@ -103,6 +103,7 @@ Result<void> begin_rotation(const CertFlags& flags, const CertDirectory& directo
   say("Go on in this order:\n"
       "1. Copy ca.crt to every node and client. A node logs when it has read it.\n"
       "2. Renew every certificate with 'keelctl cert node|user ... --force', and copy each to its holder.\n"
+      "   Delete those of removed users and nodes instead: a new certificate lets them back in.\n"
       "3. Run 'keelctl cert drop-authority', and copy ca.crt everywhere again.");
   return {};
 }

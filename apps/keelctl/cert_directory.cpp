@@ -193,8 +193,8 @@ Result<void> CertDirectory::check_none_needs_another(const Certificate& authorit
   }
   if (needy.empty()) return {};
   return keel::fail(ErrorCode::invalid,
-                    fmt::format("nothing was changed, because these still need an old authority: {}. Renew or delete "
-                                "them; --force makes them invalid",
+                    fmt::format("nothing was changed, because these still need an old authority: {}. Renew them, or "
+                                "delete those of removed users and nodes; --force makes them invalid",
                                 fmt::join(needy, ", ")));
 }
 

@@ -1,4 +1,6 @@
 // keelctl cert revoke: makes a running cluster refuse certificates.
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "base/text.hpp"
@@ -57,6 +59,22 @@ Result<Revoked> revoked_by(const RevokeFlags& flags) {
   return Revoked{{.node = keel::NodeId(flags.node), .user = flags.user}};
 }
 
+// Only a warning, because the nodes may trust more authorities than this directory does.
+void warn_of_other_authority(const RevokeFlags& flags) {
+  if (flags.file.empty() || flags.admin.tls_directory.empty()) return;
+  const auto chain = certificates_in(flags.file);
+  const auto trusted = certificates_in(std::filesystem::path(flags.admin.tls_directory) / "ca.crt");
+  if (!chain || !trusted) return;
+  const auto vouches = [&](const keel::net::Certificate& each) {
+    return each.key == chain->front().key ||
+           std::ranges::count(*chain, each.subject, &keel::net::Certificate::issuer) > 0;
+  };
+  if (std::ranges::any_of(*trusted, vouches)) return;
+  fmt::print(stderr,
+             "keelctl: warning: this file is from no authority in ca.crt, but its name is revoked for all authorities; "
+             "if it is the wrong file, use --undo\n");
+}
+
 int revoke_certificates(const RevokeFlags& flags) {
   const auto revoked = revoked_by(flags);
   if (!revoked) return print_error(revoked.error());
@@ -77,6 +95,7 @@ int revoke_certificates(const RevokeFlags& flags) {
     return say_done(nodes->ask(*member, "/revoke", body.add("undo", true).text()), flags.admin,
                     fmt::format("no certificate of {} is revoked", holder.text()));
   }
+  warn_of_other_authority(flags);
   if (revoked->issued_until) body.add("issued_until_ms", revoked->issued_until->time_since_epoch().count());
   return say_done(nodes->ask(*member, "/revoke", body.text()), flags.admin,
                   fmt::format("revoked all certificates of {} that were issued until {}", holder.text(),

@@ -37,6 +37,18 @@ std::string tls_summary(const std::vector<keel::Result<keel::NodeReport>>& nodes
          fmt::format("the first certificate to expire is that of node {}, at {}", first->id, expiry_text(*first));
 }
 
+void warn_of_bad_files(const AdminNodes& admin, const std::vector<keel::Result<keel::NodeReport>>& nodes) {
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    if (!nodes[i] || !nodes[i]->tls) continue;
+    const auto metrics = keel::ask_admin(admin.address(i), "/metrics", {}, std::chrono::seconds(2));
+    if (!metrics || !metrics->body.contains("\nkeel_credentials_stale 1")) continue;
+    fmt::print(
+        stderr,
+        "keelctl: warning: node {} cannot use its new certificates or tokens, and may not start again: see its log\n",
+        nodes[i]->id);
+  }
+}
+
 std::string expiry_text(const keel::NodeReport& node) {
   if (!node.certificate_expires_ms) return "-";
   return keel::tls::time_text(keel::WallTime(keel::WallTime::duration(*node.certificate_expires_ms)));

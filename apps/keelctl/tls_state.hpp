@@ -7,6 +7,7 @@
 
 #include "keel/base/error.hpp"
 #include "keel/replica/report.hpp"
+#include "keelctl/admin_nodes.hpp"
 
 namespace keelctl {
 
@@ -14,6 +15,8 @@ namespace keelctl {
 [[nodiscard]] std::optional<std::string> why_not_all_tls(const keel::NodeReport& node);
 // One line: the modes, and the certificate that expires first. Empty if no node has TLS.
 [[nodiscard]] std::string tls_summary(const std::vector<keel::Result<keel::NodeReport>>& nodes);
+// Prints a warning for each node with TLS that keeps older files in use, which a restart would forget.
+void warn_of_bad_files(const AdminNodes& admin, const std::vector<keel::Result<keel::NodeReport>>& nodes);
 // "2028-12-26 19:10:56 UTC", or "-" without TLS.
 [[nodiscard]] std::string expiry_text(const keel::NodeReport& node);
 

@@ -104,11 +104,13 @@ int change_user(const UserFlags& flags) {
     request->body.add("password", *password);
     request->changes.emplace_back("new password");
   }
-  if (flags.remove) {
+  if (flags.remove || flags.disable) {
     const AdminAnswer access = nodes->ask(*member, "/access");
     if (!access.text) return print_error(access.text.error());
     const auto is_named = [&](const boost::json::object& user) { return word_in(user, "name") == flags.name; };
-    if (std::ranges::none_of(access.objects("users"), is_named))
+    const bool is_listed = std::ranges::any_of(access.objects("users"), is_named);
+    if (!is_listed && flags.disable) request->changes.emplace_back("but was not in the list");
+    if (!is_listed && flags.remove)
       request->changes = {"was not in the list; with TLS, certificates with this name are revoked"};
   }
   return say_done(nodes->ask(*member, "/users", request->body.text()), flags.admin,

@@ -228,6 +228,18 @@ class KeelkvTlsUsers : public KeelkvWithCertificates {
   KeelkvCluster cluster_{1};
 };
 
+TEST_F(KeelkvTlsUsers, KeelctlPointsOutUnknownNamesForeignCertificatesAndBadFiles) {
+  EXPECT_TRUE(ends_with(0, "was not in the list", root({"user", "set", "alcie", "--disable"})));
+  made({"cert", "init", path("staging")});
+  made({"cert", "user", path("staging"), "fay"});
+  EXPECT_TRUE(ends_with(0, "no authority in ca.crt", root({"cert", "revoke", path("staging/user-fay.crt")})));
+  EXPECT_EQ(run(root({"cert", "revoke", certs_ + "/user-bob.crt"})).err, "");
+  EXPECT_EQ(run(root({"status"})).err, "");
+  replace_file(certs_ + "/node-1.key", "");
+  EXPECT_TRUE(ends_with(0, "may not start again", root({"tls", "status"})));
+  EXPECT_THAT(run(root({"status", "--can-stop", "1"})).err, HasSubstr("may not start again"));
+}
+
 TEST_F(KeelkvTlsUsers, CurlAndKeelctlGetInWithACertificateOrAPassword) {
   const Words bob = curl({"--cert", certs_ + "/user-bob.crt", "--key", certs_ + "/user-bob.key"});
   EXPECT_TRUE(ends_with(0, R"("tls":"required")", bob));
@@ -360,8 +372,8 @@ TEST_F(KeelctlCert, FlagsThatWouldProtectNothingAreRefused) {
   EXPECT_THAT(refusal({"backup", path("b"), "--from", "redis://" + admin(0), "--tls-dir", certs_}),
               HasSubstr("--tls-dir has no effect"));
   EXPECT_THAT(
-      refusal({"status", "--admin", admin(0), "--token-file", secret, "--user", "a", "--password-file", secret}),
-      HasSubstr("--token-file has no effect"));
+      keelctl({"status", "--admin", admin(0), "--token-file", secret, "--user", "a", "--password-file", secret}).err,
+      HasSubstr("warning: --token-file has no effect"));
   EXPECT_THAT(
       run({"env", "KEELCTL_TLS_DIR=" + certs_, KEEL_APP_KEELCTL, "status", "--admin", "http://" + admin(0)}).err,
       Not(HasSubstr("no effect")));
