@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "access/parked_revocations.hpp"
 #include "base/text.hpp"
 #include "base/words.hpp"
 #include "raft/access_list.hpp"
@@ -55,7 +56,7 @@ Result<void> apply(AccessList& access, const UserChange& change, const std::stri
     if (known == nullptr && !change.role && change.is_enabled.value_or(true))
       return fail(ErrorCode::invalid,
                   fmt::format("user {} does not exist: a new one needs a role", excerpt(change.name)));
-    if (change.role && known != nullptr && !known->rules.empty() && !change.force) {
+    if (change.role > UserRole::none && known != nullptr && !known->rules.empty() && !change.force) {
       return fail(
           ErrorCode::invalid,
           fmt::format("user {} has rules, and a role would replace them, which may allow more: use UserChange::force",
@@ -73,7 +74,7 @@ Result<void> apply(AccessList& access, const UserChange& change, const std::stri
           fmt::format("user {} needs a role to be enabled: the role in a certificate does not count for a listed user",
                       excerpt(change.name)));
     }
-    const bool shuts_out = known == nullptr && !user.is_enabled;
+    const bool shuts_out = known == nullptr && (!user.is_enabled || (has_tls && user == User{.name = change.name}));
     put_user(access, std::move(user));
     // A list without space for the entry must not keep the user in.
     if (shuts_out && !validate(AccessList{.users = access.users}))
@@ -160,9 +161,11 @@ void AccessEditor::propose() {
     return retry({ErrorCode::timed_out, "another change of the configuration is not complete yet"});
   if (auto allowed = pending.permit ? pending.permit() : Result<void>(); !allowed)
     return finish(std::unexpected(allowed.error()));
-  AccessList wanted = current.access;
+  AccessList wanted = unpark_revocations(current.access);
   if (auto edited = pending.edit(wanted, pending.asked_at); !edited) return finish(std::unexpected(edited.error()));
   fit_revocations(wanted, current, guard_.seen().users());
+  if (auto parked = park_revocations(wanted, current.access, guard_.seen()); !parked)
+    return finish(std::unexpected(parked.error()));
   if (wanted == current.access) return finish(false);
   ChangeOptions options{
       .expected = known.changed_at(), .cluster = {.access = std::move(wanted)}, .timeout = time_left()};

@@ -48,6 +48,7 @@ Result<void> NodeCertificates::take(tls::Renewal& renewal) {
     warn_of_lost_hosts(*before);
     parts_.changed();
   }
+  if (is_stale() && admitted && !renewal.problem) parts_.audit.change("the certificate files are usable again");
   return renewal.problem ? std::unexpected(*renewal.problem) : admitted;
 }
 

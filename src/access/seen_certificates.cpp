@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <ranges>
 
+#include "access/parked_revocations.hpp"
 #include "raft/access_list.hpp"
 
 namespace keel {
@@ -10,6 +11,8 @@ namespace {
 
 // A revocation that reaches further into the future has its time from a certificate, and is not meant for later ones.
 constexpr std::chrono::seconds skew_between_members{10};
+// A certificate that first appears this long after the time in a removal is new, and this node has lagged.
+constexpr std::chrono::minutes slowest_remover{10};
 
 }  // namespace
 
@@ -39,10 +42,14 @@ void SeenCertificates::list_changed(const AccessList& before, const AccessList& 
     return until >= each.second || until < revoked_until(before, each.first);  // extended, or undone
   });
   for (const auto& [user, seen] : newest_) {
-    if (seen.issued <= seen.at) continue;
+    // Unlike a revocation, a removal means all certificates, even if the clock of the node that made it is behind.
+    const bool is_removed =
+        before.find(user) != nullptr && after.find(user) == nullptr && !is_parked(*before.find(user));
+    if (seen.issued <= seen.at && !is_removed) continue;
     const WallTime until = revoked_until(after, user);
     if (until == revoked_until(before, user) || until > now + skew_between_members) continue;
-    if (seen.at <= until && until < seen.issued) missed_[user] = seen.issued;
+    const WallTime existed_at = is_removed ? seen.at - slowest_remover : seen.at;
+    if (existed_at <= until && until < seen.issued) missed_[user] = seen.issued;
   }
 }
 

@@ -402,6 +402,9 @@ std::string Admin::why_not_ready(const NodeStatus& status) const {
   if (status.failure) return std::string(has_failed);
   if (is_closing_ || status.state != NodeState::running) return "this node is stopping";
   if (!status.not_ready) return parts_.groups == nullptr ? "" : parts_.groups->why_not_ready();
+  const Raft& raft = node_.raft();
+  if (raft.leader() == nobody && (raft.was_removed() || (!raft.is_member() && !raft.lacks_entries())))
+    return "no leader known, and this node is not a member";
   // What follows a semicolon is advice for a client, and may name the leader's address.
   return status.not_ready->message.substr(0, status.not_ready->message.find(';'));
 }

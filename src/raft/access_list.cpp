@@ -141,7 +141,8 @@ Result<void> validate(const AccessList& access) {
   }
   const auto nodes = static_cast<std::size_t>(std::ranges::count_if(access.revoked, is_of_node));
   if (std::max(nodes, access.revoked.size() - nodes) <= max_revocations) return {};
-  return bad_access("more than 1024 revocations: undo those whose certificates have expired");
+  return bad_access(
+      "more than 1024 revocations: undo those whose certificates have expired, or raise the format level to 3");
 }
 
 void write(ByteWriter& out, const AccessList& access) {
@@ -210,6 +211,7 @@ void revoke_leaving(AccessList& access, const Member& member, WallTime issued_un
 }
 
 void fit_revocations(AccessList& access, const Configuration& members, std::set<std::string> in_use) {
+  if (members.format_level < format_with_histories) return;
   merge_users(access, std::move(in_use));
   merge_nodes(access, members);
 }

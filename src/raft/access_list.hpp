@@ -25,6 +25,7 @@ void revoke_leaving(AccessList& access, const Member& member, WallTime issued_un
 // can also refuse old certificates of others:
 //   * The users job-17 and job-18 become "job-1*". A `removed_at` of 1 tells that from a user with this name.
 //   * The earliest revocations of nodes that are not members become one of `all_non_members`.
+// Below format level 3 nothing is merged, because servers of 0.3 would admit those certificates again.
 // `in_use`: users whose certificates are spared if possible, as are those of the listed users.
 void fit_revocations(AccessList& access, const Configuration& members, std::set<std::string> in_use = {});
 inline constexpr NodeId all_non_members{std::numeric_limits<std::uint64_t>::max()};

@@ -14,6 +14,15 @@ namespace {
 
 constexpr Duration longest_wait_for_hash = std::chrono::seconds(10);
 
+bool sets_who_gets_in(const CommandSpec& command, Args args) {
+  if (command.name != "config|set") return false;
+  for (std::size_t i = 2; i < args.size(); i += 2) {
+    const Setting* setting = find_setting(args[i]);
+    if (setting != nullptr && (setting->name == "requirepass" || setting->name == "protected-mode")) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 Result<void> KvConnection::present(Credentials given) {
@@ -59,6 +68,10 @@ bool KvConnection::enters_log(const CommandSpec& command) const {
 // A read needs no newer list: it is judged again when it runs, and the list is as new as the store.
 bool KvConnection::needs_newer_list(const CommandSpec& command) const {
   const ListState state = server_.replica().list_state();
+  // Such a setting would outlast the old list, and let a removed user in as `default`. No log protects it, so a leader asks too.
+  if (sets_who_gets_in(command, parser_.args()) && !transaction_.is_open() &&
+      (session_.credentials.login.is_revocable() || !server_.users().guard().access().users.empty()))
+    return !has_asked_for_list() || list_error_.has_value();
   if (state == ListState::leads) return false;
   const bool is_confirmed = has_asked_for_list() && !list_error_;
   if (!enters_log(command))

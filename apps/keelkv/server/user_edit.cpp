@@ -52,10 +52,35 @@ bool has_manager(const AccessList& access, const KvUsers& users, const Standing*
          std::ranges::any_of(access.users, [&](const User& user) { return users.can_manage(user); });
 }
 
+bool only_takes_away(std::string_view rule) {
+  constexpr std::string_view words[] = {"off", "reset", "resetpass", "resetkeys", "resetchannels", "nocommands"};
+  return rule.find_first_of("-<!") == 0 ||
+         std::ranges::any_of(words, [&](std::string_view word) { return equal_ignoring_case(word, rule); });
+}
+
+// What a user becomes whose narrower rules do not fit the list. Without rules, `default` could do everything.
+User without_rights(User user) {
+  if (user.name == default_user) return {.name = user.name, .is_enabled = user.is_enabled, .rules = "resetpass"};
+  user.role = UserRole::none;
+  user.rules.clear();
+  return user;
+}
+
+// No edit may use up the space that closing the user `default` needs.
+Result<void> check_space(const AccessList& before, const AccessList& after) {
+  const auto with_default_closed = [](const AccessList& access) {
+    AccessList closed{.users = access.users};
+    put_user(closed, without_rights({.name = std::string(default_user)}));
+    return validate(closed);
+  };
+  if (auto good = validate(AccessList{.users = after.users}); !good) return good;
+  return with_default_closed(before) ? with_default_closed(after) : Result<void>();
+}
+
 // `caller`: null if the change revokes its certificate.
 Result<void> check_outcome(const AccessList& before, const AccessList& after, const KvUsers& users,
                            const Standing* caller) {
-  if (auto good = validate(AccessList{.users = after.users}); !good) return refused_edit(good.error().message);
+  if (auto good = check_space(before, after); !good) return refused_edit(good.error().message);
   if (has_administrator(before) && !has_administrator(after))
     return refused_edit("This is the last user with the role admin: add another one with 'keelctl user' first");
   if (has_manager(after, users, caller)) return {};
@@ -139,9 +164,23 @@ Result<void> UserEdit::apply(AccessList& access, const KvUsers& users, const Sta
   // Turning a user off takes no space, so it works in a full list.
   if (known == nullptr || rules != earlier_rules) user.rules = rules.text();
   if (!user.rules.empty()) user.role = role_within(user.role, rules);
+  const bool is_only_turned_on = known != nullptr && !known->is_enabled && user.is_enabled && rules_.size() == 1;
+  if (is_only_turned_on && rules == AclRules() && user.password_hashes.empty() &&
+      users.guard().seen().users().contains(name_))
+    return refused_edit(
+        "This user needs rules to be turned on: the role in a certificate does not count for a listed user");
+  return store(user, access, users, caller);
+}
+
+Result<void> UserEdit::store(const User& user, AccessList& access, const KvUsers& users, const Standing& caller) const {
   const AccessList before = access;
-  put_user(access, std::move(user));
-  return check_outcome(before, access, users, &caller);
+  put_user(access, user);
+  const bool must_succeed = !rules_.empty() && std::ranges::all_of(rules_, only_takes_away, &Rule::text);
+  if (must_succeed && !check_space(before, access)) put_user(access, without_rights(user));
+  const Guard& guard = users.guard();
+  const bool revokes = must_succeed && guard.has_tls() && name_ != default_user && !check_space(before, access);
+  if (revokes) remove_user(access, name_, true, guard.seen().revoke_until(name_, guard.trust().now));
+  return check_outcome(before, access, users, revokes && caller.user == name_ ? nullptr : &caller);
 }
 
 Result<void> UserEdit::apply(const Rule& rule, User& user, AclRules& rules, const KvUsers& users) const {
@@ -194,7 +233,11 @@ Result<void> complete_user_change(const UserChange& change, const AccessList& be
     if (was_reset || (change.password && user.password_hashes.empty())) rules.set_passwords(reset);
   }
   if (rules != implied) user.rules = rules.text();
-  put_user(after, std::move(user));
+  put_user(after, user);
+  const bool may_grant = change.role.value_or(UserRole::none) != UserRole::none ||
+                         !change.password.value_or("").empty() || change.is_enabled.value_or(false);
+  if (may_grant) return check_space(before, after);
+  if (!validate(AccessList{.users = after.users})) put_user(after, without_rights(std::move(user)));
   return {};
 }
 

@@ -45,6 +45,8 @@ class UserEdit {
 
   Result<void> add_password_rule(std::string_view rule);
   Result<void> apply(const Rule& rule, User& user, AclRules& rules, const KvUsers& users) const;
+  // If the list is full, an edit that only takes rights away takes them all.
+  Result<void> store(const User& user, AccessList& access, const KvUsers& users, const Standing& caller) const;
 
   std::string name_;
   std::vector<Rule> rules_;

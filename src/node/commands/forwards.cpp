@@ -24,7 +24,7 @@ std::vector<Forwards::Resend> Forwards::unconfirmed(Instant now) {
   repetitions_.expire(now, [&](const Repetition& due) {
     const auto at = waiting_.find(due.tag);
     if (at == waiting_.end() || at->second.confirmed) return false;
-    requests.push_back({at->second.leader, at->second.request});
+    requests.push_back({at->second.leader, at->second.request, at->second.judged_under});
     next.push_back({due.tag, 2 * due.after});
     return true;
   });

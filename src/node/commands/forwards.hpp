@@ -24,6 +24,15 @@ inline constexpr unsigned forward_count_bits = 64 - forward_run_bits;
 // (SeenForwards).
 class Forwards {
  public:
+  // The parts of the access list whose arrival shuts out callers for whom a follower does not confirm its list.
+  struct Restrictions {
+    bool has_users = false;
+    bool requires_tls = false;
+
+    [[nodiscard]] bool exceed(Restrictions earlier) const {
+      return (has_users && !earlier.has_users) || (requires_tls && !earlier.requires_tls);
+    }
+  };
   struct Waiting {
     NodeId leader;
     Term term;
@@ -35,10 +44,12 @@ class Forwards {
     std::size_t bytes = 0;   // size of the command
     bool confirmed = false;
     Incarnation directory = {};  // the leader's when the command was first sent
+    Restrictions judged_under = {};
   };
   struct Resend {
     NodeId leader;
     ForwardRequest request;
+    Restrictions judged_under;
   };
 
   // `drawn` is a random number that is different at each start. The first repetition of a request follows after

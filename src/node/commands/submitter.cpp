@@ -21,6 +21,11 @@ Error reserved_kind(EntryKind kind) {
                       static_cast<unsigned>(EntryKind::session), static_cast<unsigned>(EntryKind::application))};
 }
 
+Forwards::Restrictions restrictions_in(const Raft& raft) {
+  const AccessList& access = raft.configurations().current()->access;
+  return {.has_users = !access.users.empty(), .requires_tls = access.requires_tls};
+}
+
 }  // namespace
 
 void Submitter::submit(ByteView bytes, SubmitOptions submitted, Completion<Applied> done) {
@@ -134,7 +139,8 @@ void Submitter::forward(ByteView bytes, SubmitOptions submitted, Completion<Appl
                            .deadline = submitted.deadline.value_or(default_deadline()),
                            .request = std::move(request),
                            .bytes = bytes.size(),
-                           .directory = notebook.directory_of(leader)},
+                           .directory = notebook.directory_of(leader),
+                           .judged_under = restrictions_in(raft)},
                           node.now());
   messenger.send_next_turn(leader, std::move(request));
   node.wake();
@@ -155,8 +161,11 @@ void Submitter::run() {
   const Instant now = node.now();
   commands_.expire(now, node.completions());
   forwards_.expire(now, node.completions());
-  for (Forwards::Resend& again : forwards_.unconfirmed(now))
+  for (Forwards::Resend& again : forwards_.unconfirmed(now)) {
+    // The leader would now believe that the new list has judged the command. The first request may have arrived, so the outcome stays open.
+    if (restrictions_in(raft).exceed(again.judged_under)) continue;
     messenger.send_next_turn(again.leader, std::move(again.request));
+  }
 }
 
 std::optional<Instant> Submitter::next_deadline() const {

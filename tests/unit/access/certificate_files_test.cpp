@@ -105,6 +105,7 @@ TEST_F(CertificateFiles, AnEarlyOneComesIntoUseWhenItsWholeChainIsValid) {
     EXPECT_THAT(server.log, HasSubstr("node-1.crt is not yet valid: it comes into use at"));
     run_for(4s);
     EXPECT_NE(shown(), old);
+    EXPECT_THAT(server.log, HasSubstr("the certificate files are usable again"));
     EXPECT_THAT(metrics(), HasSubstr("keel_credentials_stale 0\n"));
   }
 }

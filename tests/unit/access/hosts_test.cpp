@@ -1,5 +1,5 @@
 // Users of hosts. The catalogue has the access list, and may lag on the host that leads a group.
-#include "../multi/virtual_hosts.hpp"
+#include "../multi/virtual_backup.hpp"
 #include "certificates.hpp"
 #include "seeds.hpp"
 #include "temporary_directory.hpp"
@@ -13,15 +13,17 @@ class UsersOfHosts : public testing::Test, protected VirtualHosts {
   // Group N is only on host N, and group 4 on all three.
   void SetUp() override {
     authority_.trust_in(folder_.path());
-    found(3, [this](HostOptions& options) {
-      authority_.node(folder_.path(), options.id, {wall_now(), Authority::year}, {address_of(options.id)});
-      options.tls.directory = folder_.path();
-    });
+    found(3, [this](HostOptions& options) { certify(options); });
     for (std::uint64_t id = 1; id <= 3; ++id)
       ASSERT_TRUE(create({id, {id}}));
     ASSERT_TRUE(create({4, {1, 2, 3}}));
   }
   [[nodiscard]] WallTime wall_now() const { return office_.clock.wall_now(); }
+  void certify(HostOptions& options, std::chrono::minutes ahead = {}) const {
+    authority_.node(folder_.path(), options.id, {wall_now() + ahead, Authority::year}, {address_of(options.id)});
+    options.tls.directory = folder_.path();
+  }
+  WallTime issued_for(std::uint64_t id) { return host(id).core().guard().context()->own()->issued; }
   // Without a name, it has the token.
   Remote& client_of(const std::string& user) {
     if (!user.empty()) authority_.user(folder_.path(), user, UserRole::write, {wall_now(), Authority::year});
@@ -90,6 +92,52 @@ TEST_F(UsersOfHosts, NothingThatIsSentAfterARemovalIsAppliedInRandomRuns) {
     run_for(6s);
     ASSERT_EQ(get(victim, group, name), "1") << round;
   }
+}
+
+TEST_F(UsersOfHosts, ARemovalHoldsOnHostsThatJoinAndInGroupsThatAreRestoredInRandomRuns) {
+  Random random(2);
+  certify(add_server().options);
+  for (std::uint64_t round = 0; round < seed_count(4); ++round) {
+    const std::string name = fmt::format("user{}", round);
+    Remote& user = client_of(name);
+    ASSERT_EQ(add(user, 4, name), "1");
+    VirtualBackup source(*this, 1 + random.next() % 3, 4, {});
+    ASSERT_TRUE(write_backup(source, folder_.path() / name));
+    kill(4);
+    ASSERT_NO_FATAL_FAILURE(shut_out(name, 1 + random.next() % 3));
+    ASSERT_NO_FATAL_FAILURE(join(4));
+    later(random.below(Duration(100ms)), [this] { set_isolated(4, true); });
+    add(user, 4, name, 2s);
+    run_for(1s);
+    set_isolated(4, false);
+    run_for(10s);
+    const std::uint64_t restored = 10 + round;
+    const auto imported = wait<void>([&](auto done) {
+      host(4).parts().imports.add({restored, {4}}, folder_.path() / name, {}, 20s, std::move(done));
+    });
+    ASSERT_TRUE(imported) << imported.error().message;
+    add(user, restored, name, 2s);
+    ASSERT_EQ(get(1, 4, name), "1");
+    ASSERT_EQ(add(client_of("new-" + name), restored, name), "2");
+    ASSERT_TRUE(remove(restored));
+  }
+}
+
+TEST_F(UsersOfHosts, HostsTakeOnlyUsableRenewalsAndKeepServing) {
+  const WallTime first = issued_for(1);
+  const std::vector<std::function<void(std::uint64_t)>> renewals = {
+      [&](std::uint64_t id) { replace_file(folder_.path() / fmt::format("node-{}.key", id), "no key"); },
+      [&](std::uint64_t id) { certify(server(id).options, 65min); },
+      [&](std::uint64_t id) { Authority("shop", wall_now()).node(folder_.path(), id, {wall_now(), Authority::year}); },
+      [&](std::uint64_t id) { certify(server(id).options); }};
+  for (std::size_t step = 1; step <= renewals.size(); ++step) {
+    for (std::uint64_t id = 1; id <= 3; ++id)
+      renewals[step - 1](id);
+    run_for(3s);
+    EXPECT_EQ(issued_for(1) != first, step == renewals.size()) << step;
+    EXPECT_EQ(add(client_of("ann"), 4, "a"), std::to_string(step));
+  }
+  EXPECT_THAT(log, testing::HasSubstr("keeping the certificates in use"));
 }
 
 }  // namespace

@@ -161,5 +161,27 @@ TEST_F(OldList, AUserIsRemovedWhileTheLeaderTakesNoMoreReads) {
   run_for(1s);
 }
 
+TEST_F(OldList, ACommandThatALeaderHasJudgedDoesNotReachItsSuccessor) {
+  std::unique_ptr<Caller> user;
+  send_to_deposed_leader([&](Server& leader, const Who& who) {
+    user = connect(leader, who);
+    user->connector.call({.kind = a_command, .body = "late"}, 30s, [](auto) {});
+  });
+  EXPECT_FALSE(is_applied("late"));
+}
+
+TEST_F(OldList, ALostCommandIsNotSentAgainOnceTheFirstUserHasArrived) {
+  found(3);
+  Server& follower = with_role(RoleName::follower);
+  for (const std::string user : {"first", "second"}) {
+    isolate(follower);
+    command(with_role(RoleName::leader), "/users", fmt::format(R"({{"name":"{}","role":"read"}})", user));
+    follower.process->host.group().node().submit(std::as_bytes(std::span(user)), {.timeout = 40s}, [](auto) {});
+    heal_after(9s);
+    run_for(40s);
+    EXPECT_EQ(is_applied(user), user == "second") << user;
+  }
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -41,6 +41,8 @@ TEST_F(Revoking, AFullListTakesMoreUsersAndForgetsNone) {
 
 TEST(Revocations, MergingKeepsTheListValidAndEveryRevocationInForce) {
   Random random(1);
+  Configuration members;
+  members.format_level = format_with_histories;
   AccessList access;
   std::map<std::string, WallTime> revoked;
   for (int round = 1; round <= 12; ++round) {
@@ -50,7 +52,7 @@ TEST(Revocations, MergingKeepsTheListValidAndEveryRevocationInForce) {
         name[i] = "ab*z\xff"[random.next() % 5];
       revoke(access, {.user = name, .issued_until = revoked[name] = WallTime(round * 1s)});
     }
-    fit_revocations(access, {});
+    fit_revocations(access, members);
     ASSERT_TRUE(validate(access)) << round;
   }
   for (const auto& [name, until] : revoked)
@@ -78,6 +80,9 @@ TEST_F(Revoking, AUserWhoDoesNotFitTheListIsShutOutAllTheSame) {
   edit([](AccessList& access) { put_user(access, {.name = "x", .rules = std::string(max_users_bytes - 9, 'r')}); });
   command(servers_[0], "/users", R"({"name":"ann","enabled":false})");
   EXPECT_FALSE(lets_in(servers_[0], ann));
+  const Who bob = certified("bob");
+  command(servers_[0], "/users", R"({"name":"bob","role":"none"})");
+  EXPECT_FALSE(lets_in(servers_[0], bob));
 }
 
 TEST_F(Revoking, ARemovedNodeStaysOutAfterTwoRestoresAndARecovery) {
@@ -183,6 +188,89 @@ TEST_F(Revoking, EnablingAUserWhoHasOnlyACertificateNeedsARole) {
   EXPECT_THAT(ask(servers_[0], with_token, "/users", R"({"name":"ann","enabled":true})"), HasSubstr("needs a role"));
   command(servers_[0], "/users", R"({"name":"ann","enabled":true,"role":"read"})");
   EXPECT_TRUE(lets_in(servers_[0], ann));
+}
+
+// What a server of 0.3 makes of the list.
+bool is_refused_by_name(const AccessList& access, const std::string& name) {
+  const User* user = access.find(name);
+  return (user != nullptr && !user->is_enabled) || std::ranges::count(access.revoked, name, &Revocation::user) > 0;
+}
+
+TEST_F(Revoking, AtLevelTwoAFullListRefusesEveryUserByName) {
+  found(1, at_level_two);
+  Server& server = servers_[0];
+  const Who ann = certified("ann");
+  const Who bob = certified("bob");
+  edit([&](AccessList& access) {
+    for (int job = 0; job < 1100; ++job)
+      remove_user(access, fmt::format("job-{}", job), true, now() - 1h);
+  });
+  remove(server, "ann");
+  remove(server, "bob");
+  command(server, "/users", R"({"name":"ann","role":"read","enabled":true})");
+  EXPECT_FALSE(lets_in(server, ann)) << "a new user with the same name";
+  EXPECT_TRUE(lets_in(server, certified("ann")));
+  const Who renewed = certified("root");
+  ASSERT_TRUE(lets_in(server, renewed));
+  edit([&](AccessList& access) { revoke(access, {.user = "root", .issued_until = now() - 1min}); });
+  EXPECT_TRUE(lets_in(server, renewed));
+  const AccessList full = access_of(server);
+  for (int job = 0; job < 1100; ++job)
+    ASSERT_TRUE(is_refused_by_name(full, fmt::format("job-{}", job))) << job;
+
+  command(server, "/members", R"({"settings":"format_level=3"})");
+  remove(server, "ann");
+  EXPECT_THAT(access_of(server).users, testing::IsEmpty());
+  EXPECT_FALSE(lets_in(server, bob));
+}
+
+TEST_F(Revoking, AtLevelTwoAListedUserIsRemovedAlthoughBothListsAreFull) {
+  found(1, at_level_two);
+  edit([&](AccessList& access) {
+    for (std::size_t job = 0; job < max_revocations; ++job)
+      remove_user(access, fmt::format("job-{}", job), true, now() - 1h);
+    access.users = {{.name = "a", .role = UserRole::read},
+                    {.name = "x", .rules = std::string(max_users_bytes - 18, 'r')}};
+  });
+  remove(servers_[0], "a");
+  EXPECT_TRUE(is_refused_by_name(access_of(servers_[0]), "a"));
+  EXPECT_THAT(ask(servers_[0], with_token, "/revoke", R"({"user":"b"})"), HasSubstr("format level"));
+}
+
+TEST(Revocations, AtLevelTwoThoseOfNodesAreNotMerged) {
+  Configuration members;
+  members.format_level = format_with_directories;
+  AccessList access;
+  for (std::size_t id = 1; id <= max_revocations + 1; ++id)
+    revoke(access, {.node = NodeId(id)});
+  fit_revocations(access, members);
+  EXPECT_TRUE(std::ranges::none_of(access.revoked, is_merged));
+}
+
+TEST_F(Revoking, ANodeWhoseClockIsBehindRemovesAListedUserWhomAnotherHasSeen) {
+  found(3);
+  const Who ann = certified("ann");
+  command(servers_[1], "/users", R"({"name":"ann","role":"read"})");
+  ASSERT_TRUE(lets_in(servers_[1], ann));
+  edit([&](AccessList& access) { remove_user(access, "ann", true, now() - 2min); });
+  run_for(200ms);
+  for (const Server& server : servers_)
+    EXPECT_FALSE(lets_in(server, ann));
+  EXPECT_TRUE(lets_in(servers_[1], certified("ann")));
+}
+
+TEST_F(Revoking, TheRoleNoneReplacesRulesWithoutForce) {
+  found(1);
+  edit([](AccessList& access) { put_user(access, {.name = "ann", .role = UserRole::read, .rules = "+get"}); });
+  command(servers_[0], "/users", R"({"name":"ann","role":"none"})");
+  EXPECT_THAT(access_of(servers_[0]).users, testing::ElementsAre(User{.name = "ann"}));
+}
+
+TEST_F(Revoking, ARemovedNodeSaysWhyItIsNotReady) {
+  found(3);
+  command(servers_[0], "/members", R"({"changes":"3 none"})");
+  run_for(10s);
+  EXPECT_THAT(ask(servers_[2], {}, "/ready"), HasSubstr("not a member"));
 }
 
 }  // namespace

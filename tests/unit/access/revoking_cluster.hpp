@@ -1,13 +1,57 @@
 // A virtual cluster whose operator takes access away, cuts nodes off, and restores backups.
 #pragma once
 
+#include "keel/port/append_gate.hpp"
 #include "offline/restore.hpp"
 #include "virtual_cluster.hpp"
 
 namespace keel::test {
 
+// Keeps a command with the word "late" waiting before the leader appends it.
+class LateGate final : public AppendGate {
+ public:
+  bool has(const Entry& entry) override {
+    const ByteView bytes = entry.payload.bytes();
+    return is_open_ || !std::string_view(reinterpret_cast<const char*>(bytes.data()), bytes.size()).contains("late");
+  }
+  void fetch(const Entry&, NodeId, Completion<void> done) override { waiting_ = std::move(done); }
+  [[nodiscard]] bool is_asked() const { return waiting_ != nullptr; }
+  void open() {
+    is_open_ = true;
+    std::exchange(waiting_, nullptr)({});
+  }
+
+ private:
+  Completion<void> waiting_;
+  bool is_open_ = false;
+};
+
 class RevokingCluster : public VirtualCluster {
  protected:
+  ~RevokingCluster() override {
+    for (Server& server : servers_)
+      server.process.reset();
+  }
+
+  static void at_level_two(ReplicaOptions& options) {
+    options.tune = [tune = options.tune](ReplicaSettings& settings) {
+      tune(settings);
+      settings.node.founding_format = 2;
+    };
+  }
+  // A leader that is cut off gets a command, which waits until that node follows a leader that has removed the user.
+  void send_to_deposed_leader(const std::function<void(Server&, const Who&)>& send) {
+    found(3, [this](ReplicaOptions& options) { options.gate = &gate_; });
+    Server& deposed = with_role(RoleName::leader);
+    isolate(deposed);
+    send(deposed, certified("ann"));
+    ASSERT_TRUE(run_until([this] { return gate_.is_asked(); }));
+    remove(servers_[deposed.options.id % 3], "ann");
+    heal_after(0s);
+    ASSERT_TRUE(run_until([&] { return !access_of(deposed).revoked.empty(); }));
+    gate_.open();
+    run_for(2s);
+  }
   Who certified(const std::string& name, UserRole role = UserRole::admin, std::chrono::minutes ahead = {}) {
     authority_.user(tools_, name, role, {now() + ahead, Authority::year});
     return {.context = context_of({.certificate = name})};
@@ -66,6 +110,8 @@ class RevokingCluster : public VirtualCluster {
     }
     settle();
   }
+
+  LateGate gate_;
 };
 
 }  // namespace keel::test

@@ -70,6 +70,7 @@ class VirtualCluster : public testing::Test {
                      return HostCore::Peers{made, hub};
                    }}};
     TcpHub* hub = nullptr;
+    std::shared_ptr<void> own_port;  // that a program has added
   };
   struct Server {
     sim::Computer computer;

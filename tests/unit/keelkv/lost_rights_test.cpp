@@ -119,5 +119,60 @@ TEST_F(LostRights, TheRoleFallsWithTheRules) {
   EXPECT_EQ(user("bob").rules, "") << "turning a user off takes no space";
 }
 
+TEST_F(LostRights, ARemovedUserSetsNoPasswordOnANodeWithAnOldList) {
+  start();
+  for (const ListState state : {ListState::leaderless, ListState::follows, ListState::leads}) {
+    for (const char* command : {"CONFIG SET timeout 0 RequirePass mine", "CONFIG SET protected_mode no"}) {
+      auto app = signed_in();
+      replica_->list = state;
+      is_stalled_ = true;
+      EXPECT_EQ(app("CONFIG SET timeout 0"), "+OK\r\n") << "other settings need no leader";
+      ASSERT_EQ(app(command), "");
+      replica_->set_access({});
+      is_stalled_ = false;
+      EXPECT_THAT(app.receive(), HasSubstr("was removed"));
+    }
+  }
+  EXPECT_EQ(signed_in()("CONFIG SET requirepass ours"), "+OK\r\n");
+}
+
+TEST_F(LostRights, AFullListRefusesNoEditThatOnlyTakesAway) {
+  start(TlsMode::optional);
+  auto root = with_certificate("root", UserRole::admin);
+  auto ann = with_certificate("ann-has-only-a-certificate", UserRole::admin);
+  auto app = signed_in();
+  change_access(
+      [](AccessList& access) { put_user(access, {.name = "x", .rules = std::string(max_users_bytes - 120, 'r')}); });
+  for (std::string keys = "k"; root("ACL SETUSER filler resetkeys ~" + keys) == "+OK\r\n";)
+    keys += 'k';
+  const AccessList full = replica_->guard().access();
+  EXPECT_THAT(root("ACL SETUSER filler +get"), HasSubstr("128 KiB"));
+  EXPECT_EQ(root("ACL SETUSER ann-has-only-a-certificate off"), "+OK\r\n");
+  EXPECT_THAT(ann("GET k"), HasSubstr(closed));
+  EXPECT_EQ(root("ACL SETUSER app -set"), "+OK\r\n");
+  EXPECT_THAT(app("SET k v"), testing::Not(HasSubstr("+OK")));
+  for (const std::string rule : {"off", "resetpass", "-get"}) {
+    replica_->set_access(full);
+    EXPECT_EQ(root("ACL SETUSER default " + rule), "+OK\r\n");
+    EXPECT_THAT(plain()("GET k"), StartsWith("-NO")) << rule;
+  }
+  for (const UserChange& change :
+       std::vector<UserChange>{{.name = "default", .is_enabled = false}, {.name = "default", .role = UserRole::none}}) {
+    replica_->set_access(full);
+    ASSERT_TRUE(change_user(change));
+    EXPECT_TRUE(validate(replica_->guard().access()));
+    EXPECT_THAT(plain()("GET k"), StartsWith("-NO"));
+  }
+}
+
+TEST_F(LostRights, TurningOnAUserWhoHasOnlyACertificateNeedsRules) {
+  start(TlsMode::optional);
+  auto ann = with_certificate("ann", UserRole::write);
+  ASSERT_EQ(ann("PING"), "+PONG\r\n");
+  EXPECT_THAT(plain()("ACL SETUSER ann off\r\nACL SETUSER ann on"), HasSubstr("needs rules"));
+  EXPECT_EQ(plain()("ACL SETUSER ann on ~* +get"), "+OK\r\n");
+  EXPECT_EQ(plain()("ACL SETUSER new off\r\nACL SETUSER new on"), "+OK\r\n+OK\r\n");
+}
+
 }  // namespace
 }  // namespace keelkv
