@@ -45,7 +45,7 @@ Result<void> HostCore::open(ReplicaOptions options, StateMachine& machine) {
 }
 
 Result<void> HostCore::open_guard(const ReplicaOptions& options) {
-  if (auto effective = check_security_options(options, announcer_.log()); !effective) return effective;
+  if (auto effective = check_security_options(options); !effective) return effective;
   auto guard = Guard::open(options, platform_, announcer_.log());
   if (!guard) return std::unexpected(guard.error());
   guard_ = std::move(*guard);

@@ -6,9 +6,6 @@ from sole import Sole
 class Options(Sole):
     def test_a_security_option_without_effect_is_refused(self):
         for options in ({"tls_mode": "required"}, {"tls_mode": "required", "tls_directory": ""},
-                        {"tls_mode": "optional"}):
+                        {"tls_mode": "optional"}, {"admin_token_file": "token"}, {"client_token_file": "token"}):
             with self.subTest(options), self.assertRaisesRegex(keel.InvalidError, "needs"):
                 self.open(**options)
-
-    def test_a_token_for_a_closed_port_is_accepted(self):
-        self.open(admin_token_file="token", client_token_file="token")
