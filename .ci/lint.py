@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """Runs clang-tidy, flake8, mypy and shellcheck on the files that .ci/lint-exempt.txt does not list.
+Also checks that the mutants apply.
 
 Usage, in the root of the checkout: .ci/lint.py [PATH...]
 With KEEL_LINT_TURN=0 to 3 and no paths, clang-tidy reads the files that changed lately, and a quarter of the rest.
@@ -172,6 +173,15 @@ def passes(check: Check) -> bool:
     return ended.returncode == 0
 
 
+def mutants_apply(files: list[Path]) -> bool:
+    """A patch that no longer fits the code tests nothing."""
+    stale = [file for file in files
+             if file.match("tests/mutants/*.patch") and not passes(Check("git", ["apply", "--check", str(file)]))]
+    for file in stale:
+        print(f"lint: {file} does not apply; make the same fault in today's code")
+    return not stale
+
+
 def main(paths: list[str]) -> int:
     named = listed_files(paths)
     exempt = exempt_files()
@@ -188,6 +198,8 @@ def main(paths: list[str]) -> int:
         failed = {check.tool for check, passed in zip(checks, pool.map(passes, checks)) if not passed}
     for unit in BUILD.glob(f"lint_{os.getpid()}_*.cpp"):
         unit.unlink()
+    if not mutants_apply(named):
+        failed.add("mutants")
     if failed:
         print(f"lint: {', '.join(sorted(failed))} failed")
     return 1 if failed else 0
