@@ -126,8 +126,7 @@ void GroupRouter::leave(Route& route, std::size_t server, const Error& why) {
 void GroupRouter::try_again(Call& call, std::size_t server, Error why) {
   Route& route = routes_.at(call.request.group);
   leave(route, server, why);
-  if (must_make_room(route, why))
-    return finish(call.request.id, fail(ErrorCode::overloaded, "too many calls wait for a leader; " + why.message));
+  const bool makes_room = must_make_room(route, why);
   route.waiting.insert(call.request.id);
   if (route.pause == TimerId()) {
     const bool is_first_hint = route.failures == 0 && why.code == ErrorCode::not_leader;
@@ -135,6 +134,9 @@ void GroupRouter::try_again(Call& call, std::size_t server, Error why) {
     pause(call.request.group, is_first_hint ? Duration() : pause_after(route.failures, kind, random_));
     ++route.failures;
   }
+  // Commands that wait for their session are never sent, so they get no refusal of their own.
+  if (makes_room)
+    return fail_waiting(route, {ErrorCode::overloaded, "too many calls wait for a leader; " + why.message}, false);
   // A hint says less than a recent refusal of a host that has the group.
   if (!route.last_failure || why.code != ErrorCode::not_leader || executor_.now() > route.failed_at + longest_attempt) {
     route.last_failure = std::move(why);

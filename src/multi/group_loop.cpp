@@ -208,10 +208,10 @@ void GroupLoop::on_event(HostedGroup& group, const NodeEvent& event) {
   const bool is_warning = std::holds_alternative<OptionsWarning>(event);
   if ((!is_error(event) && !is_warning) || ++lines_ > max_lines_per_tick) return;
   // The node takes the pause of a split for a stall of its machine.
-  const bool is_paused = is_warning && deliveries_.contains(group.id());
-  warn(fmt::format("group {}{}: {}", group.id().value(),
-                   is_paused ? " is paused until its split is saved and a majority of all hosts has recorded it" : "",
-                   describe_what(event)));
+  const std::string what = describe_what(event);
+  if (is_warning && is_paused(group.id()) && what.contains("max_machine_stall"))
+    return warn(fmt::format("group {} {}", group.id().value(), HostedGroup::pause_of_split));
+  warn(fmt::format("group {}: {}", group.id().value(), what));
 }
 
 // A group gets less of the connections, the disk and a turn than a Replica has, so that a busy one leaves room for the others.

@@ -124,6 +124,7 @@ class GroupLoop final : private HostedGroup::Listener {
   void on_started(HostedGroup& group) override { sleepers_.add(group.id()); }
   void on_state_changed(HostedGroup& group) override { unpublished_.insert(group.id()); }
   void on_event(HostedGroup& group, const NodeEvent& event) override;
+  [[nodiscard]] bool is_paused(GroupId group) const override { return deliveries_.contains(group); }
   [[nodiscard]] NodeOptions node_options() override;
   [[nodiscard]] std::uint64_t share_of_log() const override;
 

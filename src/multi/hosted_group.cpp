@@ -168,6 +168,9 @@ std::optional<Error> HostedGroup::problem() const {
   if (is_waiting()) return not_started();
   if (node() == nullptr) return why_stopped_;
   const NodeStatus status = node_->status();
+  // The node takes the pause of a split for a stall of its machine.
+  if (status.not_ready && status.not_ready->message.contains("max_machine_stall") && shared_.listener.is_paused(id()))
+    return Error{status.not_ready->code, fmt::format("the group {}", pause_of_split)};
   if (status.not_ready || !status.check || status.check->outcome != CheckOutcome::differ) return status.not_ready;
   return Error{ErrorCode::failed, fmt::format("the states differ at entry {}: verify this group to see where",
                                               status.check->index.value())};

@@ -28,12 +28,17 @@ struct ReplicaState {
 class HostedGroup final : private Observer {
  public:
   // What a replica tells its loop.
+  static constexpr std::string_view pause_of_split =
+      "is paused until its split is saved and a majority of all hosts has recorded it";
+
   class Listener : public SplitMachine::Nursery {
    public:
     virtual void on_started(HostedGroup& group) = 0;
     // The published state may be out of date, until `publish` returns true.
     virtual void on_state_changed(HostedGroup& group) = 0;
     virtual void on_event(HostedGroup& group, const NodeEvent& event) = 0;
+    // Whether the group's machine waits for the host in a split.
+    [[nodiscard]] virtual bool is_paused(GroupId group) const = 0;
     [[nodiscard]] virtual NodeOptions node_options() = 0;
     [[nodiscard]] virtual std::uint64_t share_of_log() const = 0;
   };

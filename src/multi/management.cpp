@@ -11,14 +11,24 @@ std::unexpected<Error> host_is_closed() {
   return fail(ErrorCode::stopping, "this host is closed; a change that it has begun may still be completed");
 }
 
-std::string why_unfinished(const Request& request) {
+// A move that has replaced another has that one's source: the oldest replica that is leaving.
+NodeId source_of(const Request& move, const Listing* listing) {
+  if (listing == nullptr || !listing->is_moving()) return move.from;
+  const auto order = [&](const auto& holder) {
+    return std::pair(std::ranges::binary_search(listing->voters, holder.first), holder.second);
+  };
+  return std::ranges::min_element(listing->holders, {}, order)->first;
+}
+
+std::string why_unfinished(const Request& request, const Catalogue& catalogue) {
   const std::string_view needs =
       "the change goes on: it needs a majority of all hosts, and one of the group with working state machines";
   if (request.kind == Request::Kind::import_backup) return fmt::format("{}. An import needs all its voters too", needs);
   if (request.kind != Request::Kind::move) return std::string(needs);
   return fmt::format(
-      "{0}. The new replica on host {1} must work too; to cancel, move the group from host {1} to host {2}", needs,
-      request.to.value(), request.from.value());
+      "{0}. The new replica on host {1} must work and have disk space; to cancel, move the group from host {1} to host "
+      "{2}",
+      needs, request.to.value(), source_of(request, catalogue.find(request.group)).value());
 }
 
 }  // namespace
@@ -183,8 +193,8 @@ std::optional<Result<void>> Management::result_of(Call& call) const {
     if (now >= call.patience_ends || std::ranges::none_of(needs_.links.peers(), lags)) return Result<void>();
   }
   if (now < call.deadline) return std::nullopt;
-  return fail(ErrorCode::timed_out,
-              call.request ? why_unfinished(*call.request) : "some groups have no other voter that can lead now");
+  return fail(ErrorCode::timed_out, call.request ? why_unfinished(*call.request, needs_.catalogue)
+                                                 : "some groups have no other voter that can lead now");
 }
 
 void Management::run() {

@@ -25,6 +25,24 @@ std::vector<std::byte> label_bytes(const Label& label) {
 // no further state of a label, is not disturbed by it.
 HardState mark_of_undecided(const Label& child, NodeId self) { return {child.birth.position.term, self}; }
 
+Result<Configurations> configurations_of(const shared::StoredGroup& group) {
+  const auto stored = group.recovered();
+  return stored ? Configurations::recover(*stored) : std::unexpected(stored.error());
+}
+
+// A salvaged replica was founded in another cluster, so this catalogue's indices say nothing about it.
+bool is_salvaged(const Label& label, const shared::SharedLog& log, ClusterId cluster) {
+  const auto known = configurations_of(log.groups().at(label.origin.group));
+  return label.state == Label::State::live && known && known->genesis() != nullptr &&
+         known->genesis()->cluster_name != genesis_of_group(label.origin, cluster).cluster_name;
+}
+
+// Whether this host's first replica of a child was moved to another host.
+bool has_left(const Label& child, const Listing* listing, NodeId self) {
+  if (listing == nullptr || listing->origin.created != child.since) return false;
+  return !listing->holders.contains(self) || listing->holders.at(self) != child.since;
+}
+
 }  // namespace
 
 // The label of the catalogue's group, which has nothing else here, is the log's id and then perhaps the cluster's SessionChoice.
@@ -66,8 +84,7 @@ const HostedGroup* Steward::next_after(GroupId group) const {
 }
 
 Hosts Steward::voters_of(const HostedGroup& replica) const {
-  const auto stored = log_.groups().at(replica.id()).recovered();
-  const auto known = stored ? Configurations::recover(*stored) : std::unexpected(stored.error());
+  const auto known = configurations_of(log_.groups().at(replica.id()));
   if (!known || !known->has_any()) return replica.label().origin.founders;
   Hosts voters;
   for (const Member& member : known->current()->members) {
@@ -174,9 +191,10 @@ const Label* Steward::find_unknown(GroupId group) const {
 void Steward::follow(GroupId id) {
   const std::optional<Label> label = label_of(id);
   if (births_.contains(id)) {
-    // A child that was given up may wait for space forever. Any other birth ends, and is due again then.
-    const bool is_wanted =
-        !catalogue_.state().removed.contains(id) && catalogue_.outcome_of(id, label->since) != SplitOutcome::refused;
+    // A child that was given up or moved away may wait forever, for space or for its state. A birth that ends is due again.
+    const bool is_wanted = !catalogue_.state().removed.contains(id) &&
+                           catalogue_.outcome_of(id, label->since) != SplitOutcome::refused &&
+                           !has_left(*label, catalogue_.find(id), needs_.self);
     if (label->origin.parent == GroupId() || is_wanted) return;
     std::exchange(births_.extract(id).mapped().done, nullptr)({});
     return void(due_.insert(id));
@@ -189,6 +207,7 @@ void Steward::follow(GroupId id) {
     if (listing == nullptr && !is_given_up(*label)) return;
     // Only a split or an import can be refused, and free its id. So this catalogue has lost the group that the replica belongs to.
     if (listing != nullptr && listing->origin.created != label->origin.created && label->birth == Birth()) return;
+    if (is_salvaged(*label, log_, needs_.cluster)) return;
     remove(id, label->since);
   }
   const bool is_new =
@@ -284,6 +303,8 @@ void Steward::bear(const Origin& origin, const Birth& birth, std::unique_ptr<Sna
                    Completion<void> done) {
   if (is_stopped_) return done(fail(ErrorCode::stopping, "this host is closed"));
   const std::optional<Label> known = label_of(origin.group);
+  if (known && known->origin != origin && is_salvaged(*known, log_, needs_.cluster))
+    return done(fail(ErrorCode::exists, "a host has a salvaged group with this id: choose a new one"));
   const bool was_born = known && (known->since > origin.created ||
                                   (known->since == origin.created && known->state != Label::State::unborn));
   if (was_born || births_.contains(origin.group)) return done({});

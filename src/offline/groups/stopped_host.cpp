@@ -36,6 +36,14 @@ StoppedGroup::State state_of_group(const shared::SurveyedGroup& group) {
   return group.was_restored ? restorable : intact;
 }
 
+std::unexpected<Error> with_advice_on_sectors(Error error) {
+  if (error.code == ErrorCode::io)
+    error.message +=
+        ". If the disk has unreadable sectors, use a copy of the directory with zeros in their place, as ddrescue "
+        "makes";
+  return std::unexpected(std::move(error));
+}
+
 }  // namespace
 
 Result<std::unique_ptr<StoppedHost>> StoppedHost::open(Disk& directory) {
@@ -44,11 +52,11 @@ Result<std::unique_ptr<StoppedHost>> StoppedHost::open(Disk& directory) {
   if (!identity && identity.error().code != ErrorCode::wrong_version) {
     if (auto noted = identity_from_notes(disk)) identity = std::move(*noted);
   }
-  if (!identity) return std::unexpected(identity.error());
+  if (!identity) return with_advice_on_sectors(identity.error());
   if (identity->group != catalogue_group)
     return fail(ErrorCode::unsupported, "this is not the directory of a keel::Host, so it has no groups");
   auto host = std::make_unique<StoppedHost>(directory, *identity);
-  if (auto read = host->survey_.run(); !read) return std::unexpected(read.error());
+  if (auto read = host->survey_.run(); !read) return with_advice_on_sectors(read.error());
   if (auto listed = host->list_groups(); !listed) return std::unexpected(listed.error());
   host->configuration_ = configuration_in(disk, *identity);
   return host;

@@ -97,6 +97,11 @@ void LogSurvey::note_gap(Index last) {
 void LogSurvey::check_log_id() {
   const auto own = groups_.extract(catalogue_group);
   const std::uint64_t id = own ? ByteReader(own.mapped().stored.label()).take<std::uint64_t>() : 0;
+  // Release 0.3 wrote no mark. The label has more than the id only from format level 3 on, which that release cannot open.
+  if (own && own.mapped().stored.label().size() > sizeof id && log_.mark().reached == Index()) {
+    problems_.push_back(
+        fmt::format("{}: this file is missing or damaged, so a loss of the log's end may go unnoticed", mark_file));
+  }
   if (id == 0 || log_.mark().log_id == 0 || id == log_.mark().log_id) return;
   problems_.push_back(fmt::format("{}*: these files are from another directory of this host", prefix_of_shared_log));
   can_start_ = false;

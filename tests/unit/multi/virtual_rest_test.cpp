@@ -292,5 +292,36 @@ TEST_P(GroupRest, AClientStaysWithItsHostsWhileOnlyOneGroupHasALeader) {
   EXPECT_EQ(add(client, 1, "a"), "2");
 }
 
+TEST_P(GroupRest, CommandsThatWaitForASessionLeaveRoomToo) {
+  found(5, [](HostOptions& options) { options.sessions.emplace(); });
+  create_many(12, {1, 4, 5});
+  ASSERT_TRUE(create({20, {1, 2, 3}}));
+  Remote& client = add_client(true);
+  EXPECT_EQ(add(client, 20, "a"), "1");
+  kill(4);
+  kill(5);
+  run_for(5s);
+  const std::string command = "a" + std::string((1u << 20) - 1, ' ');
+  for (std::uint64_t group = 1; group <= 12; ++group) {
+    for (std::uint64_t count = 0; count < 64 / group; ++count)
+      client.call(client::RequestKind::command, group, command, 1min, [](const Result<std::string>&) {});
+  }
+  run_for(500ms);
+  EXPECT_EQ(add(client, 20, command), "2");
+}
+
+TEST_P(GroupRest, AMoveThatHasReplacedAnotherIsCancelledTowardsTheFirstSource) {
+  found(5);
+  create_many(1);
+  kill(4);
+  kill(5);
+  run_for(3s);
+  ASSERT_FALSE(move(1, {3, 4}, 1s));
+  const Result<void> moved = move(1, {4, 5}, 1s);
+  ASSERT_FALSE(moved);
+  EXPECT_THAT(moved.error().message, testing::HasSubstr("from host 5 to host 3"));
+  EXPECT_TRUE(move(1, {5, 3}));
+}
+
 }  // namespace
 }  // namespace keel::test

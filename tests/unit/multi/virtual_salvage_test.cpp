@@ -161,5 +161,35 @@ TEST_P(HostSalvage, AStartWithTheWrongChoiceOfSessionsCanBeCorrected) {
   EXPECT_EQ(saved(1, "a"), "2");
 }
 
+TEST_P(HostSalvage, NoCallThroughAnotherHostReplacesASalvagedGroup) {
+  ASSERT_NO_FATAL_FAILURE(start_salvaged(1));
+  ASSERT_NO_FATAL_FAILURE(join(2));
+  run_for(10s);
+  for (std::uint64_t group = 10; group < 30; ++group)  // past the indices of the old catalogue
+    ASSERT_TRUE(create({group, {1, 2}}));
+  EXPECT_EQ(code_of(split(10, {2, "m"}, 2)), ErrorCode::exists);
+  EXPECT_TRUE(create({3, {2}}, 2));
+  EXPECT_THAT(whole_log_of(1, 2).value_or(""), HasSubstr("key-59 1"));
+  EXPECT_THAT(whole_log_of(1, 3).value_or(""), HasSubstr("z 1"));
+}
+
+TEST_P(HostSalvage, ReportsAMissingMarkUntilAStartHasWrittenItAgain) {
+  media().erase(shared::mark_file);
+  EXPECT_THAT(inspect().problems, HasSubstr("shared-log: this file is missing"));
+  EXPECT_TRUE(inspect().can_start);
+  start(1);
+  kill(1);
+  EXPECT_EQ(inspect().problems, "");
+}
+
+TEST_P(HostSalvage, AFailedReadNamesTheWayOut) {
+  sim::SimPlatform platform(server(1).computer);
+  const auto disk = platform.open_directory("data").value();
+  media().fail(sim::DiskOp::read, 2);
+  const auto stopped = StoppedHost::open(*disk);
+  ASSERT_FALSE(stopped);
+  EXPECT_THAT(stopped.error().message, HasSubstr("zeros in their place"));
+}
+
 }  // namespace
 }  // namespace keel::test

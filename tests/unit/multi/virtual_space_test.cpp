@@ -423,5 +423,21 @@ TEST_P(GroupSpace, ASplitOnAFullDiskIsRefused) {
   EXPECT_FALSE(list(1).groups.at(0).is_changing);
 }
 
+TEST_P(GroupSpace, AMoveWhoseTargetFillsUpCanBeCancelled) {
+  begin(4, 1);
+  ASSERT_TRUE(create({2, {1}}));
+  leave_free(4, 4 * segment);
+  on(1).move(GroupId(2), {1, 4}, 1s, [](const Result<void>&) {});
+  ASSERT_TRUE(run_until([&] {
+    const auto target = replica(4, 2);
+    return target != nullptr && target->raft() != nullptr && target->raft()->is_member();
+  }));
+  for (int number = 0; number < 60; ++number)
+    begin_add(1, 2, key(number) + std::string(20'000, 'x'), 3s, [](const Result<std::string>&) {});
+  run_for(20s);
+  EXPECT_EQ(add(1, 2, "a"), "1");
+  EXPECT_TRUE(move(2, {4, 1}));
+}
+
 }  // namespace
 }  // namespace keel::test

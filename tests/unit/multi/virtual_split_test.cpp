@@ -147,6 +147,8 @@ TEST_P(DisputedSplit, TheWarningOfAPausedParentNamesItsSplit) {
   set_isolated(1, true);
   run_for(15s);
   EXPECT_THAT(log, HasSubstr("group 1 is paused until its split"));
+  EXPECT_THAT(log, testing::Not(HasSubstr("max_machine_stall")));
+  EXPECT_THAT(list(1).groups.at(0).problem.value_or(Error()).message, HasSubstr("paused until its split"));
 }
 
 // A child stays at format level 2 until it has heard from all its members.
@@ -218,6 +220,28 @@ TEST_P(DisputedSplit, MoreSplitsThanAHostHasStepsEndWithoutATimeout) {
   for (std::uint64_t group = 1; group <= groups; ++group)
     on(1).split(GroupId(group), {groups + group, "m"}, 5s, [&](const Result<void>& ended) { made += ended ? 1 : 0; });
   EXPECT_TRUE(run_until([&] { return made == groups; }, 5s)) << made;
+}
+
+TEST_P(DisputedSplit, AChildWhoseStateNeverComesCanBeMovedOffItsHost) {
+  struct Silent final : SnapshotSource {
+    void read(std::size_t /*max_bytes*/, Completion<std::vector<std::byte>> done) override { held = std::move(done); }
+    Completion<std::vector<std::byte>> held;
+  };
+  struct Hanging final : SimpleMachine, Splittable {
+    Reply execute(const Command& /*command*/) override { return "done"; }
+    [[nodiscard]] std::optional<std::string> save() const override { return "~"; }
+    Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& /*child*/) override {
+      return std::make_unique<Silent>();
+    }
+  };
+  found(4, [](HostOptions& options) {
+    if (options.id == 3) options.make_machine = [](const GroupInfo&) { return std::make_unique<Hanging>(); };
+  });
+  create_many(1);
+  ASSERT_TRUE(split(1, {2, "m"}));
+  ASSERT_TRUE(move(2, {3, 4}));
+  EXPECT_TRUE(create({3, {3}}, 3));
+  EXPECT_EQ(add(3, 1, "a"), "done");
 }
 
 }  // namespace
