@@ -27,10 +27,10 @@ struct ReplicaState {
 // Lives on its loop's executor. Users' handles share it, so it outlives its node.
 class HostedGroup final : private Observer {
  public:
-  // What a replica tells its loop.
   static constexpr std::string_view pause_of_split =
       "is paused until its split is saved and a majority of all hosts has recorded it";
 
+  // What a replica tells its loop.
   class Listener : public SplitMachine::Nursery {
    public:
     virtual void on_started(HostedGroup& group) = 0;

@@ -62,6 +62,25 @@ void cancel_move_to_broken_machine(HostsScene& scene, const KeyRange& group, std
   scene.site.journal().count("abandoned: moves to a broken machine");
 }
 
+void cancel_move_to_filling_disk(HostsScene& scene, const KeyRange& group, std::uint64_t from, std::uint64_t to) {
+  HostSite& site = scene.site;
+  const std::uint64_t free = scene.random.between(400'000, 600'000);
+  site.tell(to, fmt::format("restarts on a disk with {} bytes free", free));
+  site.disk(to).set_capacity(site.disk(to).used_bytes() + free);
+  site.require("recovery", "a start on a small disk", site.try_start(to));
+  site.pass(1s);
+  const GroupAdmin::Pending move = scene.admin.move(group, {from, to}, 2s);
+  site.pass_up_to(300ms);
+  for (std::size_t count = 0; count < 20; ++count) {
+    const KeyWrite write{KeyWrite::Kind::store, group.keys[count % group.keys.size()], 0, 20'000};
+    scene.users.begin_write(from, group.info.id, write, 500ms, [](const Result<Reply>&) {});
+  }
+  (void)scene.admin.result_of(move);
+  if (!is_listed_on(site, group.info.id, to)) return;
+  scene.admin.must_succeed("cancelling a move", scene.admin.move(group, {to, from}));
+  site.journal().count("abandoned: moves to a disk that fills up");
+}
+
 }  // namespace
 
 void cancel_move_to_dead_host(HostsScene& scene) {
@@ -69,6 +88,7 @@ void cancel_move_to_dead_host(HostsScene& scene) {
   const std::uint64_t from = scene.random.pick(group.voters);
   const std::uint64_t to = scene.admin.host_outside(group);
   if (scene.random.chance(0.25)) return cancel_move_to_broken_machine(scene, group, from, to);
+  if (scene.random.chance(0.25)) return cancel_move_to_filling_disk(scene, group, from, to);
   if (scene.random.chance(0.3)) scene.site.crash(to);
   const GroupAdmin::Pending move = scene.admin.move(group, {from, to}, 1s);
   scene.site.pass_up_to(scene.random.chance(0.5) ? 5ms : 500ms);
