@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "access/rights.hpp"
 #include "common/command_line.hpp"
 #include "keelctl/output.hpp"
 #include "tls/blocking.hpp"
@@ -29,6 +30,18 @@ keel::Result<void> check_node_tls(const NodeTlsFlags& flags, const keel::Replica
   const auto loaded = keel::tls::load(
       {.directory = flags.directory, .cluster = node.cluster, .node = keel::NodeId(node.id)}, keel::tls::system_time());
   return loaded ? keel::Result<void>() : std::unexpected(loaded.error());
+}
+
+void warn_if_revoked(const NodeTlsFlags& flags, const keel::ReplicaOptions& node, const keel::Configuration& old) {
+  if (flags.directory.empty() || flags.mode == "off") return;
+  const keel::WallTime now = keel::tls::system_time();
+  const keel::NodeId id(node.id);
+  const auto context = keel::tls::load({.directory = flags.directory, .cluster = node.cluster, .node = id}, now);
+  if (!context) return;
+  const keel::net::Proof proof{true, std::make_shared<keel::net::Certificate>(*(*context)->own())};
+  const auto admitted = keel::check_peer(proof, id, {context->get(), node.cluster, old, true, now});
+  if (!admitted)
+    fmt::print(stderr, "keelctl: warning: the other nodes will refuse this one: {}\n", admitted.error().message);
 }
 
 void explain_access(const keel::AccessList& access) {

@@ -5,7 +5,7 @@
 
 #include <CLI/CLI.hpp>
 
-#include "keel/raft/access.hpp"
+#include "keel/raft/configuration.hpp"
 #include "keel/replica/options.hpp"
 
 namespace keelctl {
@@ -18,6 +18,8 @@ void add_node_tls_flags(CLI::App& command, NodeTlsFlags& flags);
 
 // Whether the node could start with these certificates. Errors: `invalid`, `unsupported`.
 [[nodiscard]] keel::Result<void> check_node_tls(const NodeTlsFlags& flags, const keel::ReplicaOptions& node);
+// Only a warning, because the new directory is good: the node just needs another certificate.
+void warn_if_revoked(const NodeTlsFlags& flags, const keel::ReplicaOptions& node, const keel::Configuration& old);
 // Says what the new cluster has inherited, if anything.
 void explain_access(const keel::AccessList& access);
 

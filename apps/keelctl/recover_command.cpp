@@ -146,6 +146,7 @@ int recover(const RecoverOptions& options) {
                   replica->id, keel::escape_controls(replica->members.at(replica->id)), options.old));
   explain_fencing({info.term, info.last.index}, keel::fencing_for_recovery(info, options.recovery.fencing));
   explain_access(info.members->access);
+  warn_if_revoked(options.tls, *replica, *info.members);
   name_other_directories(options);
   return 0;
 }

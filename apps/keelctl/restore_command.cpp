@@ -57,6 +57,7 @@ int restore(const RestoreOptions& options) {
                        info.base.position.index.value(), size_text(info.bytes)));
   explain_fencing(info.base.position, options.fencing);
   explain_access(info.base.configuration->access);
+  warn_if_revoked(options.tls, *replica, *info.base.configuration);
   return 0;
 }
 

@@ -38,9 +38,9 @@ void put_user(AccessList& access, User user) {
   }
 }
 
-void remove_user(AccessList& access, const std::string& name, bool has_tls, WallTime issued_until) {
-  const bool was_listed = std::erase_if(access.users, [&](const User& user) { return user.name == name; }) > 0;
-  if (was_listed || has_tls || access.requires_tls) revoke(access, {.user = name, .issued_until = issued_until});
+void remove_user(AccessList& access, const std::string& name, WallTime issued_until) {
+  std::erase_if(access.users, [&](const User& user) { return user.name == name; });
+  revoke(access, {.user = name, .issued_until = issued_until});
 }
 
 Result<void> apply(AccessList& access, const UserChange& change, const std::string& hash, bool has_tls,
@@ -50,7 +50,7 @@ Result<void> apply(AccessList& access, const UserChange& change, const std::stri
   if (change.remove) {
     if (change.role || change.password || change.is_enabled)
       return fail(ErrorCode::invalid, "a user cannot be both removed and changed");
-    remove_user(access, change.name, has_tls, issued_until);
+    remove_user(access, change.name, issued_until);
   } else {
     // A user who has only a certificate can be disabled, and then has no role.
     if (known == nullptr && !change.role && change.is_enabled.value_or(true))
@@ -77,8 +77,7 @@ Result<void> apply(AccessList& access, const UserChange& change, const std::stri
     const bool shuts_out = known == nullptr && (!user.is_enabled || (has_tls && user == User{.name = change.name}));
     put_user(access, std::move(user));
     // A list without space for the entry must not keep the user in.
-    if (shuts_out && !validate(AccessList{.users = access.users}))
-      remove_user(access, change.name, has_tls, issued_until);
+    if (shuts_out && !validate(AccessList{.users = access.users})) remove_user(access, change.name, issued_until);
   }
   if (change.force || !had_administrator || has_administrator(access)) return {};
   return fail(ErrorCode::invalid,
@@ -105,8 +104,8 @@ void AccessEditor::change_user(UserChange change, Duration timeout, Completion<b
   const auto edit_with = [this, change = std::move(change)](std::string hash) -> AccessEdit {
     return [this, change, hash = std::move(hash)](AccessList& access, WallTime now) {
       const AccessList before = access;
-      const auto made =
-          keel::apply(access, change, hash, guard_.has_tls(), guard_.seen().revoke_until(change.name, now));
+      const bool has_tls = guard_.has_tls() && change.name != built_in_user_;
+      const auto made = keel::apply(access, change, hash, has_tls, guard_.seen().revoke_until(change.name, now));
       return made && policy_ ? policy_(change, before, access) : made;
     };
   };

@@ -22,9 +22,9 @@ using UserPolicy = std::function<Result<void>(const UserChange& change, const Ac
 [[nodiscard]] bool has_administrator(const AccessList& access);
 // Inserts a user in order, or replaces the one with its name.
 void put_user(AccessList& access, User user);
-// Also revokes the certificates that were issued until then, or the role in them would count again. `has_tls`: this node has. Other
-// nodes may have TLS before it, so the certificates of a listed user are always revoked.
-void remove_user(AccessList& access, const std::string& name, bool has_tls, WallTime issued_until);
+// Also revokes the certificates that were issued until then, or the role in them would count again. A node without TLS does so
+// too, because other nodes may have TLS before it.
+void remove_user(AccessList& access, const std::string& name, WallTime issued_until);
 // `hash`: of the change's password, if it has one that is not empty. Error: `invalid`.
 [[nodiscard]] Result<void> apply(AccessList& access, const UserChange& change, const std::string& hash, bool has_tls,
                                  WallTime issued_until);
@@ -48,7 +48,11 @@ class AccessEditor {
   // Errors: those of the edit, and of Replica::change_user.
   void edit(AccessEdit edit, Duration timeout, Completion<bool> done, Permit permit = {});
   void change_user(UserChange change, Duration timeout, Completion<bool> done, Permit permit = {});
-  void set_policy(UserPolicy policy) { policy_ = std::move(policy); }
+  // `built_in_user` has its rights from the program and not from a certificate, so it needs no role.
+  void set_policy(UserPolicy policy, std::string_view built_in_user) {
+    policy_ = std::move(policy);
+    built_in_user_ = built_in_user;
+  }
   // Answers all calls.
   void stop();
 
@@ -79,6 +83,7 @@ class AccessEditor {
   std::list<Hashing> hashing_;
   ListConfirmer confirmer_{executor_, group_};
   UserPolicy policy_;
+  std::string built_in_user_;
   const Guard::Subscription subscription_ = guard_.subscribe([this] { extend_revocations(); });
   TimerId pause_;
   TimerId extension_pause_;

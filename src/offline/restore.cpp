@@ -7,6 +7,7 @@
 #include "node/identity/founding_number.hpp"
 #include "node/identity/history_rank.hpp"
 #include "offline/new_directory.hpp"
+#include "raft/access_list.hpp"
 
 namespace keel {
 namespace {
@@ -36,6 +37,7 @@ Result<void> restore_directory(Platform& platform, const ReplicaOptions& options
   members.format_level = base.configuration->format_level;
   members.machine_version = base.configuration->machine_version;
   members.access = base.configuration->access;
+  keep_newcomers_revoked(members, *base.configuration);
   if (members.format_level >= format_with_directories) members.changed_at = position->index;
   if (members.format_level >= format_with_histories)
     members.history =

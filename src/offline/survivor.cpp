@@ -13,6 +13,7 @@
 #include "node/identity/founding_number.hpp"
 #include "node/identity/history_rank.hpp"
 #include "node/repair/repair.hpp"
+#include "raft/access_list.hpp"
 #include "storage/catalogue_group.hpp"
 #include "storage/log_base.hpp"
 #include "storage/wal/wal_recovery.hpp"
@@ -37,6 +38,7 @@ Configuration with_members_of(const Genesis& genesis, const HistoryRecord& histo
   for (Member& member : configuration.members) {
     if (const Member* before = old.find(member.id)) member.data = before->data;
   }
+  keep_newcomers_revoked(configuration, old);
   return configuration;
 }
 

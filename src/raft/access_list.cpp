@@ -216,6 +216,16 @@ void fit_revocations(AccessList& access, const Configuration& members, std::set<
   merge_nodes(access, members);
 }
 
+void keep_newcomers_revoked(Configuration& next, const Configuration& before) {
+  const auto merged = std::ranges::find(next.access.revoked, all_non_members, &Revocation::node);
+  if (merged == next.access.revoked.end()) return;
+  const WallTime until = merged->issued_until;
+  for (const Member& member : next.members) {
+    if (before.find(member.id) == nullptr) revoke(next.access, {.node = member.id, .issued_until = until});
+  }
+  fit_revocations(next.access, next);
+}
+
 bool is_merged(const Revocation& revocation) {
   return revocation.node == all_non_members || (revocation.removed_at != Index() && revocation.user.ends_with('*'));
 }

@@ -28,6 +28,8 @@ void revoke_leaving(AccessList& access, const Member& member, WallTime issued_un
 // Below format level 3 nothing is merged, because servers of 0.3 would admit those certificates again.
 // `in_use`: users whose certificates are spared if possible, as are those of the listed users.
 void fit_revocations(AccessList& access, const Configuration& members, std::set<std::string> in_use = {});
+// Gives each new member its own copy of the revocation of `all_non_members`, which would otherwise end for that id.
+void keep_newcomers_revoked(Configuration& next, const Configuration& before);
 inline constexpr NodeId all_non_members{std::numeric_limits<std::uint64_t>::max()};
 [[nodiscard]] bool is_merged(const Revocation& revocation);
 [[nodiscard]] bool covers_user(const Revocation& revocation, std::string_view user);

@@ -309,6 +309,7 @@ Result<Configuration> joint_configuration(const Configuration& current, std::spa
       return bad("member " + std::to_string(change.id.value()) + " is changed twice");
     if (auto good = apply(next, change, index); !good) return std::unexpected(good.error());
   }
+  keep_newcomers_revoked(next, current);
   if (auto good = validate(next); !good) return std::unexpected(good.error());
   for (const MemberChange& change : changes) {
     if (auto good = check_address(next, change); !good) return std::unexpected(good.error());

@@ -145,6 +145,8 @@ class KeelkvProtected : public KeelkvNetwork {
 
 TEST_F(KeelkvProtected, WithoutAPasswordOnlyItsOwnMachineIsServed) {
   ASSERT_TRUE(cluster_.start(1));
+  ASSERT_TRUE(cluster_.start(2));
+  ASSERT_NE(cluster_.await_leader(), 0);
   EXPECT_EQ(RoutedCluster::ask(1, "PING"), "PONG\n");
   EXPECT_EQ(ask_at_home("CONFIG SET protected-mode yes"), "OK\n");
   EXPECT_THAT(RoutedCluster::ask(1, "PING"), StartsWith("DENIED "));

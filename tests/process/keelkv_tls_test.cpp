@@ -272,6 +272,18 @@ TEST_F(KeelkvTlsUsers, CurlAndKeelctlGetInWithACertificateOrAPassword) {
   EXPECT_TRUE(ends_with(2, "is empty", root({"user", "set", "eve", "--new-password-file", path("empty")})));
 }
 
+TEST_F(KeelkvTlsUsers, RestoreWarnsOfARevokedCertificate) {
+  made({"cert", "node", certs_, "--id", "9"});
+  ASSERT_TRUE(ends_with(0, "done", root({"cert", "revoke", "--of-node", "9"})));
+  ASSERT_TRUE(ends_with(0, "backup of", root({"backup", path("saved")})));
+  for (const std::string id : {"1", "9"}) {
+    const auto restored = run({KEEL_APP_KEELCTL, "restore", path("saved"), path("new-" + id), "--id", id, "--name",
+                               "keelkv", "--cluster", id + "=127.0.0.1:1", "--tls-dir", certs_});
+    EXPECT_EQ(restored.status, 0);
+    EXPECT_EQ(restored.err.contains("is revoked"), id == "9") << restored.err;
+  }
+}
+
 TEST_F(KeelkvTlsUsers, BackupsGoThroughBothPortsAndRestoreNeedsAFittingCertificate) {
   const std::string from = "rediss://localhost:" + std::to_string(cluster_.port(0));
   ASSERT_TRUE(ends_with(0, "done", root({"tls", "require"})));

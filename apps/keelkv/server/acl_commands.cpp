@@ -52,7 +52,7 @@ std::vector<const User*> all_users(const KvUsers& users) {
 }
 
 std::size_t count_passwords(const KvUsers& users, const User& user) {
-  return user.password_hashes.size() + (users.has_requirepass(user) ? 1 : 0);
+  return stored_passwords(user) + (users.has_requirepass(user) ? 1 : 0);
 }
 
 void acl_users(KvConnection& connection, Args, RespWriter&) {

@@ -1,10 +1,12 @@
 // Who a connection's client is, what it may do, and the requests that wait while that is being decided.
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "base/text.hpp"
 #include "keelkv/commands/command_table.hpp"
+#include "keelkv/data/glob.hpp"
 #include "keelkv/server/kv_connection.hpp"
 #include "keelkv/server/kv_server.hpp"
 #include "keelkv/server/outcome.hpp"
@@ -21,6 +23,14 @@ bool sets_who_gets_in(const CommandSpec& command, Args args) {
     if (setting != nullptr && (setting->name == "requirepass" || setting->name == "protected-mode")) return true;
   }
   return false;
+}
+
+bool asks_for_requirepass(const CommandSpec& command, Args args) {
+  if (command.name != "config|get") return false;
+  GlobSteps steps;
+  return std::ranges::any_of(args.subspan(2), [&](std::string_view glob) {
+    return matches_glob(glob, "requirepass", LetterCase::ignored, steps) || steps.spent();
+  });
 }
 
 }  // namespace
@@ -68,9 +78,12 @@ bool KvConnection::enters_log(const CommandSpec& command) const {
 // A read needs no newer list: it is judged again when it runs, and the list is as new as the store.
 bool KvConnection::needs_newer_list(const CommandSpec& command) const {
   const ListState state = server_.replica().list_state();
-  // Such a setting would outlast the old list, and let a removed user in as `default`. No log protects it, so a leader asks too.
-  if (sets_who_gets_in(command, parser_.args()) && !transaction_.is_open() &&
-      (session_.credentials.login.is_revocable() || !server_.users().guard().access().users.empty()))
+  // Whoever sets or learns the password still gets in as `default` when the old list is gone, and even an empty list may be old.
+  // No log protects the password, so a leader asks too.
+  const bool learns_password = asks_for_requirepass(command, parser_.args()) &&
+                               !server_.users().requirepass().empty() &&
+                               session_.credentials.way != Credentials::Way::requirepass;
+  if ((learns_password || sets_who_gets_in(command, parser_.args())) && !transaction_.is_open())
     return !has_asked_for_list() || list_error_.has_value();
   if (state == ListState::leads) return false;
   const bool is_confirmed = has_asked_for_list() && !list_error_;

@@ -16,7 +16,7 @@ NodeReplica::NodeReplica(Node& node, Guard& guard, AccessEditor& editor, Executo
     : node_(node), guard_(guard), editor_(editor), executor_(executor), line_(executor) {
   saves_.last = executor.wall_now();
   node.add_observer(*this);
-  editor.set_policy(complete_user_change);
+  editor.set_policy(complete_user_change, default_user);
 }
 
 void NodeReplica::submit(ByteView command, std::shared_ptr<ReplyTarget> target, Instant deadline,

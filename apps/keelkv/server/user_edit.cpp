@@ -179,7 +179,7 @@ Result<void> UserEdit::store(const User& user, AccessList& access, const KvUsers
   if (must_succeed && !check_space(before, access)) put_user(access, without_rights(user));
   const Guard& guard = users.guard();
   const bool revokes = must_succeed && guard.has_tls() && name_ != default_user && !check_space(before, access);
-  if (revokes) remove_user(access, name_, true, guard.seen().revoke_until(name_, guard.trust().now));
+  if (revokes) remove_user(access, name_, guard.seen().revoke_until(name_, guard.trust().now));
   return check_outcome(before, access, users, revokes && caller.user == name_ ? nullptr : &caller);
 }
 
@@ -188,6 +188,7 @@ Result<void> UserEdit::apply(const Rule& rule, User& user, AclRules& rules, cons
   const bool is_default = name_ == default_user;
   const auto is = [&](std::string_view word) { return equal_ignoring_case(rule.text, word); };
   std::vector<std::string>& hashes = user.password_hashes;
+  if (rule.password) std::erase(hashes, locked_hash);
   if (rule.password && (rule.text.starts_with('>') || rule.text.starts_with('#'))) {
     const std::string& hash = passwords_[*rule.password].hash;
     if (std::ranges::count(hashes, hash) == 0) hashes.push_back(hash);
@@ -200,6 +201,8 @@ Result<void> UserEdit::apply(const Rule& rule, User& user, AclRules& rules, cons
       return refused_edit("The password you are trying to remove from the user does not exist");
     // Without its last password, the default user must not be open to all.
     if (is_requirepass || (is_default && hashes.empty() && !takes_requirepass)) rules.set_passwords(reset);
+    // Other nodes may have no requirepass, and this one may lose it with a restart.
+    if (takes_requirepass && !is_requirepass && hashes.empty()) hashes.emplace_back(locked_hash);
   } else if (is("on") || is("off")) {
     user.is_enabled = is("on");
   } else if (is_about_passwords_or_state(rule.text)) {
@@ -245,7 +248,7 @@ Result<std::size_t> delete_users(AccessList& access, std::span<const std::string
                                  const KvUsers& users, const Standing& caller) {
   const AccessList before = access;
   for (const std::string& name : names)
-    remove_user(access, name, users.guard().has_tls(), users.guard().seen().revoke_until(name, now));
+    remove_user(access, name, users.guard().seen().revoke_until(name, now));
   const bool is_own = std::ranges::count(names, caller.user) > 0;
   if (auto good = check_outcome(before, access, users, is_own ? nullptr : &caller); !good)
     return std::unexpected(good.error());

@@ -1,5 +1,7 @@
 #include "keelkv/server/users.hpp"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "base/text.hpp"
@@ -7,6 +9,10 @@
 #include "keelkv/commands/command_table.hpp"
 
 namespace keelkv {
+
+std::size_t stored_passwords(const User& user) {
+  return user.password_hashes.size() - static_cast<std::size_t>(std::ranges::count(user.password_hashes, locked_hash));
+}
 
 Result<Standing> KvUsers::judge(const Credentials& given) {
   const auto caller = guard_.identify(given.login, PortRules());
@@ -84,7 +90,7 @@ bool KvUsers::needs_no_password(std::string_view name, const net::Address& from)
 
 // With TLS, any other user may have a certificate.
 bool KvUsers::can_manage(const User& user) const {
-  const bool can_sign_in = !user.password_hashes.empty() || has_requirepass(user) || is_nopass(user) ||
+  const bool can_sign_in = stored_passwords(user) > 0 || has_requirepass(user) || is_nopass(user) ||
                            (guard_.has_tls() && user.name != default_user);
   return user.is_enabled && can_sign_in && rules_of(user)->allows(*CommandTable::get().find_in_full("acl|setuser"));
 }

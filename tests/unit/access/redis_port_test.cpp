@@ -70,6 +70,14 @@ TEST_P(RedisPort, AWriteThatALeaderHasJudgedDoesNotReachItsSuccessor) {
   EXPECT_FALSE(was_written("late"));
 }
 
+TEST_P(RedisPort, TheDefaultUserIsEnabledWithoutARole) {
+  found(1);
+  port_of(servers_[0]);
+  command(servers_[0], "/users", R"({"name":"default","enabled":false})");
+  command(servers_[0], "/users", R"({"name":"default","enabled":true})");
+  EXPECT_THAT(access_of(servers_[0]).users, testing::ElementsAre(User{.name = "default"}));
+}
+
 INSTANTIATE_TEST_SUITE_P(Seeds, RedisPort, testing::Range<std::uint64_t>(1, 1 + seed_count(2)));
 
 }  // namespace

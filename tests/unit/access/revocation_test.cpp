@@ -15,6 +15,20 @@ class Revoking : public RevokingCluster {
     });
     ASSERT_TRUE(changed) << changed.error().message;
   }
+  // Makes a new last server of the data of the last one.
+  void recover_as(std::uint64_t id) {
+    Server& survivor = servers_.back();
+    close(survivor);
+    sim::SimPlatform reader(survivor.computer);
+    const auto disk = reader.open_directory("data").value();
+    SurvivorData data(*disk, reader.executor(), reader.runner());
+    ASSERT_TRUE(data.open({}));
+    Server& heir = add_server(id, 0);
+    heir.options.join_through.clear();
+    sim::SimPlatform writer(heir.computer);
+    ASSERT_TRUE(recover_directory(writer, heir.options, data, {}, {}));
+    start(heir);
+  }
   bool lets_in(const Server& server, const Who& who) { return ask(server, who, "/status").starts_with("200 "); }
 };
 
@@ -27,7 +41,7 @@ TEST_F(Revoking, AFullListTakesMoreUsersAndForgetsNone) {
   ASSERT_TRUE(lets_in(server, in_use));
   edit([&](AccessList& access) {
     for (int job = 0; job < 1500; ++job)
-      remove_user(access, fmt::format("job-{:04}", job), true, now());
+      remove_user(access, fmt::format("job-{:04}", job), now());
   });
   remove(server, "*");
   EXPECT_THAT(ask(server, removed, "/status"), HasSubstr("is revoked, with those of user job-001*"));
@@ -95,18 +109,8 @@ TEST_F(Revoking, ARemovedNodeStaysOutAfterTwoRestoresAndARecovery) {
     restore_elsewhere();
     EXPECT_FALSE(accepts(servers_.back(), third));
   }
-  Server& survivor = servers_.back();
-  close(survivor);
-  sim::SimPlatform reader(survivor.computer);
-  const auto disk = reader.open_directory("data").value();
-  SurvivorData data(*disk, reader.executor(), reader.runner());
-  ASSERT_TRUE(data.open({}));
-  Server& heir = add_server(3, 0);
-  heir.options.join_through.clear();
-  sim::SimPlatform writer(heir.computer);
-  ASSERT_TRUE(recover_directory(writer, heir.options, data, {}, {}));
-  start(heir);
-  EXPECT_FALSE(accepts(heir, third));
+  ASSERT_NO_FATAL_FAILURE(recover_as(3));
+  EXPECT_FALSE(accepts(servers_.back(), third));
 }
 
 TEST(Revocations, AnEarlierHolderStaysOutWhileARestoredMemberLeaves) {
@@ -203,7 +207,7 @@ TEST_F(Revoking, AtLevelTwoAFullListRefusesEveryUserByName) {
   const Who bob = certified("bob");
   edit([&](AccessList& access) {
     for (int job = 0; job < 1100; ++job)
-      remove_user(access, fmt::format("job-{}", job), true, now() - 1h);
+      remove_user(access, fmt::format("job-{}", job), now() - 1h);
   });
   remove(server, "ann");
   remove(server, "bob");
@@ -228,7 +232,7 @@ TEST_F(Revoking, AtLevelTwoAListedUserIsRemovedAlthoughBothListsAreFull) {
   found(1, at_level_two);
   edit([&](AccessList& access) {
     for (std::size_t job = 0; job < max_revocations; ++job)
-      remove_user(access, fmt::format("job-{}", job), true, now() - 1h);
+      remove_user(access, fmt::format("job-{}", job), now() - 1h);
     access.users = {{.name = "a", .role = UserRole::read},
                     {.name = "x", .rules = std::string(max_users_bytes - 18, 'r')}};
   });
@@ -252,7 +256,7 @@ TEST_F(Revoking, ANodeWhoseClockIsBehindRemovesAListedUserWhomAnotherHasSeen) {
   const Who ann = certified("ann");
   command(servers_[1], "/users", R"({"name":"ann","role":"read"})");
   ASSERT_TRUE(lets_in(servers_[1], ann));
-  edit([&](AccessList& access) { remove_user(access, "ann", true, now() - 2min); });
+  edit([&](AccessList& access) { remove_user(access, "ann", now() - 2min); });
   run_for(200ms);
   for (const Server& server : servers_)
     EXPECT_FALSE(lets_in(server, ann));
@@ -271,6 +275,41 @@ TEST_F(Revoking, ARemovedNodeSaysWhyItIsNotReady) {
   command(servers_[0], "/members", R"({"changes":"3 none"})");
   run_for(10s);
   EXPECT_THAT(ask(servers_[2], {}, "/ready"), HasSubstr("not a member"));
+}
+
+TEST_F(Revoking, ANodeThatHasNoTlsYetRemovesAUserWhoHasOnlyACertificate) {
+  found(3, [](ReplicaOptions& options) {
+    options.tls.mode = TlsMode::optional;
+    if (options.id == 1) options.tls = {};
+  });
+  const Who ann = certified("ann");
+  ASSERT_TRUE(lets_in(servers_[1], ann));
+  ask(servers_[0], {.token = with_token.token, .is_plain = true}, "/users", R"({"name":"ann","remove":true})");
+  run_for(200ms);
+  EXPECT_FALSE(lets_in(servers_[1], ann));
+}
+
+TEST_F(Revoking, AMergedRevocationHoldsWhenItsIdIsAMemberAgain) {
+  found(2);
+  std::vector<net::Proof> removed;
+  for (std::uint64_t id = 3; id <= 5; ++id) {
+    authority_.node(tools_, id, for_a_year());
+    const auto context = tls::load({.directory = tools_, .node = NodeId(id)}, now()).value();
+    removed.push_back({true, std::make_shared<net::Certificate>(*context->own())});
+  }
+  run_for(1s);
+  edit([&](AccessList& access) {
+    for (std::uint64_t id = 3; id <= 5 + max_revocations; ++id)
+      revoke(access, {.node = NodeId(id), .issued_until = now()});
+  });
+  command(servers_[0], "/members", R"({"changes":"4 learner 10.0.0.4:7101"})");
+  run_for(1s);
+  EXPECT_FALSE(accepts(servers_[0], removed[1]));
+  EXPECT_TRUE(accepts(servers_[0], proof_of(servers_[1])));
+  ASSERT_NO_FATAL_FAILURE(restore_elsewhere());
+  EXPECT_FALSE(accepts(servers_.back(), removed[0]));
+  ASSERT_NO_FATAL_FAILURE(recover_as(5));
+  EXPECT_FALSE(accepts(servers_.back(), removed[2]));
 }
 
 }  // namespace

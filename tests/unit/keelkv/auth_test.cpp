@@ -25,6 +25,10 @@ class Auth : public KvServerTest {
   void expect(std::string_view command, std::string_view reply) {
     SCOPED_TRACE(command);
     client_->send(std::string(command) + "\r\n");
+    if (command.starts_with("CONFIG SET requirepass")) {
+      ASSERT_TRUE(run_until([&] { return !replica_.reads.empty(); }));
+      replica_.confirm();
+    }
     client_->expect(reply);
   }
   std::string text(std::string_view command) {

@@ -31,7 +31,7 @@ TEST_F(RedisPort, EachCredentialOpensItsOperations) {
   ASSERT_EQ(root("ACL SETUSER app on >secret ~app:* +@read +@write +ping\r\nACL SETUSER banned off +@all nopass"),
             "+OK\r\n+OK\r\n");
   change_access([&](AccessList& access) {
-    remove_user(access, "revoked", true, executor_.wall_now() + std::chrono::hours(1));
+    remove_user(access, "revoked", executor_.wall_now() + std::chrono::hours(1));
     put_user(access, {.name = "demoted", .role = UserRole::read});
   });
   const auto after = [&](std::string_view auth) {
@@ -119,7 +119,7 @@ TEST_F(RedisPort, ARevokedUserGetsItsAcceptedWritesAnsweredAndNothingElse) {
   auto bob = with_certificate("bob", UserRole::write);
   is_stalled_ = true;
   EXPECT_EQ(bob("INCR n\r\nGET n\r\nINCR n"), "");
-  change_access([&](AccessList& access) { remove_user(access, "bob", true, executor_.wall_now()); });
+  change_access([&](AccessList& access) { remove_user(access, "bob", executor_.wall_now()); });
   EXPECT_EQ(bob.receive(), "");
   is_stalled_ = false;
   EXPECT_THAT(bob.receive(),

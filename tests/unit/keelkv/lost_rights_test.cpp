@@ -174,5 +174,47 @@ TEST_F(LostRights, TurningOnAUserWhoHasOnlyACertificateNeedsRules) {
   EXPECT_EQ(plain()("ACL SETUSER new off\r\nACL SETUSER new on"), "+OK\r\n+OK\r\n");
 }
 
+TEST_F(LostRights, NobodySetsAPasswordOnANodeThatMissedTheFirstUser) {
+  start();
+  replica_->list = ListState::leaderless;
+  is_stalled_ = true;
+  auto stranger = plain();
+  ASSERT_EQ(stranger("CONFIG SET requirepass mine"), "");
+  replica_->set_access({.users = {{.name = "default", .password_hashes = {"hash"}}}});
+  is_stalled_ = false;
+  EXPECT_THAT(stranger.receive(), StartsWith("-NOAUTH"));
+  EXPECT_EQ(settings_.password, "");
+}
+
+TEST_F(LostRights, ARemovedUserLearnsNoPasswordOnANodeWithAnOldList) {
+  settings_.password = "rotated";
+  start();
+  for (const char* command : {"CONFIG GET port RequirePass", "CONFIG GET *"}) {
+    auto app = signed_in();
+    is_stalled_ = true;
+    EXPECT_THAT(app("CONFIG GET max*"), HasSubstr("maxmemory")) << "other settings need no leader";
+    EXPECT_THAT(plain()("AUTH rotated\r\nCONFIG GET *"), HasSubstr("rotated"));
+    ASSERT_EQ(app(command), "");
+    replica_->set_access({});
+    is_stalled_ = false;
+    EXPECT_THAT(app.receive(), HasSubstr("was removed"));
+  }
+  EXPECT_THAT(signed_in()("CONFIG GET requirepass"), HasSubstr("rotated"));
+}
+
+TEST_F(LostRights, RemovingTheLastPasswordOfDefaultOpensNoNodeWithoutRequirepass) {
+  settings_.password = "shared";
+  start();
+  auto app = signed_in();
+  ASSERT_EQ(app("ACL SETUSER default >old\r\nACL SETUSER default <old"), "+OK\r\n+OK\r\n");
+  EXPECT_EQ(plain()("AUTH shared"), "+OK\r\n");
+  settings_.password.clear();
+  EXPECT_THAT(plain()("GET k"), StartsWith("-NOAUTH"));
+  EXPECT_THAT(plain()("AUTH default !"), StartsWith("-WRONGPASS"));
+  EXPECT_THAT(app("ACL DELUSER app"), HasSubstr("nobody could"));
+  ASSERT_EQ(app("ACL SETUSER default >new"), "+OK\r\n");
+  EXPECT_EQ(user("default").password_hashes.size(), 1u);
+}
+
 }  // namespace
 }  // namespace keelkv

@@ -36,6 +36,8 @@ TEST_F(Protection, WithoutAPasswordOnlyThisMachineIsServed) {
   settings_.password.clear();
   const auto client = connect();
   client->send("CONFIG SET protected-mode no\r\nCONFIG GET protected-mode\r\n");
+  ASSERT_TRUE(run_until([&] { return !replica_.reads.empty(); }));
+  replica_.confirm();
   client->expect("+OK\r\n*2\r\n$14\r\nprotected-mode\r\n$2\r\nno\r\n");
   EXPECT_EQ(refusal("10.0.0.1"), "");
 }
