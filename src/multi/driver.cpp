@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "keel/port/call_options.hpp"
+#include "node/members/promotion.hpp"
 
 namespace keel::multi {
 namespace {
@@ -16,25 +17,16 @@ std::unexpected<Error> not_now() { return fail(ErrorCode::no_leader, "not now");
 
 bool leads_in(const HostedGroup& group, Term term) { return group.leads() && group.raft()->term() == term; }
 
-bool has_entry(NodeId host, const Raft& raft, Index index) {
+bool has_caught_up(NodeId host, const Raft& raft) {
   const auto& peers = std::get<Leader>(raft.role_state()).peers;
   const auto peer = std::ranges::find(peers, host, &Progress::id);
-  return peer != peers.end() && peer->match >= index;
+  return peer != peers.end() && peer->match >= raft.configurations().changed_at();
 }
-
-bool has_caught_up(NodeId host, const Raft& raft) { return has_entry(host, raft, raft.configurations().changed_at()); }
 
 // A learner reports that it is loading until it has applied the entry that added it.
 bool has_working_machine(NodeId host, const Node& leader) {
   const std::map<NodeId, Fitness> reports = leader.status().peer_fitness;
   return reports.contains(host) && reports.at(host) > Fitness::loading;
-}
-
-// A full host may drop the commands that it lacks. Its promotion could then neither commit nor be cancelled.
-bool may_replace_voter(NodeId host, const Node& leader) {
-  if (!has_working_machine(host, leader)) return false;
-  const bool is_full = leader.status().peer_fitness.at(host) == Fitness::full;
-  return !is_full || has_entry(host, leader.raft(), leader.raft().log().last().index);
 }
 
 bool all_replicas_serve(const Steward& steward) {
@@ -81,7 +73,8 @@ Result<MemberStep> next_step(const Listing& listing, const Hosts& unready, const
       learners.push_back({.id = host, .role = MemberRole::learner, .address = wanted.address, .data = wanted.data});
     } else if (member == nullptr || member->role != MemberRole::voter) {
       const bool is_target = listing.is_moving() && host == listing.moved_to;
-      const bool may_vote = is_ready && has_caught_up(host, raft) && (!is_target || may_replace_voter(host, node));
+      const bool may_vote = is_ready && has_caught_up(host, raft) && (!is_target || has_working_machine(host, node)) &&
+                            !may_miss_promotion(host, raft, node.status().peer_fitness);
       may_vote ? voters.push_back({.id = host, .role = MemberRole::voter}) : awaited.push_back(host);
     }
   }

@@ -317,6 +317,7 @@ void Steward::bear(const Origin& origin, const Birth& birth, std::unique_ptr<Sna
   const bool may_refuse = origin.parent == GroupId() || may_abandon_splits(needs_.format);
   auto store = std::make_unique<shared::GroupSnapshots>(log_, origin.group, may_refuse ? IfFull::fail : IfFull::wait);
   const Saving& saving = births_[origin.group] = {std::move(store), std::move(done)};
+  due_.insert(origin.group);  // the child may have been moved away or removed already
   saving.store->save(base_of(label), std::move(state), [this, label](const Result<SnapshotInfo>& saved) {
     Completion<void> waiting = std::move(births_.extract(label.origin.group).mapped().done);
     due_.insert(label.origin.group);

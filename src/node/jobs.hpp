@@ -112,8 +112,8 @@ struct Jobs {
                  repair, restorer, identity, progress}};
   Membership membership{{node, notebook, outbox, identity, founding, versions}};
   ChangeForwarder change_forwarder{{node, notebook, messenger}};
-  MemberChanges member_changes{{node, formats, membership, change_forwarder}};
   HandOver hand_over{{node, outbox, messenger, gate, health, change_forwarder}};
+  MemberChanges member_changes{{node, formats, membership, change_forwarder, hand_over}};
   ClockWatch clock_watch{{node, clock}};
   ChangeServer change_server{{node, messenger, member_changes, hand_over}};
 

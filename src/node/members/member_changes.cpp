@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "node/members/promotion.hpp"
 #include "raft/access_list.hpp"
 
 namespace keel {
@@ -208,7 +209,9 @@ ChangeEnd MemberChanges::propose_step(MembershipChange& change) {
                                                  learners.front().id.value()));
   }
   const bool is_wanted = !change.expected || change.expected >= raft.configurations().changed_at();
-  if (learners.empty() && is_wanted && !have_answered(raft, change)) {
+  const auto may_miss = [this](NodeId id) { return may_miss_promotion(id, raft, hand_over.peer_fitness()); };
+  const bool may_get_stuck = node.options().shares_space && std::ranges::any_of(change.promoted, may_miss);
+  if (learners.empty() && is_wanted && (may_get_stuck || !have_answered(raft, change))) {
     change.waits_for_learners = true;
     return std::nullopt;
   }

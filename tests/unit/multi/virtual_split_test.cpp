@@ -235,6 +235,7 @@ TEST_P(DisputedSplit, AChildWhoseStateNeverComesCanBeMovedOffItsHost) {
     }
   };
   found(4, [](HostOptions& options) {
+    options.log_bytes = 64u << 20;
     if (options.id == 3) options.make_machine = [](const GroupInfo&) { return std::make_unique<Hanging>(); };
   });
   create_many(1);
@@ -242,6 +243,17 @@ TEST_P(DisputedSplit, AChildWhoseStateNeverComesCanBeMovedOffItsHost) {
   ASSERT_TRUE(move(2, {3, 4}));
   EXPECT_TRUE(create({3, {3}}, 3));
   EXPECT_EQ(add(3, 1, "a"), "done");
+
+  // This child has left before the host applies its split.
+  ASSERT_TRUE(create({4, {1, 2, 3}}));
+  run_for(3s);
+  kill(3);
+  run_for(3s);
+  ASSERT_TRUE(split(4, {5, "m"}));
+  ASSERT_TRUE(move(5, {3, 4}));
+  start(3);
+  run_for(5s);
+  EXPECT_TRUE(create({6, {3}}, 3));
 }
 
 }  // namespace

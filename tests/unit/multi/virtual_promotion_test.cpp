@@ -1,0 +1,63 @@
+// A new replica gets no vote while it may drop commands that come before its promotion.
+#include "virtual_backup.hpp"
+
+namespace keel::test {
+namespace {
+
+// Group 1 has its only replica on host 1, and host 4 has space for a few small commands.
+class GroupPromotion : public BackupTest {
+ protected:
+  void SetUp() override {
+    found(4, [](HostOptions& options) {
+      options.log_bytes = 64u << 20;
+      options.segment_bytes = 256u << 10;
+    });
+    create_many(1, {1});
+    ASSERT_EQ(add(1, 1, "a"), "1");
+    run_for(3s);
+    sim::SimMedia& disk = server(4).computer.media;
+    disk.set_capacity(disk.used_bytes() + (1u << 20));
+    start(4);
+    run_for(5s);
+  }
+  void send_too_much(std::uint64_t group) {
+    begin_add(1, group, std::string(900'000, 'x'), 3s, [](const Result<std::string>&) {});
+  }
+  bool await_learner(std::uint64_t group) {
+    return run_until([&] {
+      const auto learner = replica(4, group);
+      return learner != nullptr && learner->raft() != nullptr && learner->raft()->is_member();
+    });
+  }
+};
+INSTANTIATE_TEST_SUITE_P(Threads, GroupPromotion, testing::Values(std::size_t{1}));
+
+TEST_P(GroupPromotion, AnImportGoesOnBesideAVoterThatFillsUp) {
+  ASSERT_TRUE(back_up(1, 1));
+  kill(3);
+  run_for(3s);
+  host(1).parts().imports.add({9, {1, 3, 4}}, file_, {}, 1min, [](const Result<void>&) {});
+  ASSERT_TRUE(await_learner(9));
+  send_too_much(9);
+  run_for(10s);
+  start(3);
+  run_for(10s);
+  EXPECT_EQ(add(1, 9, "a"), "2");
+  EXPECT_TRUE(move(9, {4, 2}));
+}
+
+TEST_P(GroupPromotion, WaitsForACommandThatArrivesAfterItWasRequested) {
+  on(1).move(GroupId(1), {1, 4}, 1s, [](const Result<void>&) {});
+  ASSERT_TRUE(await_learner(1));
+  Node& leader = *replica(1, 1)->node();
+  ASSERT_TRUE(run_until([&] { return leader.status().peer_fitness[NodeId(4)] == Fitness::full; }));
+  send_too_much(1);
+  run_for(1us);
+  leader.change_members({{.id = NodeId(4), .role = MemberRole::voter}}, {}, {});
+  run_for(20s);
+  EXPECT_EQ(add(1, 1, "a"), "2");
+  EXPECT_TRUE(move(1, {4, 1}));
+}
+
+}  // namespace
+}  // namespace keel::test
