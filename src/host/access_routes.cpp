@@ -156,4 +156,31 @@ Result<void> AccessRoutes::check_all_use_tls() const {
   return {};
 }
 
+// A removal that is repeated must spare a certificate that was issued since.
+bool AccessRoutes::is_left_behind(NodeId node) const {
+  return guard_.trust().configuration.find(node) == nullptr &&
+         std::ranges::count(guard_.access().revoked, node, &Revocation::node) == 0;
+}
+
+std::vector<NodeId> AccessRoutes::left_behind(const std::vector<MemberChange>& changes) const {
+  const bool has_certificates = guard_.has_tls() || guard_.access().requires_tls;
+  if (!has_certificates || guard_.trust().configuration.format_level < format_with_directories) return {};
+  std::vector<NodeId> nodes;
+  for (const MemberChange& change : changes) {
+    if (change.role == MemberRole::none && !change.directory && is_left_behind(change.id)) nodes.push_back(change.id);
+  }
+  return nodes;
+}
+
+void AccessRoutes::revoke_left_behind(std::vector<NodeId> nodes, Completion<bool> done) {
+  if (nodes.empty()) return done(false);
+  const auto edit = [this, nodes = std::move(nodes)](AccessList& access, WallTime now) {
+    for (const NodeId node : nodes) {
+      if (is_left_behind(node)) keel::revoke(access, {.node = node, .issued_until = now});
+    }
+    return Result<void>();
+  };
+  editor_.edit(edit, edit_timeout, std::move(done));
+}
+
 }  // namespace keel

@@ -312,14 +312,19 @@ void Admin::members(const AdminRequest& request, Answer answer) {
     if (changed->format_level && changed->settings == known.current()->settings) options.cluster.settings.reset();
     if (options.cluster.settings) options.expected = options.expected.value_or(known.changed_at());
   }
-  change_unless_in_force(
-      parts_.group, std::move(*changes), options, [answer = std::move(answer)](const Result<ChangeDone>& done) mutable {
-        if (!done) return answer(answer_to(done.error()));
-        JsonObject json;
-        answer(
-            {.body = json.add("members_index", done->members_index.value()).add("changed", !done->was_in_force).text() +
-                     "\n"});
-      });
+  auto then = [this, left = access_routes_.left_behind(*changes),
+               answer = std::move(answer)](const Result<ChangeDone>& done) mutable {
+    if (!done) return answer(answer_to(done.error()));
+    auto report = [this, made = *done, answer = std::move(answer)](const Result<bool>& revoked) mutable {
+      if (!revoked) return answer(answer_to(revoked.error()));
+      if (*revoked) made = {.members_index = node_.raft().configurations().changed_at()};
+      JsonObject json;
+      json.add("members_index", made.members_index.value()).add("changed", !made.was_in_force);
+      answer({.body = json.text() + "\n"});
+    };
+    access_routes_.revoke_left_behind(std::move(left), std::move(report));
+  };
+  change_unless_in_force(parts_.group, std::move(*changes), options, std::move(then));
 }
 
 Result<void> Admin::check_removals(const std::vector<MemberChange>& changes) const {

@@ -66,6 +66,8 @@ ReplicaSettings HostCore::settings_for(const ReplicaOptions& options) {
   node.skip_entry = options.skip_entry;
   node.why_unreachable = [this] { return peers_.hub == nullptr ? std::string() : peers_.hub->why_unreachable(); };
   node.requires_tls = guard_->requires_tls();
+  // A leader without TLS revokes too, because the other members may have certificates already.
+  node.revoke_until = [this](NodeId) { return executor_.wall_now(); };
   if (peer_access_) node.revoke_until = [this](NodeId member) { return peer_access_->revoke_until(member); };
   TcpOptions tcp;
   tcp.self.cluster_name = options.cluster;

@@ -123,6 +123,10 @@ TEST_F(Revoking, RemovalsRevokeWhileTlsIsOff) {
   found(3);
   for (Server& server : servers_) {
     server.options.tls = {.directory = {}, .mode = TlsMode::off};
+    server.options.tune = [tune = server.options.tune](ReplicaSettings& settings) {
+      tune(settings);
+      settings.node.revoke_until = nullptr;  // as in a Node that a program has assembled
+    };
     start(server);
   }
   settle();
@@ -287,6 +291,35 @@ TEST_F(Revoking, ANodeThatHasNoTlsYetRemovesAUserWhoHasOnlyACertificate) {
   ask(servers_[0], {.token = with_token.token, .is_plain = true}, "/users", R"({"name":"ann","remove":true})");
   run_for(200ms);
   EXPECT_FALSE(lets_in(servers_[1], ann));
+}
+
+TEST_F(Revoking, ALeaderThatHasNoTlsYetRevokesTheMemberThatItRemoves) {
+  found(3, [](ReplicaOptions& options) {
+    options.tls.mode = TlsMode::optional;
+    if (options.id == 1) options.tls = {};
+  });
+  const net::Proof third = proof_of(servers_[2]);
+  command(servers_[1], "/transfer", R"({"to":1})");
+  run_for(1s);
+  ASSERT_EQ(with_role(RoleName::leader).options.id, 1u);
+  command(servers_[1], "/members", R"({"changes":"3 none"})");
+  run_for(1s);
+  EXPECT_FALSE(accepts(servers_[1], third));
+}
+
+TEST_F(Revoking, RemovingANodeThatARecoveryLeftOutRevokesItOnce) {
+  found(3);
+  const net::Proof first = proof_of(servers_[0]);
+  servers_[0].process.reset();
+  servers_[1].process.reset();
+  ASSERT_NO_FATAL_FAILURE(recover_as(3));
+  settle();
+  const Server& heir = servers_.back();
+  ASSERT_TRUE(accepts(heir, first));
+  EXPECT_THAT(ask(heir, with_token, "/members", R"({"changes":"1 none"})"), HasSubstr(R"("changed":true)"));
+  EXPECT_FALSE(accepts(heir, first));
+  run_for(1s);
+  EXPECT_THAT(ask(heir, with_token, "/members", R"({"changes":"1 none"})"), HasSubstr(R"("changed":false)"));
 }
 
 TEST_F(Revoking, AMergedRevocationHoldsWhenItsIdIsAMemberAgain) {
