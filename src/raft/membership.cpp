@@ -71,6 +71,9 @@ Result<void> Raft::check_replaced(const Leader& leader, const Configuration& joi
     if (!member.replaced) continue;
     const auto peer = std::ranges::find(leader.peers, member.id, &Progress::id);
     if (peer != leader.peers.end() && now_ >= peer->last_heard + 2 * options_.election_timeout) continue;
+    // A new leader counts every peer as heard, and a joiner gives up after repeated `exists`.
+    if (peer != leader.peers.end() && peer->round == 0 && peer->match == Index())
+      return fail(ErrorCode::no_leader, "the leader does not know yet whether the member with this id runs; try again");
     return fail(ErrorCode::exists, "id " + std::to_string(member.id.value()) + " is taken by a member that runs at " +
                                        configurations_.current()->find(member.id)->address +
                                        ": give the new node another id, or stop that one");

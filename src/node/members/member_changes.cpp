@@ -124,8 +124,9 @@ ClusterChange MemberChanges::with_revocations(const MembershipChange& change, co
   for (const MemberChange& one : change.changes) {
     const Member* member = current.find(one.id);
     if (member == nullptr || one.role != MemberRole::none || current.format_level < format_with_directories) continue;
-    if (!cluster.access) cluster.access = current.access;
     const WallTime until = revoke_until ? revoke_until(one.id) : node.executor().wall_now();
+    if (until == WallTime()) continue;  // no certificate is that old
+    if (!cluster.access) cluster.access = current.access;
     revoke_leaving(*cluster.access, *member, until, raft.log().last().index.next());
     fit_revocations(*cluster.access, current);
   }

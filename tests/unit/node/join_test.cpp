@@ -163,6 +163,19 @@ TEST(Join, DoesNotThrowOutARunningMember) {
   EXPECT_EQ(member_at(cluster, 1, 4).directory, directory_of(cluster, 4));
 }
 
+TEST(Join, ANewLeaderDoesNotTakeASilentMemberForARunningOne) {
+  TestCluster cluster(3, start_automatically);
+  cluster.elect(1);
+  start_empty(cluster, 3);
+  cluster.executor.advance(2100ms);
+  cluster.node(1).transfer_leadership(NodeId(2), {});
+  cluster.executor.advance(200ms);
+  ASSERT_EQ(cluster.node(2).raft().role(), RoleName::leader);
+  const auto replaced = cluster.change(2, {join_of(cluster, 3)});
+  cluster.executor.advance(4s);
+  EXPECT_TRUE(replaced->ok()) << replaced->text();
+}
+
 TEST(Join, IsRefusedAtTheAddressOfAnotherMember) {
   TestCluster cluster(3);
   cluster.elect(1);
