@@ -47,7 +47,12 @@ std::uint64_t BudgetedLog::free_bytes_of_majority() const {
   const Capacity capacity = raft_ == nullptr ? Capacity::all : peers_.capacity_of(raft_->cluster());
   if (capacity < Capacity::only_deletions) return ~std::uint64_t{0};
   if (leader() == nullptr) return reserve + raft_->options().max_entry_bytes - 1;
-  return (capacity == Capacity::only_deletions ? reserve : reserve - (reserve / 4)) - 1;
+  return (capacity == Capacity::only_deletions ? reserve : kept_by_deletions(reserve)) - 1;
+}
+
+// The cleaner needs the space for a copy of a large command.
+std::uint64_t BudgetedLog::cost_of(std::uint64_t bytes) const {
+  return SpaceBudget::is_large(bytes, segment_bytes_) ? 2 * bytes : bytes;
 }
 
 std::optional<Error> BudgetedLog::check_command(std::uint64_t bytes, bool frees_space) const {
@@ -55,11 +60,9 @@ std::optional<Error> BudgetedLog::check_command(std::uint64_t bytes, bool frees_
   if (leader()->uncommitted_bytes >= max_backlog(segment_bytes_))
     return Error{ErrorCode::overloaded, "too many commands of this group are not committed yet; try again"};
   const std::uint64_t reserve = SpaceBudget::min_free_bytes(segment_bytes_);
-  const std::uint64_t copy = SpaceBudget::is_large(bytes, segment_bytes_) ? bytes : 0;
-  const std::uint64_t needed = frees_space ? (reserve / 2) + bytes : reserve + bytes + copy;
+  const std::uint64_t needed = frees_space ? (reserve / 2) + bytes : reserve + cost_of(bytes);
   const std::uint64_t of_other_hosts = frees_space ? 0 : (peers_.senders() - 1) * bytes;
-  if (gauge_.free_bytes() >= needed && peers_.majority_has(raft_->cluster(), needed + of_other_hosts))
-    return std::nullopt;
+  if (gauge_.free_bytes() >= needed && peers_.majority_has(*raft_, needed + of_other_hosts)) return std::nullopt;
   return Error{
       ErrorCode::overloaded,
       "the group's hosts have too little disk space for this command; try again, free disk space, or delete data"};

@@ -36,6 +36,7 @@ class BudgetedLog final : public LogStore, public SharedSpace {
   void close() override;
 
   [[nodiscard]] std::uint64_t free_bytes() const override;
+  [[nodiscard]] std::uint64_t cost_of(std::uint64_t bytes) const override;
   [[nodiscard]] std::optional<Error> check_command(std::uint64_t bytes, bool frees_space) const override;
   void reserve(std::uint64_t bytes) override;
   void end_turn() override;

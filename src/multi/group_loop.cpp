@@ -82,7 +82,9 @@ void GroupLoop::tick(Tick tick) {
     HostedGroup& group = *groups_.at(id);
     group.raise_format(format_.level());
     backlog_.look(group);
-    if (group.leads()) peer_space_.count_backlog(*group.raft());
+    if (!group.leads()) continue;
+    peer_space_.count_backlog(*group.raft());
+    if (peer_space_.is_blocked(id, *group.raft(), shared_.executor.now())) group.node()->step_down();
   }
   backlog_.end_tick(shared_.executor.now());
   const bool is_nearly_full = space() != Sleepers::Space::to_lead || links_.has_full_peer();

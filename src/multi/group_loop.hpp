@@ -135,7 +135,7 @@ class GroupLoop final : private HostedGroup::Listener {
   Random random_;
   const EventLog log_;
   LoopLinks links_;
-  PeerSpace peer_space_{links_, options_.threads};
+  PeerSpace peer_space_{links_, options_.threads, shared::SpaceBudget::min_free_bytes(options_.segment_bytes)};
   const HostedGroup::Shared shared_;
   HostedGroups groups_;
   Sleepers sleepers_{groups_, links_};

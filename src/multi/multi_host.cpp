@@ -193,11 +193,10 @@ void MultiHost::hand_over_catalogue() {
   }
 }
 
-// A follower drops entries below half of the reserve.
 Capacity MultiHost::capacity() const {
   const std::uint64_t reserve = shared::SpaceBudget::min_free_bytes(options_.segment_bytes);
   const std::uint64_t free = log_->stats().free_bytes;
-  if (free < reserve) return free < reserve / 16 * 9 ? Capacity::none : Capacity::only_deletions;
+  if (free < reserve) return free < SharedSpace::kept_by_deletions(reserve) ? Capacity::none : Capacity::only_deletions;
   return parts_->loops.totals().is_busy ? Capacity::only_commands : Capacity::all;
 }
 

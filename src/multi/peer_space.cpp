@@ -1,5 +1,6 @@
 #include "multi/peer_space.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace keel::multi {
@@ -13,6 +14,12 @@ bool has_majority_with(const Cluster& group, const LoopLinks& links, const auto&
   });
 }
 
+const Progress* progress_of(NodeId host, const Raft& leader) {
+  const auto& peers = std::get<Leader>(leader.role_state()).peers;
+  const auto peer = std::ranges::find(peers, host, &Progress::id);
+  return peer == peers.end() ? nullptr : &*peer;
+}
+
 }  // namespace
 
 Capacity PeerSpace::capacity_of(const Cluster& group) const {
@@ -24,8 +31,18 @@ Capacity PeerSpace::capacity_of(const Cluster& group) const {
   return Capacity::all;
 }
 
-bool PeerSpace::majority_has(const Cluster& group, std::uint64_t free_bytes) const {
+bool PeerSpace::is_nearly_full(const Progress& peer, const Raft& leader) const {
+  if (peer.is_fit) return false;
+  const auto host = links_.peers().find(peer.id);
+  return host != links_.peers().end() && host->second.free_bytes < reserve_ + leader.options().max_entry_bytes;
+}
+
+// A follower that lacks committed entries needs its last space for those.
+bool PeerSpace::majority_has(const Raft& leader, std::uint64_t free_bytes) const {
+  const Cluster& group = leader.cluster();
   const auto has_space = [&](NodeId host, const PeerState& peer) {
+    const Progress* const progress = progress_of(host, leader);
+    if (progress != nullptr && progress->match < leader.commit() && is_nearly_full(*progress, leader)) return false;
     const auto sent = unreported_.find(host);
     return peer.free_bytes >=
            free_bytes + (sent == unreported_.end() ? 0 : senders() * threads_ * sent->second.since_tick_before);
@@ -43,6 +60,7 @@ void PeerSpace::count_proposed(const Leader& leader, std::uint64_t bytes) {
 }
 
 void PeerSpace::begin_tick() {
+  last_blockages_ = std::exchange(blockages_, {});
   std::erase_if(unreported_, [](const auto& each) { return each.second.since_last_tick == 0; });
   for (auto& [host, sent] : unreported_)
     sent.since_tick_before = std::exchange(sent.since_last_tick, 0);
@@ -56,6 +74,21 @@ void PeerSpace::count_backlog(const Raft& raft) {
     if (peer.is_fit && peer.match < raft.log().last().index)
       unreported_[peer.id].since_last_tick += leader->uncommitted_bytes;
   }
+}
+
+// The successor must win without this leader's vote, and a host without any space does not vote.
+bool PeerSpace::is_blocked(GroupId group, const Raft& leader, Instant now) {
+  if (leader.commit() == leader.log().last().index) return false;
+  const Progress* const best = progress_of(leader.best_successor(), leader);
+  if (best == nullptr || best->match == leader.log().last().index || !is_nearly_full(*best, leader)) return false;
+  const auto votes = [this](NodeId host) {
+    return host != links_.self() && links_.is_up(host) && links_.peers().at(host).free_bytes >= reserve_ / 4;
+  };
+  if (!votes(best->id) || !leader.cluster().is_quorum(votes)) return false;
+  const auto before = last_blockages_.find(group);
+  const bool is_same = before != last_blockages_.end() && before->second.stored_until == best->match;
+  const Blockage& blockage = blockages_[group] = is_same ? before->second : Blockage{best->match, now};
+  return now >= blockage.since + 3 * leader.options().election_timeout;
 }
 
 }  // namespace keel::multi

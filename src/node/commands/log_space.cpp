@@ -39,8 +39,9 @@ std::optional<Error> LogSpace::check_own_space(EntryKind kind, ByteView command)
   if (fits(free_bytes_for_commands(), options.min_free_bytes)) return std::nullopt;
   set_full(true);
   room.log_refused(node.now());
-  if (fits(free_bytes(), options.min_free_bytes - options.min_free_bytes / 4) && frees_space(kind, command))
-    return std::nullopt;
+  const std::uint64_t reserve = options.min_free_bytes;
+  const std::uint64_t kept = shared_ == nullptr ? reserve - (reserve / 4) : SharedSpace::kept_by_deletions(reserve);
+  if (fits(free_bytes(), kept) && frees_space(kind, command)) return std::nullopt;
   if (shared_ != nullptr) {
     return Error{ErrorCode::overloaded,
                  "the disk of this host, or of a majority of the group, is full; free disk space, delete data, or move "
@@ -69,26 +70,45 @@ void LogSpace::appended(std::uint64_t bytes) {
 bool LogSpace::admits(Message& message) {
   auto* append = std::get_if<AppendRequest>(&message.body);
   if (append == nullptr) return true;
+  forget_outdated_refusal();
   std::uint64_t bytes = 0;
   for (const Entry& entry : append->entries)
     bytes += is_for_raft(entry.kind) ? 0 : wire::frame_size(entry);
   if (bytes == 0 && !append->entries.empty()) return true;
-  const std::uint64_t wanted = bytes == 0 ? free_bytes_wanted_ : options.min_free_bytes / 2 + bytes;
+  // Small commands after a dropped one may fit, but cannot be stored. An answer would bring the dropped one again at once.
+  if (drops_entries() && append->previous.index > raft.log().last().index) bytes = 0;
+  const std::uint64_t wanted = bytes == 0 ? free_bytes_wanted_ : free_bytes_for(*append, bytes);
   if (wanted == 0) return true;
   const bool fits = free_bytes_for_commands() >= wanted;
   if (fits) appended(bytes);
   if (!fits) set_full(true);
   free_bytes_wanted_ = fits ? 0 : wanted;
+  refused_at_ = {raft.term(), raft.log().last()};
   return fits || refuse_entries(*append);
+}
+
+std::uint64_t LogSpace::free_bytes_for(const AppendRequest& append, std::uint64_t bytes) {
+  const std::uint64_t least = (options.min_free_bytes / 2) + bytes;
+  if (shared_ == nullptr) return least;
+  const std::uint64_t usual = SharedSpace::kept_by_followers(options.min_free_bytes) + shared_->cost_of(bytes);
+  return free_bytes_for_commands() < usual && has_deletion(append) ? least : usual;
+}
+
+bool LogSpace::has_deletion(const AppendRequest& append) {
+  return std::ranges::any_of(append.entries,
+                             [this](const Entry& each) { return frees_space(each.kind, each.payload.bytes()); });
+}
+
+// A snapshot may have replaced the dropped commands, or a new leader may lack them.
+void LogSpace::forget_outdated_refusal() {
+  if (drops_entries() && refused_at_ != std::pair(raft.term(), raft.log().last())) free_bytes_wanted_ = 0;
 }
 
 // Only committed entries can be compacted, so the commit index must get through. Returns whether the request, which has no
 // entries afterwards, raises it.
 bool LogSpace::refuse_entries(AppendRequest& append) {
   room.log_refused(node.now());
-  if (std::ranges::any_of(append.entries,
-                          [this](const Entry& each) { return frees_space(each.kind, each.payload.bytes()); }))
-    room.deletion_refused();
+  if (has_deletion(append)) room.deletion_refused();
   append.entries.clear();
   return raft.log().has(append.previous) && std::min(append.commit, append.previous.index) > raft.commit();
 }
@@ -114,6 +134,7 @@ bool LogSpace::has_space_to_lead() {
 
 // Reports a full disk before the first command is refused, and reports when there is space again.
 void LogSpace::check_free_bytes() {
+  forget_outdated_refusal();
   // What was refused may have been a duplicate, and then no append request follows.
   if (drops_entries() && free_bytes_for_commands() >= free_bytes_wanted_) free_bytes_wanted_ = 0;
   if (disk_full_) {

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <utility>
 
 #include "node/commands/shared_space.hpp"
 #include "node/runtime.hpp"
@@ -44,6 +45,9 @@ class LogSpace : private LogSpaceNeeds {
  private:
   [[nodiscard]] std::optional<Error> check_own_space(EntryKind kind, ByteView command);
   bool refuse_entries(AppendRequest& append);
+  [[nodiscard]] std::uint64_t free_bytes_for(const AppendRequest& append, std::uint64_t bytes);
+  bool has_deletion(const AppendRequest& append);
+  void forget_outdated_refusal();
   bool frees_space(EntryKind kind, ByteView command);
   [[nodiscard]] std::uint64_t free_bytes_to_lead() const;
   void set_full(bool now_full);
@@ -51,6 +55,7 @@ class LogSpace : private LogSpaceNeeds {
   SharedSpace* const shared_ = dynamic_cast<SharedSpace*>(&log);
   std::optional<std::uint64_t> free_bytes_left_;  // in this turn
   std::uint64_t free_bytes_wanted_ = 0;           // needed by the last dropped append request; none is answered before
+  std::pair<Term, LogPosition> refused_at_;       // this node's term and last entry at that request
   bool disk_full_ = false;
 };
 

@@ -13,8 +13,15 @@ class SharedSpace {
  public:
   virtual ~SharedSpace() = default;
 
+  // The parts of NodeOptions::min_free_bytes that must stay free. A host follows in some groups and leads in others, so followers'
+  // commands must leave the space in which leaders accept deletions. Followers accept those until half is left.
+  [[nodiscard]] static std::uint64_t kept_by_followers(std::uint64_t reserve) { return reserve / 16 * 11; }
+  [[nodiscard]] static std::uint64_t kept_by_deletions(std::uint64_t reserve) { return reserve / 16 * 9; }
+
   // As LogStats::free_bytes, but cheap enough for each command.
   [[nodiscard]] virtual std::uint64_t free_bytes() const = 0;
+  // The free bytes that one command, or one append request, uses up.
+  [[nodiscard]] virtual std::uint64_t cost_of(std::uint64_t bytes) const = 0;
   // Why a leader must not append a command for which it has the free bytes.
   [[nodiscard]] virtual std::optional<Error> check_command(std::uint64_t bytes, bool frees_space) const = 0;
   // Keeps the space for entries that the node has accepted.

@@ -14,12 +14,13 @@ constexpr std::size_t carrier_overhead = 160;
 
 }  // namespace
 
-std::uint64_t LogCleaner::plan() {
-  std::uint64_t bytes = 0;
+SpaceBudget::Copies LogCleaner::plan() {
+  SpaceBudget::Copies copies;
   const auto add = [&](const Place& place, const Load& load) {
     if (place.carrier == Index() || place.carrier > until_) return;
     loads_.emplace(place.carrier, load);
-    bytes += place.bytes + carrier_overhead;
+    copies.bytes += place.bytes + carrier_overhead;
+    copies.gaps += log_.budget().gap_before(place.bytes);
   };
   for (const auto& [id, group] : log_.groups()) {
     if (group.summarized_at() <= until_) summarized_.push_back(id);
@@ -31,9 +32,9 @@ std::uint64_t LogCleaner::plan() {
   for (const GroupId id : summarized_) {
     std::vector<std::byte> summary;
     encode(log_.groups().at(id).summary(id), summary);
-    bytes += 2 * summary.size();
+    copies.bytes += 2 * summary.size();
   }
-  return bytes;
+  return copies;
 }
 
 void LogCleaner::read(bool only_one) {

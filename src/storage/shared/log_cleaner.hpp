@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "storage/shared/shared_format.hpp"
+#include "storage/shared/space_budget.hpp"
 
 namespace keel::shared {
 
@@ -19,8 +20,8 @@ class LogCleaner : public std::enable_shared_from_this<LogCleaner> {
   // `done` runs when the entries up to `until` may go, unless this object is destroyed before. Its error is the log's.
   LogCleaner(SharedLog& log, Index until, Completion<void> done) : log_(log), until_(until), done_(std::move(done)) {}
 
-  // Call this first. Returns about how many bytes will be written.
-  [[nodiscard]] std::uint64_t plan();
+  // Call this first. Returns about how much will be written.
+  [[nodiscard]] SpaceBudget::Copies plan();
   void start() { read(false); }
 
  private:

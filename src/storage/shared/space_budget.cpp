@@ -54,7 +54,8 @@ std::uint64_t SpaceBudget::free_bytes(std::uint64_t left) const {
 }
 
 std::uint64_t SpaceBudget::room_for_snapshots(std::uint64_t left, std::uint64_t own_claim) const {
-  return without(left, (2 * step()) - (segment_ / 2) + largest_carrier_ + claimed_ - own_claim);
+  const std::uint64_t for_cleaner = (2 * step()) - (segment_ / 2) + largest_carrier_ + gap_before(largest_carrier_);
+  return without(left, for_cleaner + claimed_ - own_claim);
 }
 
 std::uint64_t SpaceBudget::room_to_grow(std::uint64_t left) const {
@@ -82,12 +83,13 @@ bool SpaceBudget::wants_cleaning(std::uint64_t left, const Contents& log) {
   return log.oldest_end <= pass_ends_;
 }
 
-bool SpaceBudget::allows_copying(std::uint64_t left, std::uint64_t bytes) {
+bool SpaceBudget::allows_copying(std::uint64_t left, const Copies& copies) {
   // `left` includes the end of each segment, which has the trailer, and stays empty where the next batch does not fit.
   constexpr std::uint64_t trailer = parity_bytes + trailer_bytes;
-  const std::uint64_t unused_end = std::min(bytes, std::max(largest_carrier_, segment_ / 8)) + trailer;
-  const std::uint64_t ends = (bytes + segment_ - 1) / segment_;
-  const std::uint64_t needed = bytes + (ends * unused_end) + trailer + (segment_ / 16);
+  const std::uint64_t ends = (copies.bytes + segment_ - 1) / segment_;
+  const std::uint64_t usual_gaps = ends * std::min(copies.bytes, segment_ / 8);
+  const std::uint64_t gaps = std::min(usual_gaps + copies.gaps, std::max(usual_gaps, ends * largest_carrier_));
+  const std::uint64_t needed = copies.bytes + gaps + ((ends + 1) * trailer) + (segment_ / 16);
   needed_to_copy_ = left < needed ? needed : 0;
   return left >= needed;
 }

@@ -13,8 +13,9 @@ namespace keel::shared {
 //
 //   segments left  are needed by
 //   4              commands
-//   3              commands that free space
-//   2              followers, whose leaders may have more space
+//   2.75           commands on followers, whose leaders may have more space
+//   2.25           commands that free space
+//   2              those on followers
 //   1.5            snapshots
 //   the rest       the cleaner, votes, and the removal of groups
 //
@@ -24,7 +25,7 @@ class SpaceBudget {
  public:
   explicit SpaceBudget(std::uint64_t segment_bytes) : segment_(segment_bytes) {}
 
-  // For NodeOptions::min_free_bytes. A node takes its three steps at all, three quarters and half of this.
+  // For NodeOptions::min_free_bytes. A node takes the first four steps at parts of this: see SharedSpace.
   [[nodiscard]] static std::uint64_t min_free_bytes(std::uint64_t segment_bytes) { return segment_bytes / 2; }
 
   // The bytes that the write-ahead log can still take, after those that wait. The next functions take this as `left`.
@@ -41,8 +42,16 @@ class SpaceBudget {
     Index end;         // of the log
   };
   [[nodiscard]] bool wants_cleaning(std::uint64_t left, const Contents& log);
-  // Whether the cleaner can copy so many bytes. If not, `wants_cleaning` is false until that may have changed.
-  [[nodiscard]] bool allows_copying(std::uint64_t left, std::uint64_t bytes);
+  struct Copies {
+    std::uint64_t bytes = 0;
+    std::uint64_t gaps = 0;  // the sum of `gap_before` for all carriers
+  };
+  // A large carrier may leave so much of a segment empty, because it goes into the next one.
+  [[nodiscard]] std::uint64_t gap_before(std::uint64_t carrier_bytes) const {
+    return is_large(carrier_bytes, segment_) ? std::min(carrier_bytes, segment_) : 0;
+  }
+  // Whether the cleaner can copy so much. If not, `wants_cleaning` is false until that may have changed.
+  [[nodiscard]] bool allows_copying(std::uint64_t left, const Copies& copies);
 
   // A carrier cannot be divided, so the space for a copy of the largest one is kept too, as long as a group needs it.
   [[nodiscard]] static bool is_large(std::uint64_t bytes, std::uint64_t segment_bytes) {
@@ -55,7 +64,7 @@ class SpaceBudget {
   void set_live_bytes(std::uint64_t bytes) { live_ = bytes; }
   void note_freed(std::uint64_t bytes) {
     freed_ += bytes;
-    needed_to_copy_ -= std::min(needed_to_copy_, bytes);
+    needed_to_copy_ -= std::min(needed_to_copy_, 3 * bytes);  // with the gaps that these bytes may have caused
   }
   // A snapshot that is being saved keeps the space that it expects to need from other snapshots.
   void claim(std::uint64_t bytes) { claimed_ += bytes; }

@@ -1,4 +1,5 @@
 #include "job_test.hpp"
+#include "keel/wire/frame.hpp"
 
 namespace keel::test {
 namespace {
@@ -54,6 +55,14 @@ TEST_F(LogSpaceTest, AFullFollowerLetsOnlyACommitIndexThroughThatItCanUse) {
   EXPECT_FALSE(admits({entry(7)}, 6, 4));
   EXPECT_FALSE(admits({entry(5)}, 4, 6));
   EXPECT_FALSE(admits({entry(9)}, 8, 6));
+}
+
+TEST_F(LogSpaceTest, AFullFollowerDoesNotAnswerSmallCommandsThatFollowDroppedOnes) {
+  set_free(500 + wire::frame_size(entry(7)));
+  EXPECT_FALSE(admits({entry(7), entry(8)}));
+  EXPECT_FALSE(admits({entry(9)}, 8));
+  EXPECT_FALSE(admits({}));
+  EXPECT_TRUE(admits({entry(7)}));
 }
 
 TEST_F(LogSpaceTest, OnlyCommandsCanFreeSpace) {

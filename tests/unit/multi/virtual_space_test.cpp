@@ -72,7 +72,16 @@ class GroupSpace : public HostsTest {
                   [](const Result<std::string>&) {});
       if (number % 12 == 11) run_for(1s);
     }
+    expect_that_all_is_committed(groups);
     run_for(20s);
+  }
+  // An election would drop what is left, but should not be needed.
+  void expect_that_all_is_committed(std::uint64_t groups) {
+    for (std::uint64_t group = 1; group <= groups; ++group) {
+      if (leader_of(group) == 0) continue;
+      const Raft& leader = *replica(leader_of(group), group)->raft();
+      EXPECT_EQ(leader.commit(), leader.log().last().index) << group;
+    }
   }
   void expect_that_deletions_free_the_disks(std::uint64_t groups) {
     for (std::uint64_t id = 1; id <= size(); ++id)
@@ -260,6 +269,7 @@ TEST_P(GroupSpace, ManyHostsDoNotSpendTheSameSpaceOfTheirFollowers) {
     for (std::uint64_t id = 3; id <= size(); ++id)
       begin_add(id, id, std::string(bytes, 'x'), 1s, [](const Result<std::string>&) {});
     run_for(1s);
+    expect_that_all_is_committed(size());
   }
   run_for(2s);
   for (std::uint64_t id = 3; id <= size(); ++id)
@@ -272,6 +282,33 @@ TEST_P(GroupSpace, ACommandThatFitsOnlyOnTheLeaderIsRefused) {
   leave_free(3, 10 * segment);
   EXPECT_THAT(add(1, 1, std::string(6 * segment, 'x'), 2s), testing::StartsWith("overloaded"));
   expect_that_deletions_free_the_disks(1);
+}
+
+TEST_P(GroupSpace, ACommandThatNoFollowerCanStoreMakesWayForADeletion) {
+  begin(3, 1);
+  ASSERT_EQ(add(1, 1, "a"), "1");
+  run_for(3s);
+  const std::uint64_t leader = leader_of(1);
+  // The followers return on smaller disks, after their leader has accepted the command.
+  begin_add(leader, 1, std::string(6 * segment, 'x'), 1s, [](const Result<std::string>&) {});
+  ASSERT_TRUE(run_until([&] { return replica(leader, 1)->raft()->log().cache_bytes() > segment; }));
+  for (const std::uint64_t id : {1 + (leader % 3), 1 + ((leader + 1) % 3)}) {
+    disk(id).set_capacity(disk(id).used_bytes() + (6 * segment));
+    start(id);
+  }
+  run_for(10s);
+  expect_that_deletions_free_the_disks(1);
+}
+
+TEST_P(GroupSpace, AHostThatFilledUpAsAFollowerTakesADeletionAsALeader) {
+  begin(3, 1);
+  ASSERT_TRUE(create({2, {3}}));
+  ASSERT_EQ(add(3, 2, "a"), "1");
+  leave_free(3, 6 * segment);
+  for (int number = 0; number < 600; ++number)
+    ASSERT_EQ(add(1, 1, key(number).substr(0, 3000)), "1");
+  ASSERT_LT(replica(3, 1)->raft()->commit(), replica(1, 1)->raft()->commit());
+  EXPECT_EQ(add(3, 2, "clear"), "done");
 }
 
 TEST_P(GroupSpace, ALargeCommandLeavesTheSpaceThatDeletionsNeed) {

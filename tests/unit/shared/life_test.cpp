@@ -373,5 +373,22 @@ TEST(SharedLog, AFullDiskIsFreedWithoutNewSpace) {
       shared.wait<std::vector<Entry>>([&](auto done) { kept.read({Index(1), last}, 1u << 20, std::move(done)); }));
 }
 
+TEST(SpaceBudget, ALargeCarrierLeavesOneGapHoweverManySegmentsItFills) {
+  constexpr std::uint64_t segment = 1u << 20;
+  shared::SpaceBudget budget(segment);
+  shared::StoredGroup group;
+  const shared::Change change{.group = GroupId(1),
+                              .appended_until = Index(1),
+                              .terms = {{Index(1), Term(1)}},
+                              .runs = {{{Index(1), Index(1)}, {Index(2), 3 * segment}}}};
+  group.apply(change, Index(1), 0);
+  budget.follow_large_carriers(change, group);
+  const shared::SpaceBudget::Copies stretch{4 * segment, budget.gap_before(3 * segment)};
+  EXPECT_FALSE(budget.allows_copying(5 * segment, stretch));
+  constexpr std::uint64_t left = 20 * segment;
+  EXPECT_TRUE(budget.allows_copying(left - budget.room_for_snapshots(left, 0), stretch))
+      << "snapshots leave what the cleaner needs";
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -11,11 +11,13 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// A write may get lost with its leader.
+// A write may get lost with its leader, and a full follower serves nobody, so each further attempt goes to the next voter.
 void write_to_each_key(HostsScene& scene, const KeyRange& group, KeyWrite::Kind kind, std::size_t padding = 0) {
   for (const std::string& key : group.keys) {
+    std::size_t turn = scene.random.below(group.voters.size());
     scene.site.await("availability", [&] {
-      const auto reply = scene.users.write(scene.random.pick(group.voters), group.info.id, {kind, key, 0, padding}, 5s);
+      const std::uint64_t through = group.voters[turn++ % group.voters.size()];
+      const auto reply = scene.users.write(through, group.info.id, {kind, key, 0, padding}, 5s);
       return reply ? "" : fmt::format("a write to {} fails ({})", key, reply.error().message);
     });
   }
