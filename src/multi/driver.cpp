@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "keel/port/call_options.hpp"
-#include "node/members/promotion.hpp"
 
 namespace keel::multi {
 namespace {
@@ -29,11 +28,30 @@ bool has_working_machine(NodeId host, const Node& leader) {
   return reports.contains(host) && reports.at(host) > Fitness::loading;
 }
 
+// A full learner may drop the commands that it lacks, and a report that is missing or names a worse problem says nothing about
+// space. Under load a slow learner always lacks some. Keeping up is enough if its vote replaces none, and enlarges no majority.
+bool may_miss_promotion(NodeId host, bool is_target, const Node& leader) {
+  const std::map<NodeId, Fitness> reports = leader.status().peer_fitness;
+  if (reports.contains(host) && reports.at(host) > Fitness::full) return false;
+  const Raft& raft = leader.raft();
+  const Progress& peer = *std::ranges::find(std::get<Leader>(raft.role_state()).peers, host, &Progress::id);
+  const bool is_spare = !is_target && raft.cluster().incoming().size() % 2 == 0;
+  const bool keeps_up = peer.synced_at && raft.now() < *peer.synced_at + raft.options().election_timeout;
+  return peer.match < raft.log().last().index && (!is_spare || !keeps_up);
+}
+
 bool all_replicas_serve(const Steward& steward) {
   const HostedGroup* each = steward.next_after(GroupId());
   while (each != nullptr && !each->published().problem)
     each = steward.next_after(each->id());
   return each == nullptr;
+}
+
+// A cancelled move returns to a replica that is older than the change. If no member is left to be replaced, that replica was being
+// rebuilt before, and the group is as it was.
+bool is_cancelled(const Listing& listing, const Configuration& now) {
+  const auto stays = [&](const Member& member) { return std::ranges::binary_search(listing.voters, member.id); };
+  return listing.holders.at(listing.moved_to) < listing.changed_at && std::ranges::all_of(now.members, stays);
 }
 
 // How far a group's members agree with its listing.
@@ -74,7 +92,7 @@ Result<MemberStep> next_step(const Listing& listing, const Hosts& unready, const
     } else if (member == nullptr || member->role != MemberRole::voter) {
       const bool is_target = listing.is_moving() && host == listing.moved_to;
       const bool may_vote = is_ready && has_caught_up(host, raft) && (!is_target || has_working_machine(host, node)) &&
-                            !may_miss_promotion(host, raft, node.status().peer_fitness);
+                            !may_miss_promotion(host, is_target, node);
       may_vote ? voters.push_back({.id = host, .role = MemberRole::voter}) : awaited.push_back(host);
     }
   }
@@ -88,7 +106,7 @@ Result<MemberStep> next_step(const Listing& listing, const Hosts& unready, const
     if (!changes->empty()) return MemberStep{*changes};
   }
   if (awaited.empty()) return MemberStep{{}, Agreement::complete};
-  if (awaits_target || !listing.is_moving()) return not_now();
+  if (!listing.is_moving() || (awaits_target && !is_cancelled(listing, now))) return not_now();
   return MemberStep{{}, Agreement::move_is_done};
 }
 

@@ -51,8 +51,45 @@ Request Management::request_for(NewGroup group) const {
 }
 
 void Management::create(NewGroup group, Duration timeout, Completion<void> done) {
-  const Request request = request_for(std::move(group));
-  check_and_submit({request, deadline_after(timeout), std::move(done)});
+  Call call{request_for(std::move(group)), deadline_after(timeout), std::move(done)};
+  call.patience_ends = deadline_after(std::min<Duration>(timeout / 2, 4 * needs_.options.election_timeout));
+  if (is_stopped_ || !awaits_founders(call)) return check_and_submit(std::move(call));
+  if (postponed_.size() >= max_waiting)
+    return call.done(fail(ErrorCode::overloaded, "too many new groups wait for their hosts; try again later"));
+  postponed_.push_back(std::move(call));
+}
+
+// A host follows nothing until the catalogue has its log. One that seems down may just have been opened, and be about to join.
+bool Management::may_have_new_log(NodeId host, bool is_patient) const {
+  const Member* const member = needs_.catalogue_raft.configurations().current()->find(host);
+  if (member == nullptr || host == needs_.links.self() || !needs_.catalogue.state().logs.contains(host)) return false;
+  if (!needs_.links.is_up(host)) return is_patient || member->wanted_role != MemberRole::none;
+  return needs_.links.peers().at(host).last.followed == Index();
+}
+
+// When a host enrols a new log, all replicas that are listed for it count as lost. A group that was created just before could so
+// lose its majority, and never elect a leader.
+bool Management::awaits_founders(const Call& call) const {
+  if (!call.request || needs_.catalogue.find(call.request->group) != nullptr) return false;
+  const Hosts& founders = call.request->voters;
+  const bool is_patient = needs_.executor.now() < call.patience_ends;
+  const auto doubtful =
+      std::ranges::count_if(founders, [&](NodeId host) { return may_have_new_log(host, is_patient); });
+  return !needs_.steward.is_enrolled() || (doubtful > 0 && 2 * doubtful >= std::ssize(founders));
+}
+
+void Management::submit_postponed() {
+  for (Call& call : std::exchange(postponed_, {})) {
+    if (is_stopped_ || !awaits_founders(call)) {
+      check_and_submit(std::move(call));
+    } else if (needs_.executor.now() < call.deadline) {
+      postponed_.push_back(std::move(call));
+    } else {
+      call.done(fail(ErrorCode::timed_out,
+                     "the group was not created: this host or its voters are still starting or joining, for which "
+                     "the catalogue needs a majority of all hosts"));
+    }
+  }
 }
 
 void Management::import_backup(NewGroup group, const Birth& birth, Duration timeout, Listed listed,
@@ -198,6 +235,7 @@ std::optional<Result<void>> Management::result_of(Call& call) const {
 }
 
 void Management::run() {
+  submit_postponed();
   std::vector<std::pair<Completion<void>, Result<void>>> answers;
   waiting_.remove_if([&](Call& call) {
     auto result = result_of(call);
@@ -210,6 +248,7 @@ void Management::run() {
 
 void Management::stop() {
   is_stopped_ = true;
+  waiting_.splice(waiting_.end(), postponed_);
   for (Call& call : std::exchange(waiting_, {}))
     call.done(host_is_closed());
 }

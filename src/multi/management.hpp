@@ -52,6 +52,9 @@ class Management {
   [[nodiscard]] Instant deadline_after(Duration timeout) const;
   [[nodiscard]] Request request_for(NewGroup group) const;
   [[nodiscard]] Result<void> check(const Request& request) const;
+  [[nodiscard]] bool may_have_new_log(NodeId host, bool is_patient) const;
+  [[nodiscard]] bool awaits_founders(const Call& call) const;
+  void submit_postponed();
   void check_and_submit(Call call);
   void submit(Call call);
   void wait(Call call);
@@ -59,6 +62,7 @@ class Management {
   [[nodiscard]] std::optional<Result<void>> result_of(Call& call) const;
 
   const Needs needs_;
+  std::list<Call> postponed_;  // not submitted yet: see `awaits_founders`
   std::list<Call> waiting_;
   bool is_draining_ = false;
   bool is_stopped_ = false;

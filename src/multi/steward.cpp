@@ -12,6 +12,7 @@ namespace keel::multi {
 namespace {
 
 constexpr std::size_t followed_at_once = 1024;
+constexpr int patience_with_births = 10;          // election timeouts without progress
 constexpr std::size_t written_by_a_start = 2048;  // bytes, for one replica
 constexpr std::size_t max_replaying = 512;        // more would delay the reads of a group that somebody waits for
 
@@ -116,6 +117,7 @@ std::optional<Label> Steward::label_of(GroupId id) const {
 
 void Steward::run() {
   if (is_enrolled()) {
+    cancel_stalled_births();
     due_.merge(catalogue_.take_touched());
     if (!postponed_.empty() && log_.room_for_snapshots() > 0) due_.merge(std::exchange(postponed_, {}));
     for (std::size_t count = 0; count < followed_at_once && !due_.empty() && !is_stopped_; ++count)
@@ -128,6 +130,23 @@ void Steward::run() {
   const std::size_t room = std::min<std::uint64_t>(max_replaying - std::min(max_replaying, log_.reads_waiting()),
                                                    log_.spare_bytes() / written_by_a_start / needs_.options.threads);
   needs_.loops.tell_all([room](GroupLoop& loop) { loop.start_waiting(room); });
+}
+
+void Steward::cancel_birth(GroupId id) {
+  std::exchange(births_.extract(id).mapped().done, nullptr)({});
+  due_.insert(id);
+}
+
+// A birth holds up the parent and `followed`. Once a majority has the child, this host can get the state from them instead.
+void Steward::cancel_stalled_births() {
+  const Instant now = log_.executor().now();
+  for (auto each = births_.begin(); each != births_.end();) {
+    auto& [id, saving] = *each++;
+    const std::uint64_t bytes = log_.groups().at(id).live_bytes();
+    const bool is_made = catalogue_.outcome_of(id, label_of(id).value_or(Label()).since) == SplitOutcome::made;
+    if (std::exchange(saving.bytes, bytes) != bytes || !is_made) saving.moved_at = now;
+    if (now >= saving.moved_at + patience_with_births * needs_.options.election_timeout) cancel_birth(id);
+  }
 }
 
 // The parent of a child that has never run has all its keys, unless the catalogue is of another history and knows neither.
@@ -196,8 +215,7 @@ void Steward::follow(GroupId id) {
                            catalogue_.outcome_of(id, label->since) != SplitOutcome::refused &&
                            !has_left(*label, catalogue_.find(id), needs_.self);
     if (label->origin.parent == GroupId() || is_wanted) return;
-    std::exchange(births_.extract(id).mapped().done, nullptr)({});
-    return void(due_.insert(id));
+    return cancel_birth(id);
   }
   if (label && label->since > catalogue_.state().index) return;
   const Listing* const listing = catalogue_.find(id);
@@ -316,7 +334,7 @@ void Steward::bear(const Origin& origin, const Birth& birth, std::unique_ptr<Sna
   using IfFull = shared::GroupSnapshots::IfFull;
   const bool may_refuse = origin.parent == GroupId() || may_abandon_splits(needs_.format);
   auto store = std::make_unique<shared::GroupSnapshots>(log_, origin.group, may_refuse ? IfFull::fail : IfFull::wait);
-  const Saving& saving = births_[origin.group] = {std::move(store), std::move(done)};
+  const Saving& saving = births_[origin.group] = {std::move(store), std::move(done), log_.executor().now()};
   due_.insert(origin.group);  // the child may have been moved away or removed already
   saving.store->save(base_of(label), std::move(state), [this, label](const Result<SnapshotInfo>& saved) {
     Completion<void> waiting = std::move(births_.extract(label.origin.group).mapped().done);

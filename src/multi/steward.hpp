@@ -84,9 +84,13 @@ class Steward {
   struct Saving {
     std::unique_ptr<shared::GroupSnapshots> store;
     Completion<void> done;
+    Instant moved_at;         // when `bytes` last changed, or the split was last seen open
+    std::uint64_t bytes = 0;  // of the group in the log
   };
 
   void follow(GroupId id);
+  void cancel_birth(GroupId id);
+  void cancel_stalled_births();
   void start_decided();
   void record_sessions();
   [[nodiscard]] bool runs_here(const Origin& child) const;

@@ -110,9 +110,25 @@ Result<void> Raft::check_new_voters(const Leader& leader, const Configuration& j
   const auto is_alive = [&](NodeId id) {
     return id == options_.id || (peer_of(id) != leader.peers.end() && is_recent(peer_of(id)->last_heard));
   };
-  if (after.is_quorum(is_alive)) return {};
-  return fail(ErrorCode::no_quorum,
-              "too few voters answer: the change needs a majority of the voters before and after it");
+  if (!after.is_quorum(is_alive)) {
+    return fail(ErrorCode::no_quorum,
+                "too few voters answer: the change needs a majority of the voters before and after it");
+  }
+  // A full node drops the commands that it lacks, and the change comes after them. Only `fit` says that a node has space.
+  // If the majority needs such a node already, the change makes nothing worse, and may be the way out.
+  for (const Index needed : {commit_, log_.last().index}) {
+    const auto will_store = [&](NodeId id) {
+      if (id == options_.id || !is_alive(id)) return is_alive(id);
+      const Progress& peer = *peer_of(id);
+      return peer.match >= needed || (peer.is_fit && (peer.round > 0 || cluster().is_voter(id)));
+    };
+    if (cluster().is_quorum(will_store) && !after.is_quorum(will_store)) {
+      return fail(ErrorCode::no_quorum,
+                  "the new majority would need a voter that lags, and is full or otherwise unfit: free its disk space, "
+                  "let it catch up, or replace it first");
+    }
+  }
+  return {};
 }
 
 void Raft::append_configuration(Configuration next, Index changed_at) {

@@ -6,7 +6,6 @@
 
 #include <fmt/format.h>
 
-#include "node/members/promotion.hpp"
 #include "raft/access_list.hpp"
 
 namespace keel {
@@ -210,9 +209,7 @@ ChangeEnd MemberChanges::propose_step(MembershipChange& change) {
                                                  learners.front().id.value()));
   }
   const bool is_wanted = !change.expected || change.expected >= raft.configurations().changed_at();
-  const auto may_miss = [this](NodeId id) { return may_miss_promotion(id, raft, hand_over.peer_fitness()); };
-  const bool may_get_stuck = node.options().shares_space && std::ranges::any_of(change.promoted, may_miss);
-  if (learners.empty() && is_wanted && (may_get_stuck || !have_answered(raft, change))) {
+  if (learners.empty() && is_wanted && !have_answered(raft, change)) {
     change.waits_for_learners = true;
     return std::nullopt;
   }

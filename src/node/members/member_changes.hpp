@@ -6,7 +6,6 @@
 
 #include "node/identity/peer_formats.hpp"
 #include "node/members/change_forwarder.hpp"
-#include "node/members/hand_over.hpp"
 #include "node/members/membership.hpp"
 #include "node/runtime.hpp"
 
@@ -36,7 +35,6 @@ struct MemberChangesNeeds {
   const PeerFormats& formats;
   Membership& membership;
   ChangeForwarder& change_forwarder;
-  const HandOver& hand_over;
   Raft& raft = node.raft();
 };
 

@@ -102,5 +102,35 @@ TEST_P(HostIdentity, NoOtherVoterCanStopUntilAHostWithANewDiskHasItsReplica) {
   EXPECT_EQ(add(1, 1, "a"), "1");
 }
 
+TEST_P(HostIdentity, AGroupThatIsCreatedRightAfterItsHostGotANewDiskServes) {
+  found(3);
+  kill(3);
+  run_for(3s);
+  join(3);
+  for (const std::uint64_t id : {1u, 2u, 3u}) {
+    on(id).create({id, {3}}, 20s, [](const Result<void>&) {});
+    on(id).create({id + 3, {2, 3}}, 20s, [](const Result<void>&) {});
+  }
+  run_for(5s);
+  for (std::uint64_t group = 1; group <= 6; ++group)
+    EXPECT_EQ(add(3, group, "a"), "1") << group;
+}
+
+TEST_P(HostIdentity, AMoveAwayFromAHostThatDiedInItsRebuildCanBeCancelled) {
+  found(5);
+  create_many(1);
+  join(3);
+  ASSERT_TRUE(run_until([this] { return !replica(1, 1)->raft()->cluster().is_voter(NodeId(3)); }));
+  kill(3);
+  kill(4);
+  run_for(3s);
+  ASSERT_EQ(code_of(move(1, {3, 4}, 5s)), ErrorCode::timed_out);
+  EXPECT_TRUE(move(1, {4, 3}));
+  EXPECT_TRUE(move(1, {2, 5}));
+  start(3);
+  run_for(10s);
+  EXPECT_TRUE(replica(1, 1)->raft()->cluster().is_voter(NodeId(3)));
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -59,5 +59,30 @@ TEST_P(GroupPromotion, WaitsForACommandThatArrivesAfterItWasRequested) {
   EXPECT_TRUE(move(1, {4, 1}));
 }
 
+TEST_P(GroupPromotion, ARebuiltReplicaOnASlowAndNearlyFullDiskNeedsNoPauseInTheLoad) {
+  ASSERT_TRUE(create({2, {1, 2, 4}}));
+  sim::SimMedia& disk = server(4).computer.media;
+  disk.set_capacity(disk.used_bytes() + (1280u << 10));
+  disk.slow_down(30ms);
+  kill(4);
+  run_for(3s);
+  join(4);
+  for (int count = 0; count < 750; ++count) {
+    begin_add(1, 2, "a", 3s, [](const Result<std::string>&) {});
+    run_for(20ms);
+  }
+  ASSERT_EQ(replica(leader_of(2), 2)->node()->status().peer_fitness[NodeId(4)], Fitness::full);
+  EXPECT_FALSE(host(1).parts().catalogue.find(GroupId(2))->is_changing());
+}
+
+TEST_P(GroupPromotion, AMoveKeepsItsSourceWhileItsTargetDropsCommands) {
+  ASSERT_TRUE(create({2, {1, 2, 3}}));
+  on(1).move(GroupId(2), {3, 4}, 1s, [](const Result<void>&) {});
+  ASSERT_TRUE(await_learner(2));
+  send_too_much(2);
+  run_for(10s);
+  EXPECT_NE(replica(3, 2), nullptr);
+}
+
 }  // namespace
 }  // namespace keel::test

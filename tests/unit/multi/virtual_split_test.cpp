@@ -222,27 +222,28 @@ TEST_P(DisputedSplit, MoreSplitsThanAHostHasStepsEndWithoutATimeout) {
   EXPECT_TRUE(run_until([&] { return made == groups; }, 5s)) << made;
 }
 
+struct SilentChild final : SnapshotSource {
+  void read(std::size_t /*max_bytes*/, Completion<std::vector<std::byte>> done) override { held = std::move(done); }
+  Completion<std::vector<std::byte>> held;
+};
+struct HangingSplit final : SimpleMachine, Splittable {
+  Reply execute(const Command& /*command*/) override { return "done"; }
+  [[nodiscard]] std::optional<std::string> save() const override { return "~"; }
+  Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& /*child*/) override {
+    return std::make_unique<SilentChild>();
+  }
+};
+
 TEST_P(DisputedSplit, AChildWhoseStateNeverComesCanBeMovedOffItsHost) {
-  struct Silent final : SnapshotSource {
-    void read(std::size_t /*max_bytes*/, Completion<std::vector<std::byte>> done) override { held = std::move(done); }
-    Completion<std::vector<std::byte>> held;
-  };
-  struct Hanging final : SimpleMachine, Splittable {
-    Reply execute(const Command& /*command*/) override { return "done"; }
-    [[nodiscard]] std::optional<std::string> save() const override { return "~"; }
-    Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& /*child*/) override {
-      return std::make_unique<Silent>();
-    }
-  };
   found(4, [](HostOptions& options) {
     options.log_bytes = 64u << 20;
-    if (options.id == 3) options.make_machine = [](const GroupInfo&) { return std::make_unique<Hanging>(); };
+    if (options.id == 3) options.make_machine = [](const GroupInfo&) { return std::make_unique<HangingSplit>(); };
   });
   create_many(1);
   ASSERT_TRUE(split(1, {2, "m"}));
   ASSERT_TRUE(move(2, {3, 4}));
+  EXPECT_EQ(add(3, 1, "a", 2s), "done");
   EXPECT_TRUE(create({3, {3}}, 3));
-  EXPECT_EQ(add(3, 1, "a"), "done");
 
   // This child has left before the host applies its split.
   ASSERT_TRUE(create({4, {1, 2, 3}}));
@@ -253,7 +254,23 @@ TEST_P(DisputedSplit, AChildWhoseStateNeverComesCanBeMovedOffItsHost) {
   ASSERT_TRUE(move(5, {3, 4}));
   start(3);
   run_for(5s);
+  const sim::SimTime asked = now();
   EXPECT_TRUE(create({6, {3}}, 3));
+  EXPECT_LT(now(), asked + 3s);
+}
+
+TEST_P(DisputedSplit, AHostOnWhichAChildsStateNeverComesGetsItFromThePeers) {
+  found(3, [](HostOptions& options) {
+    options.make_machine = [id = options.id](const GroupInfo& info) -> std::unique_ptr<StateMachine> {
+      if (id == 3 && info.id == 1) return std::make_unique<HangingSplit>();
+      return std::make_unique<Counters>();
+    };
+  });
+  create_many(1);
+  ASSERT_EQ(add(1, 1, "z"), "1");
+  ASSERT_TRUE(split(1, {2, "m"}));
+  EXPECT_TRUE(create({3, {3}}, 3));
+  EXPECT_EQ(add(3, 2, "z"), "2");
 }
 
 }  // namespace

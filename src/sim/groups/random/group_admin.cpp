@@ -76,9 +76,13 @@ GroupAdmin::Pending GroupAdmin::begin(std::string_view kind, const std::string& 
 }
 
 GroupAdmin::Pending GroupAdmin::create() {
-  const std::uint64_t id = ++last_id_;
   const std::uint64_t first = site_.any_host();
-  const NewGroup group{id, {first, first % site_.size() + 1, (first + 1) % site_.size() + 1}, fmt::format("{}a", id)};
+  return create_on({first, first % site_.size() + 1, (first + 1) % site_.size() + 1});
+}
+
+GroupAdmin::Pending GroupAdmin::create_on(std::vector<std::uint64_t> voters) {
+  const std::uint64_t id = ++last_id_;
+  const NewGroup group{id, std::move(voters), fmt::format("{}a", id)};
   return begin("create", fmt::format("group {} on hosts {}", id, group.voters), site_.all_hosts(),
                [&](multi::Management& host, Completion<void> done) { host.create(group, patience, std::move(done)); });
 }

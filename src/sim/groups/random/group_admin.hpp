@@ -33,6 +33,7 @@ class GroupAdmin {
 
   // Each asks a running host.
   Pending create();
+  Pending create_on(std::vector<std::uint64_t> voters);
   Pending split(const KeyRange& group, Duration timeout = patience);
   Pending move(const KeyRange& group, GroupMove move, Duration timeout = patience);
   Pending remove(const KeyRange& group);

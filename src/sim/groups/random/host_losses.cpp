@@ -166,7 +166,16 @@ void lose_host_files(HostsScene& scene) {
 void replace_host_disk(HostsScene& scene) {
   if (scene.random.chance(0.5)) scene.admin.begin_any_change();
   scene.site.pass_up_to(5ms);
-  join_with_empty_disk(scene.site, scene.site.any_host());
+  const std::uint64_t id = scene.site.any_host();
+  join_with_empty_disk(scene.site, id);
+  if (!scene.random.chance(0.3)) return;
+  // This group must come to serve. It is removed again, because it would not survive the next lost disk.
+  const std::uint64_t created = scene.admin.next_id();
+  scene.admin.must_succeed("a creation on a new disk", scene.admin.create_on({id}));
+  scene.admin.settle();
+  for (const KeyRange& group : scene.admin.groups()) {
+    if (group.info.id == created) scene.admin.must_succeed("a removal", scene.admin.remove(group));
+  }
 }
 
 // Either machine may be the one with a new address.
