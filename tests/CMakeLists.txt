@@ -125,7 +125,7 @@ foreach(folder IN LISTS unit_folders)
   if(name STREQUAL "access" AND keel_has_tls)  # makes the certificates of other authorities
     list(APPEND links OpenSSL::Crypto)
   elseif(name STREQUAL "access")
-    list(FILTER sources EXCLUDE REGEX "certificate_files_test")
+    list(FILTER sources EXCLUDE REGEX "certificate_files_test|renewal_test")
   endif()
   if(name STREQUAL "access" AND TARGET app_keelkv)
     list(APPEND links app_keelkv)

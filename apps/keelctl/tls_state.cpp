@@ -42,6 +42,14 @@ void warn_of_bad_files(const AdminNodes& admin, const std::vector<keel::Result<k
     if (!nodes[i] || !nodes[i]->tls) continue;
     const auto metrics = keel::ask_admin(admin.address(i), "/metrics", {}, std::chrono::seconds(2));
     if (!metrics || !metrics->body.contains("\nkeel_credentials_stale 1")) continue;
+    if (metrics->body.contains("\nkeel_tls_fallback_peers ") &&
+        !metrics->body.contains("\nkeel_tls_fallback_peers 0")) {
+      fmt::print(stderr,
+                 "keelctl: warning: node {} shows an older certificate to peers that have not accepted its new one: "
+                 "see its log before you restart it\n",
+                 nodes[i]->id);
+      continue;
+    }
     fmt::print(
         stderr,
         "keelctl: warning: node {} cannot use its new certificates or tokens, and may not start again: see its log\n",

@@ -99,4 +99,4 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The new certificates or tokens of {{ $labels.instance }} are bad. Its log says why.
+          summary: The new certificates or tokens of {{ $labels.instance }} are bad or refused. Its log says why.

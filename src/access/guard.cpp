@@ -85,14 +85,21 @@ net::Accepted Guard::accepting(Port port, net::Accepted accepted) {
       .context = [this] { return context(); },
       .accepted = std::move(accepted),
       .refused = [this, name = port.name](const net::Address& from,
-                                          const Error& why) { audit_.refusal(name, from, why.message); }});
+                                          const Error& why) { audit_.refusal(name, from, why.message); },
+      .older =
+          [this, is_for_peers = port.is_for_peers] {
+            return is_for_peers ? older().usable(trust()) : std::vector<OlderCertificates::Keys>();
+          }});
   return [acceptor](std::unique_ptr<net::Stream> stream) { acceptor->add(std::move(stream)); };
 }
 
-std::unique_ptr<net::Stream> Guard::dial_peer(std::unique_ptr<net::Stream> stream) {
-  return std::make_unique<tls::TlsStream>(executor_, std::move(stream),
-                                          context()->begin({.is_busy = true, .now = executor_.wall_now()}), handshakes_,
-                                          nullptr);
+std::unique_ptr<net::Stream> Guard::dial_peer(std::unique_ptr<net::Stream> stream, CertificateChoice choice) {
+  auto session = context()->begin({.is_busy = true,
+                                   .now = executor_.wall_now(),
+                                   .older = older().usable(trust()),
+                                   .shows_older = choice.own,
+                                   .asks_for_older = choice.theirs});
+  return std::make_unique<tls::TlsStream>(executor_, std::move(stream), std::move(session), handshakes_, nullptr);
 }
 
 net::Protect Guard::joining() {
@@ -200,6 +207,7 @@ void Guard::watch_time() {
   clock_timer_ = executor_.at(executor_.now() + clock_interval, [this] { watch_time(); });
   if (executor_.wall_now() >= first_expiry_) notify_soon();
   certificates_->warn_if_due(requires_tls());
+  older().review(trust());
 }
 
 void Guard::add_metrics(MetricsText& out) const {

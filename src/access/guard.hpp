@@ -15,6 +15,7 @@
 #include "access/seen_certificates.hpp"
 #include "group/platform.hpp"
 #include "keel/replica/options.hpp"
+#include "transport/tcp/certificate_choice.hpp"
 
 namespace keel {
 
@@ -57,7 +58,10 @@ class Guard final : public Observer {
   // The callback for a listener. With TLS, `accepted` gets a connection only after its handshake, or its first bytes of plain text.
   [[nodiscard]] net::Accepted accepting(Port port, net::Accepted accepted);
   // For a connection to a peer, whose certificate is judged with its Hello.
-  [[nodiscard]] std::unique_ptr<net::Stream> dial_peer(std::unique_ptr<net::Stream> stream);
+  [[nodiscard]] std::unique_ptr<net::Stream> dial_peer(std::unique_ptr<net::Stream> stream,
+                                                       CertificateChoice choice = {});
+  // Only with TLS.
+  [[nodiscard]] OlderCertificates& older() { return certificates_->older(); }
   // For the admin port of a member; empty without TLS.
   [[nodiscard]] net::Protect joining();
 

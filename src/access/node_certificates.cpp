@@ -46,9 +46,11 @@ Result<void> NodeCertificates::take(tls::Renewal& renewal) {
   if (const auto before = std::exchange(context_, renewal.in_use); before != context_) {
     announce();
     warn_of_lost_hosts(*before);
+    if (parts_.trust) older_.replaced(before, parts_.trust());
     parts_.changed();
   }
-  if (is_stale() && admitted && !renewal.problem) parts_.audit.change("the certificate files are usable again");
+  if (files_.is_failing() && admitted && !renewal.problem)
+    parts_.audit.change("the certificate files are usable again");
   return renewal.problem ? std::unexpected(*renewal.problem) : admitted;
 }
 
@@ -122,6 +124,9 @@ void NodeCertificates::add_metrics(MetricsText& out) const {
     out.gauge("keel_tls_expiry_timestamp_seconds", "When this node's certificate, or its authority, expires.",
               seconds_since_1970(certificate->expires), {{"certificate", name}});
   }
+  out.gauge("keel_tls_fallback_peers",
+            "Peers that have not accepted this node's newest certificate, and get an older one.",
+            static_cast<double>(older_.peers_behind()));
 }
 
 }  // namespace keel

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "access/audit_log.hpp"
+#include "access/older_certificates.hpp"
 #include "access/reloaded.hpp"
 #include "access/rights.hpp"
 #include "group/platform.hpp"
@@ -32,8 +33,9 @@ class NodeCertificates {
   void stop() { files_.stop(); }
 
   [[nodiscard]] const std::shared_ptr<const tls::Context>& context() const { return context_; }
-  // Whether the files are bad, so that older ones are in use.
-  [[nodiscard]] bool is_stale() const { return files_.is_failing(); }
+  [[nodiscard]] OlderCertificates& older() { return older_; }
+  // Whether the files are bad or a peer refuses them, so that older ones are in use.
+  [[nodiscard]] bool is_stale() const { return files_.is_failing() || older_.peers_behind() > 0; }
   // Call it often. It warns at most once per hour for the same files.
   void warn_if_due(bool requires_tls);
   void add_metrics(MetricsText& out) const;
@@ -47,6 +49,7 @@ class NodeCertificates {
 
   const Parts parts_;
   std::shared_ptr<const tls::Context> context_;
+  OlderCertificates older_{parts_.audit};
   Reloaded<tls::Renewal> files_;
   Instant next_warning_;
 };

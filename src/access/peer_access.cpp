@@ -49,6 +49,13 @@ net::Accepted PeerAccess::accepting(std::size_t max_connections, net::Accepted a
   return guard_.accepting({std::string(peer_port_name), max_connections, true}, std::move(accepted));
 }
 
+void PeerAccess::connected(NodeId peer, CertificateChoice choice) {
+  const Trust trust = guard_.trust();
+  const auto older = guard_.older().usable(trust);
+  const bool is_older = choice.own > 0 && choice.own <= older.size();
+  guard_.older().accepted(peer, is_older ? older[choice.own - 1] : context_, trust);
+}
+
 Result<void> PeerAccess::admit(const net::Proof& proof, NodeId claimed) {
   auto good = check_peer(proof, claimed, guard_.trust());
   if (good && proof.certificate && claimed != nobody) {

@@ -25,9 +25,12 @@ class PeerAccess final : public PeerGuard {
   [[nodiscard]] bool requires_tls() const override { return guard_.requires_tls(); }
   [[nodiscard]] std::uint64_t generation() const override { return generation_; }
   net::Accepted accepting(std::size_t max_connections, net::Accepted accepted) override;
-  std::unique_ptr<net::Stream> dial(std::unique_ptr<net::Stream> stream) override {
-    return guard_.dial_peer(std::move(stream));
+  std::unique_ptr<net::Stream> dial(std::unique_ptr<net::Stream> stream, CertificateChoice choice) override {
+    return guard_.dial_peer(std::move(stream), choice);
   }
+  [[nodiscard]] std::size_t older_certificates() const override { return guard_.older().usable(guard_.trust()).size(); }
+  void connected(NodeId peer, CertificateChoice choice) override;
+  void not_renewed(NodeId peer) override { guard_.older().not_renewed(peer, guard_.trust()); }
   Result<void> admit(const net::Proof& proof, NodeId claimed) override;
   [[nodiscard]] Result<void> keep(const net::Proof& proof, NodeId peer) const override;
   void refused(const net::Address& from, std::string_view why) override;

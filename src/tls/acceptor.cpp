@@ -137,7 +137,8 @@ void Acceptor::begin_handshakes() {
     auto session = parts_.context()->begin({.is_server = true,
                                             .needs_certificate = parts_.needs_certificate,
                                             .is_busy = parts_.is_busy,
-                                            .now = parts_.executor.wall_now()});
+                                            .now = parts_.executor.wall_now(),
+                                            .older = parts_.older ? parts_.older() : SessionOptions().older});
     arrival->handshake = std::make_unique<Handshake>(
         Handshake::Parts{*arrival->stream, parts_.worker, parts_.lane},
         Established{std::move(session), arrival->peeked->first()},

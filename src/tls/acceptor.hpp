@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "keel/port/executor.hpp"
 #include "tls/handshake.hpp"
@@ -36,6 +37,7 @@ class Acceptor : public std::enable_shared_from_this<Acceptor> {
     std::function<std::shared_ptr<const Context>()> context;
     std::function<void(std::unique_ptr<net::Stream>)> accepted;  // may destroy this object
     std::function<void(const net::Address&, const Error&)> refused;
+    std::function<std::vector<std::shared_ptr<const Context>>()> older = {};  // as in SessionOptions
   };
   explicit Acceptor(Parts parts);
   ~Acceptor();

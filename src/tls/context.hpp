@@ -58,6 +58,8 @@ class Session {
   [[nodiscard]] virtual std::shared_ptr<const net::Certificate> certificate() const = 0;
 };
 
+class Context;
+
 struct SessionOptions {
   bool is_server = false;
   bool needs_certificate = false;  // a server refuses a client without one
@@ -65,6 +67,11 @@ struct SessionOptions {
   std::string host = {};           // that a client requires in the server's certificate; empty: any
   WallTime now = {};
   bool expects_client = false;  // the server shows a client's certificate, because a client is trying its own files
+  // Between peers: this node's earlier certificates, which count from 1. Only their keys are used, never their authorities.
+  std::vector<std::shared_ptr<const Context>> older = {};
+  std::size_t shows_older = 0;  // which of them a client shows
+  std::size_t asks_for_older =
+      0;  // which of the server's a client without `host` wants; a server that lacks it shows its newest
 };
 
 // How the holder's own certificate was verified.

@@ -72,6 +72,7 @@ class OpensslContext final : public Context {
   [[nodiscard]] std::unique_ptr<Session> begin(const SessionOptions& options) const override {
     return make_session(context_.get(), own_ ? &*own_ : nullptr, options);
   }
+  [[nodiscard]] SSL_CTX* handle() const { return context_.get(); }
 
  private:
   // Sessions are never resumed, so that every connection shows a certificate that is good now.
@@ -174,6 +175,8 @@ class OpensslContext final : public Context {
 };
 
 }  // namespace
+
+SSL_CTX* native_handle(const Context& context) { return dynamic_cast<const OpensslContext&>(context).handle(); }
 
 Result<void> check_available() { return {}; }
 

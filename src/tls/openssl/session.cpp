@@ -50,10 +50,13 @@ const BIO_METHOD* pipe_method() {
   return method;
 }
 
+// The server name by which a peer asks for an older certificate. No host has it (RFC 6761, section 6.4).
+std::string name_of_older(std::size_t number) { return fmt::format("older-{}.keel.invalid", number); }
+
 class OpensslSession final : public Session {
  public:
   OpensslSession(SSL_CTX* context, const net::Certificate* own, const SessionOptions& options)
-      : ssl_(SSL_new(context)), now_(options.now), is_server_(options.is_server) {
+      : ssl_(SSL_new(context)), now_(options.now), is_server_(options.is_server), older_(options.older) {
     if (own != nullptr) own_ = Own{own->valid_from, own->expires};
     if (ssl_ != nullptr && !configure(options)) ssl_.reset();
   }
@@ -111,6 +114,7 @@ class OpensslSession final : public Session {
     BIO_set_init(bio, 1);
     SSL_set_bio(ssl, bio, bio);
     SSL_set_app_data(ssl, this);
+    if (!choose_certificates(options)) return false;
     if (!options.is_busy) SSL_set_mode(ssl, SSL_MODE_RELEASE_BUFFERS);
     SSL_set_verify(ssl, SSL_VERIFY_PEER | (options.needs_certificate ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0), verify);
     if (options.expects_client) {
@@ -128,6 +132,34 @@ class OpensslSession final : public Session {
     X509_VERIFY_PARAM_set_hostflags(checks, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS | X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);
     return !name.empty() && X509_VERIFY_PARAM_set1_host(checks, name.data(), name.size()) == 1 &&
            SSL_set_tlsext_host_name(ssl, name.c_str()) == 1;
+  }
+
+  bool choose_certificates(const SessionOptions& options) {
+    if (is_server_ && !older_.empty()) SSL_set_cert_cb(ssl_.get(), show_as_asked, this);
+    if (options.asks_for_older > 0) {
+      const std::string name = name_of_older(options.asks_for_older);
+      if (SSL_set_tlsext_host_name(ssl_.get(), name.c_str()) != 1) return false;
+    }
+    return options.shows_older == 0 || options.shows_older > older_.size() || show(*older_[options.shows_older - 1]);
+  }
+
+  static int show_as_asked(SSL* ssl, void* self) {
+    auto& session = *static_cast<OpensslSession*>(self);
+    const char* const asked = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
+    for (std::size_t i = 0; asked != nullptr && i < session.older_.size(); ++i) {
+      if (asked == name_of_older(i + 1)) return session.show(*session.older_[i]) ? 1 : 0;
+    }
+    return 1;
+  }
+
+  bool show(const Context& keys) {
+    SSL_CTX* const from = native_handle(keys);
+    STACK_OF(X509)* chain = nullptr;
+    SSL_CTX_get0_chain_certs(from, static_cast<void*>(&chain));
+    own_ = Own{keys.own()->valid_from, keys.own()->expires};
+    SSL_certs_clear(ssl_.get());  // OpenSSL keeps one for each type of key
+    return SSL_use_cert_and_key(ssl_.get(), SSL_CTX_get0_certificate(from), SSL_CTX_get0_privatekey(from), chain, 1) ==
+           1;
   }
 
   static int verify(int is_good, X509_STORE_CTX* check) {
@@ -167,6 +199,7 @@ class OpensslSession final : public Session {
     switch (reason) {
       case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
         return fmt::format("{} as expired: it is valid until {}", refuses, time_text(own.expires));
+      case SSL_R_TLSV1_ALERT_DECRYPT_ERROR:  // a bad signature: the other side knows another authority of the same name
       case SSL_R_TLSV1_ALERT_UNKNOWN_CA: return refuses + ": wrong authority; both sides need the same ca.crt";
       case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
       case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
@@ -185,6 +218,7 @@ class OpensslSession final : public Session {
   Owned<SSL> ssl_;  // null if it could not be set up
   const WallTime now_;
   const bool is_server_;
+  const std::vector<std::shared_ptr<const Context>> older_;
   std::optional<Own> own_;
   std::string refusal_;  // of the other side's certificate
   bool has_failed_ = false;

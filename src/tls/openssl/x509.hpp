@@ -59,4 +59,6 @@ int find_best_issuer(X509** issuer, X509_STORE_CTX* check, X509* certificate);
 [[nodiscard]] std::unique_ptr<Session> make_session(SSL_CTX* context, const net::Certificate* own,
                                                     const SessionOptions& options);
 
+[[nodiscard]] SSL_CTX* native_handle(const Context& context);
+
 }  // namespace keel::tls

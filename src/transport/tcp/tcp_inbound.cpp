@@ -39,6 +39,8 @@ void TcpInbound::on_hello(ByteView bytes) {
   const auto hello = wire::decode_hello(bytes);
   if (!hello) return unreadable(hello.error());
   if (auto proved = check_proof(hello->node); !proved) return refuse(proved.error());
+  if (proof().is_encrypted && hello->expects == hello->node)  // see TcpTrial
+    return refuse({ErrorCode::wrong_node, "the certificate has passed its trial"});
   auto fits = hub_.check(*hello, nobody);
   if (fits) fits = hub_.check_single(*hello, address_);
   if (!fits) {

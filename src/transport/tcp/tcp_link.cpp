@@ -8,6 +8,7 @@
 #include "transport/tcp/tcp_hub.hpp"
 #include "transport/tcp/tcp_outbound.hpp"
 #include "transport/tcp/tcp_peer.hpp"
+#include "transport/tcp/tcp_trial.hpp"
 
 namespace keel {
 
@@ -16,6 +17,7 @@ namespace {
 constexpr Duration first_backoff = std::chrono::milliseconds(10);
 // A link is renewed at most this often because the peer has connected with a newer certificate, or with one at all.
 constexpr Duration upgrade_interval = std::chrono::seconds(2);
+constexpr Duration trial_interval = std::chrono::seconds(2);
 
 // The backoff doubles after each attempt, up to this limit. A member that comes back with an empty directory must be reached
 // before it founds a cluster (Start::automatic), whatever timeout this cluster has.
@@ -44,6 +46,7 @@ void TcpLink::redial() {
   if (queued_messages_ > 0) drop_queue();
   backoff_ = first_backoff;
   failures_ = 0;
+  choice_ = {};
   dial();
 }
 
@@ -53,19 +56,65 @@ void TcpLink::restart_keepalives() {
   if (connection_ != nullptr) connection_->restart_keepalives();
 }
 
+// An encrypted connection to a peer that is still trusted is given up only when a trial has shown that the next will work.
 void TcpLink::recheck() {
   if (!up_) return;
   const PeerGuard& guard = *hub_.guard();
+  if (!guard.keep(connection_->proof(), peer_.id()) || (!uses_tls_ && is_outdated())) {
+    choice_ = {};
+    return renew();
+  }
+  if (!uses_tls_ || wants_renewal_) return;
+  const bool is_due =
+      trial_generation_ != guard.generation() || (trial_ == nullptr && hub_.executor().now() >= next_trial_);
+  if (is_due && (is_outdated() || choice_ != CertificateChoice())) begin_trial({});
+}
+
+// Whether either side has had new files since the connection was made.
+bool TcpLink::is_outdated() const {
   const auto in_use = connection_->proof().certificate;
   const auto newest = hub_.certificate_issued(peer_.id());
   const bool may_upgrade = newest && (in_use == nullptr || in_use->issued < *newest) &&
                            hub_.executor().now() >= up_since_ + upgrade_interval;
-  if (may_upgrade || generation_ != guard.generation() || !guard.keep(connection_->proof(), peer_.id())) renew();
+  return may_upgrade || generation_ != hub_.guard()->generation();
+}
+
+void TcpLink::begin_trial(CertificateChoice choice) {
+  end_trial();
+  auto stream = connect();
+  if (stream && *stream == nullptr) return;
+  trial_choice_ = choice;
+  trial_generation_ = hub_.guard()->generation();
+  next_trial_ = hub_.executor().now() + trial_interval;
+  if (!stream) return trial_failed(RefusedCertificate::none, stream.error().message);
+  trial_ = std::make_shared<TcpTrial>(hub_, *this, hub_.guard()->dial(std::move(*stream), choice));
+  trial_->start();
+}
+
+void TcpLink::end_trial() {
+  if (trial_ != nullptr) std::exchange(trial_, nullptr)->close();
+}
+
+void TcpLink::trial_passed() {
+  end_trial();
+  if (std::exchange(choice_, trial_choice_) != trial_choice_ || is_outdated()) return renew();
+  hub_.guard()->not_renewed(peer_.id());
+}
+
+void TcpLink::trial_failed(RefusedCertificate which, const std::string& why) {
+  end_trial();
+  if (trial_choice_ == CertificateChoice()) {
+    hub_.log(LogLevel::warn, fmt::format("trial {}", peer_.id().value()),
+             fmt::format("cannot use the newest certificates with {}: {}", peer_.name(), why));
+  }
+  if (trial_choice_.step_back(which, hub_.guard()->older_certificates())) return begin_trial(trial_choice_);
+  hub_.guard()->not_renewed(peer_.id());
 }
 
 // Between two writes, and with the queue kept, so that no message is lost. But a peer that does not read must not keep a
 // connection by that: the next check ends it.
 void TcpLink::renew() {
+  end_trial();
   if (writing_ && !std::exchange(wants_renewal_, true)) return;
   if (writing_) hub_.report_unreachable(peer_.id());
   drop_connection();
@@ -99,6 +148,7 @@ void TcpLink::flush() {
 void TcpLink::up() {
   up_ = true;
   up_since_ = hub_.executor().now();
+  if (uses_tls_ && generation_ == hub_.guard()->generation()) hub_.guard()->connected(peer_.id(), choice_);
   peer_.up();
   flush();
 }
@@ -144,7 +194,14 @@ void TcpLink::lost(const std::string& why) {
 // A peer that accepts and then closes is treated like one that cannot be reached: the backoff starts again from its
 // minimum only after a connection has lasted longer than the longest wait.
 void TcpLink::down() {
-  if (tries_plain_) {
+  const RefusedCertificate which = std::exchange(refused_, RefusedCertificate::none);
+  const bool tries_older = uses_tls_ && choice_.step_back(which, hub_.guard()->older_certificates());
+  if (tries_older) {
+    tries_plain_ = false;
+  } else {
+    choice_ = {};
+  }
+  if (tries_older || tries_plain_) {
     drop_connection();
     return dial();
   }
@@ -164,20 +221,26 @@ void TcpLink::dial() {
   if (peer_.address().empty()) return;
   const std::vector<std::string> addresses = peer_.addresses();
   dialled_ = addresses[failures_ % addresses.size()];
-  const auto parsed = net::Address::parse(dialled_);
-  auto found = parsed ? hub_.network().resolver().find(*parsed) : std::unexpected(parsed.error());
-  if (!found) return dial_later();  // its name is being looked up
-  if (!*found) {
-    lost(found->error().message);
+  auto stream = connect();
+  if (!stream) {
+    lost(stream.error().message);
     return down();
   }
-  auto& endpoints = **found;
-  const auto first = static_cast<std::ptrdiff_t>(failures_ / addresses.size() % endpoints.size());
-  std::ranges::rotate(endpoints, endpoints.begin() + first);
-  auto stream = hub_.network().connect(std::move(endpoints));
-  connection_ =
-      std::make_shared<TcpOutbound>(hub_, *this, uses_tls_ ? guard->dial(std::move(stream)) : std::move(stream));
+  if (*stream == nullptr) return dial_later();
+  connection_ = std::make_shared<TcpOutbound>(
+      hub_, *this, uses_tls_ ? guard->dial(std::move(*stream), choice_) : std::move(*stream));
   connection_->start();
+}
+
+Result<std::unique_ptr<net::Stream>> TcpLink::connect() {
+  const auto parsed = net::Address::parse(dialled_);
+  auto found = parsed ? hub_.network().resolver().find(*parsed) : std::unexpected(parsed.error());
+  if (!found) return nullptr;
+  if (!*found) return std::unexpected(found->error());
+  auto& endpoints = **found;
+  const auto first = static_cast<std::ptrdiff_t>(failures_ / peer_.addresses().size() % endpoints.size());
+  std::ranges::rotate(endpoints, endpoints.begin() + first);
+  return hub_.network().connect(std::move(endpoints));
 }
 
 // Waits for between half the backoff and all of it, so that nodes that lost each other at the same moment do not all
@@ -198,6 +261,7 @@ void TcpLink::drop_queue() {
 }
 
 void TcpLink::drop_connection() {
+  end_trial();
   hub_.executor().cancel(std::exchange(dial_timer_, TimerId{}));
   if (connection_ != nullptr) std::exchange(connection_, nullptr)->close();
   peer_.counters().dropped_messages += std::exchange(writing_messages_, 0);

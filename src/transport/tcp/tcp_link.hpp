@@ -8,12 +8,14 @@
 #include "keel/port/executor.hpp"
 #include "keel/transport/tcp_options.hpp"
 #include "keel/wire/codec.hpp"
+#include "transport/tcp/certificate_choice.hpp"
 
 namespace keel {
 
 class TcpHub;
 class TcpOutbound;
 class TcpPeer;
+class TcpTrial;
 
 // One of the two connections to a peer, with its send queue. The connection is redialled whenever it breaks.
 class TcpLink {
@@ -53,10 +55,21 @@ class TcpLink {
   void unreadable(const Error& error);
   void tls_failed(const Error& why);
   void lost(const std::string& why);
+  // `down` follows, and dials again at once if there is an older certificate to try.
+  void certificate_refused(RefusedCertificate which) { refused_ = which; }
   void down();
 
+  // Called by the trial, which they close.
+  void trial_passed();
+  void trial_failed(RefusedCertificate which, const std::string& why);
+
  private:
+  [[nodiscard]] bool is_outdated() const;
+  void begin_trial(CertificateChoice choice);
+  void end_trial();
   void renew();
+  // To `dialled_`. Null while its name is being looked up.
+  [[nodiscard]] Result<std::unique_ptr<net::Stream>> connect();
   void dial();
   void dial_later();
   void drop_queue();
@@ -74,6 +87,12 @@ class TcpLink {
   bool tries_plain_ = false;      // the next attempt, because TLS has failed and is not required
   bool wants_renewal_ = false;    // when the write in progress has ended
   std::uint64_t generation_ = 0;  // of the guard, at the last attempt
+  CertificateChoice choice_;      // of the connection, or of the next attempt
+  RefusedCertificate refused_ = RefusedCertificate::none;  // in the attempt that is ending
+  std::shared_ptr<TcpTrial> trial_;                        // only while the link is up
+  CertificateChoice trial_choice_;
+  std::uint64_t trial_generation_ = 0;  // of the guard, at the last trial
+  Instant next_trial_{};                // unless the generation changes
   bool writing_ = false;
   wire::Encoded queue_;
   std::size_t queued_messages_ = 0;

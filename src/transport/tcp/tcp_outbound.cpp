@@ -16,8 +16,10 @@ TcpOutbound::TcpOutbound(TcpHub& hub, TcpLink& link, std::unique_ptr<net::Stream
 void TcpOutbound::start() {
   if (link_.bulk()) stream().limit_queueing(hub_.options().silence_timeout / 16);
   set_deadline();
-  write_greeting(wire::encode(hub_.hello_to(link_.peer().id(), link_.bulk())),
-                 [this] { read_greeting([this](ByteView bytes) { on_welcome(bytes); }); });
+  write_greeting(wire::encode(hub_.hello_to(link_.peer().id(), link_.bulk())), [this] {
+    has_written_ = true;
+    read_greeting([this](ByteView bytes) { on_welcome(bytes); });
+  });
 }
 
 void TcpOutbound::on_welcome(ByteView bytes) {
@@ -25,6 +27,7 @@ void TcpOutbound::on_welcome(ByteView bytes) {
   const auto welcome = wire::decode_welcome(bytes);
   if (!welcome) return unreadable(welcome.error());
   if (!welcome->reason.empty()) {
+    if (welcome->refusal == ErrorCode::denied) link_.certificate_refused(RefusedCertificate::own);
     link_.refused(welcome->refusal, fmt::format("{} refuses this node: {}", link_.peer().name(), welcome->reason));
     if (const auto& tell = hub_.options().refused_by) tell(link_.peer().id(), {welcome->refusal, welcome->reason});
     return end();
@@ -36,6 +39,7 @@ void TcpOutbound::on_hello(ByteView bytes) {
   const auto hello = wire::decode_hello(bytes);
   if (!hello) return unreadable(hello.error());
   auto fits = hub_.check_proof(proof(), hello->node);
+  if (!fits) link_.certificate_refused(RefusedCertificate::theirs);
   if (fits) fits = hub_.check(*hello, link_.peer().id());
   if (!fits) {
     link_.refused(fits.error().code, fmt::format("refused {}: {}", link_.peer().name(), fits.error().message));
@@ -83,6 +87,7 @@ void TcpOutbound::on_lost(const Error& why) {
   if (why.code == ErrorCode::not_found && !link_.bulk()) hub_.nobody_listens(link_.peer().id());
   if (is_answered_ || (why.code != ErrorCode::denied && why.code != ErrorCode::unsupported)) return lost(why.message);
   link_.tls_failed(why);
+  link_.certificate_refused(refused_in_handshake(why, has_written_));
   end();
 }
 

@@ -140,5 +140,26 @@ TEST_F(UsersOfHosts, HostsTakeOnlyUsableRenewalsAndKeepServing) {
   EXPECT_THAT(log, testing::HasSubstr("keeping the certificates in use"));
 }
 
+TEST_F(UsersOfHosts, AHostShowsItsOlderCertificateToAHostThatLacksTheNewAuthority) {
+  const auto apart = folder_.path() / "apart";
+  const Authority next("shop", wall_now());
+  authority_.trust_in(apart);
+  authority_.node(apart, 2, {wall_now(), Authority::year});
+  server(2).options.tls.directory = apart;
+  kill(2);
+  kill(3);
+  replace_file(folder_.path() / "ca.crt", authority_.certificate() + next.certificate());
+  next.node(folder_.path(), 1, {wall_now(), Authority::year});
+  run_for(3s);
+  start(2);
+  run_for(10s);
+  ASSERT_EQ(add(2, 4, "a"), "1") << log;
+  EXPECT_THAT(log, testing::HasSubstr("node 2 has not accepted"));
+  replace_file(apart / "ca.crt", authority_.certificate() + next.certificate());
+  run_for(5s);
+  EXPECT_THAT(log, testing::HasSubstr("node 2 now accepts"));
+  EXPECT_EQ(add(1, 4, "a"), "2");
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -1,0 +1,174 @@
+// Renewals that work on their own node, and that a peer refuses. Node 3 is down, so the cluster needs nodes 1 and 2.
+#include "company_certificate.hpp"
+#include "seeds.hpp"
+#include "virtual_cluster.hpp"
+
+namespace keel::test {
+namespace {
+
+class Renewals : public VirtualCluster {
+ protected:
+  void SetUp() override {
+    found(3);
+    servers_[2].process.reset();
+    run_for(5s);
+    settle();
+  }
+  Server& one() { return servers_[0]; }
+  Server& two() { return servers_[1]; }
+  void trust_also(Server& server, const std::string& more) {
+    replace_file(certificates_of(server) / "ca.crt", authority_.certificate() + more);
+  }
+  void move_to(Server& server, const Authority& authority) {
+    trust_also(server, authority.certificate());
+    renew(server, authority);
+    run_for(2s);
+  }
+  bool commits(Server& server, Duration timeout = 1s) {
+    return await<Applied>([&](Completion<Applied> done) {
+             server.process->host.group().calls().submit("x", timeout, std::move(done));
+           })
+        .has_value();
+  }
+  bool serves() { return commits(one()) && commits(two()); }
+  // Both directions must then connect anew.
+  bool serves_after_restart_of(Server& server) {
+    start(server);
+    run_for(6s);
+    return serves();
+  }
+  static std::size_t peers_behind(Server& server) { return server.process->host.guard().older().peers_behind(); }
+  static bool shows_newest(Server& server, Server& peer) {
+    return peer.process->hub->certificate_issued(NodeId(server.options.id)) ==
+           server.process->host.guard().context()->own()->issued;
+  }
+
+  const Authority next_{"shop", now()};
+};
+
+TEST_F(Renewals, APeerGetsTheOlderCertificateUntilItLearnsTheAuthority) {
+  replace_file(tools_ / "ca.crt", authority_.certificate() + next_.certificate());
+  move_to(one(), next_);
+  ASSERT_TRUE(serves()) << logs();
+  EXPECT_THAT(one().log, HasSubstr("warn audit: node 2 has not accepted"));
+  EXPECT_THAT(ask(one(), with_token, "/metrics"),
+              AllOf(HasSubstr("keel_tls_fallback_peers 1\n"), HasSubstr("keel_credentials_stale 1\n")));
+  ASSERT_TRUE(serves_after_restart_of(two())) << logs();
+
+  trust_also(two(), next_.certificate());
+  run_for(5s);
+  EXPECT_TRUE(shows_newest(one(), two()));
+  EXPECT_THAT(one().log, HasSubstr("node 2 now accepts"));
+  EXPECT_THAT(ask(one(), with_token, "/metrics"),
+              AllOf(HasSubstr("keel_tls_fallback_peers 0\n"), HasSubstr("keel_credentials_stale 0\n")));
+  EXPECT_THAT(logs(), Not(HasSubstr("correct the address")));
+
+  trust_also(two(), "");
+  run_for(5s);
+  EXPECT_TRUE(serves()) << logs();
+  EXPECT_FALSE(shows_newest(one(), two())) << "node 2 has dropped the new authority again";
+}
+
+TEST_F(Renewals, ManyInARowOnBothSidesKeepTheCertificatesThatWork) {
+  for (int round = 0; round < 6; ++round) {
+    move_to(one(), Authority("shop", now()));
+    move_to(two(), Authority("shop", now()));
+    ASSERT_TRUE(serves()) << logs();
+  }
+  move_to(two(), authority_);
+  EXPECT_TRUE(serves_after_restart_of(two())) << logs();
+}
+
+TEST_F(Renewals, ManyInARowKeepACertificateForAPeerThatHasNotConnectedYet) {
+  trust_also(two(), next_.certificate());
+  start(one());
+  for (int round = 0; round < 6; ++round)
+    move_to(one(), next_);
+  two().process.reset();
+  start(servers_[2]);
+  run_for(8s);
+  EXPECT_TRUE(commits(servers_[2])) << logs();
+}
+
+TEST_F(Renewals, APeerMayLackTheNewNameOrKnowANamesakeOfTheAuthority) {
+  const CompanyCertificate root({.subject = "CN=Root"}, now());
+  const CompanyCertificate namesake({.subject = "CN=Root"}, now());
+  trust_also(one(), root.pem());
+  replace_file(certificates_of(one()) / "identities", "node 1 dns:db1\n");
+  CompanyCertificate({.issuer = &root, .names = "DNS:db1"}, now()).put(certificates_of(one()) / "node-1");
+  for (const CompanyCertificate* known : {&namesake, &root}) {
+    trust_also(two(), known->pem());
+    run_for(5s);
+    ASSERT_TRUE(serves()) << logs();
+    ASSERT_TRUE(serves_after_restart_of(two())) << logs();
+    EXPECT_EQ(peers_behind(one()), 1u);
+  }
+  replace_file(certificates_of(two()) / "identities", "node 1 dns:db1\n");
+  run_for(5s);
+  EXPECT_TRUE(shows_newest(one(), two())) << logs();
+}
+
+TEST_F(Renewals, DroppingAnAuthorityShutsOutItsPeersUntilItIsPutBack) {
+  move_to(one(), next_);
+  next_.trust_in(certificates_of(one()));
+  run_for(3s);
+  EXPECT_FALSE(one().process->hub->certificate_issued(NodeId(2)));
+  EXPECT_FALSE(commits(one()));
+  EXPECT_THAT(one().log, HasSubstr("is not in ca.crt any more"));
+  trust_also(one(), next_.certificate());
+  run_for(8s);
+  EXPECT_TRUE(serves()) << logs();
+}
+
+TEST_F(Renewals, WithoutAUsableOlderCertificateOnlyTheWorkingConnectionsStay) {
+  const Authority of_two("shop", now());
+  trust_also(one(), of_two.certificate());
+  move_to(two(), of_two);
+  run_for(5s);
+  replace_file(certificates_of(one()) / "ca.crt", of_two.certificate() + next_.certificate());
+  renew(one(), next_);
+  run_for(8s);
+  EXPECT_TRUE(serves()) << logs();
+  EXPECT_EQ(peers_behind(one()), 1u);
+  EXPECT_FALSE(serves_after_restart_of(two())) << "node 1 has dropped the authority of its older certificate";
+}
+
+// Every node trusts the first authority throughout, and starts with a certificate from it.
+TEST_F(Renewals, TheClusterServesInRandomRuns) {
+  const std::array others{next_, Authority("shop", now()), Authority("shop", now())};
+  const std::string all = others[0].certificate() + others[1].certificate() + others[2].certificate();
+  Random random(1);
+  for (std::uint64_t round = 0; round < seed_count(12); ++round) {
+    Server& server = servers_[random.next() % 2];
+    const Authority& issuer = others[random.next() % others.size()];
+    const Authority& trusted = others[random.next() % others.size()];
+    const bool restarts = random.next() % 5 == 0;
+    trust_also(server, issuer.certificate() + trusted.certificate());
+    renew(server, restarts ? authority_ : issuer);
+    if (restarts) start(server);
+    run_for(5s + random.below(Duration(1s)));
+    ASSERT_TRUE(serves()) << round << logs();
+  }
+  trust_also(one(), all);
+  trust_also(two(), all);
+  run_for(6s);
+  EXPECT_TRUE(shows_newest(one(), two()) && shows_newest(two(), one())) << logs();
+  EXPECT_EQ(peers_behind(one()) + peers_behind(two()), 0u);
+}
+
+TEST_F(Renewals, TrialsLeaveTheWorkingConnectionsAlone) {
+  const Term term = status_of(one()).raft.term;
+  const auto connects = [&] {
+    return one().process->hub->counters(NodeId(2)).connects + two().process->hub->counters(NodeId(1)).connects;
+  };
+  move_to(one(), next_);
+  move_to(two(), Authority("shop", now()));
+  const auto before = connects();
+  run_for(20s);
+  EXPECT_TRUE(serves());
+  EXPECT_EQ(connects(), before);
+  EXPECT_EQ(status_of(one()).raft.term, term);
+}
+
+}  // namespace
+}  // namespace keel::test
