@@ -105,6 +105,11 @@ void Dispatcher::on_answer(std::size_t server, Answer answer) {
   if (answer.error) {
     Error why{*answer.error, router_.address(server) + ": " + answer.body, answer.leader.value(),
               answer.position.index.value()};
+    // A new connection reads the files again, which may have been renewed.
+    if (why.code == ErrorCode::denied && answer.body == expelled_text) {
+      found->second.was_expelled = true;
+      why.code = ErrorCode::no_leader;
+    }
     if (is_lack_of_one_server(found->second.request.kind, why.code)) {
       ask_another(found, server, std::move(why));
     } else {
@@ -124,6 +129,10 @@ void Dispatcher::on_lost(std::size_t server, Error why) {
   log_(why.message);
   for (auto next = calls_.begin(); next != calls_.end();) {
     const auto call = next++;
+    if (call->second.was_expelled && !call->second.server && !is_temporary(why.code)) {
+      finish(call, fail(ErrorCode::denied, why.message));
+      continue;
+    }
     if (call->second.server != server) continue;
     call->second.server.reset();
     refuse(call, {ErrorCode::io, why.message + "; the connection was lost before the answer arrived"});

@@ -51,6 +51,7 @@ class Dispatcher : private Router::Owner {
     std::optional<std::size_t> server = {};  // that has not answered the last attempt yet
     std::set<std::size_t> lacking = {};      // servers that do not have what a consumer asks for
     std::optional<Error> lack = {};          // the most useful of their errors
+    bool was_expelled = false;               // a consumer's credentials ended while it waited
   };
   enum class Progress : std::uint8_t { made, no_room, no_number };
   using Calls = PendingCalls<Call>;

@@ -72,6 +72,9 @@ struct Answer {
   bool operator==(const Answer&) const = default;
 };
 
+// With `denied`, for a consumer whose connection the server is closing. Clients compare the text, so it must not change.
+inline constexpr std::string_view expelled_text = "this client is not allowed any more";
+
 // Every message is a frame: its size, what it is, its fields and a checksum.
 template <class Message>
 [[nodiscard]] std::vector<std::byte> encode(const Message& message);

@@ -266,6 +266,24 @@ TEST_F(Following, RolesAndAuthorizeApplyAndARemovedUserGetsNothingMore) {
   EXPECT_EQ(next_text(consumer), "invalid");
 }
 
+TEST_F(Following, AConsumerGoesOnWithRenewedCredentialsWhenItsOldOnesEnd) {
+  found(3);
+  authority_.user(tools_, "reader", UserRole::read, {now(), 5s});
+  client::ConsumerHub& hub = remote();
+  remotes_.back().connector.use(
+      [this](WallTime, const client::Credentials&) {
+        return client::Credentials{"", context_of({.certificate = "reader"})};
+      },
+      {}, net::Worker::Kind::at_once);
+  Consumer consumer = hub.follow(Index(1), {.wait = 10s});
+  submit(servers_[0], "first");
+  ASSERT_EQ(next_text(consumer), "first\n");
+  authority_.user(tools_, "reader", UserRole::read, for_a_year());
+  EXPECT_EQ(next_text(consumer), "");
+  submit(servers_[0], "second");
+  EXPECT_EQ(next_text(consumer), "second\n");
+}
+
 // Refuses as 0.2.0 does.
 class OldServer final : public client::FrameConnection {
  public:
