@@ -113,7 +113,7 @@ struct Jobs {
   Membership membership{{node, notebook, outbox, identity, founding, versions}};
   ChangeForwarder change_forwarder{{node, notebook, messenger}};
   HandOver hand_over{{node, outbox, messenger, gate, health, change_forwarder}};
-  MemberChanges member_changes{{node, formats, membership, change_forwarder}};
+  MemberChanges member_changes{{node, formats, membership, change_forwarder, space}};
   ClockWatch clock_watch{{node, clock}};
   ChangeServer change_server{{node, messenger, member_changes, hand_over}};
 

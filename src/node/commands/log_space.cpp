@@ -10,6 +10,13 @@
 #include "node/machine/call_machine.hpp"
 
 namespace keel {
+namespace {
+
+// Every configuration contains the whole access list, so a few large ones could use up the reserve.
+constexpr std::uint64_t small_configuration_bytes = 2u << 10;
+constexpr std::uint64_t bytes_for_elections = 16u << 10;
+
+}  // namespace
 
 // The store is asked once per turn; what the turn accepts is subtracted.
 std::uint64_t LogSpace::free_bytes() {
@@ -57,6 +64,31 @@ std::optional<Error> LogSpace::check_own_space(EntryKind kind, ByteView command)
                                                   free_bytes(), options.min_free_bytes)};
 }
 
+// Access must be taken away on a full disk too, so this counts the reserves.
+bool LogSpace::has_left(std::uint64_t bytes) const {
+  const LogStats stats = stats_of(log);
+  return std::max(stats.left, stats.free_bytes) >= bytes + bytes_for_elections;
+}
+
+// A change may take two entries, and the end of a file may be too short for one. A leader stops before its followers.
+std::optional<Error> LogSpace::check_configuration(const AccessList& access) const {
+  Configuration next = *raft.configurations().current();
+  next.access = access;
+  const std::uint64_t bytes = encode(next).bytes().size();
+  if (bytes <= small_configuration_bytes || has_left((3 * bytes) + bytes_for_elections)) return std::nullopt;
+  return Error{ErrorCode::overloaded, "the log store has used up its reserve: nothing has changed; free disk space"};
+}
+
+// The size of the request's large configurations if the reserve is too small for them, and otherwise 0.
+std::uint64_t LogSpace::bytes_beyond_reserve(const AppendRequest& append) const {
+  std::uint64_t bytes = 0;
+  for (const Entry& entry : append.entries) {
+    if (entry.kind == EntryKind::configuration && entry.payload.bytes().size() > small_configuration_bytes)
+      bytes += wire::frame_size(entry);
+  }
+  return bytes == 0 || has_left(2 * bytes) ? 0 : bytes;
+}
+
 void LogSpace::appended(std::uint64_t bytes) {
   room.log_grew(bytes);
   if (shared_ != nullptr) return shared_->reserve(bytes);
@@ -65,13 +97,13 @@ void LogSpace::appended(std::uint64_t bytes) {
 
 // A follower whose disk is full drops commands as if the network had lost them, because a full disk must never become a
 // failed write. It also leaves later append requests without entries unanswered; otherwise its leader would resend the
-// commands again and again. Raft's own entries are small and always accepted, or no leader could become ready. A leader
+// commands again and again. Raft's own small entries are always accepted, or no leader could become ready. A leader
 // stops at twice this reserve, so with equal disks no follower gets here.
 bool LogSpace::admits(Message& message) {
   auto* append = std::get_if<AppendRequest>(&message.body);
   if (append == nullptr) return true;
   forget_outdated_refusal();
-  std::uint64_t bytes = 0;
+  std::uint64_t bytes = bytes_beyond_reserve(*append);
   for (const Entry& entry : append->entries)
     bytes += is_for_raft(entry.kind) ? 0 : wire::frame_size(entry);
   if (bytes == 0 && !append->entries.empty()) return true;

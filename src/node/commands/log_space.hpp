@@ -31,6 +31,8 @@ class LogSpace : private LogSpaceNeeds {
 
   // Why a leader must not append this command.
   [[nodiscard]] std::optional<Error> check_command(EntryKind kind, ByteView command);
+  // Why a leader must not append a configuration with this access list.
+  [[nodiscard]] std::optional<Error> check_configuration(const AccessList& access) const;
   void appended(std::uint64_t bytes);
   // Whether Raft gets this message. It may lose its entries.
   bool admits(Message& message);
@@ -44,6 +46,8 @@ class LogSpace : private LogSpaceNeeds {
 
  private:
   [[nodiscard]] std::optional<Error> check_own_space(EntryKind kind, ByteView command);
+  [[nodiscard]] bool has_left(std::uint64_t bytes) const;
+  [[nodiscard]] std::uint64_t bytes_beyond_reserve(const AppendRequest& append) const;
   bool refuse_entries(AppendRequest& append);
   [[nodiscard]] std::uint64_t free_bytes_for(const AppendRequest& append, std::uint64_t bytes);
   bool has_deletion(const AppendRequest& append);

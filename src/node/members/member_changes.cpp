@@ -82,6 +82,8 @@ void MemberChanges::change(std::vector<MemberChange> changes, ChangeOptions chan
   }
   if (raft.role() != RoleName::leader) return refuse(node.not_leader_error());
   if (auto good = formats.check(change.cluster.format_level.value_or(1)); !good) return refuse(good.error());
+  if (auto full = space.check_configuration(change.cluster.access.value_or(raft.configurations().current()->access)))
+    return refuse(std::move(*full));
   MembershipChange next{.changes = std::move(changes),
                         .cluster = change.cluster,
                         .expected = change.expected,

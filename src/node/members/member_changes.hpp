@@ -4,6 +4,7 @@
 #include <optional>
 #include <vector>
 
+#include "node/commands/log_space.hpp"
 #include "node/identity/peer_formats.hpp"
 #include "node/members/change_forwarder.hpp"
 #include "node/members/membership.hpp"
@@ -35,6 +36,7 @@ struct MemberChangesNeeds {
   const PeerFormats& formats;
   Membership& membership;
   ChangeForwarder& change_forwarder;
+  const LogSpace& space;
   Raft& raft = node.raft();
 };
 
