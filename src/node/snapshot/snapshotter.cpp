@@ -13,6 +13,7 @@ namespace keel {
 namespace {
 
 constexpr int more_stalls_for_a_save = 5;
+constexpr int timeouts_for_a_leader = 4;
 
 // A snapshot is worth its cost when the log has grown by as much as the state is large: then snapshots at most double
 // what is written. Long before the log is full, one is taken in any case. A second one is taken before the log can use
@@ -231,6 +232,12 @@ void Snapshotter::answer_callers() {
 
 // Callers have no deadline. A save that began before the machine failed may still end well, and so may one that makes it seem to hang.
 void Snapshotter::end_hopeless_calls() {
+  // After a restart without a snapshot there is nothing to save until a leader says what is committed.
+  if (!callers_.empty() && applier.position() == Index() && raft.leader() == nobody && !state.is_broken()) {
+    if (!patience_ends_) patience_ends_ = node.now() + (timeouts_for_a_leader * raft.options().election_timeout);
+    if (node.now() < *patience_ends_) return;
+    end_all({ErrorCode::no_leader, "no leader known, and this node has applied nothing since its start"});
+  }
   const std::optional<Error> hung = callers_.empty() ? std::nullopt : health.why_hung();
   if (!hung) patience_ends_.reset();
   if (hung && !patience_ends_) patience_ends_ = node.now() + (more_stalls_for_a_save * options.max_machine_stall);
