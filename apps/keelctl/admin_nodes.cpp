@@ -148,8 +148,9 @@ int say_done(const AdminAnswer& answer, const AdminFlags& flags, std::string_vie
   if (!answer.text) return print_error(answer.text.error());
   const auto* const changed = answer.fields.if_contains("changed");
   const bool was_in_force = changed != nullptr && *changed == false;
-  say_line(flags.json ? *answer.text
-                      : fmt::format("done: {}{}", changes, was_in_force ? " (already so; nothing was changed)" : ""));
+  std::string_view note = was_in_force ? " (already so; nothing was changed)" : "";
+  if (answer.fields.contains("revoked")) note = " (already so; revoked the certificates of this non-member)";
+  say_line(flags.json ? *answer.text : fmt::format("done: {}{}", changes, note));
   return 0;
 }
 

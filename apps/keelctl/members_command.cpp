@@ -93,9 +93,11 @@ void add_members_commands(CLI::App& app, Chosen& chosen) {
   add_admin_flags(*members, *asked);
   members->footer("New members add themselves: keelkv --join.");
   members->callback([asked, &chosen] { chosen = [asked] { return show(*asked); }; });
-  add_command(app, chosen, "remove", "Remove a node, dead or alive, or cancel its join", [](const MembersFlags& of) {
-    return fmt::format("{} none", of.id);
-  }).app.footer("For the certificate of a node that never joined, use 'keelctl cert revoke --of-node'.");
+  add_command(app, chosen, "remove", "Remove a node, dead or alive, or cancel its join",
+              [](const MembersFlags& of) { return fmt::format("{} none", of.id); })
+      .app.footer(
+          "This revokes all certificates issued for the id so far, even if it is no member.\n"
+          "After a mistyped id, use 'keelctl cert revoke --of-node ID --undo'.");
   const auto promote = add_command(app, chosen, "promote", "Make a learner or witness a voter",
                                    [](const MembersFlags& of) { return fmt::format("{} voter", of.id); });
   const auto demote = add_command(

@@ -146,6 +146,10 @@ std::string names_nobody(const net::Certificate& certificate) {
   return fmt::format("the certificate '{}' names no user: map it in the node's file 'identities'", certificate.subject);
 }
 
+std::size_t stored_passwords(const User& user) {
+  return user.password_hashes.size() - static_cast<std::size_t>(std::ranges::count(user.password_hashes, locked_hash));
+}
+
 std::string holder_of(const Revocation& revocation) {
   if (revocation.node == all_non_members) return "all non-members";
   return tls::Identity{.node = revocation.node, .user = revocation.user}.text();

@@ -39,6 +39,11 @@ struct Login {
   [[nodiscard]] bool is_revocable() const { return proof.certificate != nullptr || !user.empty(); }
 };
 
+// No password matches this hash. It keeps a user closed whom a program would let in without a password, in every release.
+inline constexpr std::string_view locked_hash = "!";
+// How many passwords the access list has for the user.
+[[nodiscard]] std::size_t stored_passwords(const User& user);
+
 struct PortRules {
   std::vector<std::string> tokens = {};
   UserRole token_role = UserRole::none;

@@ -147,6 +147,10 @@ void HttpServer::stop() {
     connection->close();
 }
 
+std::size_t HttpServer::unanswered() const {
+  return static_cast<std::size_t>(std::ranges::count(connections_, false, &Connection::waits_for_client));
+}
+
 // Slow or silent clients must not keep health checks out: the one that has been connected for longest makes room.
 void HttpServer::add(std::unique_ptr<net::Stream> stream) {
   if (connections_.size() >= max_connections) {

@@ -32,6 +32,8 @@ class HttpServer {
                               const std::function<net::Accepted(net::Accepted)>& guard = {});
   // Closes all connections; `handle` is not called again. May be called from inside it.
   void stop();
+  // Requests that `handle` has got and not answered yet.
+  [[nodiscard]] std::size_t unanswered() const;
 
  private:
   class Connection;

@@ -55,6 +55,14 @@ Result<void> undo_revocations(AccessList& access, const Revocation& named) {
                           holder_of(*wider)));
 }
 
+// The revocation of a removal is extended, so that a member that is still leaving learns of its removal.
+void revoke_absent(AccessList& access, NodeId node, WallTime now) {
+  const auto removal = std::ranges::find_if(
+      access.revoked, [node](const Revocation& each) { return each.node == node && each.removed_at != Index(); });
+  if (removal == access.revoked.end()) return revoke(access, {.node = node, .issued_until = now});
+  removal->issued_until = std::max(removal->issued_until, now);
+}
+
 // {"node": 3} or {"user": "alice"}; with "issued_until_ms", or "undo": true
 Result<AccessEdit> revocation_in(std::string_view text, const SeenCertificates& seen) {
   const auto body = CommandBody::parse(text, {"node", "user", "issued_until_ms", "undo"});
@@ -87,7 +95,7 @@ std::string AccessRoutes::json() const {
   for (const User& user : access.users) {
     JsonObject& json = users.emplace_back();
     json.add("name", user.name).add("role", to_string(user.role)).add("enabled", user.is_enabled);
-    json.add("passwords", user.password_hashes.size()).add("rules", user.rules);
+    json.add("passwords", stored_passwords(user)).add("rules", user.rules);
   }
   std::vector<JsonObject> revoked;
   for (const Revocation& each : access.revoked) {
@@ -156,27 +164,17 @@ Result<void> AccessRoutes::check_all_use_tls() const {
   return {};
 }
 
-// A removal that is repeated must spare a certificate that was issued since.
-bool AccessRoutes::is_left_behind(NodeId node) const {
-  return guard_.trust().configuration.find(node) == nullptr &&
-         std::ranges::count(guard_.access().revoked, node, &Revocation::node) == 0;
-}
-
-std::vector<NodeId> AccessRoutes::left_behind(const std::vector<MemberChange>& changes) const {
-  const bool has_certificates = guard_.has_tls() || guard_.access().requires_tls;
-  if (!has_certificates || guard_.trust().configuration.format_level < format_with_directories) return {};
-  std::vector<NodeId> nodes;
-  for (const MemberChange& change : changes) {
-    if (change.role == MemberRole::none && !change.directory && is_left_behind(change.id)) nodes.push_back(change.id);
-  }
-  return nodes;
-}
-
+// An earlier revocation proves nothing, because the node may have got a certificate since. A node without TLS revokes
+// from the same level on as a leader without TLS.
 void AccessRoutes::revoke_left_behind(std::vector<NodeId> nodes, Completion<bool> done) {
+  const bool has_certificates = guard_.has_tls() || guard_.access().requires_tls;
+  const std::uint32_t least_level = has_certificates ? format_with_directories : format_with_histories;
+  if (guard_.trust().configuration.format_level < least_level) return done(false);
+  std::erase(nodes, all_non_members);
   if (nodes.empty()) return done(false);
   const auto edit = [this, nodes = std::move(nodes)](AccessList& access, WallTime now) {
     for (const NodeId node : nodes) {
-      if (is_left_behind(node)) keel::revoke(access, {.node = node, .issued_until = now});
+      if (guard_.trust().configuration.find(node) == nullptr) revoke_absent(access, node, now);
     }
     return Result<void>();
   };

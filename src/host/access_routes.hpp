@@ -19,14 +19,12 @@ class AccessRoutes {
   void revoke(std::string_view body, Permit permit, Completion<bool> done);
   void require_tls(std::string_view body, Permit permit, Completion<bool> done);
 
-  // The nodes that `changes` removes although they are no members, and whose certificates still let them join. A restore, a
-  // recovery or a failed addition leaves such nodes behind.
-  [[nodiscard]] std::vector<NodeId> left_behind(const std::vector<MemberChange>& changes) const;
+  // For nodes that were to be removed, and were no members. A restore, a recovery or a failed addition leaves such nodes
+  // behind, with certificates that let them join.
   void revoke_left_behind(std::vector<NodeId> nodes, Completion<bool> done);
 
  private:
   [[nodiscard]] Result<void> check_all_use_tls() const;
-  [[nodiscard]] bool is_left_behind(NodeId node) const;
 
   Guard& guard_;
   AccessEditor& editor_;

@@ -109,6 +109,24 @@ std::string json_of(const StateCheck& check) {
   return json.add("index", check.index.value()).add("outcome", to_string(check.outcome)).add("members", members).text();
 }
 
+std::string json_of(const ChangeDone& done, bool names_revoked) {
+  JsonObject json;
+  json.add("members_index", done.members_index.value()).add("changed", !done.was_in_force);
+  std::vector<std::uint64_t> ids(done.absent.size());
+  std::ranges::transform(done.absent, ids.begin(), [](NodeId id) { return id.value(); });
+  if (names_revoked) json.add("revoked", ids);
+  return json.text();
+}
+
+// A request that waits keeps its connection. So commands leave some for changes of access, these for requests that need no
+// leader, and all of them for health checks.
+std::size_t connections_for(const AdminDoor::Need& need, bool changes_access) {
+  constexpr std::size_t reserve = 2;
+  if (need.role == UserRole::none) return HttpServer::max_connections;
+  if (!need.needs_leader) return HttpServer::max_connections - reserve;
+  return HttpServer::max_connections - (reserve * (changes_access ? 2 : 3));
+}
+
 }  // namespace
 
 // One row for each path. A query answers at once; a command changes something or reveals the state, and may take its time.
@@ -155,6 +173,8 @@ void Admin::handle(const AdminRequest& request, Answer answer) {
       .is_command = is_command,
       .serves_joining = request.path() == "/join" || request.path() == "/members",
       .needs_leader = is_command && request.method == AdminRequest::Method::post && !is_local_backup(request)};
+  if (server_.unanswered() > connections_for(need, is_command && route->edit != nullptr))
+    return answer(refuse(503, "too many admin requests are waiting; try again", ErrorCode::overloaded));
   door_.admit(request, need,
               [this, route, &request,
                answer = std::move(answer)](std::expected<AdminDoor::Admitted, AdminAnswer> admitted) mutable {
@@ -312,17 +332,14 @@ void Admin::members(const AdminRequest& request, Answer answer) {
     if (changed->format_level && changed->settings == known.current()->settings) options.cluster.settings.reset();
     if (options.cluster.settings) options.expected = options.expected.value_or(known.changed_at());
   }
-  auto then = [this, left = access_routes_.left_behind(*changes),
-               answer = std::move(answer)](const Result<ChangeDone>& done) mutable {
+  auto then = [this, answer = std::move(answer)](const Result<ChangeDone>& done) mutable {
     if (!done) return answer(answer_to(done.error()));
     auto report = [this, made = *done, answer = std::move(answer)](const Result<bool>& revoked) mutable {
       if (!revoked) return answer(answer_to(revoked.error()));
-      if (*revoked) made = {.members_index = node_.raft().configurations().changed_at()};
-      JsonObject json;
-      json.add("members_index", made.members_index.value()).add("changed", !made.was_in_force);
-      answer({.body = json.text() + "\n"});
+      if (*revoked) made.members_index = node_.raft().configurations().changed_at();
+      answer({.body = json_of(made, *revoked && parts_.guard.has_tls()) + "\n"});
     };
-    access_routes_.revoke_left_behind(std::move(left), std::move(report));
+    access_routes_.revoke_left_behind(done->absent, std::move(report));
   };
   change_unless_in_force(parts_.group, std::move(*changes), options, std::move(then));
 }

@@ -70,6 +70,7 @@ class ClientPort::Connection final : public client::FrameConnection {
     bool is_of_consumer;
     bool is_query;
     UserRole role = UserRole::none;  // with which it was allowed
+    bool closes_session = false;
   };
 
   void on_frame(ByteView frame) override {
@@ -229,8 +230,10 @@ void ClientPort::Connection::handle(client::Request request) {
     wanted_history_ = *wanted;
     return announce_history();
   }
-  const Pending pending{request.body.size(), client::is_of_consumer(request.kind),
-                        request.kind == client::RequestKind::read};
+  const Pending pending{.bytes = request.body.size(),
+                        .is_of_consumer = client::is_of_consumer(request.kind),
+                        .is_query = request.kind == client::RequestKind::read,
+                        .closes_session = request.kind == client::RequestKind::session && request.session != 0};
   ++pending_;
   pending_bytes_ += pending.bytes;
   pending_of_consumers_ += pending.is_of_consumer ? 1 : 0;
@@ -269,14 +272,16 @@ void ClientPort::Connection::confirm_list(ReadOptions how, Pending pending, std:
   const Duration longest = 2 * node.raft().options().election_timeout;
   how.timeout = std::min(how.timeout.value_or(longest), longest);
   ++confirming_;
-  node.read(how,
-            [this, weak = weak_from_this(), pending, id, then = std::move(then)](const Result<Index>& read) mutable {
-              const auto self = weak.lock();
-              if (self == nullptr || is_closed()) return;
-              --confirming_;
-              if (read) return then();
-              refuse(pending, id, ErrorCode::no_leader, "cannot confirm the list of users: " + read.error().message);
-            });
+  // A client closes its session and leaves without waiting for the answer.
+  const auto kept = pending.closes_session ? shared_from_this() : nullptr;
+  node.read(how, [this, weak = weak_from_this(), kept, pending, id,
+                  then = std::move(then)](const Result<Index>& read) mutable {
+    const auto self = weak.lock();
+    if (self == nullptr || (is_closed() && (kept == nullptr || !read))) return;
+    --confirming_;
+    if (read) return then();
+    refuse(pending, id, ErrorCode::no_leader, "cannot confirm the list of users: " + read.error().message);
+  });
 }
 
 void ClientPort::Connection::serve(client::Request request, Pending pending) {
@@ -317,8 +322,8 @@ void ClientPort::Connection::answer(Pending request, client::Answer answer) {
   };
   const std::size_t size = answer.body.size();
   if (request.is_of_consumer && is_expelled_) {  // it would get commands from after its revocation
-    replace(ErrorCode::denied, "this client is not allowed any more");
-  } else if (request.is_query && (is_expelled_ || caller_.role < request.role)) {
+    replace(ErrorCode::denied, std::string(client::expelled_text));
+  } else if ((request.is_query || request.is_of_consumer) && (is_expelled_ || caller_.role < request.role)) {
     replace(ErrorCode::no_leader, rights_changed);
   } else if (size > client::max_body_bytes + (request.is_of_consumer ? client::max_batch_overhead : 0)) {
     replace(ErrorCode::unsupported,

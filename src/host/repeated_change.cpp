@@ -14,11 +14,19 @@ void drop_what_is_in_force(GroupCore& group, std::vector<MemberChange> changes, 
   const Configurations& known = raft.configurations();
   if (known.current_index() > raft.commit()) return done(std::unexpected(refusal));
   const Configuration& current = *known.current();
+  std::vector<NodeId> absent;
+  for (const MemberChange& each : changes) {
+    if (each.role == MemberRole::none && is_in_force(each, current)) absent.push_back(each.id);
+  }
   const auto dropped = std::erase_if(changes, [&](const MemberChange& each) { return is_in_force(each, current); });
   if (changes.empty() && is_in_force(options.cluster, current))
-    return done(ChangeDone{.members_index = known.changed_at(), .was_in_force = true});
+    return done(ChangeDone{.members_index = known.changed_at(), .was_in_force = true, .absent = std::move(absent)});
   if (dropped == 0) return done(std::unexpected(refusal));
-  change_unless_in_force(group, std::move(changes), options, std::move(done));
+  change_unless_in_force(group, std::move(changes), options,
+                         [absent = std::move(absent), done = std::move(done)](Result<ChangeDone> rest) mutable {
+                           if (rest) rest->absent.insert(rest->absent.end(), absent.begin(), absent.end());
+                           done(std::move(rest));
+                         });
 }
 
 }  // namespace

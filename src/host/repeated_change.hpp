@@ -8,7 +8,8 @@ namespace keel {
 
 struct ChangeDone {
   Index members_index;
-  bool was_in_force = false;  // before the request: nothing was changed
+  bool was_in_force = false;        // before the request: nothing was changed
+  std::vector<NodeId> absent = {};  // that were to be removed, and were no members
 };
 
 // Like CallQueue::change_members, but what is already in force counts as done. So an operator or a script can repeat a change

@@ -10,10 +10,6 @@
 
 namespace keelkv {
 
-std::size_t stored_passwords(const User& user) {
-  return user.password_hashes.size() - static_cast<std::size_t>(std::ranges::count(user.password_hashes, locked_hash));
-}
-
 Result<Standing> KvUsers::judge(const Credentials& given) {
   const auto caller = guard_.identify(given.login, PortRules());
   if (!caller) return std::unexpected(caller.error());

@@ -18,10 +18,8 @@ namespace keelkv {
 inline constexpr std::string_view default_user = "default";
 inline constexpr std::string_view redis_port_name = "the Redis port";
 
-// No password matches this hash. It keeps the default user closed on nodes without requirepass, in every release.
-inline constexpr std::string_view locked_hash = "!";
-// How many passwords the access list has for the user.
-[[nodiscard]] std::size_t stored_passwords(const User& user);
+using keel::locked_hash;
+using keel::stored_passwords;
 
 // All that a client has presented. It is judged again whenever the users, certificates or settings change.
 struct Credentials {

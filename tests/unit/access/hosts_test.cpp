@@ -22,6 +22,7 @@ class UsersOfHosts : public testing::Test, protected VirtualHosts {
   void certify(HostOptions& options, std::chrono::minutes ahead = {}) const {
     authority_.node(folder_.path(), options.id, {wall_now() + ahead, Authority::year}, {address_of(options.id)});
     options.tls.directory = folder_.path();
+    options.authorize = [](const AccessRequest& request) { return request.caller.role != UserRole::read; };
   }
   WallTime issued_for(std::uint64_t id) { return host(id).core().guard().context()->own()->issued; }
   // Without a name, it has the token.
@@ -44,7 +45,34 @@ class UsersOfHosts : public testing::Test, protected VirtualHosts {
     });
     ASSERT_TRUE(removed) << removed.error().message;
   }
+  // Each change writes the whole list, which gets 1,000 revocations first. Returns how many of 40 removals succeed.
+  int remove_users_with_full_disks(const std::vector<std::uint64_t>& full, std::uint64_t through) {
+    const auto remove_jobs = [&](int first, int count) {
+      const auto edit = [=](AccessList& access, WallTime time) {
+        for (int job = first; job < first + count; ++job)
+          remove_user(access, fmt::format("job-{}", job), time);
+        return Result<void>();
+      };
+      const auto made = wait<bool>([&](auto done) { host(through).core().editor().edit(edit, 5s, std::move(done)); });
+      if (!made) last_refusal_ = made.error().code;
+      return made.has_value();
+    };
+    EXPECT_TRUE(remove_jobs(100, 1000));
+    for (const std::uint64_t id : full)
+      server(id).computer.media.set_capacity(server(id).computer.media.used_bytes());
+    run_for(5s);
+    int removed = 0;
+    while (removed < 40 && remove_jobs(removed, 1))
+      ++removed;
+    for (const std::uint64_t id : full) {
+      EXPECT_TRUE(runs(id)) << id;
+      server(id).computer.media.set_capacity(1u << 30);
+    }
+    run_for(15s);
+    return removed;
+  }
 
+  std::optional<ErrorCode> last_refusal_;
   TemporaryDirectory folder_;
   sim::Computer office_{surroundings(), "10.1.0.1", sim::Random(1)};
   const Authority authority_{"shop", wall_now()};
@@ -159,6 +187,33 @@ TEST_F(UsersOfHosts, AHostShowsItsOlderCertificateToAHostThatLacksTheNewAuthorit
   run_for(5s);
   EXPECT_THAT(log, testing::HasSubstr("node 2 now accepts"));
   EXPECT_EQ(add(1, 4, "a"), "2");
+}
+
+TEST_F(UsersOfHosts, AWaitingConsumerIsJudgedByItsLoweredRole) {
+  Consumer consumer = client_of("ann").follow(3, Index(), {.wait = 5s});
+  std::optional<Result<FollowedBatch>> batch;
+  consumer.next([&](auto result) { batch = std::move(result); });
+  run_for(500ms);
+  ASSERT_TRUE(wait<bool>([&](auto done) {
+    host(1).core().editor().change_user({.name = "ann", .role = UserRole::read}, 20s, std::move(done));
+  }));
+  ASSERT_EQ(add(3, 3, "secret"), "1");
+  ASSERT_TRUE(run_until([&] { return batch.has_value(); }));
+  ASSERT_FALSE(*batch);
+  EXPECT_EQ(batch->error().code, ErrorCode::denied);
+}
+
+TEST_F(UsersOfHosts, RemovalsUseTheReserveOfFullDisksAndStopNoHost) {
+  EXPECT_GE(remove_users_with_full_disks({1, 2, 3}, 1), 15);
+  EXPECT_EQ(last_refusal_, ErrorCode::overloaded);
+  shut_out("ann", 1);
+}
+
+TEST_F(UsersOfHosts, RemovalsDoNotStopAFollowerWhoseDiskIsFull) {
+  const std::uint64_t leader = host(1).core().group().node().raft().leader().value();
+  const std::uint64_t follower = 1 + leader % 3;
+  EXPECT_EQ(remove_users_with_full_disks({follower}, leader), 40);
+  shut_out("ann", follower);
 }
 
 }  // namespace

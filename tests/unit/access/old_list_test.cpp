@@ -1,4 +1,5 @@
 // A node whose access list is old lets nobody through who has lost the right.
+#include "admin/admin_call.hpp"
 #include "revoking_cluster.hpp"
 
 namespace keel::test {
@@ -181,6 +182,45 @@ TEST_F(OldList, ALostCommandIsNotSentAgainOnceTheFirstUserHasArrived) {
     run_for(40s);
     EXPECT_EQ(is_applied(user), user == "second") << user;
   }
+}
+
+TEST_F(OldList, AUserWhoLeavesAFollowerClosesItsSessionUnlessItWasRemoved) {
+  have_sessions_ = true;
+  found(3);
+  Server& leader = with_role(RoleName::leader);
+  Server& follower = with_role(RoleName::follower);
+  for (const bool is_removed : {false, true}) {
+    const auto user = connect(follower, certified("ann"));
+    const std::uint64_t session = std::stoull(call(*user, client::RequestKind::session, ""));
+    deafen(follower);
+    if (is_removed) remove(leader, "ann");
+    const Index before = status_of(leader).raft.last;
+    user->connector.call({.kind = client::RequestKind::session, .session = session}, 3s, [](auto) {});
+    user->connector.close();
+    heal_after(100ms);
+    run_for(1s);
+    EXPECT_EQ(status_of(leader).raft.last, is_removed ? before : before.next());
+  }
+}
+
+TEST_F(OldList, RequestsThatWaitForALeaderKeepNoOthersOut) {
+  found(3);
+  const Who ann = certified("ann");
+  Server& server = with_role(RoleName::follower);
+  isolate(server);
+  sim::SimPlatform tool(operator_);
+  const std::string& host = server.computer.host;
+  const AdminTarget port{{.host = host, .port = "9101"}, protect_blocking(tool.executor(), ann.context, host)};
+  std::deque<AdminCall> calls;
+  for (std::size_t count = 0; count < HttpServer::max_connections; ++count) {
+    calls.emplace_back(tool.network(), port, "/verify", "{}", 1min, [](auto) {});
+    run_for(10ms);
+  }
+  EXPECT_THAT(ask(server, ann, "/verify", "{}"), testing::StartsWith("503 "));
+  EXPECT_THAT(ask(server, {}, "/health"), testing::StartsWith("200 "));
+  EXPECT_THAT(ask(server, ann, "/status"), testing::StartsWith("200 "));
+  heal_after(200ms);
+  remove(server, "ann");
 }
 
 }  // namespace

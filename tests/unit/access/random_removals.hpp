@@ -53,6 +53,12 @@ class RandomRemovals : public RevokingCluster, public testing::WithParamInterfac
     ASSERT_TRUE(run_until([&] { return added.log.contains("has a vote"); })) << logs();
   }
 
+  // The id is the same in each round, so the list has older revocations of it.
+  void remove_non_member() {
+    removed_nodes_.push_back({true, std::make_shared<net::Certificate>(*certified_node(9).context->own())});
+    command(any_but(), "/members", R"({"changes":"9 none"})");
+  }
+
   void run_round(const std::string& name) {
     const Who user = certified(name);
     Server& victim = any_but();
@@ -71,6 +77,7 @@ class RandomRemovals : public RevokingCluster, public testing::WithParamInterfac
     EXPECT_THAT(ask(victim, user, "/users", R"({"name":"late","role":"read"})"), Not(testing::StartsWith("200 ")));
     run_for(5s);
     settle();
+    remove_non_member();
     const std::uint64_t next = random_.next() % 3;
     if (next == 0) replace(victim);
     if (next == 1) restore_elsewhere();

@@ -78,6 +78,27 @@ TEST_P(RedisPort, TheDefaultUserIsEnabledWithoutARole) {
   EXPECT_THAT(access_of(servers_[0]).users, testing::ElementsAre(User{.name = "default"}));
 }
 
+TEST_P(RedisPort, ALockedUserIsShownWithoutAPassword) {
+  found(1);
+  port_of(servers_[0]).settings.password = "shared";
+  send(servers_[0], certified("root"), "ACL SETUSER default >own\r\nACL SETUSER default <own");
+  run_for(2s);
+  ASSERT_THAT(access_of(servers_[0]).users.at(0).password_hashes, testing::ElementsAre("!"));
+  EXPECT_THAT(ask(servers_[0], with_token, "/access"), HasSubstr(R"("passwords":0)"));
+}
+
+TEST_P(RedisPort, ASaveEndsOnARestartedNodeThatHasNoLeader) {
+  found(3);
+  Server& server = servers_[0];
+  isolate(server);
+  start(server);
+  const auto saved = std::make_shared<std::optional<Result<Index>>>();
+  port_of(server).replica.save([saved](Result<Index> result) { *saved = std::move(result); });
+  ASSERT_TRUE(run_until([&] { return saved->has_value(); }, 5s));
+  ASSERT_FALSE(**saved);
+  EXPECT_EQ((*saved)->error().code, ErrorCode::no_leader);
+}
+
 INSTANTIATE_TEST_SUITE_P(Seeds, RedisPort, testing::Range<std::uint64_t>(1, 1 + seed_count(2)));
 
 }  // namespace

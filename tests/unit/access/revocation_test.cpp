@@ -307,7 +307,7 @@ TEST_F(Revoking, ALeaderThatHasNoTlsYetRevokesTheMemberThatItRemoves) {
   EXPECT_FALSE(accepts(servers_[1], third));
 }
 
-TEST_F(Revoking, RemovingANodeThatARecoveryLeftOutRevokesItOnce) {
+TEST_F(Revoking, RemovingANodeThatARecoveryLeftOutRevokesIt) {
   found(3);
   const net::Proof first = proof_of(servers_[0]);
   servers_[0].process.reset();
@@ -316,7 +316,7 @@ TEST_F(Revoking, RemovingANodeThatARecoveryLeftOutRevokesItOnce) {
   settle();
   const Server& heir = servers_.back();
   ASSERT_TRUE(accepts(heir, first));
-  EXPECT_THAT(ask(heir, with_token, "/members", R"({"changes":"1 none"})"), HasSubstr(R"("changed":true)"));
+  EXPECT_THAT(ask(heir, with_token, "/members", R"({"changes":"1 none"})"), HasSubstr(R"("revoked":[1])"));
   EXPECT_FALSE(accepts(heir, first));
   run_for(1s);
   EXPECT_THAT(ask(heir, with_token, "/members", R"({"changes":"1 none"})"), HasSubstr(R"("changed":false)"));
@@ -343,6 +343,36 @@ TEST_F(Revoking, AMergedRevocationHoldsWhenItsIdIsAMemberAgain) {
   EXPECT_FALSE(accepts(servers_.back(), removed[0]));
   ASSERT_NO_FATAL_FAILURE(recover_as(5));
   EXPECT_FALSE(accepts(servers_.back(), removed[2]));
+}
+
+TEST_F(Revoking, RemovingANonMemberRevokesItDespiteAnOlderRevocation) {
+  found(3);
+  command(servers_[0], "/revoke", R"({"node":4})");
+  command(servers_[0], "/members", R"({"changes":"3 none"})");
+  servers_[2].process.reset();
+  settle();
+  for (const std::uint64_t id : {3u, 4u}) {
+    const Who node = certified_node(id);
+    const std::string join = fmt::format("/join?id={}", id);
+    ASSERT_THAT(ask(servers_[0], node, join), testing::StartsWith("200 "));
+    EXPECT_THAT(ask(servers_[0], with_token, "/members", fmt::format(R"({{"changes":"{} none"}})", id)),
+                HasSubstr(fmt::format(R"("revoked":[{}])", id)));
+    EXPECT_THAT(ask(servers_[0], node, join), HasSubstr("is revoked"));
+  }
+  command(servers_[0], "/members", fmt::format(R"({{"changes":"{} none"}})", all_non_members.value()));
+  EXPECT_EQ(access_of(servers_[0]).revoked.size(), 2u);
+}
+
+TEST_F(Revoking, ANodeThatHasNoTlsYetRevokesANonMember) {
+  found(2, [](ReplicaOptions& options) {
+    options.tls.mode = TlsMode::optional;
+    if (options.id == 1) options.tls = {};
+  });
+  const Who node = certified_node(4);
+  EXPECT_THAT(ask(servers_[0], {.token = with_token.token, .is_plain = true}, "/members", R"({"changes":"4 none"})"),
+              testing::StartsWith("200 "));
+  run_for(1s);
+  EXPECT_THAT(ask(servers_[1], node, "/join?id=4"), HasSubstr("is revoked"));
 }
 
 }  // namespace

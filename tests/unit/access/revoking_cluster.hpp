@@ -56,6 +56,10 @@ class RevokingCluster : public VirtualCluster {
     authority_.user(tools_, name, role, {now() + ahead, Authority::year});
     return {.context = context_of({.certificate = name})};
   }
+  Who certified_node(std::uint64_t id) {
+    authority_.node(tools_, id, for_a_year());
+    return {.context = tls::load({.directory = tools_, .node = NodeId(id)}, now()).value()};
+  }
   void remove(const Server& through, const std::string& user) {
     command(through, "/users", fmt::format(R"({{"name":"{}","remove":true}})", user));
   }
