@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 
 #include "raft/bytes.hpp"
-#include "wire/error_code.hpp"
 #include "wire/fields.hpp"
 
 namespace keel::multi {
@@ -15,102 +14,39 @@ constexpr std::uint8_t record_format = 1;
 
 using wire::Of;
 
-auto parts_of(Of<LogPosition> auto& each) { return std::tie(each.term, each.index); }
-auto parts_of(Of<Error> auto& each) { return std::tie(each.code, each.message); }
-auto parts_of(Of<Birth> auto& each) { return std::tie(each.position, each.time, each.machine_version); }
-auto parts_of(Of<Origin> auto& each) {
-  return std::tie(each.group, each.data, each.parent, each.founders, each.created);
-}
-auto parts_of(Of<Label> auto& each) { return std::tie(each.state, each.since, each.origin, each.birth); }
-auto parts_of(Of<Refusal> auto& each) { return std::tie(each.created, each.error); }
-auto parts_of(Of<Listing> auto& each) {
-  return std::tie(each.origin, each.voters, each.holders, each.changed_at, each.moved_from, each.moved_to, each.child,
-                  each.is_unborn, each.born_on, each.birth);
-}
-auto parts_of(Of<Request> auto& each) {
-  return std::tie(each.kind, each.group, each.parent, each.from, each.to, each.voters, each.data, each.version,
-                  each.number, each.birth);
-}
-auto parts_of(Of<Listings> auto& each) {
-  return std::tie(each.index, each.logs, each.groups, each.removed, each.refusals);
-}
-auto parts_of(Of<Beat::Sleeper> auto& each) { return std::tie(each.group, each.last); }
-auto parts_of(Of<Beat> auto& each) {
-  return std::tie(each.run, each.lapses, each.leads, each.followed, each.is_draining, each.sleep, each.wake);
-}
+struct RecordFormat {
+  using Length = std::uint32_t;
+
+  static auto parts(Of<Error> auto& each) { return std::tie(each.code, each.message); }
+  static auto parts(Of<Birth> auto& each) { return std::tie(each.position, each.time, each.machine_version); }
+  static auto parts(Of<Origin> auto& each) {
+    return std::tie(each.group, each.data, each.parent, each.founders, each.created);
+  }
+  static auto parts(Of<Label> auto& each) { return std::tie(each.state, each.since, each.origin, each.birth); }
+  static auto parts(Of<Refusal> auto& each) { return std::tie(each.created, each.error); }
+  static auto parts(Of<Listing> auto& each) {
+    return std::tie(each.origin, each.voters, each.holders, each.changed_at, each.moved_from, each.moved_to, each.child,
+                    each.is_unborn, each.born_on, each.birth);
+  }
+  static auto parts(Of<Request> auto& each) {
+    return std::tie(each.kind, each.group, each.parent, each.from, each.to, each.voters, each.data, each.version,
+                    each.number, each.birth);
+  }
+  static auto parts(Of<Listings> auto& each) {
+    return std::tie(each.index, each.logs, each.groups, each.removed, each.refusals);
+  }
+  static auto parts(Of<Beat::Sleeper> auto& each) { return std::tie(each.group, each.last); }
+  static auto parts(Of<Beat> auto& each) {
+    return std::tie(each.run, each.lapses, each.leads, each.followed, each.is_draining, each.sleep, each.wake);
+  }
+
+  static bool is_valid(Label::State value) { return value <= Label::State::removed; }
+  static bool is_valid(Request::Kind value) { return value <= Request::Kind::end_move; }
+  static bool is_valid(SessionChoice value) { return value <= SessionChoice::with; }
+};
 
 bool has_later_parts(const Listings& state) {
   return !state.refused_on.empty() || !state.removed_origins.empty() || !state.declared.empty();
-}
-
-constexpr auto last_of(Label::State /*any*/) { return Label::State::removed; }
-constexpr auto last_of(Request::Kind /*any*/) { return Request::Kind::end_move; }
-constexpr auto last_of(SessionChoice /*any*/) { return SessionChoice::with; }
-
-template <class T>
-concept IsId = requires(T id) { T(id.value()); };
-template <class T>
-concept IsPair = requires(T pair) { pair.first; };
-
-template <class T>
-void put_part(ByteWriter& out, const T& value) {
-  if constexpr (std::same_as<T, ErrorCode>) {
-    out.put(wire::number_of(value));
-  } else if constexpr (std::same_as<T, bool> || std::is_enum_v<T>) {
-    out.put(static_cast<std::uint8_t>(value));
-  } else if constexpr (std::same_as<T, WallTime>) {
-    out.put(static_cast<std::uint64_t>(value.time_since_epoch().count()));
-  } else if constexpr (std::unsigned_integral<T> || IsId<T>) {
-    out.put(value);
-  } else if constexpr (std::same_as<T, std::string>) {
-    out.put(static_cast<std::uint32_t>(value.size()));
-    out.bytes(bytes_in(value));
-  } else if constexpr (IsPair<T>) {
-    put_part(out, value.first);
-    put_part(out, value.second);
-  } else if constexpr (std::ranges::range<T>) {
-    out.put(static_cast<std::uint32_t>(value.size()));
-    for (const auto& each : value)
-      put_part(out, each);
-  } else {
-    std::apply([&](const auto&... part) { (put_part(out, part), ...); }, parts_of(value));
-  }
-}
-
-template <class T>
-void take_part(ByteReader& in, T& value) {
-  if constexpr (std::same_as<T, ErrorCode>) {
-    const auto code = wire::error_code_of(in.take<std::uint8_t>());
-    in.require(code.has_value());
-    value = code.value_or(ErrorCode::failed);
-  } else if constexpr (std::same_as<T, bool>) {
-    value = in.flag();
-  } else if constexpr (std::is_enum_v<T>) {
-    value = static_cast<T>(in.take<std::uint8_t>());
-    in.require(value <= last_of(value));
-  } else if constexpr (std::same_as<T, WallTime>) {
-    value = WallTime(WallTime::duration(static_cast<std::int64_t>(in.take<std::uint64_t>())));
-  } else if constexpr (std::unsigned_integral<T>) {
-    value = in.take<T>();
-  } else if constexpr (IsId<T>) {
-    value = in.id<T>();
-  } else if constexpr (std::same_as<T, std::string>) {
-    const ByteView bytes = in.bytes(in.take<std::uint32_t>());
-    value.assign(reinterpret_cast<const char*>(bytes.data()), bytes.size());
-  } else if constexpr (requires { typename T::mapped_type; }) {
-    for (auto count = in.take<std::uint32_t>(); count > 0 && in.ok(); --count) {
-      const auto key = in.id<typename T::key_type>();
-      take_part(in, value[key]);
-    }
-  } else if constexpr (std::ranges::range<T>) {
-    for (auto count = in.take<std::uint32_t>(); count > 0 && in.ok(); --count) {
-      typename T::value_type each;
-      take_part(in, each);
-      value.insert(value.end(), each);
-    }
-  } else {
-    std::apply([&](auto&... part) { (take_part(in, part), ...); }, parts_of(value));
-  }
 }
 
 }  // namespace
@@ -120,10 +56,11 @@ std::string encode_record(const Record& record) {
   std::vector<std::byte> bytes;
   ByteWriter out(bytes);
   out.put(record_format);
-  put_part(out, record);
+  wire::put_field<RecordFormat>(out, record);
   if constexpr (std::same_as<Record, Listings>) {
-    if (has_later_parts(record)) put_part(out, std::pair(record.refused_on, record.removed_origins));
-    if (!record.declared.empty()) put_part(out, std::pair(record.declared, record.sessions));
+    if (has_later_parts(record))
+      wire::put_field<RecordFormat>(out, std::pair(record.refused_on, record.removed_origins));
+    if (!record.declared.empty()) wire::put_field<RecordFormat>(out, std::pair(record.declared, record.sessions));
   }
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
@@ -136,14 +73,14 @@ Result<Record> decode_record(ByteView bytes) {
                 fmt::format("a record of a group has format {}, and this release reads {}", format, record_format));
   }
   Record record;
-  take_part(in, record);
+  wire::take_field<RecordFormat>(in, record);
   if constexpr (std::same_as<Record, Listings>) {
     if (in.ok() && in.left() > 0) {
-      take_part(in, record.refused_on);
-      take_part(in, record.removed_origins);
+      wire::take_field<RecordFormat>(in, record.refused_on);
+      wire::take_field<RecordFormat>(in, record.removed_origins);
       if (in.ok() && in.left() > 0) {
-        take_part(in, record.declared);
-        take_part(in, record.sessions);
+        wire::take_field<RecordFormat>(in, record.declared);
+        wire::take_field<RecordFormat>(in, record.sessions);
         in.require(!record.declared.empty());
       }
       in.require(has_later_parts(record));

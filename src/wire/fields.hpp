@@ -1,7 +1,16 @@
+// Values as bytes, for messages and for stored records. Numbers are little-endian, a bool or an enum has one byte, and a string or a
+// container begins with its length. A format is a struct that says the rest, with static members:
+//
+//   Length                            the type of those lengths
+//   parts(value)                      the members of a struct in their order, as std::tie returns them
+//   is_valid(value)                   whether a reader accepts the value; required for enums
+//   put(out, value), take(in, value)  the bytes of any other type
 #pragma once
 
+#include <ranges>
 #include <span>
 #include <string>
+#include <tuple>
 #include <type_traits>
 
 #include "keel/base/assert.hpp"
@@ -13,152 +22,139 @@
 
 namespace keel::wire {
 
-// Writer and Reader share one function per type, `fields(io, value)`, which lists the fields in their order on the
-// wire. It takes an `Of<Body> auto&`: a Body to read into, or a const Body to write.
+// One function lists the fields of a type for both directions. It takes an `Of<Body> auto&`: a Body to read into, or a const
+// Body to write.
 template <class T, class Body>
 concept Of = std::same_as<std::remove_const_t<T>, Body>;
 
-// Writes fields from `at` on. The caller ensures that there is space for all of them.
+template <class T>
+concept IsId = requires { T(std::uint64_t{}).value(); };
+template <class T>
+concept IsBytes = std::same_as<T, std::string> || std::same_as<T, std::vector<std::byte>> || std::same_as<T, ByteView>;
+
+template <class Format, class T>
+auto parts_in(T& value) {
+  if constexpr (Of<T, LogPosition>) {
+    return std::tie(value.term, value.index);
+  } else if constexpr (requires { value.second; }) {
+    return std::tie(value.first, value.second);
+  } else {
+    return Format::parts(value);
+  }
+}
+
+// `out` is a ByteWriter or a Writer.
+template <class Format, class T>
+inline void put_field(auto& out, const T& value) {
+  if constexpr (requires { Format::put(out, value); }) {
+    Format::put(out, value);
+  } else if constexpr (std::same_as<T, ErrorCode>) {
+    out.put(number_of(value));
+  } else if constexpr (std::same_as<T, bool> || std::is_enum_v<T>) {
+    out.put(static_cast<std::uint8_t>(value));
+  } else if constexpr (std::unsigned_integral<T>) {
+    out.put(value);
+  } else if constexpr (IsId<T>) {
+    out.put(value.value());
+  } else if constexpr (std::same_as<T, Duration>) {
+    KEEL_ASSERT(value >= Duration::zero(), "no message carries a negative duration");
+    out.put(static_cast<std::uint64_t>(value.count()));
+  } else if constexpr (std::same_as<T, WallTime>) {
+    out.put(static_cast<std::uint64_t>(value.time_since_epoch().count()));
+  } else if constexpr (IsBytes<T>) {
+    out.put(static_cast<typename Format::Length>(value.size()));
+    out.bytes(std::as_bytes(std::span(value)));
+  } else if constexpr (std::ranges::range<T>) {
+    out.put(static_cast<typename Format::Length>(value.size()));
+    for (const auto& each : value)
+      put_field<Format>(out, each);
+  } else {
+    std::apply([&](const auto&... part) { (put_field<Format>(out, part), ...); }, parts_in<Format>(value));
+  }
+}
+
+// `in` is a ByteReader, or derived from one. Once a field is missing or invalid, `in.ok()` stays false.
+template <class Format, class T>
+inline void take_field(auto& in, T& value) {
+  using Length = typename Format::Length;
+  ByteReader& bytes = in;
+  if constexpr (requires { Format::take(in, value); }) {
+    Format::take(in, value);
+  } else if constexpr (std::same_as<T, ErrorCode>) {
+    const auto code = error_code_of(bytes.take<std::uint8_t>());
+    bytes.require(code.has_value());
+    value = code.value_or(ErrorCode::failed);
+  } else if constexpr (std::same_as<T, bool>) {
+    value = bytes.flag();
+  } else if constexpr (std::is_enum_v<T>) {
+    static_assert(requires { Format::is_valid(value); });
+    value = static_cast<T>(bytes.take<std::uint8_t>());
+  } else if constexpr (std::unsigned_integral<T>) {
+    value = bytes.take<T>();
+  } else if constexpr (IsId<T>) {
+    value = bytes.id<T>();
+  } else if constexpr (std::same_as<T, Duration>) {
+    value = Duration(static_cast<std::int64_t>(bytes.take<std::uint64_t>()));
+    bytes.require(value >= Duration::zero());
+  } else if constexpr (std::same_as<T, WallTime>) {
+    value = WallTime(WallTime::duration(static_cast<std::int64_t>(bytes.take<std::uint64_t>())));
+  } else if constexpr (IsBytes<T>) {
+    const ByteView found = bytes.bytes(bytes.take<Length>());
+    const auto* const first = reinterpret_cast<const typename T::value_type*>(found.data());
+    value = T(first, first + found.size());
+  } else if constexpr (requires { typename T::mapped_type; }) {
+    for (auto count = bytes.take<Length>(); count > 0 && bytes.ok(); --count)
+      take_field<Format>(in, value[bytes.id<typename T::key_type>()]);
+  } else if constexpr (std::ranges::range<T>) {
+    for (auto count = bytes.take<Length>(); count > 0 && bytes.ok(); --count) {
+      typename T::value_type each;
+      take_field<Format>(in, each);
+      value.insert(value.end(), std::move(each));
+    }
+  } else {
+    std::apply([&](auto&... part) { (take_field<Format>(in, part), ...); }, parts_in<Format>(value));
+  }
+  if constexpr (requires { Format::is_valid(value); }) bytes.require(Format::is_valid(value));
+}
+
+struct MessageFormat {
+  using Length = std::uint16_t;
+  static bool is_valid(Fitness value) { return value <= Fitness::fit; }
+  static bool is_valid(Refusal value) { return value <= Refusal::not_ready; }
+  static bool is_valid(EntryKind value) { return value != EntryKind{}; }  // kinds unknown to this build are kept
+};
+
+// Writes the fields of a message from `at` on. The caller ensures that there is space for all of them.
 class Writer {
  public:
   explicit Writer(std::byte* at) : at_(at) {}
   [[nodiscard]] std::byte* at() const { return at_; }
 
-  template <class... Fields>
-  void operator()(const Fields&... values) {
-    (put(values), ...);
-  }
-
- private:
-  template <std::unsigned_integral T>
-    requires(!std::is_same_v<T, bool>)
-  void put(T value) {
+  void operator()(const auto&... values) { (put_field<MessageFormat>(*this, values), ...); }
+  void put(std::unsigned_integral auto value) {
     store(at_, value);
     at_ += sizeof value;
   }
-  void put(bool value) { put(static_cast<std::uint8_t>(value)); }
-  template <class Tag>
-  void put(Number<Tag> value) {
-    put(value.value());
-  }
-  template <class Tag>
-  void put(Ordinal<Tag> value) {
-    put(value.value());
-  }
-  void put(const LogPosition& value) {
-    put(value.term);
-    put(value.index);
-  }
-  void put(Duration value) {
-    KEEL_ASSERT(value >= Duration::zero(), "no message carries a negative duration");
-    put(static_cast<std::uint64_t>(value.count()));
-  }
-  void put(WallTime value) { put(static_cast<std::uint64_t>(value.time_since_epoch().count())); }
-  void put(Refusal value) { put(static_cast<std::uint8_t>(value)); }
-  void put(Fitness value) { put(static_cast<std::uint8_t>(value)); }
-  void put(EntryKind value) { put(static_cast<std::uint8_t>(value)); }
-  void put(ErrorCode value) { put(number_of(value)); }
-  void put(const std::string& value) {
-    put(static_cast<std::uint16_t>(value.size()));
-    copy_bytes(at_, std::as_bytes(std::span(value)));
+  void bytes(ByteView value) {
+    copy_bytes(at_, value);
     at_ += value.size();
   }
 
+ private:
   std::byte* at_;
 };
 
-// Reads fields. Once one is missing or invalid, `ok` stays false and the values read are meaningless.
-class Reader {
+// Reads the fields of a message. Once one is missing or invalid, `ok` stays false and the values read are meaningless.
+class Reader : public ByteReader {
  public:
-  explicit Reader(ByteView bytes) : at_(bytes.data()), end_(bytes.data() + bytes.size()) {}
-  [[nodiscard]] bool ok() const { return ok_; }
-  [[nodiscard]] const std::byte* at() const { return at_; }
-  [[nodiscard]] std::size_t left() const { return static_cast<std::size_t>(end_ - at_); }
+  explicit Reader(ByteView all) : ByteReader(all), end_(all.data() + all.size()) {}
+  [[nodiscard]] const std::byte* at() const { return end_ - left(); }
 
-  template <class... Fields>
-  void operator()(Fields&... values) {
-    (take(values), ...);
-  }
-  void skip(std::size_t size) { at_ += size; }  // at most left()
+  void operator()(auto&... values) { (take_field<MessageFormat>(*this, values), ...); }
+  void skip(std::size_t size) { bytes(size); }
 
  private:
-  void refuse() { ok_ = false; }
-  template <std::unsigned_integral T>
-    requires(!std::is_same_v<T, bool>)
-  void take(T& value) {
-    if (!ok_ || left() < sizeof value) return refuse();
-    value = load<T>(at_);
-    at_ += sizeof value;
-  }
-  void take(bool& value) {
-    std::uint8_t byte = 0;
-    take(byte);
-    if (byte > 1) return refuse();
-    value = byte == 1;
-  }
-  template <class Tag>
-  void take(Number<Tag>& value) {
-    std::uint64_t number = 0;
-    take(number);
-    value = Number<Tag>(number);
-  }
-  template <class Tag>
-  void take(Ordinal<Tag>& value) {
-    std::uint64_t number = 0;
-    take(number);
-    value = Ordinal<Tag>(number);
-  }
-  void take(LogPosition& value) {
-    take(value.term);
-    take(value.index);
-  }
-  void take(Duration& value) {
-    std::uint64_t number = 0;
-    take(number);
-    if (number > static_cast<std::uint64_t>(Duration::max().count())) return refuse();
-    value = Duration(static_cast<std::int64_t>(number));
-  }
-  void take(WallTime& value) {
-    std::uint64_t number = 0;
-    take(number);
-    value = WallTime(WallTime::duration(static_cast<std::int64_t>(number)));
-  }
-  void take(Fitness& value) {
-    std::uint8_t number = 0;
-    take(number);
-    if (number > static_cast<std::uint8_t>(Fitness::fit)) return refuse();
-    value = static_cast<Fitness>(number);
-  }
-  void take(Refusal& value) {
-    std::uint8_t number = 0;
-    take(number);
-    if (number > static_cast<std::uint8_t>(Refusal::not_ready)) return refuse();
-    value = static_cast<Refusal>(number);
-  }
-  void take(EntryKind& value) {  // any but 0: kinds unknown to this build are kept
-    std::uint8_t number = 0;
-    take(number);
-    if (number == 0) return refuse();
-    value = static_cast<EntryKind>(number);
-  }
-  void take(ErrorCode& value) {
-    std::uint8_t number = 0;
-    take(number);
-    const auto code = error_code_of(number);
-    if (!code) return refuse();
-    value = *code;
-  }
-  void take(std::string& value) {
-    std::uint16_t size = 0;
-    take(size);
-    if (!ok_ || left() < size) return refuse();
-    value.assign(reinterpret_cast<const char*>(at_), size);
-    at_ += size;
-  }
-
-  const std::byte* at_;
   const std::byte* end_;
-  bool ok_ = true;
 };
 
 }  // namespace keel::wire

@@ -9,6 +9,7 @@
 #include "keel/wire/frame.hpp"
 #include "raft/bytes.hpp"
 #include "storage/wal/wal_correct.hpp"
+#include "wire/fields.hpp"
 
 namespace keel::shared {
 namespace {
@@ -23,125 +24,86 @@ auto members_of(auto& change) {
                   change.compact_to, change.notes, change.dropped_snapshot, change.pieces, change.saved_snapshots);
 }
 
-class ChangeWriter : private ByteWriter {
- public:
-  using ByteWriter::ByteWriter;
-
-  void change(const Change& change) {
-    put(change.group);
-    const std::size_t mask_at = out_.size();
-    put(std::uint16_t{});
-    std::bitset<16> mask;
-    std::size_t bit = 0;
-    std::apply([&](const auto&... each) { ((mask[bit++] = member(each)), ...); }, members_of(change));
-    store(out_.data() + mask_at, static_cast<std::uint16_t>(mask.to_ulong()));
-  }
-
- private:
-  static bool member(bool flag) { return flag; }
-  template <class T>
-  bool member(const std::optional<T>& value) {
-    if (value) field(*value);
-    return value.has_value();
-  }
-  template <class T>
-  bool member(const std::vector<T>& list) {
-    if (list.empty()) return false;
-    put(static_cast<std::uint32_t>(list.size()));
-    for (const T& each : list)
-      field(each);
-    return true;
-  }
-
-  void field(Index index) { put(index); }
-  void field(ByteView value) { put(static_cast<std::uint32_t>(value.size())), bytes(value); }
-  void field(const HardState& state) { put(state.term), put(state.vote); }
-  void field(const TermRun& run) { put(run.first), put(run.term); }
-  void field(const ConfigurationFrame& entry) { put(entry.index), field(entry.frame); }
-  void field(const Place& place) { put(place.carrier), put(place.bytes); }
-  void field(const PlacedRun& run) { put(run.entries.first), put(run.entries.last), field(run.place); }
-  void field(const PlacedPiece& piece) { put(piece.snapshot), put(piece.offset), field(piece.place); }
-  void field(const SnapshotInfo& info) { field(info.base), put(info.bytes), put(info.checksum); }
-  void field(const LogBase& base) {
-    put(base.position);
-    put(static_cast<std::uint64_t>(base.time.time_since_epoch().count()));
-    field((base.genesis == nullptr ? Payload() : keel::encode(*base.genesis)).bytes());
-    field((base.configuration == nullptr ? Payload() : keel::encode(*base.configuration)).bytes());
-  }
-};
-
-class ChangeReader : public ByteReader {
- public:
+struct ChangeReader : ByteReader {
   using ByteReader::ByteReader;
-
-  Change change() {
-    Change change{.group = id<GroupId>()};
-    const std::bitset<16> mask(take<std::uint16_t>());
-    std::size_t bit = 0;
-    std::apply([&](auto&... each) { ((mask[bit++] ? member(each) : void()), ...); }, members_of(change));
-    return change;
-  }
-  // Of a configuration that only a later release can read.
-  [[nodiscard]] const std::optional<Error>& too_new() const { return too_new_; }
-
- private:
-  static void member(bool& flag) { flag = true; }
-  template <class T>
-  void member(std::optional<T>& value) {
-    field(value.emplace());
-  }
-  template <class T>
-  void member(std::vector<T>& list) {
-    for (auto count = take<std::uint32_t>(); count > 0 && ok(); --count)
-      field(list.emplace_back());
-  }
-
-  ByteView sized() { return bytes(take<std::uint32_t>()); }
-  void field(Index& index) {
-    index = id<Index>();
-    require(index <= unknown_end.index);
-  }
-  void field(std::vector<std::byte>& value) {
-    const ByteView found = sized();
-    value.assign(found.begin(), found.end());
-  }
-  void field(HardState& state) { state = {id<Term>(), id<NodeId>()}; }
-  void field(TermRun& run) { run = {id<Index>(), id<Term>()}; }
-  void field(ConfigurationFrame& entry) { field(entry.index), field(entry.frame); }
-  void field(Place& place) { place = {id<Index>(), take<std::uint32_t>()}; }
-  void field(PlacedRun& run) {
-    field(run.entries.first), field(run.entries.last), field(run.place);
-    require(run.entries.first != Index() && !run.entries.empty());
-  }
-  void field(PlacedPiece& piece) { field(piece.snapshot), piece.offset = take<std::uint64_t>(), field(piece.place); }
-  void field(SnapshotInfo& info) {
-    field(info.base);
-    info.bytes = take<std::uint64_t>();
-    info.checksum = take<std::uint64_t>();
-  }
-  void field(LogBase& base) {
-    base.position.term = id<Term>();
-    field(base.position.index);
-    base.time = WallTime(WallTime::duration(static_cast<std::int64_t>(take<std::uint64_t>())));
-    base.genesis = decoded(decode_genesis);
-    base.configuration = decoded(decode_configuration);
-  }
-  template <class T>
-  std::shared_ptr<const T> decoded(Result<T> (*decode)(ByteView)) {
-    const ByteView found = sized();
-    if (found.empty()) return nullptr;
-    Result<T> value = decode(found);
-    require(value.has_value());
-    if (!value && value.error().code == ErrorCode::wrong_version) too_new_ = value.error();
-    return value ? std::make_shared<const T>(std::move(*value)) : nullptr;
-  }
-
-  std::optional<Error> too_new_;
+  std::optional<Error> too_new;  // set by a configuration that only a later release can read
 };
+
+struct ChangeFormat {
+  using Length = std::uint32_t;
+
+  static auto parts(wire::Of<HardState> auto& state) { return std::tie(state.term, state.vote); }
+  static auto parts(wire::Of<TermRun> auto& run) { return std::tie(run.first, run.term); }
+  static auto parts(wire::Of<ConfigurationFrame> auto& entry) { return std::tie(entry.index, entry.frame); }
+  static auto parts(wire::Of<Place> auto& place) { return std::tie(place.carrier, place.bytes); }
+  static auto parts(wire::Of<PlacedRun> auto& run) { return std::tie(run.entries.first, run.entries.last, run.place); }
+  static auto parts(wire::Of<PlacedPiece> auto& piece) { return std::tie(piece.snapshot, piece.offset, piece.place); }
+  static auto parts(wire::Of<SnapshotInfo> auto& info) { return std::tie(info.base, info.bytes, info.checksum); }
+  static auto parts(wire::Of<LogBase> auto& base) {
+    return std::tie(base.position, base.time, base.genesis, base.configuration);
+  }
+
+  static bool is_valid(wire::Of<Index> auto& index) { return index <= unknown_end.index; }
+  static bool is_valid(const PlacedRun& run) { return run.entries.first != Index() && !run.entries.empty(); }
+
+  template <class T>
+  static void put(ByteWriter& out, const std::shared_ptr<const T>& value) {
+    wire::put_field<ChangeFormat>(out, (value == nullptr ? Payload() : keel::encode(*value)).bytes());
+  }
+  template <class T>
+  static void take(ChangeReader& in, std::shared_ptr<const T>& value) {
+    const ByteView found = in.bytes(in.take<Length>());
+    if (found.empty()) return;
+    Result<T> decoded = std::get<Result<T> (*)(ByteView)>(std::tuple(&decode_genesis, &decode_configuration))(found);
+    in.require(decoded.has_value());
+    if (!decoded && decoded.error().code == ErrorCode::wrong_version) in.too_new = decoded.error();
+    if (decoded) value = std::make_shared<const T>(std::move(*decoded));
+  }
+};
+
+// Each returns the member's bit of the mask.
+bool put_member(ByteWriter& /*out*/, bool flag) { return flag; }
+template <class T>
+bool put_member(ByteWriter& out, const std::optional<T>& value) {
+  if (value) wire::put_field<ChangeFormat>(out, *value);
+  return value.has_value();
+}
+template <class T>
+bool put_member(ByteWriter& out, const std::vector<T>& list) {
+  if (!list.empty()) wire::put_field<ChangeFormat>(out, list);
+  return !list.empty();
+}
+
+void take_member(ChangeReader& /*in*/, bool& flag) { flag = true; }
+template <class T>
+void take_member(ChangeReader& in, std::optional<T>& value) {
+  wire::take_field<ChangeFormat>(in, value.emplace());
+}
+template <class T>
+void take_member(ChangeReader& in, std::vector<T>& list) {
+  wire::take_field<ChangeFormat>(in, list);
+}
+
+Change take_change(ChangeReader& in) {
+  Change change{.group = in.id<GroupId>()};
+  const std::bitset<16> mask(in.take<std::uint16_t>());
+  std::size_t bit = 0;
+  std::apply([&](auto&... each) { ((mask[bit++] ? take_member(in, each) : void()), ...); }, members_of(change));
+  return change;
+}
 
 }  // namespace
 
-void encode(const Change& change, std::vector<std::byte>& out) { ChangeWriter(out).change(change); }
+void encode(const Change& change, std::vector<std::byte>& out) {
+  ByteWriter writer(out);
+  writer.put(change.group);
+  const std::size_t mask_at = out.size();
+  writer.put(std::uint16_t{});
+  std::bitset<16> mask;
+  std::size_t bit = 0;
+  std::apply([&](const auto&... each) { ((mask[bit++] = put_member(writer, each)), ...); }, members_of(change));
+  store(out.data() + mask_at, static_cast<std::uint16_t>(mask.to_ulong()));
+}
 
 Payload encode(const Head& head, ByteView changes) {
   Payload payload = Payload::with_size(head_prefix_bytes + changes.size());
@@ -165,8 +127,8 @@ Result<Head> decode_head(ByteView bytes) {
   head.first = in.id<Index>();
   head.at = in.id<Index>();
   while (in.ok() && in.left() > 0)
-    head.changes.push_back(in.change());
-  if (const auto& error = in.too_new()) return std::unexpected(*error);
+    head.changes.push_back(take_change(in));
+  if (in.too_new) return std::unexpected(*in.too_new);
   if (!in.ok() || head.first > head.at) return fail(ErrorCode::corrupt, "malformed head in the log of the groups");
   return head;
 }
