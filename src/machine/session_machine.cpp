@@ -79,34 +79,6 @@ void read_table(const std::shared_ptr<SnapshotSource>& source, Completion<Bytes>
   });
 }
 
-class TableAndState final : public SnapshotSource {
- public:
-  TableAndState(Bytes table, std::unique_ptr<SnapshotSource> state)
-      : table_(std::move(table)), state_(std::move(state)) {}
-
-  void read(std::size_t max_bytes, Completion<Bytes> done) override {
-    if (given_ == table_.size()) return state_->read(max_bytes, std::move(done));
-    const auto piece = std::span(table_).subspan(given_, std::min(max_bytes, table_.size() - given_));
-    given_ += piece.size();
-    done(Bytes(piece.begin(), piece.end()));
-  }
-
- private:
-  const Bytes table_;
-  std::size_t given_ = 0;  // bytes of the table that were returned
-  std::unique_ptr<SnapshotSource> state_;
-};
-
-// What is left of a source whose beginning was read.
-class Rest final : public SnapshotSource {
- public:
-  explicit Rest(std::shared_ptr<SnapshotSource> source) : source_(std::move(source)) {}
-  void read(std::size_t max_bytes, Completion<Bytes> done) override { source_->read(max_bytes, std::move(done)); }
-
- private:
-  std::shared_ptr<SnapshotSource> source_;
-};
-
 }  // namespace
 
 bool begins_with_sessions(ByteView snapshot) {
@@ -228,7 +200,7 @@ void SessionMachine::take(Result<Replies> replies) {
 Result<std::unique_ptr<SnapshotSource>> SessionMachine::snapshot() {
   auto state = inner().snapshot();
   if (!state) return state;
-  return std::make_unique<TableAndState>(with_head(table_->save()), std::move(*state));
+  return prepend(with_head(table_->save()), std::move(*state));
 }
 
 std::optional<StateDigest> SessionMachine::quick_digest() const {
@@ -254,7 +226,7 @@ void SessionMachine::restore(std::unique_ptr<SnapshotSource> source, Index index
     auto loaded = table ? table_->load(*table) : std::unexpected(std::move(table).error());
     if (!loaded) return done(std::move(loaded));
     table_->loaded_at(index);
-    auto rest = std::make_unique<Rest>(all);
+    auto rest = remainder_of(all);
     if (durable_ == nullptr) return inner().restore(std::move(rest), index, std::move(done));
     durable_->restore_and_store(std::move(rest), index, table_->values(), std::move(done));
   });

@@ -70,31 +70,6 @@ class TimersAndState final : public SnapshotSource {
   Piece ready_;
 };
 
-// A source from which `taken` was read, with those bytes in front again. A read gets as much as it would have got without that.
-class WithBeginning final : public SnapshotSource {
- public:
-  WithBeginning(Piece taken, std::shared_ptr<SnapshotSource> rest) : taken_(std::move(taken)), rest_(std::move(rest)) {}
-
-  void read(std::size_t max_bytes, Completion<Piece> done) override {
-    if (taken_.empty()) return rest_->read(max_bytes, std::move(done));
-    if (max_bytes <= taken_.size()) {
-      const auto end = taken_.begin() + static_cast<std::ptrdiff_t>(max_bytes);
-      Piece piece(taken_.begin(), end);
-      taken_.erase(taken_.begin(), end);
-      return done(std::move(piece));
-    }
-    const std::size_t more = max_bytes - taken_.size();
-    rest_->read(more, [first = std::exchange(taken_, {}), done = std::move(done)](Result<Piece> piece) mutable {
-      if (piece) piece->insert(piece->begin(), first.begin(), first.end());
-      done(std::move(piece));
-    });
-  }
-
- private:
-  Piece taken_;
-  std::shared_ptr<SnapshotSource> rest_;
-};
-
 // Takes the body in pieces of any size.
 class TimersParser {
  public:
@@ -154,7 +129,7 @@ void load_timers_body(std::shared_ptr<TimerTable> table, const std::shared_ptr<S
       [parser, source, done = std::move(done)](Result<void> read) mutable {
         if (!read) return done(std::unexpected(std::move(read).error()));
         if (!parser->is_complete()) return done(malformed_timers());
-        done(std::make_unique<WithBeginning>(Piece(), source));
+        done(remainder_of(source));
       });
 }
 
@@ -188,7 +163,7 @@ void load_timers(std::shared_ptr<TimerTable> table, std::unique_ptr<SnapshotSour
                const auto size = read ? size_of_timers(*head) : std::unexpected(std::move(read).error());
                if (!size) return done(std::unexpected(size.error()));
                table->clear();
-               if (*size == 0) return done(std::make_unique<WithBeginning>(std::move(*head), source));
+               if (*size == 0) return done(put_back(std::move(*head), source));
                load_timers_body(std::move(table), source, *size - timers_head_size, std::move(done));
              });
 }

@@ -16,25 +16,11 @@ namespace {
 
 using SnapshotPiece = std::vector<std::byte>;
 
-// `rest`, after the head if there is one.
-class AfterSplitHead final : public SnapshotSource {
- public:
-  AfterSplitHead(std::optional<Index> last_split, std::shared_ptr<SnapshotSource> rest) : rest_(std::move(rest)) {
-    if (last_split) ByteWriter(head_).put(*last_split);
-  }
-
-  void read(std::size_t max_bytes, Completion<SnapshotPiece> done) override {
-    if (head_.empty()) return rest_->read(max_bytes, std::move(done));
-    const auto end = head_.begin() + static_cast<std::ptrdiff_t>(std::min(max_bytes, head_.size()));
-    SnapshotPiece piece(head_.begin(), end);
-    head_.erase(head_.begin(), end);
-    done(std::move(piece));
-  }
-
- private:
-  SnapshotPiece head_;
-  const std::shared_ptr<SnapshotSource> rest_;
-};
+std::unique_ptr<SnapshotSource> with_split_head(Index last_split, std::unique_ptr<SnapshotSource> rest) {
+  SnapshotPiece head;
+  ByteWriter(head).put(last_split);
+  return prepend(std::move(head), std::move(rest));
+}
 
 }  // namespace
 
@@ -193,7 +179,7 @@ void SplitMachine::call_split(const std::shared_ptr<Batch>& batch, const Origin&
   });
   if (state) {
     stack_->source.hand_in(std::move(*state));
-    state = std::make_unique<AfterSplitHead>(Index(), inner().snapshot().value());
+    state = with_split_head(Index(), inner().snapshot().value());
   } else {
     attempt.result = std::unexpected(state.error());
     if (!attempt.is_unchanged && !nursery_.counts_refusals()) return end_part(batch, std::unexpected(state.error()));
@@ -247,7 +233,7 @@ void SplitMachine::use_node_executor(Executor* executor) {
 Result<std::unique_ptr<SnapshotSource>> SplitMachine::snapshot() {
   auto state = inner().snapshot();
   if (!state) return state;
-  return std::make_unique<AfterSplitHead>(last_split_, std::move(*state));
+  return with_split_head(last_split_, std::move(*state));
 }
 
 void SplitMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
@@ -256,7 +242,7 @@ void SplitMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, 
                  [this, all, index, done = std::move(done)](const Result<SnapshotPiece>& head) mutable {
                    if (!head) return done(std::unexpected(head.error()));
                    last_split_ = ByteReader(*head).id<Index>();
-                   inner().restore(std::make_unique<AfterSplitHead>(std::nullopt, all), index, std::move(done));
+                   inner().restore(remainder_of(all), index, std::move(done));
                  });
 }
 

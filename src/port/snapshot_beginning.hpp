@@ -1,3 +1,9 @@
+// Each wrapper of a state machine puts its own bytes before the snapshot of the machine below it. From the first byte on:
+//
+//   timers          only if there are any       TimerMachine
+//   the last split  only in a group of a Host   SplitMachine
+//   sessions        only with sessions          SessionMachine
+//   the state       of the user's machine
 #pragma once
 
 #include <cstddef>
@@ -8,6 +14,17 @@
 #include "keel/port/state_machine.hpp"
 
 namespace keel {
+
+// A source with these bytes before those of `rest`. No read returns bytes of both.
+[[nodiscard]] std::unique_ptr<SnapshotSource> prepend(std::vector<std::byte> bytes,
+                                                      std::shared_ptr<SnapshotSource> rest);
+// The same for bytes that were read from `rest`. Each read gets as much as it would have got without that.
+[[nodiscard]] std::unique_ptr<SnapshotSource> put_back(std::vector<std::byte> bytes,
+                                                       std::shared_ptr<SnapshotSource> rest);
+// What is left of a source whose beginning was read.
+[[nodiscard]] inline std::unique_ptr<SnapshotSource> remainder_of(std::shared_ptr<SnapshotSource> source) {
+  return prepend({}, std::move(source));
+}
 
 // Like `read_snapshot`, but stops after `size` bytes. The source continues after them.
 void read_up_to(std::shared_ptr<SnapshotSource> source, std::uint64_t size,

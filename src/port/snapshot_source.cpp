@@ -73,7 +73,42 @@ class Reading : public std::enable_shared_from_this<Reading> {
   bool was_answered_ = false;  // before it returned
 };
 
+class PrefixedSource final : public SnapshotSource {
+ public:
+  using Piece = std::vector<std::byte>;
+
+  PrefixedSource(Piece prefix, std::shared_ptr<SnapshotSource> rest, bool fills_reads)
+      : prefix_(std::move(prefix)), rest_(std::move(rest)), fills_reads_(fills_reads) {}
+
+  void read(std::size_t max_bytes, Completion<Piece> done) override {
+    if (unread_.empty()) return rest_->read(max_bytes, std::move(done));
+    const ByteView taken = unread_.first(std::min(max_bytes, unread_.size()));
+    unread_ = unread_.subspan(taken.size());
+    Piece first(taken.begin(), taken.end());
+    if (!fills_reads_ || taken.size() == max_bytes) return done(std::move(first));
+    rest_->read(max_bytes - taken.size(),
+                [first = std::move(first), done = std::move(done)](Result<Piece> piece) mutable {
+                  if (piece) piece->insert(piece->begin(), first.begin(), first.end());
+                  done(std::move(piece));
+                });
+  }
+
+ private:
+  const Piece prefix_;
+  ByteView unread_ = prefix_;
+  const std::shared_ptr<SnapshotSource> rest_;
+  const bool fills_reads_;
+};
+
 }  // namespace
+
+std::unique_ptr<SnapshotSource> prepend(std::vector<std::byte> bytes, std::shared_ptr<SnapshotSource> rest) {
+  return std::make_unique<PrefixedSource>(std::move(bytes), std::move(rest), false);
+}
+
+std::unique_ptr<SnapshotSource> put_back(std::vector<std::byte> bytes, std::shared_ptr<SnapshotSource> rest) {
+  return std::make_unique<PrefixedSource>(std::move(bytes), std::move(rest), true);
+}
 
 std::unique_ptr<SnapshotSource> make_snapshot_source(std::move_only_function<Result<std::string>()> next) {
   return std::make_unique<PieceSource>(std::move(next));
