@@ -315,6 +315,19 @@ foreach(source IN LISTS sources)
   set_tests_properties(fuzz_${name}.corpus PROPERTIES TIMEOUT 120)
 endforeach()
 
+# keel_example(<name> <folder> [THROUGH <command>...] [OPTIONS <for CMake>...]): builds against `prefix`, and runs its tests.
+function(keel_example name folder)
+  cmake_parse_arguments(ARG "" "" "THROUGH;OPTIONS" ${ARGN})
+  add_test(NAME example_${name}
+           COMMAND ${ARG_THROUGH}
+                   ${CMAKE_CTEST_COMMAND} --build-and-test "${folder}" "${PROJECT_BINARY_DIR}/examples/${name}"
+                   --build-generator ${CMAKE_GENERATOR} --build-options ${ARG_OPTIONS}
+                   -DCMAKE_PREFIX_PATH=${prefix} -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER} -DCMAKE_BUILD_TYPE=None
+                   --test-command ${CMAKE_CTEST_COMMAND} --output-on-failure --no-tests=error)
+  set_tests_properties(example_${name} PROPERTIES FIXTURES_REQUIRED install_tree FIXTURES_SETUP example_${name}
+                                                  RESOURCE_LOCK ports_of_${name} SKIP_RETURN_CODE 77 TIMEOUT 300 COST 8)
+endfunction()
+
 # Each example is a separate project that uses an installed Keel, as a user's project would.
 file(GLOB examples CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/examples/*/CMakeLists.txt")
 list(FILTER examples EXCLUDE REGEX "/examples/(c|cpp17)/CMakeLists.txt$")  # the test `languages` builds these
@@ -340,17 +353,11 @@ if(examples AND NOT KEEL_SANITIZE)
     set_tests_properties(pkg_config_sqlite PROPERTIES FIXTURES_REQUIRED example_bank TIMEOUT 300)
   endif()
   include(install/transports.cmake)
+  list(FILTER examples EXCLUDE REGEX "/examples/transports/")
   foreach(example IN LISTS examples)
     cmake_path(GET example PARENT_PATH folder)
     cmake_path(GET folder FILENAME name)
-    add_test(NAME example_${name}
-             COMMAND ${turn_of_${name}}
-                     ${CMAKE_CTEST_COMMAND} --build-and-test "${folder}" "${PROJECT_BINARY_DIR}/examples/${name}"
-                     --build-generator ${CMAKE_GENERATOR} --build-options
-                     -DCMAKE_PREFIX_PATH=${prefix} -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER} -DCMAKE_BUILD_TYPE=None
-                     --test-command ${CMAKE_CTEST_COMMAND} --output-on-failure --no-tests=error)
-    set_tests_properties(example_${name} PROPERTIES FIXTURES_REQUIRED install_tree FIXTURES_SETUP example_${name}
-                                                    RESOURCE_LOCK ports_of_${name} SKIP_RETURN_CODE 77 TIMEOUT 300 COST 8)
+    keel_example(${name} "${folder}")
   endforeach()
   if(TARGET keelctl)  # the install tree has neither it nor the Python package
     set_property(TEST example_tutorial PROPERTY ENVIRONMENT_MODIFICATION
