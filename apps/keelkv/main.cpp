@@ -22,7 +22,7 @@ void fill_standard_descriptors() {
   }
 }
 
-int run(keelkv::KvSettings settings, keelkv::LineWriter& errors) {
+int run(keelkv::KvSettings settings, keel::LineWriter& errors) {
   keelkv::KvProcess process(std::move(settings), errors);
   if (const auto started = process.start(); !started) {
     const keel::ErrorCode why = started.error().code;
@@ -32,7 +32,7 @@ int run(keelkv::KvSettings settings, keelkv::LineWriter& errors) {
     const bool disk = why == keel::ErrorCode::storage_failed || why == keel::ErrorCode::corrupt;
     return disk ? keelkv::exit_status::disk_error : keelkv::exit_status::cannot_start;
   }
-  keelkv::LineWriter output(keelkv::copy_of_descriptor(STDOUT_FILENO));
+  keel::LineWriter output(keel::copy_of_descriptor(STDOUT_FILENO));
   output.write(process.ready_line());
   return process.run();
 }
@@ -48,10 +48,10 @@ int main(int argc, char** argv) {
     std::fputs(settings.error().text.c_str(), stdout);
     return 0;
   }
-  keelkv::LineWriter errors(keelkv::copy_of_descriptor(STDERR_FILENO), {.gap = [](std::uint64_t dropped) {
-                              return fmt::format("keelkv: {} log lines dropped here: standard error is read too slowly",
-                                                 dropped);
-                            }});
+  keel::LineWriter errors(keel::copy_of_descriptor(STDERR_FILENO), {.gap = [](std::uint64_t dropped) {
+                            return fmt::format("keelkv: {} log lines dropped here: standard error is read too slowly",
+                                               dropped);
+                          }});
   if (!settings) {
     errors.write(settings.error().text);
     return settings.error().status;

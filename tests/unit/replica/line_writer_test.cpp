@@ -1,4 +1,4 @@
-#include "keelkv/server/line_writer.hpp"
+#include "events/line_writer.hpp"
 
 #include <fcntl.h>
 #include <unistd.h>
@@ -10,7 +10,7 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-namespace keelkv {
+namespace keel {
 namespace {
 
 class LineWriterTest : public testing::Test {
@@ -95,4 +95,4 @@ TEST_F(LineWriterTest, WaitsWhereSomebodyElseMadeThePipeNonBlocking) {
 }
 
 }  // namespace
-}  // namespace keelkv
+}  // namespace keel

@@ -1,4 +1,4 @@
-#include "keelkv/server/line_writer.hpp"
+#include "events/line_writer.hpp"
 
 #include <fcntl.h>
 #include <poll.h>
@@ -8,12 +8,14 @@
 #include <cerrno>
 #include <condition_variable>
 #include <mutex>
-#include <thread>
+#include <system_error>
 #include <utility>
 
 #include <climits>
 
-namespace keelkv {
+#include "port/thread.hpp"
+
+namespace keel {
 
 namespace {
 
@@ -44,15 +46,20 @@ int write_whole(int descriptor, std::string_view bytes) {
 }  // namespace
 
 struct LineWriter::Queue {
-  Queue(int descriptor, std::function<void()> before_write)
-      : descriptor(descriptor), before_write(std::move(before_write)) {}
+  Queue(int descriptor, std::function<void()> before_write, bool is_borrowed)
+      : descriptor(descriptor), is_borrowed(is_borrowed), before_write(std::move(before_write)) {}
   ~Queue() {
-    if (descriptor >= 0) ::close(descriptor);
+    if (descriptor >= 0 && !is_borrowed) ::close(descriptor);
   }
   Queue(const Queue&) = delete;
   Queue& operator=(const Queue&) = delete;
 
+  // If the program has closed standard error, its number may now be a segment of the log. Keel's descriptors are close-on-exec,
+  // and an inherited one cannot be.
+  [[nodiscard]] bool is_replaced() const { return is_borrowed && ::fcntl(descriptor, F_GETFD) != 0; }
+
   const int descriptor;
+  const bool is_borrowed;
   const std::function<void()> before_write;
 
   std::mutex mutex;  // protects the members below
@@ -61,53 +68,61 @@ struct LineWriter::Queue {
   std::size_t taken = 0;  // bytes that the thread has taken and not written yet
   int error = 0;
   bool ending = false;
-  bool ended = false;
+  bool has_thread = false;
 };
 
 LineWriter::LineWriter(int descriptor, LineWriterOptions options)
     : max_waiting_(options.max_waiting),
       patience_(options.patience),
       gap_(std::move(options.gap)),
-      queue_(std::make_shared<Queue>(descriptor, std::move(options.before_write))) {
-  std::thread([queue = queue_] { run(*queue); }).detach();
-}
+      queue_(std::make_shared<Queue>(descriptor, std::move(options.before_write), options.is_borrowed)) {}
 
 LineWriter::~LineWriter() {
   if (unreported_ > 0 && gap_) put(gap_(unreported_), true);
   std::unique_lock lock(queue_->mutex);
   queue_->ending = true;
   queue_->changed.notify_all();
-  queue_->changed.wait_for(lock, patience_, [this] { return queue_->ended; });
+  queue_->changed.wait_for(lock, patience_, [this] { return !queue_->has_thread; });
 }
 
 void LineWriter::run(Queue& queue) {
   std::unique_lock lock(queue.mutex);
   while (true) {
-    queue.changed.wait(lock, [&] { return queue.ending || !queue.waiting.empty(); });
+    queue.changed.wait(lock, [&] { return queue.ending || queue.is_borrowed || !queue.waiting.empty(); });
     if (queue.waiting.empty()) break;
     const std::string lines = std::exchange(queue.waiting, {});
     queue.taken = lines.size();
     lock.unlock();
     if (queue.before_write) queue.before_write();
-    int error = 0;
     for (std::string_view left = lines; !left.empty();) {
       const std::string_view piece = next_piece(left);
-      if (const int failed = write_whole(queue.descriptor, piece); failed != 0) error = failed;
+      const int error = queue.is_replaced() ? EBADF : write_whole(queue.descriptor, piece);
       left.remove_prefix(piece.size());
+      const std::lock_guard progress(queue.mutex);
+      queue.taken = left.size();
+      if (error != 0) queue.error = error;
     }
     lock.lock();
-    queue.taken = 0;
-    if (error != 0) queue.error = error;
   }
-  queue.ended = true;
+  queue.has_thread = false;
   queue.changed.notify_all();
+}
+
+// The caller holds the mutex.
+bool LineWriter::start_writing() {
+  try {
+    if (!queue_->has_thread) start_thread([queue = queue_] { run(*queue); }).detach();
+  } catch (const std::system_error&) {
+    return false;
+  }
+  return queue_->has_thread = true;
 }
 
 bool LineWriter::put(std::string_view line, bool always) {
   {
     const std::lock_guard lock(queue_->mutex);
     const std::size_t size = queue_->taken + queue_->waiting.size() + line.size() + 1;
-    if (!always && size > max_waiting_) return false;
+    if ((!always && size > max_waiting_) || !start_writing()) return false;
     queue_->waiting.append(line).append(1, '\n');
   }
   queue_->changed.notify_all();
@@ -124,7 +139,10 @@ bool LineWriter::put_with_gap(std::string_view line, bool always) {
 }
 
 void LineWriter::write(std::string_view line) {
-  if (put_with_gap(line, false)) return;
+  if (!put_with_gap(line, false)) drop();
+}
+
+void LineWriter::drop() {
   ++dropped_;
   ++unreported_;
 }
@@ -138,4 +156,4 @@ int LineWriter::error() const {
 
 int copy_of_descriptor(int descriptor) { return ::fcntl(descriptor, F_DUPFD_CLOEXEC, 0); }
 
-}  // namespace keelkv
+}  // namespace keel

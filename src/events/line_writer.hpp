@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-namespace keelkv {
+namespace keel {
 
 struct LineWriterOptions {
   std::size_t max_waiting = 1u << 20;  // bytes of unwritten lines; beyond this, lines are dropped
@@ -17,6 +17,8 @@ struct LineWriterOptions {
   // Creates the line that replaces dropped ones. Called from `write` and from the destructor.
   std::function<std::string(std::uint64_t dropped)> gap = {};
   std::function<void()> before_write = {};  // called on the writing thread; for tests
+  // The descriptor is the standard error of a program that embeds Keel. It is not closed, and the thread exists only while lines wait.
+  bool is_borrowed = false;
 };
 
 // Writes lines to a descriptor from its own thread, so that the caller never waits for a slow reader: a pipe that is
@@ -26,7 +28,7 @@ struct LineWriterOptions {
 // Not thread-safe: call it from one thread.
 class LineWriter {
  public:
-  // Takes ownership of the descriptor. -1: nothing is written.
+  // Takes ownership of the descriptor, unless it is borrowed. -1: nothing is written.
   explicit LineWriter(int descriptor, LineWriterOptions options = {});
   // Returns when everything is written or `patience` has passed. A thread that is still blocked then is abandoned and
   // ends with the process.
@@ -36,6 +38,8 @@ class LineWriter {
 
   // `line` has no line end.
   void write(std::string_view line);
+  // Counts a line that the caller has dropped.
+  void drop();
   // For a line that must not be dropped even if the buffer is full. Only for lines that are written once per run.
   void write_always(std::string_view line);
 
@@ -46,6 +50,7 @@ class LineWriter {
  private:
   struct Queue;
   static void run(Queue& queue);
+  bool start_writing();
   bool put(std::string_view line, bool always);
   bool put_with_gap(std::string_view line, bool always);
 
@@ -60,4 +65,4 @@ class LineWriter {
 // A duplicate of standard output or standard error; -1 if it is closed.
 [[nodiscard]] int copy_of_descriptor(int descriptor);
 
-}  // namespace keelkv
+}  // namespace keel
