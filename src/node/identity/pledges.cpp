@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "node/repair/repair.hpp"
+#include "raft/sole_voter.hpp"
 
 namespace keel {
 namespace {
@@ -71,6 +71,8 @@ Pledges unpack(const StoredPledges& stored, std::uint32_t starts, LogPosition& a
   }
   return pledges;
 }
+
+bool is_alone(const Raft& raft) { return !raft.lacks_entries() && !raft.doubt() && is_sole_voter(raft); }
 
 Pledges pledges_of(const Raft& raft, const Pledges& recorded, bool has_met_others) {
   return {.doubt = raft.doubt(),

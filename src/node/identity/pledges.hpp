@@ -19,12 +19,12 @@ struct Pledges {
   bool operator==(const Pledges&) const = default;
 };
 
-// Pledges as they are stored. The notes have no field for them, and version 0.2 reads no others. So they take the place of
+// The stored form. The notes have no field for it, and version 0.2 reads no others. So it takes the place of
 // a peer with the id 0, which that version keeps and never uses.
 struct StoredPledges {
   std::uint64_t doubted_term = 0;
   std::uint32_t starts =
-      0;  // Notes::starts: if that differs, version 0.2 has run since, and the pledges are out of date
+      0;  // Notes::starts: if that differs, version 0.2 has run since, and this record is out of date
   std::uint32_t bits =
       0;  // 0 to 15: the longest promise in ms; 16: it is set; 17: alone; 18, 19: the LogEnd; 20, 21: distrust
   // With LogEnd::lost, Notes::acknowledged is stored as the end of the doubted term, which version 0.2 understands. This is
@@ -36,7 +36,11 @@ struct StoredPledges {
 [[nodiscard]] StoredPledges pack(const Pledges& pledges, std::uint32_t starts, LogPosition& acknowledged);
 [[nodiscard]] Pledges unpack(const StoredPledges& stored, std::uint32_t starts, LogPosition& acknowledged);
 
-// The pledges that must be on record for this Raft now, given those that are. `has_met_others`: the notes name a peer.
+// Whether the node is a majority by itself, so that no other has everything that it acknowledged. The members in a log that
+// was cut back say nothing about that.
+[[nodiscard]] bool is_alone(const Raft& raft);
+
+// What must be on record for this Raft now, given what is. `has_met_others`: the notes name a peer.
 [[nodiscard]] Pledges pledges_of(const Raft& raft, const Pledges& recorded, bool has_met_others);
 
 }  // namespace keel

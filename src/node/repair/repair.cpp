@@ -114,8 +114,6 @@ std::vector<Index> take_replaceable(FoundLog& found) {
   return damaged;
 }
 
-bool is_alone(const Raft& raft) { return !raft.lacks_entries() && !raft.doubt() && is_sole_voter(raft); }
-
 Error lost_for_good(Error damage) {
   damage.message += "; treat this node's data as lost (docs/guide/troubleshooting.md)";
   return damage;

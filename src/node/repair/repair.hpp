@@ -48,10 +48,6 @@ Result<void> recall_pledges(FoundLog& found, const Notes& notes, NodeId self, In
 // The damaged entries that copies from peers are to replace, which the log then keeps. Empty if there are too many.
 [[nodiscard]] std::vector<Index> take_replaceable(FoundLog& found);
 
-// Whether the node is a majority by itself, so that no other has everything that it acknowledged. The members in a log that
-// was cut back say nothing about that.
-[[nodiscard]] bool is_alone(const Raft& raft);
-
 // The error for a node that cannot be repaired by its peers.
 [[nodiscard]] Error lost_for_good(Error damage);
 
