@@ -5,7 +5,7 @@ find_package(CLI11 REQUIRED)
 find_package(Boost 1.81 REQUIRED COMPONENTS json)
 get_property(layers GLOBAL PROPERTY KEEL_LAYERS)
 
-# What several programs share. They may also use the private headers of src/base.
+# What several programs share. They may also use the private headers of src/core/base.
 file(GLOB sources CONFIGURE_DEPENDS "common/*.cpp")
 add_library(app_common STATIC ${sources})
 target_include_directories(app_common PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}" "${PROJECT_SOURCE_DIR}/src")

@@ -1,11 +1,11 @@
-# keel_layer(<name> [FOLDERS <folders>...] [WITHOUT <folder>] [USES <layers below>...] [LINKS <targets>...])
+# keel_layer(<name> FOLDERS <folders>... [WITHOUT <folder>] [USES <layers below>...] [LINKS <targets>...])
 #
 # Defines the library keel_<name> (alias keel::<name>) from include/keel/<name>/ (or include/keel/<name>.hpp) and
-# src/<name>/, and from the other FOLDERS of src/, but WITHOUT one of their subfolders. It is shared with BUILD_SHARED_LIBS.
+# these FOLDERS of src/, but WITHOUT one of their subfolders. It is shared with BUILD_SHARED_LIBS.
 # Within another project, it is built only if a target links it. Private headers are included as "<folder>/file.hpp".
 function(keel_layer name)
   cmake_parse_arguments(ARG "" "WITHOUT" "FOLDERS;USES;LINKS" ${ARGN})
-  set(patterns ${name} ${ARG_FOLDERS})
+  set(patterns ${ARG_FOLDERS})
   list(TRANSFORM patterns REPLACE ".+" "${PROJECT_SOURCE_DIR}/src/\\0/*.cpp")
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${patterns})
   if(ARG_WITHOUT)
@@ -82,12 +82,12 @@ endfunction()
 
 # Private settings of single layers.
 function(keel_own_details)
-  target_include_directories(keel_wire PUBLIC $<BUILD_INTERFACE:${KEEL_XXHASH_INCLUDE}>)  # for src/wire/checksum.hpp
-  keel_unit_of_hosts(keel_storage storage/shared)
+  target_include_directories(keel_wire PUBLIC $<BUILD_INTERFACE:${KEEL_XXHASH_INCLUDE}>)  # for src/core/wire/checksum.hpp
+  keel_unit_of_hosts(keel_storage stores/storage/shared)
   if(KEEL_WITH_ASIO)
-    keel_unit_of_hosts(keel_replica multi)
-    keel_embed(keel_replica host/page.hpp keel "${PROJECT_SOURCE_DIR}/src/host/page" admin_page=admin.html)
-    set_source_files_properties("${PROJECT_SOURCE_DIR}/src/admin/json_value.cpp" PROPERTIES
+    keel_unit_of_hosts(keel_replica server/multi)
+    keel_embed(keel_replica server/ports/page.hpp keel "${PROJECT_SOURCE_DIR}/src/server/ports/page" admin_page=admin.html)
+    set_source_files_properties("${PROJECT_SOURCE_DIR}/src/server/admin/json_value.cpp" PROPERTIES
                                 SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
     math(EXPR KEEL_BOOST_VERSION "${Boost_VERSION_MAJOR} * 100000 + ${Boost_VERSION_MINOR} * 100 + ${Boost_VERSION_PATCH}")
     set(generated "${PROJECT_BINARY_DIR}/generated/include")

@@ -1,4 +1,4 @@
-# tests/unit/<layer or app>/  -> unit_<name>      one layer at a time
+# tests/unit/.../<name>/      -> unit_<name>      one layer or app at a time, in the folders of src/
 # tests/scenario/             -> scenario         chosen messages in the simulator
 # tests/sim/                  -> sim_tests        random runs in the simulator
 # tests/process/              -> process_tests    real processes, two tests at a time
@@ -111,10 +111,11 @@ function(keel_target_of name variable)
   set(${variable} ${found} PARENT_SCOPE)
 endfunction()
 
-file(GLOB unit_folders CONFIGURE_DEPENDS LIST_DIRECTORIES true "unit/*")
+file(GLOB unit_folders RELATIVE "${CMAKE_CURRENT_SOURCE_DIR}" CONFIGURE_DEPENDS "unit/*" "unit/*/*")
+list(FILTER unit_folders EXCLUDE REGEX "[.]")
 foreach(folder IN LISTS unit_folders)
   cmake_path(GET folder FILENAME name)
-  keel_sources(sources unit/${name})
+  keel_sources(sources ${folder})
   keel_target_of(${name} links)
   if(name STREQUAL "net")  # a folder of two libraries
     set(links keel_asio)

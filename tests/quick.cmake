@@ -6,20 +6,22 @@
 #   left_out_apps      programs that are not built
 #   run_as_one         programs whose tests run in one process, because starting it takes longer than most of them
 
+set(unit "unit/([a-z]+/)?")
+
 # These have neither threads nor bytes from outside, or the random runs go through the same code.
-set(left_out_sources "unit/(base|common|raft|port|sim|layers|keel-[a-z]+|keelctl)/" "scenario/")
+set(left_out_sources "${unit}(base|common|raft|port|sim|layers|keel-[a-z]+|keelctl)/" "scenario/")
 set(run_as_one unit_guarantees unit_wire unit_node unit_jobs unit_storage unit_keelkv unit_client unit_rocksdb unit_lmdb)
 
 if(KEEL_SANITIZE MATCHES "thread")
   list(APPEND left_out_sources
        # Only one thread.
-       "sim/" "fuzz/" "unit/(wire|node|jobs|client|access|guarantees|history|shared|timers)/" "unit/(background|multi)/virtual_"
-       "unit/follow/(executed|hosts|node)_" "unit/multi/group_world_"
-       "unit/storage/(content_store|data_directory|log_check|memory|posix_io|sim_disk|snapshot|wal)_"
-       "unit/asio/(limited_log|message_reader|stream_corpus|tcp_(bytes|conformance|options|refusal|silence))_"
-       "unit/replica/(admin_request|admin_texts|cluster_watch|recover|report)_"
+       "sim/" "fuzz/" "${unit}(wire|node|jobs|client|access|guarantees|history|shared|timers)/[^/]*$" "${unit}(background|multi)/virtual_"
+       "unit/client/follow/(executed|hosts|node)_" "unit/server/multi/group_world_"
+       "unit/stores/storage/(content_store|data_directory|log_check|memory|posix_io|sim_disk|snapshot|wal)_"
+       "unit/runtime/asio/(limited_log|message_reader|stream_corpus|tcp_(bytes|conformance|options|refusal|silence))_"
+       "unit/server/replica/(admin_request|admin_texts|cluster_watch|recover|report)_"
        # The same threads as in the other tests of this store.
-       "unit/sqlite/sqlite_crash_")
+       "unit/stores/sqlite/sqlite_crash_")
   set(left_out_tests "Sim*" "PosixDiskLarge*" "*.TooManyBytesAreRefusedByName")
 
   # Of the simulator, the remaining tests need only the disk.
@@ -34,14 +36,14 @@ else()
        # The same server with other networks, directories or clients.
        "process/keelkv_(directory|network|log|clients)_" "process/(name_server|routed_cluster)"
        # Crashes of databases, whose libraries are not instrumented.
-       "process/(host|store)_power_" "unit/(rocksdb|sqlite)/[a-z]+_crash_"
+       "process/(host|store)_power_" "${unit}(rocksdb|sqlite)/[a-z]+_crash_"
        # A flipped bit at every byte; the fuzzers and the random runs damage files too.
        "sim/damage_")
   # CI runs half of the rest, by turns. The variable counts when the tree is configured.
   if("$ENV{KEEL_ASAN_TURN}" STREQUAL "0")
-    list(APPEND left_out_sources "unit/(backup|jobs|keelkv|lmdb|node|rocksdb|sqlite|timers|wire)/" "sim/" "fuzz/[l-z]")
+    list(APPEND left_out_sources "${unit}(backup|jobs|keelkv|lmdb|node|rocksdb|sqlite|timers|wire)/" "sim/" "fuzz/[l-z]")
   elseif("$ENV{KEEL_ASAN_TURN}" STREQUAL "1")
-    list(APPEND left_out_sources "unit/(access|asio|background|client|follow|guarantees|history|multi|net|replica|shared|storage)/" "process/" "fuzz/[a-k]")
+    list(APPEND left_out_sources "${unit}(access|asio|background|client|follow|guarantees|history|multi|net|replica|shared|storage)/" "process/" "fuzz/[a-k]")
   endif()
   set(left_out_tests
       # They repeat a few lines up to a limit or for a long time.

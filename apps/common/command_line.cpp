@@ -12,11 +12,11 @@
 
 #include <fmt/format.h>
 
-#include "base/text.hpp"
-#include "base/units.hpp"
-#include "base/words.hpp"
 #include "common/command_words.hpp"
 #include "common/paths.hpp"
+#include "core/base/text.hpp"
+#include "core/base/units.hpp"
+#include "core/base/words.hpp"
 
 namespace keel::apps {
 namespace {

@@ -9,10 +9,10 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/text.hpp"
-#include "base/units.hpp"
-#include "base/words.hpp"
 #include "common/command_line.hpp"
+#include "core/base/text.hpp"
+#include "core/base/units.hpp"
+#include "core/base/words.hpp"
 
 namespace keel::apps {
 namespace {

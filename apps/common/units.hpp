@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-#include "base/units.hpp"
+#include "core/base/units.hpp"
 
 namespace keel::apps {
 

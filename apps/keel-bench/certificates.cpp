@@ -2,9 +2,9 @@
 
 #include <fstream>
 
-#include "tls/authority.hpp"
-#include "tls/blocking.hpp"
-#include "tls/directory.hpp"
+#include "runtime/tls/authority.hpp"
+#include "runtime/tls/blocking.hpp"
+#include "runtime/tls/directory.hpp"
 
 namespace bench {
 

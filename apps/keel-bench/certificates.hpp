@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "tls/context.hpp"
+#include "runtime/tls/context.hpp"
 
 namespace bench {
 

@@ -17,7 +17,7 @@
 #include <utility>
 
 #include "keel-bench/interrupt.hpp"
-#include "tls/blocking.hpp"
+#include "runtime/tls/blocking.hpp"
 
 namespace bench {
 

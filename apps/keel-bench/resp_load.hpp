@@ -7,7 +7,7 @@
 
 #include "keel-bench/stats.hpp"
 #include "keel/base/error.hpp"
-#include "tls/context.hpp"
+#include "runtime/tls/context.hpp"
 
 namespace bench {
 

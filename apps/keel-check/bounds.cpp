@@ -1,7 +1,7 @@
 #include "bounds.hpp"
 
-#include "base/text.hpp"
 #include "common/units.hpp"
+#include "core/base/text.hpp"
 
 namespace keel::check {
 namespace {

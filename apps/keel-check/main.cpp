@@ -118,8 +118,9 @@ void print(const Bounds& bounds, const Outcome& outcome) {
       return fmt::print("not finished: time limit reached; no violation within {} steps from the start\n", end.depth);
     case Ending::violated: break;
   }
-  fmt::print("\nVIOLATION, reached by this shortest scenario:\n\n{}\nAs a test, for a file in tests/unit/raft/:\n\n{}",
-             describe_steps(outcome), as_test(bounds, outcome));
+  fmt::print(
+      "\nVIOLATION, reached by this shortest scenario:\n\n{}\nAs a test, for a file in tests/unit/core/raft/:\n\n{}",
+      describe_steps(outcome), as_test(bounds, outcome));
 }
 
 int status_of(Ending ending) {

@@ -7,14 +7,14 @@
 #include <boost/json/parse.hpp>
 #include <fmt/format.h>
 
-#include "admin/refusal.hpp"
-#include "base/text.hpp"
-#include "base/words.hpp"
 #include "client/credentials.hpp"
 #include "common/option_names.hpp"
+#include "core/base/text.hpp"
+#include "core/base/words.hpp"
 #include "keelctl/output.hpp"
 #include "keelkv/config/addresses.hpp"
-#include "tls/blocking.hpp"
+#include "runtime/tls/blocking.hpp"
+#include "server/admin/refusal.hpp"
 
 namespace keelctl {
 

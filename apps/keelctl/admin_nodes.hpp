@@ -11,10 +11,10 @@
 #include <CLI/CLI.hpp>
 #include <boost/json/object.hpp>
 
-#include "base/token_file.hpp"
+#include "core/base/token_file.hpp"
 #include "keel/replica/admin_client.hpp"
 #include "keel/replica/report.hpp"
-#include "net/address.hpp"
+#include "runtime/net/address.hpp"
 
 namespace keelctl {
 

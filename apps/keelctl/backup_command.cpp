@@ -7,9 +7,9 @@
 
 #include <fmt/format.h>
 
-#include "base/words.hpp"
 #include "client/credentials.hpp"
 #include "common/command_line.hpp"
+#include "core/base/words.hpp"
 #include "keel/raft/configuration.hpp"
 #include "keel/replica/backup.hpp"
 #include "keelctl/admin_nodes.hpp"
@@ -19,7 +19,7 @@
 #include "keelkv/config/settings.hpp"
 #include "keelkv/data/numbers.hpp"
 #include "keelkv/resp/resp_client.hpp"
-#include "tls/blocking.hpp"
+#include "runtime/tls/blocking.hpp"
 
 namespace keelctl {
 namespace {

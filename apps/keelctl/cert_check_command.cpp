@@ -5,16 +5,16 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/units.hpp"
 #include "common/option_names.hpp"
+#include "core/base/units.hpp"
 #include "keel/base/json.hpp"
 #include "keelctl/cert_directory.hpp"
 #include "keelctl/cert_values.hpp"
 #include "keelctl/commands.hpp"
 #include "keelctl/output.hpp"
-#include "tls/blocking.hpp"
-#include "tls/directory.hpp"
-#include "tls/file_text.hpp"
+#include "runtime/tls/blocking.hpp"
+#include "runtime/tls/directory.hpp"
+#include "runtime/tls/file_text.hpp"
 
 namespace keelctl {
 namespace {

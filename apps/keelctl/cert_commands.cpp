@@ -2,15 +2,15 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/text.hpp"
-#include "base/words.hpp"
 #include "common/command_line.hpp"
+#include "core/base/text.hpp"
+#include "core/base/words.hpp"
 #include "keelctl/cert_directory.hpp"
 #include "keelctl/cert_values.hpp"
 #include "keelctl/commands.hpp"
 #include "keelctl/output.hpp"
 #include "keelkv/config/settings.hpp"
-#include "tls/context.hpp"
+#include "runtime/tls/context.hpp"
 
 namespace keelctl {
 namespace {

@@ -7,9 +7,9 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/text.hpp"
+#include "core/base/text.hpp"
 #include "keelctl/cert_values.hpp"
-#include "tls/blocking.hpp"
+#include "runtime/tls/blocking.hpp"
 
 namespace keelctl {
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "keelctl/key_files.hpp"
-#include "tls/authority.hpp"
+#include "runtime/tls/authority.hpp"
 
 namespace keelctl {
 

@@ -3,14 +3,14 @@
 
 #include <fmt/format.h>
 
-#include "base/text.hpp"
 #include "common/command_line.hpp"
+#include "core/base/text.hpp"
 #include "keel/base/json.hpp"
 #include "keelctl/admin_nodes.hpp"
 #include "keelctl/cert_directory.hpp"
 #include "keelctl/commands.hpp"
 #include "keelctl/output.hpp"
-#include "tls/context.hpp"
+#include "runtime/tls/context.hpp"
 
 namespace keelctl {
 namespace {

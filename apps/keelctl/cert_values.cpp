@@ -5,11 +5,11 @@
 
 #include <fmt/format.h>
 
-#include "base/text.hpp"
-#include "base/units.hpp"
-#include "base/words.hpp"
-#include "net/address.hpp"
-#include "tls/identity.hpp"
+#include "core/base/text.hpp"
+#include "core/base/units.hpp"
+#include "core/base/words.hpp"
+#include "runtime/net/address.hpp"
+#include "runtime/tls/identity.hpp"
 
 namespace keelctl {
 namespace {

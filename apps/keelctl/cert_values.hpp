@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "keel/base/error.hpp"
-#include "net/proof.hpp"
+#include "runtime/net/proof.hpp"
 
 namespace keelctl {
 

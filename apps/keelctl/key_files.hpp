@@ -7,7 +7,7 @@
 #include <string>
 
 #include "keel/base/error.hpp"
-#include "storage/disk/posix_io.hpp"
+#include "stores/storage/disk/posix_io.hpp"
 
 namespace keelctl {
 

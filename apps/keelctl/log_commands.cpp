@@ -12,7 +12,7 @@
 #include "keelctl/output.hpp"
 #include "keelctl/stopped_groups.hpp"
 #include "keelctl/stopped_node.hpp"
-#include "storage/catalogue_group.hpp"
+#include "stores/storage/catalogue_group.hpp"
 
 namespace keelctl {
 namespace {

@@ -9,7 +9,7 @@
 #include "keelctl/admin_nodes.hpp"
 #include "keelctl/commands.hpp"
 #include "keelctl/output.hpp"
-#include "net/address.hpp"
+#include "runtime/net/address.hpp"
 
 namespace keelctl {
 namespace {

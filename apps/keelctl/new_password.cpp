@@ -9,9 +9,9 @@
 
 #include <fmt/format.h>
 
-#include "access/passwords.hpp"
-#include "base/text.hpp"
-#include "base/token_file.hpp"
+#include "core/base/text.hpp"
+#include "core/base/token_file.hpp"
+#include "server/access/passwords.hpp"
 
 namespace keelctl {
 namespace {

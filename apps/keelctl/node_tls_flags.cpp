@@ -2,11 +2,11 @@
 
 #include <fmt/format.h>
 
-#include "access/rights.hpp"
 #include "common/command_line.hpp"
 #include "keelctl/output.hpp"
-#include "tls/blocking.hpp"
-#include "tls/directory.hpp"
+#include "runtime/tls/blocking.hpp"
+#include "runtime/tls/directory.hpp"
+#include "server/access/rights.hpp"
 
 namespace keelctl {
 

@@ -9,9 +9,9 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
-#include "base/text.hpp"
-#include "base/words.hpp"
 #include "common/option_names.hpp"
+#include "core/base/text.hpp"
+#include "core/base/words.hpp"
 
 namespace keelctl {
 

@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "base/text.hpp"
+#include "core/base/text.hpp"
 #include "keel/replica/recover.hpp"
 #include "keelctl/commands.hpp"
 #include "keelctl/entry_text.hpp"
@@ -14,7 +14,7 @@
 #include "keelctl/node_tls_flags.hpp"
 #include "keelctl/output.hpp"
 #include "keelkv/config/settings.hpp"
-#include "offline/recovery_fencing.hpp"
+#include "server/offline/recovery_fencing.hpp"
 
 namespace keelctl {
 namespace {

@@ -2,7 +2,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/words.hpp"
+#include "core/base/words.hpp"
 #include "keel/base/json.hpp"
 #include "keelctl/admin_nodes.hpp"
 #include "keelctl/commands.hpp"

@@ -7,8 +7,8 @@
 
 #include "keel/storage/posix_disk.hpp"
 #include "keelctl/output.hpp"
-#include "offline/groups/stopped_host.hpp"
-#include "replica/system_platform.hpp"
+#include "server/offline/groups/stopped_host.hpp"
+#include "server/threads/system_platform.hpp"
 
 namespace keelctl {
 namespace {

@@ -10,7 +10,7 @@
 #include "keelctl/commands.hpp"
 #include "keelctl/output.hpp"
 #include "keelctl/tls_state.hpp"
-#include "tls/blocking.hpp"
+#include "runtime/tls/blocking.hpp"
 
 namespace keelctl {
 namespace {

@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "tls/context.hpp"
+#include "runtime/tls/context.hpp"
 
 namespace keelctl {
 

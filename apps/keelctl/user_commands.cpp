@@ -5,13 +5,13 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/text.hpp"
+#include "core/base/text.hpp"
 #include "keel/base/json.hpp"
 #include "keelctl/admin_nodes.hpp"
 #include "keelctl/commands.hpp"
 #include "keelctl/new_password.hpp"
 #include "keelctl/output.hpp"
-#include "tls/identity.hpp"
+#include "runtime/tls/identity.hpp"
 
 namespace keelctl {
 namespace {

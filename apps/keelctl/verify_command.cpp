@@ -6,9 +6,9 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/text.hpp"
-#include "base/units.hpp"
 #include "common/command_line.hpp"
+#include "core/base/text.hpp"
+#include "core/base/units.hpp"
 #include "keel/base/json.hpp"
 #include "keelctl/admin_nodes.hpp"
 #include "keelctl/commands.hpp"

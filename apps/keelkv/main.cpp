@@ -8,8 +8,8 @@
 
 #include <fmt/format.h>
 
-#include "base/text.hpp"
 #include "common/option_names.hpp"
+#include "core/base/text.hpp"
 #include "keelkv/server/kv_process.hpp"
 
 namespace {

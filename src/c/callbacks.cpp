@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "c/errors.hpp"
-#include "port/thread.hpp"
+#include "runtime/port/thread.hpp"
 
 namespace keel::c {
 namespace {

@@ -2,8 +2,8 @@
 #include "c/calls.hpp"
 #include "c/handles.hpp"
 #include "c/options.hpp"
-#include "host/host_core.hpp"
 #include "keel/replica/restore.hpp"
+#include "server/process/host_core.hpp"
 
 namespace keel::c {
 namespace {

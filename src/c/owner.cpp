@@ -4,7 +4,7 @@
 
 #include "c/errors.hpp"
 #include "keel/port/event_log.hpp"
-#include "port/thread.hpp"
+#include "runtime/port/thread.hpp"
 
 namespace keel::c {
 namespace {

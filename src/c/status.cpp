@@ -2,7 +2,7 @@
 
 #include "c/calls.hpp"
 #include "c/handles.hpp"
-#include "host/host_core.hpp"
+#include "server/process/host_core.hpp"
 
 namespace keel::c {
 namespace {

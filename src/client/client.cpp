@@ -6,15 +6,15 @@
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/post.hpp>
 
-#include "asio/callbacks.hpp"
 #include "client/connector.hpp"
 #include "client/consumer_hub.hpp"
 #include "client/group_router.hpp"
 #include "client/remote_source.hpp"
 #include "keel/asio/executor.hpp"
-#include "net/system/system_network.hpp"
-#include "port/intake.hpp"
-#include "port/thread.hpp"
+#include "runtime/asio/callbacks.hpp"
+#include "runtime/net/system/system_network.hpp"
+#include "runtime/port/intake.hpp"
+#include "runtime/port/thread.hpp"
 
 namespace keel {
 namespace {

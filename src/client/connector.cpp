@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "client/frame_connection.hpp"
-#include "tls/tls_stream.hpp"
+#include "runtime/tls/tls_stream.hpp"
 
 namespace keel::client {
 

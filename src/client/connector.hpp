@@ -6,8 +6,8 @@
 #include "client/credentials.hpp"
 #include "client/dispatcher.hpp"
 #include "client/history_search.hpp"
-#include "net/network.hpp"
-#include "net/worker.hpp"
+#include "runtime/net/network.hpp"
+#include "runtime/net/worker.hpp"
 
 namespace keel::client {
 

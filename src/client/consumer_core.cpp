@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "keel/raft/log.hpp"
-#include "node/follow/hold_table.hpp"
 #include "node/identity/history_rank.hpp"
+#include "node/state/hold_table.hpp"
 
 namespace keel::client {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "wire/checksum.hpp"
+#include "core/wire/checksum.hpp"
 
 namespace keel::client {
 

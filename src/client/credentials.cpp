@@ -1,8 +1,8 @@
 #include "client/credentials.hpp"
 
-#include "base/text.hpp"
-#include "base/token_file.hpp"
-#include "base/words.hpp"
+#include "core/base/text.hpp"
+#include "core/base/token_file.hpp"
+#include "core/base/words.hpp"
 
 namespace keel::client {
 namespace {

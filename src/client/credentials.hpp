@@ -5,7 +5,7 @@
 #include <string>
 
 #include "keel/transport/tls_options.hpp"
-#include "tls/directory.hpp"
+#include "runtime/tls/directory.hpp"
 
 namespace keel::client {
 

@@ -2,7 +2,7 @@
 
 #include <span>
 
-#include "wire/fields.hpp"
+#include "core/wire/fields.hpp"
 
 namespace keel::client {
 namespace {

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "client/protocol.hpp"
-#include "net/connection.hpp"
+#include "runtime/net/connection.hpp"
 
 namespace keel::client {
 

@@ -4,8 +4,8 @@
 #include <span>
 #include <utility>
 
+#include "core/wire/fields.hpp"
 #include "node/identity/history_rank.hpp"
-#include "wire/fields.hpp"
 
 namespace keel::client {
 namespace {

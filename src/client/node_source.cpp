@@ -5,9 +5,9 @@
 #include <vector>
 
 #include "keel/wire/envelope.hpp"
-#include "machine/session_snapshot.hpp"
-#include "machine/timer_entry.hpp"
-#include "machine/timer_snapshot.hpp"
+#include "runtime/machine/session_snapshot.hpp"
+#include "runtime/machine/timer_entry.hpp"
+#include "runtime/machine/timer_snapshot.hpp"
 
 namespace keel::client {
 namespace {

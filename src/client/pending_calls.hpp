@@ -7,7 +7,7 @@
 
 #include "client/protocol.hpp"
 #include "keel/port/executor.hpp"
-#include "machine/session_numbers.hpp"
+#include "runtime/machine/session_numbers.hpp"
 
 namespace keel::client {
 

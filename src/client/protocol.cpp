@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "wire/checksum.hpp"
-#include "wire/fields.hpp"
+#include "core/wire/checksum.hpp"
+#include "core/wire/fields.hpp"
 
 namespace keel::client {
 namespace {

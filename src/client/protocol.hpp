@@ -9,7 +9,7 @@
 
 #include "keel/node/node.hpp"
 #include "keel/wire/frame.hpp"
-#include "net/framer.hpp"
+#include "runtime/net/framer.hpp"
 
 // What a client and a replica say to each other: docs/internals/formats.md.
 namespace keel::client {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "keel/port/session_machine.hpp"
-#include "machine/has_sessions.hpp"
+#include "runtime/machine/has_sessions.hpp"
 
 namespace keel::client {
 namespace {

@@ -7,12 +7,12 @@
 #include <utility>
 #include <vector>
 
-#include "node/follow/applied_reader.hpp"
-#include "node/follow/hold_requests.hpp"
-#include "node/inbox.hpp"
-#include "node/machine/machine_history.hpp"
-#include "node/machine/timer_trigger.hpp"
-#include "node/repair/scrubber.hpp"
+#include "node/background/scrubber.hpp"
+#include "node/background/timer_trigger.hpp"
+#include "node/consumers/applied_reader.hpp"
+#include "node/consumers/hold_requests.hpp"
+#include "node/io/inbox.hpp"
+#include "node/storage/machine_history.hpp"
 
 namespace keel {
 
@@ -63,7 +63,7 @@ struct Jobs {
   std::unique_ptr<FoundAtStart> found;  // null once the jobs have taken what they need
   const std::shared_ptr<TimerMachine> around_machine = found->timed;
 
-  // Parts that several jobs share.
+  // state/: parts that several jobs share.
   TimerMachine& timed = *around_machine;
   Outbox outbox{pilot.transport};
   LogClock clock{node.executor(), node.options().raft.id, node.options().let_time_go_back};
@@ -78,18 +78,18 @@ struct Jobs {
   CatchUp catch_up;
   SnapshotSpace room;
 
-  // Who this node is.
+  // identity/: who this node is.
   Notebook notebook{{node, pilot.log}, std::move(found->notes)};
   Messenger messenger{{node, notebook, outbox}};
   PeerFormats formats{{node}};
   Founding founding{{node, pilot.log, notebook, formats, applier}};
-  MachineState state{{node, notebook, applier, digester}, found->applied, found->log_time, [this](const Error& why) {
-                       machine_stopped(why);
-                     }};
   Standing standing{{node, notebook, outbox, applier}};
   Identity identity{{node, notebook, outbox, messenger, formats, standing}};
 
-  // What it stores.
+  // storage/: what this node stores.
+  MachineState state{{node, notebook, applier, digester}, found->applied, found->log_time, [this](const Error& why) {
+                       machine_stopped(why);
+                     }};
   Holds holds{{node, notebook}};
   Retention retention{{node, pilot.log, holds, applier, timed.stack()}, found->last_known(), found->log_time};
   SnapshotShelf shelf{{node, pilot.log, pilot.snapshots, state, retention, holds},
@@ -107,7 +107,7 @@ struct Jobs {
   ProgressWatch progress{{node, pilot.machine, applier, digester, state, shelf, restorer}};
   MachineHistory machine_history{{node, pilot.machine, notebook, state, restorer}};
 
-  // Members and leadership.
+  // members/: members and leadership.
   Health health{{node, notebook, outbox, clock, applier, catch_up, founding, state, shelf, space, versions, gate,
                  repair, restorer, identity, progress}};
   Membership membership{{node, notebook, outbox, identity, founding, versions}};
@@ -117,29 +117,31 @@ struct Jobs {
   ClockWatch clock_watch{{node, clock}};
   ChangeServer change_server{{node, messenger, member_changes, hand_over}};
 
-  // Commands and reads.
+  // commands/: commands and reads.
   Proposer proposer{{node, pilot.machine, clock, founding, holds, space, gate, applier}};
   Submitter submitter{{node, notebook, messenger, space, versions, gate, health, proposer}};
   ForwardServer forward_server{{node, messenger, space, versions, gate, proposer, submitter, member_changes}};
   Reader reader{{node, applier, state, restorer, health, progress}};
 
-  // Consumers of the log.
+  // consumers/: readers of the log.
   AppliedReader applied_reader{{node, pilot.log, timed, notebook, applier, state, repair, restorer, health}};
   HoldRequests hold_requests{{node, holds, shelf, space, proposer, submitter}};
 
-  // Work beside them.
+  // snapshots/: saving, sending and receiving snapshots.
   RoomMaker room_maker{{node, pilot.log, pilot.snapshots, applier, room, state, shelf, space, restorer}};
   Snapshotter snapshotter{{node, pilot.log, pilot.machine, pilot.snapshots, applier, digester, room, state, shelf,
                            digests, repair, restorer, room_maker, founding, health}};
   SnapshotSender sender{{node, pilot.snapshots, messenger, reports, state, shelf, snapshotter, holds}};
   SnapshotReceiver receiver{{node, pilot.snapshots, notebook, messenger, clock, applier, room, state, shelf, digests,
                              restorer, room_maker, snapshotter, member_changes, submitter, holds, progress}};
+
+  // background/: checks and timers.
   Scrubber scrubber{{node, pilot.log, state, shelf, repair, restorer}};
   Checker checker{{node, notebook, messenger, digester, reports, founding, state, shelf, space, versions, digests,
                    proposer, applier, progress}};
   TimerTrigger timer_trigger{{node, timed, clock, applier, state, space, proposer}};
 
-  // Input and output.
+  // io/: input and output.
   MachineFeed machine_feed{{node, timed, applier, founding, state, versions, gate, repair, submitter, snapshotter,
                             checker, holds, retention, notebook, shelf, restorer}};
   RaftOutput output{{node,        pilot.log, outbox, notebook,    messenger, clock,      applier,          founding,

@@ -4,10 +4,10 @@
 
 #include <fmt/format.h>
 
-#include "compat/node/old_log_store.hpp"
 #include "keel/wire/frame.hpp"
 #include "node/impl.hpp"
-#include "node/repair/repair.hpp"
+#include "node/state/old_log_store.hpp"
+#include "node/storage/repair.hpp"
 
 namespace keel {
 namespace {

@@ -1,6 +1,6 @@
-#include "compat/node/old_log_store.hpp"
 #include "node/impl.hpp"
 #include "node/members/redundancy.hpp"
+#include "node/state/old_log_store.hpp"
 
 namespace keel {
 namespace {

@@ -1,6 +1,6 @@
 // How a node ends: it fails, or it is stopped.
-#include "compat/node/old_log_store.hpp"
 #include "node/impl.hpp"
+#include "node/state/old_log_store.hpp"
 
 namespace keel {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <cstring>
 
-#include "compat/node/old_log_store.hpp"
-#include "machine/timer_table.hpp"
+#include "node/state/old_log_store.hpp"
+#include "runtime/machine/timer_table.hpp"
 
 namespace keel::sim {
 namespace {

@@ -5,9 +5,9 @@
 #include <string>
 #include <string_view>
 
-#include "base/text.hpp"
-#include "base/token_file.hpp"
-#include "base/words.hpp"
+#include "core/base/text.hpp"
+#include "core/base/token_file.hpp"
+#include "core/base/words.hpp"
 #include "keel/base/assert.hpp"
 #include "replay/accepted.hpp"
 

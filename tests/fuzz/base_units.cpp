@@ -3,7 +3,7 @@
 #include <string>
 #include <string_view>
 
-#include "base/units.hpp"
+#include "core/base/units.hpp"
 #include "keel/base/assert.hpp"
 #include "replay/accepted.hpp"
 

@@ -7,9 +7,9 @@
 
 #include "client/follow_protocol.hpp"
 #include "client/protocol.hpp"
-#include "node/follow/hold_table.hpp"
-#include "wire/checksum.hpp"
-#include "wire/fields.hpp"
+#include "core/wire/checksum.hpp"
+#include "core/wire/fields.hpp"
+#include "node/state/hold_table.hpp"
 
 namespace {
 

@@ -2,13 +2,13 @@
 #include <cstdint>
 #include <string_view>
 
-#include "base/words.hpp"
 #include "client/credentials.hpp"
+#include "core/base/words.hpp"
+#include "core/raft/access_list.hpp"
 #include "keel/base/assert.hpp"
-#include "raft/access_list.hpp"
 #include "replay/accepted.hpp"
-#include "tls/authority.hpp"
-#include "tls/file_text.hpp"
+#include "runtime/tls/authority.hpp"
+#include "runtime/tls/file_text.hpp"
 
 namespace {
 

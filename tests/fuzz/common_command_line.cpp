@@ -5,8 +5,8 @@
 #include <string_view>
 #include <vector>
 
-#include "base/words.hpp"
 #include "common/paths.hpp"
+#include "core/base/words.hpp"
 #include "keel/base/assert.hpp"
 #include "replay/accepted.hpp"
 #include "sample_tool.hpp"

@@ -1,9 +1,9 @@
 // A shared log with arbitrary bytes at any place of its files: a survey reads it, and one damaged block costs nothing.
-#include "../unit/shared/shared_disk.hpp"
+#include "../unit/stores/shared/shared_disk.hpp"
 #include "damaged_media.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/wire/frame.hpp"
-#include "storage/shared/log_survey.hpp"
+#include "stores/storage/shared/log_survey.hpp"
 
 namespace {
 

@@ -1,8 +1,8 @@
 // The heads of a shared log, and the records of a host of groups, from any bytes. What decodes is applied, and must encode as it was.
 #include <cstdlib>
 
-#include "multi/catalogue.hpp"
-#include "storage/shared/stored_group.hpp"
+#include "server/multi/catalogue.hpp"
+#include "stores/storage/shared/stored_group.hpp"
 
 namespace {
 

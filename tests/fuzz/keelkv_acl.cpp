@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/words.hpp"
+#include "core/base/words.hpp"
 #include "keelkv/commands/acl_rules.hpp"
 #include "keelkv/commands/command_table.hpp"
 #include "keelkv/server/user_edit.hpp"

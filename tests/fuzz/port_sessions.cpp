@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "keel/base/assert.hpp"
-#include "machine/session_table.hpp"
+#include "runtime/machine/session_table.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const keel::ByteView bytes(reinterpret_cast<const std::byte*>(data), size);

@@ -2,11 +2,11 @@
 #include <cstdlib>
 #include <string>
 
+#include "core/wire/checksum.hpp"
 #include "keel/port/snapshot_source.hpp"
-#include "machine/timer_entry.hpp"
-#include "machine/timer_snapshot.hpp"
-#include "machine/timer_table.hpp"
-#include "wire/checksum.hpp"
+#include "runtime/machine/timer_entry.hpp"
+#include "runtime/machine/timer_snapshot.hpp"
+#include "runtime/machine/timer_table.hpp"
 
 namespace {
 

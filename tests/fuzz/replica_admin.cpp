@@ -4,12 +4,12 @@
 #include <string>
 #include <string_view>
 
-#include "admin/backup_offer.hpp"
-#include "admin/command_body.hpp"
-#include "admin/group_change.hpp"
-#include "admin/request.hpp"
-#include "group/invitation.hpp"
 #include "replay/accepted.hpp"
+#include "server/admin/backup_offer.hpp"
+#include "server/admin/command_body.hpp"
+#include "server/admin/group_change.hpp"
+#include "server/admin/request.hpp"
+#include "server/group/invitation.hpp"
 
 namespace {
 

@@ -3,10 +3,10 @@
 #include <string>
 #include <string_view>
 
-#include "admin/member_changes.hpp"
-#include "admin/settings_text.hpp"
 #include "keel/base/assert.hpp"
 #include "replay/accepted.hpp"
+#include "server/admin/member_changes.hpp"
+#include "server/admin/settings_text.hpp"
 
 namespace {
 

@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "admin/http_request_reader.hpp"
 #include "keel/base/assert.hpp"
 #include "replay/accepted.hpp"
+#include "server/admin/http_request_reader.hpp"
 
 namespace {
 

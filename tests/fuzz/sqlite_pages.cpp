@@ -2,7 +2,7 @@
 #include <set>
 
 #include "keel/base/assert.hpp"
-#include "sqlite/page_snapshot.hpp"
+#include "stores/sqlite/page_snapshot.hpp"
 
 namespace {
 

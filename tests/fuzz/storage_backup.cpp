@@ -7,11 +7,11 @@
 #include <string>
 #include <vector>
 
+#include "core/wire/bytes.hpp"
+#include "core/wire/checksum.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/storage/snapshot_file.hpp"
 #include "replay/accepted.hpp"
-#include "wire/bytes.hpp"
-#include "wire/checksum.hpp"
 
 namespace {
 

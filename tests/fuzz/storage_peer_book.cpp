@@ -2,10 +2,10 @@
 #include <cstdint>
 #include <vector>
 
-#include "compat/storage/peer_files.hpp"
 #include "keel/base/assert.hpp"
 #include "replay/accepted.hpp"
-#include "storage/fields.hpp"
+#include "stores/storage/compat/peer_files.hpp"
+#include "stores/storage/fields.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   std::vector<std::byte> bytes;

@@ -1,6 +1,6 @@
 // Decodes a snapshot's head from arbitrary bytes. The checksum is corrected first: a fuzzer would never find it.
 #include "replay/accepted.hpp"
-#include "storage/snapshot/snapshot_format.hpp"
+#include "stores/storage/snapshot/snapshot_format.hpp"
 #include "wal_fuzz.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

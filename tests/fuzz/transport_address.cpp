@@ -2,10 +2,10 @@
 #include <cstdint>
 #include <string_view>
 
-#include "base/text.hpp"
+#include "core/base/text.hpp"
 #include "keel/base/assert.hpp"
-#include "net/address.hpp"
 #include "replay/accepted.hpp"
+#include "runtime/net/address.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using keel::net::Address;

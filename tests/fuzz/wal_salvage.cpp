@@ -1,5 +1,5 @@
 // A data directory with arbitrary bytes, as in wal.cpp: what is salvaged from it is a run of consecutive entries.
-#include "storage/wal/wal_salvage.hpp"
+#include "stores/storage/wal/wal_salvage.hpp"
 
 #include "wal_fuzz.hpp"
 

@@ -74,7 +74,7 @@ def check_metrics(promtool: str, scrapes: list[bytes], rules: Path) -> None:
         subprocess.run([promtool, "check", "metrics"], input=scrape, check=True)
         assert b"left out" not in scrape, scrape
     offered = set(re.findall(r"(?m)^keel_\w+", b"".join(scrapes).decode()))
-    offered.add("keel_tls_expiry_timestamp_seconds")  # only with TLS; tests/unit/access asks for it
+    offered.add("keel_tls_expiry_timestamp_seconds")  # only with TLS; tests/unit/server/access asks for it
     assert set(re.findall(r"keel_\w+", rules.read_text())) <= offered, "a rule uses a metric that no node has"
 
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <array>
 
-#include "net/system/blocking_stream.hpp"
-#include "tls/blocking.hpp"
-#include "tls/directory.hpp"
+#include "runtime/net/system/blocking_stream.hpp"
+#include "runtime/tls/blocking.hpp"
+#include "runtime/tls/directory.hpp"
 
 namespace keel::test {
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "keelkv_cluster.hpp"
-#include "tls/context.hpp"
+#include "runtime/tls/context.hpp"
 
 namespace keel::test {
 

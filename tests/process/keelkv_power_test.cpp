@@ -10,7 +10,7 @@
 #include "cached_disk.hpp"
 #include "keelkv_cluster.hpp"
 #include "keelkv_load.hpp"
-#include "storage/disk/posix_io.hpp"
+#include "stores/storage/disk/posix_io.hpp"
 
 namespace keel::test {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "certificates.hpp"
 #include "keelkv_cluster.hpp"
-#include "tls/context.hpp"
+#include "runtime/tls/context.hpp"
 
 namespace keel::test {
 namespace {

@@ -8,8 +8,8 @@
 #include "keel/sim/register_machine.hpp"
 #include "keel/sim/sim_disk.hpp"
 #include "keel/sim/world.hpp"
-#include "storage/snapshot/snapshot_format.hpp"
-#include "storage/wal/wal_format.hpp"
+#include "stores/storage/snapshot/snapshot_format.hpp"
+#include "stores/storage/wal/wal_format.hpp"
 
 namespace keel::sim {
 namespace {

@@ -17,7 +17,7 @@
 namespace keel::sim {
 namespace {
 
-// This program has no databases, so keel-sim would not repeat its run. tests/unit/keel-sim has such seeds.
+// This program has no databases, so keel-sim would not repeat its run. tests/unit/apps/keel-sim has such seeds.
 bool draws_database(std::uint64_t seed) {
   const StoreKind store = draw_schedule(seed, operator_profile()).machine.store;
   return store == StoreKind::sqlite || store == StoreKind::rocksdb;

@@ -7,16 +7,16 @@
 #include <string>
 #include <utility>
 
-#include "group/first_start.hpp"
+#include "core/wire/checksum.hpp"
 #include "keel/conformance/log_store.hpp"
 #include "keel/replica/backup.hpp"
 #include "keel/replica/restore.hpp"
 #include "keel/storage/database_store.hpp"
 #include "keel/storage/file_snapshot_store.hpp"
-#include "replica/system_platform.hpp"
+#include "server/group/first_start.hpp"
+#include "server/threads/system_platform.hpp"
 #include "snapshot_bytes.hpp"
 #include "temporary_directory.hpp"
-#include "wire/checksum.hpp"
 
 namespace keel::test {
 

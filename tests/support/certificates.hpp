@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "tls/authority.hpp"
+#include "runtime/tls/authority.hpp"
 
 namespace keel::test {
 

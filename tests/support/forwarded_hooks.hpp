@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "keel/port/durable_machine.hpp"
-#include "machine/passed_over.hpp"
+#include "runtime/machine/passed_over.hpp"
 #include "test_executor.hpp"
 
 namespace keel::test {

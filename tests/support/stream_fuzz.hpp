@@ -5,7 +5,7 @@
 #include <span>
 #include <vector>
 
-#include "transport/tcp/message_reader.hpp"
+#include "runtime/transport/tcp/message_reader.hpp"
 #include "wire_fuzz.hpp"
 
 // The stream that an accepting node receives: the dialler's Hello and Welcome, then messages, in pieces. The first byte

@@ -6,14 +6,14 @@
 #include <string>
 #include <vector>
 
+#include "core/wire/bytes.hpp"
+#include "core/wire/checksum.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/sim/sim_disk.hpp"
 #include "keel/storage/write_ahead_log.hpp"
 #include "keel/wire/frame.hpp"
-#include "storage/wal/wal_format.hpp"
+#include "stores/storage/wal/wal_format.hpp"
 #include "test_executor.hpp"
-#include "wire/bytes.hpp"
-#include "wire/checksum.hpp"
 
 // Runs one input of the fuzz target for the write-ahead log: creates a directory from it, opens the log, reads all
 // entries that it reports, writes more and opens it again. The first byte selects the mode:

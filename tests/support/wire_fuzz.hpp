@@ -5,12 +5,12 @@
 #include <cstdint>
 #include <span>
 
+#include "core/wire/checksum.hpp"
+#include "core/wire/headroom.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/wire/codec.hpp"
 #include "keel/wire/frame.hpp"
 #include "keel/wire/handshake.hpp"
-#include "wire/checksum.hpp"
-#include "wire/headroom.hpp"
 
 // What the fuzz targets of wire/ do with an input, and whether it decoded. The first byte selects how the rest is used:
 //   bit 0  checksums are corrected first: a fuzzer would never guess them, nor reach the code after the check

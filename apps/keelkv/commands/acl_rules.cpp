@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/words.hpp"
+#include "core/base/words.hpp"
 #include "keelkv/commands/command_table.hpp"
 #include "keelkv/data/glob.hpp"
 

@@ -5,9 +5,9 @@
 
 #include <fmt/format.h>
 
-#include "base/text.hpp"
-#include "base/units.hpp"
-#include "base/words.hpp"
+#include "core/base/text.hpp"
+#include "core/base/units.hpp"
+#include "core/base/words.hpp"
 
 namespace keelkv {
 

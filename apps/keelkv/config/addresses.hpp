@@ -10,7 +10,7 @@
 #include "keel/base/error.hpp"
 #include "keel/raft/configuration.hpp"
 #include "keelkv/namespace.hpp"
-#include "net/address.hpp"
+#include "runtime/net/address.hpp"
 
 namespace keelkv {
 

@@ -14,8 +14,8 @@
 #pragma pop_macro("TOML_UNREACHABLE")
 #include <toml++/toml.h>
 
-#include "base/text.hpp"
-#include "base/words.hpp"
+#include "core/base/text.hpp"
+#include "core/base/words.hpp"
 #include "keelkv/config/settings.hpp"
 #include "keelkv/config/toml_text.hpp"
 

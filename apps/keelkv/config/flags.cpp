@@ -6,9 +6,9 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/text.hpp"
 #include "common/command_line.hpp"
 #include "common/shell_support.hpp"
+#include "core/base/text.hpp"
 #include "keelkv/config/settings.hpp"
 #include "keelkv/config/token_credential.hpp"
 

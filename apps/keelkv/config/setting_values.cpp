@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
-#include "base/words.hpp"
 #include "common/paths.hpp"
+#include "core/base/words.hpp"
 
 namespace keelkv::setting_values {
 

@@ -6,8 +6,8 @@
 
 #include <fmt/format.h>
 
-#include "base/text.hpp"
-#include "base/words.hpp"
+#include "core/base/text.hpp"
+#include "core/base/words.hpp"
 
 namespace keelkv {
 namespace {

@@ -7,7 +7,7 @@
 #include <filesystem>
 #include <system_error>
 
-#include "base/token_file.hpp"
+#include "core/base/token_file.hpp"
 
 namespace keelkv {
 namespace {

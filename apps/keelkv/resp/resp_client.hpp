@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "keelkv/resp/resp_answer.hpp"
-#include "net/framer.hpp"
-#include "net/system/blocking_stream.hpp"
-#include "tls/blocking.hpp"
+#include "runtime/net/framer.hpp"
+#include "runtime/net/system/blocking_stream.hpp"
+#include "runtime/tls/blocking.hpp"
 
 namespace keelkv {
 

@@ -10,7 +10,7 @@
 
 #include <fmt/format.h>
 
-#include "base/text.hpp"
+#include "core/base/text.hpp"
 #include "keelkv/commands/command_table.hpp"
 #include "keelkv/server/kv_connection.hpp"
 #include "keelkv/server/kv_server.hpp"

@@ -10,7 +10,7 @@
 
 #include <fmt/format.h>
 
-#include "base/text.hpp"
+#include "core/base/text.hpp"
 #include "keel/base/json.hpp"
 #include "keelkv/commands/command.hpp"
 #include "keelkv/server/kv_connection.hpp"

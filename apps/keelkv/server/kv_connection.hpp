@@ -18,7 +18,7 @@
 #include "keelkv/resp/resp_writer.hpp"
 #include "keelkv/server/users.hpp"
 #include "keelkv/server/write_line.hpp"
-#include "net/stream.hpp"
+#include "runtime/net/stream.hpp"
 
 namespace keelkv {
 

@@ -6,14 +6,14 @@
 
 #include <fmt/format.h>
 
-#include "base/text.hpp"
 #include "common/option_names.hpp"
-#include "host/host_core.hpp"
+#include "core/base/text.hpp"
 #include "keel/asio/run.hpp"
 #include "keelkv/config/token_credential.hpp"
 #include "keelkv/server/descriptors.hpp"
 #include "keelkv/server/kv_metrics.hpp"
-#include "net/system/system_resolver.hpp"
+#include "runtime/net/system/system_resolver.hpp"
+#include "server/process/host_core.hpp"
 
 namespace keelkv {
 

@@ -1,10 +1,10 @@
 #pragma once
 
-#include "access/access_editor.hpp"
 #include "keel/node/node.hpp"
 #include "keelkv/namespace.hpp"
 #include "keelkv/resp/reply_target.hpp"
 #include "keelkv/server/leader_line.hpp"
+#include "server/access/access_editor.hpp"
 
 namespace keelkv {
 

@@ -21,7 +21,7 @@
 #include "keelkv/server/roster.hpp"
 #include "keelkv/server/users.hpp"
 #include "keelkv/server/write_line.hpp"
-#include "net/system/system_network.hpp"
+#include "runtime/net/system/system_network.hpp"
 
 namespace keelkv {
 

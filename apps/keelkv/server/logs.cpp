@@ -6,8 +6,8 @@
 #include <spdlog/details/null_mutex.h>
 #include <spdlog/sinks/base_sink.h>
 
-#include "base/text.hpp"
 #include "common/option_names.hpp"
+#include "core/base/text.hpp"
 #include "keelkv/server/repeat_limit.hpp"
 
 namespace keelkv {

@@ -5,10 +5,10 @@
 
 #include <spdlog/logger.h>
 
-#include "events/line_writer.hpp"
 #include "keel/base/ids.hpp"
 #include "keel/port/event_log.hpp"
 #include "keelkv/namespace.hpp"
+#include "runtime/events/line_writer.hpp"
 
 namespace keelkv {
 

@@ -6,10 +6,10 @@
 #include <string>
 #include <string_view>
 
-#include "events/line_writer.hpp"
 #include "keel/base/error.hpp"
 #include "keel/sim/trace.hpp"
 #include "keelkv/namespace.hpp"
+#include "runtime/events/line_writer.hpp"
 
 namespace keelkv {
 

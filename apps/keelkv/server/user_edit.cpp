@@ -5,10 +5,10 @@
 
 #include <fmt/format.h>
 
-#include "access/access_editor.hpp"
-#include "base/text.hpp"
+#include "core/base/text.hpp"
 #include "keelkv/commands/command_table.hpp"
-#include "tls/password.hpp"
+#include "runtime/tls/password.hpp"
+#include "server/access/access_editor.hpp"
 
 namespace keelkv {
 namespace {

@@ -7,10 +7,10 @@
 #include <string>
 #include <string_view>
 
-#include "access/guard.hpp"
 #include "keelkv/commands/acl_rules.hpp"
 #include "keelkv/config/settings.hpp"
 #include "keelkv/namespace.hpp"
+#include "server/access/guard.hpp"
 
 namespace keelkv {
 

@@ -20,7 +20,7 @@ struct Inflight {
   bool operator==(const Inflight&) const = default;
 };
 
-// Entries that a peer needs and does not acknowledge: see src/raft/give_way.cpp.
+// Entries that a peer needs and does not acknowledge: see src/core/raft/give_way.cpp.
 struct Standstill {
   Index match;            // the peer's, all the time
   Instant since{};        // 0: not watched yet

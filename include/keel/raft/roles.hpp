@@ -68,7 +68,7 @@ struct Transfer {
   bool operator==(const Transfer&) const = default;
 };
 
-// See src/raft/lease.cpp.
+// See src/core/raft/lease.cpp.
 struct Lease {
   Instant until{};          // until then a quorum elects no other leader, whatever happens
   std::uint64_t round = 0;  // the heartbeat round that asked for a longer lease and is not confirmed yet; 0: none

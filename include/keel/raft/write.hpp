@@ -87,7 +87,7 @@ enum class LogEnd : std::uint8_t {
 };
 
 // A node may have acknowledged entries of `term`, or of earlier terms, that it knows nothing about. Its votes then do not
-// show that a candidate has all committed entries: see src/raft/doubt.cpp.
+// show that a candidate has all committed entries: see src/core/raft/doubt.cpp.
 struct Doubt {
   LogEnd end = LogEnd::certain;
   Term term;

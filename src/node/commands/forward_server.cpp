@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "wire/arena.hpp"
+#include "core/wire/arena.hpp"
 
 namespace keel {
 

@@ -1,13 +1,13 @@
 #pragma once
 
-#include "node/commands/log_space.hpp"
 #include "node/commands/proposer.hpp"
 #include "node/commands/submitter.hpp"
-#include "node/gate/data_gate.hpp"
-#include "node/machine/versions.hpp"
+#include "node/identity/messenger.hpp"
 #include "node/members/member_changes.hpp"
-#include "node/messenger.hpp"
-#include "node/runtime.hpp"
+#include "node/state/runtime.hpp"
+#include "node/storage/data_gate.hpp"
+#include "node/storage/log_space.hpp"
+#include "node/storage/versions.hpp"
 
 namespace keel {
 

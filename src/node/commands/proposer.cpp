@@ -3,10 +3,10 @@
 #include <string>
 #include <utility>
 
+#include "core/wire/arena.hpp"
 #include "keel/wire/envelope.hpp"
 #include "keel/wire/frame.hpp"
-#include "node/machine/call_machine.hpp"
-#include "wire/arena.hpp"
+#include "node/state/call_machine.hpp"
 
 namespace keel {
 

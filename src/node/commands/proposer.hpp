@@ -5,13 +5,13 @@
 
 #include "node/commands/backlog.hpp"
 #include "node/commands/founding_queue.hpp"
-#include "node/commands/log_space.hpp"
-#include "node/follow/holds.hpp"
-#include "node/gate/data_gate.hpp"
 #include "node/identity/founding.hpp"
-#include "node/log_clock.hpp"
-#include "node/machine/applier.hpp"
-#include "node/runtime.hpp"
+#include "node/state/applier.hpp"
+#include "node/state/log_clock.hpp"
+#include "node/state/runtime.hpp"
+#include "node/storage/data_gate.hpp"
+#include "node/storage/holds.hpp"
+#include "node/storage/log_space.hpp"
 
 namespace keel {
 

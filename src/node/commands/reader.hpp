@@ -4,12 +4,12 @@
 #include <optional>
 
 #include "node/commands/reads.hpp"
-#include "node/machine/applier.hpp"
-#include "node/machine/machine_state.hpp"
-#include "node/machine/progress_watch.hpp"
 #include "node/members/health.hpp"
-#include "node/runtime.hpp"
-#include "node/snapshot/restorer.hpp"
+#include "node/state/applier.hpp"
+#include "node/state/runtime.hpp"
+#include "node/storage/machine_state.hpp"
+#include "node/storage/progress_watch.hpp"
+#include "node/storage/restorer.hpp"
 
 namespace keel {
 

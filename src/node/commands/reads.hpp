@@ -5,8 +5,8 @@
 #include <optional>
 #include <vector>
 
-#include "node/commands/deadlines.hpp"
-#include "node/completion_queue.hpp"
+#include "node/state/completion_queue.hpp"
+#include "node/state/deadlines.hpp"
 
 namespace keel {
 

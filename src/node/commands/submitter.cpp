@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "wire/arena.hpp"
+#include "core/wire/arena.hpp"
 
 namespace keel {
 namespace {

@@ -5,15 +5,15 @@
 #include <optional>
 
 #include "node/commands/commands.hpp"
-#include "node/commands/forwards.hpp"
-#include "node/commands/log_space.hpp"
 #include "node/commands/proposer.hpp"
-#include "node/gate/data_gate.hpp"
+#include "node/identity/messenger.hpp"
 #include "node/identity/notebook.hpp"
-#include "node/machine/versions.hpp"
 #include "node/members/health.hpp"
-#include "node/messenger.hpp"
-#include "node/runtime.hpp"
+#include "node/state/forwards.hpp"
+#include "node/state/runtime.hpp"
+#include "node/storage/data_gate.hpp"
+#include "node/storage/log_space.hpp"
+#include "node/storage/versions.hpp"
 
 namespace keel {
 

@@ -5,8 +5,8 @@
 
 #include "node/identity/notebook.hpp"
 #include "node/identity/peer_formats.hpp"
-#include "node/machine/applier.hpp"
-#include "node/runtime.hpp"
+#include "node/state/applier.hpp"
+#include "node/state/runtime.hpp"
 
 namespace keel {
 

@@ -5,12 +5,12 @@
 #include <optional>
 #include <set>
 
+#include "node/identity/messenger.hpp"
 #include "node/identity/notebook.hpp"
 #include "node/identity/peer_formats.hpp"
 #include "node/identity/standing.hpp"
-#include "node/messenger.hpp"
-#include "node/outbox.hpp"
-#include "node/runtime.hpp"
+#include "node/state/outbox.hpp"
+#include "node/state/runtime.hpp"
 
 namespace keel {
 

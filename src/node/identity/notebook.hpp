@@ -4,7 +4,7 @@
 #include <optional>
 
 #include "node/identity/peers.hpp"
-#include "node/runtime.hpp"
+#include "node/state/runtime.hpp"
 
 namespace keel {
 

@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <map>
 
-#include "node/runtime.hpp"
+#include "node/state/runtime.hpp"
 
 namespace keel {
 

@@ -4,11 +4,11 @@
 
 #include <fmt/format.h>
 
-#include "compat/node/old_log_store.hpp"
+#include "core/raft/bytes.hpp"
+#include "core/wire/fields.hpp"
 #include "keel/raft/write.hpp"
 #include "node/identity/founding_number.hpp"
-#include "raft/bytes.hpp"
-#include "wire/fields.hpp"
+#include "node/state/old_log_store.hpp"
 
 namespace keel {
 namespace {

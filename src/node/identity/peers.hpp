@@ -11,9 +11,9 @@
 #include "keel/base/time.hpp"
 #include "keel/raft/configuration.hpp"
 #include "keel/wire/peer_message.hpp"
-#include "node/follow/hold_table.hpp"
 #include "node/identity/pledges.hpp"
-#include "node/machine/stack_record.hpp"
+#include "node/state/hold_table.hpp"
+#include "node/state/stack_record.hpp"
 
 namespace keel {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "raft/sole_voter.hpp"
+#include "core/raft/sole_voter.hpp"
 
 namespace keel {
 namespace {

@@ -17,8 +17,8 @@
 
 #include <fmt/format.h>
 
+#include "core/raft/sole_voter.hpp"
 #include "node/identity/history_rank.hpp"
-#include "raft/sole_voter.hpp"
 
 namespace keel {
 namespace {

@@ -4,9 +4,9 @@
 #include <set>
 
 #include "node/identity/notebook.hpp"
-#include "node/machine/applier.hpp"
-#include "node/outbox.hpp"
-#include "node/runtime.hpp"
+#include "node/state/applier.hpp"
+#include "node/state/outbox.hpp"
+#include "node/state/runtime.hpp"
 
 namespace keel {
 

@@ -2,10 +2,10 @@
 
 #include <optional>
 
+#include "node/identity/messenger.hpp"
 #include "node/identity/notebook.hpp"
 #include "node/members/forwarded_changes.hpp"
-#include "node/messenger.hpp"
-#include "node/runtime.hpp"
+#include "node/state/runtime.hpp"
 
 namespace keel {
 

@@ -2,11 +2,11 @@
 
 #include <cstdint>
 
-#include "node/commands/forwards.hpp"
+#include "node/identity/messenger.hpp"
 #include "node/members/hand_over.hpp"
 #include "node/members/member_changes.hpp"
-#include "node/messenger.hpp"
-#include "node/runtime.hpp"
+#include "node/state/forwards.hpp"
+#include "node/state/runtime.hpp"
 
 namespace keel {
 

@@ -2,8 +2,8 @@
 
 #include <optional>
 
-#include "node/log_clock.hpp"
-#include "node/runtime.hpp"
+#include "node/state/log_clock.hpp"
+#include "node/state/runtime.hpp"
 
 namespace keel {
 

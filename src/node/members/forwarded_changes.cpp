@@ -4,10 +4,10 @@
 
 #include <fmt/format.h>
 
-#include "node/commands/forwards.hpp"
-#include "raft/access_list.hpp"
-#include "raft/settings_bytes.hpp"
-#include "wire/fields.hpp"
+#include "core/raft/access_list.hpp"
+#include "core/raft/settings_bytes.hpp"
+#include "core/wire/fields.hpp"
+#include "node/state/forwards.hpp"
 
 namespace keel {
 namespace {

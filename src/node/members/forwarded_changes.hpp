@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "keel/wire/peer_message.hpp"
-#include "node/completion_queue.hpp"
+#include "node/state/completion_queue.hpp"
 
 namespace keel {
 

@@ -3,13 +3,13 @@
 #include <map>
 #include <optional>
 
-#include "node/gate/data_gate.hpp"
+#include "node/identity/messenger.hpp"
 #include "node/members/change_forwarder.hpp"
 #include "node/members/health.hpp"
 #include "node/members/transfers.hpp"
-#include "node/messenger.hpp"
-#include "node/outbox.hpp"
-#include "node/runtime.hpp"
+#include "node/state/outbox.hpp"
+#include "node/state/runtime.hpp"
+#include "node/storage/data_gate.hpp"
 
 namespace keel {
 

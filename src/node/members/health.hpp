@@ -2,22 +2,22 @@
 
 #include <optional>
 
-#include "node/commands/log_space.hpp"
-#include "node/gate/data_gate.hpp"
 #include "node/identity/founding.hpp"
 #include "node/identity/identity.hpp"
 #include "node/identity/notebook.hpp"
-#include "node/log_clock.hpp"
-#include "node/machine/applier.hpp"
-#include "node/machine/machine_state.hpp"
-#include "node/machine/progress_watch.hpp"
-#include "node/machine/versions.hpp"
-#include "node/members/catch_up.hpp"
-#include "node/outbox.hpp"
-#include "node/repair/log_repair.hpp"
-#include "node/runtime.hpp"
-#include "node/snapshot/restorer.hpp"
-#include "node/snapshot/snapshot_shelf.hpp"
+#include "node/state/applier.hpp"
+#include "node/state/catch_up.hpp"
+#include "node/state/log_clock.hpp"
+#include "node/state/outbox.hpp"
+#include "node/state/runtime.hpp"
+#include "node/storage/data_gate.hpp"
+#include "node/storage/log_repair.hpp"
+#include "node/storage/log_space.hpp"
+#include "node/storage/machine_state.hpp"
+#include "node/storage/progress_watch.hpp"
+#include "node/storage/restorer.hpp"
+#include "node/storage/snapshot_shelf.hpp"
+#include "node/storage/versions.hpp"
 
 namespace keel {
 

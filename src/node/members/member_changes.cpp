@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "raft/access_list.hpp"
+#include "core/raft/access_list.hpp"
 
 namespace keel {
 namespace {

@@ -4,11 +4,11 @@
 #include <optional>
 #include <vector>
 
-#include "node/commands/log_space.hpp"
 #include "node/identity/peer_formats.hpp"
 #include "node/members/change_forwarder.hpp"
 #include "node/members/membership.hpp"
-#include "node/runtime.hpp"
+#include "node/state/runtime.hpp"
+#include "node/storage/log_space.hpp"
 
 namespace keel {
 

@@ -6,9 +6,9 @@
 #include "node/identity/founding.hpp"
 #include "node/identity/identity.hpp"
 #include "node/identity/notebook.hpp"
-#include "node/machine/versions.hpp"
-#include "node/outbox.hpp"
-#include "node/runtime.hpp"
+#include "node/state/outbox.hpp"
+#include "node/state/runtime.hpp"
+#include "node/storage/versions.hpp"
 
 namespace keel {
 

@@ -3,7 +3,7 @@
 #include <optional>
 #include <vector>
 
-#include "node/completion_queue.hpp"
+#include "node/state/completion_queue.hpp"
 
 namespace keel {
 

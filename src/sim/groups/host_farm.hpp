@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "multi/multi_host.hpp"
+#include "server/multi/multi_host.hpp"
 #include "sim/groups/lagging_loop.hpp"
 
 namespace keel::sim {

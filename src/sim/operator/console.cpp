@@ -2,9 +2,9 @@
 
 #include <fmt/format.h>
 
-#include "admin/backup_offer.hpp"
-#include "admin/refusal.hpp"
-#include "group/invitation.hpp"
+#include "server/admin/backup_offer.hpp"
+#include "server/admin/refusal.hpp"
+#include "server/group/invitation.hpp"
 
 namespace keel::sim {
 namespace {

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "group/genesis.hpp"
+#include "server/group/genesis.hpp"
 #include "sim/operator/console.hpp"
 #include "sim/operator/mishaps.hpp"
 #include "sim/operator/users.hpp"

@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "sim/operator/steps.hpp"
-#include "storage/wal/wal_format.hpp"
+#include "stores/storage/wal/wal_format.hpp"
 
 namespace keel::sim {
 namespace {

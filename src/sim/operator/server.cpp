@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
-#include "host/host_core.hpp"
 #include "keel/sim/register_machine.hpp"
+#include "server/process/host_core.hpp"
 #include "sim/host.hpp"
 #include "sim/slow_machine.hpp"
 #include "sim/watched.hpp"

@@ -3,10 +3,10 @@
 #include <memory>
 #include <string>
 
-#include "group/platform.hpp"
 #include "keel/sim/executor.hpp"
 #include "keel/sim/sim_disk.hpp"
-#include "net/memory_network.hpp"
+#include "runtime/net/memory_network.hpp"
+#include "server/group/platform.hpp"
 
 namespace keel::sim {
 

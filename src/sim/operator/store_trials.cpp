@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "sim/operator/steps.hpp"
-#include "storage/snapshot/snapshot_format.hpp"
+#include "stores/storage/snapshot/snapshot_format.hpp"
 
 namespace keel::sim {
 namespace {

@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 
 #include "keel/port/snapshot_source.hpp"
-#include "offline/restore.hpp"
-#include "offline/survivor.hpp"
+#include "server/offline/restore.hpp"
+#include "server/offline/survivor.hpp"
 #include "sim/operator/lasting_client.hpp"
 #include "sim/operator/steps.hpp"
 

@@ -4,9 +4,9 @@
 #include <array>
 #include <map>
 
+#include "core/wire/bytes.hpp"
 #include "keel/wire/frame.hpp"
-#include "storage/wal/wal_format.hpp"
-#include "wire/bytes.hpp"
+#include "stores/storage/wal/wal_format.hpp"
 
 namespace keel::sim {
 namespace {

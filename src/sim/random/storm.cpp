@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 
 #include "keel/sim/sim_disk.hpp"
-#include "storage/snapshot/snapshot_format.hpp"
-#include "storage/wal/wal_format.hpp"
+#include "stores/storage/snapshot/snapshot_format.hpp"
+#include "stores/storage/wal/wal_format.hpp"
 
 namespace keel::sim {
 namespace {

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "keel/port/session_machine.hpp"
-#include "machine/has_sessions.hpp"
+#include "runtime/machine/has_sessions.hpp"
 #include "sim/random/session_registers.hpp"
 
 namespace keel::sim {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "wire/message_fields.hpp"
+#include "core/wire/message_fields.hpp"
 
 namespace keel::sim {
 namespace {

@@ -2,7 +2,7 @@
 // against. One of each is in the snapshot and the backup, and one only in the log. Usage: features FOLDER
 #include <fstream>
 
-#include "../../unit/backup/released_data.hpp"
+#include "../../unit/server/backup/released_data.hpp"
 
 namespace keel::test {
 namespace {

@@ -2,8 +2,8 @@
 // there is a data directory with a snapshot and later entries, the store, and a backup of the snapshot. Usage: stores FOLDER
 #include <fstream>
 
-#include "../../unit/backup/programs.hpp"
-#include "../../unit/backup/released_data.hpp"
+#include "../../unit/server/backup/programs.hpp"
+#include "../../unit/server/backup/released_data.hpp"
 #include "keel/storage/snapshot_file.hpp"
 
 using namespace keel;

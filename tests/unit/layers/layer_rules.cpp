@@ -37,16 +37,17 @@ const std::map<std::string, LayerNames> built_on = {
     {"admin", {"replica/types"}},
     {"group", {"admin", "tls", "machine", "events"}},
     {"access", {"group"}},
-    {"host", {"access", "client"}},
+    {"ports", {"access", "client"}},
+    {"process", {"ports"}},
     {"offline", {"group"}},
     {"client/thread", {"client", "asio"}},
-    {"multi", {"host"}},
+    {"multi", {"process"}},
     {"offline/groups", {"offline", "multi"}},
     {"replica", {"offline/groups", "client/thread"}},
     {"c/headers", {}},
     {"c", {"c/headers", "replica"}},
     {"sim", {"node", "storage", "transport", "machine", "events"}},
-    {"sim/operator", {"sim", "host", "offline"}},
+    {"sim/operator", {"sim", "process", "offline"}},
     {"sim/groups", {"sim/operator", "multi"}},
     {"apps", {"keelkv/server", "c/headers", "sqlite", "rocksdb", "lmdb"}},
     {"common", {"base"}},
@@ -90,15 +91,33 @@ std::string layer_of(const File& file) {
   static const std::regex types(R"(include/keel/replica/(?!re(store|cover)\.).+)");
   if (std::regex_match(file, types)) return "replica/types";
   if (file == "include/keel/client.hpp" || file == "src/client/client.cpp") return "client/thread";
-  if (file == "include/keel/host.hpp") return "replica";
+  if (file == "include/keel/host.hpp" || file.starts_with("src/server/threads/")) return "replica";
+  if (file.starts_with("src/node/asio/")) return "asio";
   if (file == "include/keel/sim/group_world.hpp") return "sim/groups";
   if (file == "include/keel/follow.hpp") return "client";
   if (file == "include/keel/keel.h" || file == "include/keel/keel17.hpp") return "c/headers";
   static const std::regex in_layer(
-      R"(^(?:include/keel|src/compat|src)/(net/system|offline/groups|sim/operator|sim/groups|[^/]+)/.+|^include/keel/(\w+)\.hpp|^apps/(keelkv/[^/]+|common)/.+|^apps/(keelkv)/.+hpp|^(apps)/.+)");
+      R"(^(?:include/keel|src/(?:core|runtime|stores|server)|src)/(net/system|offline/groups|sim/operator|sim/groups|[^/]+)/.+|^include/keel/(\w+)\.hpp|^apps/(keelkv/[^/]+|common)/.+|^apps/(keelkv)/.+hpp|^(apps)/.+)");
   std::smatch match;
   if (!std::regex_match(file, match, in_layer)) return {};
   return match.str(1) + match.str(2) + match.str(3) + match.str(4) + match.str(5);
+}
+
+// Folders whose files include only those of earlier ones. What lies directly in src/node/ assembles the jobs.
+const std::vector<std::vector<std::string>> ordered_folders = {
+    {"src/core/", "src/runtime/", "src/node/", "src/stores/", "src/client/", "src/server/", "src/c/", "src/sim/"},
+    {"src/node/state/", "src/node/identity/", "src/node/storage/", "src/node/members/", "src/node/commands/",
+     "src/node/consumers/", "src/node/snapshots/", "src/node/background/", "src/node/io/", "src/node/"}};
+
+std::optional<std::string> why_out_of_order(const File& from, const File& to) {
+  for (const auto& folders : ordered_folders) {
+    const auto folder_of = [&](const File& file) {
+      return std::ranges::find_if(folders, [&](const std::string& folder) { return file.starts_with(folder); });
+    };
+    if (folder_of(to) != folders.end() && folder_of(from) < folder_of(to))
+      return *folder_of(from) + " comes before " + *folder_of(to);
+  }
+  return std::nullopt;
 }
 
 bool is_standard(const Include& include) {
@@ -113,8 +132,8 @@ bool is_asio(const Include& include) {
 // Asio is the event loop, and the public headers take its completion tokens. These files create or run a loop.
 bool may_include_asio(const File& file) {
   static const std::regex with_loop(
-      R"((include/keel|src)/asio/.+|include/keel/(client|replica)\.hpp|src/client/client\.cpp|)"
-      R"(src/replica/(core|host_thread|system_platform)\.[ch]pp|apps/keel-bench/.+|apps/keelctl/stopped_node\.hpp|)"
+      R"((include/keel|src/runtime|src/node)/asio/.+|include/keel/(client|replica)\.hpp|src/client/client\.cpp|)"
+      R"(src/server/threads/(core|host_thread|system_platform)\.[ch]pp|apps/keel-bench/.+|apps/keelctl/stopped_node\.hpp|)"
       R"(apps/keelkv/server/kv_process\.hpp)");
   return std::regex_match(file, with_loop);
 }
@@ -135,16 +154,16 @@ const std::vector<Reserved>& reserved_texts() {
            R"(beast::tcp_stream|(^|[^\w>])::(socket|socketpair|connect|bind|listen|accept4?|(send|recv)(msg|to|from)?|)"
            R"(shutdown|[gs]etsockopt|getaddrinfo|gethostbyname)\()"),
        // The benchmark measures the machine and loads servers without Keel's code; the demo holds ports that it never uses.
-       std::regex(R"(src/net/.+|apps/keel-bench/(limits|resp_load)\.cpp|apps/keel-demo/held_ports\.cpp)"),
-       "only src/net may use sockets and look up names"},
+       std::regex(R"(src/runtime/net/.+|apps/keel-bench/(limits|resp_load)\.cpp|apps/keel-demo/held_ports\.cpp)"),
+       "only src/runtime/net may use sockets and look up names"},
       {{"<openssl/"},
        std::regex("#include <openssl/"),
-       std::regex("src/tls/openssl/.+"),
-       "only src/tls/openssl may use OpenSSL"},
+       std::regex("src/runtime/tls/openssl/.+"),
+       "only src/runtime/tls/openssl may use OpenSSL"},
       {{"thread", "async"},
        std::regex(R"(std::j?thread( \w+)?[({]\[|std::async\(|pthread_create)"),
        std::regex(R"(apps/.+)"),
-       "start a thread with start_thread (port/thread.hpp), which blocks its signals"},
+       "start a thread with start_thread (runtime/port/thread.hpp), which blocks its signals"},
   };
   return all;
 }
@@ -188,6 +207,8 @@ class Walk {
         broken_.push_back(place + "only files that create or run an event loop may include Asio");
       }
       if (!included) continue;
+      if (const auto why = why_out_of_order(file, *included); why && may_reach(layer, layer_of(*included)))
+        broken_.push_back(place + *why);
       for (const std::string& reached : reach(*included)) {
         if (!may_reach(layer, reached)) {
           broken_.push_back(place + layer + " may not use " + reached + ", reached through " + include.name);

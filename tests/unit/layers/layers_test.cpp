@@ -42,9 +42,9 @@ TEST_F(Layers, ArrowsDownwardAreFine) {
   file("include/keel/node/node.hpp", "#include <fmt/format.h>\n#include \"keel/raft/raft.hpp\"\n");
   file("include/keel/asio/loop.hpp", "#include <boost/asio.hpp>\n#include \"keel/node/node.hpp\"\n");
   file("include/keel/asio/tcp.hpp", "#include <boost/asio.hpp>\n#include \"keel/raft/raft.hpp\"\n");
-  file("src/asio/tcp.cpp", "#include \"keel/asio/tcp.hpp\"\n");
-  file("src/raft/log.cpp", "#include \"log.hpp\"\n#include \"raft/log.hpp\"\n");
-  file("src/raft/log.hpp", "#include <map>\n");
+  file("src/runtime/asio/tcp.cpp", "#include \"keel/asio/tcp.hpp\"\n");
+  file("src/core/raft/log.cpp", "#include \"log.hpp\"\n#include \"core/raft/log.hpp\"\n");
+  file("src/core/raft/log.hpp", "#include <map>\n");
   file("apps/keelkv/main.cpp", "#include \"keel/asio/loop.hpp\"\n");
   EXPECT_THAT(broken_layer_rules(root_), IsEmpty());
 }
@@ -60,19 +60,26 @@ TEST_F(Layers, SiblingsDoNotMeet) {
   EXPECT_THAT(broken_layer_rules(root_), ElementsAre(HasSubstr("node may not use storage")));
 }
 
+TEST_F(Layers, TheFoldersOfTheNodeFormNoCircle) {
+  file("src/node/members/health.hpp", "#include \"node/commands/reader.hpp\"\n");
+  file("src/node/commands/reader.hpp", "#include \"node/members/health.hpp\"\n");
+  EXPECT_THAT(broken_layer_rules(root_),
+              ElementsAre("src/node/members/health.hpp:1: src/node/members/ comes before src/node/commands/"));
+}
+
 TEST_F(Layers, NoTypeIsDefinedTwice) {
   const std::string text = "namespace keel {\nnamespace {\nstruct Own {};\n}  // namespace\nclass Commands {\n};\n";
   file("src/node/commands.cpp", text);
-  file("src/sqlite/commands.cpp", text);
+  file("src/stores/sqlite/commands.cpp", text);
   file("src/sim/commands.cpp", "namespace keel::sim {\nclass Commands {\n};\n");
   EXPECT_THAT(broken_layer_rules(root_),
-              ElementsAre("src/sqlite/commands.cpp: keel::Commands is also defined in src/node/commands.cpp"));
+              ElementsAre("src/stores/sqlite/commands.cpp: keel::Commands is also defined in src/node/commands.cpp"));
 }
 
 TEST_F(Layers, ADetourIsSeen) {
   file("include/keel/node/node.hpp", "");
-  file("src/port/submit.hpp", "#include \"keel/node/node.hpp\"\n");
-  file("src/transport/tcp.cpp", "#include \"port/submit.hpp\"\n");
+  file("src/runtime/port/submit.hpp", "#include \"keel/node/node.hpp\"\n");
+  file("src/runtime/transport/tcp.cpp", "#include \"runtime/port/submit.hpp\"\n");
   EXPECT_THAT(broken_layer_rules(root_),
               ElementsAre(HasSubstr("port may not use node"), HasSubstr("transport may not use node")));
 }
@@ -89,14 +96,14 @@ TEST_F(Layers, KeelkvsCommandsDoNotUseItsServer) {
 TEST_F(Layers, PrivateHeadersCountToo) {
   file("src/sim/world.hpp", "");
   file("src/node/session.cpp", "#include \"sim/world.hpp\"\n");
-  file("src/storage/disk.cpp", "#include \"../sim/world.hpp\"\n");
+  file("src/stores/storage/disk.cpp", "#include \"../../sim/world.hpp\"\n");
   EXPECT_THAT(broken_layer_rules(root_),
               ElementsAre(HasSubstr("node may not use sim"), HasSubstr("storage may not use sim")));
 }
 
 TEST_F(Layers, BaseAndRaftUseTheStandardLibraryOnly) {
   file("include/keel/base/bytes.hpp", "#include <unistd.h>\n");
-  file("src/raft/print.cpp", "#include <fmt/format.h>\n#include <vector>\n");
+  file("src/core/raft/print.cpp", "#include <fmt/format.h>\n#include <vector>\n");
   EXPECT_THAT(broken_layer_rules(root_), ElementsAre(HasSubstr("not unistd.h"), HasSubstr("not fmt/format.h")));
 }
 
@@ -104,30 +111,32 @@ TEST_F(Layers, AsioStaysInItsPlaces) {
   file("include/keel/transport/tcp.hpp", "#include <boost/asio.hpp>\n");
   file("include/keel/transport/wrapped.hpp", "#include \"keel/asio/tcp.hpp\"\n");
   file("src/sim/world.cpp", "#include <boost/asio/io_context.hpp>\n");
-  file("src/transport/tcp.cpp", "#include <boost/asio.hpp>\n");
+  file("src/runtime/transport/tcp.cpp", "#include <boost/asio.hpp>\n");
   EXPECT_THAT(
       broken_layer_rules(root_),
       ElementsAre(HasSubstr("tcp.hpp:1: only files that"), HasSubstr("transport may not use asio"),
-                  HasSubstr("world.cpp:1: only files that"), HasSubstr("transport/tcp.cpp:1: only files that")));
+                  HasSubstr("transport/tcp.cpp:1: only files that"), HasSubstr("world.cpp:1: only files that")));
 }
 
 TEST_F(Layers, SocketsStayInNet) {
   const std::string text = "#include <sys/socket.h>\n  int a = ::socket(2, 1, 0);\n  boost::asio::ip::tcp::socket b;\n";
-  file("src/net/system/socket.cpp", text);
-  file("src/asio/socket.cpp", text);
+  file("src/runtime/net/system/socket.cpp", text);
+  file("src/runtime/asio/socket.cpp", text);
   file("apps/keelctl/line.cpp", "void Line::connect() { send(); }  // not ::send(socket)\n");
-  EXPECT_THAT(broken_layer_rules(root_), ElementsAre(HasSubstr("src/asio/socket.cpp:1: only src/net may use sockets"),
-                                                     HasSubstr("socket.cpp:2: "), HasSubstr("socket.cpp:3: ")));
+  EXPECT_THAT(broken_layer_rules(root_),
+              ElementsAre(HasSubstr("src/runtime/asio/socket.cpp:1: only src/runtime/net may use sockets"),
+                          HasSubstr("socket.cpp:2: "), HasSubstr("socket.cpp:3: ")));
 }
 
 TEST_F(Layers, ProtocolsSeeOnlyTheInterfacesOfNet) {
-  file("src/net/network.hpp", "");
-  file("src/net/system/socket.hpp", "");
+  file("src/runtime/net/network.hpp", "");
+  file("src/runtime/net/system/socket.hpp", "");
   const std::string text =
-      "#include \"net/network.hpp\"\n#include \"net/system/socket.hpp\"\n#include \"keel/asio/run.hpp\"\n";
+      "#include \"runtime/net/network.hpp\"\n#include \"runtime/net/system/socket.hpp\"\n#include "
+      "\"keel/asio/run.hpp\"\n";
   file("src/client/client.cpp", text);
   file("src/client/router.cpp", text);
-  file("src/transport/tcp/hub.cpp", text);
+  file("src/runtime/transport/tcp/hub.cpp", text);
   EXPECT_THAT(broken_layer_rules(root_), ElementsAre(HasSubstr("router.cpp:2: client may not use net/system"),
                                                      HasSubstr("router.cpp:3: client may not use asio"),
                                                      HasSubstr("hub.cpp:2: transport may not use net/system"),
@@ -137,17 +146,18 @@ TEST_F(Layers, ProtocolsSeeOnlyTheInterfacesOfNet) {
 TEST_F(Layers, HostAndGroupNeedNoEventLoop) {
   file("include/keel/replica/options.hpp", "");
   file("include/keel/replica.hpp", "");
-  file("src/host/ports.hpp", "#include \"keel/replica/options.hpp\"\n");
-  file("src/group/start.cpp", "#include \"host/ports.hpp\"\n");
-  file("src/host/ports.cpp", "#include \"keel/replica.hpp\"\n");
-  file("src/sim/operator/server.cpp", "#include \"host/ports.hpp\"\n#include \"keel/asio/run.hpp\"\n");
-  EXPECT_THAT(broken_layer_rules(root_), ElementsAre(HasSubstr("start.cpp:1: group may not use host"),
-                                                     HasSubstr("ports.cpp:1: host may not use replica"),
+  file("src/server/ports/ports.hpp", "#include \"keel/replica/options.hpp\"\n");
+  file("src/server/group/start.cpp", "#include \"server/ports/ports.hpp\"\n");
+  file("src/server/ports/ports.cpp", "#include \"keel/replica.hpp\"\n");
+  file("src/sim/operator/server.cpp", "#include \"server/ports/ports.hpp\"\n#include \"keel/asio/run.hpp\"\n");
+  EXPECT_THAT(broken_layer_rules(root_), ElementsAre(HasSubstr("start.cpp:1: group may not use ports"),
+                                                     HasSubstr("ports.cpp:1: ports may not use replica"),
                                                      HasSubstr("server.cpp:2: sim/operator may not use asio")));
 }
 
 TEST_F(Layers, TheLibraryStartsThreadsInOneWay) {
-  file("src/storage/lane.cpp", "std::thread thread_;\nthread_ = start_thread([] {});\nstd::jthread other([] {});\n");
+  file("src/stores/storage/lane.cpp",
+       "std::thread thread_;\nthread_ = start_thread([] {});\nstd::jthread other([] {});\n");
   EXPECT_THAT(broken_layer_rules(root_), ElementsAre(HasSubstr("lane.cpp:3: start a thread with start_thread")));
 }
 

@@ -98,7 +98,7 @@ TEST(Reference, ListsEveryErrorCodeWithItsOutcome) {
   const std::string codes = between(code_of("include/keel/base/error.hpp"), "enum class ErrorCode", "};");
   expect_same(matches(codes, std::regex(R"((\w+),)")), names_of(table), "errors.md");
 
-  const std::string cases = between(code_of("src/base/error.cpp"), "Outcome outcome_of(", "\n}");
+  const std::string cases = between(code_of("src/core/base/error.cpp"), "Outcome outcome_of(", "\n}");
   for (const auto& [code, outcome] : table) {
     const std::size_t at = std::min(cases.find("ErrorCode::" + code + ":"), cases.find("default:"));
     const std::string actual = between(cases.substr(at), "return Outcome::", ";");
@@ -135,36 +135,36 @@ TEST(Reference, GivesTheLimitsThatTheCodeHas) {
       {"bytes of a cluster's name, an address, or a member's data",
        {"include/keel/raft/configuration.hpp", "max_name_bytes"}},
       {"a message between nodes", {"include/keel/wire/codec.hpp", "max_message_bytes"}},
-      {"parts of a snapshot", {"src/storage/snapshot/snapshot_format.hpp", "max_snapshot_parts"}},
-      {"pending calls of a `Replica`", {"src/group/admission.hpp", "max_calls"}},
-      {"pending commands of a `Replica`, together", {"src/group/admission.hpp", "max_bytes"}},
+      {"parts of a snapshot", {"src/stores/storage/snapshot/snapshot_format.hpp", "max_snapshot_parts"}},
+      {"pending calls of a `Replica`", {"src/server/group/admission.hpp", "max_calls"}},
+      {"pending commands of a `Replica`, together", {"src/server/group/admission.hpp", "max_bytes"}},
       {"pending calls of a `Client`", {"src/client/pending_calls.hpp", "max_pending_calls"}},
       {"pending commands and queries of a `Client`, together", {"src/client/pending_calls.hpp", "max_pending_bytes"}},
       {"requests of one client connection at a time", {"src/client/protocol.hpp", "max_requests"}},
-      {"client connections before their hello", {"src/host/client_port.hpp", "max_strangers"}},
-      {"admin connections", {"src/admin/http_server.hpp", "max_connections"}},
-      {"header of an admin request", {"src/admin/http_server.hpp", "max_header_bytes"}},
-      {"body of an admin request", {"src/admin/http_server.hpp", "max_body_bytes"}},
-      {"time for an admin request to arrive", {"src/admin/http_server.hpp", "longest_request"}},
+      {"client connections before their hello", {"src/server/ports/client_port.hpp", "max_strangers"}},
+      {"admin connections", {"src/server/admin/http_server.hpp", "max_connections"}},
+      {"header of an admin request", {"src/server/admin/http_server.hpp", "max_header_bytes"}},
+      {"body of an admin request", {"src/server/admin/http_server.hpp", "max_body_bytes"}},
+      {"time for an admin request to arrive", {"src/server/admin/http_server.hpp", "longest_request"}},
       {"names, password hashes and rules of all users; about 900 with a password",
        {"include/keel/raft/access.hpp", "max_users_bytes"}},
       {"bytes of a user's name", {"include/keel/raft/access.hpp", "max_user_name_bytes"}},
-      {"bytes of a password", {"src/access/passwords.hpp", "max_password_bytes"}},
+      {"bytes of a password", {"src/server/access/passwords.hpp", "max_password_bytes"}},
       {"revocations of users, and of nodes; more are merged", {"include/keel/raft/access.hpp", "max_revocations"}},
-      {"TLS handshakes in progress at one port", {"src/tls/acceptor.hpp", "max_handshakes"}},
-      {"TLS handshakes in progress from one host", {"src/tls/acceptor.hpp", "max_handshakes_of_host"}},
-      {"bytes of a handshake", {"src/tls/handshake.hpp", "max_bytes"}},
-      {"time for a handshake", {"src/tls/acceptor.hpp", "longest_handshake"}},
-      {"time for a handshake while others wait", {"src/tls/acceptor.hpp", "patience_in_crowd"}},
-      {"memory of all timers", {"src/machine/timer_table.hpp", "max_total_bytes"}},
+      {"TLS handshakes in progress at one port", {"src/runtime/tls/acceptor.hpp", "max_handshakes"}},
+      {"TLS handshakes in progress from one host", {"src/runtime/tls/acceptor.hpp", "max_handshakes_of_host"}},
+      {"bytes of a handshake", {"src/runtime/tls/handshake.hpp", "max_bytes"}},
+      {"time for a handshake", {"src/runtime/tls/acceptor.hpp", "longest_handshake"}},
+      {"time for a handshake while others wait", {"src/runtime/tls/acceptor.hpp", "patience_in_crowd"}},
+      {"memory of all timers", {"src/runtime/machine/timer_table.hpp", "max_total_bytes"}},
       {"entries that wait for `appended` in a `ThreadedMachine`",
-       {"src/machine/threaded_machine.cpp", "max_announced_bytes"}},
+       {"src/runtime/machine/threaded_machine.cpp", "max_announced_bytes"}},
       {"runs of `while_leading` in one term; then the leader steps down",
-       {"src/group/leader_work.hpp", "runs_per_term"}},
-      {"events that the admin port keeps", {"src/host/event_record.hpp", "most_events"}},
-      {"ids of groups, with the removed ones", {"src/multi/catalogue.hpp", "max_ids"}},
+       {"src/server/group/leader_work.hpp", "runs_per_term"}},
+      {"events that the admin port keeps", {"src/server/ports/event_record.hpp", "most_events"}},
+      {"ids of groups, with the removed ones", {"src/server/multi/catalogue.hpp", "max_ids"}},
       {"starts of a node while a peer is down", {"src/node/identity/peers.hpp", "max_draws"}},
-      {"memory that small entries keep for later ones", {"src/wire/arena.hpp", "max_arena_bytes"}}};
+      {"memory that small entries keep for later ones", {"src/core/wire/arena.hpp", "max_arena_bytes"}}};
   std::set<std::string> in_page;
   for (const Row& row : rows_under(options_page, "Limits")) {
     in_page.insert(row.at(0));

@@ -1,4 +1,4 @@
-#include "node/commands/commit_times.hpp"
+#include "node/io/commit_times.hpp"
 
 #include <numeric>
 

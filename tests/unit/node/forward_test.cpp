@@ -1,7 +1,7 @@
 #include <set>
 
 #include "cluster.hpp"
-#include "node/commands/forwards.hpp"
+#include "node/state/forwards.hpp"
 
 namespace keel::test {
 namespace {

@@ -1,4 +1,4 @@
-#include "node/log_clock.hpp"
+#include "node/state/log_clock.hpp"
 
 #include "cluster.hpp"
 #include "keel/wire/envelope.hpp"

@@ -1,7 +1,7 @@
 // Errors that appear only after thousands of operations: windows that move, counters that overflow, limits that are
 // never released.
 #include "cluster.hpp"
-#include "node/commands/forwards.hpp"
+#include "node/state/forwards.hpp"
 
 namespace keel::test {
 namespace {

@@ -1,4 +1,4 @@
-#include "node/outbox.hpp"
+#include "node/state/outbox.hpp"
 
 #include <stdexcept>
 

@@ -1,5 +1,5 @@
 // The window of a snapshot transfer, against senders and links of different kinds.
-#include "node/snapshot/snapshot_window.hpp"
+#include "node/snapshots/snapshot_window.hpp"
 
 #include <algorithm>
 #include <functional>

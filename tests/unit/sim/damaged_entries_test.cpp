@@ -5,7 +5,7 @@
 
 #include "keel/sim/sim_disk.hpp"
 #include "keel/sim/world.hpp"
-#include "storage/wal/wal_format.hpp"
+#include "stores/storage/wal/wal_format.hpp"
 
 namespace keel::sim {
 namespace {

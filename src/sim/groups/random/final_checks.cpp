@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "sim/groups/random/host_steps.hpp"
-#include "storage/catalogue_group.hpp"
+#include "stores/storage/catalogue_group.hpp"
 
 namespace keel::sim {
 namespace {

@@ -5,9 +5,9 @@
 #include <fmt/ranges.h>
 
 #include "sim/groups/random/host_steps.hpp"
-#include "storage/catalogue_group.hpp"
-#include "storage/other_formats.hpp"
-#include "storage/wal/wal_format.hpp"
+#include "stores/storage/catalogue_group.hpp"
+#include "stores/storage/other_formats.hpp"
+#include "stores/storage/wal/wal_format.hpp"
 
 namespace keel::sim {
 namespace {

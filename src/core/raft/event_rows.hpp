@@ -1,0 +1,198 @@
+// One row for each event of the protocol. They are in this layer because keel::raft prints its events by itself.
+#pragma once
+
+#include <string>
+
+#include "core/raft/event_row.hpp"
+#include "core/raft/text.hpp"
+#include "keel/raft/event.hpp"
+
+namespace keel::event_rows {
+
+// The name of an enumerator.
+std::string word(auto value) { return std::string(to_string(value)); }
+
+// "1, 2, 3 (witness), 4 (learner)"
+inline std::string member_list(const Configuration& configuration) {
+  std::string list;
+  for (const Member& member : configuration.members) {
+    if (member.role == MemberRole::none) continue;
+    list += (list.empty() ? "" : ", ") + text(member.id);
+    if (member.role == MemberRole::learner) list += " (learner)";
+    if (member.role == MemberRole::witness) list += " (witness)";
+  }
+  return list;
+}
+
+template <>
+inline constexpr EventRow<RoleChanged> row<RoleChanged>{
+    .kind = {"RoleChanged", LogSubject::election, LogLevel::debug},
+    .fields = [](const auto& e) { return word(e.role) + " term " + text(e.term); },
+};
+
+template <>
+inline constexpr EventRow<TermChanged> row<TermChanged>{
+    .kind = {"TermChanged", LogSubject::election, LogLevel::debug},
+    .fields = [](const auto& e) { return text(e.term); },
+};
+
+template <>
+inline constexpr EventRow<LeaderChanged> row<LeaderChanged>{
+    .kind = {"LeaderChanged", LogSubject::election, LogLevel::info},
+    .fields =
+        [](const auto& e) {
+          return (e.leader == nobody ? "nobody" : "node " + text(e.leader)) + " term " + text(e.term);
+        },
+    .sentence =
+        [](const auto& e) {
+          return (e.leader == nobody ? "no leader" : "node " + text(e.leader) + " leads") + " in term " + text(e.term);
+        },
+};
+
+template <>
+inline constexpr EventRow<CampaignStarted> row<CampaignStarted>{
+    .kind = {"CampaignStarted", LogSubject::election, LogLevel::debug},
+    .fields =
+        [](const auto& e) {
+          return (e.pre_vote ? "pre-vote for term " : "for term ") + text(e.term) + (e.for_transfer ? ", asked" : "");
+        },
+};
+
+template <>
+inline constexpr EventRow<VoteCast> row<VoteCast>{
+    .kind = {"VoteCast", LogSubject::election, LogLevel::debug},
+    .fields = [](const auto& e) { return "for node " + text(e.candidate) + " term " + text(e.term); },
+};
+
+template <>
+inline constexpr EventRow<SplitVote> row<SplitVote>{
+    .kind = {"SplitVote", LogSubject::election, LogLevel::debug},
+    .fields = [](const auto& e) { return "term " + text(e.term); },
+};
+
+template <>
+inline constexpr EventRow<LeaderReady> row<LeaderReady>{
+    .kind = {"LeaderReady", LogSubject::election, LogLevel::info},
+    .fields = [](const auto& e) { return "term " + text(e.term); },
+};
+
+template <>
+inline constexpr EventRow<SteppedDown> row<SteppedDown>{
+    .kind = {"SteppedDown", LogSubject::election, LogLevel::info},
+    .fields = [](const auto& e) { return "term " + text(e.term) + ": " + word(e.reason); },
+};
+
+template <>
+inline constexpr EventRow<CommitAdvanced> row<CommitAdvanced>{
+    .kind = {"CommitAdvanced", LogSubject::replication, LogLevel::trace},
+    .fields = [](const auto& e) { return text(e.commit); },
+};
+
+template <>
+inline constexpr EventRow<EntriesAppended> row<EntriesAppended>{
+    .kind = {"EntriesAppended", LogSubject::replication, LogLevel::trace},
+    .fields = [](const auto& e) { return text(e.range) + " term " + text(e.term); },
+};
+
+template <>
+inline constexpr EventRow<EntriesTruncated> row<EntriesTruncated>{
+    .kind = {"EntriesTruncated", LogSubject::replication, LogLevel::info},
+    .fields = [](const auto& e) { return text(e.range); },
+};
+
+template <>
+inline constexpr EventRow<ConfigurationInForce> row<ConfigurationInForce>{
+    .kind = {"ConfigurationInForce", LogSubject::membership, LogLevel::info},
+    .fields = [](const auto& e) { return "index " + text(e.index) + ": " + short_form(*e.configuration); },
+    .sentence =
+        [](const auto& e) {
+          return (e.configuration->joint ? "changing the members to " : "members: ") + member_list(*e.configuration) +
+                 " (entry " + text(e.index) + ")";
+        },
+};
+
+template <>
+inline constexpr EventRow<PeerStateChanged> row<PeerStateChanged>{
+    .kind = {"PeerStateChanged", LogSubject::replication, LogLevel::debug},
+    .fields = [](const auto& e) { return "node " + text(e.peer) + " " + word(e.state); },
+};
+
+template <>
+inline constexpr EventRow<MessageRejected> row<MessageRejected>{
+    .kind = {"MessageRejected", LogSubject::replication, LogLevel::debug},
+    .fields = [](const auto& e) { return std::string(e.type) + " from node " + text(e.from) + ": " + word(e.reason); },
+    .is_error =
+        [](const auto& e) { return e.reason == RejectReason::not_for_us || e.reason == RejectReason::malformed; },
+};
+
+template <>
+inline constexpr EventRow<TransferStarted> row<TransferStarted>{
+    .kind = {"TransferStarted", LogSubject::membership, LogLevel::info},
+    .fields = [](const auto& e) { return "to node " + text(e.target); },
+};
+
+template <>
+inline constexpr EventRow<TransferEnded> row<TransferEnded>{
+    .kind = {"TransferEnded", LogSubject::membership, LogLevel::info},
+    .fields = [](const auto& e) { return "to node " + text(e.target) + ": " + word(e.end); },
+};
+
+template <>
+inline constexpr EventRow<StorageStalled> row<StorageStalled>{
+    .kind = {"StorageStalled", LogSubject::log, LogLevel::warn},
+    .fields = [](const auto& e) { return text(e.stalled); },
+    .sentence = [](const auto& e) -> std::string {
+      if (!e.stalled) return "the disk responds again";
+      return "a disk write takes too long: this node will not lead until the write completes; check the disk";
+    },
+    .is_error = [](const auto& e) { return e.stalled; },
+};
+
+template <>
+inline constexpr EventRow<FetchFailed> row<FetchFailed>{
+    .kind = {"FetchFailed", LogSubject::replication, LogLevel::warn},
+    .fields =
+        [](const auto& e) {
+          return text(e.range) + " for node " + text(e.peer) + ": " + word(e.error.code) + ", " + e.error.message;
+        },
+    .sentence =
+        [](const auto& e) {
+          return "cannot read entries " + text(e.range.first) + " to " + text(e.range.last) + " for node " +
+                 text(e.peer) + ": " + e.error.message + "; retrying when the node answers again";
+        },
+    .is_error = always,
+};
+
+// The warning is that of RepairStarted.
+template <>
+inline constexpr EventRow<EntriesLost> row<EntriesLost>{
+    .kind = {"EntriesLost", LogSubject::log, LogLevel::debug},
+    .fields =
+        [](const auto& e) { return "the log ends at " + text(e.last) + ", acknowledged was " + text(e.acknowledged); },
+    .is_error = always,
+};
+
+template <>
+inline constexpr EventRow<JoinedLog> row<JoinedLog>{
+    .kind = {"JoinedLog", LogSubject::membership, LogLevel::info},
+    .fields = [](const auto& e) { return "must reach " + text(e.until); },
+    .sentence =
+        [](const auto& e) { return "joined the cluster: getting the log, which ends at entry " + text(e.until.index); },
+};
+
+template <>
+inline constexpr EventRow<LogReplaced> row<LogReplaced>{
+    .kind = {"LogReplaced", LogSubject::snapshot, LogLevel::info},
+    .fields = [](const auto& e) { return "by a snapshot up to " + text(e.base); },
+    .sentence = [](const auto& e) { return "installed the leader's snapshot up to entry " + text(e.base.index); },
+};
+
+template <>
+inline constexpr EventRow<ProtocolViolation> row<ProtocolViolation>{
+    .kind = {"ProtocolViolation", LogSubject::log, LogLevel::error},
+    .fields = [](const auto& e) { return e.what; },
+    .sentence = [](const auto& e) { return "Raft safety violation; this node stops: " + e.what; },
+    .is_error = always,
+};
+
+}  // namespace keel::event_rows

@@ -1,0 +1,117 @@
+#include "core/wire/arena.hpp"
+
+#include <algorithm>
+#include <mutex>
+#include <utility>
+#include <vector>
+
+#include "core/wire/bytes.hpp"
+#include "core/wire/huge_page.hpp"
+
+// AddressSanitizer is told which bytes belong to no entry.
+#if __has_include(<sanitizer/asan_interface.h>)
+#include <sanitizer/asan_interface.h>
+#else
+#define ASAN_POISON_MEMORY_REGION(begin, size)
+#define ASAN_UNPOISON_MEMORY_REGION(begin, size)
+#endif
+
+namespace keel::wire {
+namespace {
+
+// The blocks that no thread and no entry uses.
+class BlockPool {
+ public:
+  // Never destroyed: entries may outlive main.
+  static BlockPool& get() {
+    static auto* const pool = new BlockPool;
+    return *pool;
+  }
+
+  // Null if the arena is full.
+  Block* take() {
+    const std::scoped_lock lock(mutex_);
+    if (free_.empty() && bytes_ < max_arena_bytes) grow();
+    if (free_.empty()) return nullptr;
+    std::byte* const memory = free_.back();
+    free_.pop_back();
+    ASAN_UNPOISON_MEMORY_REGION(memory, sizeof(Block));
+    return Block::make_in({memory, arena_block_bytes}, give_back);
+  }
+
+  std::size_t bytes() {
+    const std::scoped_lock lock(mutex_);
+    return bytes_;
+  }
+
+ private:
+  BlockPool() { free_.reserve(max_arena_bytes / arena_block_bytes); }  // so that give_back cannot fail
+
+  void grow() {
+    std::byte* const page = map_huge_page().release();
+    if (bytes_ == 0) ::madvise(page, huge_page_bytes, MADV_NOHUGEPAGE);  // a quiet node touches little of the first
+    ASAN_POISON_MEMORY_REGION(page, huge_page_bytes);
+    bytes_ += huge_page_bytes;
+    for (std::size_t end = huge_page_bytes; end > 0; end -= arena_block_bytes)
+      free_.push_back(page + end - arena_block_bytes);
+  }
+
+  static void give_back(void* memory) {
+    ASAN_POISON_MEMORY_REGION(memory, arena_block_bytes);
+    BlockPool& pool = get();
+    const std::scoped_lock lock(pool.mutex_);
+    pool.free_.push_back(static_cast<std::byte*>(memory));
+  }
+
+  std::mutex mutex_;
+  std::vector<std::byte*> free_;
+  std::size_t bytes_ = 0;
+};
+
+// The block that one thread is filling.
+class OpenBlock {
+ public:
+  ~OpenBlock() { replace(nullptr); }
+
+  // A payload with `before` bytes of space for its header.
+  Payload allocate(std::size_t before, std::size_t size) {
+    constexpr std::size_t alignment = 8;
+    const std::size_t whole = (before + size + Payload::tail_room + alignment - 1) / alignment * alignment;
+    if (whole > max_arena_frame) return Payload::with_size(size);
+    if (block_ == nullptr || used_ + whole > block_->size()) replace(BlockPool::get().take());
+    if (block_ == nullptr) return Payload::with_size(size);
+    ASAN_UNPOISON_MEMORY_REGION(block_->data() + used_, whole);
+    return Payload::slice_of(*block_, std::exchange(used_, used_ + whole) + before, size, 0);
+  }
+
+ private:
+  void replace(Block* next) {
+    if (Block* const full = std::exchange(block_, next)) full->release();
+    used_ = 0;
+  }
+
+  Block* block_ = nullptr;
+  std::size_t used_ = 0;
+};
+
+thread_local OpenBlock open_block;
+
+}  // namespace
+
+Payload copy_command(ByteView command) {
+  Payload payload = open_block.allocate(Payload::head_room, command.size());
+  std::fill_n(payload.begin() - Payload::head_room, Payload::head_room, std::byte{});
+  copy_bytes(payload.begin(), command);
+  return payload;
+}
+
+Payload copy_frame(ByteView frame, std::size_t head) {
+  Payload payload = open_block.allocate(head, frame.size() - head - Payload::tail_room);
+  copy_bytes(payload.begin() - head, frame);
+  payload.set_head(head);
+  return payload;
+}
+
+std::size_t arena_bytes() { return BlockPool::get().bytes(); }
+
+}  // namespace keel::wire

@@ -1,0 +1,394 @@
+#include "keel/wire/codec.hpp"
+
+#include <fmt/format.h>
+
+#include "core/wire/checksum.hpp"
+#include "core/wire/fields.hpp"
+#include "core/wire/headroom.hpp"
+#include "keel/base/assert.hpp"
+#include "keel/wire/frame.hpp"
+
+// A message is a head, the head's checksum, and for some types a tail: entries as frames, or other bytes.
+//
+//   u8 version   u8 type   u16 0   u64 group   u64 from   u64 to   u64 term   the sender   the type's own fields
+//   u64 XXH3-64 of the head, seeded with the message's size
+//   frames (each with its own checksums), or other bytes and their XXH3-64, seeded with the head's checksum
+
+namespace keel::wire {
+namespace {
+
+constexpr std::size_t max_head = 256;    // larger than any head
+constexpr std::size_t max_copied = 512;  // larger payloads are referenced: copying them costs more than another piece
+constexpr std::size_t min_frame = frame_header_min + frame_checksum_size;
+static_assert(max_head + max_payload_bytes + frame_header_max + frame_checksum_size <= max_message_bytes);
+
+enum class Type : std::uint8_t {
+  vote_request = 1,
+  vote_reply = 2,
+  append_request = 3,
+  append_reply = 4,
+  heartbeat = 5,
+  heartbeat_reply = 6,
+  timeout_now = 7,
+  read_index_request = 8,
+  read_index_reply = 9,
+  forward_request = 32,
+  forward_reply = 33,
+  introduction = 34,
+  snapshot_offer = 35,
+  snapshot_request = 36,
+  snapshot_part = 37,
+  change_request = 38,
+  change_reply = 39,
+  data_request = 40,
+  data_part = 41,
+  machine_report = 42,
+};
+
+struct Head {
+  std::uint8_t version = message_version;
+  std::uint8_t type = 0;
+  GroupId group;
+  NodeId from;
+  NodeId to;
+  Term term;  // 0 in the node layer's own messages
+  Sender sender;
+};
+
+void fields(auto& io, Of<Run> auto& run) { io(run.count, run.drawn); }
+void fields(auto& io, Of<Sender> auto& sender) {
+  io(sender.cluster, sender.incarnation);
+  fields(io, sender.run);
+  io(sender.peer);
+  fields(io, sender.peer_run);
+  io(sender.added, sender.founding);
+}
+void fields(auto& io, Of<Head> auto& head) {
+  io(head.version, head.type, head.sender.newest_format, head.group, head.from, head.to, head.term);
+  fields(io, head.sender);
+}
+void fields(auto& io, Of<VoteRequest> auto& body) { io(body.pre_vote, body.for_transfer, body.last); }
+void fields(auto& io, Of<VoteReply> auto& body) {
+  io(body.pre_vote, body.granted, body.refusal, body.voted_for, body.clock, body.removed_at);
+}
+void fields(auto& io, Of<AppendRequest> auto& body) { io(body.previous, body.commit); }  // entries: the tail
+void fields(auto& io, Of<AppendReply> auto& body) { io(body.accepted, body.lost, body.index, body.hint); }
+void fields(auto& io, Of<Heartbeat> auto& body) { io(body.commit, body.round, body.promise, body.match); }
+void fields(auto& io, Of<HeartbeatReply> auto& body) { io(body.round, body.promise, body.clock, body.fitness); }
+void fields(auto& io, Of<TimeoutNow> auto& body) { io(body.last); }
+void fields(auto& io, Of<ReadIndexRequest> auto& body) { io(body.context); }
+void fields(auto& io, Of<ReadIndexReply> auto& body) { io(body.context, body.confirmed, body.index); }
+void fields(auto& io, Of<ForwardRequest> auto& body) {
+  io(body.tag, body.session, body.sequence, body.expected_term, body.kind);  // command: the tail
+}
+void fields(auto& io, Of<ForwardReply> auto& body) { io(body.tag, body.position, body.refusal, body.leader); }
+void fields(auto& io, Of<Introduction> auto& body) {
+  io(body.wants_answer);
+  fields(io, body.confirmed);
+}
+void fields(auto& io, Of<SnapshotId> auto& id) { io(id.position, id.checksum); }
+void fields(auto& io, Of<SnapshotOffer> auto& body) {
+  fields(io, body.id);
+  io(body.bytes, body.time, body.genesis_bytes);  // members: the tail
+}
+void fields(auto& io, Of<SnapshotRequest> auto& body) {
+  fields(io, body.id);
+  io(body.offset, body.max_bytes);
+}
+void fields(auto& io, Of<SnapshotPart> auto& body) {
+  fields(io, body.id);
+  io(body.offset, body.gone);  // bytes: the tail
+}
+void fields(auto& io, Of<ChangeRequest> auto& body) {
+  io(body.tag, body.term, body.expected, body.timeout, body.successor);  // changes: the tail
+}
+void fields(auto& io, Of<ChangeReply> auto& body) {
+  io(body.tag, body.members, body.refusal, body.leader);  // why: the tail
+}
+void fields(auto& io, Of<DataRequest> auto& body) { io(body.tag, body.offset, body.max_bytes); }  // name: the tail
+void fields(auto& io, Of<DataPart> auto& body) { io(body.tag, body.size, body.gone); }            // bytes: the tail
+void fields(auto& io, Of<MachineReport::Digest> auto& digest) { io(digest.index, digest.method, digest.value); }
+void fields(auto& io, Of<MachineReport> auto& body) {
+  auto& facts = body.facts;
+  io(body.number, body.confirmed, body.wants_answer, facts.version, facts.is_applying);
+  fields(io, facts.check);
+  fields(io, facts.snapshot);
+  io(facts.restored_at, facts.wants_check_after, facts.differs_at, facts.held_at);
+}
+
+Type type_of(const VoteRequest&) { return Type::vote_request; }
+Type type_of(const VoteReply&) { return Type::vote_reply; }
+Type type_of(const AppendRequest&) { return Type::append_request; }
+Type type_of(const AppendReply&) { return Type::append_reply; }
+Type type_of(const Heartbeat&) { return Type::heartbeat; }
+Type type_of(const HeartbeatReply&) { return Type::heartbeat_reply; }
+Type type_of(const TimeoutNow&) { return Type::timeout_now; }
+Type type_of(const ReadIndexRequest&) { return Type::read_index_request; }
+Type type_of(const ReadIndexReply&) { return Type::read_index_reply; }
+Type type_of(const ForwardRequest&) { return Type::forward_request; }
+Type type_of(const ForwardReply&) { return Type::forward_reply; }
+Type type_of(const Introduction&) { return Type::introduction; }
+Type type_of(const SnapshotOffer&) { return Type::snapshot_offer; }
+Type type_of(const SnapshotRequest&) { return Type::snapshot_request; }
+Type type_of(const SnapshotPart&) { return Type::snapshot_part; }
+Type type_of(const ChangeRequest&) { return Type::change_request; }
+Type type_of(const ChangeReply&) { return Type::change_reply; }
+Type type_of(const DataRequest&) { return Type::data_request; }
+Type type_of(const DataPart&) { return Type::data_part; }
+Type type_of(const MachineReport&) { return Type::machine_report; }
+
+// The bytes that a message has as its tail.
+auto& bytes_of(Of<ForwardRequest> auto& body) { return body.command; }
+auto& bytes_of(Of<SnapshotOffer> auto& body) { return body.members; }
+auto& bytes_of(Of<SnapshotPart> auto& body) { return body.bytes; }
+auto& bytes_of(Of<ChangeRequest> auto& body) { return body.changes; }
+auto& bytes_of(Of<ChangeReply> auto& body) { return body.why; }
+auto& bytes_of(Of<DataRequest> auto& body) { return body.name; }
+auto& bytes_of(Of<DataPart> auto& body) { return body.bytes; }
+
+template <class Body>
+concept HasBytes = requires(Body& body) { bytes_of(body); };
+template <class Body>
+constexpr bool has_tail = std::same_as<Body, AppendRequest> || HasBytes<Body>;
+
+// The last field of the head of a message with a tail: the number of its entries, or of its bytes.
+std::size_t tail_count(const AppendRequest& body) { return body.entries.size(); }
+std::size_t tail_count(const HasBytes auto& body) { return bytes_of(body).size(); }
+
+std::size_t tail_size(const AppendRequest& body) {
+  std::size_t size = 0;
+  for (const Entry& entry : body.entries) {
+    const ByteView frame = frame_of(entry.payload);
+    KEEL_ASSERT(is_frame_of(frame, entry), "entries are framed for their index and term before they are sent");
+    size += frame.size();
+  }
+  return size;
+}
+// A command that does not fit into a frame could never become an entry.
+bool too_large(const HasBytes auto& body) { return bytes_of(body).size() > max_payload_bytes; }
+bool too_large(const auto&) { return false; }
+std::size_t tail_size(const HasBytes auto& body) { return bytes_of(body).size() + checksum_size; }
+
+}  // namespace
+
+class Encoder {
+ public:
+  explicit Encoder(Encoded& out) : out_(out) {}
+
+  template <class Body>
+  Result<void> message(Head head, const Body& body) {
+    head.type = static_cast<std::uint8_t>(type_of(body));
+    std::byte* const prefix = out_.reserve(max_head);
+    std::byte* const start = prefix + length_prefix_bytes;
+    Writer writer(start);
+    fields(writer, head);
+    fields(writer, body);
+    if constexpr (has_tail<Body>) writer(static_cast<std::uint32_t>(tail_count(body)));
+
+    const ByteView checked(start, writer.at());
+    std::size_t size = checked.size() + checksum_size;
+    if constexpr (has_tail<Body>) size += tail_size(body);
+    if (size > max_message_bytes || too_large(body)) {
+      return fail(
+          ErrorCode::too_large,
+          fmt::format("message of {} bytes to node {} is too large: at most {} bytes, with a command of at most {}",
+                      size, head.to.value(), max_message_bytes, max_payload_bytes));
+    }
+    store(prefix, static_cast<std::uint32_t>(size));
+    const std::uint64_t checksum = checksum_of(checked, size);
+    store(writer.at(), checksum);
+    out_.commit(length_prefix_bytes + checked.size() + checksum_size);
+    if constexpr (has_tail<Body>) tail(body, checksum);
+    return {};
+  }
+
+ private:
+  void tail(const AppendRequest& body, std::uint64_t) {
+    for (const Entry& entry : body.entries) {
+      bytes(entry.payload, frame_of(entry.payload));
+    }
+  }
+  void tail(const HasBytes auto& body, std::uint64_t seed) {
+    const Payload& all = bytes_of(body);
+    bytes(all, all.bytes());
+    store(out_.reserve(checksum_size), checksum_of(all.bytes(), seed));
+    out_.commit(checksum_size);
+  }
+
+  void bytes(const Payload& owner, ByteView all) {
+    if (all.size() > max_copied) return out_.refer(owner, all);
+    copy_bytes(out_.reserve(all.size()), all);
+    out_.commit(all.size());
+  }
+
+  Encoded& out_;
+};
+
+Result<void> encode(const PeerMessage& message, Encoded& out) {
+  Head head{.group = message.group, .from = message.from, .to = message.to, .term = {}, .sender = message.sender};
+  if (const auto* raft = std::get_if<Message>(&message.body)) {
+    KEEL_ASSERT(raft->group == message.group && raft->from == message.from && raft->to == message.to,
+                "a Raft message has the same group, sender and receiver as its PeerMessage");
+    head.term = raft->term;
+    return std::visit([&](const auto& body) { return Encoder(out).message(head, body); }, raft->body);
+  }
+  return std::visit(
+      [&](const auto& body) -> Result<void> {
+        if constexpr (std::same_as<std::decay_t<decltype(body)>, Message>) {
+          return {};
+        } else {
+          return Encoder(out).message(head, body);
+        }
+      },
+      message.body);
+}
+
+namespace {
+
+// One message being decoded.
+class Decoder {
+ public:
+  Decoder(Block& block, std::size_t offset, std::size_t size, ClusterId cluster)
+      : block_(block), offset_(offset), bytes_(block.data() + offset, size), cluster_(cluster), reader_(bytes_) {}
+
+  Result<PeerMessage> message();
+
+ private:
+  template <class Body>
+  Result<PeerMessage> with();
+  bool head_intact();
+  Result<void> tail(AppendRequest& body);
+  Result<void> tail(HasBytes auto& body);
+  template <class Body>
+  [[nodiscard]] PeerMessage finish(Body body) const {
+    if constexpr (std::constructible_from<MessageBody, Body>) {
+      return finish(Message{head_.group, head_.from, head_.to, head_.term, std::move(body)});
+    } else {
+      return {head_.group, head_.from, head_.to, std::move(body), head_.sender};
+    }
+  }
+  [[nodiscard]] std::unexpected<Error> corrupt(std::string_view what) const {
+    return fail(ErrorCode::corrupt, fmt::format("message of type {}, {} bytes: {}", head_.type, bytes_.size(), what));
+  }
+
+  Block& block_;
+  std::size_t offset_;
+  ByteView bytes_;
+  ClusterId cluster_;
+  Reader reader_;
+  Head head_;
+  std::uint32_t tail_count_ = 0;
+  std::uint64_t checksum_ = 0;
+};
+
+Result<PeerMessage> Decoder::message() {
+  if (bytes_.size() > max_message_bytes) return corrupt("exceeds the maximum size");
+  fields(reader_, head_);
+  if (!reader_.ok()) return corrupt("truncated");
+  if (head_.version != message_version) {
+    return fail(ErrorCode::wrong_version,
+                fmt::format("message version {}, this build supports version {}", head_.version, message_version));
+  }
+  if (cluster_ == cluster_of_sender) cluster_ = head_.sender.cluster;
+  switch (static_cast<Type>(head_.type)) {
+    case Type::vote_request: return with<VoteRequest>();
+    case Type::vote_reply: return with<VoteReply>();
+    case Type::append_request: return with<AppendRequest>();
+    case Type::append_reply: return with<AppendReply>();
+    case Type::heartbeat: return with<Heartbeat>();
+    case Type::heartbeat_reply: return with<HeartbeatReply>();
+    case Type::timeout_now: return with<TimeoutNow>();
+    case Type::read_index_request: return with<ReadIndexRequest>();
+    case Type::read_index_reply: return with<ReadIndexReply>();
+    case Type::forward_request: return with<ForwardRequest>();
+    case Type::forward_reply: return with<ForwardReply>();
+    case Type::introduction: return with<Introduction>();
+    case Type::snapshot_offer: return with<SnapshotOffer>();
+    case Type::snapshot_request: return with<SnapshotRequest>();
+    case Type::snapshot_part: return with<SnapshotPart>();
+    case Type::change_request: return with<ChangeRequest>();
+    case Type::change_reply: return with<ChangeReply>();
+    case Type::data_request: return with<DataRequest>();
+    case Type::data_part: return with<DataPart>();
+    case Type::machine_report: return with<MachineReport>();
+  }
+  return corrupt("unknown type");
+}
+
+template <class Body>
+Result<PeerMessage> Decoder::with() {
+  Body body;
+  fields(reader_, body);
+  if constexpr (has_tail<Body>) reader_(tail_count_);
+  if (!head_intact()) return corrupt("truncated, field out of range, or checksum mismatch");
+  constexpr bool has_term = std::constructible_from<MessageBody, Body>;
+  if (!has_term && head_.term != Term{}) return corrupt("term in a message without one");
+  if constexpr (has_tail<Body>) {
+    if (auto whole = tail(body); !whole) return std::unexpected(std::move(whole).error());
+  }
+  if (reader_.left() != 0) return corrupt("unexpected bytes after its end");
+  return finish(std::move(body));
+}
+
+bool Decoder::head_intact() {
+  if (!reader_.ok()) return false;
+  const ByteView checked(bytes_.data(), reader_.at());
+  reader_(checksum_);
+  return reader_.ok() && checksum_ == checksum_of(checked, bytes_.size());
+}
+
+Result<void> Decoder::tail(AppendRequest& body) {
+  if (tail_count_ > reader_.left() / min_frame) return corrupt("too short for its number of entries");
+  body.entries.reserve(tail_count_);
+  LogPosition last = body.previous;
+  for (std::uint32_t i = 0; i < tail_count_; ++i) {
+    const std::size_t at = offset_ + bytes_.size() - reader_.left();
+    const auto header = decode_header({reader_.at(), reader_.left()});
+    if (!header) return std::unexpected(header.error());
+    if (header->cluster != cluster_ || header->group != head_.group) {
+      return fail(ErrorCode::wrong_cluster,
+                  fmt::format("entry {} of cluster {:016x}, group {} in a message of cluster {:016x}, group {}",
+                              header->index.value(), header->cluster.value(), header->group.value(), cluster_.value(),
+                              head_.group.value()));
+    }
+    if (header->index != last.index.next() || header->term < last.term) return corrupt("entries out of order");
+    auto entry = decode_frame(*header, block_, at, offset_ + bytes_.size());
+    if (!entry) return std::unexpected(std::move(entry).error());
+    reader_.skip(header->frame_size());
+    last = {header->term, header->index};
+    body.entries.push_back(*std::move(entry));
+  }
+  return {};
+}
+
+Result<void> Decoder::tail(HasBytes auto& body) {
+  if (tail_count_ > max_payload_bytes || reader_.left() != tail_count_ + checksum_size) {
+    return corrupt("size of its bytes does not match the size of the message");
+  }
+  const ByteView bytes(reader_.at(), tail_count_);
+  reader_.skip(tail_count_);
+  std::uint64_t checksum = 0;
+  reader_(checksum);
+  if (checksum != checksum_of(bytes, checksum_)) return corrupt("checksum mismatch in its bytes");
+  bytes_of(body) = Payload::copy_of(bytes);
+  return {};
+}
+
+}  // namespace
+
+Result<std::size_t> decode_length(ByteView bytes) {
+  KEEL_ASSERT(bytes.size() >= length_prefix_bytes, "a length prefix is decoded only when all of it has arrived");
+  const auto size = load<std::uint32_t>(bytes.data());
+  if (size > max_message_bytes) {
+    return fail(ErrorCode::corrupt,
+                fmt::format("message of {} bytes: at most {} are allowed", size, max_message_bytes));
+  }
+  return size;
+}
+
+Result<PeerMessage> decode(Block& block, std::size_t offset, std::size_t size, ClusterId cluster) {
+  KEEL_ASSERT(offset <= block.size() && size <= block.size() - offset, "the bytes to decode lie inside the block");
+  return Decoder(block, offset, size, cluster).message();
+}
+
+}  // namespace keel::wire

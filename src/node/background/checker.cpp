@@ -1,0 +1,178 @@
+#include "node/background/checker.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace keel {
+namespace {
+
+constexpr int check_patience = 10;  // election timeouts for which the next check waits for slow members
+constexpr int campaign_delay = 3;   // election timeouts that a member which differs leaves to the others
+
+}  // namespace
+
+void Checker::run() {
+  // Only while a leader is heard: without one, this member's log may be the only one that can win.
+  if (std::exchange(has_heard_leader_, false) && state.differs() && raft.role() == RoleName::follower)
+    raft.delay_campaign(node.now() + campaign_delay * raft.options().election_timeout);
+  if (has_level_two(raft)) exchange_reports();
+  if (!verifiers_.empty()) answer_verifiers();
+  if (!node.runs() || !has_level_two(raft) || raft.role() != RoleName::leader || !needs_check()) return;
+  const auto position = proposer.propose(EntryKind::check, Payload::with_size(0), {}, std::nullopt);
+  if (position) return schedule_.appended(*position, node.now());
+  if (position.error().code == ErrorCode::overloaded)
+    return;  // the turn after a commit has room, before the next commands
+  schedule_.pause_until(node.now() + raft.options().heartbeat_interval);
+}
+
+std::optional<Instant> Checker::next_deadline() const {
+  if (!has_level_two(raft)) return verifiers_.next_deadline();
+  // Reports to a member that is down would be repeated forever.
+  std::optional<Instant> next =
+      raft.is_asleep() ? std::nullopt : earliest(reports.next_deadline(), verifiers_.next_deadline());
+  if (waits_until_) next = earliest(next, node.if_ahead(*waits_until_));
+  if (raft.role() != RoleName::leader) return next;
+  for (const Instant moment : {schedule_.regular_at(), schedule_.retry_at(), patience_ends_at()})
+    next = earliest(next, node.if_ahead(moment));
+  return next;
+}
+
+Instant Checker::patience_ends_at() const {
+  return schedule_.appended_at() + check_patience * raft.options().election_timeout;
+}
+
+CheckResults::Members Checker::checked_members() const {
+  return {*raft.configurations().current(), raft.cluster(), reports};
+}
+
+void Checker::exchange_reports() {
+  if (const auto& current = raft.configurations().current(); current != reported_to_) {
+    reported_to_ = current;
+    reports.set_members(*current, options.raft.id, notebook.notes().joining);
+  }
+  reports.publish(own_facts());
+  if (const auto due = reports.next_deadline(); !due || node.now() < *due) return;
+  for (auto& [member, report] : reports.take_due(node.now(), raft.options().election_timeout / 2))
+    messenger.send(member, report);
+  for (const StatesDiffer& difference : results_.take_differences(checked_members())) {
+    node.record(difference);
+    if (difference.member == options.raft.id && difference.stops) state.stop_as_different(difference.index);
+  }
+  note_own_verdict();
+  reports.publish(own_facts());
+}
+
+void Checker::note_own_verdict() {
+  const std::optional<StateCheck> check = latest();
+  if (!check) return;
+  const auto own = std::ranges::find(check->members, options.raft.id, &MemberCheck::id);
+  if (own != check->members.end() && own->verdict != CheckVerdict::unknown)
+    state.set_suspect(own->verdict == CheckVerdict::differs);
+}
+
+MachineFacts Checker::own_facts() const {
+  const Index wanted = std::max(verifiers_.wanted_after(), last_skipped_);
+  return {.version = versions.own(),
+          .is_applying = !state.is_broken() && versions.held_at() == Index() && !progress.is_hung(),
+          .check = own_digest_,
+          .snapshot = digests.newest(),
+          .restored_at = state.restored_at(),
+          .wants_check_after = wanted >= results_.newest() ? wanted : Index(),
+          .differs_at = notebook.notes().differs_at,
+          .held_at = versions.held_at()};
+}
+
+void Checker::handle_report(NodeId from, const Sender& sender, const MachineReport& report) {
+  const MachineFacts& facts = report.facts;
+  if (!raft.is_possible(std::max({facts.check.index, facts.wants_check_after, facts.held_at})))
+    return node.reject(from, "MachineReport", RejectReason::malformed);
+  if (!reports.receive(from, sender, report)) return;
+  if (raft.cluster().is_member(from) || notebook.notes().joining) results_.add(from, sender.incarnation, facts.check);
+}
+
+void Checker::repeat_report(NodeId member) {
+  if (const auto report = reports.unconfirmed_by(member); report && has_level_two(raft))
+    messenger.send(member, *report);
+}
+
+bool Checker::needs_check() {
+  if (node.now() < schedule_.retry_at()) return false;
+  const Index last = std::max(results_.newest(), schedule_.appended_in(raft.term()));
+  const Configuration& configuration = *raft.configurations().current();
+  const bool is_regular =
+      schedule_.is_due(node.now()) && raft.log().last().index > last && configuration.members.size() > 1;
+  const auto asks = [&](const Member& member) {
+    const MachineFacts* facts = reports.of(member);
+    return facts != nullptr && facts->wants_check_after != Index() && facts->wants_check_after >= last &&
+           facts->wants_check_after <= raft.log().last().index;
+  };
+  if (!is_regular && std::ranges::none_of(configuration.members, asks)) return false;
+  if (digester.is_busy() || space.free_bytes_for_commands() < options.min_free_bytes) return false;
+  return last != schedule_.appended_in(raft.term()) || last == Index() ||
+         results_.is_settled(last, checked_members()) || node.now() >= patience_ends_at();
+}
+
+// A machine without a digest is checked through a snapshot, and has only one at a time. Under load the node may nearly always be
+// saving one. Commands wait meanwhile, so a large snapshot is not waited for to its end.
+bool Checker::waits_for_snapshot() {
+  if (!shelf.is_saving() || digester.has_own_digest() || !has_level_two(raft)) return false;
+  if (!waits_until_) {
+    waits_until_ = node.now() + raft.options().election_timeout / 2;
+    waits_after_ = applier.position();
+  }
+  return node.now() < *waits_until_;
+}
+
+void Checker::resume_applying() {
+  if (applier.position() != waits_after_) waits_until_.reset();  // a snapshot has replaced the entry
+  if (waits_until_ && !waits_for_snapshot()) applier.data_arrived();
+}
+
+// Only the latest check is of interest. One from before this start is repeated if the others still have their digests.
+void Checker::check_state(Index index, std::uint32_t format_level) {
+  waits_until_.reset();
+  const Index newest = results_.newest();
+  // A later leader may have replaced the end of the log since.
+  const bool is_from_before = index <= node.last_index_at_start() && raft.log().term_at(index) <= last_term_at_start_;
+  if (index < newest || (is_from_before && index != newest)) return state.passed_check(index);
+  if (digester.is_busy()) return digest_finished({.index = index});
+  digester.begin(index, format_level, !shelf.is_saving());
+  if (!digester.is_busy()) schedule_.finished(node.now(), digester.cost().total, digester.cost().blocking);
+}
+
+void Checker::digest_finished(const DigestAt& digest) {
+  schedule_.finished(node.now(), digester.cost().total, digester.cost().blocking);
+  results_.add(options.raft.id, notebook.notes().incarnation, digest);
+  if (digest.index > own_digest_.index) own_digest_ = digest;
+  node.wake();
+}
+
+void Checker::verify(Duration timeout, Completion<StateCheck> done) {
+  node.wake();
+  std::optional<Error> refused;
+  if (!node.runs()) {
+    refused = node.failed_error();
+  } else if (!has_level_two(raft) && !founding.is_in_progress()) {
+    refused = Error{ErrorCode::wrong_version,
+                    "members compare their states from format level 2 on: raise it with `keelctl settings "
+                    "format_level=2` once all run this release"};
+  } else if (verifiers_.is_full()) {
+    refused = Error{ErrorCode::overloaded, "too many callers wait for a check; try again later"};
+  }
+  if (refused) return node.refuse(std::move(done), std::move(*refused));
+  const Index after = std::max({raft.commit(), results_.newest(), verifiers_.wanted_after(), Index(1)});
+  verifiers_.add({after, node.now() + std::min(timeout, Duration::max() / 4), std::move(done)});
+}
+
+void Checker::answer_verifiers() {
+  verifiers_.answer(node.completions(), [this](const Verifiers::Caller& caller) -> std::optional<Result<StateCheck>> {
+    const Index index = results_.first_after(caller.after);
+    const bool is_late = node.now() >= caller.deadline;
+    if (index != Index() && (is_late || results_.is_settled(index, checked_members())))
+      return results_.judge(index, checked_members());
+    if (!is_late) return std::nullopt;
+    return Result<StateCheck>(fail(ErrorCode::timed_out, "no member has finished a check in time: is there a leader?"));
+  });
+}
+
+}  // namespace keel

@@ -1,0 +1,50 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "node/state/runtime.hpp"
+#include "node/storage/log_repair.hpp"
+#include "node/storage/machine_state.hpp"
+#include "node/storage/restorer.hpp"
+#include "node/storage/snapshot_shelf.hpp"
+
+namespace keel {
+
+struct ScrubberNeeds {
+  Runtime& node;
+  LogStore& log;
+  const MachineState& state;
+  SnapshotShelf& shelf;
+  LogRepair& repair;
+  const Restorer& restorer;
+  const Raft& raft = node.raft();
+  const NodeOptions& options = node.options();
+};
+
+// Reads through the node's own log and snapshots, in small pieces, so that it finds damage while the other nodes still have what is
+// lost. A pass takes NodeOptions::scrub_interval, however much there is to read.
+class Scrubber : private ScrubberNeeds {
+ public:
+  explicit Scrubber(const ScrubberNeeds& needs) : ScrubberNeeds(needs) {}
+
+  // Call this before the first turn.
+  void start();
+  void run();
+  // Empty while a piece is being read.
+  [[nodiscard]] std::optional<Instant> next_deadline() const;
+
+ private:
+  [[nodiscard]] Duration pause() const;
+  void scrub_log();
+  void begin_next_snapshot();
+  void scrub_snapshot();
+
+  Instant due_{};  // of the next piece
+  bool reading_ = false;
+  Index next_entry_;          // in the log; after its end come the snapshots
+  Index snapshot_;            // that is being read; 0: the log
+  std::uint64_t offset_ = 0;  // in that snapshot
+};
+
+}  // namespace keel

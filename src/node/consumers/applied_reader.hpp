@@ -1,0 +1,81 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <list>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "node/consumers/executed.hpp"
+#include "node/identity/notebook.hpp"
+#include "node/members/health.hpp"
+#include "node/state/applier.hpp"
+#include "node/state/runtime.hpp"
+#include "node/storage/log_repair.hpp"
+#include "node/storage/machine_state.hpp"
+#include "node/storage/restorer.hpp"
+#include "runtime/machine/timer_machine.hpp"
+
+namespace keel {
+
+struct AppliedReaderNeeds {
+  Runtime& node;
+  LogStore& log;
+  const TimerMachine& machine;
+  const Notebook& notebook;
+  const Applier& applier;
+  const MachineState& state;
+  LogRepair& repair;
+  const Restorer& restorer;
+  const Health& health;
+  const Raft& raft = node.raft();
+};
+
+// Serves Node::read_applied, from Raft's cache or from the log store. It keeps nothing for a consumer between two calls, and does
+// a bounded amount of work in each turn.
+class AppliedReader : private AppliedReaderNeeds {
+ public:
+  static constexpr std::size_t max_calls = 4096;
+  static constexpr std::size_t max_store_reads = 2;  // at a time, so that the reads of lagging peers get their share
+  static constexpr std::size_t bytes_per_turn = 4u << 20;
+
+  explicit AppliedReader(const AppliedReaderNeeds& needs) : AppliedReaderNeeds(needs) {}
+
+  void read(Index from, std::size_t max_bytes, Duration wait, Completion<AppliedEntries> done);
+  void run();
+  [[nodiscard]] std::optional<Instant> next_deadline() const { return next_look_; }
+  void end_all(const Error& why);
+
+ private:
+  struct Call {
+    Index from;
+    std::size_t max_bytes;
+    Instant deadline;
+    Completion<AppliedEntries> done;
+    std::uint64_t store_read = 0;                      // the number of the one in progress; 0: none
+    std::optional<Result<std::vector<Entry>>> read{};  // its result
+  };
+  using Answer = std::optional<Result<AppliedEntries>>;  // empty: the call waits
+
+  [[nodiscard]] Index last_readable() const;
+  [[nodiscard]] Executed executed() const;
+  [[nodiscard]] bool is_removed() const;
+  [[nodiscard]] Answer serve(Call& call);
+  [[nodiscard]] Answer serve_from_store(Call& call);
+  void read_store(Call& call);
+  [[nodiscard]] Result<void> check_read(Index from, const Result<std::vector<Entry>>& read) const;
+  [[nodiscard]] Result<AppliedEntries> select(std::span<const Entry> entries);
+  [[nodiscard]] std::unexpected<Error> too_late(Index from) const;
+
+  std::list<Call> calls_;  // the oldest first
+  std::size_t store_reads_ = 0;
+  std::uint64_t last_store_read_ = 0;
+  std::size_t bytes_left_ = 0;  // in this turn
+  // No call can go on before this time, unless the readable part of the log changes.
+  std::optional<Instant> next_look_;
+  Index looked_at_;
+  bool was_hung_ = false;
+};
+
+}  // namespace keel

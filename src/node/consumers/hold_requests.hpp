@@ -1,0 +1,34 @@
+#pragma once
+
+#include <string>
+
+#include "node/commands/proposer.hpp"
+#include "node/commands/submitter.hpp"
+#include "node/state/runtime.hpp"
+#include "node/storage/holds.hpp"
+#include "node/storage/log_space.hpp"
+#include "node/storage/snapshot_shelf.hpp"
+
+namespace keel {
+
+struct HoldRequestsNeeds {
+  Runtime& node;
+  const Holds& holds;
+  SnapshotShelf& shelf;
+  LogSpace& space;
+  Proposer& proposer;
+  Submitter& submitter;
+  const Raft& raft = node.raft();
+};
+
+// Gets the table of named consumers into the log: for callers, and again for peers whose snapshot replaces the entry with it.
+class HoldRequests : private HoldRequestsNeeds {
+ public:
+  explicit HoldRequests(const HoldRequestsNeeds& needs) : HoldRequestsNeeds(needs) {}
+
+  // For Node::hold_log.
+  void hold(std::string consumer, Index from, Duration timeout, Completion<void> done);
+  void run();
+};
+
+}  // namespace keel

@@ -1,0 +1,42 @@
+#pragma once
+
+#include <vector>
+
+#include "node/identity/notebook.hpp"
+#include "node/state/outbox.hpp"
+#include "node/state/runtime.hpp"
+
+namespace keel {
+
+struct MessengerNeeds {
+  Runtime& node;
+  Notebook& notebook;
+  Outbox& outbox;
+  const NodeOptions& options = node.options();
+  Peers& peers = notebook.peers();
+};
+
+// Gives outgoing messages this node's identity, and passes them to the Outbox.
+class Messenger : private MessengerNeeds {
+ public:
+  explicit Messenger(const MessengerNeeds& needs) : MessengerNeeds(needs) {}
+
+  using Body = decltype(PeerMessage::body);
+
+  void send(NodeId to, Body body, const Route* route = nullptr);
+  // Sends it once the write `after` is durable.
+  void send_after(WriteId after, NodeId to, Body body, const Route* route);
+  // For what a caller's own call causes: the transport is never called from inside that.
+  void send_next_turn(NodeId to, Body body);
+  // Call this at the start of a turn.
+  void send_queued();
+  [[nodiscard]] bool has_queued() const { return !queued_.empty(); }
+  void drop_queued() { queued_.clear(); }
+
+ private:
+  [[nodiscard]] PeerMessage address(NodeId to, Body body);
+
+  std::vector<PeerMessage> queued_;
+};
+
+}  // namespace keel

@@ -1,0 +1,112 @@
+#include "node/io/inbox.hpp"
+
+#include <array>
+#include <string_view>
+#include <utility>
+
+namespace keel {
+namespace {
+
+std::string_view wire_name(const PeerMessage& message) {
+  if (const auto* protocol = std::get_if<Message>(&message.body)) return name_of(protocol->body);
+  constexpr std::array<std::string_view, std::variant_size_v<decltype(PeerMessage::body)>> names = {"",
+                                                                                                    "ForwardRequest",
+                                                                                                    "ForwardReply",
+                                                                                                    "Introduction",
+                                                                                                    "SnapshotOffer",
+                                                                                                    "SnapshotRequest",
+                                                                                                    "SnapshotPart",
+                                                                                                    "ChangeRequest",
+                                                                                                    "ChangeReply",
+                                                                                                    "DataRequest",
+                                                                                                    "DataPart",
+                                                                                                    "MachineReport"};
+  return names[message.body.index()];
+}
+
+}  // namespace
+
+void Inbox::receive(PeerMessage message, ReplyPath path) {
+  if (!node.runs()) return;
+  const std::optional<Route> route =
+      path ? std::optional<Route>({message.from, std::make_shared<ReplyPath>(std::move(path))}) : std::nullopt;
+  const Route* through = route ? &*route : nullptr;
+  const NodeId from = message.from;
+  const bool ours = message.group == options.raft.group && message.to == options.raft.id;
+  if (!ours) return node.reject(from, wire_name(message), RejectReason::not_for_us);
+  // The sender has restarted. A follower is told by the leader's heartbeats, unless it was the leader that has.
+  const auto* introduction = std::get_if<Introduction>(&message.body);
+  const bool asks = introduction != nullptr && introduction->wants_answer;
+  if (raft.is_asleep() && asks && (raft.role() == RoleName::leader || from == raft.leader())) {
+    node.feed([this] {
+      raft.wake();
+      raft.expire(Timer::heartbeat);
+    });
+  }
+
+  bool admitted = false;
+  node.guard([&] {
+    admitted = identity.admits(message, through);
+    if (admitted && from == raft.leader()) founding.learn_from_leader(message);
+  });
+  if (!admitted || !node.runs()) return;
+  if (asks) node.guard([&] { checker.repeat_report(from); });
+  gate.observe(message);
+  if (!std::holds_alternative<Introduction>(message.body)) node.feed([&] { dispatch(message, through); });
+}
+
+void Inbox::dispatch(PeerMessage& message, const Route* route) {
+  const NodeId from = message.from;
+  const Incarnation directory = message.sender.incarnation;
+  if (auto* protocol = std::get_if<Message>(&message.body)) {
+    if (protocol->from != from) return node.reject(from, name_of(protocol->body), RejectReason::malformed);
+    if (const auto commit = commit_of_leader(message); commit && protocol->term >= raft.term()) {
+      catch_up.leader_committed(*commit, std::holds_alternative<AppendRequest>(protocol->body), raft.now());
+      checker.heard_leader();
+    }
+    receive_raft_message(std::move(*protocol), route);
+  } else if (auto* request = std::get_if<ForwardRequest>(&message.body)) {
+    forward_server.handle_request(from, std::move(*request), route);
+  } else if (const auto* reply = std::get_if<ForwardReply>(&message.body)) {
+    submitter.handle_reply(from, directory, *reply);
+  } else if (const auto* offer = std::get_if<SnapshotOffer>(&message.body)) {
+    receiver.handle_offer(from, *offer);
+  } else if (const auto* wanted = std::get_if<SnapshotRequest>(&message.body)) {
+    sender.handle_request(from, *wanted);
+  } else if (const auto* part = std::get_if<SnapshotPart>(&message.body)) {
+    receiver.handle_part(from, *part);
+  } else if (const auto* change = std::get_if<ChangeRequest>(&message.body)) {
+    change_server.handle_request(from, *change);
+  } else if (const auto* outcome = std::get_if<ChangeReply>(&message.body)) {
+    change_forwarder.handle_reply(from, directory, *outcome);
+  } else if (const auto* data = std::get_if<DataRequest>(&message.body)) {
+    if (!repair.handle_request(from, *data)) exchange.handle_request(from, *data);
+  } else if (const auto* arrived = std::get_if<DataPart>(&message.body)) {
+    if (!repair.handle_part(from, *arrived)) exchange.handle_part(from, *arrived);
+  } else if (const auto* report = std::get_if<MachineReport>(&message.body)) {
+    checker.handle_report(from, message.sender, *report);
+  }
+}
+
+void Inbox::receive_raft_message(Message message, const Route* route) {
+  if (std::holds_alternative<AppendRequest>(message.body) && repair.refuses_appends()) return;
+  if (!gate.pass(message) || !space.admits(message)) return;
+  record_peer_report(message);
+  // A promise begins now, even if this process was suspended during the turn.
+  if (raft.options().lease > Duration()) raft.advance(node.now());
+  if (route == nullptr) return raft.receive(std::move(message));
+  output.receive_through(*route, std::move(message));
+}
+
+// Records the clock and the fitness that a peer reports with its replies.
+void Inbox::record_peer_report(const Message& message) {
+  if (!raft.cluster().is_member(message.from)) return;
+  if (const auto* vote = std::get_if<VoteReply>(&message.body)) {
+    clock.set_member_clock(message.from, vote->clock);
+  } else if (const auto* answer = std::get_if<HeartbeatReply>(&message.body)) {
+    clock.set_member_clock(message.from, answer->clock);
+    hand_over.peer_reported(message.from, answer->fitness);
+  }
+}
+
+}  // namespace keel

@@ -1,0 +1,171 @@
+#include "node/io/machine_feed.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "keel/wire/envelope.hpp"
+#include "node/state/call_machine.hpp"
+#include "node/storage/repair.hpp"
+#include "runtime/machine/has_sessions.hpp"
+#include "runtime/machine/session_table.hpp"
+
+namespace keel {
+
+MachineFeed::MachineFeed(const MachineFeedNeeds& needs) : MachineFeedNeeds(needs) { applier.connect(*this); }
+
+// A skipped command must leave the log, also if the node has stopped between its snapshot and the compaction.
+void MachineFeed::start(Index known) {
+  for (const Index index : raft.configurations().current()->skipped) {
+    if (index >= raft.log().first() && index <= known) snapshotter.command_skipped(index);
+  }
+}
+
+void MachineFeed::apply() {
+  applier.run(raft, node.alive());
+  if (node.runs()) state.report_to_raft();
+  if (node.runs()) record_stack();
+}
+
+// A machine that has failed without sessions may have failed for their lack, so that is not held against the next start.
+void MachineFeed::record_stack() {
+  if (raft.configurations().current()->format_level < format_with_histories) return;
+  StackRecord record = notebook.notes().stack;
+  if (state.is_broken()) {
+    record.lacks_sessions = false;
+  } else if (restorer.has_state() && state.log_time() != WallTime()) {
+    const bool needs_sessions = has_opened_session_ || shelf.newest() != Index();
+    record.has_sessions = record.has_sessions || (machine.stack().has_sessions && needs_sessions);
+    record.lacks_sessions = machine.stack().lacks_sessions && !record.has_sessions;
+    record.has_used_timers = record.has_used_timers || has_fired_timer_ || machine.table().size() > 0;
+  }
+  if (std::exchange(notebook.edit().stack, record) != record) notebook.write();
+}
+
+template <class Call>
+void MachineFeed::tell_machine(std::string_view function, Index first, Call call) {
+  try {
+    call();
+  } catch (const std::exception& e) {
+    state.stop_as_failed(first,
+                         {ErrorCode::failed, fmt::format("the state machine threw in `{}`: {}", function, e.what())});
+  } catch (...) {
+    state.stop_as_failed(first, {ErrorCode::failed, fmt::format("the state machine threw in `{}`", function)});
+  }
+}
+
+// Contexts stay with the callers until the commands are applied.
+void MachineFeed::announce(const std::vector<Entry>& entries) {
+  if (state.is_broken() || entries.empty() || raft.configurations().current()->machine_version > versions.own()) return;
+  tell_machine("appended", entries.front().index, [&] {
+    if (!machine.wants_appended()) return;
+    std::vector<Command> commands;
+    for (const Entry& entry : entries) {
+      if (!is_for_machine(entry.kind) || versions.skips(entry.index)) continue;
+      const Configuration& rules = *raft.configurations().at(std::max(entry.index, state.reported()));
+      if (options.before_command) options.before_command(entry.index);
+      commands.push_back({entry.index, entry.term, entry.kind, entry.payload.bytes(), wire::envelope_of(entry.payload),
+                          nullptr, rules.machine_version, rules.format_level});
+    }
+    machine.appended(commands, {entries.front().index, entries.back().index});
+  });
+}
+
+void MachineFeed::truncated(IndexRange range) {
+  if (state.is_broken()) return;
+  tell_machine("truncated", range.first, [&] { machine.truncated(range); });
+}
+
+bool MachineFeed::is_ready(const Entry& entry) {
+  if (entry.kind == EntryKind::check && checker.waits_for_snapshot()) return false;
+  if (!versions.may_apply(entry)) return false;
+  if (versions.skips(entry.index)) return true;
+  if (stops_for_sessions(entry)) return false;
+  if (gate.may_apply(entry)) return true;
+  if (entry.index == applier.position().next()) restorer.install_instead_of(entry.index);
+  return false;
+}
+
+// The commands before the entry are still applied.
+bool MachineFeed::stops_for_sessions(const Entry& entry) {
+  if (entry.kind != EntryKind::session || !machine.stack().lacks_sessions) return false;
+  if (!SessionTable::has_terms(entry.payload.bytes())) return false;
+  if (entry.index != applier.position().next()) return true;
+  Error why = missing_sessions_error();
+  if (machine.stack().may_be_on_disk) why.message += "; then let this node join again with an empty store";
+  state.stop_as_failed(entry.index, std::move(why));
+  return true;
+}
+
+bool MachineFeed::skips(Index index) const { return versions.skips(index); }
+
+Context MachineFeed::context_of(const Entry& entry, const Envelope& envelope) {
+  if (options.before_command) options.before_command(entry.index);
+  return submitter.context_of(entry, envelope);
+}
+
+// All that the node itself keeps of an entry. It happens here, so that it is the same for applied and recalled ones.
+void MachineFeed::learn(const Entry& entry, const Envelope* envelope) {
+  state.applied(entry, envelope);
+  if (const SnapshotInfo* snapshot = shelf.find({entry.term, entry.index})) state.reached(snapshot->base);
+  if (entry.index == founding_index) founding.learn(wire::envelope_of(entry.payload).origin_tag);
+  if (entry.kind == EntryKind::timer) has_fired_timer_ = true;
+  if (entry.kind == EntryKind::session) has_opened_session_ = true;
+  retention.applied(entry);
+  if (entry.kind == EntryKind::hold) holds.applied(entry);
+}
+
+void MachineFeed::recalled(const Entry& entry) {
+  const bool is_skipped = std::ranges::binary_search(raft.configurations().current()->skipped, entry.index);
+  const bool is_command = reaches_machine(entry.kind) && (!is_skipped || entry.kind == EntryKind::timer);
+  const Envelope envelope = wire::envelope_of(entry.payload);
+  learn(entry, is_command ? &envelope : nullptr);
+  if (!is_skipped) return;
+  snapshotter.command_skipped(entry.index);
+  checker.command_skipped(entry.index);
+}
+
+void MachineFeed::applied(const Entry& entry, const Envelope* envelope, Reply* reply) {
+  learn(entry, envelope);
+  if (entry.kind == EntryKind::session && !entry.payload.empty()) warn_of_missing_sessions();
+  if (entry.kind != EntryKind::hold) return submitter.applied({entry.term, entry.index}, envelope, reply);
+  const Envelope origin = wire::envelope_of(entry.payload);
+  Reply none;
+  submitter.applied({entry.term, entry.index}, &origin, &none);
+}
+
+// Only a warning: a program may have sessions of its own, or a wrapper that hides its SessionMachine.
+void MachineFeed::warn_of_missing_sessions() {
+  if (std::exchange(has_checked_sessions_, true)) return;
+  if (call_machine<bool>([this] { return has_sessions(machine); }).value_or(true)) return;
+  node.record(OptionsWarning{
+      "the leader has opened a session, and this node's state machine has taken that entry for a "
+      "command: put a SessionMachine around it on every replica, and rebuild this one (docs/guide/clients.md)"});
+}
+
+void MachineFeed::skipped(const Entry& entry) {
+  node.record(EntrySkipped{entry.index, entry.kind, reaches_machine(entry.kind)});
+  if (!reaches_machine(entry.kind)) return;
+  if (entry.kind == EntryKind::timer) machine.skip(entry.index);
+  snapshotter.command_skipped(entry.index);
+  checker.command_skipped(entry.index);
+}
+
+void MachineFeed::check_state(Index index, std::uint32_t format_level) { checker.check_state(index, format_level); }
+
+void MachineFeed::machine_failed(Index first, Error error) { state.stop_as_failed(first, std::move(error)); }
+
+// The machine does not need an entry that it has, and a sole member has nobody to get it from.
+void MachineFeed::log_unreadable(Index first, Error error) {
+  if (error.code == ErrorCode::corrupt && first <= applier.applied() && (first <= shelf.newest() || is_alone(raft))) {
+    repair.entry_unreadable(first, error);
+    return applier.pass_unreadable();
+  }
+  if (error.code == ErrorCode::corrupt && restorer.install_instead_of(first)) return;
+  repair.committed_entry_unreadable(first, std::move(error));
+}
+
+void MachineFeed::wake() { node.wake(); }
+
+}  // namespace keel

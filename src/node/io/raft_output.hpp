@@ -1,0 +1,90 @@
+#pragma once
+
+#include <vector>
+
+#include "node/commands/reader.hpp"
+#include "node/commands/submitter.hpp"
+#include "node/identity/founding.hpp"
+#include "node/identity/messenger.hpp"
+#include "node/identity/notebook.hpp"
+#include "node/identity/standing.hpp"
+#include "node/io/commit_times.hpp"
+#include "node/io/machine_feed.hpp"
+#include "node/members/change_forwarder.hpp"
+#include "node/members/clock_watch.hpp"
+#include "node/members/hand_over.hpp"
+#include "node/members/health.hpp"
+#include "node/members/membership.hpp"
+#include "node/state/applier.hpp"
+#include "node/state/log_clock.hpp"
+#include "node/state/outbox.hpp"
+#include "node/state/runtime.hpp"
+#include "node/storage/data_gate.hpp"
+#include "node/storage/log_repair.hpp"
+#include "node/storage/restorer.hpp"
+
+namespace keel {
+
+// The events that the node itself handles.
+inline constexpr EventMask handled_events = bit_of<RoleChanged>() | bit_of<LeaderChanged>() |
+                                            bit_of<EntriesTruncated>() | bit_of<TransferEnded>() |
+                                            bit_of<EntriesLost>() | bit_of<JoinedLog>() | bit_of<FetchFailed>() |
+                                            bit_of<StorageStalled>() | bit_of<ProtocolViolation>();
+
+struct RaftOutputNeeds {
+  Runtime& node;
+  LogStore& log;
+  Outbox& outbox;
+  Notebook& notebook;
+  Messenger& messenger;
+  LogClock& clock;
+  Applier& applier;
+  Founding& founding;
+  Standing& standing;
+  DataGate& gate;
+  LogRepair& repair;
+  Restorer& restorer;
+  Health& health;
+  Membership& membership;
+  ChangeForwarder& change_forwarder;
+  HandOver& hand_over;
+  ClockWatch& clock_watch;
+  Submitter& submitter;
+  Reader& reader;
+  MachineFeed& machine_feed;
+  Raft& raft = node.raft();
+  const NodeOptions& options = node.options();
+};
+
+// Carries out Raft's output: its events, messages, writes and reads of the log, and the entries to apply.
+class RaftOutput : private RaftOutputNeeds {
+ public:
+  explicit RaftOutput(const RaftOutputNeeds& needs) : RaftOutputNeeds(needs) {}
+
+  // Takes the output that Raft has, if any.
+  void carry_out();
+  // Gives Raft a message whose replies go through this route, and carries out the output at once.
+  void receive_through(const Route& route, Message message);
+  // Passes the cluster's shared settings on, which replace this node's options.
+  void follow_settings();
+  // Not from inside `carry_out`.
+  void release_memory() { output_ = {}; }
+  void run() { commit_times_.committed(raft.commit(), node.now()); }
+  [[nodiscard]] const LatencyHistogram& commit_times() const { return commit_times_.times(); }
+
+ private:
+  void handle(Output& out, const Route* route);
+  [[nodiscard]] bool has_uncommitted_join(NodeId peer) const;
+  void handle_event(const RaftEvent& event);
+  void add_own_report(Message& message);
+  void prepare_entries(std::vector<Entry>& entries);
+  void frame_entries(std::vector<Entry>& entries);
+  void start_write(Write& write);
+  void write_finished(WriteId id, Result<void> result);
+  void start_fetch(const Fetch& wanted);
+
+  Output output_;  // reused
+  CommitTimes commit_times_;
+};
+
+}  // namespace keel

@@ -1,0 +1,182 @@
+#include "node/snapshots/snapshot_receiver.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "node/snapshots/offer_members.hpp"
+
+namespace keel {
+namespace {
+
+constexpr std::uint64_t max_window_bytes = 32u << 20;
+
+// Gives the store what it waits for, if that is there.
+void feed_store(SnapshotTransfer& transfer) {
+  if (!transfer.waiting) return;
+  if (transfer.given_up) return std::exchange(transfer.waiting, nullptr)(std::unexpected(*transfer.given_up));
+  Bytes bytes = transfer.window.take_bytes(transfer.wanted_bytes);
+  if (bytes.empty() && transfer.offset < transfer.offer.bytes) return;
+  transfer.offset += bytes.size();
+  std::exchange(transfer.waiting, nullptr)(std::move(bytes));
+}
+
+}  // namespace
+
+void SnapshotReceiver::run() {
+  ask_for_snapshot();
+  continue_transfer();
+}
+
+std::optional<Instant> SnapshotReceiver::next_deadline() const {
+  if (arriving_ == nullptr) return node.if_ahead(next_question_);
+  return arriving_->given_up ? std::nullopt : arriving_->window.next_deadline();
+}
+
+// The log after the snapshot must be here.
+void SnapshotReceiver::ask_for_snapshot() {
+  const NodeId leader = raft.leader();
+  const Instant now = node.now();
+  if (!state.is_lost() || arriving_ || restorer.is_installing() || now < next_question_) return;
+  if (leader == nobody || leader == options.raft.id) return;
+  next_question_ = now + raft.options().heartbeat_interval;
+  messenger.send(leader, SnapshotRequest{.id = {.position = raft.log().base(), .checksum = 0}});
+}
+
+// The restore of a hung machine may never end. Without a newer snapshot, this node would store no more entries, and be missing in
+// each majority.
+bool SnapshotReceiver::waits_for_restore(Index offered) const {
+  return restorer.is_installing() && !(progress.is_hung() && offered > raft.commit());
+}
+
+void SnapshotReceiver::handle_offer(NodeId from, const SnapshotOffer& offer) {
+  const Index index = offer.id.position.index;
+  const bool is_new = index > raft.commit() || (state.is_lost() && index >= raft.log().base().index);
+  const bool is_needed = from == raft.leader() && is_new;
+  if (store == nullptr || !is_needed || waits_for_restore(index) || state.is_broken()) return;
+  auto offered = base_of(offer);
+  if (offered && raft.is_possible(offered->names.entry)) holds.take(offered->names.entry, offered->names.table);
+  // Its own one at this position has the same state, even if the bytes differ.
+  if (const SnapshotInfo* known = shelf.find(offer.id.position)) return snapshot_arrived(*known);
+  if (SnapshotTransfer* const current = arriving_.get()) {
+    // A former leader may finish its transfer. If it has died, the election alone has taken longer than this.
+    const Duration timeout = raft.options().election_timeout;
+    const Duration patience = from == current->from ? 4 * timeout : timeout / 2;
+    if (current->offer.id == offer.id) {
+      if (std::exchange(current->from, from) != from) current->window.change_sender();
+    } else if (current->window.silence(node.now()) > patience) {
+      end_transfer({ErrorCode::timed_out, "the sender of a snapshot no longer answers"});
+    }
+    return;
+  }
+  snapshotter.abandon_save();  // the next offer finds the store free
+  shelf.make_way_for(index);
+  if (shelf.is_saving() || shelf.is_being_removed(index) || node.now() < next_receipt_) return;
+  if (room.delays_saving(node.now())) return;
+  const Term term = offer.id.position.term;
+  const bool is_possible =
+      offered && offered->base.genesis->cluster_id() == node.cluster() && raft.is_possible(index) && term > Term();
+  if (!is_possible) return node.reject(from, "SnapshotOffer", RejectReason::malformed);
+  if (term <= raft.term())
+    receive_snapshot(from, offer, std::move(offered->base));  // otherwise a heartbeat must come first
+}
+
+void SnapshotReceiver::receive_snapshot(NodeId from, const SnapshotOffer& offer, LogBase base) {
+  const SnapshotWindow::Limits limits{
+      .buffered_bytes = std::min<std::uint64_t>(max_window_bytes, raft.options().max_inflight_bytes),
+      .timeout = raft.options().election_timeout};
+  const auto transfer =
+      std::make_shared<SnapshotTransfer>(SnapshotTransfer{.offer = offer, .from = from, .window{offer.bytes, limits}});
+  arriving_ = transfer;
+  auto read = node.while_running([this, transfer](std::size_t max_bytes, Completion<Bytes> done) {
+    transfer->wanted_bytes = max_bytes;
+    transfer->waiting = std::move(done);
+    node.wake();
+    feed_store(*std::shared_ptr(transfer));  // the store may destroy this source
+  });
+  if (restorer.is_installing()) shelf.remove_obsolete(offer.id.position.index);  // they would pile up
+  room_maker.prepare_save();
+  shelf.save(
+      SnapshotShelf::Origin::peer, std::move(base), std::move(read), [this, transfer](Result<SnapshotInfo> saved) {
+        arriving_ = nullptr;
+        node.feed([&] { saved ? snapshot_received(*transfer, *saved) : receipt_failed(*transfer, saved.error()); });
+      });
+}
+
+void SnapshotReceiver::snapshot_received(const SnapshotTransfer& transfer, const SnapshotInfo& saved) {
+  if (saved.checksum != transfer.offer.id.checksum) {
+    shelf.remove_from_store(saved.base.position.index);  // it is a copy of nothing
+    return receipt_failed(transfer, {ErrorCode::corrupt, "a snapshot was changed on its way from the leader"});
+  }
+  shelf.add(saved);
+  room_maker.saved();
+  notebook.note_format_level(saved.base.configuration->format_level);
+  digests.note_received(transfer.from, saved.base.position.index);
+  snapshot_arrived(saved);
+}
+
+// Waits only as long as the cause may last: after a sender has died, the next offer is taken at once.
+void SnapshotReceiver::receipt_failed(const SnapshotTransfer& transfer, const Error& why) {
+  if (transfer.overtaken) return;
+  if (why.code == ErrorCode::overloaded) {
+    shelf.remove_obsolete(transfer.offer.id.position.index);
+    next_receipt_ = snapshotter.did_not_fit(why, false);
+    return;
+  }
+  const int timeouts = why.code == ErrorCode::timed_out ? 0 : why.code == ErrorCode::not_found ? 1 : 10;
+  next_receipt_ = node.now() + timeouts * raft.options().election_timeout;
+  node.record(SnapshotFailed{why});
+}
+
+// The snapshot is durable here. It replaces a log that ends before it, or the state that this node has lost. Otherwise
+// the log has come that far by itself meanwhile, and it is a snapshot like any other.
+void SnapshotReceiver::snapshot_arrived(const SnapshotInfo& info) {
+  const bool replaces_log = raft.install(info.base);
+  const bool replaces_state = state.is_lost() && raft.log().has(info.base.position);
+  if (!replaces_log && !replaces_state) return;
+  const Error unknown{ErrorCode::leadership_lost,
+                      "this node took over a snapshot from the leader; the command may have been applied"};
+  submitter.end_all(unknown, unknown);  // the snapshot may contain them
+  member_changes.end_all(
+      {ErrorCode::timed_out,
+       "this node took over a snapshot from the leader; the change may have been completed: look at the "
+       "members again"});
+  restorer.install(info);
+  if (!replaces_log) return;
+  clock.observe(info.base.time);
+  applier.skip_to(info.base.position.index);
+}
+
+void SnapshotReceiver::handle_part(NodeId from, const SnapshotPart& part) {
+  const std::shared_ptr<SnapshotTransfer> transfer = arriving_;
+  if (transfer == nullptr || transfer->given_up || part.id != transfer->offer.id) return;  // a late answer
+  if (part.offset < transfer->offset || (part.gone && from != transfer->from)) return;
+  if (part.gone)
+    return end_transfer({ErrorCode::not_found, "the sender no longer has the snapshot that it was sending"});
+  const std::uint64_t size = transfer->offer.bytes;
+  if (part.bytes.empty() || part.offset > size || part.bytes.size() > size - part.offset) {
+    return end_transfer({ErrorCode::corrupt, "a part of the leader's snapshot has an impossible size"});
+  }
+  transfer->window.receive(part.offset, part.bytes.bytes(), node.now());
+  feed_store(*transfer);
+}
+
+void SnapshotReceiver::continue_transfer() {
+  const std::shared_ptr<SnapshotTransfer> transfer = arriving_;
+  if (transfer == nullptr || transfer->given_up) return;
+  if (raft.commit() >= transfer->offer.id.position.index && !state.is_lost()) {
+    transfer->overtaken = true;
+    return end_transfer({ErrorCode::stopping, "the log has come further than this snapshot"});
+  }
+  for (const auto& [offset, bytes] : transfer->window.take_requests(node.now())) {
+    messenger.send(transfer->from, SnapshotRequest{.id = transfer->offer.id, .offset = offset, .max_bytes = bytes});
+  }
+}
+
+// The store then gives up what it has, and reports the error.
+void SnapshotReceiver::end_transfer(Error why) {
+  const std::shared_ptr<SnapshotTransfer> transfer = arriving_;
+  if (!transfer->given_up) transfer->given_up = std::move(why);
+  feed_store(*transfer);
+}
+
+}  // namespace keel

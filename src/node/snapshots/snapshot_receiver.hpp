@@ -1,0 +1,90 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+
+#include "node/commands/submitter.hpp"
+#include "node/identity/messenger.hpp"
+#include "node/identity/notebook.hpp"
+#include "node/members/member_changes.hpp"
+#include "node/snapshots/room_maker.hpp"
+#include "node/snapshots/snapshot_window.hpp"
+#include "node/snapshots/snapshotter.hpp"
+#include "node/state/applier.hpp"
+#include "node/state/log_clock.hpp"
+#include "node/state/runtime.hpp"
+#include "node/state/snapshot_space.hpp"
+#include "node/storage/holds.hpp"
+#include "node/storage/machine_state.hpp"
+#include "node/storage/progress_watch.hpp"
+#include "node/storage/restorer.hpp"
+#include "node/storage/snapshot_digests.hpp"
+#include "node/storage/snapshot_shelf.hpp"
+
+namespace keel {
+
+// A snapshot that another member sends. The store saves it like any other source, whose reads are served from the window.
+// So it arrives no faster than it can be stored, and needs memory for one window.
+struct SnapshotTransfer {
+  SnapshotOffer offer;
+  NodeId from;
+  SnapshotWindow window;
+  std::uint64_t offset = 0;             // of the next byte for the store
+  std::size_t wanted_bytes = 0;         // the most that the store takes
+  Completion<Bytes> waiting = nullptr;  // empty while the store works on the piece before
+  std::optional<Error> given_up = {};   // the store's next read gets this error
+  bool overtaken = false;               // the log has come further meanwhile
+};
+
+struct SnapshotReceiverNeeds {
+  Runtime& node;
+  SnapshotStore* store;
+  Notebook& notebook;
+  Messenger& messenger;
+  LogClock& clock;
+  Applier& applier;
+  const SnapshotSpace& room;
+  const MachineState& state;
+  SnapshotShelf& shelf;
+  SnapshotDigests& digests;
+  Restorer& restorer;
+  RoomMaker& room_maker;
+  Snapshotter& snapshotter;
+  MemberChanges& member_changes;
+  Submitter& submitter;
+  Holds& holds;
+  const ProgressWatch& progress;
+  Raft& raft = node.raft();
+  const NodeOptions& options = node.options();
+};
+
+// Fetches the snapshot that a leader offers (see SnapshotSender), and puts it in place of this node's log or state.
+class SnapshotReceiver : private SnapshotReceiverNeeds {
+ public:
+  explicit SnapshotReceiver(const SnapshotReceiverNeeds& needs) : SnapshotReceiverNeeds(needs) {}
+
+  void handle_offer(NodeId from, const SnapshotOffer& offer);
+  void handle_part(NodeId from, const SnapshotPart& part);
+  void run();
+  [[nodiscard]] std::optional<Instant> next_deadline() const;
+  // Null while none arrives.
+  [[nodiscard]] const SnapshotTransfer* transfer() const { return arriving_.get(); }
+
+ private:
+  void ask_for_snapshot();
+  [[nodiscard]] bool waits_for_restore(Index offered) const;
+  void receive_snapshot(NodeId from, const SnapshotOffer& offer, LogBase base);
+  void snapshot_received(const SnapshotTransfer& transfer, const SnapshotInfo& saved);
+  void receipt_failed(const SnapshotTransfer& transfer, const Error& why);
+  void snapshot_arrived(const SnapshotInfo& info);
+  void continue_transfer();
+  void end_transfer(Error why);
+
+  std::shared_ptr<SnapshotTransfer> arriving_;
+  Instant next_question_{};  // for an offer
+  Instant next_receipt_{};   // after a failure
+};
+
+}  // namespace keel

@@ -1,0 +1,93 @@
+#include "node/snapshots/snapshot_sender.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace keel {
+namespace {
+
+// A store may return fewer bytes than asked for. Each short answer costs the receiver a round trip.
+constexpr int max_reads_per_part = 32;
+
+}  // namespace
+
+void SnapshotSender::run() {
+  offer_snapshots();
+  answer_requests();
+}
+
+std::optional<Instant> SnapshotSender::next_deadline() const {
+  const auto* leader = std::get_if<Leader>(&raft.role_state());
+  const bool offers =
+      leader != nullptr && std::ranges::count(leader->peers, ReplicationState::snapshot, &Progress::state) > 0;
+  return earliest(requests_.next_deadline(), offers ? node.if_ahead(next_offer_) : std::nullopt);
+}
+
+void SnapshotSender::offer_snapshots() {
+  const auto* leader = std::get_if<Leader>(&raft.role_state());
+  const Instant now = node.now();
+  if (leader == nullptr || shelf.stored().empty() || now < next_offer_ || state.differs()) return;
+  next_offer_ = now + raft.options().heartbeat_interval;
+  for (const Progress& peer : leader->peers) {
+    const bool is_alive = now < peer.last_heard + raft.options().election_timeout;
+    if (peer.state != ReplicationState::snapshot || !is_alive) continue;
+    const auto report = has_level_two(raft) ? reports.unconfirmed_by(peer.id) : std::nullopt;
+    if (report) messenger.send(peer.id, *report);  // it has the snapshot's digest
+    messenger.send(peer.id, offer_of(shelf.best_to_send(), names_to_offer()));
+  }
+}
+
+OfferedNames SnapshotSender::names_to_offer() const {
+  if (raft.configurations().current()->format_level < format_with_histories) return {};
+  return {holds.applied_entry(), holds.table()};
+}
+
+void SnapshotSender::offer_on_request(NodeId peer, Index first_useful) {
+  if (shelf.newest() < first_useful || shelf.stored().empty()) {
+    return snapshotter.want(std::max(first_useful, Index(1)));  // the peer may have the whole log
+  }
+  messenger.send(peer, offer_of(shelf.best_to_send(first_useful), names_to_offer()));
+}
+
+void SnapshotSender::handle_request(NodeId from, const SnapshotRequest& request) {
+  if (store == nullptr || state.differs()) return send_part(from, request, {});
+  if (request.max_bytes == 0) return offer_on_request(from, request.id.position.index);
+  requests_.add(from, request);
+}
+
+void SnapshotSender::answer_requests() {
+  while (const auto due = requests_.take(node.now(), options.snapshot_bytes_per_second)) {
+    const SnapshotInfo* const info = shelf.find(due->request.id.position);
+    if (info == nullptr || info->checksum != due->request.id.checksum || state.differs()) {
+      send_part(due->peer, due->request, {});
+    } else {
+      shelf.mark_served(info->base.position.index);
+      read_part(due->peer, due->request, {}, max_reads_per_part);
+    }
+  }
+}
+
+void SnapshotSender::read_part(NodeId to, const SnapshotRequest& request, Bytes so_far, int reads_left) {
+  const std::size_t have = so_far.size();
+  shelf.read(request.id.position.index, request.offset + have, request.max_bytes - have,
+             [this, to, request, so_far = std::move(so_far), reads_left](const Result<Bytes>& more) mutable {
+               if (more) so_far.insert(so_far.end(), more->begin(), more->end());
+               const SnapshotInfo* const info = shelf.find(request.id.position);
+               const bool has_more =
+                   more && !more->empty() && info != nullptr && request.offset + so_far.size() < info->bytes;
+               if (has_more && so_far.size() < request.max_bytes && reads_left > 1)
+                 return read_part(to, request, std::move(so_far), reads_left - 1);
+               send_part(to, request, so_far);
+             });
+}
+
+// Without bytes, the part says that the snapshot is gone.
+void SnapshotSender::send_part(NodeId to, const SnapshotRequest& request, ByteView bytes) {
+  requests_.answered(to);
+  messenger.send(to, SnapshotPart{.id = request.id,
+                                  .offset = request.offset,
+                                  .gone = bytes.empty(),
+                                  .bytes = bytes.empty() ? Payload() : Payload::copy_of(bytes)});
+}
+
+}  // namespace keel

@@ -1,0 +1,254 @@
+#include "node/snapshots/snapshotter.hpp"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "node/state/call_machine.hpp"
+#include "node/state/old_log_store.hpp"
+
+namespace keel {
+namespace {
+
+constexpr int more_stalls_for_a_save = 5;
+constexpr int timeouts_for_a_leader = 4;
+
+// A snapshot is worth its cost when the log has grown by as much as the state is large: then snapshots at most double
+// what is written. Long before the log is full, one is taken in any case. A second one is taken before the log can use
+// up the space for it: from then on, the older one holds the place of the next.
+bool is_worth_a_snapshot(const SnapshotSituation& now, std::size_t stored, const NodeOptions& options) {
+  if (now.log_bytes >= std::max(options.snapshot_log_bytes, now.snapshot_bytes)) return true;
+  if (options.snapshot_interval > Duration() && now.age >= options.snapshot_interval) return true;
+  if (now.log_bytes < options.snapshot_log_bytes / 64) return false;
+  if (stored == 1 && std::max(now.log.left, now.log.free_bytes) / 2 < now.snapshot_bytes) return true;
+  return is_half_full(now.log) && now.log_bytes >= now.log.bytes / 8;
+}
+
+std::unexpected<Error> abandoned_for_leader() {
+  return fail(ErrorCode::stopping, "a snapshot from the leader is needed instead");
+}
+
+}  // namespace
+
+void Snapshotter::run() {
+  if (store == nullptr) return;
+  found_busy_ = applier.is_applying();
+  shelf.retry_removal();
+  if (const auto entry = repair.unreadable_from(); entry && !keeps_for_consumers(*entry) && shelf.compact_past(*entry))
+    repair.forget_unreadable(*entry);
+  if (skipped_in_log_ && shelf.compact_past(*skipped_in_log_)) skipped_in_log_.reset();
+  if (restorer.has_state()) shelf.compact_held();
+  room_maker.make_room_if_needed(node.now() >= next_try_);
+  if (restorer.has_state() && !state.is_broken()) shelf.remove_obsolete(applier.applied());
+  answer_callers();
+  end_hopeless_calls();
+  if (!callers_.empty()) commit_applied();
+  if (!shelf.is_supported()) warn_of_growth();
+  if (!needs_snapshot()) return;
+  // A snapshot does not contain the founding. A cluster that is restored from an earlier one would stay at level 1.
+  if (!founding.is_ahead_of_machine()) return save_snapshot();
+  if (raft.leader() == nobody) end_all({ErrorCode::no_leader, "the cluster is being founded; try again"});
+}
+
+std::optional<Instant> Snapshotter::next_deadline() const {
+  const auto own = earliest(earliest(node.if_ahead(next_try_), node.if_ahead(leader_first_until_)), patience_ends_);
+  return earliest(earliest(room_maker.next_deadline(), shelf.next_removal()), own);
+}
+
+// A peer's copy may repair the entry in a moment.
+bool Snapshotter::keeps_for_consumers(Index damaged) const { return repair.seeks_copies() && shelf.is_needed(damaged); }
+
+// After a restart a durable machine has entries that Raft does not yet know to be committed, and no leader may come to say so.
+// The machine has applied only committed entries, so it is proof enough, unless this log has lost some.
+void Snapshotter::commit_applied() {
+  const Index index = applier.applied();
+  if (index <= raft.commit() || index > raft.log().stable() || raft.lacks_entries() || raft.doubt()) return;
+  LogBase proof;
+  proof.position = {raft.log().term_at(index).value(), index};
+  (void)raft.install(proof);
+}
+
+// First when a snapshot would have been due, and then whenever the log has doubled.
+void Snapshotter::warn_of_growth() {
+  const LogStats stats = stats_of(log);
+  const bool is_due = state.log_bytes() >= options.snapshot_log_bytes || is_half_full(stats);
+  if (!is_due || (warned_at_bytes_ && stats.bytes <= 2 * *warned_at_bytes_)) return;
+  warned_at_bytes_ = stats.bytes;
+  node.record(OptionsWarning{fmt::format(
+      "the state machine takes no snapshots, so the log ({} MiB) grows until it is full, and each start "
+      "replays all of it: implement `save` and `load`, or `snapshot` and `restore` (docs/guide/state-machines.md)",
+      stats.bytes >> 20)});
+}
+
+bool Snapshotter::needs_snapshot() {
+  if (shelf.is_saving() || shelf.is_receiving() || !restorer.has_state() || !shelf.is_supported() || state.is_broken())
+    return false;
+  if (digester.holds_snapshot() || node.now() < leader_first_until_) return false;
+  if (applier.is_applying() || applier.position() != applier.applied() || applier.position() <= shelf.newest())
+    return false;
+  if (applier.position() < state.reported()) return false;  // it was restored from an older snapshot
+  if (shelf.is_being_removed(applier.position()) || room.delays_saving(node.now())) return false;
+  if (!callers_.empty()) return true;
+  if (node.now() < next_try_) return false;
+  if (room.wants_snapshot() && !options.shares_space) return true;
+  if (repair.unreadable_from() && applier.position() >= *repair.unreadable_from()) return true;
+  if (skipped_in_log_ && applier.position() >= *skipped_in_log_) return true;
+  if (wanted_ > shelf.newest() && applier.position() >= wanted_) return true;
+  if (shelf.stored().empty() && raft.log().base().index > Index()) return true;  // a peer may need one
+  if (shelf.is_unreadable(shelf.newest())) return true;
+  const bool is_first = shelf.stored().empty();
+  const WallTime last_taken = is_first ? state.log_time() : shelf.stored().back().base.time;
+  const SnapshotSituation now{.log_bytes = state.log_bytes(),
+                              .snapshot_bytes = is_first ? 0 : shelf.stored().back().bytes,
+                              .age = std::max<Duration>(state.log_time() - last_taken, Duration()),
+                              .log = stats_of(log)};
+  if (!options.snapshot_policy) return is_worth_a_snapshot(now, shelf.stored().size(), options);
+  try {
+    return options.snapshot_policy(now);
+  } catch (const std::exception& e) {
+    snapshot_failed({ErrorCode::failed, std::string("snapshot_policy threw: ") + e.what()});
+  } catch (...) {
+    snapshot_failed({ErrorCode::failed, "snapshot_policy threw an unknown exception"});
+  }
+  return false;
+}
+
+void Snapshotter::save_snapshot() {
+  LogBase base = raft.base_at(applier.position());
+  base.time = state.log_time();
+  auto source = call_machine<std::unique_ptr<SnapshotSource>>([&] {
+    machine.use_format_level(base.configuration->format_level);
+    return machine.snapshot();
+  });
+  if (!node.runs()) return;
+  if (!source) {
+    if (source.error().code == ErrorCode::unsupported) shelf.set_unsupported();
+    return snapshot_failed(source.error());
+  }
+  const auto abandoned = std::make_shared<bool>(false);
+  auto reading = std::make_shared<Reading>(std::move(*source));
+  reading_ = reading;
+  auto read = [reading = std::move(reading), abandoned](std::size_t max_bytes, Completion<Bytes> done) {
+    if (*abandoned) return done(abandoned_for_leader());
+    reading->waiting = std::move(done);
+    reading->source->read(max_bytes, once([weak = std::weak_ptr(reading)](Result<Bytes> piece) {
+                            if (auto waiting = take_waiting(weak)) waiting(std::move(piece));
+                          }));
+  };
+  abandoned_ = abandoned;
+  digests.note_own(base.position.index);
+  room_maker.prepare_save();
+  room_maker.set_space_aside();
+  shelf.save(SnapshotShelf::Origin::machine, std::move(base), std::move(read),
+             [this, abandoned, covered = state.log_bytes()](Result<SnapshotInfo> saved) {
+               if (saved) {
+                 state.snapshot_covers(covered);
+                 node.guard([&] { snapshot_saved(*saved); });
+               } else if (saved.error().code == ErrorCode::overloaded) {
+                 next_try_ = did_not_fit(saved.error(), true);
+               } else if (*abandoned) {
+                 room.failed_otherwise();
+               } else {
+                 snapshot_failed(saved.error());
+               }
+             });
+}
+
+// Empty if no read waits.
+Completion<Bytes> Snapshotter::take_waiting(const std::weak_ptr<Reading>& weak) {
+  const auto reading = weak.lock();
+  return reading == nullptr ? nullptr : std::exchange(reading->waiting, nullptr);
+}
+
+// The snapshot is still due afterwards. If it began again at once, every offer of the leader would find the store busy. A read in
+// progress is not waited for, because the machine may hang.
+void Snapshotter::abandon_save() {
+  if (!shelf.is_saving()) return;
+  *abandoned_ = true;
+  leader_first_until_ = node.now() + raft.options().election_timeout;
+  if (auto waiting = take_waiting(reading_)) waiting(abandoned_for_leader());
+}
+
+void Snapshotter::snapshot_saved(const SnapshotInfo& saved) {
+  shelf.add(saved);
+  room_maker.saved();
+  node.record(SnapshotSaved{saved.base.position.index, saved.bytes});
+  shelf.drop_old();
+}
+
+void Snapshotter::snapshot_failed(const Error& why) {
+  next_try_ = node.now() + 10 * raft.options().election_timeout;
+  room.failed_otherwise();
+  if (why.code != ErrorCode::unsupported) node.record(SnapshotFailed{why});
+  end_all(why);
+  node.wake();
+}
+
+// Returns when to try again. Attempts that fail early cost little, and notice soon that there is space again.
+Instant Snapshotter::did_not_fit(const Error& why, bool is_own) {
+  const Instant now = node.now();
+  node.wake();
+  if (!room.did_not_fit(is_own && !options.shares_space)) return now;
+  const Duration timeout = raft.options().election_timeout;
+  if (now >= next_space_report_) {
+    next_space_report_ = now + 10 * timeout;
+    node.record(SnapshotFailed{why});
+  }
+  end_all(why);
+  return now + std::clamp(4 * room.time_saving(now), timeout, 10 * timeout);
+}
+
+bool Snapshotter::removal_failed(Index index, const Error& why) {
+  if (index != applier.position() || callers_.empty()) return false;
+  snapshot_failed(why);
+  return true;
+}
+
+void Snapshotter::take(Completion<Index> done) {
+  std::optional<Error> refused;
+  if (!node.runs()) {
+    refused = node.failed_error();
+  } else if (state.is_broken()) {
+    refused = state.why_stopped();
+  } else if (!shelf.is_supported()) {
+    refused = Error{ErrorCode::unsupported, "this node has no snapshot store, or its state machine has no snapshots"};
+  }
+  node.wake();
+  if (refused) return node.refuse(std::move(done), std::move(*refused));
+  callers_.push_back({applier.applied(), std::move(done)});
+}
+
+// A snapshot that was being saved when somebody asked for one may be too old.
+void Snapshotter::answer_callers() {
+  if (shelf.stored().empty()) return;
+  std::erase_if(callers_, [this](Caller& caller) {
+    if (caller.wanted > shelf.newest()) return false;
+    node.completions().add<Index>(std::move(caller.done), shelf.newest());
+    return true;
+  });
+}
+
+// Callers have no deadline. A save that began before the machine failed may still end well, and so may one that makes it seem to hang.
+void Snapshotter::end_hopeless_calls() {
+  // After a restart without a snapshot there is nothing to save until a leader says what is committed.
+  if (!callers_.empty() && applier.position() == Index() && raft.leader() == nobody && !state.is_broken()) {
+    if (!patience_ends_) patience_ends_ = node.now() + (timeouts_for_a_leader * raft.options().election_timeout);
+    if (node.now() < *patience_ends_) return;
+    end_all({ErrorCode::no_leader, "no leader known, and this node has applied nothing since its start"});
+  }
+  const std::optional<Error> hung = callers_.empty() ? std::nullopt : health.why_hung();
+  if (!hung) patience_ends_.reset();
+  if (hung && !patience_ends_) patience_ends_ = node.now() + (more_stalls_for_a_save * options.max_machine_stall);
+  if (hung && (!shelf.is_saving() || node.now() >= *patience_ends_)) end_all(*hung);
+  if (callers_.empty()) return patience_ends_.reset();
+  if (state.is_broken() && !shelf.is_saving()) end_all(state.why_stopped());
+}
+
+void Snapshotter::end_all(const Error& why) {
+  for (Caller& caller : std::exchange(callers_, {}))
+    node.completions().add<Index>(std::move(caller.done), std::unexpected(why));
+}
+
+}  // namespace keel

@@ -1,0 +1,100 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "node/identity/founding.hpp"
+#include "node/members/health.hpp"
+#include "node/snapshots/room_maker.hpp"
+#include "node/state/applier.hpp"
+#include "node/state/digester.hpp"
+#include "node/state/runtime.hpp"
+#include "node/state/snapshot_space.hpp"
+#include "node/storage/log_repair.hpp"
+#include "node/storage/machine_state.hpp"
+#include "node/storage/restorer.hpp"
+#include "node/storage/snapshot_digests.hpp"
+#include "node/storage/snapshot_shelf.hpp"
+
+namespace keel {
+
+struct SnapshotterNeeds {
+  Runtime& node;
+  const LogStore& log;
+  StateMachine& machine;
+  SnapshotStore* store;
+  const Applier& applier;
+  const MachineDigester& digester;
+  SnapshotSpace& room;
+  MachineState& state;
+  SnapshotShelf& shelf;
+  SnapshotDigests& digests;
+  LogRepair& repair;
+  const Restorer& restorer;
+  RoomMaker& room_maker;
+  const Founding& founding;
+  const Health& health;
+  Raft& raft = node.raft();
+  const NodeOptions& options = node.options();
+};
+
+// Decides when the node takes a snapshot of its state machine, and saves it.
+class Snapshotter : private SnapshotterNeeds {
+ public:
+  explicit Snapshotter(const SnapshotterNeeds& needs) : SnapshotterNeeds(needs) {}
+
+  void run();
+  [[nodiscard]] std::optional<Instant> next_deadline() const;
+  // Whether the last `run` found the machine at a batch, which has ended since.
+  [[nodiscard]] bool has_missed_turn() const { return found_busy_ && !applier.is_applying(); }
+
+  // For Node::take_snapshot.
+  void take(Completion<Index> done);
+  void end_all(const Error& why);
+  // A peer needs a snapshot at this entry or later.
+  void want(Index index) { wanted_ = index; }
+  // A skipped command is dropped from the log as soon as possible: a member that got it before the decision to skip it would crash.
+  void command_skipped(Index index) { skipped_in_log_ = index; }
+  // The store is needed for a snapshot from the leader.
+  void abandon_save();
+  [[nodiscard]] Instant did_not_fit(const Error& why, bool is_own);
+  // The store still has a snapshot at this index, so no other can be saved there. Returns whether that fails any callers.
+  bool removal_failed(Index index, const Error& why);
+
+ private:
+  struct Caller {
+    Index wanted;  // waits for a snapshot that includes this entry
+    Completion<Index> done;
+  };
+  // The machine's source, and the store's read that waits for it. Ends when the store lets go of the source.
+  struct Reading {
+    std::unique_ptr<SnapshotSource> source;
+    Completion<Bytes> waiting = nullptr;
+  };
+
+  [[nodiscard]] bool keeps_for_consumers(Index damaged) const;
+  void commit_applied();
+  void warn_of_growth();
+  bool needs_snapshot();
+  void save_snapshot();
+  static Completion<Bytes> take_waiting(const std::weak_ptr<Reading>& weak);
+  void snapshot_saved(const SnapshotInfo& saved);
+  void snapshot_failed(const Error& why);
+  void answer_callers();
+  void end_hopeless_calls();
+
+  std::vector<Caller> callers_;
+  std::shared_ptr<bool> abandoned_;  // shared with the source of the latest save
+  std::weak_ptr<Reading> reading_;
+  std::optional<Instant> patience_ends_;  // of the callers, with a machine that counts as hung during a save
+  Index wanted_;
+  std::optional<Index> skipped_in_log_;  // the latest skipped command, until a snapshot has replaced it
+  Instant next_try_{};                   // after a failure
+  Instant leader_first_until_{};         // the store is left to a snapshot from the leader
+  bool found_busy_ = false;
+  Instant next_space_report_{};
+  std::optional<std::uint64_t> warned_at_bytes_;
+};
+
+}  // namespace keel

@@ -1,0 +1,131 @@
+#pragma once
+
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "keel/wire/peer_message.hpp"
+#include "node/state/completion_queue.hpp"
+#include "node/state/deadlines.hpp"
+
+namespace keel {
+
+// A tag identifies one forwarded command of a node. Its upper bits are drawn at each start, its lower bits count up. So
+// a node never takes a reply to an earlier start's command for a reply to one of its own, even if its directory was
+// lost in between.
+inline constexpr unsigned forward_run_bits = 24;
+inline constexpr unsigned forward_count_bits = 64 - forward_run_bits;
+
+// The commands that this node has forwarded to a leader for its own callers. Each is pinned to the term of that leader:
+// no other node may append it, nor the same node in another term. So an applied entry of a later term proves that a
+// command that has not been applied by then never will be. It ends as `discarded`, whichever message was lost.
+//
+// A request that the leader does not confirm is sent again, with the same tag: the leader appends it at most once
+// (SeenForwards).
+class Forwards {
+ public:
+  // The parts of the access list whose arrival shuts out callers for whom a follower does not confirm its list.
+  struct Restrictions {
+    bool has_users = false;
+    bool requires_tls = false;
+
+    [[nodiscard]] bool exceed(Restrictions earlier) const {
+      return (has_users && !earlier.has_users) || (requires_tls && !earlier.requires_tls);
+    }
+  };
+  struct Waiting {
+    NodeId leader;
+    Term term;
+    Completion<Applied> done;
+    AppendedCallback appended;
+    Context context;
+    Instant deadline;
+    ForwardRequest request;  // its command is dropped when the leader has confirmed it
+    std::size_t bytes = 0;   // size of the command
+    bool confirmed = false;
+    Incarnation directory = {};  // the leader's when the command was first sent
+    Restrictions judged_under = {};
+  };
+  struct Resend {
+    NodeId leader;
+    ForwardRequest request;
+    Restrictions judged_under;
+  };
+
+  // `drawn` is a random number that is different at each start. The first repetition of a request follows after
+  // `patience`, each further one after twice the time of the one before.
+  Forwards(std::uint64_t drawn, Duration patience);
+  void set_patience(Duration patience) { patience_ = patience; }
+
+  // Sets the request's tag. Returns the request, to be sent.
+  ForwardRequest add(Waiting command, Instant now);
+  // The requests that are to be sent again now.
+  [[nodiscard]] std::vector<Resend> unconfirmed(Instant now);
+  [[nodiscard]] std::size_t size() const { return waiting_.size(); }
+  [[nodiscard]] std::size_t bytes() const { return bytes_; }
+  // The context of the command with this tag, if `term` is the term that the command is pinned to; otherwise null.
+  [[nodiscard]] Context context_of(std::uint64_t tag, Term term) const;
+
+  // Whether to believe a reply from this directory. One that has replaced the leader's gets the repeated request too, and
+  // refuses it, but cannot know what became of the first.
+  [[nodiscard]] bool may_answer(const ForwardReply& reply, Incarnation directory) const;
+  // The leader's reply. It is ignored unless it comes from the node that the command was sent to.
+  void appended(NodeId from, std::uint64_t tag, LogPosition position, CompletionQueue& completions);
+  void refused(NodeId from, std::uint64_t tag, Error why, CompletionQueue& completions);
+
+  // An entry with this tag was applied here. If its term is not the one that the command is pinned to, it is another
+  // command.
+  void applied(std::uint64_t tag, LogPosition position, Reply&& reply, CompletionQueue& completions);
+  // An entry was applied at this position: commands that are pinned to an earlier term are discarded.
+  void term_applied(LogPosition position, CompletionQueue& completions);
+
+  void expire(Instant now, CompletionQueue& completions);
+  [[nodiscard]] std::optional<Instant> next_deadline() const;
+  void end_all(const Error& why, CompletionQueue& completions);
+
+ private:
+  using Map = std::map<std::uint64_t, Waiting>;  // ascending tags, which is the order of submission
+  void complete(Map::iterator at, Result<Applied> result, CompletionQueue& completions);
+  void erase(Map::iterator at);
+  void confirm(Waiting& command);
+
+  struct Repetition {
+    std::uint64_t tag;
+    Duration after;  // the time since the request was sent last
+  };
+
+  Duration patience_;
+  std::uint64_t next_tag_;
+  Map waiting_;
+  std::size_t bytes_ = 0;  // of the waiting commands
+  Deadlines<std::uint64_t> deadlines_;
+  Deadlines<Repetition> repetitions_;  // of the commands that are not confirmed
+  Term oldest_term_;                   // no waiting command is pinned to an earlier term
+};
+
+// The forwarded commands that a leader has received, so that a message that the network duplicates is not appended
+// twice (H59: see docs/internals/hazards.md). Bounded: it remembers the last `window` tags of each run of a node, and
+// the `max_runs` most recently used runs. A tag older than its window counts as seen.
+class SeenForwards {
+ public:
+  // Returns whether the tag is new, and remembers it.
+  bool first_time(NodeId origin, std::uint64_t tag);
+
+  static constexpr std::size_t window = 1u << 16;  // a request is repeated a second later
+  static constexpr std::size_t max_runs = 64;
+
+ private:
+  struct Run {
+    NodeId origin;
+    std::uint64_t run = 0;
+    std::uint64_t highest = 0;
+    std::vector<bool> seen;  // by number, modulo the window; it grows up to that
+    std::uint64_t last_used = 0;
+  };
+  Run& run_of(NodeId origin, std::uint64_t run);
+
+  std::vector<Run> runs_;
+  std::uint64_t uses_ = 0;
+};
+
+}  // namespace keel

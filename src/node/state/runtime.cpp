@@ -1,0 +1,89 @@
+#include "node/state/runtime.hpp"
+
+#include <utility>
+
+#include <fmt/format.h>
+
+namespace keel {
+
+Runtime::Runtime(NodeOptions options, Executor& executor, Raft raft)
+    : options_(std::move(options)),
+      executor_(executor),
+      raft_(std::move(raft)),
+      cluster_(raft_.genesis()->cluster_id()),
+      term_at_start_(raft_.term()),
+      last_index_at_start_(raft_.log().last().index),
+      events_(executor) {}
+
+// Raft's time does not change within a turn. It is updated before the turn's first input; otherwise a message that
+// arrives after a long silence would seem to have arrived before it.
+void Runtime::update_time() {
+  if (is_time_known_) return;
+  is_time_known_ = true;
+  raft_.advance(executor_.now());
+}
+
+void Runtime::reject(NodeId from, std::string_view type, RejectReason reason) {
+  events_.record(RaftEvent(MessageRejected{from, type, reason}));
+  wake();
+}
+
+Error Runtime::not_leader_error() const {
+  const NodeId leader = raft_.leader();
+  if (!raft_.is_member() && leader == nobody) {
+    return with_cause({ErrorCode::no_leader,
+                       fmt::format("node {} was removed from the cluster, or has not been added yet; use another node",
+                                   options_.raft.id.value())});
+  }
+  if (leader == nobody || leader == options_.raft.id) {
+    return with_cause(
+        {ErrorCode::no_leader,
+         fmt::format("node {} knows no leader; an election may be in progress, try again", options_.raft.id.value())});
+  }
+  const Member* member = raft_.configurations().current()->find(leader);
+  // In a group of a host, the address is the id.
+  const bool has_address =
+      member != nullptr && !member->address.empty() && member->address != std::to_string(leader.value());
+  const std::string address = has_address ? " at " + member->address : "";
+  return {ErrorCode::not_leader, fmt::format("node {} leads{}; send the request there", leader.value(), address),
+          leader.value()};
+}
+
+Error Runtime::with_cause(Error error) const {
+  if (error.code != ErrorCode::no_leader || raft_.leader() != nobody) return error;
+  const auto add = [&error](std::string_view cause) {
+    if (!cause.empty()) error.message.append("; ").append(cause);
+  };
+  add(refusal_.second);
+  if (options_.why_unreachable) add(options_.why_unreachable());
+  if (raft_.lacks_entries()) {
+    add(raft_.log().last().index <= Index(1)
+            ? "this node has no data, and waits for a leader to send it"
+            : "this node lacks entries that it may have acknowledged, and cannot lead");
+  }
+  return error;
+}
+
+Error Runtime::failed_error() const {
+  return {ErrorCode::failed, "this node has failed: " + (failure_ ? failure_->message : "")};
+}
+
+void Runtime::fail_node(const Error& why, ErrorCode waiting) {
+  if (!runs()) return;
+  state_ = NodeState::failed;
+  failure_ = why;
+  record(NodeFailed{why});
+  end_work(why, waiting);
+}
+
+void Runtime::fail_storage(const Error& why) {
+  guard([this] { hand_over_at_once(); });
+  fail_node(why, ErrorCode::storage_failed);
+  wake();
+}
+
+void Runtime::store_failed(const Error& error) {
+  fail_storage({ErrorCode::storage_failed, "the log store failed: " + error.message});
+}
+
+}  // namespace keel

@@ -1,0 +1,147 @@
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "keel/node/node.hpp"
+#include "node/state/completion_queue.hpp"
+#include "node/state/events.hpp"
+#include "node/state/once.hpp"
+
+namespace keel {
+
+// How much a job reads at a time when it goes through the log or a snapshot beside normal work.
+inline constexpr std::size_t background_piece = 256u << 10;
+
+// The earlier of two deadlines; one that is empty is never due.
+[[nodiscard]] inline std::optional<Instant> earliest(std::optional<Instant> one, std::optional<Instant> other) {
+  return !one || (other && *other < *one) ? other : one;
+}
+
+[[nodiscard]] inline bool has_level_two(const Raft& raft) {
+  return raft.configurations().current()->format_level >= format_with_directories;
+}
+
+// What every job of a node works with: Raft, time, events, completions, and whether the node still runs. It knows no job.
+//
+// A shared_ptr holds it, so that posted tasks and outstanding completions can outlive the Node and find out that it is gone.
+class Runtime : public std::enable_shared_from_this<Runtime> {
+ public:
+  Runtime(NodeOptions options, Executor& executor, Raft raft);
+  Runtime(const Runtime&) = delete;
+  Runtime& operator=(const Runtime&) = delete;
+  virtual ~Runtime() = default;
+
+  [[nodiscard]] const NodeOptions& options() const { return options_; }
+  [[nodiscard]] Executor& executor() const { return executor_; }
+  [[nodiscard]] Instant now() const { return executor_.now(); }
+  // As a deadline: a moment that had passed when this turn began needs no other turn.
+  [[nodiscard]] std::optional<Instant> if_ahead(Instant when) const {
+    return when > raft_.now() ? std::optional(when) : std::nullopt;
+  }
+  [[nodiscard]] Raft& raft() { return raft_; }
+  [[nodiscard]] ClusterId cluster() const { return cluster_; }
+  // This node may have led this term, or an earlier one, before it was restarted.
+  [[nodiscard]] Term term_at_start() const { return term_at_start_; }
+  [[nodiscard]] Index last_index_at_start() const { return last_index_at_start_; }
+
+  // Events and results are delivered after the turn's work.
+  [[nodiscard]] Events& events() { return events_; }
+  [[nodiscard]] CompletionQueue& completions() { return completions_; }
+  void record(NodeEvent what) { events_.record(std::move(what)); }
+  void reject(NodeId from, std::string_view type, RejectReason reason);
+  template <class T>
+  void refuse(Completion<T> done, Error why) {
+    completions_.add<T>(std::move(done), std::unexpected(std::move(why)));
+    wake();
+  }
+  // Errors for a caller who needs the leader, and for one who calls a node that has failed.
+  [[nodiscard]] Error not_leader_error() const;
+  [[nodiscard]] Error failed_error() const;
+  // Adds what is known of the cause, if this is a `no_leader` error and no leader is known.
+  [[nodiscard]] Error with_cause(Error error) const;
+  // The latest refusal of or by a peer is such a cause, until that peer is accepted.
+  void note_refusal(NodeId peer, const Error& why) { refusal_ = {peer, why.message}; }
+  void forget_refusal(NodeId peer) {
+    if (refusal_.first == peer) refusal_ = {};
+  }
+
+  // There is work to do: runs a turn soon.
+  virtual void wake() = 0;
+  // Calls Raft, or code that carries out its output. An exception means that an invariant is violated: it fails the node,
+  // never the process.
+  template <class Input>
+  void guard(Input input);
+  // Gives Raft one input. Its output is carried out when the turn's other inputs are in.
+  template <class Input>
+  void feed(Input input) {
+    guard(std::move(input));
+    wake();
+  }
+  // A function that calls `call` only while the node runs, and keeps the node alive meanwhile.
+  template <class Call>
+  [[nodiscard]] auto while_running(Call call) {
+    return [weak = weak_from_this(), call = std::move(call)]<class... Arguments>(Arguments&&... arguments) mutable {
+      const auto self = weak.lock();
+      if (self != nullptr && self->runs()) call(std::forward<Arguments>(arguments)...);
+    };
+  }
+  // The same as a completion for the pilot's parts: only the first call counts.
+  template <class Call>
+  [[nodiscard]] auto completion(Call call) {
+    return while_running(once(std::move(call)));
+  }
+  [[nodiscard]] std::weak_ptr<const void> alive() const { return weak_from_this(); }
+
+  [[nodiscard]] NodeState state() const { return state_; }
+  [[nodiscard]] bool runs() const { return state_ == NodeState::running; }
+  [[nodiscard]] const std::optional<Error>& failure() const { return failure_; }
+  // Stops all work permanently. Commands that may be in a log end with the code `waiting`.
+  void fail_node(const Error& why, ErrorCode waiting);
+  // The same when the log cannot be used any more. A leader first names a successor.
+  void fail_storage(const Error& why);
+  // Every error of a write, even a full disk, has the same result: the node fails.
+  void store_failed(const Error& error);
+
+ protected:
+  void set_state(NodeState state) { state_ = state; }
+  // The next input first tells Raft the time.
+  void forget_time() { is_time_known_ = false; }
+  void update_time();
+
+ private:
+  virtual void end_work(const Error& why, ErrorCode waiting) = 0;
+  virtual void hand_over_at_once() = 0;
+
+  const NodeOptions options_;
+  Executor& executor_;
+  Raft raft_;
+  const ClusterId cluster_;
+  const Term term_at_start_;
+  const Index last_index_at_start_;
+  CompletionQueue completions_;
+  Events events_;
+  NodeState state_ = NodeState::running;
+  std::optional<Error> failure_;
+  std::pair<NodeId, std::string> refusal_;
+  bool is_time_known_ = false;  // Raft has been given the time of this turn
+};
+
+template <class Input>
+void Runtime::guard(Input input) {
+  if (!runs()) return;
+  try {
+    update_time();
+    input();
+  } catch (const std::exception& e) {
+    fail_node({ErrorCode::failed, std::string("internal invariant violated: ") + e.what()}, ErrorCode::failed);
+  } catch (...) {
+    fail_node({ErrorCode::failed, "internal invariant violated: unknown exception"}, ErrorCode::failed);
+  }
+}
+
+}  // namespace keel

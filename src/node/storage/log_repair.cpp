@@ -1,0 +1,185 @@
+// A request for an entry travels as a DataRequest without a name and for no bytes, whose offset is the index. The answer is a
+// DataPart with the entry's frame. If it is `gone`, a size of 1 says that the entry was compacted.
+#include "node/storage/log_repair.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "keel/port/disk.hpp"
+#include "keel/wire/frame.hpp"
+#include "node/storage/repair.hpp"
+
+namespace keel {
+namespace {
+
+constexpr std::size_t max_entries_served = 8;  // reads for peers at a time
+
+// The tags of a gate's reads count up from a number that was drawn with the same seed.
+std::uint64_t tag_of_entry(const NodeOptions& options, Index index) { return ~options.raft.seed.drawn ^ index.value(); }
+
+std::optional<Entry> entry_in(const DataPart& part, ClusterId cluster) {
+  const auto header = wire::decode_header(part.bytes.bytes());
+  if (!header || header->cluster != cluster) return std::nullopt;
+  const BlockPtr block(Block::make(part.bytes.size()));
+  std::ranges::copy(part.bytes.bytes(), block->data());
+  auto entry = wire::decode_frame(*header, *block, 0, part.bytes.size());
+  return entry ? std::optional(std::move(*entry)) : std::nullopt;
+}
+
+}  // namespace
+
+void LogRepair::start(const std::vector<Index>& damaged, const std::optional<Error>& damage) {
+  for (const Index index : damaged)
+    damaged_.add(index, *damage);
+  raft.suspend_campaigns(!damaged.empty());
+  begin(damage);
+}
+
+void LogRepair::run() {
+  replace_entries();
+  if (!repairing_ || raft.lacks_entries() || !damaged_.empty() || unreadable_from_ || state.is_lost()) return;
+  repairing_ = false;
+  node.record(RepairEnded{raft.log().last().index});
+}
+
+// Without `damage`, entries are missing and nothing else is known.
+void LogRepair::begin(const std::optional<Error>& damage) {
+  if (!damage && notebook.notes().joining) return;  // nothing was lost
+  if (repairing_ || (!damage && !raft.lacks_entries())) return;
+  repairing_ = true;
+  const Error lost{
+      ErrorCode::corrupt,
+      fmt::format("the log ends at entry {}, but later ones may have been acknowledged: the disk has lost them",
+                  raft.log().last().index.value())};
+  node.record(RepairStarted{damage.value_or(lost), raft.lacks_entries() || damaged_.has_uncommitted(raft)});
+}
+
+// The leader relies on entries that this node's disk has lost. The notes keep this across restarts; they are written before
+// anything is removed from the log. The node may have applied entries whose acknowledgement never reached the leader. They are
+// committed, so every later leader has them too.
+void LogRepair::entries_lost(const EntriesLost& event) {
+  notebook.edit().acknowledged = {event.acknowledged.term, std::max(event.acknowledged.index, applier.applied())};
+  notebook.write();
+  begin({});
+}
+
+// If the entry is damaged, the other nodes have it: it is committed.
+void LogRepair::committed_entry_unreadable(Index first, Error error) {
+  // Without its first entry a log belongs to no cluster. The next start finds that by itself.
+  if (error.code == ErrorCode::corrupt && !is_alone(raft) && first > Index(1)) {
+    return node.feed([&] {
+      if (!repair_entry(first, error)) return give_up_entries(first, error);
+      applier.wait_for_data();
+      begin(error);
+    });
+  }
+  error.message = "cannot read a committed entry: " + error.message;
+  node.fail_storage(error);
+}
+
+// An applied entry is only needed by peers that lag.
+void LogRepair::entry_unreadable(Index index, const Error& why) {
+  unreadable_from_ = std::max(index, unreadable_from_.value_or(index));
+  if (repair_entry(index, why) || shelf.is_supported()) begin(why);
+}
+
+void LogRepair::forget_unreadable(Index index) {
+  if (unreadable_from_ == index) unreadable_from_.reset();
+}
+
+// Returns whether a peer's copy will be sought.
+bool LogRepair::repair_entry(Index index, const Error& why) {
+  const bool may_work = why.code == ErrorCode::corrupt && log.can_replace() && !is_alone(raft) && index > Index(1);
+  if (!may_work || !damaged_.add(index, why)) return false;
+  raft.suspend_campaigns(damaged_.has_uncommitted(raft));
+  node.wake();
+  return true;
+}
+
+void LogRepair::replace_entries() {
+  if (damaged_.empty()) return;
+  if (damaged_.forget_outside(raft.log())) applier.data_arrived();
+  if (damaged_.is_time_to_ask(raft)) ask_for_entry(damaged_.first());
+  if (damaged_.is_in_vain(raft) && !applier.is_applying()) {  // the batch may have the entry, from an earlier read
+    const Index first = damaged_.first();
+    const Error why = damaged_.why();
+    damaged_.give_up_first();
+    if (first > applier.position()) {
+      give_up_entries(first, why);
+      (void)damaged_.forget_outside(raft.log());
+    } else {
+      unreadable_from_ = std::max(first, unreadable_from_.value_or(first));  // a snapshot will replace it
+    }
+  }
+  raft.suspend_campaigns(damaged_.has_uncommitted(raft));
+}
+
+// Version 0.2 would pass the request to its gate.
+void LogRepair::ask_for_entry(Index index) {
+  for (const auto& [peer, newest] : formats.by_member()) {
+    if (newest < format_with_directories) {
+      if (peer == raft.leader()) damaged_.peer_lacks(true, false);
+      continue;
+    }
+    const DataRequest request{.tag = tag_of_entry(options, index), .offset = index.value(), .max_bytes = 0, .name = {}};
+    if (raft.cluster().is_member(peer)) messenger.send(peer, request);
+  }
+}
+
+bool LogRepair::handle_request(NodeId from, const DataRequest& request) {
+  if (request.max_bytes != 0 || !request.name.empty()) return false;
+  const auto answer = [this, from, tag = request.tag](const Result<std::vector<Entry>>& found) {
+    DataPart part{.tag = tag, .size = 0, .gone = !found || found->empty(), .bytes = {}};
+    if (!found) part.size = found.error().code == ErrorCode::compacted ? 1 : 0;
+    if (!part.gone) part.bytes = Payload::copy_of(found->front().payload.frame());
+    messenger.send(from, std::move(part));
+    node.wake();
+  };
+  const Index index(request.offset);
+  if (index < raft.log().first() || index > raft.log().stable()) {
+    answer(fail(index < raft.log().first() ? ErrorCode::compacted : ErrorCode::not_found, ""));
+  } else if (entries_served_ < max_entries_served) {
+    ++entries_served_;
+    log.read({index, index}, 1, node.completion([this, answer](const Result<std::vector<Entry>>& found) {
+      --entries_served_;
+      if (found || found.error().code != ErrorCode::corrupt) answer(found);  // it may soon be repaired here
+    }));
+  }
+  return true;
+}
+
+bool LogRepair::handle_part(NodeId from, const DataPart& part) {
+  if (damaged_.empty() || part.tag != tag_of_entry(options, damaged_.first())) return false;
+  const Index index = damaged_.first();
+  auto entry = entry_in(part, node.cluster());
+  if (!entry || entry->index != index || !raft.log().has({entry->term, index})) {
+    damaged_.peer_lacks(from == raft.leader(), part.gone && part.size == 1);
+    return true;
+  }
+  if (!damaged_.take_copy(index)) return true;
+  if (index == raft.log().last().index) clock.observe(*entry);
+  log.replace(std::move(*entry), node.completion([this, index](const Result<void>& replaced) {
+    node.feed([&] {
+      damaged_.replaced(index, replaced.has_value());
+      raft.suspend_campaigns(damaged_.has_uncommitted(raft));
+      if (!replaced) return;
+      forget_unreadable(index);
+      gate.entry_replaced(index);
+      applier.data_arrived();
+    });
+  }));
+  return true;
+}
+
+// The leader sends them again.
+void LogRepair::give_up_entries(Index first, const Error& why) {
+  outbox.drop_waiting();
+  raft.lose_from(first);
+  applier.give_up_from(first);
+  begin(why);
+  node.wake();
+}
+
+}  // namespace keel

@@ -1,0 +1,66 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <utility>
+
+#include "node/state/runtime.hpp"
+#include "node/state/snapshot_space.hpp"
+#include "node/storage/shared_space.hpp"
+
+namespace keel {
+
+struct LogSpaceNeeds {
+  Runtime& node;
+  LogStore& log;
+  const StateMachine& machine;
+  SnapshotSpace& room;
+  const Raft& raft = node.raft();
+  const NodeOptions& options = node.options();
+};
+
+// Decides which commands still fit into the log, on a leader and on a follower.
+class LogSpace : private LogSpaceNeeds {
+ public:
+  explicit LogSpace(const LogSpaceNeeds& needs) : LogSpaceNeeds(needs) {}
+
+  [[nodiscard]] std::uint64_t free_bytes();
+  // Without the space that is kept for a snapshot.
+  [[nodiscard]] std::uint64_t free_bytes_for_commands() { return room.allowed(free_bytes()); }
+  void end_turn();
+
+  // Why a leader must not append this command.
+  [[nodiscard]] std::optional<Error> check_command(EntryKind kind, ByteView command);
+  // Why a leader must not append a configuration with this access list.
+  [[nodiscard]] std::optional<Error> check_configuration(const AccessList& access) const;
+  void appended(std::uint64_t bytes);
+  // Whether Raft gets this message. It may lose its entries.
+  bool admits(Message& message);
+
+  // As last reported by StorageFull.
+  [[nodiscard]] bool is_full() const { return disk_full_; }
+  // Whether the last append request with commands did not fit.
+  [[nodiscard]] bool drops_entries() const { return free_bytes_wanted_ != 0; }
+  bool has_space_to_lead();
+  void check_free_bytes();
+
+ private:
+  [[nodiscard]] std::optional<Error> check_own_space(EntryKind kind, ByteView command);
+  [[nodiscard]] bool has_left(std::uint64_t bytes) const;
+  [[nodiscard]] std::uint64_t bytes_beyond_reserve(const AppendRequest& append) const;
+  bool refuse_entries(AppendRequest& append);
+  [[nodiscard]] std::uint64_t free_bytes_for(const AppendRequest& append, std::uint64_t bytes);
+  bool has_deletion(const AppendRequest& append);
+  void forget_outdated_refusal();
+  bool frees_space(EntryKind kind, ByteView command);
+  [[nodiscard]] std::uint64_t free_bytes_to_lead() const;
+  void set_full(bool now_full);
+
+  SharedSpace* const shared_ = dynamic_cast<SharedSpace*>(&log);
+  std::optional<std::uint64_t> free_bytes_left_;  // in this turn
+  std::uint64_t free_bytes_wanted_ = 0;           // needed by the last dropped append request; none is answered before
+  std::pair<Term, LogPosition> refused_at_;       // this node's term and last entry at that request
+  bool disk_full_ = false;
+};
+
+}  // namespace keel

@@ -1,0 +1,75 @@
+#include "node/storage/machine_state.hpp"
+
+#include <utility>
+
+#include <fmt/format.h>
+
+namespace keel {
+
+MachineState::MachineState(const MachineStateNeeds& needs, Index applied, WallTime log_time, Stopped stopped)
+    : MachineStateNeeds(needs),
+      stopped_(std::move(stopped)),
+      restored_at_(applied),
+      reported_(raft.log().base().index),
+      log_time_(log_time) {}
+
+void MachineState::start() {
+  if (!differs()) return;
+  node.record(StatesDiffer{notebook.notes().differs_at, options.raft.id, true});
+  stop_applying();
+}
+
+Error MachineState::why_stopped() const {
+  if (!differs()) return {ErrorCode::failed, "this node's state machine has failed: " + failure_->message};
+  return {ErrorCode::failed,
+          fmt::format(
+              "this node's state differs from the majority's at entry {}: rebuild it (docs/guide/troubleshooting.md)",
+              notebook.notes().differs_at.value())};
+}
+
+void MachineState::stop_as_failed(Index first, Error error) {
+  if (!node.runs() || is_broken_) return;
+  failure_ = error;
+  node.record(MachineFailed{first, std::move(error)});
+  stop_applying();
+}
+
+// The state stays as it is, as evidence. Like a node whose machine has failed, this one still votes and stores entries.
+void MachineState::stop_as_different(Index index) {
+  if (differs()) return;
+  notebook.edit().differs_at = index;
+  notebook.write();
+  stop_applying();
+}
+
+// The node still votes and keeps its log, which the others may need, but it must not lead.
+void MachineState::stop_applying() {
+  is_broken_ = true;
+  applier.stop();
+  digester.abandon();
+  stopped_(why_stopped());
+  node.wake();
+}
+
+void MachineState::restored(const LogBase& base) {
+  is_lost_ = false;
+  applier.restored(base);
+  restored_at_ = base.position.index;
+  reached(base);
+}
+
+void MachineState::reached(const LogBase& snapshot) {
+  log_bytes_ = 0;
+  log_time_ = std::max(log_time_, snapshot.time);
+}
+
+void MachineState::applied(const Entry& entry, const Envelope* envelope) {
+  log_bytes_ += entry.payload.size() + Log::entry_overhead;
+  if (envelope != nullptr) log_time_ = envelope->wall_time;
+}
+
+void MachineState::report_to_raft() {
+  if (applier.position() > reported_) raft.applied(reported_ = applier.position());
+}
+
+}  // namespace keel

@@ -1,0 +1,84 @@
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <functional>
+#include <optional>
+
+#include "node/identity/notebook.hpp"
+#include "node/state/applier.hpp"
+#include "node/state/digester.hpp"
+#include "node/state/runtime.hpp"
+
+namespace keel {
+
+struct MachineStateNeeds {
+  Runtime& node;
+  Notebook& notebook;
+  Applier& applier;
+  MachineDigester& digester;
+  Raft& raft = node.raft();
+  const NodeOptions& options = node.options();
+};
+
+// What the node knows about its state machine: how far the state has come, and whether it can still be trusted.
+class MachineState : private MachineStateNeeds {
+ public:
+  // Is called once, when applying stops for good. No caller can be answered from then on.
+  using Stopped = std::function<void(const Error& why)>;
+  // `applied`: the last entry that the machine has at the start.
+  MachineState(const MachineStateNeeds& needs, Index applied, WallTime log_time, Stopped stopped);
+
+  // Call this before the first turn: a difference that was found before the restart still holds.
+  void start();
+
+  // It has failed, or differs: nothing is applied any more.
+  [[nodiscard]] bool is_broken() const { return is_broken_; }
+  [[nodiscard]] bool differs() const { return notebook.notes().differs_at != Index(); }
+  [[nodiscard]] const std::optional<Error>& failure() const { return failure_; }
+  // Requires `is_broken`.
+  [[nodiscard]] Error why_stopped() const;
+  // `first`: the first entry that it has not applied.
+  void stop_as_failed(Index first, Error error);
+  // `index`: the check that has shown the difference.
+  void stop_as_different(Index index);
+  // The majority had another digest at the latest check. If that is a hash of snapshots, the states may still be equal.
+  [[nodiscard]] bool is_suspect() const { return is_suspect_; }
+  void set_suspect(bool is_suspect) { is_suspect_ = is_suspect; }
+
+  // No snapshot here is intact, so the leader's is needed.
+  [[nodiscard]] bool is_lost() const { return is_lost_; }
+  void lose() { is_lost_ = true; }
+  void restored(const LogBase& base);
+  // The state came up to here without digests: from disk, a snapshot or a replay.
+  [[nodiscard]] Index restored_at() const { return restored_at_; }
+  void passed_check(Index index) { restored_at_ = index; }
+
+  // `envelope` is null for entries that the machine does not see.
+  void applied(const Entry& entry, const Envelope* envelope);
+  // The node's own state has reached a stored snapshot, without a restore.
+  void reached(const LogBase& snapshot);
+  // Of the last applied command.
+  [[nodiscard]] WallTime log_time() const { return log_time_; }
+  // Applied since the newest snapshot was taken.
+  [[nodiscard]] std::uint64_t log_bytes() const { return log_bytes_; }
+  void snapshot_covers(std::uint64_t bytes) { log_bytes_ -= std::min(log_bytes_, bytes); }
+  // The last entry that Raft knows to be applied.
+  [[nodiscard]] Index reported() const { return reported_; }
+  void report_to_raft();
+
+ private:
+  void stop_applying();
+
+  Stopped stopped_;
+  std::optional<Error> failure_;
+  bool is_broken_ = false;
+  bool is_suspect_ = false;
+  bool is_lost_ = false;
+  Index restored_at_;
+  Index reported_;
+  WallTime log_time_;
+  std::uint64_t log_bytes_ = 0;
+};
+
+}  // namespace keel

@@ -1,0 +1,75 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+
+#include "node/state/applier.hpp"
+#include "node/state/digester.hpp"
+#include "node/state/runtime.hpp"
+#include "node/storage/log_repair.hpp"
+#include "node/storage/machine_state.hpp"
+#include "node/storage/snapshot_digests.hpp"
+#include "node/storage/snapshot_shelf.hpp"
+#include "runtime/machine/stack.hpp"
+
+namespace keel {
+
+struct RestorerNeeds {
+  Runtime& node;
+  StateMachine& machine;
+  SnapshotStore* store;
+  Applier& applier;
+  MachineDigester& digester;
+  MachineState& state;
+  SnapshotShelf& shelf;
+  const SnapshotDigests& digests;
+  LogRepair& repair;
+  Notebook& notebook;
+  const MachineStack& stack;
+  const Raft& raft = node.raft();
+};
+
+// Restores the state machine from a snapshot, and falls back to older ones or to the leader's if that fails.
+class Restorer : private RestorerNeeds {
+ public:
+  explicit Restorer(const RestorerNeeds& needs) : RestorerNeeds(needs) {}
+
+  void install(const SnapshotInfo& info);
+  // At the start: the machine is behind this snapshot, and continues from the log.
+  void keep_in_reserve(Index snapshot) { reserve_ = snapshot; }
+  // An entry cannot be applied. Returns whether the snapshot in reserve has it, which is then installed.
+  bool install_instead_of(Index entry);
+  void lose_state(const Error& why);
+  // Whether the state machine has a state that commands can be applied to.
+  [[nodiscard]] bool has_state() const { return !installing_ && !state.is_lost(); }
+  [[nodiscard]] bool is_installing() const { return installing_.has_value(); }
+  // By the state machine, in all restores.
+  [[nodiscard]] std::uint64_t pieces_read() const { return pieces_read_; }
+
+  // This write replaces the log. The state machine is restored only when it is durable.
+  void log_reset_begins(WriteId write) { reset_ = write; }
+  void written(WriteId write);
+  void restore_if_due();
+
+ private:
+  struct Attempt {
+    SnapshotInfo info;
+    bool is_damaged = false;  // the store has said so; an error of the state machine proves nothing about the bytes
+  };
+
+  [[nodiscard]] std::unique_ptr<SnapshotSource> source_for(const std::shared_ptr<Attempt>& attempt);
+  [[nodiscard]] bool must_record_reload() const;
+  void end_restore(const std::shared_ptr<Attempt>& attempt, const Result<void>& result);
+  void succeeded(const SnapshotInfo& info);
+  void restore_failed(const Attempt& attempt, const Error& why);
+
+  std::optional<SnapshotInfo> installing_;  // the state machine will be restored from it
+  std::optional<WriteId> reset_;            // the write that replaces the log, which comes first
+  std::shared_ptr<Attempt> restoring_;      // the state machine is reading it
+  std::uint64_t pieces_read_ = 0;
+  Index reserve_;
+  bool is_recording_ = false;  // the notes are being written, which comes first too
+};
+
+}  // namespace keel

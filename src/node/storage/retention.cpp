@@ -1,0 +1,110 @@
+#include "node/storage/retention.hpp"
+
+#include <algorithm>
+#include <iterator>
+
+#include "keel/wire/envelope.hpp"
+#include "keel/wire/frame.hpp"
+#include "node/state/old_log_store.hpp"
+
+namespace keel {
+namespace {
+
+constexpr std::uint64_t marks_per_bound = 64;
+constexpr std::uint64_t least_bytes_per_mark = 4096;
+constexpr std::size_t max_marks = 4096;
+
+// `part` of `whole` bytes, rounded down.
+std::uint64_t share_of(std::uint64_t amount, std::uint64_t part, std::uint64_t whole) {
+  if (part >= whole) return amount;
+  return static_cast<std::uint64_t>(static_cast<double>(amount) * static_cast<double>(part) /
+                                    static_cast<double>(whole));
+}
+
+}  // namespace
+
+// The sizes of the entries from before the start are not known, so each counts as the average.
+Retention::Retention(const RetentionNeeds& needs, Index covered, WallTime time) : RetentionNeeds(needs) {
+  const Index base = raft.log().base().index;
+  const Index end = raft.log().last().index;
+  const Index last = std::clamp(covered, base, end);
+  begin_at(last, time);
+  if (last == base) return;
+  marks_.back().bytes = last_.bytes = share_of(stats_of(log).bytes, last - base, end - base);
+  marks_.insert(marks_.begin(), {base, 0, time});
+}
+
+void Retention::begin_at(Index index, WallTime time) {
+  configurations_ = raft.configurations();
+  configurations_.truncate_from(index.next());
+  last_ = {index, 0, {}};
+  marks_ = {{index, 0, time}};
+}
+
+void Retention::applied(const Entry& entry) {
+  if (entry.index <= last_.index) return;
+  if (entry.index != last_.index.next()) begin_at(entry.index.previous(), marks_.back().time);  // after a snapshot
+  if (entry.kind == EntryKind::genesis || entry.kind == EntryKind::configuration) {
+    // Raft has decoded it before, and still has it unless a snapshot has replaced the log meanwhile.
+    const bool is_known = entry.index > std::max(raft.log().base().index, raft.status().applied) &&
+                          raft.log().has({entry.term, entry.index});
+    is_known ? configurations_.append_from(raft.configurations(), entry.index) : void(configurations_.append(entry));
+    forget_compacted();
+  }
+  last_.index = entry.index;
+  last_.bytes += wire::frame_size(entry);
+  const std::uint64_t step = std::max(options.max_held_log_bytes / marks_per_bound, least_bytes_per_mark);
+  if (last_.bytes - marks_.back().bytes < step) return;
+  marks_.push_back(
+      {last_.index, last_.bytes, std::max(marks_.back().time, wire::envelope_of(entry.payload).wall_time)});
+  forget_compacted();
+}
+
+void Retention::forget_compacted() {
+  while (marks_.size() > 1 && marks_[1].index <= raft.log().base().index)
+    marks_.erase(marks_.begin());
+  if (marks_.size() > max_marks) marks_.erase(std::next(marks_.begin()));  // makes the oldest estimate coarser
+  configurations_.forget_before(std::max(marks_.front().index, raft.log().base().index));
+}
+
+// The earliest base after which the entries up to `last` fit the bound. Between two marks, entries count as equally large.
+Index Retention::first_affordable(Index last, std::uint64_t max_bytes) const {
+  const auto after = [this](auto is_before) {
+    const auto found = std::ranges::partition_point(marks_, is_before);
+    return std::pair(*std::prev(found), found == marks_.end() ? last_ : *found);
+  };
+  const auto [low, high] = after([last](const Mark& mark) { return mark.index <= last; });
+  const std::uint64_t bytes = low.bytes + share_of(high.bytes - low.bytes, last - low.index, high.index - low.index);
+  if (bytes - marks_.front().bytes <= max_bytes) return marks_.front().index;
+  const std::uint64_t cut = bytes - max_bytes;
+  const auto [from, to] = after([cut](const Mark& mark) { return mark.bytes < cut; });
+  return from.index + share_of(to.index - from.index, cut - from.bytes, to.bytes - from.bytes) + 1;
+}
+
+std::optional<Index> Retention::first_needed() const {
+  const std::optional<Index> by_name = holds.first_needed();
+  const Index machine = applier.machine_index();
+  if (!stack.may_be_on_disk || machine == Index() || machine < raft.log().base().index) return by_name;
+  return std::min(machine.next(), by_name.value_or(machine.next()));
+}
+
+Index Retention::base_for(const Need& need, Index wanted) const {
+  if (!need.first || *need.first > wanted || need.max_bytes == 0) return wanted;
+  return std::max({need.first->previous(), first_affordable(wanted, need.max_bytes), raft.log().base().index});
+}
+
+LogBase Retention::limit(const LogBase& wanted, const Need& of_peers) const {
+  const Index last = wanted.position.index;
+  if (last < marks_.front().index || last > last_.index) return wanted;
+  const Index index = std::min(base_for({first_needed(), options.max_held_log_bytes}, last), base_for(of_peers, last));
+  if (index >= last) return wanted;
+  LogBase base = wanted;
+  base.position = raft.log().base();
+  if (index == base.position.index) return base;
+  base.position = {raft.log().term_at(index).value(), index};
+  base.time = std::prev(std::ranges::upper_bound(marks_, index, {}, &Mark::index))->time;
+  base.configuration = configurations_.at(index);
+  return base;
+}
+
+}  // namespace keel

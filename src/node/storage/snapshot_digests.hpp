@@ -1,0 +1,35 @@
+#pragma once
+
+#include "node/identity/notebook.hpp"
+#include "node/state/machine_reports.hpp"
+#include "node/state/runtime.hpp"
+#include "node/storage/snapshot_shelf.hpp"
+
+namespace keel {
+
+struct SnapshotDigestsNeeds {
+  Runtime& node;
+  const StateMachine& machine;
+  Notebook& notebook;
+  const MachineReports& reports;
+  const SnapshotShelf& shelf;
+};
+
+// Remembers the digest that the state had when a snapshot was saved, and compares it with the state that is loaded.
+class SnapshotDigests : private SnapshotDigestsNeeds {
+ public:
+  explicit SnapshotDigests(const SnapshotDigestsNeeds& needs) : SnapshotDigestsNeeds(needs) {}
+
+  // Call this when the machine's snapshot has been taken.
+  void note_own(Index index);
+  void note_received(NodeId sender, Index index);
+  // Of the newest snapshot; empty if there is none.
+  [[nodiscard]] DigestAt newest() const;
+  // Error: `invalid`.
+  [[nodiscard]] Result<void> check_restored(Index index) const;
+
+ private:
+  void note(const DigestAt& digest);
+};
+
+}  // namespace keel

@@ -1,0 +1,117 @@
+#include "node/storage/versions.hpp"
+
+#include <algorithm>
+#include <string>
+
+#include <fmt/format.h>
+
+#include "node/state/call_machine.hpp"
+
+namespace keel {
+namespace {
+
+bool is_skipped_in(const Configuration& configuration, Index index) {
+  return std::ranges::binary_search(configuration.skipped, index);
+}
+
+}  // namespace
+
+Result<void> check_own_version(const Configuration& configuration, std::uint32_t version) {
+  if (configuration.machine_version <= version) return {};
+  return fail(ErrorCode::wrong_version,
+              fmt::format("the cluster uses version {} of the state machine, and this program has version {}: start a "
+                          "newer program on this node; its data is unchanged",
+                          configuration.machine_version, version));
+}
+
+void Versions::run() {
+  if (held_at_ == Index() || (must_hold(held_at_) && applier.position() < held_at_)) return;
+  held_at_ = {};
+  applier.data_arrived();
+}
+
+const Configuration& Versions::committed_configuration() const {
+  return *raft.configurations().at(std::max({raft.commit(), state.reported(), raft.log().base().index, Index(1)}));
+}
+
+// The lowest of all members, once each has reported.
+std::uint32_t Versions::version_to_record() const {
+  const Configuration& current = *raft.configurations().current();
+  if (own_ <= current.machine_version) return 0;
+  std::uint32_t lowest = own_;
+  for (const Member& member : current.members) {
+    const MachineFacts* facts = reports.of(member);
+    lowest = std::min(lowest, facts == nullptr ? 0 : facts->version);
+  }
+  return lowest > current.machine_version ? lowest : 0;
+}
+
+// A leader's own configuration counts at once: a command after it is committed only together with it.
+std::optional<Error> Versions::check_command(EntryKind kind, ByteView command) const {
+  if (kind == EntryKind::session || kind == EntryKind::hold || kind == EntryKind::split) return std::nullopt;
+  const auto needed = call_machine<std::uint32_t>([&] { return machine.version_needed_for(command); });
+  if (!needed) return Error{ErrorCode::invalid, "the command was not appended: " + needed.error().message};
+  if (*needed <= 1) return std::nullopt;
+  const bool leads = raft.role() == RoleName::leader;
+  const std::uint32_t version = (leads ? *raft.configurations().current() : committed_configuration()).machine_version;
+  if (*needed <= version) return std::nullopt;
+  const auto refuse = [&](ErrorCode code, const std::string& why) {
+    return Error{code,
+                 fmt::format("the command needs version {} of the state machine, and the cluster has version {}: {}",
+                             *needed, version, why)};
+  };
+  const auto wait = [&] { return refuse(ErrorCode::no_leader, "it may be about to rise; try again"); };
+  if (*needed > own_)
+    return refuse(ErrorCode::wrong_version, fmt::format("upgrade this node, which has version {}", own_));
+  if (founding.is_in_progress() || (!leads && !catch_up.is_caught_up())) return wait();
+  if (!has_level_two(raft))
+    return refuse(ErrorCode::wrong_version, "it can rise after `keelctl settings format_level=2`");
+  for (const Member& member : raft.configurations().current()->members) {
+    const MachineFacts* facts = reports.of(member);
+    if (facts != nullptr && facts->version < *needed && member.id != options.raft.id) {
+      return refuse(ErrorCode::wrong_version,
+                    fmt::format("upgrade member {}, which has version {}", member.id.value(), facts->version));
+    }
+    if (facts == nullptr && reports.is_silent(member.id)) {
+      return refuse(ErrorCode::wrong_version,
+                    fmt::format("member {} has not reported its version; start it or remove it", member.id.value()));
+    }
+  }
+  return wait();
+}
+
+// Whether the entry must wait: an operator or a leader wants to skip it, and that is not committed yet.
+bool Versions::must_hold(Index index) const {
+  const bool is_wanted = index == options.skip_entry || is_skipped_in(*raft.configurations().current(), index);
+  return is_wanted && !is_skipped_in(committed_configuration(), index);
+}
+
+bool Versions::may_apply(const Entry& entry) {
+  const Configuration& current = *raft.configurations().current();
+  if (current.machine_version > own_) return false;  // this node fails in this turn
+  if (!reaches_machine(entry.kind) || !must_hold(entry.index)) return true;
+  if (entry.index == applier.position().next()) held_at_ = entry.index;
+  return false;
+}
+
+bool Versions::skips(Index index) const {
+  return index == options.skip_entry || is_skipped_in(*raft.configurations().current(), index);
+}
+
+// The entry before which a majority of the voters waits; 0: none.
+Index Versions::entry_to_skip() const {
+  const Configuration& current = *raft.configurations().current();
+  const auto held_by = [&](NodeId id) {
+    const Member* member = current.find(id);
+    const MachineFacts* facts = member == nullptr ? nullptr : reports.of(*member);
+    return facts == nullptr ? Index() : facts->held_at;
+  };
+  for (const Member& member : current.members) {
+    const Index index = held_by(member.id);
+    if (index == Index() || is_skipped_in(current, index)) continue;
+    if (raft.cluster().is_quorum([&](NodeId id) { return held_by(id) == index; })) return index;
+  }
+  return {};
+}
+
+}  // namespace keel

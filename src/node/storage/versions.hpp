@@ -1,0 +1,60 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "node/identity/founding.hpp"
+#include "node/state/applier.hpp"
+#include "node/state/catch_up.hpp"
+#include "node/state/machine_reports.hpp"
+#include "node/state/runtime.hpp"
+#include "node/storage/machine_state.hpp"
+
+namespace keel {
+
+// Fails with `wrong_version` if a state machine of this version is too old for the cluster.
+[[nodiscard]] Result<void> check_own_version(const Configuration& configuration, std::uint32_t version);
+
+struct VersionsNeeds {
+  Runtime& node;
+  const StateMachine& machine;
+  Applier& applier;
+  const MachineReports& reports;
+  const CatchUp& catch_up;
+  const Founding& founding;
+  const MachineState& state;
+  const Raft& raft = node.raft();
+  const NodeOptions& options = node.options();
+};
+
+// What all members must agree on before they apply a command: the version of the state machine, and entries to skip. A leader
+// records both in the configuration, from what the members report (MachineReports).
+class Versions : private VersionsNeeds {
+ public:
+  Versions(const VersionsNeeds& needs, std::uint32_t own) : VersionsNeeds(needs), own_(own) {}
+
+  void run();
+
+  // The version of this node's state machine.
+  [[nodiscard]] std::uint32_t own() const { return own_; }
+  // Why this command must not be appended yet.
+  [[nodiscard]] std::optional<Error> check_command(EntryKind kind, ByteView command) const;
+  // For a leader: the version that the cluster can rise to, and the entry to skip. 0: none.
+  [[nodiscard]] std::uint32_t version_to_record() const;
+  [[nodiscard]] Index entry_to_skip() const;
+
+  // If not, applying waits before this entry.
+  bool may_apply(const Entry& entry);
+  [[nodiscard]] bool skips(Index index) const;
+  // The command before which applying waits until the cluster skips it; 0: none.
+  [[nodiscard]] Index held_at() const { return held_at_; }
+
+ private:
+  [[nodiscard]] const Configuration& committed_configuration() const;
+  [[nodiscard]] bool must_hold(Index index) const;
+
+  const std::uint32_t own_;
+  Index held_at_;
+};
+
+}  // namespace keel

@@ -1,0 +1,42 @@
+#include "keel/port/durable_machine.hpp"
+
+#include "runtime/machine/timer_table.hpp"
+
+namespace keel {
+
+void DurableMachine::apply_and_store(std::span<Command> commands, Index up_to, Finish finish,
+                                     Completion<Replies> done) {
+  if (timer_table_ == nullptr) return apply_with(commands, up_to, std::move(finish), std::move(done));
+  timer_table_->will_be_stored();
+  const std::uint32_t level = commands.empty() ? 0 : commands.back().format_level;
+  auto finish_with_timers = [timers = timer_table_, level, finish = std::move(finish)](Replies& replies) mutable {
+    Values changed = finish ? finish(replies) : Values();
+    timers->take_changes(changed);
+    timers->history().add_change(changed, level);
+    return changed;
+  };
+  apply_with(commands, up_to, std::move(finish_with_timers), std::move(done));
+}
+
+void DurableMachine::restore_and_store(std::unique_ptr<SnapshotSource> source, Index index, Values others,
+                                       Completion<void> done) {
+  if (timer_table_ != nullptr) {
+    timer_table_->add_values(others);
+    timer_table_->history().removed();
+  }
+  restore_with(std::move(source), index, std::move(others), std::move(done));
+}
+
+Result<DurableMachine::Values> DurableMachine::stored_values() {
+  Result<Values> all = values();
+  if (!all) return all;
+  if (timer_table_ == nullptr) {  // a wrapper hides this machine from the node
+    StoredHistory().take_value(*all);
+    return all;
+  }
+  timer_table_->history().take_value(*all);
+  if (auto taken = timer_table_->take_values(*all); !taken) return std::unexpected(std::move(taken).error());
+  return all;
+}
+
+}  // namespace keel

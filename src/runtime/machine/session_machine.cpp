@@ -1,0 +1,235 @@
+// Passes batches on to the inner machine, without the commands that the table of sessions can answer, and puts the table in
+// front of the inner machine's snapshots.
+#include "keel/port/session_machine.hpp"
+
+#include <algorithm>
+#include <exception>
+#include <stdexcept>
+#include <string>
+#include <utility>
+
+#include "core/raft/bytes.hpp"
+#include "core/wire/checksum.hpp"
+#include "runtime/machine/session_snapshot.hpp"
+#include "runtime/machine/session_table.hpp"
+#include "runtime/machine/stack.hpp"
+#include "runtime/port/snapshot_beginning.hpp"
+
+namespace keel {
+namespace {
+
+using Bytes = std::vector<std::byte>;
+
+// A snapshot begins with this head: u64 magic, u32 format, u64 size of the table, u64 checksum (XXH3-64) of the table. The
+// table follows, and then the inner machine's snapshot.
+constexpr std::uint64_t magic = 0x31534553'4c45454bULL;  // "KEELSES1"
+constexpr std::uint32_t format = 1;
+constexpr std::uint64_t head_size = sessions_head_size;
+constexpr std::uint64_t max_table_size = 4ull << 30;
+
+// A durable machine commits what it gets as a whole, with the table. If a command rolls that transaction back, as SQLite's can,
+// those before it run again. Without a limit, many such commands would take quadratic time.
+constexpr std::size_t max_in_transaction = 256;
+
+struct Head {
+  std::uint64_t size;
+  std::uint64_t checksum;
+};
+
+Bytes with_head(const Bytes& table) {
+  Bytes bytes;
+  ByteWriter out(bytes);
+  out.put(magic);
+  out.put(format);
+  out.put(std::uint64_t{table.size()});
+  out.put(wire::checksum_of(table));
+  out.bytes(table);
+  return bytes;
+}
+
+Result<Head> read_head(ByteView bytes) {
+  ByteReader in(bytes);
+  if (in.take<std::uint64_t>() != magic) {
+    return fail(ErrorCode::corrupt, "the snapshot has no table of sessions: it was saved without a SessionMachine");
+  }
+  if (bytes.size() < head_size) return fail(ErrorCode::corrupt, "the snapshot ends too early");
+  if (const auto found = in.take<std::uint32_t>(); found != format) {
+    return fail(ErrorCode::wrong_version, "the snapshot's table of sessions has format " + std::to_string(found) +
+                                              ", which this program cannot read");
+  }
+  const Head head{in.take<std::uint64_t>(), in.take<std::uint64_t>()};
+  if (head.size > max_table_size) return fail(ErrorCode::corrupt, "the snapshot's table of sessions is too large");
+  return head;
+}
+
+void read_table(const std::shared_ptr<SnapshotSource>& source, Completion<Bytes> done) {
+  const auto bytes = std::make_shared<Bytes>();  // a snapshot without sessions may be shorter than the head
+  const auto take = [bytes](std::string_view piece) -> Result<void> {
+    ByteWriter(*bytes).bytes(std::as_bytes(std::span(piece)));
+    return {};
+  };
+  read_up_to(source, head_size, take, [source, bytes, done = std::move(done)](Result<void> read) mutable {
+    const Result<Head> head = read ? read_head(*bytes) : std::unexpected(std::move(read).error());
+    if (!head) return done(std::unexpected(head.error()));
+    read_beginning(source, head->size, [sum = head->checksum, done = std::move(done)](Result<Bytes> table) mutable {
+      if (table && wire::checksum_of(*table) != sum)
+        table = fail(ErrorCode::corrupt, "the snapshot's table of sessions does not match its checksum");
+      done(std::move(table));
+    });
+  });
+}
+
+}  // namespace
+
+bool begins_with_sessions(ByteView snapshot) {
+  if (snapshot.size() < head_size) return false;
+  const auto head = read_head(snapshot.first(head_size));
+  const ByteView rest = snapshot.subspan(head_size);
+  return head && head->size <= rest.size() && wire::checksum_of(rest.first(head->size)) == head->checksum;
+}
+
+Result<std::uint64_t> size_of_sessions(ByteView beginning) {
+  const auto head = read_head(beginning);
+  if (!head) return std::unexpected(head.error());
+  return head_size + head->size;
+}
+
+SessionMachine::SessionMachine(StateMachine& inner, SessionLimits limits)
+    : ForwardingMachine(inner),
+      durable_(dynamic_cast<DurableMachine*>(&inner)),
+      table_(std::make_unique<SessionTable>(limits, durable_ != nullptr)) {}
+
+SessionMachine::~SessionMachine() = default;
+
+Index SessionMachine::applied() {
+  StackSurvey::report_sessions();
+  const Index applied = inner().applied();
+  const bool has_store = inner().durable_part() != nullptr || StackSurvey::database() != nullptr;
+  if (has_store && !stores_values(inner())) throw std::logic_error(hidden_store_error().message);
+  if (applied == Index(0)) return applied;
+  if (durable_ == nullptr) {
+    throw std::logic_error(
+        "after a restart this state machine has its state, but the table of sessions is lost: a SessionMachine needs "
+        "one "
+        "that keeps its state in memory, or a DurableMachine");
+  }
+  const auto values = durable_->stored_values();
+  auto loaded = values ? check_unclaimed(*values, true) : std::unexpected(values.error());
+  if (loaded) loaded = table_->load(*values);
+  if (!loaded) throw std::runtime_error(loaded.error().message);  // the node does not start
+  table_->loaded_at(applied);
+  return applied;
+}
+
+void SessionMachine::apply(std::span<Command> commands, Index up_to, Completion<Replies> done) {
+  commands_ = commands;
+  up_to_ = up_to;
+  done_ = std::move(done);
+  replies_.assign(commands.size(), {});
+  next_ = 0;
+  passed_ = Index(0);
+  go_on();
+}
+
+// Many machines answer before `apply` returns. Then the next commands follow here and not in the completion, which would
+// need more stack for each part of the batch.
+void SessionMachine::go_on() {
+  do {
+    collect();
+    // A durable machine must also store what the table has answered by itself.
+    const bool is_stored = durable_ == nullptr || passed_ == up_to_;
+    if (collected_.empty() && is_stored) return std::exchange(done_, nullptr)(std::move(replies_));
+    was_answered_ = false;
+    is_asking_ = true;
+    apply_collected();
+    is_asking_ = false;
+  } while (was_answered_);
+}
+
+// Takes the next commands, up to one that depends on a reply to those before it.
+void SessionMachine::collect() {
+  collected_.clear();
+  places_.clear();
+  for (; next_ < commands_.size() && !table_->must_wait(commands_[next_]); ++next_) {
+    if (durable_ != nullptr && collected_.size() == max_in_transaction) break;
+    if (auto reply = table_->answer(commands_[next_])) {
+      replies_[next_] = std::move(*reply);
+    } else {
+      collected_.push_back(commands_[next_]);
+      places_.push_back(next_);
+    }
+  }
+}
+
+void SessionMachine::apply_collected() {
+  passed_ = next_ == commands_.size() ? up_to_ : commands_[next_ - 1].index;
+  const auto taken = [this](Result<Replies> replies) { take(std::move(replies)); };
+  try {
+    if (durable_ == nullptr) return inner().apply(collected_, passed_, taken);
+    durable_->apply_and_store(
+        collected_, passed_,
+        [this](Replies& replies) { return keep(replies) ? table_->take_changes() : DurableMachine::Values(); }, taken);
+  } catch (const std::exception& thrown) {
+    take(fail(ErrorCode::failed, std::string("the state machine threw: ") + thrown.what()));
+  } catch (...) {
+    take(fail(ErrorCode::failed, "the state machine threw an unknown exception"));
+  }
+}
+
+// False if there is not one for each command.
+bool SessionMachine::keep(Replies& replies) {
+  if (replies.size() != collected_.size()) return false;
+  for (std::size_t i = 0; i < replies.size(); ++i)
+    replies[i] = table_->keep(collected_[i], std::move(replies[i]));
+  return true;
+}
+
+void SessionMachine::take(Result<Replies> replies) {
+  if (!done_) return;  // it has failed before
+  if (replies && (durable_ == nullptr ? !keep(*replies) : replies->size() != collected_.size())) {
+    replies = fail(ErrorCode::failed, "the state machine returned " + std::to_string(replies->size()) + " replies to " +
+                                          std::to_string(collected_.size()) + " commands");
+  }
+  if (!replies) return std::exchange(done_, nullptr)(std::move(replies));
+  for (std::size_t i = 0; i < places_.size(); ++i)
+    replies_[places_[i]] = std::move((*replies)[i]);
+  was_answered_ = is_asking_;
+  if (!is_asking_) go_on();
+}
+
+Result<std::unique_ptr<SnapshotSource>> SessionMachine::snapshot() {
+  auto state = inner().snapshot();
+  if (!state) return state;
+  return prepend(with_head(table_->save()), std::move(*state));
+}
+
+std::optional<StateDigest> SessionMachine::quick_digest() const {
+  std::optional<StateDigest> digest = inner().quick_digest();
+  if (digest) digest->value += table_->digest();
+  return digest;
+}
+
+void SessionMachine::compute_digest(Completion<StateDigest> done) {
+  inner().compute_digest([table = table_->digest(), done = std::move(done)](Result<StateDigest> digest) mutable {
+    if (digest) digest->value += table;
+    done(std::move(digest));
+  });
+}
+
+std::string SessionMachine::session_terms() const { return table_->terms(); }
+
+const PassedOver* SessionMachine::commands_passed_over() const { return &table_->passed_over(); }
+
+void SessionMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
+  const std::shared_ptr<SnapshotSource> all = std::move(source);
+  read_table(all, [this, all, index, done = std::move(done)](Result<Bytes> table) mutable {
+    auto loaded = table ? table_->load(*table) : std::unexpected(std::move(table).error());
+    if (!loaded) return done(std::move(loaded));
+    table_->loaded_at(index);
+    auto rest = remainder_of(all);
+    if (durable_ == nullptr) return inner().restore(std::move(rest), index, std::move(done));
+    durable_->restore_and_store(std::move(rest), index, table_->values(), std::move(done));
+  });
+}
+
+}  // namespace keel

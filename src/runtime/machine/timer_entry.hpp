@@ -1,0 +1,43 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "core/raft/bytes.hpp"
+
+namespace keel {
+
+// The payload of an entry that fires a timer: u64 serial, u16 size of the id, the id, the data. The serial tells this timer from
+// earlier and later ones with its id. Id and data are there for consumers that follow the log.
+struct TimerEntry {
+  std::uint64_t serial = 0;
+  std::string_view id;
+  std::string_view data;
+};
+
+[[nodiscard]] inline std::vector<std::byte> encode_timer_entry(const TimerEntry& entry) {
+  std::vector<std::byte> bytes;
+  ByteWriter out(bytes);
+  out.put(entry.serial);
+  out.put(static_cast<std::uint16_t>(entry.id.size()));
+  out.bytes(std::as_bytes(std::span(entry.id)));
+  out.bytes(std::as_bytes(std::span(entry.data)));
+  return bytes;
+}
+
+// The result refers to `payload`.
+[[nodiscard]] inline std::optional<TimerEntry> decode_timer_entry(ByteView payload) {
+  const auto text = [](ByteView bytes) {
+    return std::string_view(reinterpret_cast<const char*>(bytes.data()), bytes.size());
+  };
+  ByteReader in(payload);
+  const auto serial = in.take<std::uint64_t>();
+  const std::string_view id = text(in.bytes(in.take<std::uint16_t>()));
+  if (!in.ok()) return std::nullopt;
+  return TimerEntry{serial, id, text(in.bytes(in.left()))};
+}
+
+}  // namespace keel

@@ -1,0 +1,180 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <vector>
+
+#include "keel/port/durable_machine.hpp"
+#include "runtime/machine/passed_over.hpp"
+#include "runtime/machine/stored_history.hpp"
+#include "runtime/machine/timer_entry.hpp"
+
+namespace keel {
+
+struct PendingTimer {
+  WallTime when;
+  Index set_by;  // the command that has set it
+  std::string id;
+  std::string data;
+};
+using TimerRef = std::shared_ptr<const PendingTimer>;
+
+// The timers of a state machine, by id and by time. Depends on the log alone, however that is divided into batches. Safe from any
+// thread: commands may run on the machine's own, while the node looks for the next timer.
+class TimerTable {
+  struct ByTime {
+    bool operator()(const TimerRef& a, const TimerRef& b) const {
+      return std::tie(a->when, a->set_by, a->id) < std::tie(b->when, b->set_by, b->id);
+    }
+  };
+  using Ordered = std::set<TimerRef, ByTime>;
+
+ public:
+  // Part of the replicated rules, so they are constants.
+  static constexpr std::size_t max_id_bytes = 1u << 10;
+  static constexpr std::size_t max_data_bytes = 1u << 20;
+  static constexpr std::uint64_t max_total_bytes = 1ull << 30;
+  static constexpr std::uint64_t bytes_per_timer = 200;  // of memory, besides id and data
+
+  // `is_durable`: notes what changes, for `take_changes` and `undo_from`.
+  explicit TimerTable(bool is_durable) : is_durable_(is_durable) {}
+
+  // For commands; see Command::schedule.
+  Result<void> schedule(Index command, std::string_view id, WallTime when, std::string_view data);
+  bool cancel(Index command, std::string_view id);
+  // A database has rolled back the commands of this batch from this one on.
+  void undo_from(Index command);
+  // Before each batch of the machine. A durable one then says that it will call `take_changes`, or its commands get no timers.
+  void begin_batch();
+  void will_be_stored();
+  // The machine has kept its state over a restart, without the timers. Commands that use timers throw, until `clear`.
+  void mark_lost();
+
+  // Removes the timer that this entry names and returns it. Null if that is gone, not due at the entry's time, or overtaken.
+  TimerRef take(const Command& entry);
+
+  // For timer entries in the middle of a batch, whose fate depends on the commands before them.
+  //
+  // Turns the entry into the command that it may become. Call it in the order of the log. False if the entry is malformed.
+  [[nodiscard]] bool offer(Command& entry);
+  // For Command::claim: takes the timer of an offered entry. May be repeated. True for a timer that was taken before the batch.
+  [[nodiscard]] bool claim(Command& command);
+  // What `claim` has said or would say, for those who only watch.
+  [[nodiscard]] bool recall(Command& command);
+  // After the batch. False if the machine has not claimed all offered entries.
+  [[nodiscard]] bool end_offers();
+  // Whether a timer has ever reached `claim`. A machine that overrides `apply` may bypass its base class, which would call that.
+  [[nodiscard]] bool was_claimed_from() const;
+  [[nodiscard]] PassedOver& passed_over() { return passed_over_; }
+  // It reaches a DurableMachine on the same way as the timers.
+  [[nodiscard]] StoredHistory& history() { return history_; }
+
+  // While this is set, a leader fires no timers. Only on the node's executor.
+  void set_paused(bool is_paused) { is_paused_ = is_paused; }
+  [[nodiscard]] bool is_paused() const { return is_paused_; }
+
+  [[nodiscard]] std::size_t size() const;
+  [[nodiscard]] std::optional<WallTime> next_time() const;
+  // The first timers that are due at `now`: at least one, unless there is none, and at most about `max_bytes`.
+  [[nodiscard]] std::vector<TimerRef> due(WallTime now, std::uint64_t max_bytes) const;
+  // How many of these have neither fired nor been cancelled.
+  [[nodiscard]] std::size_t count_pending(const std::vector<TimerRef>& timers) const;
+  // Of all timers; 0 without any.
+  [[nodiscard]] std::uint64_t digest() const;
+
+  // The timers as they were when it was made, however the table changes. It costs nothing to make: the table hands over the
+  // timers that it removes before they were read.
+  class Reader {
+   public:
+    [[nodiscard]] std::size_t count() const { return count_; }
+    [[nodiscard]] std::uint64_t text_bytes() const { return text_bytes_; }  // of ids and data
+
+   private:
+    friend class TimerTable;
+    std::size_t count_ = 0;
+    std::uint64_t text_bytes_ = 0;
+    Index newest_;  // timers of later commands are left out
+    TimerRef last_read_;
+    Ordered removed_;
+  };
+  [[nodiscard]] std::shared_ptr<Reader> begin_reading();
+  // In the order of their times; null at the end.
+  [[nodiscard]] TimerRef read_next(Reader& reader) const;
+
+  // For a restore: `clear`, then `load` for each timer. False if it is invalid.
+  void clear();
+  bool load(PendingTimer timer);
+
+  // The same as values for a DurableMachine, one for each timer.
+  void add_values(DurableMachine::Values& values) const;
+  // Adds those that have changed since the last call; empty if they are gone.
+  void take_changes(DurableMachine::Values& values);
+  [[nodiscard]] static bool is_own_value(std::string_view name);
+  // Loads its own values and removes them from the list.
+  Result<void> take_values(DurableMachine::Values& values);
+  // Whether the table fits the state that the machine had at the start. `take_values` marks it too.
+  [[nodiscard]] bool is_loaded() const { return is_loaded_; }
+  void mark_loaded() { is_loaded_ = true; }
+
+ private:
+  struct Change {
+    Index command;
+    std::string id;
+    TimerRef before;
+    bool is_firing = false;  // not by the command, so it stays if only that command is rolled back
+  };
+  struct Offer {
+    Index index;
+    TimerEntry named;                    // refers to the batch
+    std::optional<TimerRef> fired = {};  // set by `claim`; null if the timer does not fire
+  };
+
+  [[nodiscard]] TimerRef timer_to_fire(const TimerEntry& named, const Command& entry) const;
+  [[nodiscard]] bool is_overtaken(const TimerRef& timer, const Command& entry) const;
+  [[nodiscard]] Offer* find_offer(Index index);
+  static bool complete(Command& command, const Offer& offer);
+  void check_not_lost() const;
+  [[nodiscard]] TimerRef find(std::string_view id) const;
+  void change(Index command, std::string_view id, TimerRef timer);
+  void replace(std::string_view id, TimerRef timer);
+  void insert(TimerRef timer);
+  static void keep_for(Reader& reader, const TimerRef& timer);
+  void erase(const TimerRef& timer);
+  bool load_value(std::string_view name, std::string_view value);
+
+  const bool is_durable_;
+  mutable std::mutex mutex_;
+  Ordered by_time_;
+  std::map<std::string_view, TimerRef> by_id_;  // no hash table, which would stop the loop to grow
+  std::uint64_t text_bytes_ = 0;
+  std::uint64_t digest_ = 0;
+  Index newest_;  // no timer was set by a later command
+  PassedOver passed_over_;
+  StoredHistory history_;
+  std::vector<std::weak_ptr<Reader>> readers_;
+  std::vector<Offer> offers_;
+  bool was_claimed_from_ = false;
+  bool is_lost_ = false;
+  bool is_paused_ = false;
+  bool is_loaded_ = false;
+
+  // For a durable machine.
+  bool will_be_stored_ = false;
+  std::vector<Change> journal_;  // of this batch
+  std::set<std::string> changed_;
+};
+
+// For a database that has rolled back this command, and any after it.
+inline void undo_timers_from(const Command& command) {
+  if (command.timers != nullptr) command.timers->undo_from(command.index);
+}
+
+}  // namespace keel

@@ -1,0 +1,78 @@
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <span>
+
+#include "keel/port/executor.hpp"
+#include "runtime/net/stream.hpp"
+
+namespace keel::net {
+
+// The base of a protocol's connection: the loops that read and write a Stream, and one timer. One read and one write may be in
+// progress, and their memory must stay valid until they end or the connection is closed.
+//
+// Hold it in a shared_ptr, which a callback may drop. No callback runs from inside a call, or after `close`. A closed connection
+// ignores all calls, and may outlive its executor.
+class Connection : public std::enable_shared_from_this<Connection> {
+ public:
+  virtual ~Connection() { close(); }
+  Connection(const Connection&) = delete;
+  Connection& operator=(const Connection&) = delete;
+
+  void close();
+  [[nodiscard]] bool is_closed() const { return stream_ == nullptr; }
+  // Only while the connection is open.
+  [[nodiscard]] Proof proof() const { return stream_->proof(); }
+
+ protected:
+  Connection(Executor& executor, std::unique_ptr<Stream> stream) : executor_(executor), stream_(std::move(stream)) {}
+
+  // A read or write has returned this error. The connection is closed.
+  virtual void on_lost(const Error& why) = 0;
+  // The stream has taken so many more bytes of a write that is not complete yet.
+  virtual void on_partly_written(std::size_t /*bytes*/) {}
+
+  // Reads at least one byte.
+  void read_some(std::span<std::byte> into, std::move_only_function<void(std::size_t bytes)> then);
+  // Fills `into`, and reads nothing beyond.
+  void read_all(std::span<std::byte> into, Task then);
+
+  // Begins at once; there must be at least one byte. `then` runs in a later turn of the loop, so what the protocol gathers
+  // until then leaves in one write.
+  void write_all(std::span<const ByteView> pieces, Task then);
+  void write_all(ByteView bytes, Task then);
+
+  // Replaces the timer.
+  void after(Duration time, Task then);
+  void cancel_timer();
+
+  // Only while the connection is open.
+  [[nodiscard]] Stream& stream() { return *stream_; }
+  [[nodiscard]] Executor& executor() { return executor_; }
+
+ private:
+  void await_bytes();
+  void read();
+  void write();
+  void finish_write();
+  void lose(const Error& why);
+
+  Executor& executor_;
+  std::unique_ptr<Stream> stream_;  // null once closed
+  TimerId timer_;
+
+  std::span<std::byte> space_;  // that the read in progress has not filled yet
+  bool fills_space_ = false;    // the read is a `read_all`
+  bool has_more_ = false;       // the last read filled its space, so more has probably arrived
+  std::move_only_function<void(std::size_t)> after_read_;
+
+  ByteView only_piece_;
+  std::span<const ByteView> pieces_;  // that are not written completely
+  std::size_t offset_ = 0;            // bytes of the first that are written
+  Result<std::size_t> written_;       // by the last call of the stream, until `finish_write`
+  Task after_write_;
+};
+
+}  // namespace keel::net

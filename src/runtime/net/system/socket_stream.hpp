@@ -1,0 +1,74 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+
+#include "runtime/net/stream.hpp"
+#include "runtime/net/system/send_limit.hpp"
+#include "runtime/net/system/socket.hpp"
+#include "runtime/net/system/socket_poller.hpp"
+
+namespace keel::net {
+
+// Who tells a stream that bytes have arrived.
+enum class Polling : std::uint8_t {
+  // The executor watches each socket. That is the shortest path if few are ready at a time.
+  each,
+  // One SocketPoller watches all. That costs two system calls per turn of the loop, and saves one per read.
+  together,
+};
+
+// A Stream on a TCP socket. Waits for room are rare, and always go through the poller.
+class SocketStream final : public Stream, SocketPoller::Owner {
+ public:
+  struct Loop {
+    Executor& executor;
+    std::shared_ptr<SocketPoller> poller;
+    Polling polling;
+  };
+
+  SocketStream(Loop loop, Socket accepted);
+  // Connects. An error in place of the addresses makes a stream that has failed, which needs no poller.
+  SocketStream(Loop loop, Result<Addresses> addresses);
+  ~SocketStream() override;
+  SocketStream(const SocketStream&) = delete;
+  SocketStream& operator=(const SocketStream&) = delete;
+
+  Result<std::size_t> read(std::span<std::byte> into) override;
+  Result<std::size_t> write(std::span<const ByteView> pieces) override;
+  void when_readable(Task task) override;
+  void when_writable(Task task) override;
+  void end_writing() override;
+  void reset_when_closed() override;
+  [[nodiscard]] Address local() const override { return socket_ ? socket_->local() : Address(); }
+  [[nodiscard]] Address remote() const override { return socket_ ? socket_->remote() : Address(); }
+  void limit_queueing(Duration most_delay) override { limit_ = std::make_unique<SendLimit>(most_delay); }
+  void probe_when_idle(Duration idle) override;
+
+ private:
+  void dial_next(Error last);
+  void finish_connecting();
+  void begin();
+  void await_readable();
+  void await_writable();
+  void on_readable() override;
+  void on_writable() override;
+  void give_up_unwatched();
+  void give_up(Error why);
+  void report_failure();
+  void close_socket();
+
+  const Loop loop_;
+  std::optional<Socket> socket_;            // none after a failure
+  std::unique_ptr<DescriptorWatch> watch_;  // null: the poller reports arrivals
+  Addresses untried_;
+  bool is_connecting_ = false;
+  Error failure_{};  // why there is no socket
+  TimerId failure_timer_;
+  Task readable_;
+  Task writable_;
+  std::unique_ptr<SendLimit> limit_;  // null: none
+  std::optional<Duration> probe_after_;
+};
+
+}  // namespace keel::net

@@ -1,0 +1,71 @@
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <functional>
+#include <list>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "keel/port/executor.hpp"
+#include "runtime/tls/handshake.hpp"
+
+namespace keel::tls {
+
+// Stands between a listener and its protocol. It passes on a TLS connection when its handshake is complete, and a plain one as
+// soon as its first bytes show that: the protocol decides about it, and can refuse it in its own language.
+//
+// Only `max_handshakes` have a session, of up to 150 KiB. The others cost a descriptor. Hold it in a shared_ptr.
+class Acceptor : public std::enable_shared_from_this<Acceptor> {
+ public:
+  static constexpr std::size_t max_handshakes = 64;
+  static constexpr std::size_t max_handshakes_of_host = 48;  // so that one host cannot keep the others out
+  static constexpr Duration longest_handshake = std::chrono::seconds(10);
+  // While others wait, a handshake loses its place if the other side takes longer than this.
+  static constexpr Duration patience_in_crowd = std::chrono::milliseconds(500);
+
+  struct Parts {
+    Executor& executor;
+    std::shared_ptr<net::Worker> worker;
+    std::string lane;
+    std::size_t max_connections;        // that are not passed on yet; the oldest makes room
+    bool needs_certificate = false;     // of every TLS client
+    bool is_busy = false;               // as in SessionOptions
+    std::function<bool()> takes_plain;  // otherwise a connection that stays silent is closed
+    std::function<std::shared_ptr<const Context>()> context;
+    std::function<void(std::unique_ptr<net::Stream>)> accepted;  // may destroy this object
+    std::function<void(const net::Address&, const Error&)> refused;
+    std::function<std::vector<std::shared_ptr<const Context>>()> older = {};  // as in SessionOptions
+  };
+  explicit Acceptor(Parts parts);
+  ~Acceptor();
+  Acceptor(const Acceptor&) = delete;
+  Acceptor& operator=(const Acceptor&) = delete;
+
+  void add(std::unique_ptr<net::Stream> stream);
+
+ private:
+  struct Arrival;
+  using Place = std::list<Arrival>::iterator;
+
+  void peek(Place arrival);
+  void pass_as_plain(Place arrival);
+  void give_up(Place arrival, const std::string& why);
+  void begin_handshakes();
+  void on_handshake(Place arrival, Result<Established> established);
+  void end_handshake(Arrival& arrival);
+  void drain(Place arrival);
+  void drop(Place arrival, const std::string& why);
+  void sweep();
+
+  const Parts parts_;
+  std::list<Arrival> arrivals_;  // the oldest first
+  std::size_t handshakes_ = 0;
+  std::map<std::string, std::size_t> handshakes_of_;  // by host; none is 0
+  std::size_t queued_ = 0;
+  TimerId sweep_timer_;
+};
+
+}  // namespace keel::tls

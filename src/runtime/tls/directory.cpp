@@ -1,0 +1,192 @@
+#include "runtime/tls/directory.hpp"
+
+#include <algorithm>
+#include <ctime>
+#include <system_error>
+#include <vector>
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "core/base/text.hpp"
+#include "runtime/tls/authority.hpp"
+
+namespace keel::tls {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr std::size_t max_pem_bytes = 1u << 20;
+// A certificate is given up this long before it expires, so that a reload comes in time.
+constexpr std::chrono::seconds time_to_switch{3};
+
+// A symbolic link that leads nowhere counts, so that reading it says so.
+bool is_there(const fs::path& path) {
+  std::error_code unknown;
+  return fs::symlink_status(path, unknown).type() != fs::file_type::not_found;
+}
+
+// Opening a pipe would wait forever.
+Result<File> read_file(const fs::path& path) {
+  std::error_code unknown;
+  const fs::file_status status = fs::status(path, unknown);
+  auto text = fs::exists(status) && !fs::is_regular_file(status) ? fail(ErrorCode::io, "not a regular file")
+                                                                 : read_beginning(path, max_pem_bytes + 1);
+  if (text && text->size() > max_pem_bytes) text = fail(ErrorCode::io, "larger than 1 MiB");
+  if (!text)
+    return fail(ErrorCode::invalid, fmt::format("cannot read {}: {}", excerpt(path.string()), text.error().message));
+  return File{path, std::move(*text)};
+}
+
+std::vector<std::string> users_in(const fs::path& directory) {
+  std::vector<std::string> users;
+  std::error_code error;
+  for (fs::directory_iterator next(directory, error), end; !error && next != end; next.increment(error)) {
+    const std::string stem = next->path().stem();
+    if (stem.starts_with("user-") && next->path().extension() == ".crt") users.push_back(stem.substr(5));
+  }
+  std::ranges::sort(users);
+  return users;
+}
+
+// Without .crt and .key; empty if the holder shows no certificate.
+Result<std::string> stem_for(const Holder& holder) {
+  if (holder.is_anonymous) return std::string();
+  const bool is_node = holder.node != nobody;
+  std::string own = is_node ? fmt::format("node-{}", holder.node.value()) : "user-" + holder.user;
+  if (!is_node && holder.user.empty()) {
+    const auto users = users_in(holder.directory);
+    if (users.size() > 1) {
+      return fail(ErrorCode::invalid,
+                  fmt::format("{} has the certificates of several users ({}): name one in ClientOptions::user",
+                              excerpt(holder.directory.string()), excerpt(fmt::format("{}", fmt::join(users, ", ")))));
+    }
+    if (!users.empty()) own += users.front();
+  }
+  for (const std::string& stem : {own, std::string(is_node ? "node" : "user"), std::string("tls")}) {
+    if (is_there(holder.directory / (stem + ".crt"))) return stem;
+  }
+  if (!is_node && holder.user.empty()) return std::string();
+  return fail(ErrorCode::invalid,
+              fmt::format("{} has no {}.crt: make it with 'keelctl cert {}'", excerpt(holder.directory.string()),
+                          excerpt(own), is_node ? "node" : "user"));
+}
+
+// Without the holder's own.
+Result<Files> read_shared_files(const Holder& holder) {
+  Files files;
+  auto authorities = read_file(holder.directory / "ca.crt");
+  if (!authorities) return fail(ErrorCode::invalid, authorities.error().message + "; 'keelctl cert init' makes it");
+  files.authorities = std::move(*authorities);
+  auto identities = is_there(holder.directory / "identities") ? read_file(holder.directory / "identities") : File();
+  if (!identities) return std::unexpected(identities.error());
+  files.identities = std::move(*identities);
+  return files;
+}
+
+Result<Files> with_own_files(const Holder& holder, Files files) {
+  const auto stem = stem_for(holder);
+  if (!stem) return std::unexpected(stem.error());
+  if (stem->empty()) return files;
+  for (const auto& [ending, file] : {std::pair{".crt", &files.certificate}, {".key", &files.key}}) {
+    auto read = read_file(holder.directory / (*stem + ending));
+    if (!read) return std::unexpected(read.error());
+    *file = std::move(*read);
+  }
+  return files;
+}
+
+// A client's certificate from another authority may be mapped only by the servers.
+Result<void> check_holder(const Holder& holder, const Identity& identity, const File& file) {
+  const auto wrong = [&](const std::string& why) { return fail(ErrorCode::invalid, excerpt(file.path) + ": " + why); };
+  if (!holder.cluster.empty() && identity.is_foreign_to(holder.cluster)) {
+    return wrong(fmt::format("wrong cluster: this certificate is for '{}', not '{}': correct the name, or use another",
+                             excerpt(identity.cluster), excerpt(holder.cluster)));
+  }
+  if (holder.node != nobody && identity.node != holder.node) {
+    return wrong(fmt::format("wrong id: this certificate names {}, not node {}{}", identity.text(), holder.node.value(),
+                             identity.is_nobody() ? "; map one of its names in the file 'identities'" : ""));
+  }
+  if (!holder.user.empty() && !identity.is_nobody() && identity.user != holder.user)
+    return wrong(fmt::format("this certificate names {}, not user {}", identity.text(), excerpt(holder.user)));
+  return {};
+}
+
+// Whether a renewal of its authority has become valid since it was made.
+bool is_outdated(const Context& context, WallTime now) {
+  const Verification& last = context.verification();
+  return std::ranges::any_of(context.authorities(), [&](const net::Certificate& each) {
+    return each.key == last.anchor.key && last.made_at < each.valid_from && each.valid_from <= now;
+  });
+}
+
+Result<std::shared_ptr<const Context>> context_of(const Holder& holder, Result<Files> files, WallTime now,
+                                                  const std::vector<std::shared_ptr<const Context>>& made) {
+  if (!files) return std::unexpected(files.error());
+  for (const auto& known : made) {
+    if (known != nullptr && known->files() == *files && !is_outdated(*known, now)) return known;
+  }
+  // Whom it names is the better reason, if its purpose is wrong too.
+  const auto own = read_certificates(files->certificate.text);
+  const auto identities = IdentityMap::parse(files->identities.text);
+  if (own && own->size() > 1 && (*own)[1].issuer == own->front().subject && own->front().issuer != (*own)[1].subject) {
+    return fail(ErrorCode::invalid, excerpt(files->certificate.path) +
+                                        ": wrong order: the holder's certificate comes first, then its authorities");
+  }
+  if (own && identities) {
+    if (auto fits = check_holder(holder, identities->of(own->front()), files->certificate); !fits)
+      return std::unexpected(fits.error());
+  }
+  return Context::make(std::move(*files), holder.node != nobody, now);
+}
+
+// Keel accepts a certificate a little early, but a node also has clients that do not.
+bool is_premature(const Context& next, const Context& in_use, WallTime now) {
+  return next.verification().valid_from > std::max(now, in_use.verification().valid_from) &&
+         in_use.own()->expires > now + time_to_switch;
+}
+
+}  // namespace
+
+Result<std::shared_ptr<const Context>> load(const Holder& holder, WallTime now) {
+  if (auto available = check_available(); !available) return std::unexpected(available.error());
+  auto shared = read_shared_files(holder);
+  if (!shared) return std::unexpected(shared.error());
+  return context_of(holder, with_own_files(holder, std::move(*shared)), now, {});
+}
+
+Renewal renew(const Holder& holder, WallTime now, const Renewal& last) {
+  const auto& in_use = last.in_use;
+  auto files = read_shared_files(holder);
+  if (!files) return {in_use, in_use, in_use, files.error()};
+  auto next = context_of(holder, with_own_files(holder, *files), now, {in_use, last.context});
+  files->certificate = in_use->files().certificate;
+  files->key = in_use->files().key;
+  const auto kept = context_of(holder, std::move(files), now, {in_use, last.fallback, next.value_or(nullptr)});
+  if (next && in_use->own() && !(*next)->own())
+    next = fail(ErrorCode::invalid, excerpt(in_use->files().certificate.path) + " is missing: put it back");
+  // An early certificate is still better than one that is no longer trusted.
+  if (next && kept && holder.node != nobody && is_premature(**next, **kept, now)) {
+    next = fail(ErrorCode::invalid,
+                fmt::format("{} is not yet valid: it comes into use at {}", excerpt((*next)->files().certificate.path),
+                            time_text((*next)->verification().valid_from)));
+  }
+  const auto fallback = kept.value_or(in_use);
+  return next ? Renewal{in_use, *next, fallback} : Renewal{in_use, fallback, fallback, next.error()};
+}
+
+// Tools that renew short-lived certificates do it when a third of their life is left.
+bool expires_soon(const net::Certificate& certificate, WallTime now) {
+  return certificate.expires - now <
+         std::min<WallTime::duration>(std::chrono::days(30), (certificate.expires - certificate.issued) / 5);
+}
+
+std::string time_text(WallTime time) {
+  using namespace std::chrono_literals;
+  constexpr auto latest = 253'402'300'799s;  // the end of the year 9999
+  const auto seconds = std::clamp(std::chrono::floor<std::chrono::seconds>(time).time_since_epoch(), 0s, latest);
+  return fmt::format("{:%Y-%m-%d %H:%M:%S} UTC", fmt::gmtime(static_cast<std::time_t>(seconds.count())));
+}
+
+}  // namespace keel::tls

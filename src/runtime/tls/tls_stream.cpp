@@ -1,0 +1,227 @@
+#include "runtime/tls/tls_stream.hpp"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "core/base/text.hpp"
+
+namespace keel::tls {
+namespace {
+
+// Of one read or write. Either takes a tenth of a millisecond.
+constexpr std::size_t most_at_once = 256u << 10;
+// More than that, so that a read can fill its space although records have headers.
+constexpr std::size_t read_margin = max_record_bytes + 1024;
+
+// For all streams of a thread: most reads and writes leave nothing behind, and then a stream needs no buffer.
+struct Scratch {
+  std::vector<std::byte> arrived = std::vector<std::byte>(most_at_once + read_margin);
+  std::vector<std::byte> encrypted;
+  std::array<std::byte, max_record_bytes> gathered;
+};
+Scratch& scratch() {
+  thread_local const auto buffers = std::make_unique<Scratch>();
+  return *buffers;
+}
+
+}  // namespace
+
+TlsStream::TlsStream(Executor& executor, std::unique_ptr<net::Stream> inner, Established established)
+    : executor_(executor),
+      inner_(std::move(inner)),
+      session_(std::move(established.session)),
+      unread_(std::move(established.unread)) {}
+
+TlsStream::TlsStream(Executor& executor, std::unique_ptr<net::Stream> inner, std::shared_ptr<Session> session,
+                     std::shared_ptr<net::Worker> worker, Check check)
+    : executor_(executor), inner_(std::move(inner)) {
+  handshake_.emplace(
+      Handshake::Parts{*inner_, std::move(worker), "dialled"}, Established{std::move(session), {}},
+      [this, check = std::move(check)](Result<Established> done) { on_handshake(std::move(done), check); });
+}
+
+TlsStream::~TlsStream() {
+  executor_.cancel(read_timer_);
+  executor_.cancel(write_timer_);
+  say_goodbye();
+}
+
+void TlsStream::on_handshake(Result<Established> established, const Check& check) {
+  handshake_.reset();
+  if (established && check) {
+    const auto certificate = established->session->certificate();
+    const auto good = certificate ? check(*certificate) : fail(ErrorCode::denied, "it has shown no certificate");
+    if (!good) established = std::unexpected(good.error());
+  }
+  if (established) {
+    session_ = std::move(established->session);
+    unread_ = std::move(established->unread);
+  } else {
+    failure_ = established.error();
+  }
+  if (readable_) when_readable(std::exchange(readable_, nullptr));
+  if (writable_) run_soon(write_timer_, std::exchange(writable_, nullptr));
+}
+
+Result<std::size_t> TlsStream::read(std::span<std::byte> into) {
+  if (failure_) return std::unexpected(*failure_);
+  if (handshake_) return 0;
+  ByteView in = unread_;
+  std::size_t filled = decrypt(in, into);
+  if (filled < into.size() && !failure_) {
+    const auto space = std::span(scratch().arrived).first(std::min(into.size() - filled, most_at_once) + read_margin);
+    const auto bytes = inner_->read(space);
+    if (!bytes) failure_ = bytes.error();
+    in = space.first(bytes.value_or(0));
+    filled += decrypt(in, into.subspan(filled));
+  }
+  unread_ = std::vector(in.begin(), in.end());
+  if (filled == 0 && failure_) return std::unexpected(*failure_);
+  return filled;
+}
+
+// Until `into` is full or `in` is empty.
+std::size_t TlsStream::decrypt(ByteView& in, std::span<std::byte> into) {
+  std::size_t filled = 0;
+  while (filled < into.size() && !failure_ && (!in.empty() || session_->has_decrypted())) {
+    const auto bytes = session_->decrypt(in, into.subspan(filled), unsent_);
+    if (!bytes) failure_ = bytes.error();
+    filled += bytes.value_or(0);
+  }
+  return filled;
+}
+
+Result<std::size_t> TlsStream::write(std::span<const ByteView> pieces) {
+  if (handshake_) return 0;
+  if (session_ == nullptr || (failure_ && !net::is_end_of_stream(*failure_))) return std::unexpected(*failure_);
+  pieces = pieces.first(std::min(pieces.size(), net::max_gathered));
+  if (!unsent_.empty()) {
+    const auto written = send(ByteView(unsent_).subspan(sent_));
+    if (!written) return written;
+    if (sent_ == unsent_.size()) unsent_ = std::vector<std::byte>();  // frees it
+  } else if (unreported_ == 0) {
+    std::vector<std::byte>& out = scratch().encrypted;
+    out.clear();
+    if (auto done = encrypt(pieces, out); !done) return std::unexpected(done.error());
+    const auto written = send(out);
+    if (!written) return written;
+    if (sent_ < out.size()) unsent_ = out;
+  }
+  if (unsent_.empty()) sent_ = 0;
+  std::size_t offered = 0;
+  for (const ByteView piece : pieces)
+    offered += piece.size();
+  const std::size_t taken = std::min(offered, unreported_);
+  unreported_ -= taken;
+  return taken;
+}
+
+// Small pieces share a record: each costs a call of OpenSSL and 22 bytes.
+Result<void> TlsStream::encrypt(std::span<const ByteView> pieces, std::vector<std::byte>& out) {
+  const std::span<std::byte> gathered = scratch().gathered;
+  std::size_t filled = 0;
+  const auto seal = [&](ByteView plain) {
+    auto done = session_->encrypt(plain, out);
+    if (done) records_.push_back({out.size(), plain.size()});
+    return done;
+  };
+  for (const ByteView& whole : pieces) {
+    for (ByteView piece = whole; !piece.empty() && out.size() < most_at_once;) {
+      const ByteView part = piece.first(std::min(piece.size(), gathered.size() - filled));
+      piece = piece.subspan(part.size());
+      const bool is_alone = filled == 0 && (part.size() == gathered.size() || &whole == &pieces.back());
+      if (!is_alone) {
+        std::ranges::copy(part, &gathered[filled]);
+        filled += part.size();
+        if (filled < gathered.size()) continue;
+      }
+      if (auto done = seal(is_alone ? part : gathered.first(std::exchange(filled, 0))); !done) return done;
+    }
+  }
+  return filled == 0 ? Result<void>() : seal(gathered.first(filled));
+}
+
+Result<std::size_t> TlsStream::send(ByteView bytes) {
+  auto written = bytes.empty() ? Result<std::size_t>(0) : inner_->write(std::span(&bytes, 1));
+  if (!written) {
+    has_ended_ = true;
+    return written;
+  }
+  sent_ += *written;
+  const auto unfinished = std::ranges::find_if(records_, [&](const Record& each) { return each.end > sent_; });
+  for (const Record& each : std::span(records_.begin(), unfinished))
+    unreported_ += each.plain;
+  records_.erase(records_.begin(), unfinished);
+  return written;
+}
+
+void TlsStream::when_readable(Task task) {
+  if (handshake_) {
+    readable_ = std::move(task);
+  } else if (failure_ || !unread_.empty() || session_->has_decrypted()) {
+    run_soon(read_timer_, std::move(task));
+  } else {
+    inner_->when_readable(std::move(task));
+  }
+}
+
+void TlsStream::when_writable(Task task) {
+  if (handshake_) {
+    writable_ = std::move(task);
+  } else if (session_ == nullptr || unreported_ > 0) {
+    run_soon(write_timer_, std::move(task));
+  } else {
+    inner_->when_writable(std::move(task));
+  }
+}
+
+void TlsStream::run_soon(TimerId& timer, Task task) {
+  timer = executor_.at(executor_.now(), [&timer, task = std::move(task)]() mutable {
+    timer = TimerId();
+    task();
+  });
+}
+
+// Only if there is room. Without it the other side sees the end all the same, and Keel's protocols know where messages end.
+void TlsStream::say_goodbye() {
+  if (std::exchange(has_ended_, true) || session_ == nullptr || !records_.empty()) return;
+  session_->end_writing(unsent_);
+  (void)send(ByteView(unsent_).subspan(sent_));
+}
+
+void TlsStream::end_writing() {
+  say_goodbye();
+  inner_->end_writing();
+}
+
+void TlsStream::reset_when_closed() {
+  has_ended_ = true;
+  inner_->reset_when_closed();
+}
+
+Result<void> check_server(const Context& context, const net::Certificate& certificate, bool has_host,
+                          const std::string& wanted) {
+  const Identity server = context.identities().of(certificate);
+  const std::string cluster =
+      wanted.empty() && context.own() ? context.identities().of(*context.own()).cluster : wanted;
+  if (!cluster.empty() && server.is_foreign_to(cluster)) {
+    return fail(ErrorCode::denied, fmt::format("wrong cluster: its certificate is for '{}', not '{}'",
+                                               excerpt(server.cluster), excerpt(cluster)));
+  }
+  if (server.node != nobody || (server.is_nobody() && has_host)) return {};
+  return fail(ErrorCode::denied, fmt::format("its certificate names {}, and a server must be a node", server.text()));
+}
+
+std::unique_ptr<net::Stream> dial(Executor& executor, std::unique_ptr<net::Stream> stream, const Dialling& dialling) {
+  const auto check = [dialling](const net::Certificate& certificate) {
+    return check_server(*dialling.context, certificate, !dialling.host.empty(), dialling.cluster);
+  };
+  return std::make_unique<TlsStream>(executor, std::move(stream),
+                                     dialling.context->begin({.host = dialling.host, .now = executor.wall_now()}),
+                                     dialling.worker, check);
+}
+
+}  // namespace keel::tls

@@ -1,0 +1,90 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "keel/port/executor.hpp"
+#include "runtime/tls/handshake.hpp"
+
+namespace keel::tls {
+
+// A stream whose bytes are encrypted on another.
+//
+// `write` reports bytes as taken only when the inner stream has taken their whole record, so closing loses nothing that was
+// taken. The next `write` must therefore begin with the bytes that were offered and not taken.
+class TlsStream final : public net::Stream {
+ public:
+  // Judges the other side after the handshake.
+  using Check = std::function<Result<void>(const net::Certificate&)>;
+
+  // With a handshake that is complete.
+  TlsStream(Executor& executor, std::unique_ptr<net::Stream> inner, Established established);
+  // As a client. Until the handshake is complete, the stream has no bytes and no room; then it may have its error.
+  TlsStream(Executor& executor, std::unique_ptr<net::Stream> inner, std::shared_ptr<Session> session,
+            std::shared_ptr<net::Worker> worker, Check check);
+  ~TlsStream() override;
+  TlsStream(const TlsStream&) = delete;
+  TlsStream& operator=(const TlsStream&) = delete;
+
+  Result<std::size_t> read(std::span<std::byte> into) override;
+  Result<std::size_t> write(std::span<const ByteView> pieces) override;
+  void when_readable(Task task) override;
+  void when_writable(Task task) override;
+  void end_writing() override;
+  void reset_when_closed() override;
+  [[nodiscard]] net::Address local() const override { return inner_->local(); }
+  [[nodiscard]] net::Address remote() const override { return inner_->remote(); }
+  void limit_queueing(Duration most_delay) override { inner_->limit_queueing(most_delay); }
+  void probe_when_idle(Duration idle) override { inner_->probe_when_idle(idle); }
+  [[nodiscard]] net::Proof proof() const override { return {true, session_ ? session_->certificate() : nullptr}; }
+
+ private:
+  struct Record {
+    std::size_t end;    // in the bytes to send
+    std::size_t plain;  // bytes that it carries
+  };
+
+  void on_handshake(Result<Established> established, const Check& check);
+  std::size_t decrypt(ByteView& in, std::span<std::byte> into);
+  Result<void> encrypt(std::span<const ByteView> pieces, std::vector<std::byte>& out);
+  Result<std::size_t> send(ByteView bytes);
+  void say_goodbye();
+  void run_soon(TimerId& timer, Task task);
+
+  Executor& executor_;
+  const std::unique_ptr<net::Stream> inner_;
+  std::optional<Handshake> handshake_;
+  std::shared_ptr<Session> session_;  // null during the handshake, and if that has failed
+  std::optional<Error> failure_;      // of the handshake, or of reading
+  Task readable_;                     // these two wait for the handshake
+  Task writable_;
+  TimerId read_timer_;
+  TimerId write_timer_;
+
+  std::vector<std::byte> unread_;  // has arrived, and is not decrypted yet
+  std::vector<std::byte> unsent_;  // is encrypted
+  std::size_t sent_ = 0;           // of these bytes
+  std::vector<Record> records_;    // in them, and not sent completely
+  std::size_t unreported_ = 0;     // plain bytes that were sent, and that `write` has not returned yet
+  bool has_ended_ = false;         // its writing
+};
+
+// Whether a verified certificate is that of a node of the `wanted` cluster; empty: of this side's. One that names nobody is
+// enough if the handshake has checked its host. Error: `denied`.
+[[nodiscard]] Result<void> check_server(const Context& context, const net::Certificate& certificate, bool has_host,
+                                        const std::string& wanted);
+
+// How a client or a joining node makes sure of a server.
+struct Dialling {
+  std::shared_ptr<const Context> context;
+  std::shared_ptr<net::Worker> worker;
+  // Empty for a node: it ignores host names, and requires a node's certificate.
+  std::string host;
+  std::string cluster;  // empty: that of the own certificate
+};
+[[nodiscard]] std::unique_ptr<net::Stream> dial(Executor& executor, std::unique_ptr<net::Stream> stream,
+                                                const Dialling& dialling);
+
+}  // namespace keel::tls

@@ -1,0 +1,226 @@
+#include "runtime/transport/tcp/tcp_hub.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "runtime/transport/tcp/tcp_inbound.hpp"
+#include "runtime/transport/tcp/tcp_peer.hpp"
+
+namespace keel {
+
+TcpHub::TcpHub(net::Network& network, TcpOptions options)
+    : network_(network),
+      executor_(network.executor()),
+      options_(std::move(options)),
+      fit_(validate(options_)),
+      log_(options_.log) {}
+
+TcpHub::~TcpHub() { stop(); }
+
+void TcpHub::stop() {
+  if (std::exchange(stopped_, true)) return;
+  listener_.reset();
+  peers_.clear();
+  for (const auto& connection : std::exchange(inbound_, {}))
+    connection->close();
+  receivers_.clear();
+  members_.clear();
+  guests_.clear();
+  unreachable_.clear();
+}
+
+void TcpHub::detach(GroupId group) {
+  receivers_.erase(group);
+  members_.erase(group);
+  if (!stopped_) update_peers();
+}
+
+void TcpHub::members(GroupId group, std::span<const Member> members) {
+  if (stopped_) return;
+  if (!fit_) return log(LogLevel::warn, "options", "not connecting to any peer: " + fit_.error().message);
+  auto& others = members_[group];
+  others.clear();
+  for (const Member& member : members) {
+    if (member.id == options_.self.node) {
+      set_own_address(member.address);
+    } else {
+      others[member.id] = member;
+    }
+    guests_.erase(member.id);
+  }
+  update_peers();
+}
+
+// Peers tell machines apart by the address in their Hello, so no connection may keep an old one.
+void TcpHub::set_own_address(const std::string& address) {
+  const std::string old = std::exchange(own_address_, address);
+  if (old.empty() || old == address || !options_.self.address.empty()) return;
+  for (const auto& [id, peer] : peers_)
+    peer->redial();
+}
+
+void TcpHub::set_addresses(std::map<NodeId, std::string> addresses) {
+  options_.addresses = std::move(addresses);
+  if (!stopped_) update_peers();
+}
+
+void TcpHub::set_silence_timeout(Duration timeout) {
+  timeout = std::clamp<Duration>(timeout, std::chrono::milliseconds(1), std::chrono::hours(1));
+  if (std::exchange(options_.silence_timeout, timeout) == timeout) return;
+  for (const auto& [id, peer] : peers_)
+    peer->restart_keepalives();
+  for (const auto& connection : inbound_)
+    connection->restart_keepalives();
+}
+
+// Half the silence timeout, so that a second attempt ends within it too. TLS needs another round trip, and two threads' time.
+Duration TcpHub::handshake_timeout() const {
+  const Duration silence = std::max(options_.silence_timeout, first_silence_timeout_);
+  return guard_ == nullptr ? silence / 2 : std::max<Duration>(silence, std::chrono::milliseconds(500));
+}
+
+void TcpHub::heard_from(NodeId node, const std::string& address) {
+  if (const auto peer = peers_.find(node); peer != peers_.end()) peer->second->heard_from(address);
+}
+
+const TcpInbound* TcpHub::connection_from(NodeId node) const {
+  const auto found = std::ranges::find(inbound_, node, &TcpInbound::peer);
+  return found == inbound_.end() ? nullptr : found->get();
+}
+
+// A node that was away while a member was added learns of that member only by answering it (thesis 4.1).
+void TcpHub::add_guest(NodeId node) {
+  constexpr std::size_t max_guests = 16;
+  const TcpInbound* connection = connection_from(node);
+  if (connection == nullptr) return;
+  if (guests_.size() == max_guests) {
+    return log(LogLevel::warn, "guests",
+               fmt::format("not answering node {}: the limit of {} non-members is reached; stop removed nodes",
+                           node.value(), max_guests));
+  }
+  if (connection->reached_at().empty() && !options_.addresses.contains(node)) return;
+  guests_[node] = connection->reached_at();
+  update_peers();
+}
+
+// Keeps one TcpPeer for each member that any group names, and for each guest.
+void TcpHub::update_peers() {
+  std::map<NodeId, std::string> wanted = guests_;
+  for (const auto& [group, others] : members_) {
+    for (const auto& [id, member] : others)
+      wanted.emplace(id, member.address);
+  }
+  for (const auto& [peer, address] : options_.addresses) {
+    if (const auto found = wanted.find(peer); found != wanted.end()) found->second = address;
+  }
+  std::erase_if(peers_, [&](const auto& peer) { return !wanted.contains(peer.first); });
+  for (const auto& [id, address] : wanted) {
+    auto& peer = peers_[id];
+    if (peer == nullptr) peer = std::make_unique<TcpPeer>(*this, id);
+    if (const TcpInbound* connection = connection_from(id)) peer->heard_from(connection->reached_at());
+    const Member* member = find_member(id);
+    const auto fallback = options_.fallback_addresses.find(id);
+    peer->set_fallbacks({member == nullptr ? "" : member->address,
+                         fallback == options_.fallback_addresses.end() ? "" : fallback->second});
+    peer->set_address(address);
+    choose_machine(id);
+  }
+}
+
+void TcpHub::enqueue(const PeerMessage& message) {
+  if (stopped_) return;
+  if (own_directory_ != message.sender.incarnation && identifies(message)) own_directory_ = message.sender.incarnation;
+  if (!peers_.contains(message.to)) add_guest(message.to);
+  if (const auto peer = peers_.find(message.to); peer != peers_.end()) return peer->second->send(message);
+  ++others_.dropped_messages;
+  report_unreachable(message.to);
+}
+
+std::size_t TcpHub::bulk_backlog(NodeId peer) const {
+  const auto found = peers_.find(peer);
+  return found == peers_.end() ? 0 : found->second->bulk_backlog();
+}
+
+void TcpHub::flush() {
+  for (const auto& [id, peer] : peers_)
+    peer->flush();
+}
+
+void TcpHub::report_unreachable(NodeId peer) {
+  if (stopped_ || !unreachable_.insert(peer).second || unreachable_.size() > 1) return;
+  executor_.post([weak = weak_from_this()] {
+    const auto self = weak.lock();
+    if (self == nullptr) return;
+    for (const NodeId each : std::exchange(self->unreachable_, {}))
+      self->tell_receivers(&TransportReceiver::on_unreachable, each);
+  });
+}
+
+// A peer that is still connected runs, at an address that this node does not know or cannot use.
+void TcpHub::nobody_listens(NodeId peer) {
+  executor_.post([weak = weak_from_this(), peer] {
+    const auto self = weak.lock();
+    if (self != nullptr && self->connection_from(peer) == nullptr)
+      self->tell_receivers(&TransportReceiver::on_stopped, peer);
+  });
+}
+
+void TcpHub::tell_receivers(void (TransportReceiver::*hint)(NodeId), NodeId peer) {
+  const auto attached = receivers_;  // a copy, because a receiver may attach, detach and stop
+  for (const auto& [group, was] : attached) {
+    if (const auto now = receivers_.find(group); now != receivers_.end()) (now->second->*hint)(peer);
+  }
+  if (other_groups_ != nullptr && !stopped_) (other_groups_->*hint)(peer);
+}
+
+void TcpHub::deliver(PeerMessage message) {
+  const auto receiver = receivers_.find(message.group);
+  if (receiver == receivers_.end()) {
+    if (other_groups_ != nullptr) return other_groups_->on_message(std::move(message));
+    ++totals_.unclaimed;
+    return;
+  }
+  receiver->second->on_message(std::move(message));
+}
+
+void TcpHub::log(LogLevel level, const std::string& key, std::string line) {
+  log_.say(level, key, std::move(line), executor_.now());
+}
+
+TcpPeerStats& TcpHub::counters(NodeId peer) {
+  const auto found = peers_.find(peer);
+  return found == peers_.end() ? others_ : found->second->counters();
+}
+
+std::string TcpHub::why_unreachable() const {
+  constexpr std::size_t enough_bytes = 600;
+  std::string causes;
+  for (const auto& [id, peer] : peers_) {
+    const std::optional<Error>& trouble = peer->trouble();
+    if (trouble && causes.size() < enough_bytes) causes.append(causes.empty() ? "" : "; ").append(trouble->message);
+  }
+  return causes;
+}
+
+bool TcpHub::is_of_other_cluster(NodeId peer) const {
+  const auto found = peers_.find(peer);
+  if (found == peers_.end()) return false;
+  const std::optional<Error>& trouble = found->second->trouble();
+  return trouble && trouble->code == ErrorCode::wrong_cluster;
+}
+
+TcpStats TcpHub::stats() const {
+  TcpStats stats = totals_;
+  stats.connections = inbound_.size();
+  for (const auto& [id, peer] : peers_)
+    stats.peers.push_back(peer->stats());
+  for (TcpPeerStats& peer : stats.peers) {
+    peer.heard = connection_from(peer.peer) != nullptr;
+  }
+  stats.peers.push_back(others_);
+  return stats;
+}
+
+}  // namespace keel

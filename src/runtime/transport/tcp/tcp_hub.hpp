@@ -1,0 +1,153 @@
+#pragma once
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "keel/port/transport.hpp"
+#include "keel/transport/tcp_options.hpp"
+#include "runtime/net/network.hpp"
+#include "runtime/transport/tcp/limited_log.hpp"
+#include "runtime/transport/tcp/peer_guard.hpp"
+
+namespace keel {
+
+class TcpInbound;
+class TcpPeer;
+
+// The implementation of TcpTransport, on any network: its receivers, its peers, the connections it has accepted, and what they
+// share. Hold it in a shared_ptr.
+class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHub> {
+ public:
+  // Names are looked up by the network, not by TcpOptions::lookup.
+  TcpHub(net::Network& network, TcpOptions options);
+  ~TcpHub() override;
+
+  // Turns TLS on; call it before the rest. The guard must outlive `stop`.
+  void set_guard(PeerGuard& guard) { guard_ = &guard; }
+  // Closes the connections that the guard does not keep, and dials again where that would give a better one.
+  void recheck();
+  // When the certificate was issued with which this peer is connected to this node.
+  [[nodiscard]] std::optional<WallTime> certificate_issued(NodeId peer) const;
+
+  // As in TcpTransport.
+  Result<void> listen(std::string_view address);
+  [[nodiscard]] std::string listening_at() const;
+  void attach(GroupId group, TransportReceiver& receiver) override { receivers_[group] = &receiver; }
+  // Gives `receiver` all hints, and the messages of the groups that are not attached. Each of those has its own genesis and directories,
+  // so only messages of the transport's own cluster identify a peer, and `receiver` gets none from a machine that is known not to be
+  // the member. Call it before `listen`.
+  void attach_others(TransportReceiver& receiver) { other_groups_ = &receiver; }
+  [[nodiscard]] bool has_other_groups() const { return other_groups_ != nullptr; }
+  [[nodiscard]] bool identifies(const PeerMessage& message) const {
+    return is_attached(message.group) || message.sender.cluster == options_.self.cluster;
+  }
+  [[nodiscard]] bool is_attached(GroupId group) const { return other_groups_ == nullptr || receivers_.contains(group); }
+  // For a sender with queues of its own: the bytes that wait for the next write on the bulk connection to `peer`, and a function that
+  // is called when a write on any has ended. That function must not call this object.
+  [[nodiscard]] std::size_t bulk_backlog(NodeId peer) const;
+  void when_bulk_is_written(std::function<void()> call) { bulk_written_ = std::move(call); }
+  void detach(GroupId group) override;
+  void send(PeerMessage message) override { enqueue(message); }
+  void enqueue(const PeerMessage& message);
+  void flush() override;
+  void members(GroupId group, std::span<const Member> members) override;
+  void set_addresses(std::map<NodeId, std::string> addresses);
+  void set_silence_timeout(Duration timeout);
+  // A peer has connected, and says where it is reached.
+  void heard_from(NodeId node, const std::string& address);
+  void stop();
+  [[nodiscard]] TcpStats stats() const;
+  // Why the first few of the peers that are not connected are not; empty if there is none.
+  [[nodiscard]] std::string why_unreachable() const;
+  // Whether the last attempt to connect to this peer was refused for that reason.
+  [[nodiscard]] bool is_of_other_cluster(NodeId peer) const;
+  // Whether this member is connected. A machine that it has replaced does not count.
+  [[nodiscard]] bool is_connected(const Member& member) const;
+
+  // For peers and connections.
+  [[nodiscard]] Executor& executor() { return executor_; }
+  [[nodiscard]] net::Network& network() { return network_; }
+  [[nodiscard]] const TcpOptions& options() const { return options_; }
+  [[nodiscard]] PeerGuard* guard() const { return guard_; }  // null without TLS
+  void log(LogLevel level, const std::string& key, std::string line);
+  [[nodiscard]] Duration handshake_timeout() const;
+  // The Hello for `peer`, on a bulk or an urgent connection.
+  [[nodiscard]] wire::Hello hello_to(NodeId peer, bool bulk) const;
+  // As PeerGuard::admit. Comes before any use of a Hello.
+  [[nodiscard]] Result<void> check_proof(const net::Proof& proof, NodeId claimed) const;
+  // Whether to accept the node that sent this Hello. `expected`: the node that we dialled, or `nobody`.
+  [[nodiscard]] Result<void> check(const wire::Hello& theirs, NodeId expected) const;
+  // Whether the machine that has answered at `dialled`, and says that it is reached at `claimed`, is known not to be this member.
+  [[nodiscard]] bool is_other_machine(const TcpPeer& peer, const std::string& dialled,
+                                      const std::string& claimed) const;
+  // The counters of a peer. All nodes that no configuration names share one set.
+  [[nodiscard]] TcpPeerStats& counters(NodeId peer);
+  // Receivers are notified later, not from inside this call.
+  void report_unreachable(NodeId peer);
+  void bulk_written() const {
+    if (bulk_written_) bulk_written_();
+  }
+  // The peer's machine has refused a connection.
+  void nobody_listens(NodeId peer);
+
+  // For accepted connections.
+
+  // Counts a refused handshake. `unreadable`: the other side did not speak Keel's protocol at all.
+  void count_refusal(bool unreadable);
+  // Refuses a second machine with the id of a connected peer. Error: `exists`.
+  [[nodiscard]] Result<void> check_single(const wire::Hello& theirs, const std::string& from);
+  // Called when the handshake is done. Closes an older connection of the same peer for the same purpose.
+  void admitted(TcpInbound& connection);
+  void gone(TcpInbound& connection);
+  // A connection's messages have named their sender, for the first time or differently.
+  void identified(const TcpInbound& connection);
+  // Whether the sender leads a cluster of which this very directory is a member.
+  [[nodiscard]] bool is_from_own_leader(const PeerMessage& message) const;
+  // The receiver may stop the transport: check `is_closed` before going on.
+  void deliver(PeerMessage message);
+
+ private:
+  void accepted(std::unique_ptr<net::Stream> stream);
+  bool make_room_for_connection();
+  [[nodiscard]] const TcpInbound* connection_from(NodeId node) const;
+  [[nodiscard]] const Member* find_member(NodeId node) const;
+  [[nodiscard]] bool is_single(const TcpInbound& connection, const std::string& rival_address) const;
+  [[nodiscard]] const TcpInbound* best_connection_from(NodeId node) const;
+  [[nodiscard]] const TcpInbound* leader_among(NodeId node) const;
+  void mark_strays(const TcpPeer& peer);
+  void choose_machine(NodeId node);
+  void set_own_address(const std::string& address);
+  void add_guest(NodeId node);
+  void update_peers();
+  void tell_receivers(void (TransportReceiver::*hint)(NodeId), NodeId peer);
+
+  net::Network& network_;
+  Executor& executor_;
+  TcpOptions options_;
+  const Duration first_silence_timeout_ = options_.silence_timeout;
+  Result<void> fit_;  // result of `validate(options_)`; after an error nothing is opened
+  LimitedLog log_;
+  PeerGuard* guard_ = nullptr;
+  std::map<GroupId, TransportReceiver*> receivers_;
+  TransportReceiver* other_groups_ = nullptr;
+  std::function<void()> bulk_written_;
+  std::map<GroupId, std::map<NodeId, Member>> members_;  // without this node
+  std::map<NodeId, std::string> guests_;                 // connected nodes that no group names, but that are answered
+  std::string own_address_;                              // as a group has named it
+  Incarnation own_directory_{};                          // as this node's messages name it
+  std::map<NodeId, std::unique_ptr<TcpPeer>> peers_;
+  std::set<NodeId> unreachable_;  // to be reported; if not empty, a task for that is queued
+  std::unique_ptr<net::Listener> listener_;
+  std::vector<std::shared_ptr<TcpInbound>> inbound_;  // oldest first
+  TcpPeerStats others_;
+  TcpStats totals_;
+  bool stopped_ = false;
+};
+
+}  // namespace keel

@@ -1,0 +1,67 @@
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "runtime/transport/tcp/message_reader.hpp"
+#include "runtime/transport/tcp/tcp_connection.hpp"
+
+namespace keel {
+
+// An accepted connection, on which this node receives.
+class TcpInbound final : public TcpConnection {
+ public:
+  TcpInbound(TcpHub& hub, std::unique_ptr<net::Stream> accepted);
+
+  void start();
+  // Closes it if the hub's guard does not keep it.
+  void recheck();
+  // The peer's id; `nobody` until the handshake is done.
+  [[nodiscard]] NodeId peer() const { return peer_; }
+  // Whether this connection excludes a new one with this Hello: it is alive, and of the same peer for the same purpose.
+  // Also sends a keepalive: if the peer has restarted, its machine answers with a reset, which ends this connection.
+  [[nodiscard]] bool excludes(const wire::Hello& hello);
+  [[nodiscard]] bool replaced_by(const TcpInbound& newer) const;
+  [[nodiscard]] const std::string& address() const { return address_; }
+  // Where the peer listens, by its Hello; may be empty.
+  [[nodiscard]] const std::string& reached_at() const { return reached_at_; }
+  // Sender::incarnation and Sender::added of its last message; 0 before the first.
+  [[nodiscard]] Incarnation directory() const { return directory_; }
+  [[nodiscard]] Index added() const { return added_; }
+  // Whether it has carried a heartbeat of this node's leader.
+  [[nodiscard]] bool has_led() const { return has_led_; }
+  // A stray is known not to be the member with its id. Its messages reach only attached groups, which tell it so.
+  void set_stray(bool is_stray) { is_stray_ = is_stray; }
+  [[nodiscard]] bool is_from_machine_of(const TcpInbound& other) const {
+    return peer_ == other.peer_ && host_ == other.host_ && reached_at_ == other.reached_at_;
+  }
+
+ private:
+  void lost(const std::string& why) override;
+  void unreadable(const Error& error) override;
+  void end() override;
+  void keep_alive() override;
+  [[nodiscard]] Result<void> check_proof(NodeId claimed);
+  void on_hello(ByteView bytes);
+  void on_welcome(const wire::Hello& hello, ByteView bytes);
+  void receive();
+  void on_bytes(std::size_t count);
+  void identify(const PeerMessage& message);
+  void malformed(const Error& error);
+  [[nodiscard]] std::string who() const;
+
+  net::Address from_;    // numeric address of the peer
+  std::string address_;  // the same as text
+  std::string host_;     // without the port, which changes; identifies unknown peers
+  std::string reached_at_;
+  NodeId peer_{};
+  Incarnation directory_{};
+  Index added_{};
+  bool has_led_ = false;
+  bool is_stray_ = false;
+  bool bulk_ = false;     // the connection's purpose, from the peer's Hello
+  bool writing_ = false;  // a keepalive is being written
+  MessageReader reader_;
+};
+
+}  // namespace keel

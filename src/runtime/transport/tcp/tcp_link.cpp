@@ -1,0 +1,280 @@
+#include "runtime/transport/tcp/tcp_link.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "runtime/transport/tcp/tcp_hub.hpp"
+#include "runtime/transport/tcp/tcp_outbound.hpp"
+#include "runtime/transport/tcp/tcp_peer.hpp"
+#include "runtime/transport/tcp/tcp_trial.hpp"
+
+namespace keel {
+
+namespace {
+
+constexpr Duration first_backoff = std::chrono::milliseconds(10);
+// A link is renewed at most this often because the peer has connected with a newer certificate, or with one at all.
+constexpr Duration upgrade_interval = std::chrono::seconds(2);
+constexpr Duration trial_interval = std::chrono::seconds(2);
+
+// The backoff doubles after each attempt, up to this limit. A member that comes back with an empty directory must be reached
+// before it founds a cluster (Start::automatic), whatever timeout this cluster has.
+Duration longest_backoff(const TcpOptions& options) {
+  return std::min<Duration>(options.silence_timeout / 4, std::chrono::milliseconds(500));
+}
+
+// Seeds the backoff's jitter, which must differ between nodes that lost each other at the same moment.
+std::uint64_t seed_of(NodeId self, NodeId peer, bool bulk) {
+  return self.value() << 32 ^ peer.value() << 1 ^ static_cast<std::uint64_t>(bulk);
+}
+
+}  // namespace
+
+TcpLink::TcpLink(TcpHub& hub, TcpPeer& peer, bool bulk)
+    : hub_(hub),
+      peer_(peer),
+      bulk_(bulk),
+      backoff_(first_backoff),
+      random_(seed_of(hub.options().self.node, peer.id(), bulk)) {}
+
+TcpLink::~TcpLink() { drop_connection(); }
+
+void TcpLink::redial() {
+  drop_connection();
+  if (queued_messages_ > 0) drop_queue();
+  backoff_ = first_backoff;
+  failures_ = 0;
+  choice_ = {};
+  dial();
+}
+
+bool TcpLink::is_at_other_machine() const { return hub_.is_other_machine(peer_, dialled_, claimed_); }
+
+void TcpLink::restart_keepalives() {
+  if (connection_ != nullptr) connection_->restart_keepalives();
+}
+
+// An encrypted connection to a peer that is still trusted is given up only when a trial has shown that the next will work.
+void TcpLink::recheck() {
+  if (!up_) return;
+  const PeerGuard& guard = *hub_.guard();
+  if (!guard.keep(connection_->proof(), peer_.id()) || (!uses_tls_ && is_outdated())) {
+    choice_ = {};
+    return renew();
+  }
+  if (!uses_tls_ || wants_renewal_) return;
+  const bool is_due =
+      trial_generation_ != guard.generation() || (trial_ == nullptr && hub_.executor().now() >= next_trial_);
+  if (is_due && (is_outdated() || choice_ != CertificateChoice())) begin_trial({});
+}
+
+// Whether either side has had new files since the connection was made.
+bool TcpLink::is_outdated() const {
+  const auto in_use = connection_->proof().certificate;
+  const auto newest = hub_.certificate_issued(peer_.id());
+  const bool may_upgrade = newest && (in_use == nullptr || in_use->issued < *newest) &&
+                           hub_.executor().now() >= up_since_ + upgrade_interval;
+  return may_upgrade || generation_ != hub_.guard()->generation();
+}
+
+void TcpLink::begin_trial(CertificateChoice choice) {
+  end_trial();
+  auto stream = connect();
+  if (stream && *stream == nullptr) return;
+  trial_choice_ = choice;
+  trial_generation_ = hub_.guard()->generation();
+  next_trial_ = hub_.executor().now() + trial_interval;
+  if (!stream) return trial_failed(RefusedCertificate::none, stream.error().message);
+  trial_ = std::make_shared<TcpTrial>(hub_, *this, hub_.guard()->dial(std::move(*stream), choice));
+  trial_->start();
+}
+
+void TcpLink::end_trial() {
+  if (trial_ != nullptr) std::exchange(trial_, nullptr)->close();
+}
+
+void TcpLink::trial_passed() {
+  end_trial();
+  if (std::exchange(choice_, trial_choice_) != trial_choice_ || is_outdated()) return renew();
+  hub_.guard()->not_renewed(peer_.id());
+}
+
+void TcpLink::trial_failed(RefusedCertificate which, const std::string& why) {
+  end_trial();
+  if (trial_choice_ == CertificateChoice()) {
+    hub_.log(LogLevel::warn, fmt::format("trial {}", peer_.id().value()),
+             fmt::format("cannot use the newest certificates with {}: {}", peer_.name(), why));
+  }
+  if (trial_choice_.step_back(which, hub_.guard()->older_certificates())) return begin_trial(trial_choice_);
+  hub_.guard()->not_renewed(peer_.id());
+}
+
+// Between two writes, and with the queue kept, so that no message is lost. But a peer that does not read must not keep a
+// connection by that: the next check ends it.
+void TcpLink::renew() {
+  end_trial();
+  if (writing_ && !std::exchange(wants_renewal_, true)) return;
+  if (writing_) hub_.report_unreachable(peer_.id());
+  drop_connection();
+  dial();
+}
+
+void TcpLink::send(const PeerMessage& message) {
+  const auto& options = hub_.options();
+  if (connection_ == nullptr || queued_messages_ >= options.max_queued_messages ||
+      queue_.size() >= options.max_queued_bytes) {
+    ++peer_.counters().dropped_messages;
+    return drop_queue();
+  }
+  if (const auto encoded = wire::encode(message, queue_); !encoded) {
+    ++peer_.counters().dropped_messages;
+    hub_.log(LogLevel::warn, fmt::format("too large {}", peer_.id().value()),
+             fmt::format("dropped a message: {}", encoded.error().message));
+    return;
+  }
+  ++queued_messages_;
+}
+
+void TcpLink::flush() {
+  if (!up_ || writing_ || queue_.empty()) return;
+  writing_ = true;
+  writing_messages_ = std::exchange(queued_messages_, 0);
+  writing_bytes_ = queue_.size();
+  connection_->send(queue_);
+}
+
+void TcpLink::up() {
+  up_ = true;
+  up_since_ = hub_.executor().now();
+  if (uses_tls_ && generation_ == hub_.guard()->generation()) hub_.guard()->connected(peer_.id(), choice_);
+  peer_.up();
+  flush();
+}
+
+bool TcpLink::begin_writing() { return !std::exchange(writing_, true); }
+
+void TcpLink::written() {
+  writing_ = false;
+  peer_.counters().sent_messages += std::exchange(writing_messages_, 0);
+  peer_.counters().sent_bytes += std::exchange(writing_bytes_, 0);
+  if (bulk_) hub_.bulk_written();
+  wants_renewal_ ? renew() : flush();
+}
+
+void TcpLink::refused(ErrorCode code, std::string line) {
+  ++peer_.counters().refused;
+  peer_.note_trouble({code, line});
+  hub_.log(LogLevel::warn, fmt::format("refusal {}", peer_.id().value()), std::move(line));
+}
+
+void TcpLink::unreadable(const Error& error) {
+  ++peer_.counters().undecodable;
+  peer_.note_trouble({error.code, fmt::format("{}: {}", peer_.name(), error.message)});
+  hub_.log(LogLevel::warn, fmt::format("unreadable {}", peer_.id().value()),
+           fmt::format("closed the connection to {}: {}", peer_.name(), error.message));
+}
+
+void TcpLink::tls_failed(const Error& why) {
+  tries_plain_ = !hub_.guard()->requires_tls();
+  if (tries_plain_ && why.code == ErrorCode::unsupported) return;  // normal while TLS is being turned on
+  const char* const advice =
+      why.code == ErrorCode::unsupported ? "; to turn TLS on node by node, use TlsMode::optional" : "";
+  refused(why.code, fmt::format("no TLS with {}: {}{}", peer_.name(), why.message, advice));
+}
+
+void TcpLink::lost(const std::string& why) {
+  peer_.note_trouble({ErrorCode::io, fmt::format("cannot reach {}: {}", peer_.name(), why)});
+  const char* const what = up_ ? "lost the connection to {}: {}; reconnecting" : "cannot reach {}: {}; retrying";
+  hub_.log(LogLevel::info, fmt::format("{} {}", up_ ? "ended" : "unreached", peer_.id().value()),
+           fmt::format(fmt::runtime(what), peer_.name(), why));
+}
+
+// A peer that accepts and then closes is treated like one that cannot be reached: the backoff starts again from its
+// minimum only after a connection has lasted longer than the longest wait.
+void TcpLink::down() {
+  const RefusedCertificate which = std::exchange(refused_, RefusedCertificate::none);
+  const bool tries_older = uses_tls_ && choice_.step_back(which, hub_.guard()->older_certificates());
+  if (tries_older) {
+    tries_plain_ = false;
+  } else {
+    choice_ = {};
+  }
+  if (tries_older || tries_plain_) {
+    drop_connection();
+    return dial();
+  }
+  if (!up_) ++failures_;
+  if (up_ && hub_.executor().now() - up_since_ > 2 * longest_backoff(hub_.options())) backoff_ = first_backoff;
+  drop_connection();
+  drop_queue();
+  dial_later();
+}
+
+void TcpLink::dial() {
+  hub_.executor().cancel(std::exchange(dial_timer_, TimerId{}));
+  PeerGuard* const guard = hub_.guard();
+  const bool tries_plain = std::exchange(tries_plain_, false);
+  uses_tls_ = guard != nullptr && !tries_plain;
+  if (guard != nullptr) generation_ = guard->generation();
+  if (peer_.address().empty()) return;
+  const std::vector<std::string> addresses = peer_.addresses();
+  dialled_ = addresses[failures_ % addresses.size()];
+  auto stream = connect();
+  if (!stream) {
+    lost(stream.error().message);
+    return down();
+  }
+  if (*stream == nullptr) return dial_later();
+  connection_ = std::make_shared<TcpOutbound>(
+      hub_, *this, uses_tls_ ? guard->dial(std::move(*stream), choice_) : std::move(*stream));
+  connection_->start();
+}
+
+Result<std::unique_ptr<net::Stream>> TcpLink::connect() {
+  const auto parsed = net::Address::parse(dialled_);
+  auto found = parsed ? hub_.network().resolver().find(*parsed) : std::unexpected(parsed.error());
+  if (!found) return nullptr;
+  if (!*found) return std::unexpected(found->error());
+  auto& endpoints = **found;
+  const auto first = static_cast<std::ptrdiff_t>(failures_ / peer_.addresses().size() % endpoints.size());
+  std::ranges::rotate(endpoints, endpoints.begin() + first);
+  return hub_.network().connect(std::move(endpoints));
+}
+
+// Waits for between half the backoff and all of it, so that nodes that lost each other at the same moment do not all
+// dial at once.
+void TcpLink::dial_later() {
+  const Duration longest = longest_backoff(hub_.options());
+  const auto half = std::min(backoff_, longest).count() / 2;
+  const Duration delay(half + static_cast<Duration::rep>(random_() % static_cast<std::uint64_t>(half + 1)));
+  backoff_ = std::min(2 * backoff_, longest);
+  Executor& executor = hub_.executor();
+  dial_timer_ = executor.at(executor.now() + delay, [this] { dial(); });
+}
+
+void TcpLink::drop_queue() {
+  peer_.counters().dropped_messages += std::exchange(queued_messages_, 0);
+  queue_.clear();
+  hub_.report_unreachable(peer_.id());
+}
+
+void TcpLink::drop_connection() {
+  end_trial();
+  hub_.executor().cancel(std::exchange(dial_timer_, TimerId{}));
+  if (connection_ != nullptr) std::exchange(connection_, nullptr)->close();
+  peer_.counters().dropped_messages += std::exchange(writing_messages_, 0);
+  writing_bytes_ = 0;
+  writing_ = false;
+  up_ = false;
+  wants_renewal_ = false;
+  claimed_.clear();
+}
+
+void TcpLink::add_queued(TcpPeerStats& stats) const {
+  stats.queued_messages += queued_messages_ + writing_messages_;
+  stats.queued_bytes += queue_.size() + writing_bytes_;
+}
+
+}  // namespace keel

@@ -1,0 +1,63 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "runtime/transport/tcp/tcp_link.hpp"
+
+namespace keel {
+
+// A peer that this node sends to. It has two connections, so that urgent messages never wait for large ones.
+class TcpPeer {
+ public:
+  TcpPeer(TcpHub& hub, NodeId id);
+  TcpPeer(const TcpPeer&) = delete;
+  TcpPeer& operator=(const TcpPeer&) = delete;
+
+  [[nodiscard]] NodeId id() const { return counters_.peer; }
+  [[nodiscard]] const std::string& address() const { return counters_.address; }
+  [[nodiscard]] std::string name() const;  // "node 2 at 127.0.0.1:7102"
+
+  // Reconnects if the address has changed.
+  void set_address(const std::string& address);
+  // The peer says that it is reached there. This node's list may be older, so the links try both in turn.
+  void heard_from(const std::string& address) { own_address_ = address; }
+  // More addresses to try after those two. Empty ones are ignored.
+  void set_fallbacks(std::vector<std::string> addresses) { fallbacks_ = std::move(addresses); }
+  // Leaves these addresses and does not try them again, until the next call. `instead` is tried after all others. Also leaves
+  // a machine that is known not to be the member.
+  void avoid(std::vector<std::string> addresses, std::string instead);
+  [[nodiscard]] std::vector<std::string> addresses() const;
+  // Queues the message, or drops it and reports the peer as unreachable.
+  void send(const PeerMessage& message);
+  void flush();
+  void redial();
+  [[nodiscard]] std::size_t bulk_backlog() const { return bulk_.backlog(); }
+  void restart_keepalives();
+  void recheck();
+
+  // Called by a link that has come up.
+  void up();
+  // Called by a link that has failed.
+  void note_trouble(Error why) { trouble_ = std::move(why); }
+  // Why the peer is not connected; empty if it is, or no attempt has ended yet.
+  [[nodiscard]] const std::optional<Error>& trouble() const { return trouble_; }
+  [[nodiscard]] TcpPeerStats& counters() { return counters_; }
+  [[nodiscard]] TcpPeerStats stats() const;
+
+ private:
+  [[nodiscard]] bool connected() const { return urgent_.is_up() && bulk_.is_up(); }
+
+  TcpHub& hub_;
+  TcpPeerStats counters_;
+  std::string own_address_;
+  std::vector<std::string> fallbacks_;
+  std::vector<std::string> avoided_;
+  std::string instead_;
+  std::optional<Error> trouble_;
+  TcpLink urgent_;
+  TcpLink bulk_;
+};
+
+}  // namespace keel

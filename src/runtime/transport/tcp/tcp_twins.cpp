@@ -1,0 +1,184 @@
+// Two machines with one id: a clone, or one that was replaced and has come back. A handshake does not tell them apart, but each
+// message names its sender's directory, and the configuration names the member's.
+#include <algorithm>
+#include <tuple>
+
+#include <fmt/format.h>
+
+#include "runtime/transport/tcp/tcp_hub.hpp"
+#include "runtime/transport/tcp/tcp_inbound.hpp"
+#include "runtime/transport/tcp/tcp_peer.hpp"
+
+namespace keel {
+namespace {
+
+constexpr std::size_t max_twins = 4;  // connections with the same id and purpose
+
+using AcceptedConnections = std::vector<std::shared_ptr<TcpInbound>>;
+
+// The clone of a sole voter elects itself, so leading proves nothing for a directory that may have an original elsewhere.
+bool is_proven_leader(const TcpInbound& connection, const Member* member, const AcceptedConnections& all) {
+  if (!connection.has_led() || member == nullptr || connection.directory() == member->directory) return false;
+  return std::ranges::none_of(all, [&](const auto& each) {
+    return each->peer() == connection.peer() && each->directory() == connection.directory() &&
+           each->reached_at() != connection.reached_at();
+  });
+}
+
+// Of two machines with one id, the one with the higher rank is the member.
+std::tuple<Index, bool, bool> rank_of(const TcpInbound& connection, const Member* member,
+                                      const AcceptedConnections& all) {
+  if (member == nullptr) return {connection.added(), false, false};
+  return {std::max(connection.added(), member->added), connection.directory() == member->directory,
+          is_proven_leader(connection, member, all)};
+}
+
+bool was_replaced(const TcpInbound& connection, const Member* member) {
+  return member != nullptr && member->directory != Incarnation() && connection.directory() != Incarnation() &&
+         connection.directory() != member->directory && connection.added() <= member->added;
+}
+
+}  // namespace
+
+const Member* TcpHub::find_member(NodeId node) const {
+  for (const auto& [group, others] : members_) {
+    if (const auto found = others.find(node); found != others.end()) return &found->second;
+  }
+  return nullptr;
+}
+
+// Whether the connection leaves no room for one from a machine that says it is reached at `rival_address`. If it may be from a
+// machine that was replaced, it must not: this node's own configuration can be older than the replacement, or be only the genesis.
+bool TcpHub::is_single(const TcpInbound& connection, const std::string& rival_address) const {
+  const Member* member = find_member(connection.peer());
+  if (connection.reached_at() != rival_address) return false;
+  if (member == nullptr || member->directory == Incarnation()) return true;
+  return std::ranges::any_of(inbound_, [&](const auto& each) {
+    return each->is_from_machine_of(connection) && each->directory() == member->directory;
+  });
+}
+
+// A connection that has carried no message yet shows only its address.
+bool TcpHub::is_connected(const Member& member) const {
+  if (member.directory == Incarnation()) {
+    const auto peer = peers_.find(member.id);
+    return connection_from(member.id) != nullptr || (peer != peers_.end() && peer->second->stats().connected);
+  }
+  const auto directory_behind = [&](const TcpInbound& connection) {
+    for (const auto& each : inbound_) {
+      if (each->is_from_machine_of(connection) && each->directory() != Incarnation()) return each->directory();
+    }
+    return connection.reached_at() == member.address ? member.directory : Incarnation();
+  };
+  return std::ranges::any_of(inbound_, [&](const auto& each) {
+    return each->peer() == member.id && directory_behind(*each) == member.directory;
+  });
+}
+
+// A cloned machine sends the same Hello as the original. The one that is connected first stays.
+Result<void> TcpHub::check_single(const wire::Hello& theirs, const std::string& from) {
+  for (const auto& each : inbound_) {
+    if (!each->excludes(theirs)) continue;
+    std::string both = fmt::format(
+        "node {} is already connected from {}, and another machine with its id connects from {}: if one is a copy of "
+        "the "
+        "other, stop the copy; if one has replaced the other, stop the old one",
+        theirs.node.value(), each->address(), from);
+    if (is_single(*each, theirs.address)) return fail(ErrorCode::exists, std::move(both));
+    log(LogLevel::warn, fmt::format("twin {}", theirs.node.value()), std::move(both));
+  }
+  return {};
+}
+
+void TcpHub::admitted(TcpInbound& connection) {
+  std::size_t twins = std::ranges::count_if(inbound_, [&](const auto& each) { return each->replaced_by(connection); });
+  for (const auto& each : std::vector(inbound_)) {  // oldest first
+    if (!each->replaced_by(connection) || (twins < max_twins && !is_single(*each, connection.reached_at()))) continue;
+    --twins;
+    each->close();
+    std::erase(inbound_, each);
+  }
+  if (const auto peer = peers_.find(connection.peer()); peer != peers_.end()) mark_strays(*peer->second);
+}
+
+bool TcpHub::is_from_own_leader(const PeerMessage& message) const {
+  const auto* protocol = std::get_if<Message>(&message.body);
+  return protocol != nullptr && std::holds_alternative<Heartbeat>(protocol->body) && own_directory_ != Incarnation() &&
+         message.sender.peer == own_directory_;
+}
+
+// Null if none has named its directory.
+const TcpInbound* TcpHub::best_connection_from(NodeId node) const {
+  const Member* member = find_member(node);
+  const TcpInbound* best = nullptr;
+  for (const auto& each : inbound_) {
+    if (each->peer() != node || each->directory() == Incarnation()) continue;
+    if (best == nullptr || rank_of(*best, member, inbound_) < rank_of(*each, member, inbound_)) best = each.get();
+  }
+  return best;
+}
+
+// A majority has taken a leader for the member, so its own address counts for more than the one in a log that may lag. Null if no
+// machine with this id has led.
+const TcpInbound* TcpHub::leader_among(NodeId node) const {
+  const TcpInbound* const best = best_connection_from(node);
+  const bool counts =
+      best != nullptr && is_proven_leader(*best, find_member(node), inbound_) && !best->reached_at().empty();
+  return counts && !was_replaced(*best, find_member(node)) ? best : nullptr;
+}
+
+void TcpHub::mark_strays(const TcpPeer& peer) {
+  if (other_groups_ == nullptr) return;
+  const Member* member = find_member(peer.id());
+  for (const auto& each : inbound_) {
+    if (each->peer() != peer.id()) continue;
+    const auto shows_replacement = [&](const auto& other) {
+      const bool speaks_for_it =
+          other == each || (each->directory() == Incarnation() && other->is_from_machine_of(*each));
+      return speaks_for_it && was_replaced(*other, member);
+    };
+    each->set_stray(std::ranges::any_of(inbound_, shows_replacement) ||
+                    is_other_machine(peer, each->reached_at(), each->reached_at()));
+  }
+}
+
+// A machine that was replaced may answer at a second address of the member, and never connect to this node. It differs from the
+// member in the address that it claims.
+bool TcpHub::is_other_machine(const TcpPeer& peer, const std::string& dialled, const std::string& claimed) const {
+  if (const TcpInbound* leader = leader_among(peer.id()))
+    return !claimed.empty() && claimed != leader->reached_at() && dialled != leader->reached_at();
+  const Member* member = find_member(peer.id());
+  if (member == nullptr || member->directory == Incarnation()) return false;
+  if (dialled == peer.address() || claimed == peer.address() || claimed.empty()) return false;
+  const auto is_successor = [&](const auto& each) {  // this node may have missed the replacement
+    return each->peer() == peer.id() && each->reached_at() == claimed && each->added() > member->added;
+  };
+  if (std::ranges::any_of(inbound_, is_successor)) return false;
+  return std::ranges::any_of(inbound_, [&](const auto& each) {
+    return each->peer() == peer.id() && each->directory() == member->directory && each->reached_at() == peer.address();
+  });
+}
+
+void TcpHub::identified(const TcpInbound& connection) { choose_machine(connection.peer()); }
+
+// A machine that was replaced accepts connections like the member, so a link that has reached it would stay there. While two
+// directories with one id are connected, the links avoid all but the one that was added last. That one's address still comes after
+// the configured one: the connection may be from a clone, and a clone that is taken for the member shuts the original out.
+void TcpHub::choose_machine(NodeId node) {
+  const auto peer = peers_.find(node);
+  const Member* member = find_member(node);
+  if (peer == peers_.end()) return;
+  mark_strays(*peer->second);
+  const TcpInbound* const best = best_connection_from(node);
+  std::vector<std::string> replaced;
+  for (const auto& each : inbound_) {
+    if (best == nullptr || each->peer() != node || each->directory() == Incarnation()) continue;
+    if (rank_of(*each, member, inbound_) < rank_of(*best, member, inbound_) && each->reached_at() != best->reached_at())
+      replaced.push_back(each->reached_at());
+  }
+  const bool is_preferred = best != nullptr && (!replaced.empty() || leader_among(node) != nullptr);
+  std::string instead = is_preferred ? best->reached_at() : std::string();
+  peer->second->avoid(std::move(replaced), std::move(instead));
+}
+
+}  // namespace keel

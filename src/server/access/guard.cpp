@@ -1,0 +1,224 @@
+#include "server/access/guard.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "core/base/text.hpp"
+#include "runtime/tls/acceptor.hpp"
+#include "runtime/tls/password.hpp"
+#include "runtime/tls/tls_stream.hpp"
+
+namespace keel {
+namespace {
+
+constexpr Duration clock_interval = std::chrono::seconds(1);
+
+}  // namespace
+
+Guard::Guard(const ReplicaOptions& options, Platform& platform, const EventLog& log)
+    : platform_(platform),
+      mode_(options.tls.mode),
+      authorize_(options.authorize),
+      cluster_(options.cluster),
+      audit_(executor_, log),
+      handshakes_(std::make_shared<net::Worker>(executor_, platform.worker_kind())),
+      slow_work_(executor_, platform.worker_kind()) {}
+
+Result<std::unique_ptr<Guard>> Guard::open(const ReplicaOptions& options, Platform& platform, const EventLog& log) {
+  std::unique_ptr<Guard> guard(new Guard(options, platform, log));
+  auto certificates = NodeCertificates::open(
+      options, {guard->executor_, guard->slow_work_, guard->audit_, [self = guard.get()] { self->notify_soon(); },
+                [self = guard.get()] { return self->trust(); }});
+  if (!certificates) return std::unexpected(certificates.error());
+  guard->certificates_ = std::move(*certificates);
+  return guard;
+}
+
+Result<void> Guard::follow(std::shared_ptr<const Configuration> configuration, std::string cluster) {
+  configuration_ = std::move(configuration);
+  cluster_ = std::move(cluster);
+  if (!has_tls() && access().requires_tls) {
+    if (mode_ != TlsMode::off) {
+      return fail(
+          ErrorCode::invalid,
+          "this cluster requires TLS: name this node's certificates in TlsOptions::directory. If they are lost, make "
+          "new ones for all nodes with 'keelctl cert', or start all with TlsMode::off");
+    }
+    audit_.warn("this cluster requires TLS, and TlsMode::off overrides that: all ports speak plain text");
+  }
+  if (!has_tls()) return {};
+  if (auto started = certificates_->start(cluster_); !started) return started;
+  watch_time();
+  return {};
+}
+
+void Guard::stop() {
+  is_stopped_ = true;
+  executor_.cancel(std::exchange(clock_timer_, TimerId()));
+  executor_.cancel(std::exchange(notify_timer_, TimerId()));
+  audit_.stop();
+  if (has_tls()) certificates_->stop();
+  for (TokenFile& each : token_files_) {
+    if (each.file) each.file->stop();
+  }
+}
+
+bool Guard::requires_tls() const { return has_tls() && (mode_ == TlsMode::required || access().requires_tls); }
+
+Trust Guard::trust() const {
+  return {has_tls() ? certificates_->context().get() : nullptr, cluster_, *configuration_, requires_tls(),
+          executor_.wall_now()};
+}
+
+net::Accepted Guard::accepting(Port port, net::Accepted accepted) {
+  if (!has_tls()) return accepted;
+  const auto acceptor = std::make_shared<tls::Acceptor>(tls::Acceptor::Parts{
+      .executor = executor_,
+      .worker = handshakes_,
+      .lane = port.name,
+      .max_connections = port.max_connections,
+      .needs_certificate = port.is_for_peers,
+      .is_busy = port.is_for_peers,
+      .takes_plain = [this] { return !requires_tls(); },
+      .context = [this] { return context(); },
+      .accepted = std::move(accepted),
+      .refused = [this, name = port.name](const net::Address& from,
+                                          const Error& why) { audit_.refusal(name, from, why.message); },
+      .older =
+          [this, is_for_peers = port.is_for_peers] {
+            return is_for_peers ? older().usable(trust()) : std::vector<OlderCertificates::Keys>();
+          }});
+  return [acceptor](std::unique_ptr<net::Stream> stream) { acceptor->add(std::move(stream)); };
+}
+
+std::unique_ptr<net::Stream> Guard::dial_peer(std::unique_ptr<net::Stream> stream, CertificateChoice choice) {
+  auto session = context()->begin({.is_busy = true,
+                                   .now = executor_.wall_now(),
+                                   .older = older().usable(trust()),
+                                   .shows_older = choice.own,
+                                   .asks_for_older = choice.theirs});
+  return std::make_unique<tls::TlsStream>(executor_, std::move(stream), std::move(session), handshakes_, nullptr);
+}
+
+net::Protect Guard::joining() {
+  if (!has_tls()) return {};
+  return [this](std::unique_ptr<net::Stream> stream) {
+    return tls::dial(executor_, std::move(stream), {context(), handshakes_, {}, cluster_});
+  };
+}
+
+Result<const PortRules*> Guard::rules_for(const std::string& token_file, UserRole token_role, bool is_local) {
+  auto tokens = token_file.empty() ? std::vector<std::string>() : platform_.read_tokens(token_file);
+  if (!tokens) return std::unexpected(tokens.error());
+  TokenFile& added = token_files_.emplace_back();
+  added.rules = {*tokens, token_role, is_local};
+  if (token_file.empty()) return &added.rules;
+  using Tokens = Reloaded<std::vector<std::string>>;
+  added.file.emplace(
+      Tokens::Parts{.executor = executor_,
+                    .worker = slow_work_,
+                    .read = [&platform = platform_, token_file](const auto&,
+                                                                WallTime) { return platform.read_tokens(token_file); },
+                    .changed =
+                        [this, &added, token_file] {
+                          added.rules.tokens = added.file->get();
+                          audit_.change("using the new tokens in " + token_file);
+                          notify_soon();
+                        },
+                    .failed = [this](const Error& why) { audit_.warn("keeping the tokens in use: " + why.message); }},
+      std::move(*tokens));
+  return &added.rules;
+}
+
+Result<Caller> Guard::identify(const Login& login, const PortRules& rules) {
+  auto caller = caller_of(login, rules, trust());
+  if (const auto& certificate = login.proof.certificate; certificate && has_tls()) {
+    const tls::Identity holder = context()->identities().of(*certificate);
+    if (!holder.user.empty() && !holder.is_foreign_to(cluster_))
+      seen_.note(holder.user, certificate->issued, executor_.wall_now());
+    if (caller && seen_.was_missed(holder.user, certificate->issued))
+      return fail(ErrorCode::denied,
+                  fmt::format("this certificate of {} is revoked: it needs a new one", holder.text()));
+  }
+  if (caller && login.proof.certificate) first_expiry_ = std::min(first_expiry_, login.proof.certificate->expires);
+  return caller;
+}
+
+// The name of an unknown user is not repeated: it may be a password in the wrong field.
+net::Worker::Ticket Guard::sign_in(Login login, std::string user, std::string_view password, Completion<Login> done) {
+  const User* known = access().find(user);
+  std::vector<std::string> hashes = known == nullptr ? std::vector<std::string>() : known->password_hashes;
+  std::string digest = tls::digest_of(password);
+  const std::string host = login.from.host;
+  login.user = std::move(user);
+  auto then = [login = std::move(login), done = std::move(done)](std::string match) mutable {
+    if (match.empty()) return done(fail(ErrorCode::denied, "wrong user or password"));
+    login.password_hash = std::move(match);
+    done(std::move(login));
+  };
+  std::string match = passwords_.remembered_match(hashes, digest);
+  if (match.empty()) return passwords_.find_match(std::move(hashes), std::move(digest), host, std::move(then));
+  return net::Worker(executor_, net::Worker::Kind::at_once)
+      .compute("", [match = std::move(match)] { return match; }, std::move(then));
+}
+
+Result<void> Guard::authorize(const AccessRequest& request, UserRole needed) const {
+  if (auto enough = check_role(request.caller, needed); !enough || !authorize_) return enough;
+  try {
+    if (authorize_(request)) return {};
+  } catch (...) {  // its text may quote the request, which the audit log must not
+    return fail(ErrorCode::denied, "ReplicaOptions::authorize threw an exception");
+  }
+  return fail(ErrorCode::denied, "the option `authorize` does not allow this");
+}
+
+Guard::Subscription Guard::subscribe(std::function<void()> recheck) {
+  auto subscription = std::make_shared<std::function<void()>>(std::move(recheck));
+  std::erase_if(subscribers_, [](const auto& each) { return each.expired(); });
+  subscribers_.push_back(subscription);
+  return subscription;
+}
+
+void Guard::on_event(const Event& event) {
+  const auto* changed = std::get_if<ConfigurationInForce>(std::get_if<RaftEvent>(&event.what));
+  if (changed == nullptr) return;
+  const auto before = std::exchange(configuration_, changed->configuration);
+  audit_.changes(before->access, access());
+  seen_.list_changed(before->access, access(), executor_.wall_now());
+  const bool differs = before->access != access();
+  if (differs) ++list_version_;
+  if (has_tls() || differs) notify_soon();
+}
+
+void Guard::notify_soon() {
+  if (notify_timer_ != TimerId() || is_stopped_) return;
+  notify_timer_ = executor_.at(executor_.now(), [this] {
+    notify_timer_ = TimerId();
+    first_expiry_ = WallTime::max();
+    for (const auto& each : std::vector(subscribers_)) {
+      if (const Subscription recheck = each.lock()) (*recheck)();
+    }
+  });
+}
+
+void Guard::watch_time() {
+  clock_timer_ = executor_.at(executor_.now() + clock_interval, [this] { watch_time(); });
+  if (executor_.wall_now() >= first_expiry_) notify_soon();
+  certificates_->warn_if_due(requires_tls());
+  older().review(trust());
+}
+
+void Guard::add_metrics(MetricsText& out) const {
+  out.counter("keel_access_refusals_total", "Connections and requests that were refused for their credentials or role.",
+              audit_.refusals());
+  const bool has_bad_tokens =
+      std::ranges::any_of(token_files_, [](const TokenFile& each) { return each.file && each.file->is_failing(); });
+  out.gauge("keel_credentials_stale", "1 while new certificates or tokens are bad, and the old ones stay in use.",
+            has_bad_tokens || (has_tls() && certificates_->is_stale()) ? 1 : 0);
+  out.gauge("keel_tls_required", "1 if this node refuses plain text.", requires_tls() ? 1 : 0);
+  if (has_tls()) certificates_->add_metrics(out);
+}
+
+}  // namespace keel

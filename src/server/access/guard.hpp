@@ -1,0 +1,119 @@
+#pragma once
+
+#include <functional>
+#include <list>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "keel/replica/options.hpp"
+#include "runtime/transport/tcp/certificate_choice.hpp"
+#include "server/access/audit_log.hpp"
+#include "server/access/node_certificates.hpp"
+#include "server/access/passwords.hpp"
+#include "server/access/reloaded.hpp"
+#include "server/access/rights.hpp"
+#include "server/access/seen_certificates.hpp"
+#include "server/group/platform.hpp"
+
+namespace keel {
+
+// What all ports of a host share to let callers in: the certificates, the access list in force, the workers and the audit log.
+// Lives on the platform's executor, and must outlive the ports.
+class Guard final : public Observer {
+ public:
+  // Calls end when it is dropped.
+  using Subscription = std::shared_ptr<std::function<void()>>;
+
+  // Errors: `invalid`, `unsupported`, for the person who chose the options. Reads the files, so it blocks.
+  static Result<std::unique_ptr<Guard>> open(const ReplicaOptions& options, Platform& platform, const EventLog& log);
+  ~Guard() override { stop(); }
+  Guard(const Guard&) = delete;
+  Guard& operator=(const Guard&) = delete;
+
+  // From now on the node's configuration counts; add this object to its observers. Error: `invalid` if that requires TLS, and
+  // there is none.
+  Result<void> follow(std::shared_ptr<const Configuration> configuration, std::string cluster);
+  void stop();
+
+  [[nodiscard]] bool has_tls() const { return certificates_ != nullptr; }
+  [[nodiscard]] bool requires_tls() const;
+  // Null without TLS.
+  [[nodiscard]] std::shared_ptr<const tls::Context> context() const {
+    return has_tls() ? certificates_->context() : nullptr;
+  }
+  // Valid until this task ends.
+  [[nodiscard]] Trust trust() const;
+  [[nodiscard]] const AccessList& access() const { return configuration_->access; }
+  // Changes with the list. Subscribers are called later, so compare this before relying on an earlier judgement.
+  [[nodiscard]] std::uint64_t list_version() const { return list_version_; }
+  [[nodiscard]] const SeenCertificates& seen() const { return seen_; }
+
+  struct Port {
+    std::string name;             // for the audit log: "the admin port"
+    std::size_t max_connections;  // that wait for their handshake
+    bool is_for_peers = false;
+  };
+  // The callback for a listener. With TLS, `accepted` gets a connection only after its handshake, or its first bytes of plain text.
+  [[nodiscard]] net::Accepted accepting(Port port, net::Accepted accepted);
+  // For a connection to a peer, whose certificate is judged with its Hello.
+  [[nodiscard]] std::unique_ptr<net::Stream> dial_peer(std::unique_ptr<net::Stream> stream,
+                                                       CertificateChoice choice = {});
+  // Only with TLS.
+  [[nodiscard]] OlderCertificates& older() { return certificates_->older(); }
+  // For the admin port of a member; empty without TLS.
+  [[nodiscard]] net::Protect joining();
+
+  // Keeps a port's tokens as the file has them; none without a file. The result lives as long as this object. Error: `invalid`.
+  [[nodiscard]] Result<const PortRules*> rules_for(const std::string& token_file, UserRole token_role, bool is_local);
+  // As `caller_of`. Subscribers are called when the certificate expires.
+  [[nodiscard]] Result<Caller> identify(const Login& login, const PortRules& rules);
+  // Checks a password, and returns `login` with its user. Error: `denied`, the same for an unknown user. `done` runs later.
+  [[nodiscard]] net::Worker::Ticket sign_in(Login login, std::string user, std::string_view password,
+                                            Completion<Login> done);
+  // Checks the role, and then asks ReplicaOptions::authorize. Error: `denied`.
+  [[nodiscard]] Result<void> authorize(const AccessRequest& request, UserRole needed) const;
+  // `recheck` is called when `identify` may answer differently than before.
+  [[nodiscard]] Subscription subscribe(std::function<void()> recheck);
+
+  [[nodiscard]] AuditLog& audit() { return audit_; }
+  [[nodiscard]] Passwords& passwords() { return passwords_; }
+  void add_metrics(MetricsText& out) const;
+
+  [[nodiscard]] EventMask wants() const override { return bit_of<ConfigurationInForce>(); }
+  void on_event(const Event& event) override;
+
+ private:
+  struct TokenFile {
+    PortRules rules;
+    std::optional<Reloaded<std::vector<std::string>>> file;
+  };
+
+  Guard(const ReplicaOptions& options, Platform& platform, const EventLog& log);
+  void watch_time();
+  void notify_soon();
+
+  Platform& platform_;
+  Executor& executor_ = platform_.executor();
+  const TlsMode mode_;
+  const std::function<bool(const AccessRequest&)> authorize_;
+  std::string cluster_;
+  std::shared_ptr<const Configuration> configuration_ = std::make_shared<Configuration>();
+  std::uint64_t list_version_ = 0;
+  SeenCertificates seen_;
+  AuditLog audit_;
+  const std::shared_ptr<net::Worker> handshakes_;
+  net::Worker slow_work_;  // passwords and files, so that neither holds up a peer's handshake
+  Passwords passwords_{slow_work_};
+  std::unique_ptr<NodeCertificates> certificates_;  // null without TLS
+  std::list<TokenFile> token_files_;
+  std::vector<std::weak_ptr<std::function<void()>>> subscribers_;
+  WallTime first_expiry_ =
+      WallTime::max();  // of the certificates that were identified since the subscribers were called
+  TimerId clock_timer_;
+  TimerId notify_timer_;
+  bool is_stopped_ = false;
+};
+
+}  // namespace keel

@@ -1,0 +1,132 @@
+#include "server/access/node_certificates.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "core/base/text.hpp"
+
+namespace keel {
+namespace {
+
+constexpr Duration warning_interval = std::chrono::hours(1);
+
+double seconds_since_1970(WallTime time) { return std::chrono::duration<double>(time.time_since_epoch()).count(); }
+
+}  // namespace
+
+Result<std::unique_ptr<NodeCertificates>> NodeCertificates::open(const ReplicaOptions& options, Parts parts) {
+  if (options.tls.directory.empty() || options.tls.mode == TlsMode::off) return nullptr;
+  tls::Holder holder{.directory = options.tls.directory, .cluster = options.cluster, .node = NodeId(options.id)};
+  auto first = tls::load(holder, parts.executor.wall_now());
+  if (!first) return std::unexpected(first.error());
+  // A node that joins may not know its cluster's name yet. Its certificate must keep the one that it has.
+  if (holder.cluster.empty()) holder.cluster = (*first)->identities().of(*(*first)->own()).cluster;
+  return std::unique_ptr<NodeCertificates>(new NodeCertificates(std::move(parts), holder, std::move(*first)));
+}
+
+NodeCertificates::NodeCertificates(Parts parts, const tls::Holder& holder, std::shared_ptr<const tls::Context> first)
+    : parts_(std::move(parts)),
+      context_(std::move(first)),
+      files_(
+          {.executor = parts_.executor,
+           .worker = parts_.worker,
+           .read = [holder](const tls::Renewal& known, WallTime now) { return tls::renew(holder, now, known); },
+           .failed = [this](const Error& why) { parts_.audit.warn("keeping the certificates in use: " + why.message); },
+           .offer = [this](tls::Renewal& renewal) { return take(renewal); }},
+          {context_, context_}) {}
+
+Result<void> NodeCertificates::take(tls::Renewal& renewal) {
+  // A node that is shut out already has nothing to lose.
+  auto admitted =
+      renewal.context != context_ && check_as_peer(*context_) ? check_as_peer(*renewal.context) : Result<void>();
+  renewal.in_use = admitted ? renewal.context : renewal.fallback;
+  if (const auto before = std::exchange(context_, renewal.in_use); before != context_) {
+    announce();
+    warn_of_lost_hosts(*before);
+    if (parts_.trust) older_.replaced(before, parts_.trust());
+    parts_.changed();
+  }
+  if (files_.is_failing() && admitted && !renewal.problem)
+    parts_.audit.change("the certificate files are usable again");
+  return renewal.problem ? std::unexpected(*renewal.problem) : admitted;
+}
+
+// Only the cluster knows whether a certificate is revoked.
+Result<void> NodeCertificates::check_as_peer(const tls::Context& context) const {
+  if (!parts_.trust) return {};
+  Trust trust = parts_.trust();
+  trust.context = &context;
+  const auto admitted = check_peer({true, std::make_shared<net::Certificate>(*context.own())}, nobody, trust);
+  if (admitted) return {};
+  return fail(ErrorCode::invalid, fmt::format("{}: {}", context.files().certificate.path, admitted.error().message));
+}
+
+// This may be intended, so it does not stop the renewal.
+void NodeCertificates::warn_of_lost_hosts(const tls::Context& before) const {
+  std::vector<std::string_view> lost;
+  for (const std::string& name : before.own()->names) {
+    const bool is_host = name.starts_with("dns:") || name.starts_with("ip:");
+    if (is_host && std::ranges::count(context_->own()->names, name) == 0) lost.emplace_back(name);
+  }
+  if (lost.empty()) return;
+  parts_.audit.warn(fmt::format("{} no longer names {}: if clients dial that, issue it again with that host",
+                                context_->files().certificate.path, excerpt(fmt::format("{}", fmt::join(lost, ", ")))));
+}
+
+Result<void> NodeCertificates::start(std::string_view cluster) {
+  const tls::Identity own = context()->identities().of(*context()->own());
+  if (own.is_foreign_to(cluster)) {
+    return fail(ErrorCode::invalid,
+                fmt::format("wrong cluster: this node's certificate is for '{}', and its data for '{}'",
+                            excerpt(own.cluster), excerpt(cluster)));
+  }
+  announce();
+  return {};
+}
+
+void NodeCertificates::announce() {
+  const tls::Context& keys = *context();
+  parts_.audit.change(fmt::format("using {}, valid until {}; authorities: {}", keys.files().certificate.path,
+                                  tls::time_text(keys.own()->expires), keys.authorities().size()));
+  if (const WallTime from = keys.verification().valid_from; from > parts_.executor.wall_now()) {
+    parts_.audit.warn(fmt::format("{} is not yet valid: clients other than Keel's refuse it until {}",
+                                  keys.files().certificate.path, tls::time_text(from)));
+  }
+  next_warning_ = parts_.executor.now();
+}
+
+void NodeCertificates::warn_if_due(bool requires_tls) {
+  if (parts_.executor.now() < next_warning_) return;
+  const WallTime now = parts_.executor.wall_now();
+  const tls::Context& keys = *context();
+  const net::Certificate& anchor = keys.verification().anchor;
+  const bool is_authority = anchor.key != keys.own()->key && tls::expires_soon(anchor, now);
+  const bool is_due = is_authority || tls::expires_soon(*keys.own(), now);
+  if (!is_due && requires_tls) return;
+  next_warning_ = parts_.executor.now() + warning_interval;
+  if (!requires_tls)
+    parts_.audit.warn("plain text is still accepted: when all nodes and clients use TLS, run 'keelctl tls require'");
+  if (!is_due) return;
+  const WallTime expires = is_authority ? anchor.expires : keys.own()->expires;
+  parts_.audit.warn(
+      fmt::format("{} {} at {}: replace it (docs/guide/security.md)",
+                  is_authority ? "the authority of this node's certificate" : keys.files().certificate.path,
+                  expires > now ? "expires" : "expired", tls::time_text(expires)));
+}
+
+void NodeCertificates::add_metrics(MetricsText& out) const {
+  const tls::Context& keys = *context();
+  for (const auto& [name, certificate] :
+       {std::pair{"node", &*keys.own()}, {"authority", &keys.verification().anchor}}) {
+    out.gauge("keel_tls_expiry_timestamp_seconds", "When this node's certificate, or its authority, expires.",
+              seconds_since_1970(certificate->expires), {{"certificate", name}});
+  }
+  out.gauge("keel_tls_fallback_peers",
+            "Peers that have not accepted this node's newest certificate, and get an older one.",
+            static_cast<double>(older_.peers_behind()));
+}
+
+}  // namespace keel

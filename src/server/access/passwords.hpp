@@ -1,0 +1,39 @@
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "runtime/net/worker.hpp"
+
+namespace keel {
+
+// Computes password hashes on a worker. Each host has a lane there, so one that guesses holds up the others by one hash. Passwords
+// that were right are remembered as salted digests, so a pool of connections costs one hash.
+//
+// A password is given as its `tls::digest_of`. Dropping a ticket cancels the call.
+class Passwords {
+ public:
+  static constexpr std::size_t max_remembered = 4096;
+  static constexpr std::size_t max_password_bytes = 512;
+
+  explicit Passwords(net::Worker& worker);
+
+  // `done` gets the hash that matches, or an empty text. Without hashes this takes as long as with one, so that its time does not
+  // tell which users exist.
+  [[nodiscard]] net::Worker::Ticket find_match(std::vector<std::string> hashes, std::string digest,
+                                               const std::string& host,
+                                               std::move_only_function<void(std::string)> done);
+  // A new hash, with a new salt. Error: `unsupported` without OpenSSL.
+  [[nodiscard]] net::Worker::Ticket hash(std::string digest, Completion<std::string> done);
+  // The hash that has matched lately, or an empty text. Quick.
+  [[nodiscard]] std::string remembered_match(const std::vector<std::string>& hashes, const std::string& digest) const;
+
+ private:
+  class Memory;
+
+  net::Worker& worker_;
+  const std::shared_ptr<Memory> memory_;  // shared with the worker
+};
+
+}  // namespace keel

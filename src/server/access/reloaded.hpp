@@ -1,0 +1,86 @@
+#pragma once
+
+#include <chrono>
+#include <functional>
+#include <optional>
+#include <utility>
+
+#include "runtime/net/worker.hpp"
+
+namespace keel {
+
+// A value from files, which are read again every second. Polling by name notices every way of replacing them, also a symbolic
+// link that is swapped. A new value or an error counts only when two reads in a row agree, because files may be half written.
+template <class Value>
+class Reloaded {
+ public:
+  static constexpr Duration interval = std::chrono::seconds(1);
+  static constexpr Duration second_look = std::chrono::milliseconds(100);
+  static constexpr Duration between_complaints = std::chrono::minutes(1);
+
+  struct Parts {
+    Executor& executor;
+    net::Worker& worker;
+    // Runs on the worker. For the same files it must return a value equal to `known`.
+    std::function<Result<Value>(const Value& known, WallTime now)> read;
+    std::function<void()> changed = [] {};
+    std::function<void(const Error&)> failed;  // the old value stays
+    // Gets the value whenever two reads agree, and may amend it for the next one. Its error counts as one of `read`.
+    std::function<Result<void>(Value&)> offer = [](Value&) { return Result<void>(); };
+  };
+
+  Reloaded(Parts parts, Value first) : parts_(std::move(parts)), value_(first), seen_(std::move(first)) {
+    wait(interval);
+  }
+  ~Reloaded() { stop(); }
+  Reloaded(const Reloaded&) = delete;
+  Reloaded& operator=(const Reloaded&) = delete;
+
+  [[nodiscard]] const Value& get() const { return value_; }
+  [[nodiscard]] bool is_failing() const { return failure_.has_value(); }
+  void stop() {
+    parts_.executor.cancel(std::exchange(timer_, TimerId()));
+    ticket_.reset();
+  }
+
+ private:
+  void wait(Duration time) {
+    timer_ = parts_.executor.at(parts_.executor.now() + time, [this] {
+      ticket_ = parts_.worker.compute(
+          "files",
+          [read = parts_.read, known = seen_.value_or(value_), now = parts_.executor.wall_now()] {
+            return read(known, now);
+          },
+          [this](Result<Value> result) { take(std::move(result)); });
+    });
+  }
+
+  void take(Result<Value> result) {
+    const bool is_stable = result ? seen_ && *seen_ == *result : !seen_;
+    seen_ = std::move(result);
+    wait(is_stable ? interval : second_look);
+    if (!is_stable) return;
+    if (!seen_) return complain(seen_.error());
+    if (const auto taken = parts_.offer(*seen_); !taken) return complain(taken.error());
+    failure_.reset();
+    if (std::exchange(value_, *seen_) != value_) parts_.changed();
+  }
+
+  void complain(const Error& why) {
+    const Instant now = parts_.executor.now();
+    if (failure_ && (*failure_ == why || now < complained_at_ + between_complaints)) return;
+    failure_ = why;
+    complained_at_ = now;
+    parts_.failed(why);
+  }
+
+  const Parts parts_;
+  Value value_;
+  Result<Value> seen_;            // by the last read
+  std::optional<Error> failure_;  // the last that was reported, while the files are bad
+  Instant complained_at_;
+  TimerId timer_;
+  net::Worker::Ticket ticket_;
+};
+
+}  // namespace keel

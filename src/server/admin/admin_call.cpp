@@ -1,0 +1,139 @@
+#include "server/admin/admin_call.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "core/base/words.hpp"
+#include "runtime/net/connection.hpp"
+#include "server/admin/http_reader.hpp"
+#include "server/admin/request.hpp"
+
+namespace keel {
+namespace {
+
+constexpr std::size_t max_reply_bytes = 16u << 20;
+constexpr Duration lookup_pause = std::chrono::milliseconds(5);
+constexpr Duration longest_call = std::chrono::hours(24 * 365);  // so that no sum overflows
+
+std::string host_and_port(const AdminAddress& admin) {
+  return (admin.host.contains(':') ? "[" + admin.host + "]" : admin.host) + ":" + admin.port;
+}
+
+std::string request_text(const AdminAddress& admin, std::string_view target, std::optional<std::string_view> change) {
+  std::string text =
+      fmt::format("{} {} HTTP/1.1\r\nHost: {}\r\n", change ? "POST" : "GET", target, host_and_port(admin));
+  const std::string_view token = typed::trimmed(admin.token);
+  if (!admin.password.empty()) text += "Authorization: " + basic_authorization(admin.user, admin.password) + "\r\n";
+  if (admin.password.empty() && !token.empty()) text += fmt::format("Authorization: Bearer {}\r\n", token);
+  if (change) text += "Content-Type: application/json\r\nKeel-Request: 1\r\n";
+  text += "Connection: close\r\n";
+  return text + (change ? fmt::format("Content-Length: {}\r\n\r\n{}", change->size(), *change) : "\r\n");
+}
+
+// A line end in any of these would begin another header.
+Result<net::Address> checked_address(const AdminAddress& admin, std::string_view target) {
+  const std::string texts = fmt::format("{} {} {}", host_and_port(admin), target, typed::trimmed(admin.token));
+  if (texts.find_first_of("\r\n") == std::string::npos) return address_of(admin);
+  return fail(ErrorCode::invalid, "the address, the path and the token must not contain a line end");
+}
+
+// What answered instead of an admin port, judged by its first byte.
+std::string other_kind_of_port(std::optional<char> first) {
+  if (first == '-') return "not an admin port: it answers like a port for Redis clients";
+  if (first) return "not an admin port: its reply is not HTTP";
+  return "the connection was closed without a reply: is this an admin port, and not a port for peers or clients?";
+}
+
+}  // namespace
+
+Result<net::Address> address_of(const AdminAddress& admin) { return net::Address::parse(host_and_port(admin)); }
+
+// Writes the request, and reads the reply.
+class AdminCall::Exchange final : public net::Connection {
+ public:
+  Exchange(AdminCall& call, std::unique_ptr<net::Stream> dialled)
+      : Connection(call.network_.executor(), std::move(dialled)), call_(call) {
+    parser_.body_limit(max_reply_bytes);
+  }
+
+  void start() {
+    write_all(std::as_bytes(std::span(call_.request_)), [this] {
+      is_sent_ = true;
+      receive();
+    });
+  }
+
+ private:
+  void receive() {
+    read_some(input_.writable(), [this](std::size_t bytes) {
+      input_.commit(bytes);
+      if (!first_byte_) first_byte_ = static_cast<char>(input_.arrived().front());
+      if (first_byte_ != 'H') return call_.finish(fail(ErrorCode::corrupt, other_kind_of_port(first_byte_)));
+      const auto error = parse_arrived(parser_, input_, max_reply_bytes);
+      error || parser_.is_done() ? finish(error) : receive();
+    });
+  }
+  // A reply without a length ends with its stream.
+  void on_lost(const Error& why) override {
+    if (why.code == ErrorCode::denied || why.code == ErrorCode::unsupported) return call_.finish(std::unexpected(why));
+    const bool has_ended = net::is_end_of_stream(why);
+    if (is_sent_ && !first_byte_)
+      return call_.finish(fail(has_ended ? ErrorCode::corrupt : ErrorCode::io, other_kind_of_port(first_byte_)));
+    if (!has_ended) return call_.finish(fail(ErrorCode::io, why.message));
+    if (!parser_.got_some()) return finish(boost::beast::http::error::end_of_stream);
+    boost::beast::error_code error;
+    parser_.put_eof(error);
+    finish(error);
+  }
+  void finish(const boost::beast::error_code& error) {
+    if (error) return call_.finish(fail(ErrorCode::corrupt, "not an admin port: " + error.message()));
+    call_.finish(AdminReply{parser_.get().result_int(), std::move(parser_.get().body())});
+  }
+
+  AdminCall& call_;
+  bool is_sent_ = false;
+  std::optional<char> first_byte_;  // of the reply
+  net::Framer input_;
+  boost::beast::http::response_parser<boost::beast::http::string_body> parser_;
+};
+
+AdminCall::AdminCall(net::Network& network, const AdminTarget& port, std::string_view target,
+                     std::optional<std::string_view> change, Duration timeout, Completion<AdminReply> done)
+    : network_(network),
+      address_(checked_address(port.address, target)),
+      protect_(port.protect),
+      request_(request_text(port.address, target, change)),
+      done_(std::move(done)) {
+  connect_after(Duration());
+  Executor& executor = network_.executor();
+  deadline_ = executor.at(executor.now() + std::min(timeout, longest_call),
+                          [this] { finish(fail(ErrorCode::timed_out, "no reply in time")); });
+}
+
+void AdminCall::connect_after(Duration pause) {
+  next_lookup_ = network_.executor().at(network_.executor().now() + pause, [this] { connect(); });
+}
+
+void AdminCall::connect() {
+  auto found = address_ ? network_.resolver().find(*address_) : std::unexpected(address_.error());
+  if (!found) return connect_after(lookup_pause);
+  if (!*found) return finish(fail(ErrorCode::io, found->error().message));
+  auto stream = network_.connect(std::move(**found));
+  exchange_ = std::make_shared<Exchange>(*this, protect_ ? protect_(std::move(stream)) : std::move(stream));
+  exchange_->start();
+}
+
+void AdminCall::finish(Result<AdminReply> reply) {
+  cancel();
+  std::exchange(done_, nullptr)(std::move(reply));
+}
+
+void AdminCall::cancel() {
+  network_.executor().cancel(std::exchange(deadline_, TimerId()));
+  network_.executor().cancel(std::exchange(next_lookup_, TimerId()));
+  if (exchange_) exchange_->close();
+}
+
+}  // namespace keel

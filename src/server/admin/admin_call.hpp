@@ -1,0 +1,51 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "keel/port/completion.hpp"
+#include "keel/replica/admin_client.hpp"
+#include "runtime/net/network.hpp"
+
+namespace keel {
+
+// Error: `invalid`.
+[[nodiscard]] Result<net::Address> address_of(const AdminAddress& admin);
+
+// An admin port, and how to encrypt a connection to it. `address.tls` is not looked at.
+struct AdminTarget {
+  AdminAddress address;
+  net::Protect protect = {};
+};
+
+// One request to an admin port, on an event loop: what `ask_admin` does without waiting. If this object is destroyed first,
+// `done` is never called; `done` may destroy it.
+class AdminCall {
+ public:
+  AdminCall(net::Network& network, const AdminTarget& port, std::string_view target,
+            std::optional<std::string_view> change, Duration timeout, Completion<AdminReply> done);
+  ~AdminCall() { cancel(); }
+  AdminCall(const AdminCall&) = delete;
+  AdminCall& operator=(const AdminCall&) = delete;
+
+ private:
+  class Exchange;
+
+  void connect_after(Duration pause);
+  void connect();
+  void finish(Result<AdminReply> reply);
+  void cancel();
+
+  net::Network& network_;
+  const Result<net::Address> address_;
+  const net::Protect protect_;
+  const std::string request_;
+  Completion<AdminReply> done_;
+  TimerId deadline_;
+  TimerId next_lookup_;
+  std::shared_ptr<Exchange> exchange_;  // null until the host's addresses are known
+};
+
+}  // namespace keel

@@ -1,0 +1,105 @@
+#include "server/admin/member_changes.hpp"
+
+#include <algorithm>
+#include <span>
+
+#include <fmt/format.h>
+
+#include "core/base/text.hpp"
+#include "core/base/units.hpp"
+#include "core/base/words.hpp"
+#include "runtime/net/address.hpp"
+#include "server/admin/directory_text.hpp"
+#include "server/admin/role_names.hpp"
+
+namespace keel {
+namespace {
+
+// The 5 of "name=5".
+std::optional<std::string_view> value_named(std::string_view name, std::string_view word) {
+  return typed::same_name(take_item(word, '='), name) ? std::optional(typed::trimmed(word)) : std::nullopt;
+}
+
+std::optional<std::uint8_t> priority_in(std::string_view word) {
+  const auto priority = units::parse_number(value_named("priority", word).value_or(""));
+  if (!priority || *priority > 255) return std::nullopt;
+  return static_cast<std::uint8_t>(*priority);
+}
+
+std::optional<Incarnation> directory_in(std::string_view word) {
+  return parse_directory(value_named("directory", word).value_or(""));
+}
+
+// "priority = 5" is one word.
+std::vector<std::string_view> words_of(std::string_view text) {
+  std::vector<std::string_view> words;
+  for (const std::string_view word : typed::items_of(text, typed::blanks)) {
+    if (!words.empty() && (word.starts_with('=') || words.back().ends_with('='))) {
+      words.back() = std::string_view(words.back().begin(), word.end());
+    } else {
+      words.push_back(word);
+    }
+  }
+  return words;
+}
+
+Result<MemberChange> parse_one(std::string_view text) {
+  const auto wrong = [text](std::string_view advice = {}) {
+    return fail(ErrorCode::invalid, fmt::format("'{}' is not a change: expected ID ROLE ADDRESS, such as '4 voter "
+                                                "10.0.0.4:7101'; the role is voter, learner, witness or none; or "
+                                                "ID priority=N, with N from 0 to 255{}",
+                                                excerpt(text), advice));
+  };
+  const std::vector<std::string_view> words = words_of(text);
+  const auto id = words.size() < 2 ? std::nullopt : units::parse_number(words.front());
+  if (id.value_or(0) == 0) return wrong();
+  MemberChange change{.id = NodeId(*id)};
+  for (const std::string_view word : std::span(words).subspan(1)) {
+    if (const auto role = role_named(typed::plain_name(word)); role && !change.role) {
+      change.role = role;
+    } else if (const auto priority = priority_in(word); priority && !change.priority) {
+      change.priority = priority;
+    } else if (const auto directory = directory_in(word); directory && !change.directory) {
+      change.directory = directory;
+    } else if (!change.address && word.contains(':')) {
+      const auto address = net::Address::parse_typed(word);
+      if (!address) return std::unexpected(address.error());
+      change.address = fmt::format("{}:{}", word.substr(0, word.rfind(':')), address->port);  // no leading 0
+    } else {
+      return wrong(role ? "" : typed::suggestion(word, role_names));
+    }
+  }
+  return change;
+}
+
+}  // namespace
+
+Result<std::vector<MemberChange>> parse_member_changes(std::string_view text) {
+  std::vector<std::string_view> items = typed::items_of(text);
+  if (items.empty()) items.emplace_back();  // refused, with the form of a change
+  std::vector<MemberChange> changes;
+  for (const std::string_view item : items) {
+    auto change = parse_one(item);
+    if (!change) return std::unexpected(change.error());
+    changes.push_back(std::move(*change));
+  }
+  return changes;
+}
+
+bool is_in_force(const MemberChange& change, const Configuration& configuration) {
+  if (configuration.joint || change.directory) return false;
+  const Member* const member = configuration.find(change.id);
+  if (member == nullptr) return change.role == MemberRole::none;
+  const bool has_role = !change.role || (change.role == member->role && member->wanted_role == MemberRole::none);
+  return has_role && change.address.value_or(member->address) == member->address &&
+         change.data.value_or(member->data) == member->data &&
+         change.priority.value_or(member->priority) == member->priority;
+}
+
+bool is_in_force(const ClusterChange& change, const Configuration& configuration) {
+  return !configuration.joint && change.settings.value_or(configuration.settings) == configuration.settings &&
+         change.access.value_or(configuration.access) == configuration.access &&
+         change.format_level.value_or(configuration.format_level) == configuration.format_level;
+}
+
+}  // namespace keel

@@ -1,0 +1,83 @@
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "keel/replica/options.hpp"
+#include "runtime/port/intake.hpp"
+#include "server/group/admission.hpp"
+#include "server/group/retries.hpp"
+
+namespace keel {
+
+// The calls of a group's users: accepted from any thread, bounded, repeated on the node while that is safe, and answered on the
+// executor. Tasks on the executor refer to this object, so they must be destroyed before it.
+class CallQueue {
+ public:
+  // Closed when its last reference goes, which must be before the queue is destroyed.
+  class Session;
+
+  explicit CallQueue(Executor& executor, Admission* whole = nullptr) : executor_(executor), admission_(whole) {}
+
+  // On the executor, before the first call.
+  void serve(Node& node, bool has_sessions) {
+    node_ = &node;
+    has_sessions_ = has_sessions;
+  }
+  // Before the first query.
+  void run_queries_on(StateMachine& machine) { machine_ = &machine; }
+  [[nodiscard]] bool has_sessions() const { return has_sessions_; }
+
+  // From any thread. They are described at keel::Replica.
+  void submit(std::string command, Duration timeout, Completion<Applied> done);
+  void submit(std::shared_ptr<Session> session, std::string command, Duration timeout, Completion<Applied> done);
+  using Results = std::vector<Result<Applied>>;
+  void submit_all(std::vector<std::string> commands, Duration timeout, Completion<Results> done);
+  void open_session(Duration timeout, Completion<std::shared_ptr<Session>> done);
+  void read(ReadOptions options, Completion<ReadPoint> done);
+  // A read, and then `query` where the state may be read. `query` must not throw. It has run if `done` gets no error, and it never runs
+  // during or after `done`.
+  void query(ReadOptions options, std::move_only_function<void(ReadPoint)> query, Completion<void> done);
+  void wait_for_room(Completion<void> done);
+  void change_members(std::vector<MemberChange> changes, ChangeOptions options, Completion<Index> done);
+  void verify(Duration timeout, Completion<StateCheck> done);
+  void status(Completion<NodeStatus> done);
+  // Runs `task` on the executor, after the calls before it have begun.
+  void post(Task task) { intake_->add_urgent(std::move(task)); }
+
+  // On the executor. Refuses further calls.
+  void close() { closed_ = true; }
+  // Also answers the calls that wait here. Those that the node has are answered when it stops.
+  void stop();
+
+ private:
+  class Call;
+  class CommandCall;
+  class SessionCall;
+  class ReadCall;
+  class QueryCall;
+  class MembersCall;
+
+  template <class T>
+  bool admit(std::size_t bytes, Completion<T>& done, std::size_t calls = 1);
+  void leave(std::size_t bytes, std::size_t calls = 1);
+  [[nodiscard]] Instant deadline_after(Duration timeout) const;
+  [[nodiscard]] ReadOptions with_deadline(ReadOptions options) const;
+  [[nodiscard]] Task starter(std::unique_ptr<Retry> call);
+  void start(std::unique_ptr<Retry> call);
+
+  Executor& executor_;
+  Node* node_ = nullptr;
+  StateMachine* machine_ = nullptr;
+  bool has_sessions_ = false;
+  std::atomic<bool> closed_ = false;
+  bool is_stopped_ = false;
+  Admission admission_;
+  Retries retries_{executor_};
+  const std::shared_ptr<Intake> intake_ = std::make_shared<Intake>(executor_);
+};
+
+}  // namespace keel

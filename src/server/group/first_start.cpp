@@ -1,0 +1,138 @@
+#include "server/group/first_start.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "keel/storage/read_only_disk.hpp"
+#include "stores/storage/snapshot/snapshot_format.hpp"
+#include "stores/storage/wal/wal_format.hpp"
+
+namespace keel {
+namespace {
+
+constexpr std::size_t moved_at_once = 1u << 20;
+
+constexpr std::string_view other_data_advice =
+    "a restored or recovered replica needs an empty log store: move the old database aside, or name another one";
+
+// The notes come first and alone: they are what tells an incomplete copy from the data of others.
+Result<void> copy_log(LogStore& from, const Recovered& found, LogStore& to, const RunUntil& run) {
+  const auto write = [&](WriteBatch batch) {
+    return wait_for<void>(run, [&](Completion<void> done) { to.write(std::move(batch), std::move(done)); });
+  };
+  WriteBatch notes;
+  notes.notes = found.notes;
+  if (auto written = write(std::move(notes)); !written) return written;
+  WriteBatch base;
+  base.hard_state = found.hard_state;
+  base.reset_to = found.base;
+  if (auto written = write(std::move(base)); !written) return written;
+  for (Index next = found.base.position.index.next(); next <= found.last;) {
+    auto entries = wait_for<std::vector<Entry>>(
+        run, [&](auto done) { from.read({next, found.last}, moved_at_once, std::move(done)); });
+    if (!entries) return std::unexpected(std::move(entries).error());
+    next = entries->back().index.next();
+    WriteBatch batch;
+    batch.entries = std::move(*entries);
+    if (auto written = write(std::move(batch)); !written) return written;
+  }
+  return {};
+}
+
+Result<void> fill_store(StartingDirectory& directory, const ReplicaOptions& options) {
+  ReadOnlyDisk disk(directory.disk());
+  WriteAheadLog log(disk, directory.executor(), {.salt_seed = 1}, directory.owner());
+  const auto found = log.open();
+  if (!found) return std::unexpected(found.error());
+  // An intact log that ends at a sector's boundary counts as perhaps torn. This one was durable before the directory got its identity.
+  const bool has_lost_end = found->torn_tail || found->doubt.end == LogEnd::lost;
+  if (found->last == Index() || has_lost_end || found->acknowledged.index > found->last)
+    return fail(ErrorCode::corrupt, "the log is incomplete: empty the directory, and restore or recover it again");
+  const auto store = options.make_log(directory.executor(), directory.owner());
+  if (auto opened = open_unused_store(*store, found->notes); !opened) return opened;
+  auto copied = copy_log(log, *found, *store, directory.run());
+  store->close();
+  log.close();
+  return copied;
+}
+
+}  // namespace
+
+Result<std::unique_ptr<StartingDirectory>> StartingDirectory::open(Platform& waiting, const ReplicaOptions& options,
+                                                                   RunUntil run) {
+  auto directory = std::make_unique<StartingDirectory>(waiting, options.directory, std::move(run));
+  auto disk = waiting.open_directory(options.directory);
+  if (!disk) return std::unexpected(std::move(disk).error());
+  directory->disk_ = std::move(*disk);
+  const auto identity = read_data_directory(*directory->disk_);
+  if (!identity && identity.error().code != ErrorCode::not_found) return std::unexpected(identity.error());
+  if (!identity || identity->node != NodeId(options.id)) return nullptr;
+  if (!options.cluster.empty() && identity->cluster_name != options.cluster) return nullptr;
+  directory->owner_ = {identity->cluster, identity->group, identity->node};
+  return directory;
+}
+
+Result<void> StartingDirectory::reopen() {
+  disk_.reset();
+  auto disk = platform_.open_directory(path_);
+  if (!disk) return std::unexpected(std::move(disk).error());
+  disk_ = std::move(*disk);
+  return disk_->lock();
+}
+
+Result<void> StartingDirectory::remove(std::string_view name) {
+  return wait_for<void>(run_, [&](Completion<void> done) { disk_->remove(std::string(name), std::move(done)); });
+}
+
+Result<void> open_unused_store(LogStore& store, ByteView own_notes) {
+  auto found = store.open();
+  if (!found) {
+    const ErrorCode code = found.error().code;
+    if (code != ErrorCode::wrong_cluster && code != ErrorCode::wrong_node) return std::unexpected(found.error());
+    return fail(ErrorCode::exists, fmt::format("{}; {}", found.error().message, other_data_advice));
+  }
+  const bool is_empty = found->notes.empty() && found->last == Index() && found->hard_state == HardState();
+  if (is_empty || (!own_notes.empty() && std::ranges::equal(found->notes, own_notes))) return {};
+  store.close();
+  return fail(ErrorCode::exists, fmt::format("the store from `make_log` has other data, up to entry {}; {}",
+                                             found->last.value(), other_data_advice));
+}
+
+Result<void> move_unstarted_log(Platform& platform, const ReplicaOptions& options) {
+  if (!platform.has_file(options.directory / unstarted_file)) return {};
+  const auto waiting = platform.aside();
+  const auto opened = StartingDirectory::open(*waiting, options, waiting->runner());
+  if (!opened) return std::unexpected(opened.error());
+  if (*opened == nullptr) return {};
+  StartingDirectory& directory = **opened;
+  const auto names = directory.disk().list();
+  if (!names) return std::unexpected(names.error());
+  if (std::ranges::find(*names, moved_log_file) == names->end()) {
+    if (!options.make_log) return directory.remove(unstarted_file);
+    if (auto filled = fill_store(directory, options); !filled) return filled;
+    if (auto noted = directory.disk().replace_now(moved_log_file, {}); !noted) return noted;
+  }
+  for (const std::string& name : *names) {
+    if (name != vote_file_name && name != notes_file_name && !segment_sequence(name)) continue;
+    if (auto removed = directory.remove(name); !removed) return removed;
+  }
+  return directory.remove(unstarted_file);
+}
+
+Result<void> check_never_had_data(Disk& disk) {
+  const auto names = disk.list();
+  if (!names) return std::unexpected(names.error());
+  const auto sign = std::ranges::find_if(*names, [](const std::string& name) {
+    return name == moved_log_file || name == next_index_file || snapshot_number(name);
+  });
+  if (sign == names->end()) return {};
+  return fail(
+      ErrorCode::invalid,
+      fmt::format("this replica has had data (see the file '{}'), but its log store is empty: start it with the "
+                  "`make_log` and the database that it had. If its log is lost, let it join with an empty "
+                  "directory, or restore a backup",
+                  *sign));
+}
+
+}  // namespace keel

@@ -1,0 +1,59 @@
+// What a restore or a recovery leaves to the first start, because only the program has the log store and the state machine.
+// Files in the data directory say how far that is (docs/guide/backup-and-recovery.md):
+//
+//   unstarted    the log is a write-ahead log that no node has used. It moves into the store from `make_log`, if there is one
+//   moved-log    it has moved: a log store without data is the wrong one
+//   next-index   the log has entries of the old cluster. They are applied, and the state continues at this index: see replay.hpp
+#pragma once
+
+#include <memory>
+#include <string_view>
+
+#include "keel/replica/options.hpp"
+#include "keel/storage/data_directory.hpp"
+#include "server/group/platform.hpp"
+
+namespace keel {
+
+inline constexpr std::string_view unstarted_file = "unstarted";
+inline constexpr std::string_view moved_log_file = "moved-log";
+inline constexpr std::string_view next_index_file = "next-index";
+
+// A replica's directory, locked, before the replica starts.
+class StartingDirectory {
+ public:
+  // Null if the directory is not this replica's: the start itself then says what is wrong. `waiting` must outlive it.
+  static Result<std::unique_ptr<StartingDirectory>> open(Platform& waiting, const ReplicaOptions& options,
+                                                         RunUntil run);
+  StartingDirectory(Platform& platform, std::filesystem::path path, RunUntil run)
+      : platform_(platform), path_(std::move(path)), run_(std::move(run)) {}
+
+  [[nodiscard]] Disk& disk() { return *disk_; }
+  [[nodiscard]] Executor& executor() { return platform_.executor(); }
+  [[nodiscard]] const RunUntil& run() const { return run_; }
+  [[nodiscard]] const LogIdentity& owner() const { return owner_; }
+  Result<void> remove(std::string_view name);
+  // Call this between closing a store and opening the next. A closed store may leave writes, renames and removals in progress, which
+  // end only with their Disk.
+  Result<void> reopen();
+
+ private:
+  Platform& platform_;
+  const std::filesystem::path path_;
+  const RunUntil run_;
+  std::unique_ptr<Disk> disk_;
+  LogIdentity owner_;
+};
+
+// Opens the store from `make_log` for a new member. It must be empty, or have these notes, which only an interrupted move of
+// this member's log can have written. Errors: `exists`, and those of LogStore::open.
+Result<void> open_unused_store(LogStore& store, ByteView own_notes = {});
+
+// Moves the log of a restored or recovered directory into the store from `options.make_log`. Does nothing for other
+// directories. After a crash at any point, the next call completes it.
+Result<void> move_unstarted_log(Platform& platform, const ReplicaOptions& options);
+
+// Fails with `invalid` if the directory shows that its replica has had data. Call it when the log store has none.
+Result<void> check_never_had_data(Disk& disk);
+
+}  // namespace keel

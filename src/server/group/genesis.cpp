@@ -1,0 +1,109 @@
+#include "server/group/genesis.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "core/base/text.hpp"
+#include "keel/storage/data_directory.hpp"
+#include "server/group/invitation.hpp"
+
+namespace keel {
+
+std::string list_of(const std::vector<Member>& members) {
+  std::string list;
+  for (const Member& member : members)
+    list += fmt::format("{}{}={}", list.empty() ? "" : ",", member.id.value(), member.address);
+  return list;
+}
+
+std::vector<Member> members_of(const MemberAddresses& addresses) {
+  std::vector<Member> members;
+  members.reserve(addresses.size());
+  for (const auto& [id, address] : addresses)
+    members.push_back({.id = NodeId(id), .address = address});
+  return members;
+}
+
+// Only the error `locked` names the directory already.
+std::unexpected<Error> in_directory(const ReplicaOptions& options, Error error) {
+  if (error.code != ErrorCode::locked) error.message = options.directory.string() + ": " + error.message;
+  if (error.code == ErrorCode::io) error.code = ErrorCode::storage_failed;
+  return std::unexpected(std::move(error));
+}
+
+Result<void> check_start(const ReplicaOptions& options) {
+  if (options.join_through.empty()) {
+    if (const auto genesis = genesis_of(options); !genesis) return std::unexpected(genesis.error());
+  } else if (!options.members.contains(options.id)) {
+    return fail(ErrorCode::invalid, fmt::format("id {} is not among the members: a replica that joins must give the "
+                                                "address at which the others reach it",
+                                                options.id));
+  }
+  if (options.start == Start::new_cluster && !options.join_through.empty())
+    return fail(ErrorCode::invalid, "a replica cannot both found a new cluster and join one: leave out one of the two");
+  return {};
+}
+
+Result<Genesis> genesis_of(const ReplicaOptions& options) {
+  const auto& members = options.first_members.empty() ? options.members : options.first_members;
+  Genesis genesis = make_genesis(options.cluster, members_of(members));
+  if (auto valid = validate(genesis); !valid) return std::unexpected(valid.error());
+  if (!options.members.contains(options.id)) {
+    return fail(ErrorCode::invalid, fmt::format("id {} is not among the members", options.id));
+  }
+  return genesis;
+}
+
+Result<Genesis> ask_for_genesis(Platform& platform, const ReplicaOptions& options) {
+  auto invitation = ask_for_invitation(platform, options);
+  if (!invitation) return std::unexpected(invitation.error());
+  if (auto free = check_address_is_free(*invitation, NodeId(options.id), options.members.at(options.id)); !free)
+    return std::unexpected(free.error());
+  const std::string& name = invitation->genesis.cluster_name;
+  if (options.cluster.empty() || options.cluster == name) return std::move(invitation->genesis);
+  return fail(ErrorCode::wrong_cluster, fmt::format("cannot join: this is cluster \"{}\", not \"{}\"",
+                                                    escape_controls(name), escape_controls(options.cluster)));
+}
+
+Result<std::optional<Genesis>> find_genesis(Platform& platform, Disk& disk, ReplicaOptions& options) {
+  const bool has_nobody_to_ask = options.join_through.empty() && options.members.size() == 1;
+  const bool needs_data = options.start == Start::existing && has_nobody_to_ask;
+  if (options.join_through.empty() && !needs_data) return genesis_of(options);
+  const auto owner = read_data_directory(disk);
+  if (!owner && owner.error().code != ErrorCode::not_found) return in_directory(options, owner.error());
+  if (needs_data && owner) return genesis_of(options);
+  if (needs_data) {
+    return in_directory(
+        options, {ErrorCode::not_found,
+                  "no data here, and Start::existing founds no cluster: mount the disk; or, if the "
+                  "data is lost, join the cluster through another node; or use Start::new_cluster to found one"});
+  }
+  std::optional<Genesis> genesis;
+  if (!owner) {
+    auto told = ask_for_genesis(platform, options);
+    if (!told) return std::unexpected(told.error());
+    genesis = std::move(*told);
+  }
+  if (options.cluster.empty()) options.cluster = owner ? owner->cluster_name : genesis->cluster_name;
+  return genesis;
+}
+
+// As long as the members were never changed, a list with other ids most likely belongs to another cluster. A log that
+// has just been begun from `first_members` knows only these.
+Result<void> check_members(const Raft& raft, const ReplicaOptions& options) {
+  const MemberAddresses& given = options.first_members.empty() ? options.members : options.first_members;
+  const Configurations& configurations = raft.configurations();
+  const std::vector<Member>& known = configurations.current()->members;
+  const NodeId self = raft.options().id;
+  if (configurations.changed_at() > Index(1) || configurations.current()->find(self) == nullptr) return {};
+  if (std::ranges::equal(known, given, {}, &Member::id, [](const auto& member) { return NodeId(member.first); }))
+    return {};
+  return fail(
+      ErrorCode::wrong_cluster,
+      fmt::format("this data belongs to a cluster with members {}, which are not the members given: use another "
+                  "directory, or start the replica with the members it knows",
+                  list_of(known)));
+}
+
+}  // namespace keel

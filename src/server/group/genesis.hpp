@@ -1,0 +1,38 @@
+// Which cluster a replica belongs to: what its options, its directory and the other members say about that.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "keel/replica/options.hpp"
+#include "server/group/platform.hpp"
+
+namespace keel {
+
+// As in ReplicaOptions::members.
+using MemberAddresses = std::map<std::uint64_t, std::string>;
+[[nodiscard]] std::vector<Member> members_of(const MemberAddresses& addresses);
+// "1=10.0.0.1:7101,2=10.0.0.2:7101"
+[[nodiscard]] std::string list_of(const std::vector<Member>& members);
+
+// Adds the directory to the error of a component, which reports only file names.
+[[nodiscard]] std::unexpected<Error> in_directory(const ReplicaOptions& options, Error error);
+
+// Error: `invalid` if the options neither found nor join a cluster.
+[[nodiscard]] Result<void> check_start(const ReplicaOptions& options);
+
+// The first entry of the log of a new cluster with these members. Error: `invalid`.
+[[nodiscard]] Result<Genesis> genesis_of(const ReplicaOptions& options);
+// The first entry of the log of the cluster in ReplicaOptions::join_through. Blocks.
+[[nodiscard]] Result<Genesis> ask_for_genesis(Platform& platform, const ReplicaOptions& options);
+// One of the two, if it may be needed: a directory that belongs to a replica has it already. Fills in the cluster's name if that
+// is not given.
+[[nodiscard]] Result<std::optional<Genesis>> find_genesis(Platform& platform, Disk& disk, ReplicaOptions& options);
+
+// Error: `wrong_cluster` if the log is most likely that of another cluster.
+[[nodiscard]] Result<void> check_members(const Raft& raft, const ReplicaOptions& options);
+
+}  // namespace keel

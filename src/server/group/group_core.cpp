@@ -1,0 +1,177 @@
+#include "server/group/group_core.hpp"
+
+#include <algorithm>
+
+#include "runtime/machine/has_sessions.hpp"
+#include "server/group/first_start.hpp"
+#include "server/group/genesis.hpp"
+#include "server/group/invitation.hpp"
+#include "server/group/replay.hpp"
+#include "stores/storage/catalogue_group.hpp"
+#include "stores/storage/wal/wal_recovery.hpp"
+
+namespace keel {
+namespace {
+
+// Shorter problems are elections and restarts, which the watch does not report.
+constexpr int election_timeouts_until_told = 10;
+constexpr Duration start_grace = std::chrono::seconds(10);  // for the other members to start too
+constexpr Duration shortest_watch_interval = std::chrono::milliseconds(100);
+
+std::unexpected<Error> other_genesis() {
+  return fail(ErrorCode::wrong_cluster,
+              "this directory was created for a cluster with other initial members or addresses, and has no log. "
+              "If it had another log store, start with that `make_log`. If its first start "
+              "did not finish, start the replica with those members, or with an empty directory");
+}
+
+}  // namespace
+
+Result<void> GroupCore::prepare(const ReplicaOptions& options, const ReplicaSettings& settings, StateMachine& machine) {
+  if (auto moved = move_unstarted_log(platform_, options); !moved) return in_directory(options, moved.error());
+  auto resumed = replay_recovered_log(options, settings, machine, platform_, announcer_.log());
+  if (!resumed) return in_directory(options, std::move(resumed).error());
+  resumed_ = std::move(*resumed);
+  return {};
+}
+
+Result<void> GroupCore::start(const ReplicaOptions& options, const ReplicaSettings& settings, Parts parts) {
+  has_gate_ = options.gate != nullptr;
+  const StateMachine& machine = parts.machine;
+  Disk& disk = parts.disk;
+  Result<void> started = start_node(options, settings, std::move(parts));
+  if (started && options.join_through.empty()) started = check_members(node_->raft(), options);
+  if (!started) return in_directory(options, std::move(started).error());
+  calls_.serve(*node_, has_sessions(machine));
+  mark_ = std::make_unique<SoleVoterMark>(platform_, disk, options.directory, *node_);
+  return {};
+}
+
+// On a member's first start the genesis becomes the first entry of its log; every later start finds it there.
+Result<void> GroupCore::start_node(const ReplicaOptions& options, const ReplicaSettings& settings, Parts parts) {
+  const bool may_found = options.join_through.empty();
+  if (may_found && !options.make_log && !has_log_files(parts.disk).value_or(true)) {  // before an empty log is created
+    if (auto fresh = check_never_had_data(parts.disk); !fresh) return fresh;
+    if (parts.genesis && parts.identity.cluster != parts.genesis->cluster_id()) return other_genesis();
+  }
+  auto node = open_node(options, settings, parts, nullptr);
+  if (!node && node.error().code == ErrorCode::not_found) {
+    if (options.make_log && has_log_files(parts.disk).value_or(false)) {
+      return fail(ErrorCode::invalid,
+                  "this directory has a write-ahead log, and the store from `make_log` is empty: start without "
+                  "`make_log`. To change the store, let this node join with an empty directory");
+    }
+    if (auto fresh = may_found ? check_never_had_data(parts.disk) : Result<void>(); !fresh) return fresh;
+    if (!parts.genesis) {  // the first start was interrupted before it wrote a log
+      auto told = ask_for_genesis(platform_, options);
+      if (!told) return std::unexpected(told.error());
+      parts.genesis = std::move(*told);
+    }
+    if (parts.identity.cluster != parts.genesis->cluster_id()) return other_genesis();
+    node = open_node(options, settings, parts, &*parts.genesis);
+  }
+  if (!node) return std::unexpected(node.error());
+  node_ = std::move(*node);
+  return {};
+}
+
+// `first`: the genesis for an empty log; null if the log should have it.
+Result<std::unique_ptr<Node>> GroupCore::open_node(const ReplicaOptions& options, const ReplicaSettings& settings,
+                                                   const Parts& parts, const Genesis* first) {
+  const LogIdentity owner{
+      .cluster = parts.identity.cluster, .group = parts.identity.group, .node = parts.identity.node};
+  log_.reset();  // a log can be opened only once
+  log_ = options.make_log ? options.make_log(executor_, owner)
+                          : std::make_unique<WriteAheadLog>(parts.disk, executor_, settings.log, owner);
+  snapshots_ = std::make_unique<FileSnapshotStore>(parts.disk, executor_, owner, settings.snapshots);
+  const Pilot pilot{.transport = parts.transport,
+                    .log = *log_,
+                    .machine = resumed_ ? *resumed_ : parts.machine,
+                    .snapshots = snapshots_.get(),
+                    .observer = &announcer_,
+                    .gate = options.gate,
+                    .timers = resumed_ ? resumed_->timers() : nullptr};
+  if (first == nullptr) return Node::start(settings.node, pilot, executor_);
+  return options.join_through.empty() ? Node::bootstrap(*first, settings.node, pilot, executor_)
+                                      : Node::join(*first, settings.node, pilot, executor_);
+}
+
+Result<void> GroupCore::run(const ReplicaOptions& options, const ReplicaSettings& settings,
+                            const net::Protect& protect) {
+  if (!options.join_through.empty()) {
+    auto ports = ports_to_join(platform_, options, protect);
+    if (!ports) return std::unexpected(ports.error());
+    auto log = settings.join_log ? settings.join_log : [this](std::string_view line) {
+      announcer_.log().write(LogSubject::membership, LogLevel::info, line);
+    };
+    joiner_ = std::make_unique<Joiner>(std::move(*ports), options.members.at(options.id),
+                                       Joiner::Parts{*node_, platform_.network(), std::move(log)});
+    joiner_->start();
+  } else if (node_->status().is_joining) {
+    announcer_.log().write(
+        LogSubject::membership, LogLevel::warn,
+        "this node founds no cluster, and waits for a leader to send it the data; if it has lost its "
+        "directory, let it join (docs/guide/troubleshooting.md); to found a cluster, start it with Start::new_cluster");
+  }
+  if (options.make_log && options.join_through.empty()) warn_of_other_members(options);
+  if (!options.log) return {};
+  watch_ = std::make_unique<ClusterWatch>(election_timeouts_until_told * settings.node.raft.election_timeout,
+                                          start_grace, settings.node.min_free_bytes, executor_.now());
+  watch();
+  return {};
+}
+
+// Keel cannot empty a store from `make_log`, so it cannot correct the first members there.
+void GroupCore::warn_of_other_members(const ReplicaOptions& options) {
+  const Raft& raft = node_->raft();
+  const auto given = genesis_of(options);
+  if (raft.log().last().index > Index(1) || !given || given->cluster_id() == raft.genesis()->cluster_id()) return;
+  announcer_.log().write(LogSubject::membership, LogLevel::warn,
+                         "this node has no data yet, and keeps its first members " +
+                             list_of(raft.genesis()->configuration.members) +
+                             "; if they were mistyped, start it with an empty directory and an empty log store");
+}
+
+// Reports what lasts, and therefore no event shows.
+void GroupCore::watch() {
+  const Duration timeout = node_->raft().options().election_timeout;
+  watch_->set_patience(election_timeouts_until_told * timeout);
+  watch_->look(node_->status(), executor_.now(), [this](LogSubject subject, std::string_view line) {
+    announcer_.log().write(subject, LogLevel::warn, line);
+  });
+  look_again_ = executor_.at(executor_.now() + std::max(timeout, shortest_watch_interval), [this] { watch(); });
+}
+
+std::string GroupCore::first_members() const {
+  // Another new node does not know either.
+  if (node_ == nullptr || node_->raft().commit() <= Index(1)) return {};
+  return list_of(node_->raft().genesis()->configuration.members);
+}
+
+void GroupCore::save_for_backup(const BackupOptions& options, Completion<BackupInfo> done) {
+  if (node_->raft().options().group == catalogue_group)
+    return done(fail(ErrorCode::unsupported, "this is a keel::Host: name the group to back up (BackupOptions::group)"));
+  if (has_gate_ && !options.without_gate_data) {
+    return done(fail(ErrorCode::unsupported,
+                     "this replica has a gate, and a backup does not contain the data that the gate keeps: save that "
+                     "too (docs/guide/backup-and-recovery.md), and say so with BackupOptions::without_gate_data"));
+  }
+  take_snapshot_for_backup(*node_, calls_, options, std::move(done));
+}
+
+void GroupCore::hand_over(Task done) {
+  calls_.close();
+  if (node_->raft().best_successor() == nobody) return done();
+  // The node chooses, because it passes over a member whose state machine hangs or has failed.
+  node_->transfer_leadership(
+      nobody, [this, done = std::move(done)](const Result<void>&) mutable { executor_.post(std::move(done)); });
+}
+
+void GroupCore::stop() {
+  executor_.cancel(std::exchange(look_again_, TimerId()));
+  calls_.stop();
+  if (node_) node_->stop();
+  if (joiner_) joiner_->stop();
+}
+
+}  // namespace keel

@@ -1,0 +1,88 @@
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "keel/replica/backup.hpp"
+#include "keel/storage/data_directory.hpp"
+#include "server/group/announcer.hpp"
+#include "server/group/backup_call.hpp"
+#include "server/group/call_queue.hpp"
+#include "server/group/cluster_watch.hpp"
+#include "server/group/joiner.hpp"
+#include "server/group/platform.hpp"
+#include "server/group/resumed_machine.hpp"
+#include "server/group/sole_voter_mark.hpp"
+
+namespace keel {
+
+// One Raft group on a host: its stores, its node, its users' calls, its joining and its health. It owns no thread, port or disk.
+// Lives on the platform's executor.
+class GroupCore {
+ public:
+  // What the host has opened for the group. Disk, transport and machine must outlive the group.
+  struct Parts {
+    Disk& disk;
+    DirectoryIdentity identity;
+    std::optional<Genesis> genesis;  // from `find_genesis`
+    Transport& transport;
+    StateMachine& machine;
+  };
+
+  GroupCore(Platform& platform, Announcer& announcer) : platform_(platform), announcer_(announcer) {}
+  ~GroupCore() { executor_.cancel(look_again_); }
+  GroupCore(const GroupCore&) = delete;
+  GroupCore& operator=(const GroupCore&) = delete;
+
+  // The three steps of a start. Their errors are those of Replica::open.
+
+  // Does what a restore or a recovery has left to the first start, before the host opens the directory. Blocks.
+  Result<void> prepare(const ReplicaOptions& options, const ReplicaSettings& settings, StateMachine& machine);
+  // Opens the stores and starts the node. Founds or joins the cluster if the log is empty.
+  Result<void> start(const ReplicaOptions& options, const ReplicaSettings& settings, Parts parts);
+  // Begins to ask for the join, through `protect`, and to watch the cluster.
+  Result<void> run(const ReplicaOptions& options, const ReplicaSettings& settings, const net::Protect& protect);
+
+  [[nodiscard]] CallQueue& calls() { return calls_; }
+  // After `start`.
+  [[nodiscard]] Node& node() { return *node_; }
+  // The members that the cluster was created with, as "1=HOST:PORT,2=HOST:PORT"; empty while this node cannot be sure.
+  [[nodiscard]] std::string first_members() const;
+
+  // The node's part of a backup, whether this process writes the file or a client of the admin port.
+  void save_for_backup(const BackupOptions& options, Completion<BackupInfo> done);
+  void read_backup(Index index, std::uint64_t offset, Completion<std::vector<std::byte>> done) {
+    node_->read_snapshot(index, offset, backup_piece_bytes, std::move(done));
+  }
+
+  // Refuses further calls, and transfers leadership if this node leads. Then runs `done`, perhaps at once.
+  void hand_over(Task done);
+  // Answers all calls. May be called from a callback of the node, and before or during the start.
+  void stop();
+
+ private:
+  Result<std::unique_ptr<Node>> open_node(const ReplicaOptions& options, const ReplicaSettings& settings,
+                                          const Parts& parts, const Genesis* first);
+  Result<void> start_node(const ReplicaOptions& options, const ReplicaSettings& settings, Parts parts);
+  void warn_of_other_members(const ReplicaOptions& options);
+  void watch();
+
+  Platform& platform_;
+  Executor& executor_ = platform_.executor();
+  Announcer& announcer_;
+  CallQueue calls_{executor_};  // before the node, which holds calls
+  std::unique_ptr<LogStore> log_;
+  std::unique_ptr<FileSnapshotStore> snapshots_;
+  std::unique_ptr<ResumedMachine> resumed_;  // stands for the state machine after a replay; otherwise null
+  std::unique_ptr<SoleVoterMark> mark_;
+  std::unique_ptr<Node> node_;
+  std::unique_ptr<Joiner> joiner_;       // null without ReplicaOptions::join_through
+  std::unique_ptr<ClusterWatch> watch_;  // null without ReplicaOptions::log
+  TimerId look_again_;
+  bool has_gate_ = false;
+};
+
+}  // namespace keel

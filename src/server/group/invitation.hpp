@@ -1,0 +1,47 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "keel/raft/configuration.hpp"
+#include "keel/replica/admin_client.hpp"
+#include "keel/replica/options.hpp"
+#include "runtime/tls/context.hpp"
+#include "server/admin/admin_call.hpp"
+#include "server/group/platform.hpp"
+
+namespace keel {
+
+// What a new replica must know to join a cluster. Each member gives it to those who ask its admin port: GET /join.
+struct Invitation {
+  Genesis genesis;        // the first entry of every log
+  Configuration members;  // the present ones. The JSON leaves out their access list
+  NodeId leader{};        // that the member knows; `nobody`: the cluster cannot change now
+
+  [[nodiscard]] std::string json() const;
+  // Accepts any text. Errors: `corrupt`, `wrong_version`.
+  static Result<Invitation> parse(std::string_view json);
+};
+
+// The admin ports in ReplicaOptions::join_through, with the token in AdminOptions::token_file. While TLS is optional, each
+// comes twice: with `protect`, and without. Error: `invalid`.
+[[nodiscard]] Result<std::vector<AdminTarget>> ports_to_join(Platform& platform, const ReplicaOptions& options,
+                                                             const net::Protect& protect);
+
+// Asks these admin ports, one after the other, for a replica that has no data yet. Waits for the replies. Errors, for the
+// person who starts the replica: `invalid`, `not_found` (none of them helped), `exists` (a running node has this id).
+[[nodiscard]] Result<Invitation> ask_for_invitation(Platform& platform, const ReplicaOptions& options);
+
+// Error: `exists` if a member with another id has this address.
+[[nodiscard]] Result<void> check_address_is_free(const Invitation& invitation, NodeId id, const std::string& address);
+
+// For a caller that blocks; empty if `context` is null. `host` as in tls::Dialling.
+[[nodiscard]] net::Protect protect_blocking(Executor& executor, std::shared_ptr<const tls::Context> context,
+                                            const std::string& host);
+
+// As ask_admin, on a platform from Platform::aside.
+[[nodiscard]] Result<AdminReply> call_admin(Platform& waiting, const AdminTarget& port, std::string_view target,
+                                            std::optional<std::string_view> change, Duration timeout);
+
+}  // namespace keel

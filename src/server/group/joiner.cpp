@@ -1,0 +1,216 @@
+#include "server/group/joiner.hpp"
+
+#include <fmt/format.h>
+
+#include "keel/base/json.hpp"
+#include "server/admin/directory_text.hpp"
+#include "server/admin/refusal.hpp"
+#include "server/admin/role_names.hpp"
+#include "server/group/invitation.hpp"
+
+namespace keel {
+namespace {
+
+constexpr Duration step_pause = std::chrono::milliseconds(500);
+constexpr Duration pause_after_other_change = std::chrono::milliseconds(20);  // with another node that joins
+constexpr Duration progress_interval = std::chrono::seconds(10);
+constexpr Duration longest_query = std::chrono::seconds(5);
+constexpr Duration longest_change = std::chrono::minutes(3);  // the cluster waits for a leader, then for this node
+
+// A member that has just died counts as running for two election timeouts, and for two more with each new leader.
+constexpr int patience_with_taken_id = 6;  // election timeouts
+
+constexpr Duration quick_change = std::chrono::seconds(5);
+constexpr std::string_view waiting =
+    "waiting: the cluster needs a leader and a majority of its nodes to change its members";
+
+bool has_log(const Node& node) { return node.raft().log().last().index > Index(1); }
+
+}  // namespace
+
+Joiner::Joiner(std::vector<AdminTarget> ports, std::string address, Parts parts)
+    : ports_(std::move(ports)),
+      address_(std::move(address)),
+      parts_(std::move(parts)),
+      executor_(parts_.network.executor()),
+      id_(parts_.node.raft().options().id) {}
+
+void Joiner::start() {
+  const NodeStatus status = parts_.node.status();
+  const Member* self = status.members->find(id_);
+  const bool is_learner = self != nullptr && self->role == MemberRole::learner;
+  if (status.is_joining) {
+    // With a log, the cluster has accepted this node before. Whoever has cancelled the join since must not find that undone.
+    is_added_ = has_log(parts_.node);
+    was_interrupted_ = is_added_;
+    return continue_soon();
+  }
+  is_added_ = true;
+  if (is_learner && self->wanted_role != MemberRole::none) return continue_soon();
+  if (parts_.node.raft().lacks_entries()) return;  // damage has cut its log back, so the members there may be old ones
+  if (self == nullptr) tell("this node was removed from the cluster; to join again, start it with an empty directory");
+  if (is_learner)
+    tell(fmt::format("this node is a learner and has no vote: 'keelctl promote {}' gives it one", id_.value()));
+}
+
+void Joiner::stop() {
+  executor_.cancel(std::exchange(timer_, TimerId()));
+  call_.reset();
+}
+
+void Joiner::continue_soon() { continue_after(step_pause); }
+
+void Joiner::continue_after(Duration pause) {
+  timer_ = executor_.at(executor_.now() + pause, [this] {
+    timer_ = TimerId();
+    take_step();
+  });
+}
+
+void Joiner::take_step() {
+  if (!runs()) return;
+  const NodeStatus status = parts_.node.status();
+  const Member* self = status.members->find(id_);
+  // The answer to the request may have been lost. But a leader also records the directory of a first member that had none, unasked,
+  // and keeps that member's address.
+  if (self != nullptr && self->directory == status.directory && status.raft.commit >= status.members_index)
+    is_added_ = self->added != Index() || self->address == address_;
+  if (may_be_added_ && self == nullptr && has_log(parts_.node)) is_added_ = true;  // and perhaps removed since
+  if (!is_added_) return request_invitation();
+  if (status.is_joining) return follow_log();
+  if (self == nullptr) return tell("this node was removed before it had joined; start it with an empty directory");
+  if (std::exchange(was_interrupted_, false) && status.members->format_level < format_with_directories)
+    promotion_ = MemberChange{.id = id_, .role = MemberRole::voter};  // nothing says which role was meant
+  if (promotion_) return promote();
+  if (self->wanted_role != MemberRole::none || status.members->joint) return continue_soon();
+  tell(self->role == MemberRole::learner
+           ? fmt::format("node {} has joined the cluster as a learner, without a vote", id_.value())
+           : fmt::format("node {} has joined the cluster and has a vote", id_.value()));
+}
+
+void Joiner::request_invitation() {
+  ask("/join", {}, [this](const AdminReply& reply) {
+    const auto invitation = Invitation::parse(reply.body);
+    if (!invitation) return tell(invitation.error().message), continue_soon();
+    parts_.node.set_contacts(invitation->members.members);
+    election_timeout_ = std::max(invitation->members.settings.election_timeout.value_or(Duration()),
+                                 parts_.node.raft().options().election_timeout);
+    if (invitation->leader == nobody) return tell(std::string(waiting)), continue_soon();
+    const Index changed_at = invitation->members.changed_at;
+    are_members_new_ = changed_at > std::exchange(members_index_, changed_at);
+    if (invitation->members.format_level >= format_with_directories) return request_join();
+    const Member* earlier = invitation->members.find(id_);
+    if (!promotion_) promotion_ = MemberChange{.id = id_, .role = MemberRole::voter};
+    if (earlier == nullptr) return add_as_learner();
+    if (!has_earlier_role_ && earlier->role != MemberRole::none)
+      promotion_ = MemberChange{.id = id_, .role = earlier->role, .data = earlier->data, .priority = earlier->priority};
+    has_earlier_role_ = true;
+    remove_earlier_member();
+  });
+}
+
+// A node that is cut off may pass the request on much later, when this node has joined through another one and was removed again. So
+// the request holds only for the members that the invitation has named. That is in the query, because version 0.3 refuses any further
+// field in the body from a node's certificate.
+void Joiner::request_join() {
+  const std::string role = promotion_ ? fmt::format(" {}", name_of(*promotion_->role)) : "";
+  ask(fmt::format("/members?expected={}", members_index_.value()),
+      fmt::format("{}{} {} directory={}", id_.value(), role, address_, directory_text(parts_.node.status().directory)),
+      [this](const AdminReply&) {
+        promotion_.reset();
+        accepted();
+      });
+}
+
+// The others refuse an empty directory under a known id until its earlier life has left.
+void Joiner::remove_earlier_member() {
+  tell(fmt::format("node {} has lost its earlier data: removing it from the cluster before it joins again",
+                   id_.value()));
+  ask("/members", fmt::format("{} none", id_.value()), [this](const AdminReply&) { add_as_learner(); });
+}
+
+void Joiner::add_as_learner() {
+  has_earlier_role_ = true;  // from now on a member with this id may be this node itself
+  ask("/members", fmt::format("{} learner {}", id_.value(), address_), [this](const AdminReply&) { accepted(); });
+}
+
+void Joiner::accepted() {
+  is_added_ = true;
+  tell(fmt::format("node {} was added to the cluster and gets its data now", id_.value()));
+  continue_soon();
+}
+
+void Joiner::follow_log() {
+  const NodeStatus status = parts_.node.status();
+  const std::uint64_t wanted = status.snapshot_bytes_wanted;
+  if (executor_.now() >= told_at_ + progress_interval) {
+    tell(wanted > 0 ? fmt::format("got {} of {} MB of a snapshot", status.snapshot_bytes_received >> 20, wanted >> 20)
+         : has_log(parts_.node)
+             ? fmt::format("got the log up to entry {}", status.raft.last.value())
+             : fmt::format("no data has arrived yet: can the other nodes reach this one at {}?", address_));
+  }
+  continue_soon();
+}
+
+// As a member this node asks the leader itself: the admin ports that it knows may be gone.
+void Joiner::promote() {
+  parts_.node.change_members({*promotion_}, {}, [this, weak = std::weak_ptr(alive_)](const Result<Index>& done) {
+    if (weak.expired() || !runs()) return;
+    if (done || done.error().code == ErrorCode::invalid) promotion_.reset();  // invalid: it has all that already
+    continue_soon();
+  });
+}
+
+// Whether asking again cannot help.
+bool Joiner::is_final(const AdminReply& refusal) {
+  const bool is_join = !promotion_ && !is_added_;
+  if (is_join && is_refused_with(refusal, ErrorCode::invalid)) return true;
+  if (!is_refused_with(refusal, ErrorCode::exists)) return taken_since_.reset(), false;
+  const Instant now = executor_.now();
+  taken_since_ = taken_since_.value_or(now);
+  return now >= *taken_since_ + patience_with_taken_id * election_timeout_;
+}
+
+// After an error this begins again with the next port.
+void Joiner::ask(const std::string& target, std::optional<std::string> changes, Next next) {
+  if (!runs()) return;
+  const AdminTarget& port = ports_[port_];
+  std::optional<std::string> body;
+  if (changes) body = JsonObject().add("changes", *changes).text();
+  auto answered = [this, name = fmt::format("{}:{}", port.address.host, port.address.port),
+                   is_change = changes.has_value(), next = std::move(next)](Result<AdminReply> reply) mutable {
+    executor_.cancel(std::exchange(timer_, TimerId()));
+    if (reply && reply->status == 200) return next(*reply);
+    const bool is_conflict = reply && is_refused_with(*reply, ErrorCode::conflict);
+    may_be_added_ = may_be_added_ || (is_change && !is_conflict);
+    if (std::exchange(are_members_new_, false) && is_conflict) return continue_after(pause_after_other_change);
+    if (reply && is_final(*reply)) {
+      const ErrorCode code = taken_since_ ? ErrorCode::exists : ErrorCode::invalid;
+      return parts_.node.give_up_joining({code, "cannot join the cluster: " + refusal_in(*reply)});
+    }
+    tell(fmt::format("cannot join yet: {}: {}; trying again{}", name,
+                     reply ? refusal_in(*reply) : reply.error().message,
+                     is_conflict ? ". If this lasts, that member lags: join through another one" : ""));
+    port_ = (port_ + 1) % ports_.size();
+    continue_soon();
+  };
+  if (changes) tell_if_slow();
+  call_.emplace(parts_.network, port, target, body, changes ? longest_change : longest_query, std::move(answered));
+}
+
+// The node that was asked waits for a leader, too.
+void Joiner::tell_if_slow() {
+  timer_ = executor_.at(executor_.now() + quick_change, [this] {
+    timer_ = TimerId();
+    tell(std::string(waiting));
+  });
+}
+
+void Joiner::tell(std::string text) {
+  if (text == told_) return;
+  told_at_ = executor_.now();
+  told_ = std::move(text);
+  parts_.log(told_);
+}
+
+}  // namespace keel

@@ -1,0 +1,78 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "keel/node/node.hpp"
+#include "keel/replica/admin_client.hpp"
+#include "server/admin/admin_call.hpp"
+
+namespace keel {
+
+// Asks the cluster's admin ports to let this replica join, and reports how far it is. The request is one change of the members,
+// which may be repeated; the leaders do the rest (MemberChange::directory).
+//
+// A cluster at format level 1 cannot record a join. There this object takes the steps itself: it removes a member with its id,
+// adds the replica as a learner, and gives it that member's role when it has the log. Lives on the replica's thread.
+class Joiner {
+ public:
+  struct Parts {
+    Node& node;
+    net::Network& network;
+    std::function<void(std::string_view)> log;  // progress, for a person
+  };
+  // `address`: where the other members reach this replica.
+  Joiner(std::vector<AdminTarget> ports, std::string address, Parts parts);
+  ~Joiner() { stop(); }
+  Joiner(const Joiner&) = delete;
+  Joiner& operator=(const Joiner&) = delete;
+  void start();
+  // May be called from inside `log`.
+  void stop();
+
+ private:
+  using Next = std::move_only_function<void(const AdminReply&)>;
+
+  [[nodiscard]] bool runs() const { return parts_.node.status().state == NodeState::running; }
+  void take_step();
+  void continue_soon();
+  void continue_after(Duration pause);
+  void request_invitation();
+  void request_join();
+  void remove_earlier_member();
+  void add_as_learner();
+  void accepted();
+  void follow_log();
+  void promote();
+  [[nodiscard]] bool is_final(const AdminReply& refusal);
+  void ask(const std::string& target, std::optional<std::string> changes, Next next);
+  void tell_if_slow();
+  void tell(std::string text);
+
+  const std::vector<AdminTarget> ports_;
+  const std::string address_;
+  const Parts parts_;
+  Executor& executor_;
+  const NodeId id_;
+  std::size_t port_ = 0;                   // the one that is asked
+  bool is_added_ = false;                  // the cluster has accepted the request, which is never made again
+  bool may_be_added_ = false;              // a request has ended without a clear answer
+  bool was_interrupted_ = false;           // by a restart, after it was added
+  Duration election_timeout_{};            // of the cluster, as far as known
+  Index members_index_;                    // of the last invitation; 0 at format level 1
+  bool are_members_new_ = false;           // that is higher than in the one before
+  std::optional<Instant> taken_since_;     // when the cluster first said that a running member has this id
+  std::optional<MemberChange> promotion_;  // what is left to do at format level 1
+  bool has_earlier_role_ = false;          // `promotion_` is final
+  const std::shared_ptr<bool> alive_ = std::make_shared<bool>();
+  Instant told_at_{};
+  std::string told_;
+  TimerId timer_;
+  std::optional<AdminCall> call_;
+};
+
+}  // namespace keel

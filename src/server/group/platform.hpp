@@ -1,0 +1,67 @@
+#pragma once
+
+#include <cstdint>
+#include <filesystem>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "keel/port/disk.hpp"
+#include "runtime/net/network.hpp"
+#include "runtime/net/worker.hpp"
+
+namespace keel {
+
+// Runs an executor's tasks until `ended` returns true, or nothing can happen any more.
+using RunUntil = std::function<void(const std::function<bool()>& ended)>;
+
+// Starts an operation and waits for its end.
+template <class T, class Begin>
+Result<T> wait_for(const RunUntil& run, Begin begin) {
+  const auto result = std::make_shared<std::optional<Result<T>>>();  // outlives an operation that never ends
+  begin(Completion<T>([result](Result<T> ended) { *result = std::move(ended); }));
+  run([&] { return result->has_value(); });
+  std::optional<Result<T>>& outcome = *result;
+  return outcome ? std::move(*outcome) : fail(ErrorCode::io, "the disk does not answer");
+}
+
+// All that a host and its groups use of the machine that they run on: SystemPlatform in a server, SimPlatform in the simulator.
+class Platform {
+ public:
+  virtual ~Platform() = default;
+
+  [[nodiscard]] virtual Executor& executor() = 0;
+  [[nodiscard]] virtual net::Network& network() = 0;
+
+  // Creates the directory if it does not exist. Error: `io`.
+  [[nodiscard]] virtual Result<std::unique_ptr<Disk>> open_directory(const std::filesystem::path& directory) = 0;
+  [[nodiscard]] virtual bool has_file(const std::filesystem::path& file) = 0;
+  // Text that differs for every copy of this file, and after each start of the machine. Empty if the file system cannot tell.
+  [[nodiscard]] virtual std::optional<std::string> origin_of(const std::filesystem::path& file) = 0;
+  // Whether a program has read the file since it was last written. False if the file system keeps no record of that.
+  [[nodiscard]] virtual bool was_read(const std::filesystem::path& file) = 0;
+  // Removes all files of a directory, as far as possible. No Disk may use it.
+  virtual void empty_directory(const std::filesystem::path& directory) = 0;
+  // As keel::read_tokens. A worker calls it too.
+  [[nodiscard]] virtual Result<std::vector<std::string>> read_tokens(const std::string& file) = 0;
+  [[nodiscard]] virtual net::Worker::Kind worker_kind() const = 0;
+
+  [[nodiscard]] virtual std::uint64_t random_number() = 0;
+  // Of this process, in bytes; 0: unknown.
+  [[nodiscard]] virtual std::uint64_t resident_memory() = 0;
+
+  // Opening a replica and the offline tools block. They wait on one of the next two platforms, which are the same machine with
+  // another executor.
+
+  // With a loop of its own.
+  [[nodiscard]] virtual std::unique_ptr<Platform> aside() = 0;
+  // With this platform's loop, for work that the state machine completes there. Null if that loop is running.
+  [[nodiscard]] virtual std::unique_ptr<Platform> borrow() = 0;
+  // Runs the loop of such a platform. Must not outlive the platform.
+  [[nodiscard]] virtual RunUntil runner() = 0;
+};
+
+}  // namespace keel

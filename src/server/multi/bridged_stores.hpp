@@ -1,0 +1,108 @@
+// The stores of a group that runs on another thread than the shared log.
+#pragma once
+
+#include <list>
+#include <memory>
+
+#include "server/multi/channel.hpp"
+#include "stores/storage/shared/group_log.hpp"
+#include "stores/storage/shared/group_snapshots.hpp"
+
+namespace keel::multi {
+
+using shared::LogGauge;
+
+// A replica's part of the shared log. Lives on the host's executor; once it is closed there, any thread may destroy it.
+struct GroupStores {
+  // What the stores had when they were made. Only the replica writes to them, so that holds until its start.
+  struct Contents {
+    Result<Recovered> log;
+    Result<FoundSnapshots> snapshots;
+    LogStats stats;
+  };
+
+  GroupStores(shared::SharedLog& shared, GroupId group, bool is_bridged);
+  void close();
+
+  shared::GroupLog log;
+  shared::GroupSnapshots snapshots;
+  const bool is_new;                   // the log has no entry
+  std::unique_ptr<Contents> contents;  // only for bridged stores, whose thread takes it
+};
+
+// Keeps completions on their loop while the host works. They hold objects that no other thread may destroy.
+class HeldCompletions {
+ public:
+  explicit HeldCompletions(Bridge& bridge) : bridge_(bridge) {}
+
+  // A completion for the host's executor, which runs `done` on the loop unless this object was cleared.
+  template <class T>
+  [[nodiscard]] Completion<T> hold(Completion<T> done) {
+    const auto kept = std::make_shared<Completion<T>>(std::move(done));
+    const auto place = held_.insert(held_.end(), kept);
+    return [this, &bridge = bridge_, weak = std::weak_ptr(kept), place](Result<T> result) {
+      bridge.to_loop.send([this, weak, place, result = std::move(result)]() mutable {
+        const auto waiting = weak.lock();
+        if (waiting == nullptr) return;
+        held_.erase(place);
+        if (*waiting) (*waiting)(std::move(result));
+      });
+    };
+  }
+  void clear() { held_.clear(); }
+
+ private:
+  Bridge& bridge_;
+  std::list<std::shared_ptr<void>> held_;
+};
+
+// A source for the host's executor, which reads `source` on the loop. Whoever owns that there can end the reading by destroying it.
+[[nodiscard]] std::unique_ptr<SnapshotSource> source_across(Bridge& bridge, std::weak_ptr<SnapshotSource> source);
+
+// Lives on the loop.
+class BridgedLog final : public LogStore {
+ public:
+  BridgedLog(Bridge& bridge, LogGauge& gauge, std::shared_ptr<GroupStores> stores);
+  ~BridgedLog() override = default;
+  BridgedLog(const BridgedLog&) = delete;
+  BridgedLog& operator=(const BridgedLog&) = delete;
+
+  Result<Recovered> open() override { return std::move(stores_->contents->log); }
+  void write(WriteBatch batch, Completion<void> done) override;
+  void read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done) override;
+  [[nodiscard]] bool can_replace() const override { return true; }
+  void replace(Entry entry, Completion<void> done) override;
+  // The group's own figures, except `last`, are those after its last durable write.
+  [[nodiscard]] LogStats stats() const override;
+  void close() override;
+
+ private:
+  Bridge& bridge_;
+  LogGauge& gauge_;
+  const std::shared_ptr<GroupStores> stores_;
+  HeldCompletions held_{bridge_};
+  LogStats stats_;
+};
+
+// Lives on the loop.
+class BridgedSnapshots final : public SnapshotStore {
+ public:
+  BridgedSnapshots(Bridge& bridge, std::shared_ptr<GroupStores> stores) : bridge_(bridge), stores_(std::move(stores)) {}
+
+  Result<FoundSnapshots> open() override { return std::move(stores_->contents->snapshots); }
+  void save(LogBase base, std::unique_ptr<SnapshotSource> source, Completion<SnapshotInfo> done) override;
+  void read(Index index, std::uint64_t offset, std::size_t max_bytes, Completion<std::vector<std::byte>> done) override;
+  void drop(Index index, Completion<void> done) override;
+  void close() override;
+
+ private:
+  template <class Call>
+  void on_host(Call call);
+
+  Bridge& bridge_;
+  const std::shared_ptr<GroupStores> stores_;
+  HeldCompletions held_{bridge_};
+  std::shared_ptr<SnapshotSource> source_;  // of the save in progress
+};
+
+}  // namespace keel::multi

@@ -1,0 +1,67 @@
+#pragma once
+
+#include <set>
+
+#include "keel/port/simple_machine.hpp"
+#include "server/multi/records.hpp"
+
+namespace keel::multi {
+
+// The state machine that all hosts replicate: which groups there are, where each should be, and what is unfinished. It only says what
+// should be. Each host makes its own replicas agree (Steward), and each leader its group (Driver).
+class Catalogue final : public SimpleMachine {
+ public:
+  static constexpr std::size_t max_data_bytes = 1u << 10;
+  static constexpr std::size_t max_ids = 1'000'000;  // of groups, with the removed ones
+  static constexpr std::size_t max_refusals = 64;
+
+  // `changed` is called from `execute` and `load`.
+  explicit Catalogue(std::function<void()> changed = {}) : changed_(std::move(changed)) {}
+
+  Reply execute(const Command& command) override;
+  [[nodiscard]] std::optional<std::string> save() const override { return encode_record(state_); }
+  bool load(std::string_view state) override;
+  [[nodiscard]] bool frees_space(ByteView command) const override;
+
+  // What `execute` has replied.
+  [[nodiscard]] static Result<void> result_in(const Reply& reply);
+
+  // Takes back the split or the import that has created this group.
+  [[nodiscard]] static Request refusal(const Origin& origin, const Error& why);
+
+  [[nodiscard]] const Listings& state() const { return state_; }
+  [[nodiscard]] const Listing* find(GroupId group) const;
+  [[nodiscard]] SplitOutcome outcome_of(GroupId child, Index created) const;
+  [[nodiscard]] bool has_refused(NodeId host, GroupId child) const;
+  [[nodiscard]] Error why_missing(GroupId group) const;
+  [[nodiscard]] const std::set<GroupId>& changing() const { return changing_; }
+  // The groups whose holders may have changed since the last call.
+  [[nodiscard]] std::set<GroupId> take_touched() { return std::exchange(touched_, {}); }
+
+ private:
+  Result<void> carry_out(const Request& request);
+  void enrol(NodeId host, std::uint64_t log);
+  void declare(const Request& request);
+  Result<void> create(const Request& request, Hosts founders);
+  Result<void> import_backup(const Request& request);
+  Result<void> split(const Request& request);
+  Result<void> move(Listing& listing, NodeId from, NodeId to);
+  Result<void> remove(const Listing& listing);
+  void born(Listing& child, const Request& request);
+  void finish_birth(Listing& child);
+  void refuse(const Listing& child, const Request& request);
+  void record_removal(GroupId id);
+  void erase(GroupId id);
+  void end_split(GroupId parent);
+  void touch(const Listing& listing);
+
+  const std::function<void()> changed_;
+  Listings state_;
+  std::uint32_t level_ = 0;  // the format level of the command that is being executed
+  std::map<GroupId, Index>
+      unsaved_origins_;  // Listings::removed_origins below format level 3, whose snapshots have no place for them
+  std::set<GroupId> changing_;
+  std::set<GroupId> touched_;
+};
+
+}  // namespace keel::multi

@@ -1,0 +1,58 @@
+#pragma once
+
+#include <memory>
+
+#include "keel/node/node.hpp"
+#include "keel/replica/backup.hpp"
+#include "keel/storage/memory_log_store.hpp"
+#include "server/group/no_peers.hpp"
+#include "server/multi/log_copier.hpp"
+#include "server/multi/split_machine.hpp"
+
+namespace keel::multi {
+
+// A backup that no store has.
+struct BackupInMemory {
+  BackupInfo info;
+  std::vector<std::byte> state;
+};
+
+// Applies a copy of a replica's log to a machine of its own, and takes a snapshot of that. The copy's node is the only voter, so all its
+// entries are committed. Nothing of this reaches the replica, the disk or another host. Lives on the group's loop.
+class CopyReplay final : private SplitMachine::Nursery {
+ public:
+  CopyReplay(Executor& executor, LogCopy copy);
+  ~CopyReplay() override { stop(); }
+  CopyReplay(const CopyReplay&) = delete;
+  CopyReplay& operator=(const CopyReplay&) = delete;
+
+  // `done` may run at once, and must not destroy this object. Errors: those of the machine.
+  void start(const HostOptions& host, GroupInfo info, NodeOptions options, const EventLog& log,
+             Completion<BackupInMemory> done);
+  // Ends the call.
+  void stop();
+
+ private:
+  void wait_until_elected();
+  void save();
+  void end(Result<BackupInMemory> result);
+  [[nodiscard]] bool counts_refusals() const override { return false; }
+  void ask_to_split(GroupId /*parent*/, const Origin& /*child*/, Completion<SplitOutcome> done) override {
+    done(SplitOutcome::made);
+  }
+  void deliver(GroupId parent, const Origin& child, const Birth& birth, Result<std::unique_ptr<SnapshotSource>> state,
+               Completion<SplitOutcome> done) override;
+
+  Executor& executor_;
+  const LogPosition last_;
+  const std::shared_ptr<SnapshotImage> image_ = std::make_shared<SnapshotImage>();
+  NoPeers transport_;
+  MemoryLogStore log_;
+  MemorySnapshotStore snapshots_{executor_, image_};
+  Completion<BackupInMemory> done_;
+  TimerId next_look_;
+  std::unique_ptr<SplitMachine> machine_;
+  std::unique_ptr<Node> node_;
+};
+
+}  // namespace keel::multi

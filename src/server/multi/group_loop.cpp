@@ -1,0 +1,261 @@
+#include "server/multi/group_loop.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "server/multi/budget.hpp"
+
+namespace keel::multi {
+
+GroupLoop::GroupLoop(const Common& common, Executor& executor, Bridge& bridge, std::uint64_t seed)
+    : options_(common.options),
+      format_(common.format),
+      owner_(common.owner),
+      bridge_(bridge),
+      random_(seed),
+      log_(
+          [this](const LogLine& line) {
+            bridge_.to_host.send([&owner = owner_, subject = line.subject, level = line.level,
+                                  text = std::string(line.text)] { owner.on_line(subject, level, text); });
+          },
+          options_.log_levels),
+      links_(NodeId(options_.id), bridge.to_host, common.links),
+      shared_{executor,         options_, common.cluster, links_,      *this,
+              common.admission, bridge,   common.gauge,   peer_space_, log_} {}
+
+void GroupLoop::add(std::shared_ptr<HostedGroup> group) {
+  const GroupId id = group->id();
+  unstarted_.push_back(id);
+  groups_.emplace(id, std::move(group));
+}
+
+void GroupLoop::remove(GroupId id) {
+  const auto removed = groups_.extract(id);
+  if (!removed) return;
+  sleepers_.remove(id);
+  removed.mapped()->stop({ErrorCode::not_found, fmt::format("group {} was removed from this host", id.value())});
+  balancer_.set_leading(id, false);
+  reclaimer_.remove(id);
+  deliveries_.erase(id);
+  unpublished_.erase(id);
+  removed.mapped()->release();
+}
+
+void GroupLoop::start_waiting(std::size_t most) {
+  starts_between_ticks_ = most >= Sleepers::max_settling / 2;
+  for (; most > 0 && !unstarted_.empty() && sleepers_.has_room(); --most) {
+    const GroupId id = unstarted_.front();
+    unstarted_.pop_front();
+    (void)find_started(id);
+  }
+}
+
+HostedGroup* GroupLoop::find_started(GroupId id) {
+  HostedGroup* const group = find_in(groups_, id);
+  if (group != nullptr) group->start();
+  return group;
+}
+
+void GroupLoop::replay(GroupId id, LogCopy copy, Completion<BackupInMemory> done) {
+  auto answer = [this, done = std::move(done)](Result<BackupInMemory> result) mutable {
+    shared_.executor.post([ended = std::move(replay_)] {});  // its node is in the middle of a turn
+    bridge_.to_host.send([done = std::move(done), result = std::move(result)]() mutable { done(std::move(result)); });
+  };
+  const HostedGroup* const group = find_started(id);
+  if (group == nullptr) return answer(fail(ErrorCode::not_found, "the group was removed from this host"));
+  if (!group->may_be_copied()) {
+    return answer(fail(ErrorCode::unsupported,
+                       "a backup of the whole log needs a second state machine, which could overwrite the files of the "
+                       "first. If it has none, let its state_is_in_memory return true"));
+  }
+  replay_ = std::make_unique<CopyReplay>(shared_.executor, std::move(copy));
+  replay_->start(options_, group->info(), node_options(), log_, std::move(answer));
+}
+
+void GroupLoop::tick(Tick tick) {
+  if (const std::size_t lines = std::exchange(lines_, 0); lines > max_lines_per_tick)
+    warn(fmt::format("{} more problems of groups are not shown", lines - max_lines_per_tick));
+  links_.set_peers(std::move(tick.peers));
+  peer_space_.begin_tick();
+  for (const GroupId id : sleepers_.awake()) {
+    HostedGroup& group = *groups_.at(id);
+    group.raise_format(format_.level());
+    backlog_.look(group);
+    if (!group.leads()) continue;
+    peer_space_.count_backlog(*group.raft());
+    if (peer_space_.is_blocked(id, *group.raft(), shared_.executor.now())) group.node()->step_down();
+  }
+  backlog_.end_tick(shared_.executor.now());
+  const bool is_nearly_full = space() != Sleepers::Space::to_lead || links_.has_full_peer();
+  reclaimer_.tick(is_nearly_full ? 1u << 10 : std::max<std::uint64_t>(share_of_log() / 8, 16u << 10), is_nearly_full);
+  sleepers_.set_space(space());
+  sleepers_.tick();
+  if (tick.balances || tick.is_draining) balancer_.tick(tick.leads_on_other_loops, tick.is_draining);
+  trim_caches();
+}
+
+// The limits are those of a node: see LogSpace.
+Sleepers::Space GroupLoop::space() const {
+  const std::uint64_t free_bytes = shared_.gauge.free_bytes();
+  const std::uint64_t reserve = shared::SpaceBudget::min_free_bytes(options_.segment_bytes);
+  if (free_bytes < reserve - (reserve / 4)) return Sleepers::Space::none;
+  const std::uint64_t to_lead = reserve + std::max<std::uint64_t>(reserve, RaftOptions{.seed = 0}.max_entry_bytes);
+  return free_bytes < to_lead ? Sleepers::Space::to_follow : Sleepers::Space::to_lead;
+}
+
+// Sleeping groups have no cache. Those below an equal share keep theirs.
+void GroupLoop::trim_caches() {
+  const std::size_t budget = Budget(options_.memory_bytes).caches / options_.threads;
+  std::vector<Node*> nodes;
+  std::size_t bytes = 0;
+  for (const GroupId id : sleepers_.awake()) {
+    const HostedGroup& group = *groups_.at(id);
+    if (group.raft() == nullptr) continue;
+    nodes.push_back(group.node());
+    bytes += group.raft()->log().cache_bytes();
+  }
+  if (bytes <= budget) return;
+  for (Node* const node : nodes)
+    node->trim_cache(budget / nodes.size());
+}
+
+void GroupLoop::publish() {
+  std::erase_if(unpublished_, [this](GroupId id) {
+    HostedGroup* const group = find_in(groups_, id);
+    return group == nullptr || group->publish();
+  });
+}
+
+GroupLoop::Totals GroupLoop::totals() const {
+  const bool is_busy = unstarted_.size() > Sleepers::max_settling || backlog_.is_busy(shared_.executor.now());
+  return {sleepers_.awake().size(), balancer_.is_drained(), is_busy || space() != Sleepers::Space::to_lead};
+}
+
+void GroupLoop::on_group_message(PeerMessage&& message) {
+  HostedGroup* const group = find_started(message.group);
+  if (group == nullptr || group->node() == nullptr) return;
+  const auto* offer = std::get_if<SnapshotOffer>(&message.body);
+  if (offer != nullptr && !has_room_for(*offer, message.group)) return;
+  sleepers_.before_message(*group, message);
+  group->node()->receive(std::move(message));
+  sleepers_.after_message(*group);
+  if (!unstarted_.empty() && sleepers_.has_room() && std::exchange(starts_between_ticks_, false))
+    bridge_.to_host.send([&owner = owner_] { owner.on_room_for_starts(); });
+}
+
+bool GroupLoop::has_room_for(const SnapshotOffer& offer, GroupId id) {
+  if (offer.bytes <= shared::SharedLog::max_carrier_bytes || receiving_.contains(id)) return true;
+  for (auto each = receiving_.begin(); each != receiving_.end();)
+    each = keeps_place(each->first, each->second) ? std::next(each) : receiving_.erase(each);
+  return receiving_.size() < max_receiving && receiving_.emplace(id, Transfer{0, shared_.executor.now()}).second;
+}
+
+// The sender of a transfer may be dead, and its group without a leader that would end it.
+bool GroupLoop::keeps_place(GroupId id, Transfer& transfer) const {
+  const HostedGroup* const group = find_in(groups_, id);
+  if (group == nullptr || group->raft() == nullptr) return false;
+  const NodeStatus status = group->node()->status();
+  const Instant now = shared_.executor.now();
+  if (status.snapshot_bytes_received != transfer.bytes) transfer = {status.snapshot_bytes_received, now};
+  return status.snapshot_bytes_wanted != 0 && now < transfer.since + 2 * options_.election_timeout;
+}
+
+void GroupLoop::on_host_gone(NodeId host) {
+  links_.set_up(host, false);
+  sleepers_.on_host_gone(host);
+}
+
+void GroupLoop::on_host_back(NodeId host) {
+  links_.set_up(host, true);
+  sleepers_.on_host_back(host);
+}
+
+// Returns a completion for the host's executor. `done` stays here, and ends with the parent.
+Completion<SplitOutcome> GroupLoop::hold(GroupId parent, Completion<SplitOutcome> done) {
+  const auto delivery = deliveries_[parent] = std::make_shared<Delivery>(Delivery{{}, std::move(done)});
+  return [this, parent, weak = std::weak_ptr(delivery)](Result<SplitOutcome> result) {
+    bridge_.to_loop.send([this, parent, weak, result = std::move(result)] {
+      const auto waiting = weak.lock();
+      if (waiting == nullptr) return;
+      deliveries_.erase(parent);
+      if (groups_.at(parent)->node() != nullptr) waiting->done(result);
+    });
+  };
+}
+
+void GroupLoop::ask_to_split(GroupId parent, const Origin& child, Completion<SplitOutcome> done) {
+  bridge_.to_host.send([&owner = owner_, child, resume = hold(parent, std::move(done))]() mutable {
+    owner.before_split(child, std::move(resume));
+  });
+}
+
+// The state stays here too.
+void GroupLoop::deliver(GroupId parent, const Origin& child, const Birth& birth,
+                        Result<std::unique_ptr<SnapshotSource>> state, Completion<SplitOutcome> done) {
+  Completion<SplitOutcome> resume = hold(parent, std::move(done));
+  if (state) state = source_across(bridge_, deliveries_.at(parent)->state = std::move(*state));
+  AppliedSplit split{groups_.at(parent)->label().since, child, birth, std::move(state)};
+  bridge_.to_host.send([&owner = owner_, split = std::move(split), resume = std::move(resume)]() mutable {
+    owner.on_split(std::move(split), std::move(resume));
+  });
+}
+
+void GroupLoop::on_event(HostedGroup& group, const NodeEvent& event) {
+  balancer_.set_leading(group.id(), group.leads());
+  if (std::holds_alternative<NodeFailed>(event)) links_.lapse();
+  // A child's replica that was too late for the split has no state yet, and has lost none.
+  const auto* repair = std::get_if<RepairStarted>(&event);
+  if (repair != nullptr && repair->error.code == ErrorCode::compacted && group.label().birth != Birth()) return;
+  const bool is_warning = std::holds_alternative<OptionsWarning>(event);
+  if ((!is_error(event) && !is_warning) || ++lines_ > max_lines_per_tick) return;
+  // The node takes the pause of a split for a stall of its machine.
+  const std::string what = describe_what(event);
+  if (is_warning && is_paused(group.id()) && what.contains("max_machine_stall"))
+    return warn(fmt::format("group {} {}", group.id().value(), HostedGroup::pause_of_split));
+  warn(fmt::format("group {}: {}", group.id().value(), what));
+}
+
+// A group gets less of the connections, the disk and a turn than a Replica has, so that a busy one leaves room for the others.
+NodeOptions GroupLoop::node_options() {
+  NodeOptions node{.raft = {.id = NodeId(options_.id),
+                            .seed = random_.next(),
+                            .election_timeout = options_.election_timeout,
+                            .heartbeat_interval = heartbeat_interval_of_groups(options_)}};
+  // What is on its way when a follower becomes full must fit into that follower's reserve: see SpaceBudget.
+  node.raft.max_append_bytes = std::min<std::size_t>(256u << 10, options_.segment_bytes / 8);
+  node.raft.max_uncommitted_bytes = BudgetedLog::max_backlog(options_.segment_bytes) + node.raft.max_entry_bytes;
+  node.raft.max_inflight_bytes = 2u << 20;
+  node.raft.log_cache_bytes = 1u << 20;
+  node.max_forwarded_bytes = node.raft.max_entry_bytes + (1u << 20);
+  node.max_apply_bytes = 256u << 10;
+  node.max_apply_entries = 512;
+  node.max_machine_stall = options_.max_machine_stall;
+  node.min_free_bytes = shared::SpaceBudget::min_free_bytes(options_.segment_bytes);
+  node.founding_format = format_.level();
+  node.shares_space = true;
+  return node;
+}
+
+std::uint64_t GroupLoop::share_of_log() const {
+  const std::uint64_t groups = std::max<std::size_t>(groups_.size() * options_.threads, 1);
+  return std::min<std::uint64_t>(options_.log_bytes / groups, 64u << 20);
+}
+
+void GroupLoop::stop() {
+  if (replay_ != nullptr) replay_->stop();
+  for (const auto& [id, group] : groups_)
+    group->stop({ErrorCode::stopping, "this host is closed"});
+}
+
+void GroupLoop::release() {
+  deliveries_.clear();
+  for (const auto& [id, group] : groups_) {
+    sleepers_.remove(id);
+    group->release();
+  }
+  groups_.clear();
+  unpublished_.clear();
+}
+
+}  // namespace keel::multi

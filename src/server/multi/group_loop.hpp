@@ -1,0 +1,154 @@
+#pragma once
+
+#include <deque>
+#include <set>
+
+#include "keel/raft/random.hpp"
+#include "server/multi/backlog_watch.hpp"
+#include "server/multi/balancer.hpp"
+#include "server/multi/copy_replay.hpp"
+#include "server/multi/hosts_format.hpp"
+#include "server/multi/sleepers.hpp"
+#include "server/multi/space_reclaimer.hpp"
+
+namespace keel::multi {
+
+// The hosts' beats notice failures. With thousands of groups awake, their own heartbeats would be most of the work.
+[[nodiscard]] inline Duration heartbeat_interval_of_groups(const HostOptions& options) {
+  return std::max(options.heartbeat_interval, options.election_timeout / 4);
+}
+
+// A split that a replica on this host has applied.
+struct AppliedSplit {
+  Index parent_since;  // of that replica's label
+  Origin child;
+  Birth birth;
+  Result<std::unique_ptr<SnapshotSource>> state;  // or the machine's refusal
+};
+
+// The replicas that run on one executor, with their sleep and their leaderships. Lives there, and knows the rest of its host only
+// through a bridge.
+class GroupLoop final : private HostedGroup::Listener {
+ public:
+  static constexpr std::size_t max_lines_per_tick = 4;
+  // So many groups receive a snapshot of more than one piece at a time. Leaders repeat their offers.
+  static constexpr std::size_t max_receiving = 4;
+
+  // Called on the host's executor.
+  class Owner {
+   public:
+    virtual ~Owner() = default;
+    virtual void before_split(const Origin& child, Completion<SplitOutcome> done) = 0;
+    virtual void on_split(AppliedSplit split, Completion<SplitOutcome> done) = 0;
+    virtual void on_line(LogSubject subject, LogLevel level, const std::string& line) = 0;
+    // The loop wants another call of `start_waiting`.
+    virtual void on_room_for_starts() = 0;
+  };
+  // What all loops of a host have in common.
+  struct Common {
+    const HostOptions& options;
+    ClusterId cluster;
+    HostLinks& links;
+    Owner& owner;
+    Admission& admission;
+    LogGauge& gauge;
+    const HostsFormat& format;
+  };
+  // From the host, with each heartbeat interval.
+  struct Tick {
+    PeerStates peers;
+    std::uint64_t leads_on_other_loops = 0;
+    bool is_draining = false;
+    bool balances = false;  // the loops take turns, or each would even out the whole difference
+  };
+  struct Totals {
+    std::uint64_t awake = 0;
+    bool is_drained = false;
+    bool is_busy = false;  // too busy or too full for more leaderships
+  };
+
+  GroupLoop(const Common& common, Executor& executor, Bridge& bridge, std::uint64_t seed);
+
+  // From any thread.
+  [[nodiscard]] const HostedGroup::Shared& shared() const { return shared_; }
+  [[nodiscard]] std::size_t leads() const { return balancer_.leads(); }
+
+  void add(std::shared_ptr<HostedGroup> group);
+  // Not from a callback of that replica.
+  void remove(GroupId id);
+  // Starts up to so many replicas, as far as there is room for their elections.
+  void start_waiting(std::size_t most);
+  // Starts it first, if its turn has not come yet. Null if there is none.
+  [[nodiscard]] HostedGroup* find_started(GroupId id);
+  // One at a time. `done` runs on the host's executor.
+  void replay(GroupId id, LogCopy copy, Completion<BackupInMemory> done);
+  void tick(Tick tick);
+  void publish();
+  [[nodiscard]] Totals totals() const;
+  // As for a HostedGroup.
+  void stop();
+  void release();
+
+  // As in HostLinks::Listener.
+  void on_group_message(PeerMessage&& message);
+  void on_notes(NodeId host, const Beat& beat) { sleepers_.on_notes(host, beat); }
+  void on_lost_messages(NodeId host) { sleepers_.on_lost_messages(host); }
+  void on_dropped_queue(NodeId host, GroupId group) { links_.report_unreachable(group, host); }
+  void on_capacity(NodeId host, Capacity capacity) { links_.set_capacity(host, capacity); }
+  void on_host_gone(NodeId host);
+  void on_host_back(NodeId host);
+  void on_lapse(NodeId host) { sleepers_.on_lapse(host); }
+
+ private:
+  struct Delivery {
+    std::shared_ptr<SnapshotSource> state;
+    Completion<SplitOutcome> done;
+  };
+
+  struct Transfer {
+    std::uint64_t bytes = 0;  // that were received
+    Instant since;
+  };
+
+  [[nodiscard]] bool has_room_for(const SnapshotOffer& offer, GroupId id);
+  [[nodiscard]] bool keeps_place(GroupId id, Transfer& transfer) const;
+  [[nodiscard]] Completion<SplitOutcome> hold(GroupId parent, Completion<SplitOutcome> done);
+  void trim_caches();
+  [[nodiscard]] Sleepers::Space space() const;
+  void warn(const std::string& line) const { log_.write(LogSubject::replication, LogLevel::warn, line); }
+
+  void ask_to_split(GroupId parent, const Origin& child, Completion<SplitOutcome> done) override;
+  [[nodiscard]] bool counts_refusals() const override { return may_abandon_splits(format_); }
+  void deliver(GroupId parent, const Origin& child, const Birth& birth, Result<std::unique_ptr<SnapshotSource>> state,
+               Completion<SplitOutcome> done) override;
+  void on_started(HostedGroup& group) override { sleepers_.add(group.id()); }
+  void on_state_changed(HostedGroup& group) override { unpublished_.insert(group.id()); }
+  void on_event(HostedGroup& group, const NodeEvent& event) override;
+  [[nodiscard]] bool is_paused(GroupId group) const override { return deliveries_.contains(group); }
+  [[nodiscard]] NodeOptions node_options() override;
+  [[nodiscard]] std::uint64_t share_of_log() const override;
+
+  const HostOptions& options_;
+  const HostsFormat& format_;
+  Owner& owner_;  // only for tasks on the bridge
+  Bridge& bridge_;
+  Random random_;
+  const EventLog log_;
+  LoopLinks links_;
+  PeerSpace peer_space_{links_, options_.threads, shared::SpaceBudget::min_free_bytes(options_.segment_bytes)};
+  const HostedGroup::Shared shared_;
+  HostedGroups groups_;
+  Sleepers sleepers_{groups_, links_};
+  Balancer balancer_{groups_, links_};
+  SpaceReclaimer reclaimer_{groups_, shared_.executor};
+  BacklogWatch backlog_{options_};
+  std::deque<GroupId> unstarted_;
+  std::set<GroupId> unpublished_;                            // replicas whose published state may be out of date
+  std::map<GroupId, Transfer> receiving_;                    // a large snapshot, perhaps not any more
+  std::map<GroupId, std::shared_ptr<Delivery>> deliveries_;  // by parent
+  std::unique_ptr<CopyReplay> replay_;
+  bool starts_between_ticks_ = false;  // only while the disk has space and time for many
+  std::size_t lines_ = 0;              // since the last tick
+};
+
+}  // namespace keel::multi

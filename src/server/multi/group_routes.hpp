@@ -1,0 +1,30 @@
+#pragma once
+
+#include "server/multi/host_parts.hpp"
+#include "server/ports/group_desk.hpp"
+
+namespace keel::multi {
+
+// A host's groups on its admin port: docs/reference/admin.md.
+class GroupRoutes final : public GroupDesk {
+ public:
+  // Null while the host does not run.
+  void serve(HostParts* host) { host_ = host; }
+
+  void survey(Task then) override;
+  [[nodiscard]] Result<std::string> list(const AdminRequest& request) const override;
+  void add_metrics(MetricsText& out) const override;
+  [[nodiscard]] std::uint64_t count() const override;
+  void limit(Redundancy& redundancy) const override;
+  [[nodiscard]] std::string why_not_ready() const override;
+  [[nodiscard]] Result<void> check_removal(NodeId host) const override;
+  void change(const AdminRequest& request, Completion<void> done) override;
+  void verify(GroupId group, Duration timeout, Completion<StateCheck> done) override;
+  void save_for_backup(const BackupOptions& options, Completion<BackupInfo> done) override;
+  void read_backup(GroupId group, Index index, std::uint64_t offset, Completion<std::vector<std::byte>> done) override;
+
+ private:
+  HostParts* host_ = nullptr;
+};
+
+}  // namespace keel::multi

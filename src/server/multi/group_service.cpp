@@ -1,0 +1,72 @@
+#include "server/multi/group_service.hpp"
+
+#include <fmt/format.h>
+
+namespace keel::multi {
+namespace {
+
+client::Answer refusal_for(std::uint64_t id, Error why) {
+  return {.id = id, .error = why.code, .body = std::move(why.message)};
+}
+
+client::Answer host_is_away(std::uint64_t id) {
+  return refusal_for(id, {ErrorCode::stopping, "this host is starting or closing"});
+}
+
+}  // namespace
+
+void GroupService::handle(client::Request request, Reply reply) {
+  const std::uint64_t id = request.id;
+  if (request.kind == client::RequestKind::ping) return reply({.id = id});
+  if (request.group == GroupId())
+    return reply(
+        refusal_for(id, {ErrorCode::invalid, "this server is a keel::Host: name a group, with Client::group"}));
+  if (host_ == nullptr) return reply(host_is_away(id));
+  const GroupId group = request.group;
+  const Duration timeout = request.timeout;
+  host_->loops.ask<client::Answer>(
+      group,
+      [request = std::move(request)](HostedGroup& replica, Completion<client::Answer> done) mutable {
+        replica.service().handle(std::move(request), std::move(done));
+      },
+      [this, id, group, timeout, reply = std::move(reply)](Result<client::Answer> answer) mutable {
+        if (answer) return reply(std::move(*answer));
+        if (answer.error().code == ErrorCode::not_found) return send_elsewhere(id, group, timeout, std::move(reply));
+        reply(refusal_for(id, std::move(answer).error()));
+      });
+}
+
+// This copy of the catalogue may lag, so it proves only that a group was removed.
+void GroupService::send_elsewhere(std::uint64_t id, GroupId group, Duration timeout, Reply reply) {
+  if (host_ == nullptr) return reply(host_is_away(id));
+  if (host_->catalogue.find(group) != nullptr || host_->catalogue.state().removed.contains(group))
+    return reply(hint_for(id, group));
+  host_->catalogue_calls.read(
+      {.timeout = std::min(timeout / 2, host_->options.election_timeout)},
+      [this, id, group, reply = std::move(reply)](const Result<ReadPoint>& fresh) mutable {
+        if (host_ == nullptr) return reply(host_is_away(id));
+        reply(fresh ? hint_for(id, group)
+                    : refusal_for(id, {ErrorCode::no_leader,
+                                       fmt::format("group {} is not known here, and the catalogue has no leader",
+                                                   group.value())}));
+      });
+}
+
+// Requests get different voters, because the client may not reach all of them.
+client::Answer GroupService::hint_for(std::uint64_t id, GroupId group) const {
+  const Listing* const listing = host_->catalogue.find(group);
+  if (listing == nullptr) return refusal_for(id, host_->catalogue.why_missing(group));
+  Hosts others = listing->voters;
+  std::erase_if(others, [this](NodeId host) { return host == NodeId(host_->options.id) || !host_->links.is_up(host); });
+  client::Answer hint = refusal_for(
+      id,
+      {ErrorCode::no_leader, fmt::format("group {} is not on this host, and none of its hosts is up", group.value())});
+  if (others.empty()) return hint;
+  hint.leader = others[id % others.size()];
+  hint.error = ErrorCode::not_leader;
+  hint.body = fmt::format("group {} is on other hosts, such as {}; ClientOptions::servers must name them",
+                          group.value(), hint.leader.value());
+  return hint;
+}
+
+}  // namespace keel::multi

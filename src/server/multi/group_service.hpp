@@ -1,0 +1,26 @@
+#pragma once
+
+#include "client/service.hpp"
+#include "server/multi/host_parts.hpp"
+
+namespace keel::multi {
+
+// Brings the requests of clients to this host's replicas. For a group that is elsewhere it names a host to try. Lives on the host's
+// executor.
+class GroupService final : public client::Responder {
+ public:
+  // Null while the host does not run.
+  void serve(HostParts* host) { host_ = host; }
+
+  void handle(client::Request request, Reply reply) override;
+  [[nodiscard]] NodeId leader() const override { return nobody; }
+  [[nodiscard]] bool leads_a_group() const override { return host_ != nullptr && host_->loops.leads() > 0; }
+
+ private:
+  void send_elsewhere(std::uint64_t id, GroupId group, Duration timeout, Reply reply);
+  [[nodiscard]] client::Answer hint_for(std::uint64_t id, GroupId group) const;
+
+  HostParts* host_ = nullptr;
+};
+
+}  // namespace keel::multi

@@ -1,0 +1,55 @@
+#include "server/multi/host_parts.hpp"
+
+namespace keel::multi {
+
+GroupList HostParts::list(const GroupQuery& query) const {
+  const LogStats stats = log.stats();
+  const GroupLoop::Totals totals = loops.totals();
+  return {.groups = roll.page(query),
+          .in_cluster = catalogue.state().groups.size(),
+          .here = steward.replicas(),
+          .led_here = loops.leads(),
+          .awake = totals.awake,
+          .log_bytes = stats.bytes,
+          .syncs = stats.syncs,
+          .catalogue_problem = catalogue_replica.node().status().not_ready};
+}
+
+Error HostParts::no_space_error() {
+  return {ErrorCode::overloaded,
+          "this host's disk has no space left, so its groups are cut off from the other hosts: free disk space, or "
+          "move or remove groups"};
+}
+
+std::optional<Error> HostParts::stall() const {
+  if (links.is_cut_off()) return no_space_error();
+  if (disk_watch.is_stalled()) return Error{ErrorCode::no_leader, "this host's disk is not responding"};
+  return loops.stalled() > 0 ? std::optional(Loops::stall_error()) : std::nullopt;
+}
+
+bool HostParts::is_full() const {
+  const std::uint64_t reserve = shared::SpaceBudget::min_free_bytes(options.segment_bytes);
+  return log.stats().free_bytes < (loops.leads() > 0 ? reserve : reserve / 16 * 9);
+}
+
+void HostParts::save_for_backup(GroupId group, const BackupOptions& backup, Completion<BackupInfo> done) {
+  if (backup.whole_log) return log_backups.save(group, Index(backup.last_index), std::move(done));
+  loops.ask<BackupInfo>(
+      group,
+      [backup](HostedGroup& replica, Completion<BackupInfo> saved) {
+        take_snapshot_for_backup(*replica.node(), *replica.calls().value(), backup, std::move(saved));
+      },
+      std::move(done));
+}
+
+void HostParts::read_backup(GroupId group, Index index, std::uint64_t offset, Completion<std::vector<std::byte>> done) {
+  if (log_backups.has(group, index)) return done(log_backups.read(offset));
+  loops.ask<std::vector<std::byte>>(
+      group,
+      [index, offset](HostedGroup& replica, Completion<std::vector<std::byte>> read) {
+        replica.node()->read_snapshot(index, offset, backup_piece_bytes, std::move(read));
+      },
+      std::move(done));
+}
+
+}  // namespace keel::multi

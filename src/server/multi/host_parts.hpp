@@ -1,0 +1,51 @@
+#pragma once
+
+#include "server/group/group_core.hpp"
+#include "server/multi/disk_watch.hpp"
+#include "server/multi/driver.hpp"
+#include "server/multi/imports.hpp"
+#include "server/multi/log_backups.hpp"
+#include "server/multi/roll.hpp"
+
+namespace keel::multi {
+
+// The parts of a host that exist once its shared log is open, and how they are connected. Each uses only what is declared above it.
+struct HostParts {
+  // As Host::groups, without a survey of the loops.
+  [[nodiscard]] GroupList list(const GroupQuery& query) const;
+  // Why this host as a whole should get neither leaderships nor clients; empty if it is well.
+  [[nodiscard]] std::optional<Error> stall() const;
+  // Whether its leaders refuse commands for lack of space, or its followers drop them.
+  [[nodiscard]] bool is_full() const;
+  [[nodiscard]] static Error no_space_error();
+  // A replica's part of a backup.
+  void save_for_backup(GroupId group, const BackupOptions& backup, Completion<BackupInfo> done);
+  void read_backup(GroupId group, Index index, std::uint64_t offset, Completion<std::vector<std::byte>> done);
+
+  Platform& platform;
+  const GroupLoop::Common common;
+  std::span<Executor* const> executors;
+  Catalogue& catalogue;
+  GroupCore& catalogue_replica;
+  shared::SharedLog& log;
+  std::function<void()> moved_on;
+
+  Executor& executor = platform.executor();
+  const HostOptions& options = common.options;
+  HostLinks& links = common.links;
+  CallQueue& catalogue_calls = catalogue_replica.calls();
+  Random random{platform.random_number()};
+  DiskWatch disk_watch{log, options.heartbeat_interval};
+  Loops loops{common, executor, executors, random.next()};
+  Steward steward{{NodeId(options.id), common.cluster, log, catalogue, catalogue_calls, loops, random, options,
+                   common.format, moved_on}};
+  Driver driver{{executor, options, catalogue, catalogue_calls, steward, links, loops, catalogue_replica.node().raft(),
+                 common.format}};
+  Management management{
+      {executor, options, catalogue, catalogue_calls, catalogue_replica.node().raft(), steward, links, loops}};
+  Imports imports{executor, platform.worker_kind(), options, catalogue_replica.node().raft(), management, steward};
+  LogBackups log_backups{options, log, steward, loops};
+  Roll roll{catalogue, steward, links, loops};
+};
+
+}  // namespace keel::multi

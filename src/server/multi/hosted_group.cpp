@@ -1,0 +1,230 @@
+#include "server/multi/hosted_group.hpp"
+
+#include <fmt/format.h>
+
+#include "client/node_source.hpp"
+#include "keel/port/call_options.hpp"
+#include "runtime/machine/has_sessions.hpp"
+
+namespace keel::multi {
+namespace {
+
+Error not_started() { return {ErrorCode::no_leader, "this replica has not started yet"}; }
+
+}  // namespace
+
+// Twice, because the tasks that were posted before may post others.
+std::shared_ptr<HostedGroup> HostedGroup::make(const Shared& shared, Label label, std::shared_ptr<GroupStores> stores) {
+  return {new HostedGroup(shared, std::move(label), std::move(stores)),
+          [&executor = shared.executor](HostedGroup* group) {
+            executor.post([&executor, last = std::unique_ptr<HostedGroup>(group)]() mutable {
+              executor.post([last = std::move(last)] {});
+            });
+          }};
+}
+
+std::shared_ptr<client::ConsumerHub> HostedGroup::make_consumers() {
+  return std::make_shared<client::ConsumerHub>(shared_.executor, [this] {
+    return std::make_unique<client::NodeSource>(*node_, calls_.has_sessions(), SplitMachine::head_bytes);
+  });
+}
+
+Result<CallQueue*> HostedGroup::calls() {
+  const State state = state_;
+  if (state == State::stopped) return std::unexpected(why_stopped_);
+  if (state == State::waiting) calls_.post([this] { start(); });
+  return &calls_;
+}
+
+Consumer HostedGroup::follow(Index from, FollowOptions options) {
+  if (is_waiting()) shared_.executor.post([this] { start(); });
+  return consumers_->follow(from, std::move(options));
+}
+
+std::shared_ptr<LeaderWork> HostedGroup::leader_work() {
+  const std::scoped_lock lock(mutex_);
+  if (leader_work_ != nullptr) return leader_work_;
+  leader_work_ = std::make_shared<LeaderWork>(shared_.executor, shared_.log);
+  shared_.executor.post([this, work = leader_work_] {
+    start();
+    node() == nullptr ? work->close() : work->serve(*node_);
+  });
+  return leader_work_;
+}
+
+client::Service& HostedGroup::service() {
+  if (service_ != nullptr) return *service_;
+  client::Service::AnswerQuery answer;
+  if (shared_.options.answer)
+    answer = [this](std::string_view query) { return shared_.options.answer(info_, machine_->own(), query); };
+  service_ = std::make_unique<client::Service>(*node_, *machine_, shared_.executor, std::move(answer),
+                                               SplitMachine::head_bytes);
+  return *service_;
+}
+
+void HostedGroup::start() {
+  if (!is_waiting()) return;
+  unpublish();
+  Result<void> started = make_machine();
+  if (started) started = start_node();
+  if (!is_waiting()) return;  // the machine has closed the host
+  if (!started) {
+    stop({ErrorCode::stopping,
+          fmt::format("group {} has not started on this host: {}", id().value(), started.error().message)});
+    return shared_.listener.on_event(*this, NodeFailed{started.error()});
+  }
+  calls_.serve(*node_, has_sessions(*machine_));
+  calls_.run_queries_on(*machine_);
+  state_ = State::running;
+  shared_.listener.on_started(*this);
+}
+
+Result<void> HostedGroup::make_machine() {
+  auto machine = SplitMachine::make(shared_.options, info_, shared_.listener, shared_.executor, shared_.log);
+  if (!machine) return std::unexpected(std::move(machine).error());
+  machine_ = std::move(*machine);
+  return {};
+}
+
+// The label is written before anything else, and stays. So an empty log has never had a vote.
+Result<void> HostedGroup::start_node() {
+  const bool is_new = stores_->is_new;
+  NodeOptions options = shared_.listener.node_options();
+  options.raft.group = id();
+  options.asks_to_join = !label_.is_founder();
+  options.start = !label_.is_founder() ? Start::existing : is_new ? Start::new_cluster : Start::automatic;
+  options.snapshot_policy = [this](const SnapshotSituation& now) { return is_worth_a_snapshot(now); };
+  LogStore* log = &stores_->log;
+  SnapshotStore* snapshots = &stores_->snapshots;
+  if (!shared_.bridge.to_host.is_direct()) {
+    log = (bridged_log_ = std::make_unique<BridgedLog>(shared_.bridge, shared_.gauge, stores_)).get();
+    snapshots = (bridged_snapshots_ = std::make_unique<BridgedSnapshots>(shared_.bridge, stores_)).get();
+  }
+  BudgetedLog& budgeted = log_.emplace(*log, shared_.gauge, shared_.peer_space, shared_.options.segment_bytes);
+  const Pilot pilot{
+      .transport = shared_.transport, .log = budgeted, .machine = *machine_, .snapshots = snapshots, .observer = this};
+  const auto first_start = label_.is_founder() ? Node::bootstrap : Node::join;
+  auto node = is_new ? first_start(genesis_of_group(label_.origin, shared_.cluster), options, pilot, shared_.executor)
+                     : Node::start(options, pilot, shared_.executor);
+  stores_->contents.reset();
+  if (!node) return std::unexpected(std::move(node).error());
+  node_ = std::move(*node);
+  raft_ = &node_->raft();
+  budgeted.serve(*raft_);
+  return {};
+}
+
+void HostedGroup::repair(const shared::SharedLog::Loss& loss) const {
+  if (node() == nullptr) return;
+  if (loss.snapshot != Index()) return node_->read_snapshot(loss.snapshot, loss.position, 1, {});
+  node_->trim_cache(0);  // or it would answer in place of the disk
+  node_->read_applied(Index(loss.position), 1, Duration(), {});
+}
+
+bool HostedGroup::is_worth_a_snapshot(const SnapshotSituation& now) {
+  const std::uint64_t least_bytes = now.log.free_bytes < shared_.options.segment_bytes ? 2u << 10 : 16u << 10;
+  const bool is_short_of_space = now.log.free_bytes < shared_.options.log_bytes / 4;
+  const std::uint64_t enough =
+      is_short_of_space ? now.snapshot_bytes / 2 : std::max(now.snapshot_bytes, shared_.listener.share_of_log());
+  if (now.log_bytes >= std::max(least_bytes, enough)) return true;
+  // A snapshot spares a restart the split, which could need the catalogue, and begins to free the space of the child's keys.
+  return std::exchange(saved_split_, machine_->split_at()) != machine_->split_at();
+}
+
+void HostedGroup::stop(Error why) {
+  if (state_ == State::stopped) return;
+  why_stopped_ = std::move(why);
+  state_ = State::stopped;
+  seems_to_lead_ = false;
+  unpublish();
+  std::unique_lock lock(mutex_);
+  const std::shared_ptr<LeaderWork> work = leader_work_;
+  lock.unlock();
+  if (work != nullptr) work->close();
+  calls_.stop();
+  if (node_ != nullptr) node_->stop();
+  consumers_->stop();
+}
+
+Result<void> HostedGroup::propose_split(const Origin& child) {
+  if (!leads() || machine_->last_split() >= child.created || proposed_split_ == child.created) return {};
+  if (const auto why = node_->status().not_ready) return std::unexpected(*why);
+  proposed_split_ = child.created;
+  node_->submit(bytes_in(encode_record(child)), {.kind = EntryKind::split, .timeout = CallOptions().timeout},
+                [this](const Result<Applied>&) { proposed_split_ = {}; });
+  return {};
+}
+
+void HostedGroup::release() {
+  node_.reset();
+  service_.reset();
+  bridged_snapshots_.reset();
+  bridged_log_.reset();
+  stores_.reset();
+  machine_.reset();
+}
+
+std::optional<Error> HostedGroup::problem() const {
+  if (is_waiting()) return not_started();
+  if (node() == nullptr) return why_stopped_;
+  const NodeStatus status = node_->status();
+  // The node takes the pause of a split for a stall of its machine.
+  if (status.not_ready && status.not_ready->message.contains("max_machine_stall") && shared_.listener.is_paused(id()))
+    return Error{status.not_ready->code, fmt::format("the group {}", pause_of_split)};
+  if (status.not_ready || !status.check || status.check->outcome != CheckOutcome::differ) return status.not_ready;
+  return Error{ErrorCode::failed, fmt::format("the states differ at entry {}: verify this group to see where",
+                                              status.check->index.value())};
+}
+
+void HostedGroup::unpublish() {
+  if (std::exchange(is_published_, false)) shared_.listener.on_state_changed(*this);
+}
+
+bool HostedGroup::publish() {
+  const Raft* const raft = this->raft();
+  const bool is_asleep = raft != nullptr && raft->is_asleep();
+  ReplicaState now{raft == nullptr ? nobody : raft->leader(), leads(), is_asleep, problem()};
+  is_published_ = is_asleep && !now.problem;
+  const std::scoped_lock lock(mutex_);
+  published_ = std::move(now);
+  return is_published_;
+}
+
+ReplicaState HostedGroup::published() const {
+  const std::scoped_lock lock(mutex_);
+  return published_ ? *published_ : ReplicaState{.problem = not_started()};
+}
+
+// One founder campaigns as soon as it has met a majority. Groups take turns, which spreads the leaders.
+void HostedGroup::hurry_first_election() {
+  const Raft* const raft = this->raft();
+  if (raft == nullptr || !label_.is_founder() || raft->leader() != nobody) return;
+  const Hosts& founders = label_.origin.founders;
+  const bool is_first = raft->term() == std::max(Term(1), label_.birth.position.term) &&
+                        raft->log().last().index == std::max(Index(1), label_.birth.position.index);
+  if (is_first && founders[id().value() % founders.size()] == raft->options().id &&
+      node_->status().peers_met >= founders.size() / 2)
+    node_->expire(Timer::election);
+}
+
+// A new group is left to record the level that it was founded with. The node refuses while it has not heard from a member which
+// formats that one reads. The pause after each attempt lets such a group sleep.
+void HostedGroup::raise_format(std::uint32_t level) {
+  if (!leads()) return;
+  const Configurations& known = raft()->configurations();
+  const std::uint32_t current = known.current()->format_level;
+  if (current < format_with_directories || current >= level) return;
+  const Instant now = shared_.executor.now();
+  if (now < next_raise_ || known.current()->joint || raft()->commit() < known.current_index()) return;
+  next_raise_ = now + shared_.options.election_timeout;
+  node_->change_members({}, {.cluster = {.format_level = level}, .timeout = shared_.options.election_timeout}, {});
+}
+
+void HostedGroup::on_event(const Event& event) {
+  has_failed_ = has_failed_ || std::holds_alternative<NodeFailed>(event.what);
+  seems_to_lead_ = leads();
+  unpublish();
+  shared_.listener.on_event(*this, event.what);
+}
+
+}  // namespace keel::multi

@@ -1,0 +1,163 @@
+#pragma once
+
+#include <atomic>
+#include <map>
+#include <memory>
+#include <mutex>
+
+#include "client/consumer_hub.hpp"
+#include "client/service.hpp"
+#include "server/group/call_queue.hpp"
+#include "server/group/leader_work.hpp"
+#include "server/multi/bridged_stores.hpp"
+#include "server/multi/budgeted_log.hpp"
+#include "server/multi/split_machine.hpp"
+
+namespace keel::multi {
+
+// What other threads may know of a replica.
+struct ReplicaState {
+  NodeId leader = nobody;
+  bool leads = false;
+  bool is_asleep = false;
+  std::optional<Error> problem = {};
+};
+
+// One replica on a host: its machine, its part of the shared log, its node and its callers. It owns no thread, descriptor or file.
+// Lives on its loop's executor. Users' handles share it, so it outlives its node.
+class HostedGroup final : private Observer {
+ public:
+  static constexpr std::string_view pause_of_split =
+      "is paused until its split is saved and a majority of all hosts has recorded it";
+
+  // What a replica tells its loop.
+  class Listener : public SplitMachine::Nursery {
+   public:
+    virtual void on_started(HostedGroup& group) = 0;
+    // The published state may be out of date, until `publish` returns true.
+    virtual void on_state_changed(HostedGroup& group) = 0;
+    virtual void on_event(HostedGroup& group, const NodeEvent& event) = 0;
+    // Whether the group's machine waits for the host in a split.
+    [[nodiscard]] virtual bool is_paused(GroupId group) const = 0;
+    [[nodiscard]] virtual NodeOptions node_options() = 0;
+    [[nodiscard]] virtual std::uint64_t share_of_log() const = 0;
+  };
+  // What all replicas of a loop use. It must outlive them.
+  struct Shared {
+    Executor& executor;
+    const HostOptions& options;
+    ClusterId cluster;
+    Transport& transport;
+    Listener& listener;
+    Admission& admission;
+    Bridge& bridge;
+    LogGauge& gauge;
+    PeerSpace& peer_space;
+    const EventLog& log;
+  };
+
+  // From any thread.
+
+  // Tasks refer to the result, so its last owner destroys it on the executor.
+  static std::shared_ptr<HostedGroup> make(const Shared& shared, Label label, std::shared_ptr<GroupStores> stores);
+  ~HostedGroup() override = default;
+  HostedGroup(const HostedGroup&) = delete;
+  HostedGroup& operator=(const HostedGroup&) = delete;
+
+  [[nodiscard]] GroupId id() const { return label_.origin.group; }
+  [[nodiscard]] const Label& label() const { return label_; }
+  [[nodiscard]] const GroupInfo& info() const { return info_; }
+  [[nodiscard]] Executor& executor() const { return shared_.executor; }
+  // Starts the replica first, if its turn has not come yet. Errors: why it has not started, or has stopped.
+  [[nodiscard]] Result<CallQueue*> calls();
+  [[nodiscard]] Consumer follow(Index from, FollowOptions options);
+  // Use it on the executor, in tasks that are posted after this call. It is closed with the replica.
+  [[nodiscard]] std::shared_ptr<LeaderWork> leader_work();
+  // As of the last `publish`.
+  [[nodiscard]] ReplicaState published() const;
+  // As of its last event.
+  [[nodiscard]] bool seems_to_lead() const { return seems_to_lead_; }
+  // Where a query may run.
+  [[nodiscard]] SplitMachine& machine() const { return *machine_; }
+
+  // On the executor.
+
+  // Only the first call counts.
+  void start();
+  // Answers all calls. May be called from any callback, because it destroys nothing.
+  void stop(Error why);
+  // Afterwards, and not from a callback of this replica.
+  void release();
+  [[nodiscard]] bool is_waiting() const { return state_ == State::waiting; }
+  // Null unless it has started, and has not been stopped.
+  [[nodiscard]] Node* node() const { return state_ == State::running ? node_.get() : nullptr; }
+  // Null also if the node has failed.
+  [[nodiscard]] const Raft* raft() const { return node() == nullptr || has_failed_ ? nullptr : raft_; }
+  [[nodiscard]] bool leads() const { return raft() != nullptr && raft()->role() == RoleName::leader; }
+  [[nodiscard]] std::optional<Error> problem() const;
+  // Whether a second machine for this group cannot get at the state of the first.
+  [[nodiscard]] bool may_be_copied() const { return machine_ == nullptr || machine_->own().state_is_in_memory(); }
+  // Returns whether the state will stay as it is until the next Listener::on_state_changed.
+  bool publish();
+  // Call this when the replica has woken.
+  void unpublish();
+  // Shortens the first election of a new group. Call it now and then while the replica is awake.
+  void hurry_first_election();
+  // A leader raises its group to this format level. Call it now and then while the replica is awake.
+  void raise_format(std::uint32_t level);
+  // Lets the node find this damage, so that it gets a copy from a peer or saves its state again.
+  void repair(const shared::SharedLog::Loss& loss) const;
+  // A leader appends the entry for this split, unless it has done so. Errors: as NodeStatus::not_ready.
+  [[nodiscard]] Result<void> propose_split(const Origin& child);
+  // Only with a node.
+  [[nodiscard]] client::Service& service();
+
+ private:
+  enum class State : std::uint8_t { waiting, running, stopped };
+
+  HostedGroup(const Shared& shared, Label label, std::shared_ptr<GroupStores> stores)
+      : shared_(shared), label_(std::move(label)), stores_(std::move(stores)) {}
+  Result<void> make_machine();
+  Result<void> start_node();
+  [[nodiscard]] bool is_worth_a_snapshot(const SnapshotSituation& now);
+  [[nodiscard]] std::shared_ptr<client::ConsumerHub> make_consumers();
+  [[nodiscard]] EventMask wants() const override { return bit_of<RoleChanged>(); }
+  void on_event(const Event& event) override;
+
+  const Shared& shared_;
+  const Label label_;
+  const GroupInfo info_ = label_.origin.info();
+  std::atomic<State> state_ = State::waiting;
+  std::atomic<bool> seems_to_lead_ = false;
+  bool has_failed_ = false;
+  bool is_published_ = true;  // what `publish` has returned, unless the state has changed since
+  Instant next_raise_{};
+  Index proposed_split_;  // Origin::created, while the entry is on its way
+  Index saved_split_;     // the last split that has caused a snapshot
+  Error why_stopped_{};   // set before the state says so
+
+  mutable std::mutex mutex_;  // guards this group
+  std::optional<ReplicaState> published_;
+  std::shared_ptr<LeaderWork> leader_work_;  // null until it is needed
+
+  CallQueue calls_{shared_.executor, &shared_.admission};  // before the node, which holds calls
+  const std::shared_ptr<client::ConsumerHub> consumers_ = make_consumers();
+  std::unique_ptr<SplitMachine> machine_;
+  std::shared_ptr<GroupStores> stores_;
+  std::unique_ptr<BridgedLog> bridged_log_;  // both null if the stores are on this executor
+  std::unique_ptr<BridgedSnapshots> bridged_snapshots_;
+  std::optional<BudgetedLog> log_;
+  std::unique_ptr<client::Service> service_;  // null until a client comes
+  std::unique_ptr<Node> node_;
+  const Raft* raft_ = nullptr;  // the node's
+};
+
+using HostedGroups = std::map<GroupId, std::shared_ptr<HostedGroup>>;
+
+// Null if there is none.
+[[nodiscard]] inline HostedGroup* find_in(const HostedGroups& groups, GroupId id) {
+  const auto found = groups.find(id);
+  return found == groups.end() ? nullptr : found->second.get();
+}
+
+}  // namespace keel::multi

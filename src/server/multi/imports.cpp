@@ -1,0 +1,112 @@
+#include "server/multi/imports.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+namespace keel::multi {
+
+class Imports::Source final : public SnapshotSource {
+ public:
+  Source(net::Worker& worker, std::shared_ptr<ImportedState> state) : worker_(worker), state_(std::move(state)) {}
+
+  void read(std::size_t max_bytes, Completion<std::vector<std::byte>> done) override {
+    reading_ =
+        worker_.compute("pieces", [state = state_, max_bytes] { return state->read(max_bytes); }, std::move(done));
+  }
+
+ private:
+  net::Worker& worker_;
+  const std::shared_ptr<ImportedState> state_;
+  net::Worker::Ticket reading_;
+};
+
+void Imports::add(NewGroup group, std::filesystem::path path, const FencingOptions& fencing, Duration timeout,
+                  Completion<void> done) {
+  if (waiting_.size() >= Management::max_waiting)
+    return done(fail(ErrorCode::overloaded, "too many imports wait for their turn; try again later"));
+  const Instant deadline = executor_.now() + std::clamp<Duration>(timeout, Duration(), std::chrono::years(1));
+  waiting_.push_back({std::move(group), std::move(path), fencing, deadline, std::move(done)});
+  run();
+}
+
+void Imports::run() {
+  while (!waiting_.empty() && active_.size() < max_active && steward_.is_enrolled() && !is_stopped_) {
+    const auto job = waiting_.begin();
+    active_.splice(active_.end(), waiting_, job);
+    job->checking = worker_.compute(
+        "checks",
+        [path = job->path, sessions = options_.sessions, &is_stopped = is_stopped_] {
+          return ImportedState::open(path, sessions, is_stopped);
+        },
+        [this, job](const Result<std::shared_ptr<ImportedState>>& state) { checked(job, state); });
+  }
+  std::vector<Completion<void>> late;
+  waiting_.remove_if([&, now = executor_.now()](Job& job) {
+    if (now >= job.deadline) late.push_back(std::move(job.done));
+    return now >= job.deadline;
+  });
+  for (Completion<void>& done : late)
+    done(fail(ErrorCode::timed_out, "the import has not begun: others are in progress, or too few hosts are up"));
+}
+
+// A state of a higher format level could reach a host that cannot read it.
+Result<LogPosition> Imports::first_position(const LogBase& backup, const FencingOptions& fencing) const {
+  const std::uint32_t own = catalogue_.configurations().current()->format_level;
+  if (const std::uint32_t level = backup.configuration->format_level; level > own) {
+    return fail(
+        ErrorCode::wrong_version,
+        fmt::format(
+            "the backup has format level {0}, and this cluster {1}: run `keelctl settings format_level={0}` first",
+            level, own));
+  }
+  return fenced_position(backup.position, fencing);
+}
+
+// However long the check has taken, the catalogue gets a moment. Otherwise a large file could never be imported with the usual timeout.
+void Imports::checked(Jobs::iterator job, const Result<std::shared_ptr<ImportedState>>& state) {
+  Completion<void> done = std::exchange(job->done, nullptr);
+  const auto position = state ? first_position((*state)->base(), job->fencing) : std::unexpected(state.error());
+  if (!position) {
+    end(job);
+    return done(std::unexpected(position.error()));
+  }
+  const LogBase& base = (*state)->base();
+  management_.import_backup(
+      job->group, {*position, base.time, base.configuration->machine_version},
+      std::max(job->deadline - executor_.now(), options_.election_timeout),
+      [this, job, state = *state](const Listing* listing) { save(job, listing, state); }, std::move(done));
+}
+
+// A repetition may find the group born, or its first replica lost with this host's disk.
+void Imports::save(Jobs::iterator job, const Listing* listing, std::shared_ptr<ImportedState> state) {
+  if (listing == nullptr || !listing->is_unborn) return end(job);
+  const Origin origin = listing->origin;
+  if (listing->changed_at != Index()) {
+    management_.refuse(origin,
+                       {ErrorCode::conflict, "this host has lost its disk since the import began: import again"});
+    return end(job);
+  }
+  steward_.bear(origin, listing->birth, std::make_unique<Source>(worker_, std::move(state)),
+                [this, job, origin](const Result<void>& saved) {
+                  if (!saved) management_.refuse(origin, saved.error());
+                  end(job);
+                });
+}
+
+void Imports::end(Jobs::iterator job) {
+  if (is_stopped_) return;
+  active_.erase(job);
+  executor_.post([this] { run(); });
+}
+
+void Imports::stop() {
+  if (is_stopped_.exchange(true)) return;
+  active_.splice(active_.end(), waiting_);
+  for (Job& job : active_) {
+    job.checking.reset();
+    if (job.done) std::exchange(job.done, nullptr)(fail(ErrorCode::stopping, "this host is closed"));
+  }
+}
+
+}  // namespace keel::multi

@@ -1,0 +1,44 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+
+#include "server/multi/steward.hpp"
+
+namespace keel::multi {
+
+// Makes the backups with BackupOptions::whole_log, one at a time. Such a state may have entries that were never committed, so it must
+// not be among the replica's snapshots. It stays in memory until it was read. Lives on the host's executor.
+class LogBackups {
+ public:
+  // For a reader that has gone.
+  static constexpr Duration patience = std::chrono::seconds(30);
+
+  LogBackups(const HostOptions& options, shared::SharedLog& log, const Steward& steward, Loops& loops)
+      : options_(options), log_(log), steward_(steward), loops_(loops) {}
+
+  // `done` may run at once.
+  void save(GroupId group, Index last, Completion<BackupInfo> done);
+  [[nodiscard]] bool has(GroupId group, Index index) const;
+  // Of the backup that it has.
+  [[nodiscard]] std::vector<std::byte> read(std::uint64_t offset);
+  void stop();
+
+ private:
+  [[nodiscard]] Result<void> check(GroupId group) const;
+  void replay(GroupId group, LogCopy copy);
+  void end(Result<BackupInMemory> result);
+  void keep_for_a_while();
+  void forget();
+
+  const HostOptions& options_;
+  shared::SharedLog& log_;
+  const Steward& steward_;
+  Loops& loops_;
+  Completion<BackupInfo> done_;  // of the backup that is being made
+  std::unique_ptr<LogCopier> copier_;
+  BackupInMemory made_;  // without a state if there is none
+  TimerId expiry_;
+};
+
+}  // namespace keel::multi

@@ -1,0 +1,256 @@
+#include "server/multi/management.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+namespace keel::multi {
+namespace {
+
+std::unexpected<Error> host_is_closed() {
+  return fail(ErrorCode::stopping, "this host is closed; a change that it has begun may still be completed");
+}
+
+// A move that has replaced another has that one's source: the oldest replica that is leaving.
+NodeId source_of(const Request& move, const Listing* listing) {
+  if (listing == nullptr || !listing->is_moving()) return move.from;
+  const auto order = [&](const auto& holder) {
+    return std::pair(std::ranges::binary_search(listing->voters, holder.first), holder.second);
+  };
+  return std::ranges::min_element(listing->holders, {}, order)->first;
+}
+
+std::string why_unfinished(const Request& request, const Catalogue& catalogue) {
+  const std::string_view needs =
+      "the change goes on: it needs a majority of all hosts, and one of the group with working state machines";
+  if (request.kind == Request::Kind::import_backup) return fmt::format("{}. An import needs all its voters too", needs);
+  if (request.kind != Request::Kind::move) return std::string(needs);
+  return fmt::format(
+      "{0}. The new replica on host {1} must work and have disk space; to cancel, move the group from host {1} to host "
+      "{2}",
+      needs, request.to.value(), source_of(request, catalogue.find(request.group)).value());
+}
+
+}  // namespace
+
+Instant Management::deadline_after(Duration timeout) const {
+  return needs_.executor.now() + std::clamp<Duration>(timeout, Duration(), std::chrono::years(1));
+}
+
+Request Management::request_for(NewGroup group) const {
+  Hosts voters;
+  for (const std::uint64_t host : group.voters)
+    voters.emplace_back(host);
+  std::ranges::sort(voters);
+  group.data.resize(std::min(group.data.size(), 2 * Catalogue::max_data_bytes));  // the catalogue refuses it
+  return {.kind = Request::Kind::create,
+          .group = GroupId(group.id),
+          .voters = voters,
+          .data = std::move(group.data),
+          .number = needs_.options.max_groups};
+}
+
+void Management::create(NewGroup group, Duration timeout, Completion<void> done) {
+  Call call{request_for(std::move(group)), deadline_after(timeout), std::move(done)};
+  call.patience_ends = deadline_after(std::min<Duration>(timeout / 2, 4 * needs_.options.election_timeout));
+  if (is_stopped_ || !awaits_founders(call)) return check_and_submit(std::move(call));
+  if (postponed_.size() >= max_waiting)
+    return call.done(fail(ErrorCode::overloaded, "too many new groups wait for their hosts; try again later"));
+  postponed_.push_back(std::move(call));
+}
+
+// A host follows nothing until the catalogue has its log. One that seems down may just have been opened, and be about to join.
+bool Management::may_have_new_log(NodeId host, bool is_patient) const {
+  const Member* const member = needs_.catalogue_raft.configurations().current()->find(host);
+  if (member == nullptr || host == needs_.links.self() || !needs_.catalogue.state().logs.contains(host)) return false;
+  if (!needs_.links.is_up(host)) return is_patient || member->wanted_role != MemberRole::none;
+  return needs_.links.peers().at(host).last.followed == Index();
+}
+
+// When a host enrols a new log, all replicas that are listed for it count as lost. A group that was created just before could so
+// lose its majority, and never elect a leader.
+bool Management::awaits_founders(const Call& call) const {
+  if (!call.request || needs_.catalogue.find(call.request->group) != nullptr) return false;
+  const Hosts& founders = call.request->voters;
+  const bool is_patient = needs_.executor.now() < call.patience_ends;
+  const auto doubtful =
+      std::ranges::count_if(founders, [&](NodeId host) { return may_have_new_log(host, is_patient); });
+  return !needs_.steward.is_enrolled() || (doubtful > 0 && 2 * doubtful >= std::ssize(founders));
+}
+
+void Management::submit_postponed() {
+  for (Call& call : std::exchange(postponed_, {})) {
+    if (is_stopped_ || !awaits_founders(call)) {
+      check_and_submit(std::move(call));
+    } else if (needs_.executor.now() < call.deadline) {
+      postponed_.push_back(std::move(call));
+    } else {
+      call.done(fail(ErrorCode::timed_out,
+                     "the group was not created: this host or its voters are still starting or joining, for which "
+                     "the catalogue needs a majority of all hosts"));
+    }
+  }
+}
+
+void Management::import_backup(NewGroup group, const Birth& birth, Duration timeout, Listed listed,
+                               Completion<void> done) {
+  Request request = request_for(std::move(group));
+  request.kind = Request::Kind::import_backup;
+  request.from = NodeId(needs_.options.id);
+  request.birth = birth;
+  const auto tell = [waiting = std::make_shared<Listed>(std::move(listed))](const Listing* listing) {
+    if (*waiting) std::exchange(*waiting, nullptr)(listing);
+  };
+  auto end = [tell, done = std::move(done)](Result<void> result) mutable {
+    tell(nullptr);
+    done(std::move(result));
+  };
+  check_and_submit({request, deadline_after(timeout), std::move(end), tell});
+}
+
+void Management::refuse(const Origin& origin, const Error& why) {
+  submit({Catalogue::refusal(origin, why), deadline_after(std::chrono::minutes(1)), [](const Result<void>&) {}});
+}
+
+void Management::move(GroupId group, GroupMove move, Duration timeout, Completion<void> done) {
+  const Request request{.kind = Request::Kind::move, .group = group, .from = NodeId(move.from), .to = NodeId(move.to)};
+  check_and_submit({request, deadline_after(timeout), std::move(done)});
+}
+
+void Management::split(GroupId group, GroupSplit split, Duration timeout, Completion<void> done) {
+  Request request{.kind = Request::Kind::split,
+                  .group = GroupId(split.child),
+                  .parent = group,
+                  .data = std::move(split.data),
+                  .number = needs_.options.max_groups};
+  needs_.loops.ask<void>(
+      group, [](HostedGroup& parent, Completion<void> checked) { checked(parent.machine().check_splittable()); },
+      [this, call = Call{std::move(request), deadline_after(timeout), std::move(done)}](Result<void> able) mutable {
+        able ? check_and_submit(std::move(call)) : call.done(std::move(able));
+      });
+}
+
+void Management::remove(GroupId group, Duration timeout, Completion<void> done) {
+  submit({Request{.kind = Request::Kind::remove, .group = group}, deadline_after(timeout), std::move(done)});
+}
+
+void Management::drain(Duration timeout, Completion<void> done) {
+  is_draining_ = true;
+  needs_.loops.survey(false, [this, call = Call{std::nullopt, deadline_after(timeout), std::move(done)}]() mutable {
+    !is_stopped_&& needs_.loops.totals().is_drained ? call.done({}) : wait(std::move(call));
+  });
+}
+
+// A new group would replace a replica that the catalogue has lost. Only one that was created can be created again, and then stays.
+Result<void> Management::check(const Request& request) const {
+  const bool is_move = request.kind == Request::Kind::move;
+  for (const NodeId host : is_move ? Hosts{request.to} : request.voters) {
+    if (!needs_.catalogue_raft.cluster().is_member(host))
+      return fail(ErrorCode::invalid, fmt::format("there is no host {}: let it join the cluster first", host.value()));
+  }
+  const Label* const unknown = is_move ? nullptr : needs_.steward.find_unknown(request.group);
+  if (unknown == nullptr || (request.kind == Request::Kind::create && unknown->birth == Birth())) return {};
+  return fail(
+      ErrorCode::exists,
+      fmt::format("this host has a group {} that the catalogue does not know: choose a new id", request.group.value()));
+}
+
+// This copy of the catalogue may lag, so only a fresh one refuses a call.
+void Management::check_and_submit(Call call) {
+  if (check(call.request.value_or(Request()))) return submit(std::move(call));
+  const ReadOptions options{.timeout = call.deadline - needs_.executor.now()};
+  needs_.catalogue_calls.read(options, [this, call = std::move(call)](const Result<ReadPoint>& fresh) mutable {
+    if (!fresh) return call.done(std::unexpected(fresh.error()));
+    const Result<void> valid = check(call.request.value_or(Request()));
+    valid ? submit(std::move(call)) : call.done(valid);
+  });
+}
+
+void Management::submit(Call call) {
+  if (is_stopped_) return call.done(host_is_closed());
+  std::string command = encode_record(call.request.value_or(Request()));
+  const Duration left = call.deadline - needs_.executor.now();
+  needs_.catalogue_calls.submit(
+      std::move(command), left, [this, call = std::move(call)](const Result<Applied>& applied) mutable {
+        if (applied) {
+          const Result<void> result = Catalogue::result_in(applied->reply);
+          if (result && call.listed) call.listed(needs_.catalogue.find(call.request.value_or(Request()).group));
+          return result ? wait(std::move(call)) : call.done(result);
+        }
+        const ErrorCode code = applied.error().code;
+        if (is_stopped_ || code == ErrorCode::stopping) return call.done(host_is_closed());
+        if (needs_.executor.now() >= call.deadline)
+          return call.done(
+              fail(ErrorCode::timed_out, "the catalogue needs a majority of all hosts: " + applied.error().message));
+        if (code == ErrorCode::timed_out || code == ErrorCode::leadership_lost) return submit(std::move(call));
+        call.done(std::unexpected(applied.error()));
+      });
+}
+
+void Management::wait(Call call) {
+  if (is_stopped_) return call.done(host_is_closed());
+  if (waiting_.size() >= max_waiting)
+    return call.done(fail(ErrorCode::timed_out, "the change has begun, but too many callers wait for theirs"));
+  waiting_.push_back(std::move(call));
+}
+
+// Empty while the change goes on.
+std::optional<Result<void>> Management::outcome_of(const Request& request) const {
+  const Listing* const listing = needs_.catalogue.find(request.group);
+  if (request.kind == Request::Kind::create || request.kind == Request::Kind::remove) return Result<void>();
+  if (listing == nullptr) {
+    const auto& refusals = needs_.catalogue.state().refusals;
+    const auto refusal = refusals.find(request.group);
+    return std::unexpected(refusal == refusals.end() ? needs_.catalogue.why_missing(request.group)
+                                                     : refusal->second.error);
+  }
+  if (request.kind == Request::Kind::split) return listing->is_unborn ? std::nullopt : std::optional(Result<void>());
+  if (request.kind == Request::Kind::move && !std::ranges::binary_search(listing->voters, request.to))
+    return fail(ErrorCode::conflict,
+                fmt::format("another move of group {} has replaced this one", request.group.value()));
+  if (request.kind == Request::Kind::move && !listing->is_moving()) return Result<void>();
+  return listing->is_unborn || listing->changed_at != Index() ? std::nullopt : std::optional(Result<void>());
+}
+
+// The caller's next step may be on another host. But one that is up and does not follow must not hold up every call.
+std::optional<Result<void>> Management::result_of(Call& call) const {
+  const Instant now = needs_.executor.now();
+  if (!call.request) {
+    if (needs_.loops.totals().is_drained) return Result<void>();
+  } else if (call.finished_at == Index()) {
+    auto outcome = outcome_of(*call.request);
+    if (outcome && !*outcome) return outcome;
+    if (outcome) call.finished_at = needs_.catalogue.state().index;
+    call.patience_ends = now + 2 * needs_.options.election_timeout;
+  }
+  if (call.finished_at != Index() && needs_.steward.followed() >= call.finished_at) {
+    const auto lags = [&](const auto& peer) {
+      return peer.second.is_up && peer.second.last.followed < call.finished_at;
+    };
+    if (now >= call.patience_ends || std::ranges::none_of(needs_.links.peers(), lags)) return Result<void>();
+  }
+  if (now < call.deadline) return std::nullopt;
+  return fail(ErrorCode::timed_out, call.request ? why_unfinished(*call.request, needs_.catalogue)
+                                                 : "some groups have no other voter that can lead now");
+}
+
+void Management::run() {
+  submit_postponed();
+  std::vector<std::pair<Completion<void>, Result<void>>> answers;
+  waiting_.remove_if([&](Call& call) {
+    auto result = result_of(call);
+    if (result) answers.emplace_back(std::move(call.done), std::move(*result));
+    return result.has_value();
+  });
+  for (auto& [done, result] : answers)
+    done(std::move(result));
+}
+
+void Management::stop() {
+  is_stopped_ = true;
+  waiting_.splice(waiting_.end(), postponed_);
+  for (Call& call : std::exchange(waiting_, {}))
+    call.done(host_is_closed());
+}
+
+}  // namespace keel::multi

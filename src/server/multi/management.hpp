@@ -1,0 +1,71 @@
+#pragma once
+
+#include <list>
+
+#include "server/multi/steward.hpp"
+
+namespace keel::multi {
+
+// The calls of keel::Host that change the catalogue or wait for it. All on the host's executor.
+class Management {
+ public:
+  static constexpr std::size_t max_waiting = 1u << 16;
+
+  struct Needs {
+    Executor& executor;
+    const HostOptions& options;
+    const Catalogue& catalogue;
+    CallQueue& catalogue_calls;
+    const Raft& catalogue_raft;
+    const Steward& steward;
+    const HostLinks& links;
+    Loops& loops;
+  };
+  explicit Management(const Needs& needs) : needs_(needs) {}
+
+  void create(NewGroup group, Duration timeout, Completion<void> done);
+  void move(GroupId group, GroupMove move, Duration timeout, Completion<void> done);
+  void split(GroupId group, GroupSplit split, Duration timeout, Completion<void> done);
+  void remove(GroupId group, Duration timeout, Completion<void> done);
+  void drain(Duration timeout, Completion<void> done);
+  [[nodiscard]] bool is_draining() const { return is_draining_; }
+  // `listed` runs when the catalogue has the group, or before `done` gets an error. It gets null in that case.
+  using Listed = std::move_only_function<void(const Listing*)>;
+  void import_backup(NewGroup group, const Birth& birth, Duration timeout, Listed listed, Completion<void> done);
+  // Takes an import back, so that its caller gets this error.
+  void refuse(const Origin& origin, const Error& why);
+
+  // When the catalogue has changed, a beat has come, or time has passed.
+  void run();
+  void stop();
+
+ private:
+  struct Call {
+    std::optional<Request> request;  // none: a drain
+    Instant deadline;
+    Completion<void> done;
+    Listed listed = {};
+    Index finished_at = {};  // the catalogue's index when it first said so
+    Instant patience_ends{};
+  };
+
+  [[nodiscard]] Instant deadline_after(Duration timeout) const;
+  [[nodiscard]] Request request_for(NewGroup group) const;
+  [[nodiscard]] Result<void> check(const Request& request) const;
+  [[nodiscard]] bool may_have_new_log(NodeId host, bool is_patient) const;
+  [[nodiscard]] bool awaits_founders(const Call& call) const;
+  void submit_postponed();
+  void check_and_submit(Call call);
+  void submit(Call call);
+  void wait(Call call);
+  [[nodiscard]] std::optional<Result<void>> outcome_of(const Request& request) const;
+  [[nodiscard]] std::optional<Result<void>> result_of(Call& call) const;
+
+  const Needs needs_;
+  std::list<Call> postponed_;  // not submitted yet: see `awaits_founders`
+  std::list<Call> waiting_;
+  bool is_draining_ = false;
+  bool is_stopped_ = false;
+};
+
+}  // namespace keel::multi

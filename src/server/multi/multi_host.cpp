@@ -1,0 +1,329 @@
+#include "server/multi/multi_host.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "server/group/genesis.hpp"
+#include "stores/storage/catalogue_group.hpp"
+
+namespace keel::multi {
+namespace {
+
+// A group may always receive this much at a time, however much others have waiting for the disk.
+constexpr std::size_t least_append_bytes = 4u << 10;
+
+constexpr const char* torn_end_warning =
+    "the log of the groups ended in bytes of an unfinished write, which were removed. That is normal after a power "
+    "cut. "
+    "If the disk was damaged too, groups without another voter may have lost their last commands";
+
+bool may_have_lost_writes(const shared::SharedLog& log) {
+  return std::ranges::any_of(log.groups(), [](const auto& each) {
+    return each.second.entries().last != Index() && each.second.summary(each.first).has_doubt;
+  });
+}
+
+}  // namespace
+
+Result<void> MultiHost::check(const HostOptions& options) {
+  if (!options.make_machine)
+    return fail(ErrorCode::invalid, "make_machine is empty: a host needs it for each of its groups");
+  if (options.segment_bytes < 64u << 10 || options.segment_bytes > 1u << 30 || options.segment_bytes % 4096 != 0) {
+    return fail(ErrorCode::invalid, fmt::format("segment_bytes is {}; it must be 64 KiB to 1 GiB, a multiple of 4 KiB",
+                                                options.segment_bytes));
+  }
+  if (options.heartbeat_interval < std::chrono::milliseconds(1))
+    return fail(ErrorCode::invalid, "heartbeat_interval is too short; it must be 1 ms or more");
+  if (options.threads == 0 || options.threads > max_threads)
+    return fail(ErrorCode::invalid, fmt::format("threads is {}; it must be 1 to {}", options.threads, max_threads));
+  if (options.memory_bytes < Budget::least_bytes)
+    return fail(ErrorCode::invalid,
+                fmt::format("memory_bytes is {}; it must be 128 MiB or more", options.memory_bytes));
+  if (options.clients.answer)
+    return fail(ErrorCode::invalid, "clients.answer cannot tell the groups apart: set HostOptions::answer instead");
+  return {};
+}
+
+MultiHost::MultiHost(Platform& platform, HostOptions options, std::vector<Executor*> loops,
+                     std::function<void()> stopped)
+    : platform_(platform),
+      options_(std::move(options)),
+      executors_(loops.empty() ? std::vector{&executor_} : std::move(loops)),
+      stopped_(std::move(stopped)),
+      core_({.platform = platform,
+             .open_peers =
+                 [this](TcpOptions tcp) {
+                   const auto hub = std::make_shared<TcpHub>(platform_.network(), std::move(tcp));
+                   hub->attach_others(links_);
+                   hub_ = hub.get();
+                   return HostCore::Peers{hub, hub_};
+                 },
+             .stopped = [this] { on_core_stopped(); },
+             .group = catalogue_group,
+             .responder = &service_,
+             .groups = &routes_}) {}
+
+Result<void> MultiHost::open_catalogue() {
+  if (auto valid = check(options_); !valid) return valid;
+  if (auto whole = check_both_logs(platform_, options_.directory); !whole) return whole;
+  const auto tune = [](ReplicaSettings& settings) {
+    // A log always has its next file ready. With this reserve, that is enough to remove and move groups on a disk that is full.
+    settings.log.segment_bytes = 1u << 20;
+    settings.log.first_segment_bytes = 512u << 10;
+    settings.node.min_free_bytes = 64u << 10;
+    settings.node.snapshot_log_bytes = 4u << 20;
+    settings.node.raft.log_cache_bytes = 1u << 20;
+    settings.snapshots.reserve_bytes = 8u << 20;
+    settings.tcp.max_queued_messages = 1u << 20;
+  };
+  return core_.open({.cluster = options_.cluster,
+                     .id = options_.id,
+                     .members = options_.hosts,
+                     .directory = options_.directory,
+                     .join_through = options_.join_through,
+                     .listen = options_.listen,
+                     .election_timeout = options_.election_timeout,
+                     .heartbeat_interval = heartbeat_interval_of_groups(options_),
+                     .admin = options_.admin,
+                     .clients = options_.clients,
+                     .log = options_.log,
+                     .log_levels = options_.log_levels,
+                     .observer = &watch_,
+                     .tune = tune,
+                     .start = options_.start,
+                     .tls = options_.tls,
+                     .authorize = options_.authorize,
+                     .max_machine_stall = options_.max_machine_stall},
+                    catalogue_);
+}
+
+void MultiHost::open(Completion<void> done) {
+  if (auto opened = open_catalogue(); !opened) return done(std::move(opened));
+  const ClusterId cluster = core_.group().node().raft().genesis()->cluster_id();
+  const WriteAheadLogOptions log{.segment_bytes = options_.segment_bytes,
+                                 .salt_seed = platform_.random_number(),
+                                 .first_segment_bytes = std::min<std::uint64_t>(options_.segment_bytes, 1u << 20)};
+  const auto failed = [this](const Error& why) {
+    on_line(LogSubject::log, LogLevel::error,
+            "this host has stopped, because the log of its groups has failed: " + why.message);
+    stop();
+  };
+  log_ = std::make_shared<shared::SharedLog>(disk_.emplace(core_.disk(), std::string(prefix_of_shared_log)), executor_,
+                                             log, LogIdentity{cluster, GroupId(), NodeId(options_.id)}, failed);
+  log_->cache().allow_bytes(budget_.caches);
+  mark_ = std::make_unique<MarkKeeper>(core_.disk(), cluster, *log_, failed);
+  opened_ = std::move(done);
+  mark_->open_log(core_.group().node().status().directory, [this, cluster](Result<void> opened) {
+    report_damage();
+    if (opened && may_have_lost_writes(*log_)) on_line(LogSubject::log, LogLevel::warn, torn_end_warning);
+    if (opened) opened = start(cluster);
+    if (!opened) opened = std::unexpected(of_shared_log(opened.error(), options_.directory));
+    if (opened_) std::exchange(opened_, nullptr)(std::move(opened));
+  });
+}
+
+Result<void> MultiHost::start(ClusterId cluster) {
+  // NOLINTNEXTLINE(modernize-make-unique): it cannot pass braces on
+  parts_.reset(new HostParts{platform_,
+                             {options_, cluster, links_, *this, admission_, log_->gauge(), format_},
+                             executors_,
+                             catalogue_,
+                             core_.group(),
+                             *log_,
+                             [this] { follow_soon(); }});
+  if (auto opened = parts_->steward.open(); !opened) return opened;
+  links_.start(*hub_, NodeId(options_.id), cluster, core_.group().node().status().directory, platform_.random_number());
+  service_.serve(parts_.get());
+  routes_.serve(parts_.get());
+  is_running_ = true;
+  next_tick_ = executor_.at(executor_.now(), [this] { tick(); });
+  return {};
+}
+
+void MultiHost::tick() {
+  next_tick_ = executor_.at(executor_.now() + options_.heartbeat_interval, [this] { tick(); });
+  links_.tick(core_.group().node().raft().configurations().current()->members, options_.election_timeout);
+  log_->look_at_space();
+  watch_space();
+  report_damage();
+  mark_->tick(parts_->steward.log_id());
+  parts_->disk_watch.tick();
+  const bool is_stalled = parts_->disk_watch.is_stalled();
+  if (!std::exchange(was_disk_stalled_, is_stalled) && is_stalled)
+    on_line(LogSubject::log, LogLevel::warn, "the disk is not responding: handing over all leaderships");
+  parts_->loops.tick(parts_->management.is_draining() || is_stalled);
+  if (parts_->management.is_draining()) hand_over_catalogue();
+  beat();
+  follow_soon();
+}
+
+// Votes and Raft's own entries are never refused, and a write that finds no space stops the host. So its groups are cut off before
+// that, as by a partition, in which they write nothing. The catalogue goes on, and can take groups away.
+void MultiHost::watch_space() {
+  const bool is_exhausted = log_->spare_bytes() == 0;
+  if (is_exhausted && !links_.is_cut_off())
+    on_line(LogSubject::log, LogLevel::error, HostParts::no_space_error().message);
+  links_.set_cut_off(is_exhausted);
+  is_nearly_full_ = log_->stats().free_bytes < budget_.incoming + options_.segment_bytes;
+}
+
+void MultiHost::report_damage() {
+  for (const std::string& line : log_->take_restored())
+    on_line(LogSubject::log, LogLevel::warn, fmt::format("{}{}; check the disk", prefix_of_shared_log, line));
+  if (!is_running_) return;
+  for (const shared::SharedLog::Loss& loss : log_->take_losses()) {
+    parts_->loops.tell(loss.group, [loss](GroupLoop& loop) {
+      if (HostedGroup* const group = loop.find_started(loss.group)) group->repair(loss);
+    });
+  }
+}
+
+// A host with a lower priority would hand it back.
+void MultiHost::hand_over_catalogue() {
+  Node& node = core_.group().node();
+  const auto* leader = std::get_if<Leader>(&node.raft().role_state());
+  if (leader == nullptr || leader->transfer || is_closing_) return;
+  for (const Progress& peer : leader->peers) {
+    const auto host = links_.peers().find(peer.id);
+    if (host == links_.peers().end() || !host->second.is_up || host->second.last.is_draining || host->second.rank < 0)
+      continue;
+    if (node.raft().cluster().can_lead(peer.id) && peer.is_fit && peer.match >= node.raft().commit())
+      return node.transfer_leadership(peer.id, {});
+  }
+}
+
+Capacity MultiHost::capacity() const {
+  const std::uint64_t reserve = shared::SpaceBudget::min_free_bytes(options_.segment_bytes);
+  const std::uint64_t free = log_->stats().free_bytes;
+  if (free < reserve) return free < SharedSpace::kept_by_deletions(reserve) ? Capacity::none : Capacity::only_deletions;
+  return parts_->loops.totals().is_busy ? Capacity::only_commands : Capacity::all;
+}
+
+void MultiHost::beat() {
+  beaten_capacity_ = capacity();
+  beaten_followed_ = parts_->steward.followed();
+  links_.beat({.leads = Beat::leads_with(beaten_capacity_, parts_->loops.leads()),
+               .followed = beaten_followed_,
+               .is_draining = is_draining()},
+              log_->gauge().free_bytes());
+}
+
+// Not from inside a callback of a node, which the steward may destroy.
+void MultiHost::follow_soon() {
+  if (!is_running_ || std::exchange(is_posted_, true)) return;
+  executor_.post([this] {
+    is_posted_ = false;
+    if (is_running_) stop_if_catalogue_differs();
+    if (is_running_) format_.follow(core_.group().node().raft());
+    if (is_running_) parts_->steward.run();
+    if (is_running_) parts_->driver.run();
+    if (is_running_ && parts_->steward.followed() != beaten_followed_) beat();
+    if (is_running_) parts_->imports.run();
+    if (is_running_) parts_->management.run();
+  });
+}
+
+void MultiHost::stop_if_catalogue_differs() {
+  const Result<void> same = parts_->steward.is_log_replaced()
+                                ? std::unexpected(of_shared_log(from_another_directory(), options_.directory))
+                                : check_sessions(catalogue_.state().sessions, options_);
+  if (same) return;
+  on_line(LogSubject::membership, LogLevel::error, "this host has stopped, because " + same.error().message);
+  stop();
+}
+
+// For its leader, a dropped append is lost on the way.
+void MultiHost::on_group_message(PeerMessage&& message) {
+  if (is_nearly_full_) {
+    watch_space();
+    if (capacity() > beaten_capacity_) beat();
+  }
+  const bool must_wait = log_->waiting_bytes() > budget_.incoming && std::holds_alternative<Message>(message.body) &&
+                         weight_of(message) > least_append_bytes;
+  if (!must_wait) parts_->loops.deliver(std::move(message));
+}
+
+void MultiHost::on_notes(NodeId host, const Beat& beat) {
+  parts_->loops.deliver_notes(host, beat);
+  if (const Capacity now = beat.capacity(); now != links_.peers().at(host).last.capacity())
+    parts_->loops.tell_all([host, now](GroupLoop& loop) { loop.on_capacity(host, now); });
+  if (links_.peers().at(host).last.followed != beat.followed) follow_soon();
+}
+
+void MultiHost::on_dropped_queue(NodeId host, GroupId group) {
+  parts_->loops.tell(group, [host, group](GroupLoop& loop) { loop.on_dropped_queue(host, group); });
+}
+
+void MultiHost::tell_loops(void (GroupLoop::*news)(NodeId), NodeId host) {
+  parts_->loops.tell_all([news, host](GroupLoop& loop) { (loop.*news)(host); });
+}
+
+void MultiHost::before_split(const Origin& child, Completion<SplitOutcome> done) {
+  if (is_running_) parts_->steward.ask_to_split(child, std::move(done));
+}
+
+void MultiHost::on_split(AppliedSplit split, Completion<SplitOutcome> done) {
+  if (is_running_) parts_->steward.deliver(std::move(split), std::move(done));
+}
+
+void MultiHost::on_line(LogSubject subject, LogLevel level, const std::string& line) {
+  core_.log().write(subject, level, line);
+}
+
+Result<std::shared_ptr<HostedGroup>> MultiHost::group(GroupId id) const {
+  if (!is_running_) return fail(ErrorCode::stopping, "this host is closed, or has failed: see its log");
+  if (auto found = parts_->steward.find(id)) return found;
+  return fail(ErrorCode::not_found,
+              fmt::format("host {} has no replica of group {}: it was not created, was removed, or "
+                          "is on other hosts",
+                          options_.id, id.value()));
+}
+
+void MultiHost::CatalogueWatch::on_event(const Event& event) {
+  const auto* failed = std::get_if<NodeFailed>(&event.what);
+  if (failed == nullptr) return;
+  if (host_.opened_) std::exchange(host_.opened_, nullptr)(std::unexpected(failed->error));
+  host_.stop();
+}
+
+// With no other host up, nobody could take over.
+void MultiHost::close() {
+  if (std::exchange(is_closing_, true)) return;
+  const auto takes_over = [](const auto& peer) { return peer.second.is_up && !peer.second.last.is_draining; };
+  if (!is_running_ || std::ranges::none_of(links_.peers(), takes_over)) return core_.close({});
+  parts_->management.drain(2 * options_.election_timeout, [this](const Result<void>&) { core_.close({}); });
+  if (!is_running_) return;
+  executor_.cancel(next_tick_);
+  tick();
+}
+
+void MultiHost::stop() {
+  is_running_ = false;
+  executor_.cancel(std::exchange(next_tick_, TimerId()));
+  service_.serve(nullptr);
+  routes_.serve(nullptr);
+  if (parts_ != nullptr) {
+    parts_->imports.stop();
+    parts_->log_backups.stop();
+    parts_->steward.stop();
+    parts_->management.stop();
+    parts_->loops.stop();
+  }
+  links_.stop();
+  if (log_ != nullptr) log_->close();
+  core_.stop();
+}
+
+void MultiHost::on_core_stopped() {
+  stop();
+  if (stopped_) stopped_();
+}
+
+void MultiHost::release(Task then) {
+  if (parts_ == nullptr) return then ? then() : void();
+  parts_->steward.release();
+  parts_->loops.release(std::move(then));
+}
+
+}  // namespace keel::multi

@@ -1,0 +1,122 @@
+#pragma once
+
+#include <atomic>
+#include <memory>
+#include <optional>
+
+#include "server/multi/both_logs.hpp"
+#include "server/multi/budget.hpp"
+#include "server/multi/group_routes.hpp"
+#include "server/multi/group_service.hpp"
+#include "server/process/host_core.hpp"
+#include "stores/storage/disk/prefixed_disk.hpp"
+
+namespace keel::multi {
+
+// A whole keel::Host but for the threads, on any platform. Its catalogue is a replica like any other, whose directory, connections, TLS
+// and ports all groups share. Lives on the platform's executor. The tasks of all its executors must be destroyed after `release` and
+// before this object.
+class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
+ public:
+  static constexpr std::size_t max_threads = 256;
+  // Of all groups together.
+  static constexpr std::size_t max_calls = 4 * Admission::max_calls;
+
+  // Error: `invalid`.
+  [[nodiscard]] static Result<void> check(const HostOptions& options);
+
+  // `loops` run the groups: one for each of HostOptions::threads, or none if the platform's executor does that too. `stopped` is called
+  // once, when the host has stopped.
+  MultiHost(Platform& platform, HostOptions options, std::vector<Executor*> loops = {},
+            std::function<void()> stopped = {});
+  ~MultiHost() override = default;
+  MultiHost(const MultiHost&) = delete;
+  MultiHost& operator=(const MultiHost&) = delete;
+
+  // Blocks like HostCore::open, and then reads the shared log on the executor. `done` may run at once. After an error, call `stop`.
+  void open(Completion<void> done);
+  // Hands over the leaderships, and stops.
+  void close();
+  // At once, though groups on other loops hear of it later. May be called from any callback, because it destroys nothing.
+  void stop();
+  // Destroys the machines, and then runs `then`, perhaps at once. After `stop`, and not from a callback.
+  void release(Task then = {});
+
+  [[nodiscard]] bool is_running() const { return is_running_; }
+  // Only once it has run.
+  [[nodiscard]] HostParts& parts() { return *parts_; }
+  [[nodiscard]] const EventLog& log() { return core_.log(); }
+  [[nodiscard]] HostCore& core() { return core_; }
+  // From any thread. Errors: `not_found`, `stopping`.
+  [[nodiscard]] Result<std::shared_ptr<HostedGroup>> group(GroupId id) const;
+
+ private:
+  [[nodiscard]] Result<void> open_catalogue();
+  [[nodiscard]] Result<void> start(ClusterId cluster);
+  void on_core_stopped();
+  void tick();
+  void watch_space();
+  void report_damage();
+  [[nodiscard]] Capacity capacity() const;
+  void hand_over_catalogue();
+  void follow_soon();
+  void stop_if_catalogue_differs();
+  void beat();
+  [[nodiscard]] bool is_draining() const { return parts_->management.is_draining() || parts_->stall(); }
+
+  void on_group_message(PeerMessage&& message) override;
+  void on_notes(NodeId host, const Beat& beat) override;
+  void on_lost_messages(NodeId host) override { tell_loops(&GroupLoop::on_lost_messages, host); }
+  void on_dropped_queue(NodeId host, GroupId group) override;
+  void on_host_gone(NodeId host) override { tell_loops(&GroupLoop::on_host_gone, host); }
+  void on_host_back(NodeId host) override { tell_loops(&GroupLoop::on_host_back, host); }
+  void on_lapse(NodeId host) override { tell_loops(&GroupLoop::on_lapse, host); }
+  void tell_loops(void (GroupLoop::*news)(NodeId), NodeId host);
+
+  void before_split(const Origin& child, Completion<SplitOutcome> done) override;
+  void on_split(AppliedSplit split, Completion<SplitOutcome> done) override;
+  void on_room_for_starts() override { follow_soon(); }
+  void on_line(LogSubject subject, LogLevel level, const std::string& line) override;
+
+  // Stops the host when the catalogue's replica fails: its directory may be an old copy, or its disk broken.
+  class CatalogueWatch final : public Observer {
+   public:
+    explicit CatalogueWatch(MultiHost& host) : host_(host) {}
+    [[nodiscard]] EventMask wants() const override { return 0; }
+    void on_event(const Event& event) override;
+
+   private:
+    MultiHost& host_;
+  };
+
+  Platform& platform_;
+  Executor& executor_ = platform_.executor();
+  const HostOptions options_;
+  const Budget budget_{options_.memory_bytes};
+  std::vector<Executor*> executors_;  // of the loops
+  const std::function<void()> stopped_;
+  Catalogue catalogue_{[this] { follow_soon(); }};
+  CatalogueWatch watch_{*this};
+  HostLinks links_{executor_, *this, budget_.outgoing};
+  GroupService service_;
+  GroupRoutes routes_;
+  TcpHub* hub_ = nullptr;  // the core owns it
+  HostCore core_;
+  std::optional<PrefixedDisk> disk_;
+  std::shared_ptr<shared::SharedLog> log_;
+  std::unique_ptr<MarkKeeper> mark_;
+  HostsFormat format_;
+  Admission admission_{max_calls, budget_.calls};
+  std::unique_ptr<HostParts> parts_;
+  Completion<void> opened_;  // set while the shared log is read
+  TimerId next_tick_;
+  Index beaten_followed_;
+  Capacity beaten_capacity_ = Capacity::all;
+  bool is_nearly_full_ = false;  // at the last tick: the space may be gone before the next one
+  std::atomic<bool> is_running_ = false;
+  bool is_posted_ = false;
+  bool is_closing_ = false;
+  bool was_disk_stalled_ = false;
+};
+
+}  // namespace keel::multi

@@ -1,0 +1,86 @@
+#include "server/multi/space_reclaimer.hpp"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+namespace keel::multi {
+namespace {
+
+bool is_much_smaller(std::uint64_t bytes, std::uint64_t before) { return bytes <= before - (before / 4); }
+
+// A snapshot that somebody is reading stays beside the last two.
+std::uint64_t largest_of(const std::vector<SnapshotInfo>& stored) {
+  return stored.empty() ? 0 : std::ranges::max_element(stored, {}, &SnapshotInfo::bytes)->bytes;
+}
+
+Duration time_to_write(std::uint64_t bytes) {
+  return std::chrono::microseconds(static_cast<std::int64_t>(bytes) * 1'000'000 / SpaceReclaimer::bytes_per_second);
+}
+
+}  // namespace
+
+// One snapshot per tick, because a state machine may block the loop while it saves.
+void SpaceReclaimer::tick(std::uint64_t small_bytes, bool is_nearly_full) {
+  for (std::size_t looks = std::min(groups_.size(), looks_per_tick); looks > 0; --looks) {
+    auto next = groups_.upper_bound(looked_until_);
+    if (next == groups_.end()) next = groups_.begin();
+    looked_until_ = next->first;
+    if (is_due(*next->second, small_bytes, is_nearly_full)) return reclaim(*next->second);
+  }
+}
+
+bool SpaceReclaimer::is_due(const HostedGroup& group, std::uint64_t small_bytes, bool is_nearly_full) {
+  if (group.raft() == nullptr) return false;
+  const std::vector<SnapshotInfo> stored = group.node()->snapshots();
+  // A snapshot that was kept for a reader holds the log after it, and goes only when another is saved.
+  const bool has_extra = stored.size() > 2;
+  if (largest_of(stored) <= small_bytes && !has_extra) {
+    remove(group.id());
+    return false;
+  }
+  const Index newest = stored.back().base.position.index;
+  // A node drops what its newest snapshot has replaced when it finds the disk full, but looks only when it has a turn.
+  if (is_nearly_full && (stored.size() > 1 || group.raft()->log().base().index < newest))
+    group.node()->read_snapshot(newest, stored.back().bytes, 1, {});
+  const Index deletion = group.machine().shrunk_at();
+  const bool has_shrunk = has_extra || deletion > newest || is_much_smaller(stored.back().bytes, largest_of(stored));
+  const Instant now = executor_.now();
+  Wait& wait = waits_[group.id()];
+  // A group that keeps taking regular snapshots needs none by age.
+  const bool has_saved = std::exchange(wait.newest, newest) != newest;
+  if (has_saved || (!has_shrunk && group.machine().changed_at() <= newest)) wait.since = now;
+
+  const bool is_urgent = is_nearly_full && deletion > newest;
+  if (is_urgent && deletion != wait.tried_deletion) wait.doublings_after_deletion = 0;
+  int& doublings = has_shrunk ? wait.doublings_after_deletion : wait.doublings_after_change;
+  if (now < wait.since + (has_shrunk ? wait_after_deletion : wait_after_change) * (1 << doublings)) return false;
+  if (paid_at_ > now + burst && !is_urgent) return false;
+  wait.since = now;
+  wait.tried_deletion = deletion;
+  doublings = std::min(doublings + 1, max_doublings);
+  return true;
+}
+
+// A node keeps its last two snapshots, so a large one goes only with the second small one. That needs a further entry, which an idle
+// group gets from a check of its states.
+void SpaceReclaimer::reclaim(const HostedGroup& group) {
+  Node& node = *group.node();
+  const std::vector<SnapshotInfo> stored = node.snapshots();
+  const std::uint64_t expected = stored.back().bytes;
+  paid_at_ = std::max(paid_at_, executor_.now()) + time_to_write(expected);
+  const auto saved = [this, &group, expected, largest = largest_of(stored),
+                      before = stored.back().base.position.index](const Result<Index>& index) {
+    if (!index || *index == before || group.node() == nullptr) return;
+    const std::uint64_t bytes = group.node()->status().snapshot_bytes;
+    paid_at_ += time_to_write(bytes) - time_to_write(expected);
+    if (is_much_smaller(bytes, expected) || is_much_smaller(largest_of(group.node()->snapshots()), largest))
+      remove(group.id());
+  };
+  if (group.raft()->last_applied() > stored.back().base.position.index) return node.take_snapshot(saved);
+  node.verify(wait_after_deletion, [&group, saved](const Result<StateCheck>&) {
+    if (group.node() != nullptr) group.node()->take_snapshot(saved);
+  });
+}
+
+}  // namespace keel::multi

@@ -1,0 +1,249 @@
+// `split` is in a base class of its own, because in StateMachine it would hide a program's own function of that common
+// name.
+#include "server/multi/split_machine.hpp"
+
+#include <algorithm>
+
+#include "core/raft/bytes.hpp"
+#include "node/state/call_machine.hpp"
+#include "runtime/machine/has_sessions.hpp"
+#include "runtime/port/snapshot_beginning.hpp"
+#include "server/group/stall_watch.hpp"
+#include "server/multi/checkpoint_machine.hpp"
+
+namespace keel::multi {
+namespace {
+
+using SnapshotPiece = std::vector<std::byte>;
+
+std::unique_ptr<SnapshotSource> with_split_head(Index last_split, std::unique_ptr<SnapshotSource> rest) {
+  SnapshotPiece head;
+  ByteWriter(head).put(last_split);
+  return prepend(std::move(head), std::move(rest));
+}
+
+}  // namespace
+
+// Below the sessions, it passes the child's state off as a snapshot. So the child gets their table too.
+class ChildOrSelf final : public ForwardingMachine {
+ public:
+  using ForwardingMachine::ForwardingMachine;
+
+  void hand_in(std::unique_ptr<SnapshotSource> child) { child_ = std::move(child); }
+  [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
+  Result<std::unique_ptr<SnapshotSource>> snapshot() override {
+    if (child_ != nullptr) return std::move(child_);
+    return inner().snapshot();
+  }
+
+ private:
+  std::unique_ptr<SnapshotSource> child_;
+};
+
+struct SplitMachine::Stack {
+  Stack(std::unique_ptr<StateMachine> machine, const Executor& executor, const EventLog& log, GroupId group)
+      : own(std::move(machine)), watch(*own, executor, log, group) {}
+
+  std::unique_ptr<StateMachine> own;
+  StallWatch watch;
+  CheckpointMachine checkpoints{watch};
+  ChildOrSelf source{checkpoints};
+  std::optional<SessionMachine> sessions = {};
+
+  StateMachine& top() { return sessions ? static_cast<StateMachine&>(*sessions) : source; }
+};
+
+struct SplitMachine::Batch {
+  std::span<Command> left;
+  Index up_to;
+  Completion<Replies> done;
+  Replies replies = {};
+};
+
+Result<std::unique_ptr<SplitMachine>> SplitMachine::make(const HostOptions& options, const GroupInfo& info,
+                                                         Nursery& nursery, const Executor& executor,
+                                                         const EventLog& log) {
+  std::unique_ptr<StateMachine> own;
+  try {
+    own = options.make_machine(info);
+  } catch (const std::exception& thrown) {
+    return fail(ErrorCode::failed, std::string("make_machine threw: ") + thrown.what());
+  } catch (...) {
+    return fail(ErrorCode::failed, "make_machine threw an unknown exception");
+  }
+  if (own == nullptr) return fail(ErrorCode::invalid, "make_machine has returned null");
+  if (own->durable_part() != nullptr)
+    return fail(ErrorCode::unsupported, "a group's state machine cannot be a DurableMachine, such as a database store");
+  auto stack = std::make_unique<Stack>(std::move(own), executor, log, GroupId(info.id));
+  stack->watch.start([&options] { return StallWatch::Timeouts{options.heartbeat_interval, options.election_timeout}; });
+  if (options.sessions) stack->sessions.emplace(stack->source, *options.sessions);
+  return std::unique_ptr<SplitMachine>(new SplitMachine(std::move(stack), GroupId(info.id), nursery));
+}
+
+SplitMachine::SplitMachine(std::unique_ptr<Stack> stack, GroupId group, Nursery& nursery)
+    : ForwardingMachine(stack->top()), stack_(std::move(stack)), group_(group), nursery_(nursery) {}
+
+SplitMachine::~SplitMachine() = default;
+
+const StateMachine& SplitMachine::own() const { return *stack_->own; }
+
+Result<void> SplitMachine::check_splittable() const {
+  if (dynamic_cast<const Splittable*>(&own()) == nullptr)
+    return fail(ErrorCode::unsupported,
+                "the group's state machine cannot be split: derive it from keel::Splittable too");
+  if (!own().state_is_in_memory() || own().wants_appended() || has_sessions(own())) {
+    return fail(ErrorCode::unsupported,
+                "only a state machine in memory can be split, without speculation or a SessionMachine of "
+                "its own (use HostOptions::sessions)");
+  }
+  return {};
+}
+
+void SplitMachine::apply(std::span<Command> commands, Index up_to, Completion<Replies> done) {
+  note_changes(commands);
+  if (std::ranges::find(commands, EntryKind::split, &Command::kind) == commands.end())
+    return inner().apply(commands, up_to, std::move(done));
+  go_on(std::make_shared<Batch>(Batch{commands, up_to, std::move(done)}));
+}
+
+void SplitMachine::note_changes(std::span<const Command> commands) {
+  if (commands.empty()) return;
+  changed_at_ = commands.back().index;
+  const auto frees = [this](const Command& each) {
+    return each.kind == EntryKind::command && own().frees_space(each.bytes);
+  };
+  if (call_machine<bool>([&] { return std::ranges::any_of(commands, frees); }).value_or(false))
+    shrunk_at_ = changed_at_;
+}
+
+// A completion may run outside the node's call, which would catch what the machine throws.
+template <class Call>
+void SplitMachine::guarded(const std::shared_ptr<Batch>& batch, Call call) {
+  const auto called = call_machine<void>([&] { return call(), Result<void>(); });
+  if (!called) end_part(batch, std::unexpected(called.error()));
+}
+
+void SplitMachine::go_on(const std::shared_ptr<Batch>& batch) {
+  if (batch->left.empty()) return std::exchange(batch->done, nullptr)(std::move(batch->replies));
+  const auto end = std::ranges::find(batch->left, EntryKind::split, &Command::kind);
+  const std::span<Command> part(batch->left.begin(), end == batch->left.begin() ? end + 1 : end);
+  batch->left = batch->left.subspan(part.size());
+  guarded(batch, [&] {
+    if (part.front().kind == EntryKind::split) return split(batch, part.front());
+    inner().apply(part, batch->left.empty() ? batch->up_to : batch->left.front().index.previous(),
+                  [this, batch](Result<Replies> replies) { end_part(batch, std::move(replies)); });
+  });
+}
+
+void SplitMachine::end_part(const std::shared_ptr<Batch>& batch, Result<Replies> replies) {
+  if (!batch->done) return;
+  if (!replies) {
+    std::exchange(batch->done, nullptr)(std::move(replies));
+    for (HeldQuery& held : std::exchange(held_queries_, {}))
+      held.then();
+    return;
+  }
+  std::ranges::move(*replies, std::back_inserter(batch->replies));
+  go_on(batch);
+}
+
+void SplitMachine::split(const std::shared_ptr<Batch>& batch, const Command& command) {
+  const auto child = decode_record<Origin>(command.bytes);
+  if (!child) return end_part(batch, std::unexpected(child.error()));
+  if (child->created <= last_split_) return end_part(batch, Replies(1));
+  last_split_ = child->created;
+  inner().use_format_level(command.format_level);
+  const Birth birth{{command.term, command.index}, command.time(), command.version};
+  const auto call = [this, batch, origin = *child, birth] {
+    guarded(batch, [&] { call_split(batch, origin, birth); });
+  };
+  nursery_.ask_to_split(group_, *child, [this, batch, call, index = command.index](const Result<SplitOutcome>& known) {
+    if (known == SplitOutcome::refused) return resume_after(batch, index);
+    known == SplitOutcome::open ? stack_->checkpoints.take_checkpoint(call) : call();
+  });
+}
+
+// A machine that throws has refused too, but may have changed its state. Below format level 3 it fails instead, because one refusal
+// would delete a child that hosts of version 0.3 may be serving.
+void SplitMachine::call_split(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth) {
+  using State = Result<std::unique_ptr<SnapshotSource>>;
+  is_splitting_ = true;
+  Attempt attempt{.index = birth.position.index};
+  State state = call_machine<std::unique_ptr<SnapshotSource>>([&]() -> State {
+    if (auto able = check_splittable(); !able) return std::unexpected(able.error());
+    State made = dynamic_cast<Splittable&>(*stack_->own).split(child.info());
+    if (made && *made == nullptr)
+      return fail(ErrorCode::failed, "the state machine has returned no state from `split`");
+    attempt.is_unchanged = !made;
+    return made;
+  });
+  if (state) {
+    stack_->source.hand_in(std::move(*state));
+    state = with_split_head(Index(), inner().snapshot().value());
+  } else {
+    attempt.result = std::unexpected(state.error());
+    if (!attempt.is_unchanged && !nursery_.counts_refusals()) return end_part(batch, std::unexpected(state.error()));
+  }
+  nursery_.deliver(group_, child, birth, std::move(state), [this, batch, attempt](const Result<SplitOutcome>& outcome) {
+    if (!outcome) return end_part(batch, std::unexpected(outcome.error()));
+    guarded(batch, [&] { end_split(batch, attempt, *outcome); });
+  });
+}
+
+void SplitMachine::end_split(const std::shared_ptr<Batch>& batch, const Attempt& own, SplitOutcome outcome) {
+  const auto differ = [this, batch](const std::string& why) {
+    end_part(batch, fail(ErrorCode::failed, why + "; correct the cause and restart this host, or move the replica"));
+  };
+  if (!own.is_unchanged && outcome == SplitOutcome::refused) {
+    return stack_->checkpoints.roll_back(
+        own.index.previous(), [this, batch, differ, index = own.index](const Result<void>& restored) {
+          restored ? resume_after(batch, index)
+                   : differ("cannot undo a split that was refused: " + restored.error().message);
+        });
+  }
+  stack_->checkpoints.drop_checkpoint();
+  if (!own.result && (outcome == SplitOutcome::made || !own.is_unchanged))
+    return differ("refused a split that the other replicas have made: " + own.result.error().message);
+  if (own.result) shrunk_at_ = own.index;
+  resume_after(batch, own.index);
+}
+
+// A query may stop the node.
+void SplitMachine::resume_after(const std::shared_ptr<Batch>& batch, Index split) {
+  split_at_ = split;
+  is_splitting_ = false;
+  for (HeldQuery& held : std::exchange(held_queries_, {})) {
+    held.point.applied = std::max(held.point.applied, split);
+    if (!is_stopped_) inner().run_read_query(held.point, std::move(held.query), std::move(held.then));
+  }
+  if (!is_stopped_) end_part(batch, Replies(1));
+}
+
+void SplitMachine::run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) {
+  if (!is_splitting_) return inner().run_read_query(point, std::move(query), std::move(then));
+  held_queries_.push_back({point, std::move(query), std::move(then)});
+}
+
+void SplitMachine::use_node_executor(Executor* executor) {
+  is_stopped_ = executor == nullptr;
+  inner().use_node_executor(executor);
+  if (is_stopped_) (void)std::exchange(held_queries_, {});
+}
+
+Result<std::unique_ptr<SnapshotSource>> SplitMachine::snapshot() {
+  auto state = inner().snapshot();
+  if (!state) return state;
+  return with_split_head(last_split_, std::move(*state));
+}
+
+void SplitMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
+  const std::shared_ptr<SnapshotSource> all = std::move(source);
+  read_beginning(all, head_bytes,
+                 [this, all, index, done = std::move(done)](const Result<SnapshotPiece>& head) mutable {
+                   if (!head) return done(std::unexpected(head.error()));
+                   last_split_ = ByteReader(*head).id<Index>();
+                   inner().restore(remainder_of(all), index, std::move(done));
+                 });
+}
+
+}  // namespace keel::multi

@@ -1,0 +1,106 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+
+#include "keel/port/executor.hpp"
+#include "keel/port/forwarding_machine.hpp"
+#include "server/multi/records.hpp"
+
+namespace keel::multi {
+
+// All that a host puts around a user's machine: the sessions, and the entries that split the group.
+//
+// A split entry may be in the log twice, so the last one that was applied is part of the state.
+//
+// The catalogue decides each split from the results of the founders' machines. Until then the parent applies nothing more, and so saves
+// no snapshot, and the child does not start. No caller has therefore seen a split that is still open, and it can always be given up.
+//
+//   the split was  and this machine    so the replica
+//   -------------  ------------------  ----------------------------------------
+//   refused        has not come to it  skips the entry
+//   refused        has split           rolls back to a checkpoint
+//   made           has refused         fails, and tries again after a restart
+class SplitMachine final : public ForwardingMachine {
+ public:
+  // A snapshot begins with the last split's Origin::created.
+  static constexpr std::size_t head_bytes = sizeof(std::uint64_t);
+
+  // What a split needs of the host.
+  class Nursery {
+   public:
+    virtual ~Nursery() = default;
+    // Whether a refusal is only one vote. That goes by the format level of the hosts: a group's own may be lower.
+    [[nodiscard]] virtual bool counts_refusals() const = 0;
+    // Before the machine is called: what is known of the split. `done` may run at once.
+    virtual void ask_to_split(GroupId parent, const Origin& child, Completion<SplitOutcome> done) = 0;
+    // Gives this host's replica of the child its state, unless it has or had one. An error in place of the state is the machine's
+    // refusal. `done` runs when the split is decided, perhaps at once.
+    virtual void deliver(GroupId parent, const Origin& child, const Birth& birth,
+                         Result<std::unique_ptr<SnapshotSource>> state, Completion<SplitOutcome> done) = 0;
+  };
+
+  // Around what HostOptions::make_machine returns. Errors: `failed`, `invalid`, `unsupported`.
+  static Result<std::unique_ptr<SplitMachine>> make(const HostOptions& options, const GroupInfo& info, Nursery& nursery,
+                                                    const Executor& executor, const EventLog& log);
+  ~SplitMachine() override;
+  SplitMachine(const SplitMachine&) = delete;
+  SplitMachine& operator=(const SplitMachine&) = delete;
+
+  [[nodiscard]] const StateMachine& own() const;
+  // Error: `unsupported`.
+  [[nodiscard]] Result<void> check_splittable() const;
+  // Origin::created of the last child.
+  [[nodiscard]] Index last_split() const { return last_split_; }
+  // The last entries since the start that may have changed the state, that may have made it smaller, and that were a split,
+  // made or refused.
+  [[nodiscard]] Index changed_at() const { return changed_at_; }
+  [[nodiscard]] Index shrunk_at() const { return shrunk_at_; }
+  [[nodiscard]] Index split_at() const { return split_at_; }
+
+  void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
+  Result<std::unique_ptr<SnapshotSource>> snapshot() override;
+  [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
+  void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
+  void run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) override;
+  void use_node_executor(Executor* executor) override;
+
+ private:
+  struct Stack;
+  struct Batch;
+  // What this replica's machine has made of a split.
+  struct Attempt {
+    Index index;
+    Result<void> result = {};
+    bool is_unchanged = false;  // it has returned an error
+  };
+  struct HeldQuery {
+    ReadPoint point;
+    std::move_only_function<void(ReadPoint)> query;
+    Task then;
+  };
+
+  SplitMachine(std::unique_ptr<Stack> stack, GroupId group, Nursery& nursery);
+  void go_on(const std::shared_ptr<Batch>& batch);
+  void note_changes(std::span<const Command> commands);
+  template <class Call>
+  void guarded(const std::shared_ptr<Batch>& batch, Call call);
+  void split(const std::shared_ptr<Batch>& batch, const Command& command);
+  void call_split(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth);
+  void end_split(const std::shared_ptr<Batch>& batch, const Attempt& own, SplitOutcome outcome);
+  void resume_after(const std::shared_ptr<Batch>& batch, Index split);
+  void end_part(const std::shared_ptr<Batch>& batch, Result<Replies> replies);
+
+  const std::unique_ptr<Stack> stack_;
+  const GroupId group_;
+  Nursery& nursery_;
+  Index last_split_;
+  Index changed_at_;
+  Index shrunk_at_;
+  Index split_at_;
+  bool is_splitting_ = false;  // the state may be rolled back, so no query may see it
+  bool is_stopped_ = false;
+  std::vector<HeldQuery> held_queries_;
+};
+
+}  // namespace keel::multi

@@ -1,0 +1,81 @@
+#include "server/offline/groups/stopped_host.hpp"
+
+#include "keel/raft/configurations.hpp"
+#include "node/identity/peers.hpp"
+#include "server/multi/records.hpp"
+#include "stores/storage/wal/wal_recovery.hpp"
+
+namespace keel {
+namespace {
+
+// Both copies in the file `identity` lie in one block. The catalogue's notes say the same.
+std::optional<DirectoryIdentity> identity_from_notes(Disk& disk) {
+  const auto file = disk.open(notes_file_name);
+  if (!file) return std::nullopt;
+  const auto copy = decode_notes_copy(disk.read_now(**file, 0, notes_copy_distance).value_or(std::vector<std::byte>()));
+  if (!copy) return std::nullopt;
+  const auto genesis = decode_genesis(multi::bytes_in(decode_notes(copy->notes).value_or(Notes()).genesis));
+  if (!genesis) return std::nullopt;
+  const LogIdentity& owner = copy->identity;
+  return DirectoryIdentity{
+      .cluster = owner.cluster, .cluster_name = genesis->cluster_name, .group = owner.group, .node = owner.node};
+}
+
+std::shared_ptr<const Configuration> configuration_in(Disk& disk, const DirectoryIdentity& identity) {
+  const auto log = recover_log(disk, {identity.cluster, identity.group, identity.node});
+  if (!log) return nullptr;
+  const auto known = Configurations::recover(log->report);
+  return known && known->has_any() ? known->current() : nullptr;
+}
+
+StoppedGroup::State state_of_group(const shared::SurveyedGroup& group) {
+  using enum StoppedGroup::State;
+  if (group.stored.label().empty() || (group.has_damage && group.readable_until <= Index(1))) return lost;
+  if (group.has_damage) return damaged;
+  if (group.may_lack_changes) return uncertain;
+  return group.was_restored ? restorable : intact;
+}
+
+std::unexpected<Error> with_advice_on_sectors(Error error) {
+  if (error.code == ErrorCode::io)
+    error.message +=
+        ". If the disk has unreadable sectors, use a copy of the directory with zeros in their place, as ddrescue "
+        "makes";
+  return std::unexpected(std::move(error));
+}
+
+}  // namespace
+
+Result<std::unique_ptr<StoppedHost>> StoppedHost::open(Disk& directory) {
+  ReadOnlyDisk disk(directory);
+  auto identity = read_data_directory(disk);
+  if (!identity && identity.error().code != ErrorCode::wrong_version) {
+    if (auto noted = identity_from_notes(disk)) identity = std::move(*noted);
+  }
+  if (!identity) return with_advice_on_sectors(identity.error());
+  if (identity->group != catalogue_group)
+    return fail(ErrorCode::unsupported, "this is not the directory of a keel::Host, so it has no groups");
+  auto host = std::make_unique<StoppedHost>(directory, *identity);
+  if (auto read = host->survey_.run(); !read) return with_advice_on_sectors(read.error());
+  if (auto listed = host->list_groups(); !listed) return std::unexpected(listed.error());
+  host->configuration_ = configuration_in(disk, *identity);
+  return host;
+}
+
+Result<void> StoppedHost::list_groups() {
+  for (const auto& [id, group] : survey_.groups()) {
+    const ByteView stored = group.stored.label();
+    const auto label = stored.empty() ? multi::Label() : multi::decode_record<multi::Label>(stored);
+    if (!label) return std::unexpected(label.error());
+    if (label->state != multi::Label::State::live) continue;
+    groups_.push_back({.id = id,
+                       .state = state_of_group(group),
+                       .data = label->origin.data,
+                       .last = group.stored.last_position(),
+                       .snapshot = group.start().index,
+                       .readable_until = group.readable_until});
+  }
+  return {};
+}
+
+}  // namespace keel

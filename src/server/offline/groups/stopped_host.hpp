@@ -1,0 +1,62 @@
+#pragma once
+
+#include <filesystem>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "keel/storage/data_directory.hpp"
+#include "server/group/platform.hpp"
+#include "stores/storage/shared/log_survey.hpp"
+
+namespace keel {
+
+// What a stopped host has of one group.
+struct StoppedGroup {
+  enum class State : std::uint8_t {
+    intact,
+    restorable,  // parity restores all that is damaged
+    uncertain,   // no damage shows, but a lost part of the log may have had its newest writes
+    damaged,     // it can be read up to `readable_until`
+    lost,
+  };
+
+  GroupId id;
+  State state = State::intact;
+  std::string data;  // GroupInfo::data
+  LogPosition last;
+  Index snapshot;  // the newest intact one; 0: none
+  Index readable_until;
+};
+
+// The directory of a keel::Host that does not run, and perhaps cannot. Blocks, and changes nothing there.
+class StoppedHost {
+ public:
+  // Reads the whole shared log. `directory` must outlive the result. Errors: those of LogSurvey::run and read_data_directory;
+  // `unsupported` if this is a Replica's directory.
+  [[nodiscard]] static Result<std::unique_ptr<StoppedHost>> open(Disk& directory);
+  StoppedHost(Disk& directory, const DirectoryIdentity& identity)
+      : identity_(identity), survey_(directory, {identity.cluster, identity.group, identity.node}) {}
+
+  [[nodiscard]] const DirectoryIdentity& identity() const { return identity_; }
+  [[nodiscard]] shared::LogSurvey& survey() { return survey_; }
+  // Without replicas that were removed, or never got their state.
+  [[nodiscard]] const std::vector<StoppedGroup>& groups() const { return groups_; }
+  // Of the catalogue, with the users; null if its log cannot be read.
+  [[nodiscard]] const Configuration* configuration() const { return configuration_.get(); }
+
+ private:
+  [[nodiscard]] Result<void> list_groups();
+
+  const DirectoryIdentity identity_;
+  shared::LogSurvey survey_;
+  std::vector<StoppedGroup> groups_;
+  std::shared_ptr<const Configuration> configuration_;
+};
+
+// Copies all that can be read of the groups to a new directory, on which the host starts with its old options. The copy may lack
+// votes. So it is the only host of a cluster with a random id, which no other host accepts; its groups are there to be backed up with
+// their whole logs. Errors: `exists`, `io`, `overloaded`.
+[[nodiscard]] Result<void> salvage_host(Platform& platform, StoppedHost& host, const std::filesystem::path& directory);
+
+}  // namespace keel

@@ -1,0 +1,57 @@
+#include "server/offline/restore.hpp"
+
+#include "core/raft/access_list.hpp"
+#include "keel/node/restore.hpp"
+#include "keel/raft/random.hpp"
+#include "node/identity/founding_number.hpp"
+#include "node/identity/history_rank.hpp"
+#include "server/group/backup_call.hpp"
+#include "server/group/genesis.hpp"
+#include "server/offline/new_directory.hpp"
+
+namespace keel {
+namespace {
+
+// The same on every member, and different for another snapshot or position. The first leader completes it.
+std::uint64_t founding_of(const LogBase& base, std::uint64_t checksum) {
+  std::uint64_t seed = base.genesis->cluster_id().value();
+  for (const std::uint64_t part : {checksum, base.position.index.value(), base.position.term.value()})
+    seed = Random(seed ^ part).next();
+  return provisional_founding(seed);
+}
+
+}  // namespace
+
+Result<void> restore_directory(Platform& platform, const ReplicaOptions& options, const BackupInfo& backup,
+                               std::unique_ptr<SnapshotSource> state, const FencingOptions& fencing) {
+  if (is_backup_of_group(backup))
+    return fail(ErrorCode::unsupported,
+                "this is a backup of a group: import it on a keel::Host (docs/guide/groups.md)");
+  const auto genesis = genesis_of(options);
+  if (!genesis) return std::unexpected(genesis.error());
+  LogBase base = backup.snapshot.base;
+  const auto position = fenced_position(base.position, fencing);
+  if (!position) return std::unexpected(position.error());
+  // The members are new, and the first leader records their directories.
+  Configuration members = genesis->configuration;
+  members.format_level = base.configuration->format_level;
+  members.machine_version = base.configuration->machine_version;
+  members.access = base.configuration->access;
+  keep_newcomers_revoked(members, *base.configuration);
+  if (members.format_level >= format_with_directories) members.changed_at = position->index;
+  if (members.format_level >= format_with_histories)
+    members.history =
+        history_after(base.configuration->history.id, base.position.term, base.position.index, base.position.index);
+  base.position = *position;
+  base.genesis = std::make_shared<const Genesis>(*genesis);
+  base.configuration = std::make_shared<const Configuration>(std::move(members));
+  return make_directory(platform, options, *genesis, backup.from.cluster, [&](NewDirectory& made) {
+    auto written = made.write_log(
+        first_write_of_restored(base, founding_of(base, backup.snapshot.checksum), made.random_number()),
+        [] { return std::vector<Entry>(); }, 0);
+    if (!written) return written;
+    return made.save_snapshot(base, std::move(state), backup.snapshot.checksum);
+  });
+}
+
+}  // namespace keel

@@ -1,0 +1,303 @@
+#include "server/offline/survivor.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "core/raft/access_list.hpp"
+#include "keel/node/restore.hpp"
+#include "keel/raft/configurations.hpp"
+#include "keel/raft/log.hpp"
+#include "keel/wire/frame.hpp"
+#include "node/identity/founding_number.hpp"
+#include "node/identity/history_rank.hpp"
+#include "node/storage/repair.hpp"
+#include "server/group/first_start.hpp"
+#include "stores/storage/catalogue_group.hpp"
+#include "stores/storage/log_base.hpp"
+#include "stores/storage/wal/wal_recovery.hpp"
+
+namespace keel {
+namespace {
+
+constexpr std::size_t piece_bytes = 4u << 20;
+constexpr LogPosition genesis_position{Term(1), Index(1)};  // it changes nothing in a state machine
+
+std::string range_text(Index first, Index last) {
+  return first == last ? fmt::format("entry {}", first.value())
+                       : fmt::format("entries {} to {}", first.value(), last.value());
+}
+
+// Only the members and the history are replaced. Each command must be applied with the format level and machine version that it had.
+Configuration with_members_of(const Genesis& genesis, const HistoryRecord& history, const Configuration& old) {
+  Configuration configuration = old;
+  if (old.format_level >= format_with_histories) configuration.history = history;
+  configuration.joint = false;
+  configuration.members = genesis.configuration.members;
+  for (Member& member : configuration.members) {
+    if (const Member* before = old.find(member.id)) member.data = before->data;
+  }
+  keep_newcomers_revoked(configuration, old);
+  return configuration;
+}
+
+// A survivor that has joined may not have replaced its state machine's old files yet: see machine_history.hpp.
+std::vector<std::byte> with_distrust_of(ByteView survivors_notes, ByteView new_notes) {
+  const Pledges old = decode_notes(survivors_notes).value_or(Notes()).pledges;
+  Notes notes = decode_notes(new_notes).value();
+  notes.pledges.distrusts_machine = old.distrusts_machine;
+  notes.pledges.distrusted_index = old.distrusted_index;
+  return encode(notes);
+}
+
+}  // namespace
+
+// Reads a snapshot's state while it is saved elsewhere.
+class SurvivorData::Source final : public SnapshotSource {
+ public:
+  Source(SurvivorData& data, Index index) : data_(data), index_(index) {}
+  void read(std::size_t max_bytes, Completion<std::vector<std::byte>> done) override {
+    auto piece = wait_for<std::vector<std::byte>>(
+        data_.run_, [&](auto read) { data_.snapshots_->read(index_, offset_, max_bytes, std::move(read)); });
+    if (piece) {
+      offset_ += piece->size();
+      data_.count(piece->size());
+    }
+    done(std::move(piece));
+  }
+
+ private:
+  SurvivorData& data_;
+  const Index index_;
+  std::uint64_t offset_ = 0;
+};
+
+Result<void> SurvivorData::open(const Progress& progress) {
+  const auto identity = read_data_directory(disk_);
+  if (!identity) return std::unexpected(identity.error());
+  if (identity->group == catalogue_group)
+    return fail(ErrorCode::unsupported,
+                "this is the directory of a keel::Host, whose groups are saved one by one with `keelctl backup`. "
+                "If the host cannot start, `keelctl log salvage DIR NEW_DIR` makes a copy that can");
+  info_.cluster = identity->cluster_name;
+  info_.owner = {identity->cluster, identity->group, identity->node};
+  if (auto opened = open_log(); !opened) return opened;
+  if (const auto notes = decode_notes(recovered_.notes); !notes && notes.error().code == ErrorCode::wrong_version)
+    return std::unexpected(notes.error());
+  if (auto opened = open_snapshots(); !opened) return opened;
+  progress_ = progress;
+  total_ = log_bytes_ + (all_.empty() ? 0 : all_.back().bytes);
+  for (auto each = all_.rbegin(); each != all_.rend() && !info_.snapshot; ++each) {
+    const auto read = read_through(*each);
+    if (read) info_.snapshot = *each;
+    if (!read) info_.problems.push_back("a snapshot cannot be read: " + read.error().message);
+  }
+  if (auto read = read_entries(); !read) return read;
+  auto members = newest_members();
+  if (!members) return std::unexpected(std::move(members.error()));
+  info_.members = std::move(*members);
+  info_.term = std::max(recovered_.hard_state.term, info_.last.term);
+  info_.committed = std::max({Index(1), start().index, recovered_.base.position.index,
+                              all_.empty() ? Index() : all_.back().base.position.index});
+  const LogPosition end = is_log_readable_ ? std::max(Log(recovered_).last(), info_.last) : info_.last;
+  const Doubt noted = decode_notes(recovered_.notes).value_or(Notes()).pledges.doubt;
+  for (const Doubt& doubt : {recovered_.doubt, noted}) {
+    if (doubt.end == LogEnd::lost) recovered_.acknowledged = std::max(recovered_.acknowledged, end_of_term(doubt.term));
+  }
+  if (std::string missing = explain_missing(recovered_, end); !missing.empty())
+    info_.problems.push_back(std::move(missing));
+  total_ = done_;  // a copy reads the same again
+  return {};
+}
+
+// A log that cannot be opened may still say up to where it went.
+Result<void> SurvivorData::open_log() {
+  if (disk_.open(unstarted_file) && !disk_.open(moved_log_file)) make_log_ = nullptr;  // it has not moved there yet
+  log_ = make_log_
+             ? make_log_(executor_, info_.owner)
+             : std::make_unique<WriteAheadLog>(disk_, executor_, WriteAheadLogOptions{.salt_seed = 1}, info_.owner);
+  auto opened = log_->open();
+  is_log_readable_ = opened.has_value();
+  if (opened) {
+    recovered_ = std::move(*opened);
+    log_bytes_ = log_->stats().bytes;
+    info_.lacks_log = recovered_.last == Index();
+    if (info_.lacks_log) {
+      info_.problems.push_back(fmt::format(
+          "{}, so all writes after the snapshot are left out: the node has another log store, or has lost its "
+          "log",
+          make_log_ ? "the store from `make_log` is empty" : "there is no write-ahead log here"));
+    }
+    return {};
+  }
+  if (opened.error().code != ErrorCode::corrupt) return std::unexpected(std::move(opened.error()));
+  info_.problems.push_back("the log cannot be used: " + opened.error().message);
+  if (auto rest = log_->open_damaged()) recovered_ = std::move(*rest);
+  return {};
+}
+
+Result<void> SurvivorData::open_snapshots() {
+  snapshots_ = std::make_unique<FileSnapshotStore>(disk_, executor_, info_.owner);
+  auto found = snapshots_->open();
+  if (!found) return std::unexpected(std::move(found.error()));
+  all_ = std::move(found->snapshots);
+  std::ranges::move(found->damaged, std::back_inserter(info_.problems));
+  return {};
+}
+
+Result<void> SurvivorData::read_through(const SnapshotInfo& snapshot) {
+  Source source(*this, snapshot.base.position.index);
+  for (std::size_t size = 1; size > 0;) {
+    Result<std::vector<std::byte>> piece;
+    source.read(piece_bytes, [&](auto read) { piece = std::move(read); });
+    if (!piece) return std::unexpected(std::move(piece.error()));
+    size = piece->size();
+  }
+  return {};
+}
+
+// Where the entries begin that come from the log.
+LogPosition SurvivorData::start() const { return info_.snapshot ? info_.snapshot->base.position : genesis_position; }
+
+// Finds out how far the log continues the snapshot.
+Result<void> SurvivorData::read_entries() {
+  const Log log(recovered_);
+  if (is_log_readable_ && recovered_.last <= Index(1) && all_.empty()) {
+    return fail(ErrorCode::not_found, fmt::format("this node has not received any data of its cluster yet{}{}",
+                                                  info_.lacks_log ? ", or its log is in another store. " : "",
+                                                  info_.lacks_log ? other_store_advice : ""));
+  }
+  info_.last = start();
+  if (!is_log_readable_ && !make_log_) {
+    if (auto salvaged = salvage_entries(); !salvaged) return salvaged;
+  }
+  if (!info_.snapshot && (is_log_readable_ ? log.base().index > Index(1) : info_.last == start())) {
+    return fail(ErrorCode::corrupt,
+                fmt::format("nothing can be recovered here, because there is no intact snapshot{}{}",
+                            info_.problems.empty() ? "" : ": ", fmt::join(info_.problems, "; ")));
+  }
+  if (!is_log_readable_ || !log.has(start())) {
+    if (is_log_readable_ && log.base().index > start().index) {
+      info_.problems.push_back(fmt::format("{} cannot be used, because {} can be read nowhere",
+                                           range_text(log.first(), log.last().index),
+                                           range_text(start().index.next(), log.base().index)));
+    }
+    return {};
+  }
+  while (info_.last.index < recovered_.last) {
+    const Index next = info_.last.index.next();
+    const auto entries = read({next, recovered_.last});
+    if (!entries && entries.error().code == ErrorCode::wrong_version) return std::unexpected(entries.error());
+    if (!entries) {
+      info_.problems.push_back(fmt::format("{} cannot be used, because entry {} is damaged",
+                                           range_text(next, recovered_.last), next.value()));
+      return {};
+    }
+    info_.last = {entries->back().term, entries->back().index};
+  }
+  return {};
+}
+
+// Takes from a log that cannot be opened the intact entries that continue the snapshot.
+Result<void> SurvivorData::salvage_entries() {
+  auto salvage = LogSalvage::open(disk_, info_.owner);
+  if (!salvage) return std::unexpected(std::move(salvage.error()));
+  salvage_.emplace(std::move(*salvage));
+  LogBase base = info_.snapshot ? info_.snapshot->base : LogBase();
+  if (!info_.snapshot) {
+    const auto first = base_after_genesis(decode_notes(recovered_.notes).value_or(Notes()));
+    if (first) base = *first;
+    if (const auto entry = read({Index(1), Index(1)}); entry && !first) (void)take_configuration(base, entry->front());
+    if (base.configuration == nullptr) return {};
+  }
+  const Index end = salvage_->last_after(start()).index;
+  while (info_.last.index < end) {
+    const auto entries = read({info_.last.index.next(), end});
+    if (!entries && entries.error().code != ErrorCode::corrupt) return std::unexpected(entries.error());
+    if (!entries) break;
+    for (const Entry& entry : *entries) {
+      if (auto taken = is_configuration(entry.kind) ? take_configuration(base, entry) : Result<void>(); !taken)
+        return taken;
+      info_.last = {entry.term, entry.index};
+    }
+  }
+  salvaged_members_ = base.configuration;
+  return {};
+}
+
+Result<std::vector<Entry>> SurvivorData::read(IndexRange range) {
+  auto entries = salvage_ ? salvage_->read(range, piece_bytes) : wait_for<std::vector<Entry>>(run_, [&](auto done) {
+    log_->read(range, piece_bytes, std::move(done));
+  });
+  if (entries) {
+    for (const Entry& entry : *entries)
+      count(wire::frame_size(entry));
+  }
+  return entries;
+}
+
+Result<std::shared_ptr<const Configuration>> SurvivorData::newest_members() const {
+  if (salvage_) return salvaged_members_;
+  if (info_.snapshot && info_.last == start()) return info_.snapshot->base.configuration;
+  Recovered readable = recovered_;
+  std::erase_if(readable.configurations, [&](const Entry& entry) { return entry.index > info_.last.index; });
+  const auto configurations = Configurations::recover(readable);
+  if (!configurations) return std::unexpected(configurations.error());
+  return configurations->current();
+}
+
+void SurvivorData::count(std::uint64_t bytes) {
+  done_ += bytes;
+  if (progress_) progress_(done_, std::max(done_, total_));
+}
+
+// The founding records it (node/founding.hpp), and commands may have come before a configuration did.
+Result<std::uint32_t> SurvivorData::level_at_founding() {
+  if (info_.snapshot || info_.last.index < founding_index)
+    return level_of_founding(decode_notes(recovered_.notes).value_or(Notes()).founding);
+  const auto entry = read({founding_index, founding_index});
+  if (!entry) return std::unexpected(entry.error());
+  return level_of_founding(wire::envelope_of(entry->front().payload).origin_tag);
+}
+
+Result<void> SurvivorData::copy_to(NewDirectory& made, const Genesis& genesis, const Progress& progress, Term term) {
+  progress_ = progress;
+  done_ = 0;
+  HistoryId source = info_.members->history.id;
+  if (source.number == 0) source.number = decode_notes(recovered_.notes).value_or(Notes()).founding;
+  const HistoryRecord history = history_after(source, info_.term, info_.committed, info_.last.index);
+  LogBase base = info_.snapshot ? info_.snapshot->base : LogBase();
+  base.position = start();
+  base.genesis = std::make_shared<const Genesis>(genesis);
+  base.configuration = std::make_shared<const Configuration>(
+      info_.snapshot ? with_members_of(genesis, history, *base.configuration) : genesis.configuration);
+
+  const auto level = level_at_founding();
+  if (!level) return std::unexpected(level.error());
+  const std::uint64_t founding = make_founding(made.random_number() | 1, static_cast<std::uint8_t>(*level));
+  WriteBatch first =
+      first_write_of_restored(base, founding, made.random_number(), std::max(*level, info_.members->format_level));
+  first.hard_state = HardState{std::max(term, info_.term), nobody};
+  first.notes = with_distrust_of(recovered_.notes, *first.notes);
+  Index next = base.position.index.next();
+  const auto entries = [&]() -> Result<std::vector<Entry>> {
+    if (next > info_.last.index) return {};
+    auto some = read({next, info_.last.index});
+    if (!some) return some;
+    for (Entry& entry : *some) {
+      Result<Configuration> old;
+      if (entry.kind == EntryKind::configuration) old = decode_configuration(entry.payload.bytes());
+      if (!old) return std::unexpected(std::move(old).error());
+      entry = carried_over(entry, with_members_of(genesis, history, *old), founding);
+      wire::frame(entry, made.owner().cluster, made.owner().group);
+    }
+    next = some->back().index.next();
+    return some;
+  };
+  if (auto written = made.write_log(std::move(first), entries, log_bytes_); !written) return written;
+  if (!info_.snapshot) return {};
+  return made.save_snapshot(base, std::make_unique<Source>(*this, base.position.index), info_.snapshot->checksum);
+}
+
+}  // namespace keel

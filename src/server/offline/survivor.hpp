@@ -1,0 +1,73 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "keel/replica/survivor_info.hpp"
+#include "keel/storage/file_snapshot_store.hpp"
+#include "keel/storage/read_only_disk.hpp"
+#include "server/offline/new_directory.hpp"
+#include "stores/storage/wal/wal_salvage.hpp"
+
+namespace keel {
+
+inline constexpr std::string_view other_store_advice =
+    "Only the node's own program can read another log store than the write-ahead log: call Survivor::open_replica with "
+    "its `make_log`, and then recover_replica (docs/guide/backup-and-recovery.md).";
+
+// Reads the data of a stopped replica from any disk, and writes it as that of a new cluster.
+class SurvivorData {
+ public:
+  using Progress = std::function<void(std::uint64_t done, std::uint64_t total)>;
+  using MakeLog = decltype(ReplicaOptions::make_log);
+
+  SurvivorData(Disk& disk, Executor& executor, RunUntil run, MakeLog make_log = {})
+      : disk_(disk), executor_(executor), run_(std::move(run)), make_log_(std::move(make_log)) {}
+
+  // Errors are those of Survivor::open. Call it once, before the rest.
+  Result<void> open(const Progress& progress);
+  [[nodiscard]] const SurvivorInfo& info() const { return info_; }
+
+  // `genesis` has the only member. It begins in `term`, or in the survivor's if that is higher.
+  Result<void> copy_to(NewDirectory& made, const Genesis& genesis, const Progress& progress, Term term = {});
+
+ private:
+  class Source;
+
+  Result<void> open_log();
+  Result<void> open_snapshots();
+  Result<void> read_entries();
+  Result<void> salvage_entries();
+  Result<void> read_through(const SnapshotInfo& snapshot);
+  Result<std::vector<Entry>> read(IndexRange range);
+  [[nodiscard]] LogPosition start() const;
+  [[nodiscard]] Result<std::shared_ptr<const Configuration>> newest_members() const;
+  Result<std::uint32_t> level_at_founding();
+  void count(std::uint64_t bytes);
+
+  ReadOnlyDisk disk_;
+  Executor& executor_;
+  const RunUntil run_;
+  MakeLog make_log_;  // empty: the log is a write-ahead log in the directory
+  std::unique_ptr<LogStore> log_;
+  std::uint64_t log_bytes_ = 0;
+  std::unique_ptr<FileSnapshotStore> snapshots_;
+  Recovered recovered_;                                    // what the log has
+  bool is_log_readable_ = false;                           // entries can be read from it
+  std::optional<LogSalvage> salvage_;                      // otherwise they come from here
+  std::shared_ptr<const Configuration> salvaged_members_;  // the newest among those entries
+  std::vector<SnapshotInfo> all_;                          // complete ones, oldest first
+  SurvivorInfo info_;
+  Progress progress_;
+  std::uint64_t done_ = 0;
+  std::uint64_t total_ = 0;
+};
+
+// As recover_replica, on any platform.
+Result<void> recover_directory(Platform& platform, const ReplicaOptions& options, SurvivorData& data,
+                               const SurvivorData::Progress& progress, const RecoveryOptions& recovery);
+
+}  // namespace keel

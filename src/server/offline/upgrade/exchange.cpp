@@ -1,0 +1,129 @@
+#include "server/offline/upgrade/exchange.hpp"
+
+#include <algorithm>
+
+#include "server/offline/upgrade/staged_disk.hpp"
+#include "server/offline/v01/formats.hpp"
+#include "stores/storage/fields.hpp"
+#include "stores/storage/other_formats.hpp"
+
+namespace keel {
+namespace {
+
+Result<void> record_exchange(Disk& disk, const FileExchange& exchange) {
+  std::vector<std::byte> bytes;
+  FieldWriter out(bytes);
+  for (int slot = 0; slot < 2; ++slot) {
+    const std::size_t from = bytes.size();
+    out.put(vote_slot_magic);
+    out.put(upgrading_format);
+    out.put(static_cast<std::uint8_t>(exchange.step));
+    out.put(static_cast<std::uint8_t>(exchange.has_identity));
+    out.put(static_cast<std::uint8_t>(exchange.has_log));
+    out.put(static_cast<std::uint8_t>(exchange.owner.cluster_name.size()));
+    out.put(exchange.owner.cluster);
+    out.put(exchange.owner.group);
+    out.put(exchange.owner.node);
+    out.put(exchange.owner.incarnation);
+    out.bytes(std::as_bytes(std::span(exchange.owner.cluster_name)));
+    out.pad_to(sector_bytes - wire::checksum_size, from);
+    out.checksum(vote_slot_magic, from);
+    out.pad_to(vote_slot_distance);
+  }
+  return disk.replace_now(vote_file_name, bytes);
+}
+
+std::optional<FileExchange> decode_exchange(ByteView slot) {
+  FieldReader in(slot);
+  in.require(checks_out(slot, vote_slot_magic) && in.take<std::uint64_t>() == vote_slot_magic);
+  in.require(in.take<std::uint32_t>() == upgrading_format);
+  FileExchange exchange;
+  exchange.step = in.flag() ? FileExchange::Step::rename : FileExchange::Step::remove;
+  exchange.has_identity = in.flag();
+  exchange.has_log = in.flag();
+  const auto name_size = in.take<std::uint8_t>();
+  exchange.owner.cluster = in.id<ClusterId>();
+  exchange.owner.group = in.id<GroupId>();
+  exchange.owner.node = in.id<NodeId>();
+  exchange.owner.incarnation = in.id<Incarnation>();
+  const ByteView name = in.bytes(name_size);
+  if (!in.ok()) return std::nullopt;
+  exchange.owner.cluster_name.assign(reinterpret_cast<const char*>(name.data()), name.size());
+  return exchange;
+}
+
+template <class Which>
+Result<void> remove_each(Disk& disk, const RunUntil& run, Which is_unwanted) {
+  const auto names = disk.list();
+  if (!names) return std::unexpected(names.error());
+  for (const std::string& name : *names) {
+    if (!is_unwanted(name)) continue;
+    auto removed = wait_for<void>(run, [&](Completion<void> done) { disk.remove(name, std::move(done)); });
+    if (!removed) return removed;
+  }
+  return {};
+}
+
+Result<void> rename_staged(Disk& disk, const RunUntil& run) {
+  const auto names = disk.list();
+  if (!names) return std::unexpected(names.error());
+  for (const std::string& name : *names) {
+    const auto final_name = unstaged_name(name);
+    if (!final_name || final_name == vote_file_name) continue;
+    auto file = disk.open(name);
+    if (!file) return std::unexpected(std::move(file.error()));
+    auto renamed = wait_for<void>(run, [&](auto done) { disk.rename(**file, *final_name, std::move(done)); });
+    if (!renamed) return renamed;
+  }
+  return {};
+}
+
+// A copy, because `rename` replaces no file.
+Result<void> install_vote(Disk& disk) {
+  auto file = disk.open(staged_name(vote_file_name));
+  if (!file) return std::unexpected(std::move(file.error()));
+  const auto bytes = disk.read_now(**file, 0, vote_file_size);
+  if (!bytes) return std::unexpected(bytes.error());
+  return disk.replace_now(vote_file_name, *bytes);
+}
+
+}  // namespace
+
+Result<std::optional<FileExchange>> find_exchange(Disk& disk) {
+  auto file = disk.open(vote_file_name);
+  if (!file && file.error().code == ErrorCode::not_found) return std::nullopt;
+  if (!file) return std::unexpected(std::move(file.error()));
+  for (const std::uint64_t offset : {std::size_t{0}, vote_slot_distance}) {
+    const auto slot = disk.read_now(**file, offset, sector_bytes);
+    if (!slot) return std::unexpected(slot.error());
+    if (auto exchange = decode_exchange(*slot)) return exchange;
+  }
+  return std::nullopt;
+}
+
+Result<void> exchange_files(Disk& disk, const RunUntil& run, FileExchange exchange) {
+  if (exchange.step == FileExchange::Step::remove) {
+    if (auto recorded = record_exchange(disk, exchange); !recorded) return recorded;
+    auto removed = remove_each(disk, run, [&](const std::string& name) {
+      if (segment_sequence(name) || name == notes_file_name) return true;
+      return !exchange.has_log && (name == identity_file_name || name == v01::peers_file_name);
+    });
+    if (!removed) return removed;
+    if (!exchange.has_log)
+      return remove_each(disk, run, [](const std::string& name) { return name == vote_file_name; });
+    exchange.step = FileExchange::Step::rename;
+    if (auto recorded = record_exchange(disk, exchange); !recorded) return recorded;
+  }
+  if (auto renamed = rename_staged(disk, run); !renamed) return renamed;
+  if (exchange.has_identity) {
+    if (auto assigned = assign_data_directory(disk, exchange.owner); !assigned) return assigned;
+  }
+  if (auto installed = install_vote(disk); !installed) return installed;
+  return discard_staged(disk, run);
+}
+
+Result<void> discard_staged(Disk& disk, const RunUntil& run) {
+  return remove_each(disk, run, [](const std::string& name) { return unstaged_name(name).has_value(); });
+}
+
+}  // namespace keel

@@ -1,0 +1,184 @@
+#include "server/ports/access_routes.hpp"
+
+#include <algorithm>
+#include <limits>
+
+#include <fmt/format.h>
+
+#include "core/raft/access_list.hpp"
+#include "keel/base/json.hpp"
+#include "server/admin/command_body.hpp"
+
+namespace keel {
+namespace {
+
+constexpr Duration edit_timeout = std::chrono::seconds(30);
+
+// {"name": "alice", "role": "write", "password": "...", "enabled": true}, or {"name": "alice", "remove": true}
+Result<UserChange> user_change_in(std::string_view text) {
+  const auto body = CommandBody::parse(text, {"name", "role", "password", "enabled", "remove", "force"});
+  if (!body) return std::unexpected(body.error());
+  UserChange change;
+  const auto name = body->text("name");
+  if (!name) return std::unexpected(name.error());
+  if (!*name) return fail(ErrorCode::invalid, "'name' is required");
+  change.name = **name;
+  const auto role = body->text("role");
+  if (!role) return std::unexpected(role.error());
+  if (*role) {
+    const auto parsed = tls::parse_role(**role);
+    if (!parsed) return std::unexpected(parsed.error());
+    change.role = *parsed;
+  }
+  auto password = body->text("password");
+  if (!password) return fail(ErrorCode::invalid, "'password' must be a text");
+  change.password = std::move(*password);
+  bool is_enabled = false;
+  for (const auto& [field, value] :
+       {std::pair{"enabled", &is_enabled}, {"remove", &change.remove}, {"force", &change.force}}) {
+    const auto flag = body->flag(field);
+    if (!flag) return std::unexpected(flag.error());
+    *value = *flag;
+  }
+  if (body->has("enabled")) change.is_enabled = is_enabled;
+  return change;
+}
+
+Result<void> undo_revocations(AccessList& access, const Revocation& named) {
+  std::erase_if(access.revoked,
+                [&](const Revocation& each) { return each.node == named.node && each.user == named.user; });
+  const auto wider =
+      std::ranges::find_if(access.revoked, [&](const Revocation& each) { return covers_user(each, named.user); });
+  if (wider == access.revoked.end()) return {};
+  return fail(ErrorCode::invalid,
+              fmt::format("this revocation was merged into that of {}: issue a new certificate, or undo that one",
+                          holder_of(*wider)));
+}
+
+// The revocation of a removal is extended, so that a member that is still leaving learns of its removal.
+void revoke_absent(AccessList& access, NodeId node, WallTime now) {
+  const auto removal = std::ranges::find_if(
+      access.revoked, [node](const Revocation& each) { return each.node == node && each.removed_at != Index(); });
+  if (removal == access.revoked.end()) return revoke(access, {.node = node, .issued_until = now});
+  removal->issued_until = std::max(removal->issued_until, now);
+}
+
+// {"node": 3} or {"user": "alice"}; with "issued_until_ms", or "undo": true
+Result<AccessEdit> revocation_in(std::string_view text, const SeenCertificates& seen) {
+  const auto body = CommandBody::parse(text, {"node", "user", "issued_until_ms", "undo"});
+  if (!body) return std::unexpected(body.error());
+  const auto node = body->node("node");
+  if (!node) return std::unexpected(node.error());
+  const auto user = body->text("user");
+  if (!user) return std::unexpected(user.error());
+  const auto until = body->number("issued_until_ms");
+  if (!until) return std::unexpected(until.error());
+  const auto undo = body->flag("undo");
+  if (!undo) return std::unexpected(undo.error());
+  if (node->has_value() == user->has_value()) return fail(ErrorCode::invalid, "expected either 'node' or 'user'");
+  return [&seen, named = Revocation{.node = node->value_or(nobody), .user = user->value_or("")}, until = *until,
+          undo = *undo](AccessList& access, WallTime now) -> Result<void> {
+    if (undo) return undo_revocations(access, named);
+    Revocation revocation = named;
+    const auto milliseconds = std::min<std::uint64_t>(until.value_or(0), std::numeric_limits<WallTime::rep>::max());
+    revocation.issued_until = until ? WallTime(WallTime::duration(milliseconds)) : seen.revoke_until(named.user, now);
+    keel::revoke(access, std::move(revocation));
+    return {};
+  };
+}
+
+}  // namespace
+
+std::string AccessRoutes::json() const {
+  const AccessList& access = guard_.access();
+  std::vector<JsonObject> users;
+  for (const User& user : access.users) {
+    JsonObject& json = users.emplace_back();
+    json.add("name", user.name).add("role", to_string(user.role)).add("enabled", user.is_enabled);
+    json.add("passwords", stored_passwords(user)).add("rules", user.rules);
+  }
+  std::vector<JsonObject> revoked;
+  for (const Revocation& each : access.revoked) {
+    const auto is_later = [&](const Revocation& other) {
+      return other.node == each.node && other.user == each.user && other.issued_until > each.issued_until;
+    };
+    if (each.node != nobody && std::ranges::any_of(access.revoked, is_later)) continue;  // a node may have two
+    JsonObject& json = revoked.emplace_back();
+    each.node != nobody ? json.add("node", each.node.value()) : json.add("user", each.user);
+    json.add("issued_until_ms", each.issued_until.time_since_epoch().count())
+        .add("removed", each.node != nobody && each.removed_at != Index());
+    if (is_merged(each)) json.add("merged", true);
+  }
+  return JsonObject().add("requires_tls", access.requires_tls).add("users", users).add("revoked", revoked).text();
+}
+
+void AccessRoutes::change_user(std::string_view body, Permit permit, Completion<bool> done) {
+  auto change = user_change_in(body);
+  if (!change) return done(std::unexpected(change.error()));
+  editor_.change_user(std::move(*change), edit_timeout, std::move(done), std::move(permit));
+}
+
+// A running member keeps its certificate: the cluster might lose the majority that could undo the revocation.
+void AccessRoutes::revoke(std::string_view body, Permit permit, Completion<bool> done) {
+  auto edit = revocation_in(body, guard_.seen());
+  if (!edit) return done(std::unexpected(edit.error()));
+  const auto checked = [this, edit = std::move(*edit)](AccessList& access, WallTime now) -> Result<void> {
+    const std::vector<Revocation> before = access.revoked;
+    if (auto made = edit(access, now); !made) return made;
+    for (const Revocation& each : access.revoked) {
+      const auto in_use = each.node == self_ && guard_.has_tls() ? guard_.context()->own()->issued
+                                                                 : peers_.certificate_issued(each.node);
+      if (!in_use || *in_use > each.issued_until || std::ranges::count(before, each) > 0) continue;
+      if (guard_.trust().configuration.find(each.node) == nullptr) continue;
+      return fail(ErrorCode::conflict,
+                  fmt::format("member {} runs with this certificate: give it a new one first, or remove it",
+                              each.node.value()));
+    }
+    return {};
+  };
+  editor_.edit(checked, edit_timeout, std::move(done), std::move(permit));
+}
+
+// {"require": true}
+void AccessRoutes::require_tls(std::string_view body, Permit permit, Completion<bool> done) {
+  const auto fields = CommandBody::parse(body, {"require"});
+  if (!fields) return done(std::unexpected(fields.error()));
+  const auto wanted = fields->has("require") ? fields->flag("require")
+                                             : fail(ErrorCode::invalid, "'require' is required: true or false");
+  if (!wanted) return done(std::unexpected(wanted.error()));
+  const auto edit = [this, wanted = *wanted](AccessList& access, WallTime) {
+    return !std::exchange(access.requires_tls, wanted) && wanted ? check_all_use_tls() : Result<void>();
+  };
+  editor_.edit(edit, edit_timeout, std::move(done), std::move(permit));
+}
+
+Result<void> AccessRoutes::check_all_use_tls() const {
+  const TcpStats stats = peers_.stats();
+  for (const Member& member : guard_.trust().configuration.members) {
+    const auto peer = std::ranges::find(stats.peers, member.id, &TcpPeerStats::peer);
+    if (member.id == self_ ? guard_.has_tls() : peer != stats.peers.end() && peer->encrypted) continue;
+    return fail(ErrorCode::conflict,
+                fmt::format("node {} is down, or does not use TLS yet: start it with its certificates, or remove it",
+                            member.id.value()));
+  }
+  return {};
+}
+
+// An earlier revocation proves nothing, because the node may have got a certificate since. A node without TLS revokes
+// from the same level on as a leader without TLS.
+void AccessRoutes::revoke_left_behind(std::vector<NodeId> nodes, Completion<bool> done) {
+  const bool has_certificates = guard_.has_tls() || guard_.access().requires_tls;
+  const std::uint32_t least_level = has_certificates ? format_with_directories : format_with_histories;
+  if (guard_.trust().configuration.format_level < least_level) return done(false);
+  std::erase(nodes, all_non_members);
+  if (nodes.empty()) return done(false);
+  const auto edit = [this, nodes = std::move(nodes)](AccessList& access, WallTime now) {
+    for (const NodeId node : nodes) {
+      if (guard_.trust().configuration.find(node) == nullptr) revoke_absent(access, node, now);
+    }
+    return Result<void>();
+  };
+  editor_.edit(edit, edit_timeout, std::move(done));
+}
+
+}  // namespace keel

@@ -1,0 +1,35 @@
+#pragma once
+
+#include "runtime/transport/tcp/tcp_hub.hpp"
+#include "server/access/access_editor.hpp"
+#include "server/admin/request.hpp"
+
+namespace keel {
+
+// The admin port's paths for users, revocations and TLS. The caller is an administrator.
+class AccessRoutes {
+ public:
+  AccessRoutes(Guard& guard, AccessEditor& editor, const TcpHub& peers, NodeId self)
+      : guard_(guard), editor_(editor), peers_(peers), self_(self) {}
+
+  // GET /access. Without password hashes.
+  [[nodiscard]] std::string json() const;
+  // Each takes the body of a request. `done` learns whether anything has changed.
+  void change_user(std::string_view body, Permit permit, Completion<bool> done);
+  void revoke(std::string_view body, Permit permit, Completion<bool> done);
+  void require_tls(std::string_view body, Permit permit, Completion<bool> done);
+
+  // For nodes that were to be removed, and were no members. A restore, a recovery or a failed addition leaves such nodes
+  // behind, with certificates that let them join.
+  void revoke_left_behind(std::vector<NodeId> nodes, Completion<bool> done);
+
+ private:
+  [[nodiscard]] Result<void> check_all_use_tls() const;
+
+  Guard& guard_;
+  AccessEditor& editor_;
+  const TcpHub& peers_;
+  const NodeId self_;
+};
+
+}  // namespace keel

@@ -1,0 +1,473 @@
+// The port runs on the replica's loop, because a health check that passed while that loop is blocked would be wrong.
+#include "server/ports/admin_port.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "keel/base/json.hpp"
+#include "server/admin/backup_offer.hpp"
+#include "server/admin/command_body.hpp"
+#include "server/admin/member_changes.hpp"
+#include "server/admin/settings_text.hpp"
+#include "server/group/invitation.hpp"
+#include "server/ports/guarded_address.hpp"
+#include "server/ports/page.hpp"
+#include "server/ports/repeated_change.hpp"
+
+namespace keel {
+namespace {
+
+constexpr PortNames admin_port{.users = "admin requests",
+                               .token_option = "AdminOptions::token_file",
+                               .token_role = UserRole::admin,
+                               .scheme = "http"};
+
+Error has_no_groups() { return {ErrorCode::invalid, "this node is no keel::Host, and has no groups"}; }
+
+// Anyone may ask for this, so it names nothing.
+constexpr std::string_view has_failed = "this node has failed; its log and its status say why";
+
+constexpr std::size_t max_admin_handshakes = 128;
+constexpr Duration usual_verify_timeout = std::chrono::minutes(1);
+
+std::string keel_version() {
+  return fmt::format("{}.{}.{}", KEEL_VERSION_MAJOR, KEEL_VERSION_MINOR, KEEL_VERSION_PATCH);
+}
+
+AdminAnswer yes_or_no(const std::string& why_not) {
+  if (!why_not.empty()) return refuse(503, why_not);
+  return {.body = "{\"ok\":true}\n"};
+}
+
+// The HTTP status for a command that failed.
+unsigned status_of(ErrorCode code) {
+  switch (code) {
+    case ErrorCode::invalid:
+    case ErrorCode::not_found: return 400;
+    case ErrorCode::denied: return 403;
+    case ErrorCode::not_leader:
+    case ErrorCode::no_leader:
+    case ErrorCode::conflict:
+    case ErrorCode::exists:
+    case ErrorCode::no_quorum:
+    case ErrorCode::discarded:
+    case ErrorCode::leadership_lost: return 409;
+    case ErrorCode::timed_out: return 504;
+    default: return 503;
+  }
+}
+
+AdminAnswer answer_to(const Error& error) {
+  JsonObject json;
+  json.add("error", error.message).add("code", to_string(error.code));
+  if (error.leader != 0) json.add("leader", error.leader);
+  return {.status = status_of(error.code), .body = json.text() + "\n"};
+}
+
+Completion<bool> telling_change(HttpServer::Answer answer) {
+  return [answer = std::move(answer)](const Result<bool>& changed) mutable {
+    answer(changed ? AdminAnswer{.body = JsonObject().add("changed", *changed).text() + "\n"}
+                   : answer_to(changed.error()));
+  };
+}
+
+// Without the password.
+std::string audit_text_of(const AdminRequest& request) {
+  if (request.path() != "/users") {
+    const auto body = CommandBody::parse(
+        request.body, {"changes", "settings", "expected", "to", "node", "user", "issued_until_ms", "undo", "require",
+                       "id", "voters", "data", "from", "file", "above", "keep_position", "group", "timeout_ms"});
+    return body ? " " + request.body : "";
+  }
+  const auto body = CommandBody::parse(request.body, {"name", "role", "password", "enabled", "remove", "force"});
+  return body ? " for user " + body->text("name").value_or(std::nullopt).value_or("") : "";
+}
+
+Result<CommandBody> backup_body_of(const AdminRequest& request) {
+  return CommandBody::parse(request.body,
+                            {"local", "without_gate_data", "timeout_ms", "group", "whole_log", "last_index"});
+}
+
+// A backup of what this node has must work when the cluster has lost its majority.
+bool is_local_backup(const AdminRequest& request) {
+  if (request.path() != "/backup") return request.path() == "/backup/part";
+  const auto body = backup_body_of(request);
+  return body && (body->flag("local").value_or(false) || body->flag("whole_log").value_or(false));
+}
+
+// A digest is a text, because JSON readers round large numbers.
+std::string json_of(const StateCheck& check) {
+  std::vector<JsonObject> members;
+  for (const MemberCheck& member : check.members) {
+    JsonObject& json = members.emplace_back();
+    json.add("id", member.id.value()).add("verdict", to_string(member.verdict));
+    if (member.digest) json.add("digest", fmt::format("{}:{:016x}", member.digest->method, member.digest->value));
+    json.add("stopped", member.is_stopped);
+  }
+  JsonObject json;
+  return json.add("index", check.index.value()).add("outcome", to_string(check.outcome)).add("members", members).text();
+}
+
+std::string json_of(const ChangeDone& done, bool names_revoked) {
+  JsonObject json;
+  json.add("members_index", done.members_index.value()).add("changed", !done.was_in_force);
+  std::vector<std::uint64_t> ids(done.absent.size());
+  std::ranges::transform(done.absent, ids.begin(), [](NodeId id) { return id.value(); });
+  if (names_revoked) json.add("revoked", ids);
+  return json.text();
+}
+
+// A request that waits keeps its connection. So commands leave some for changes of access, these for requests that need no
+// leader, and all of them for health checks.
+std::size_t connections_for(const AdminDoor::Need& need, bool changes_access) {
+  constexpr std::size_t reserve = 2;
+  if (need.role == UserRole::none) return HttpServer::max_connections;
+  if (!need.needs_leader) return HttpServer::max_connections - reserve;
+  return HttpServer::max_connections - (reserve * (changes_access ? 2 : 3));
+}
+
+}  // namespace
+
+// One row for each path. A query answers at once; a command changes something or reveals the state, and may take its time.
+struct Admin::Route {
+  std::string_view path;
+  UserRole role = UserRole::admin;
+  AdminAnswer (Admin::*query)(const AdminRequest& request) = nullptr;
+  void (Admin::*command)(const AdminRequest& request, Answer answer) = nullptr;
+  void (AccessRoutes::*edit)(std::string_view body, Permit permit, Completion<bool> done) = nullptr;  // a command too
+  bool shows_groups = false;
+};
+
+void Admin::handle(const AdminRequest& request, Answer answer) {
+  static constexpr Route routes[] = {
+      {.path = "/", .role = UserRole::none, .query = &Admin::page},
+      {.path = "/health", .role = UserRole::none, .query = &Admin::health},
+      {.path = "/ready", .role = UserRole::none, .query = &Admin::ready},
+      {.path = "/status", .role = UserRole::read, .query = &Admin::status},
+      {.path = "/metrics", .role = UserRole::read, .query = &Admin::metrics, .shows_groups = true},
+      {.path = "/groups", .role = UserRole::read, .query = &Admin::groups, .shows_groups = true},
+      {.path = "/events", .role = UserRole::read, .query = &Admin::events},
+      {.path = "/join", .query = &Admin::join},
+      {.path = "/access", .query = &Admin::access},
+      {.path = "/users", .edit = &AccessRoutes::change_user},
+      {.path = "/revoke", .edit = &AccessRoutes::revoke},
+      {.path = "/tls", .edit = &AccessRoutes::require_tls},
+      {.path = "/transfer", .command = &Admin::transfer},
+      {.path = "/members", .command = &Admin::members},
+      {.path = "/verify", .command = &Admin::verify},
+      {.path = "/backup", .command = &Admin::backup},
+      {.path = "/backup/part", .command = &Admin::backup_part},
+      {.path = "/groups/create", .command = &Admin::change_groups},
+      {.path = "/groups/move", .command = &Admin::change_groups},
+      {.path = "/groups/remove", .command = &Admin::change_groups},
+      {.path = "/groups/import", .command = &Admin::change_groups},
+      {.path = "/groups/drain", .command = &Admin::change_groups},
+  };
+  const Route* route = std::ranges::find(routes, request.path(), &Route::path);
+  if (route == std::end(routes)) route = nullptr;
+  const UserRole elsewhere = request.path() == "*" ? UserRole::none : UserRole::read;
+  const bool is_command = route != nullptr && route->query == nullptr;
+  const AdminDoor::Need need{
+      .role = route != nullptr ? route->role : elsewhere,
+      .is_command = is_command,
+      .serves_joining = request.path() == "/join" || request.path() == "/members",
+      .needs_leader = is_command && request.method == AdminRequest::Method::post && !is_local_backup(request)};
+  if (server_.unanswered() > connections_for(need, is_command && route->edit != nullptr))
+    return answer(refuse(503, "too many admin requests are waiting; try again", ErrorCode::overloaded));
+  door_.admit(request, need,
+              [this, route, &request,
+               answer = std::move(answer)](std::expected<AdminDoor::Admitted, AdminAnswer> admitted) mutable {
+                if (!admitted) return answer(std::move(admitted).error());
+                const Caller& caller = admitted->caller;
+                if (caller.kind != Caller::Kind::node || route == nullptr || route->role == UserRole::none ||
+                    asks_to_join(request, caller.node))
+                  return serve(route, request, *admitted, std::move(answer));
+                answer(door_.deny(request, caller,
+                                  {ErrorCode::denied, "a node's certificate allows only joining under its own id"}));
+              });
+}
+
+bool Admin::asks_to_join(const AdminRequest& request, NodeId node) const {
+  if (request.path() == "/join") return request.number("id") == node.value() || request.number("id") == 0;
+  const auto body = CommandBody::parse(request.body, {"changes"});
+  if (!body) return false;
+  const auto changes = parse_member_changes(body->text("changes").value_or(std::nullopt).value_or(""));
+  return changes && is_own_join(*changes, node, node_.raft().configurations().current()->format_level);
+}
+
+void Admin::serve(const Route* route, const AdminRequest& request, const AdminDoor::Admitted& admitted, Answer answer) {
+  const Caller& caller = admitted.caller;
+  using Method = AdminRequest::Method;
+  if (request.path() == "*") return answer({.type = {}, .allow = "GET, HEAD, OPTIONS, POST"});
+  if (route == nullptr) return answer(refuse(404, "no such path; docs/reference/admin.md lists them"));
+  const bool is_command = route->query == nullptr;
+  if (is_command && request.method == Method::post) {
+    if (route->command != &Admin::backup_part)
+      parts_.guard.audit().change(
+          fmt::format("{} at {} asks for {}{}", who_is(caller), caller.address, route->path, audit_text_of(request)));
+    if (route->edit != nullptr)
+      return (access_routes_.*route->edit)(request.body, admitted.permit, telling_change(std::move(answer)));
+    return (this->*route->command)(request, std::move(answer));
+  }
+  if (route->shows_groups && parts_.groups != nullptr && request.method == Method::get) {
+    return parts_.groups->survey(
+        [this, route, request, answer = std::move(answer)]() mutable { answer((this->*route->query)(request)); });
+  }
+  if (!is_command && request.method == Method::get) return answer((this->*route->query)(request));
+
+  AdminAnswer other = refuse(405, is_command ? "use POST" : "use GET");
+  // HAProxy checks with OPTIONS by default, and looks only at the status.
+  if (request.method == Method::options)
+    other = request.is_health_check() ? (this->*route->query)(request) : AdminAnswer{.type = {}};
+  other.allow = is_command ? "OPTIONS, POST" : "GET, HEAD, OPTIONS";
+  answer(std::move(other));
+}
+
+AdminAnswer Admin::page(const AdminRequest&) {
+  return {.body = std::string(admin_page), .type = "text/html; charset=utf-8"};
+}
+
+// Whether to restart the process: only if it cannot recover by itself.
+AdminAnswer Admin::health(const AdminRequest&) {
+  return yes_or_no(node_.status().failure ? std::string(has_failed) : "");
+}
+
+AdminAnswer Admin::ready(const AdminRequest&) { return yes_or_no(why_not_ready(node_.status())); }
+
+AdminAnswer Admin::status(const AdminRequest&) {
+  NodeReport report = report_of(view());
+  if (parts_.groups != nullptr) report.groups = parts_.groups->count();
+  return {.body = to_json(report) + "\n"};
+}
+
+AdminAnswer Admin::metrics(const AdminRequest&) {
+  MetricsText text;
+  add_metrics(view(), parts_.events, text);
+  parts_.guard.add_metrics(text);
+  if (parts_.groups != nullptr) parts_.groups->add_metrics(text);
+  if (parts_.clients != nullptr)
+    text.gauge("keel_clients", "Clients that are connected.", static_cast<double>(parts_.clients->clients()));
+  try {
+    if (options_.metrics) options_.metrics(text);
+  } catch (const std::exception& thrown) {
+    return refuse(500, fmt::format("the program's metrics threw an exception: {}", thrown.what()));
+  } catch (...) {
+    return refuse(500, "the program's metrics threw an exception");
+  }
+  return {.body = text.text(), .type = "text/plain; version=0.0.4; charset=utf-8"};
+}
+
+AdminAnswer Admin::events(const AdminRequest& request) {
+  return {.body = parts_.events.json(request.number("run"), request.number("after")) + "\n"};
+}
+
+// What a new node needs to join. With its id, also whether another one that runs has it.
+AdminAnswer Admin::join(const AdminRequest& request) {
+  const Raft& raft = node_.raft();
+  if (raft.commit() <= Index(1) && raft.log().last().index <= Index(2))
+    return refuse(503, "this node is new itself; ask another one, or try again");
+  const Configuration& members = *raft.configurations().current();
+  const NodeId id(request.number("id"));
+  const Member* const known = members.find(id);
+  if (known != nullptr && (id == raft.options().id || parts_.peers.is_connected(*known))) {
+    return refuse(409, fmt::format("node {} is a member and runs at {}: give the new node another id, or stop that one",
+                                   id.value(), known->address));
+  }
+  return {.body = Invitation{*raft.genesis(), members, raft.leader()}.json() + "\n"};
+}
+
+AdminAnswer Admin::access(const AdminRequest&) { return {.body = access_routes_.json() + "\n"}; }
+
+AdminAnswer Admin::groups(const AdminRequest& request) {
+  const auto json = parts_.groups == nullptr ? std::unexpected(has_no_groups()) : parts_.groups->list(request);
+  return json ? AdminAnswer{.body = *json + "\n"} : answer_to(json.error());
+}
+
+void Admin::change_groups(const AdminRequest& request, Answer answer) {
+  if (parts_.groups == nullptr) return answer(answer_to(has_no_groups()));
+  parts_.groups->change(request, [answer = std::move(answer)](const Result<void>& done) mutable {
+    answer(done ? yes_or_no("") : answer_to(done.error()));
+  });
+}
+
+// {"to": 3}; without it, the best successor.
+void Admin::transfer(const AdminRequest& request, Answer answer) {
+  const auto body = CommandBody::parse(request.body, {"to"});
+  if (!body) return answer(answer_to(body.error()));
+  const auto wanted = body->node("to");
+  if (!wanted) return answer(answer_to(wanted.error()));
+  const NodeId to = wanted->value_or(nobody);
+  node_.transfer_leadership(to, [&node = node_, to, answer = std::move(answer)](const Result<void>& done) mutable {
+    // The leader refuses a transfer to itself as `invalid`.
+    const bool leads_already =
+        !done && done.error().code == ErrorCode::invalid && to != nobody && node.raft().leader() == to;
+    if (!done && !leads_already) return answer(answer_to(done.error()));
+    answer({.body = JsonObject().add("leader", node.raft().leader().value()).text() + "\n"});
+  });
+}
+
+// {"changes": "4 voter 10.0.0.4:7101, 3 none", "settings": "election_timeout=2s", "expected": 41}
+void Admin::members(const AdminRequest& request, Answer answer) {
+  const auto body = CommandBody::parse(request.body, {"changes", "settings", "expected"});
+  if (!body) return answer(answer_to(body.error()));
+  const auto text = body->text("changes");
+  const auto expected = body->number("expected");
+  if (!text) return answer(answer_to(text.error()));
+  if (!expected) return answer(answer_to(expected.error()));
+  const auto settings = body->text("settings");
+  if (!settings) return answer(answer_to(settings.error()));
+  ChangeOptions options;
+  if (const Index of_joiner(request.number("expected")); of_joiner != Index()) options.expected = of_joiner;
+  if (*expected) options.expected = Index(**expected);
+  Result<std::vector<MemberChange>> changes;
+  if (*text || !*settings) changes = parse_member_changes(text->value_or(""));
+  if (!changes) return answer(answer_to(changes.error()));
+  if (const auto allowed = check_removals(*changes); !allowed) return answer(answer_to(allowed.error()));
+  if (*settings) {
+    const Configurations& known = node_.raft().configurations();
+    auto changed = change_settings(known.current()->settings, **settings);
+    if (!changed) return answer(answer_to(changed.error()));
+    options.cluster = *changed;
+    if (changed->format_level && changed->settings == known.current()->settings) options.cluster.settings.reset();
+    if (options.cluster.settings) options.expected = options.expected.value_or(known.changed_at());
+  }
+  auto then = [this, answer = std::move(answer)](const Result<ChangeDone>& done) mutable {
+    if (!done) return answer(answer_to(done.error()));
+    auto report = [this, made = *done, answer = std::move(answer)](const Result<bool>& revoked) mutable {
+      if (!revoked) return answer(answer_to(revoked.error()));
+      if (*revoked) made.members_index = node_.raft().configurations().changed_at();
+      answer({.body = json_of(made, *revoked && parts_.guard.has_tls()) + "\n"});
+    };
+    access_routes_.revoke_left_behind(done->absent, std::move(report));
+  };
+  change_unless_in_force(parts_.group, std::move(*changes), options, std::move(then));
+}
+
+Result<void> Admin::check_removals(const std::vector<MemberChange>& changes) const {
+  for (const MemberChange& change : changes) {
+    if (parts_.groups == nullptr || change.role != MemberRole::none) continue;
+    if (auto allowed = parts_.groups->check_removal(change.id); !allowed) return allowed;
+  }
+  return {};
+}
+
+// {"timeout_ms": 60000}
+void Admin::verify(const AdminRequest& request, Answer answer) {
+  const auto body = CommandBody::parse(request.body, {"timeout_ms", "group"});
+  if (!body) return answer(answer_to(body.error()));
+  const auto timeout = body->timeout(usual_verify_timeout);
+  if (!timeout) return answer(answer_to(timeout.error()));
+  const auto group = body->number("group");
+  if (!group) return answer(answer_to(group.error()));
+  if (*group && parts_.groups == nullptr) return answer(answer_to(has_no_groups()));
+  auto report = [answer = std::move(answer)](const Result<StateCheck>& check) mutable {
+    answer(check ? AdminAnswer{.body = json_of(*check) + "\n"} : answer_to(check.error()));
+  };
+  *group ? parts_.groups->verify(GroupId(**group), *timeout, std::move(report))
+         : node_.verify(*timeout, std::move(report));
+}
+
+// {"local": false, "without_gate_data": false, "timeout_ms": 10000}
+void Admin::backup(const AdminRequest& request, Answer answer) {
+  const auto body = backup_body_of(request);
+  if (!body) return answer(answer_to(body.error()));
+  const auto local = body->flag("local");
+  if (!local) return answer(answer_to(local.error()));
+  const auto without_gate_data = body->flag("without_gate_data");
+  if (!without_gate_data) return answer(answer_to(without_gate_data.error()));
+  const auto timeout = body->timeout(BackupOptions().timeout);
+  if (!timeout) return answer(answer_to(timeout.error()));
+  const auto group = body->number("group");
+  if (!group) return answer(answer_to(group.error()));
+  if (*group && parts_.groups == nullptr) return answer(answer_to(has_no_groups()));
+  const auto whole_log = body->flag("whole_log");
+  if (!whole_log) return answer(answer_to(whole_log.error()));
+  const auto last_index = body->number("last_index");
+  if (!last_index) return answer(answer_to(last_index.error()));
+  const BackupOptions options{.local = *local,
+                              .without_gate_data = *without_gate_data,
+                              .timeout = *timeout,
+                              .group = group->value_or(0),
+                              .whole_log = *whole_log,
+                              .last_index = last_index->value_or(0)};
+  auto offer = [answer = std::move(answer)](const Result<BackupInfo>& saved) mutable {
+    answer(saved ? AdminAnswer{.body = backup_offer_json(*saved) + "\n"} : answer_to(saved.error()));
+  };
+  *group ? parts_.groups->save_for_backup(options, std::move(offer))
+         : parts_.group.save_for_backup(options, std::move(offer));
+}
+
+// {"index": 7175, "offset": 0}. The client need not say that it has abandoned a backup.
+void Admin::backup_part(const AdminRequest& request, Answer answer) {
+  const auto body = CommandBody::parse(request.body, {"index", "offset", "group"});
+  if (!body) return answer(answer_to(body.error()));
+  const auto index = body->number("index");
+  if (!index) return answer(answer_to(index.error()));
+  const auto offset = body->number("offset");
+  if (!offset) return answer(answer_to(offset.error()));
+  if (!*index) return answer(answer_to({ErrorCode::invalid, "'index' is required: POST /backup returns it"}));
+  const auto group = body->number("group");
+  if (!group) return answer(answer_to(group.error()));
+  if (*group && parts_.groups == nullptr) return answer(answer_to(has_no_groups()));
+  auto send = [answer = std::move(answer)](const Result<std::vector<std::byte>>& bytes) mutable {
+    if (!bytes) return answer(answer_to(bytes.error()));
+    answer({.body = std::string(reinterpret_cast<const char*>(bytes->data()), bytes->size()),
+            .type = "application/octet-stream"});
+  };
+  *group ? parts_.groups->read_backup(GroupId(**group), Index(**index), offset->value_or(0), std::move(send))
+         : parts_.group.read_backup(Index(**index), offset->value_or(0), std::move(send));
+}
+
+// Whether to send clients here.
+std::string Admin::why_not_ready(const NodeStatus& status) const {
+  if (status.failure) return std::string(has_failed);
+  if (is_closing_ || status.state != NodeState::running) return "this node is stopping";
+  if (!status.not_ready) return parts_.groups == nullptr ? "" : parts_.groups->why_not_ready();
+  const Raft& raft = node_.raft();
+  if (raft.leader() == nobody && (raft.was_removed() || (!raft.is_member() && !raft.lacks_entries())))
+    return "no leader known, and this node is not a member";
+  // What follows a semicolon is advice for a client, and may name the leader's address.
+  return status.not_ready->message.substr(0, status.not_ready->message.find(';'));
+}
+
+NodeView Admin::view() {
+  NodeView view{.cluster = parts_.cluster,
+                .version = options_.version.empty() ? keel_version() : options_.version,
+                .status = node_.status(),
+                .options = node_.raft().options(),
+                .connections = parts_.peers.stats(),
+                .not_ready = {},
+                .now = parts_.platform.executor().now(),
+                .started = started_,
+                .wall_now = parts_.platform.executor().wall_now(),
+                .memory = parts_.platform.resident_memory()};
+  view.requires_tls = parts_.guard.requires_tls();
+  if (const auto keys = parts_.guard.context()) view.certificate_expires = keys->own()->expires;
+  view.not_ready = why_not_ready(view.status);
+  if (parts_.groups != nullptr && view.status.redundancy) parts_.groups->limit(*view.status.redundancy);
+  return view;
+}
+
+Admin::Admin(AdminOptions options, Parts parts, const PortRules& rules)
+    : options_(std::move(options)),
+      parts_(std::move(parts)),
+      door_(parts_.platform.executor(), parts_.group, parts_.guard, rules, options_.host_names),
+      started_(parts_.platform.executor().now()),
+      server_(parts_.platform.network(),
+              [this](const AdminRequest& request, Answer answer) { handle(request, std::move(answer)); }) {}
+
+Result<std::unique_ptr<Admin>> Admin::open(AdminOptions options, Parts parts) {
+  auto address = guard_address(parts.platform, parts.guard, options.listen, options.token_file, admin_port);
+  if (!address) return std::unexpected(address.error());
+  std::unique_ptr<Admin> admin(new Admin(std::move(options), std::move(parts), *address->rules));
+  const auto listening =
+      admin->server_.listen(address->numeric, [&guard = admin->parts_.guard](net::Accepted accepted) {
+        return guard.accepting({std::string(AdminDoor::port_name), max_admin_handshakes}, std::move(accepted));
+      });
+  if (!listening) return cannot_listen(admin->options_.listen, admin_port, listening.error().message);
+  admin->address_ = listening->text();
+  return admin;
+}
+
+}  // namespace keel

@@ -1,0 +1,92 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "keel/node/node.hpp"
+#include "keel/replica/admin.hpp"
+#include "runtime/transport/tcp/tcp_hub.hpp"
+#include "server/admin/http_server.hpp"
+#include "server/group/group_core.hpp"
+#include "server/ports/access_routes.hpp"
+#include "server/ports/admin_door.hpp"
+#include "server/ports/client_port.hpp"
+#include "server/ports/event_record.hpp"
+#include "server/ports/group_desk.hpp"
+#include "server/ports/node_view.hpp"
+
+namespace keel {
+
+// Answers the requests to a replica's admin port. Lives on the replica's thread.
+class Admin {
+ public:
+  // The replica's parts, which must outlive it.
+  struct Parts {
+    std::string cluster;
+    GroupCore& group;
+    const TcpHub& peers;
+    const EventRecord& events;
+    Platform& platform;
+    Guard& guard;
+    AccessEditor& editor;
+    const ClientPort* clients;  // null without a port for clients
+    GroupDesk* groups;          // null unless this is a keel::Host
+  };
+  // Error: `invalid`, for the person who chose the address.
+  static Result<std::unique_ptr<Admin>> open(AdminOptions options, Parts parts);
+
+  // The replica hands over and stops soon: from now on it is not ready.
+  void begin_closing() { is_closing_ = true; }
+  // Closes all connections. May be called from inside a request.
+  void stop() {
+    server_.stop();
+    door_.stop();
+  }
+  [[nodiscard]] const std::string& address() const { return address_; }  // numeric
+
+ private:
+  using Answer = HttpServer::Answer;
+  struct Route;
+
+  Admin(AdminOptions options, Parts parts, const PortRules& rules);
+  void handle(const AdminRequest& request, Answer answer);
+  void serve(const Route* route, const AdminRequest& request, const AdminDoor::Admitted& admitted, Answer answer);
+  [[nodiscard]] bool asks_to_join(const AdminRequest& request, NodeId node) const;
+
+  AdminAnswer page(const AdminRequest& request);
+  AdminAnswer health(const AdminRequest& request);
+  AdminAnswer ready(const AdminRequest& request);
+  AdminAnswer status(const AdminRequest& request);
+  AdminAnswer metrics(const AdminRequest& request);
+  AdminAnswer events(const AdminRequest& request);
+  AdminAnswer join(const AdminRequest& request);
+  AdminAnswer access(const AdminRequest& request);
+  AdminAnswer groups(const AdminRequest& request);
+  void change_groups(const AdminRequest& request, Answer answer);
+  void transfer(const AdminRequest& request, Answer answer);
+  void members(const AdminRequest& request, Answer answer);
+  void verify(const AdminRequest& request, Answer answer);
+  void backup(const AdminRequest& request, Answer answer);
+  void backup_part(const AdminRequest& request, Answer answer);
+
+  [[nodiscard]] Result<void> check_removals(const std::vector<MemberChange>& changes) const;
+  [[nodiscard]] std::string why_not_ready(const NodeStatus& status) const;
+  [[nodiscard]] NodeView view();
+
+  const AdminOptions options_;
+  const Parts parts_;
+  Node& node_ = parts_.group.node();
+  AdminDoor door_;
+  AccessRoutes access_routes_{parts_.guard, parts_.editor, parts_.peers, node_.raft().options().id};
+  const Instant started_;
+  bool is_closing_ = false;
+  HttpServer server_;
+  std::string address_;
+};
+
+// The metrics of a replica: everything in GET /metrics but the program's own.
+void add_metrics(const NodeView& view, const EventRecord& events, MetricsText& out);
+
+}  // namespace keel

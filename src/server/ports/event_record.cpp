@@ -1,0 +1,58 @@
+#include "server/ports/event_record.hpp"
+
+#include <algorithm>
+
+#include "keel/base/json.hpp"
+
+namespace keel {
+namespace {
+
+std::uint64_t milliseconds(WallTime time) { return static_cast<std::uint64_t>(time.time_since_epoch().count()); }
+
+}  // namespace
+
+EventRecord::EventRecord(NodeId node, const Executor& executor)
+    : node_(node), executor_(executor), run_(milliseconds(executor.wall_now())) {}
+
+EventMask EventRecord::wants() const {
+  return all_events & ~(bit_of<CommitAdvanced>() | bit_of<EntriesAppended>() | bit_of<MessageRejected>());
+}
+
+void EventRecord::on_event(const Event& event) {
+  if (const auto* raft = std::get_if<RaftEvent>(&event.what)) {
+    if ((wants() & (EventMask{1} << raft->index())) == 0) return;  // wanted by another observer
+    const auto* campaign = std::get_if<CampaignStarted>(raft);
+    const auto* change = std::get_if<LeaderChanged>(raft);
+    if (campaign != nullptr && !campaign->pre_vote) ++elections_;
+    if (change != nullptr && change->leader != nobody) ++leader_changes_;
+  }
+  std::string text = describe_what(event.what);
+  text.resize(std::min(text.size(), longest_text));
+  if (lines_.size() == most_events) lines_.pop_front();
+  lines_.push_back({executor_.wall_now(), is_error(event.what), std::move(text)});
+  ++last_;
+}
+
+std::string EventRecord::json(std::uint64_t run, std::uint64_t after) const {
+  if (run != run_ || after > last_) after = 0;
+  const std::uint64_t before_first = last_ - lines_.size();
+  const std::uint64_t begin = std::max(after, before_first);
+  std::vector<JsonObject> events;
+  for (std::uint64_t number = begin + 1; number <= last_; ++number) {
+    const Line& line = lines_[number - before_first - 1];
+    events.push_back(JsonObject()
+                         .add("number", number)
+                         .add("time_ms", milliseconds(line.at))
+                         .add("error", line.is_error)
+                         .add("text", line.text));
+  }
+  return JsonObject()
+      .add("id", node_.value())
+      .add("run", run_)
+      .add("last", last_)
+      .add("missed", begin - after)
+      .add("events", events)
+      .text();
+}
+
+}  // namespace keel

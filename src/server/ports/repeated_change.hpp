@@ -1,0 +1,20 @@
+#pragma once
+
+#include <vector>
+
+#include "server/group/group_core.hpp"
+
+namespace keel {
+
+struct ChangeDone {
+  Index members_index;
+  bool was_in_force = false;        // before the request: nothing was changed
+  std::vector<NodeId> absent = {};  // that were to be removed, and were no members
+};
+
+// Like CallQueue::change_members, but what is already in force counts as done. So an operator or a script can repeat a change
+// whose reply was lost. On the executor.
+void change_unless_in_force(GroupCore& group, std::vector<MemberChange> changes, const ChangeOptions& options,
+                            Completion<ChangeDone> done);
+
+}  // namespace keel

@@ -1,0 +1,219 @@
+#include "keel/host.hpp"
+
+#include "keel/base/assert.hpp"
+#include "runtime/port/machine_thread.hpp"
+#include "server/threads/host_thread.hpp"
+
+namespace keel {
+namespace {
+
+template <class T, class Begin>
+std::future<Result<T>> future_of(Begin begin) {
+  auto [done, future] = make_future<T>();
+  begin(std::move(done));
+  return std::move(future);
+}
+
+template <class T, class Call>
+std::future<Result<T>> with_parts(HostThread& thread, Call call) {
+  return future_of<T>([&](Completion<T> done) { thread.with_parts(std::move(done), std::move(call)); });
+}
+
+template <class Call>
+std::future<Result<void>> manage(const std::shared_ptr<HostThread>& thread, Call call) {
+  return with_parts<void>(*thread, [call = std::move(call)](multi::HostParts& parts, Completion<void> done) {
+    call(parts.management, std::move(done));
+  });
+}
+
+// A refusal is delivered on the group's thread, like every other result.
+template <class T, class Call>
+void with_calls(multi::HostedGroup& group, Completion<T> done, Call call) {
+  if (!done) done = [](const Result<T>&) {};
+  const auto calls = group.calls();
+  if (calls) return call(**calls, std::move(done));
+  HostThread::post(group.executor(), std::move(done),
+                   [why = calls.error()](Completion<T> answer) { answer(std::unexpected(why)); });
+}
+
+template <class T, class Call>
+std::future<Result<T>> with_node(const std::shared_ptr<multi::HostedGroup>& group, Call call) {
+  return future_of<T>([&](Completion<T> done) {
+    HostThread::post(group->executor(), std::move(done), [group, call](Completion<T> answer) {
+      group->start();
+      const auto calls = group->calls();
+      calls ? call(*group->node(), std::move(answer)) : answer(std::unexpected(calls.error()));
+    });
+  });
+}
+
+}  // namespace
+
+// What the copies of a Session share. Each member refers to the one before.
+struct Group::OpenSession {
+  Group group;
+  std::shared_ptr<CallQueue::Session> client;
+};
+
+const GroupInfo& Group::info() const { return group_->info(); }
+
+std::future<Result<Applied>> Group::submit(std::string_view command, CallOptions options) const {
+  return future_of<Applied>([&](Completion<Applied> done) { submit(command, options, std::move(done)); });
+}
+
+void Group::submit(std::string_view command, CallOptions options, Completion<Applied> done) const {
+  with_calls(*group_, std::move(done), [&](CallQueue& calls, Completion<Applied> answer) {
+    calls.submit(std::string(command), options.timeout, std::move(answer));
+  });
+}
+
+void Group::begin_read(const ReadOptions& options, std::move_only_function<void(const StateMachine&)> query,
+                       Completion<void> done) const {
+  with_calls(*group_, std::move(done), [&](CallQueue& calls, Completion<void> answer) {
+    calls.query(
+        options, [&group = *group_, query = std::move(query)](ReadPoint) mutable { query(group.machine().own()); },
+        std::move(answer));
+  });
+}
+
+std::future<Result<Applied>> Group::Session::submit(std::string_view command, CallOptions options) const {
+  return future_of<Applied>([&](Completion<Applied> done) { submit(command, options, std::move(done)); });
+}
+
+void Group::Session::submit(std::string_view command, CallOptions options, Completion<Applied> done) const {
+  const Group& group = session_->group;
+  with_calls(*group.group_, std::move(done), [&](CallQueue& calls, Completion<Applied> answer) {
+    calls.submit(session_->client, std::string(command), options.timeout, std::move(answer));
+  });
+}
+
+std::future<Result<Group::Session>> Group::open_session(CallOptions options) const {
+  return with_node<Session>(group_, [group = *this, options](Node&, Completion<Session> done) {
+    CallQueue& calls = *group.group_->calls().value();
+    if (!calls.has_sessions())
+      return done(fail(ErrorCode::unsupported, "groups have no sessions: set HostOptions::sessions"));
+    calls.open_session(options.timeout,
+                       [group, done = std::move(done)](Result<std::shared_ptr<CallQueue::Session>> opened) mutable {
+                         if (!opened) return done(std::unexpected(std::move(opened).error()));
+                         done(Session(std::make_shared<OpenSession>(OpenSession{group, std::move(*opened)})));
+                       });
+  });
+}
+
+Consumer Group::follow(Index from, FollowOptions options) const { return group_->follow(from, std::move(options)); }
+
+std::future<Result<StateCheck>> Group::verify(CallOptions options) const {
+  return with_node<StateCheck>(
+      group_, [options](Node& node, Completion<StateCheck> done) { node.verify(options.timeout, std::move(done)); });
+}
+
+std::future<Result<NodeStatus>> Group::status() const {
+  return with_node<NodeStatus>(group_, [](const Node& node, Completion<NodeStatus> done) { done(node.status()); });
+}
+
+LeaderTask Group::while_leading(LeaderFunction task) const {
+  KEEL_ASSERT(task, "the task of `while_leading` must not be empty");
+  return LeaderTask(host_->while_leading(*group_, std::move(task)));
+}
+
+std::future<Result<BackupInfo>> Group::backup(std::filesystem::path path, BackupOptions options) const {
+  return future_of<BackupInfo>(
+      [&](Completion<BackupInfo> done) { host_->backup(group_->id(), std::move(path), options, std::move(done)); });
+}
+
+std::future<Result<void>> Group::move(GroupMove move, CallOptions options) const {
+  return manage(host_, [id = group_->id(), move, options](multi::Management& management, Completion<void> done) {
+    management.move(id, move, options.timeout, std::move(done));
+  });
+}
+
+std::future<Result<void>> Group::split(GroupSplit split, CallOptions options) const {
+  return manage(host_, [id = group_->id(), split = std::move(split), options](multi::Management& management,
+                                                                              Completion<void> done) {
+    management.split(id, split, options.timeout, std::move(done));
+  });
+}
+
+Result<Host> Host::open(HostOptions options) {
+  if (auto valid = multi::MultiHost::check(options); !valid) return std::unexpected(std::move(valid).error());
+  try {
+    auto thread = std::make_shared<HostThread>(std::move(options));
+    if (auto opened = thread->open(); !opened) return std::unexpected(opened.error());
+    return Host(std::move(thread));
+  } catch (const std::exception& thrown) {  // for example, no file descriptor or no thread is available
+    return fail(ErrorCode::io, std::string("cannot start a host: ") + thrown.what());
+  }
+}
+
+Host& Host::operator=(Host&& other) noexcept {
+  if (this != &other) {
+    if (thread_) thread_->end();
+    thread_ = std::move(other.thread_);
+  }
+  return *this;
+}
+
+Host::~Host() {
+  if (thread_) thread_->end();
+}
+
+std::future<Result<void>> Host::create_group(NewGroup group, CallOptions options) {
+  return manage(thread_, [group = std::move(group), options](multi::Management& management, Completion<void> done) {
+    management.create(group, options.timeout, std::move(done));
+  });
+}
+
+std::future<Result<void>> Host::import_group(NewGroup group, std::filesystem::path backup, FencingOptions fencing,
+                                             CallOptions options) {
+  return with_parts<void>(*thread_, [group = std::move(group), backup = std::move(backup), fencing, options](
+                                        multi::HostParts& parts, Completion<void> done) {
+    parts.imports.add(group, backup, fencing, options.timeout, std::move(done));
+  });
+}
+
+std::future<Result<void>> Host::move_group(std::uint64_t id, GroupMove move, CallOptions options) {
+  return manage(thread_, [id, move, options](multi::Management& management, Completion<void> done) {
+    management.move(GroupId(id), move, options.timeout, std::move(done));
+  });
+}
+
+std::future<Result<void>> Host::remove_group(std::uint64_t id, CallOptions options) {
+  return manage(thread_, [id, options](multi::Management& management, Completion<void> done) {
+    management.remove(GroupId(id), options.timeout, std::move(done));
+  });
+}
+
+std::future<Result<void>> Host::drain(CallOptions options) {
+  return manage(thread_, [options](multi::Management& management, Completion<void> done) {
+    management.drain(options.timeout, std::move(done));
+  });
+}
+
+Result<Group> Host::group(std::uint64_t id) const {
+  auto found = thread_->host().group(GroupId(id));
+  if (!found) return std::unexpected(std::move(found).error());
+  return Group(thread_, std::move(*found));
+}
+
+std::future<Result<GroupList>> Host::groups(GroupQuery query) const {
+  return with_parts<GroupList>(*thread_, [query](multi::HostParts& parts, Completion<GroupList> done) {
+    parts.loops.survey(query.limit > 0, [&parts, query, done = std::move(done)]() mutable { done(parts.list(query)); });
+  });
+}
+
+std::future<Result<void>> Host::change_user(UserChange change, CallOptions options) {
+  return with_parts<void>(*thread_, [&core = thread_->host().core(), change = std::move(change), options](
+                                        multi::HostParts& /*parts*/, Completion<void> done) {
+    core.editor().change_user(change, options.timeout, [done = std::move(done)](const Result<bool>& changed) mutable {
+      done(changed ? Result<void>() : std::unexpected(changed.error()));
+    });
+  });
+}
+
+// A group waits for its machine's call when it stops, so that call cannot wait for the host.
+void Host::close() { MachineThread::is_here() ? thread_->close() : thread_->close_and_wait(); }
+
+std::string Host::admin_address() const { return thread_->host().core().admin_address(); }
+std::string Host::client_address() const { return thread_->host().core().client_address(); }
+
+}  // namespace keel

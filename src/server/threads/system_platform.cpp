@@ -1,0 +1,116 @@
+#include "server/threads/system_platform.hpp"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cstdio>
+#include <random>
+#include <system_error>
+
+#include <boost/asio/executor_work_guard.hpp>
+#include <fmt/format.h>
+
+#include "core/base/text.hpp"
+#include "core/base/token_file.hpp"
+#include "keel/storage/posix_disk.hpp"
+
+namespace keel {
+namespace {
+
+// Keeps a loop that may be the program's own from stopping for lack of work, and leaves it ready to be run.
+class BorrowedLoop {
+ public:
+  explicit BorrowedLoop(boost::asio::io_context& loop) : borrowed_(loop), busy_(loop.get_executor()) {
+    borrowed_.restart();
+  }
+  ~BorrowedLoop() {
+    const bool was_stopped = borrowed_.stopped();
+    busy_.reset();  // stops a loop that has no other work
+    if (!was_stopped) borrowed_.restart();
+  }
+  BorrowedLoop(const BorrowedLoop&) = delete;
+  BorrowedLoop& operator=(const BorrowedLoop&) = delete;
+
+ private:
+  boost::asio::io_context& borrowed_;
+  boost::asio::executor_work_guard<boost::asio::io_context::executor_type> busy_;
+};
+
+class BorrowedPlatform final : private BorrowedLoop, public SystemPlatform {
+ public:
+  explicit BorrowedPlatform(boost::asio::io_context& loop) : BorrowedLoop(loop), SystemPlatform(&loop) {}
+};
+
+}  // namespace
+
+SystemPlatform::SystemPlatform(boost::asio::io_context* loop)
+    : own_loop_(loop == nullptr ? std::make_unique<boost::asio::io_context>(1) : nullptr),
+      loop_(loop == nullptr ? *own_loop_ : *loop) {}
+
+Result<std::unique_ptr<Disk>> SystemPlatform::open_directory(const std::filesystem::path& directory) {
+  return PosixDisk::open(directory, executor_);
+}
+
+bool SystemPlatform::has_file(const std::filesystem::path& file) {
+  std::error_code unreadable;
+  return std::filesystem::exists(file, unreadable);
+}
+
+// The boot id is for copies of a whole disk, in which files keep their numbers and times.
+std::optional<std::string> SystemPlatform::origin_of(const std::filesystem::path& file) {
+  static const Result<std::string> boot = read_beginning("/proc/sys/kernel/random/boot_id", 64);
+  struct statx status{};
+  if (!boot || ::statx(AT_FDCWD, file.c_str(), AT_STATX_DONT_SYNC, STATX_INO | STATX_BTIME, &status) != 0 ||
+      (status.stx_mask & STATX_BTIME) == 0)
+    return std::nullopt;
+  return fmt::format("{} {}.{:09} {}", status.stx_ino, status.stx_btime.tv_sec, status.stx_btime.tv_nsec, *boot);
+}
+
+// Also with `relatime`, Linux records the first read after a write.
+bool SystemPlatform::was_read(const std::filesystem::path& file) {
+  struct stat status{};
+  return ::stat(file.c_str(), &status) != 0 || std::pair(status.st_atim.tv_sec, status.st_atim.tv_nsec) >
+                                                   std::pair(status.st_mtim.tv_sec, status.st_mtim.tv_nsec);
+}
+
+void SystemPlatform::empty_directory(const std::filesystem::path& directory) {
+  std::error_code ignored;
+  for (const auto& entry : std::filesystem::directory_iterator(directory, ignored))
+    std::filesystem::remove_all(entry.path(), ignored);
+}
+
+Result<std::vector<std::string>> SystemPlatform::read_tokens(const std::string& file) {
+  return keel::read_tokens(file);
+}
+
+std::uint64_t SystemPlatform::random_number() {
+  std::random_device device;
+  return std::uint64_t{device()} << 32 | device();
+}
+
+std::uint64_t SystemPlatform::resident_memory() {
+  std::FILE* const file = std::fopen("/proc/self/statm", "re");  // close-on-exec, unlike a std::ifstream
+  if (file == nullptr) return 0;
+  unsigned long long pages = 0;
+  if (std::fscanf(file, "%*u %llu", &pages) != 1) pages = 0;
+  std::fclose(file);
+  return pages * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
+}
+
+std::unique_ptr<Platform> SystemPlatform::borrow() {
+  if (loop_.get_executor().running_in_this_thread()) return nullptr;
+  return std::make_unique<BorrowedPlatform>(loop_);
+}
+
+// Only the program can stop a borrowed loop. An own one stops whenever it has no work.
+RunUntil SystemPlatform::runner() {
+  return [this](const std::function<bool()>& ended) {
+    const auto busy = boost::asio::make_work_guard(loop_);
+    if (owns_loop()) loop_.restart();
+    while (!ended() && !loop_.stopped())
+      loop_.run_one();
+  };
+}
+
+}  // namespace keel

@@ -1,0 +1,252 @@
+#include "stores/rocksdb/open.hpp"
+
+#include <rocksdb/convenience.h>
+#include <rocksdb/table.h>
+#include <rocksdb/utilities/options_util.h>
+#include <rocksdb/version.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <set>
+
+#include <fmt/format.h>
+
+#include "runtime/port/thread.hpp"
+#include "stores/rocksdb/keys.hpp"
+#include "stores/rocksdb/opened_into.hpp"
+#include "stores/rocksdb/options.hpp"
+
+namespace keel {
+namespace {
+
+using FamilyNames = std::vector<std::string>;
+
+bool is_reserved(std::string_view name) {
+  return name.empty() || name == raft_family || name == rocksdb::kDefaultColumnFamilyName ||
+         name == rocksdb::kPersistentStatsColumnFamilyName;
+}
+
+// What RocksDB creates before CURRENT, which names the database's first manifest.
+bool may_precede_database(const std::string& name) {
+  return name == "LOCK" || name == "IDENTITY" || name.starts_with("LOG") || name == "MANIFEST-000001" ||
+         name.ends_with(".dbtmp");
+}
+
+std::unexpected<Error> not_ours(const std::filesystem::path& path) {
+  return fail(ErrorCode::invalid, path.string() + " is a database without a log of Keel: use another directory");
+}
+
+// RocksDB would begin a new database among the files of one that has lost CURRENT.
+Result<void> check_unused(const std::filesystem::path& directory) {
+  std::error_code none;
+  for (const auto& each : std::filesystem::directory_iterator(directory, none)) {
+    if (may_precede_database(each.path().filename().string())) continue;
+    return fail(ErrorCode::invalid,
+                fmt::format("{} has files, but not the file CURRENT of a RocksDB database: use another directory or, "
+                            "if there was one, treat this node's data as lost (docs/guide/troubleshooting.md)",
+                            directory.string()));
+  }
+  return {};
+}
+
+// A database without Raft's column family was interrupted while it was created, or belongs to others.
+Result<void> check_empty(const std::filesystem::path& directory, const rocksdb::Options& options) {
+  OpenRocksdb open;
+  open.path = directory;
+  const auto opened = rocksdb::DB::OpenForReadOnly(options, directory.string(), OpenedInto(open.db));
+  if (!opened.ok()) return std::unexpected(error_of(opened, directory));
+  const auto has_keys = open.has_keys({open.db->DefaultColumnFamily(), {}});
+  if (!has_keys) return std::unexpected(has_keys.error());
+  return *has_keys ? not_ours(directory) : Result<void>();
+}
+
+// The size of the write-ahead logs in this directory; empty if it has none.
+std::optional<std::uint64_t> wal_bytes_in(rocksdb::Env& env, const std::string& directory) {
+  std::vector<rocksdb::Env::FileAttributes> files;
+  env.GetChildrenFileAttributes(directory, &files).PermitUncheckedError();
+  std::optional<std::uint64_t> bytes;
+  for (const auto& file : files) {
+    if (file.name.ends_with(".log")) bytes = bytes.value_or(0) + file.size_bytes;
+  }
+  return bytes;
+}
+
+// RocksDB does not miss a write-ahead log that is not in `wal_dir`: it would start without the newest votes and entries.
+Result<void> check_wal_is_found(const std::string& directory, const rocksdb::Options& options) {
+  const std::string now = options.wal_dir.empty() ? directory : options.wal_dir;
+  if (wal_bytes_in(*options.env, now).value_or(0) > 0) return {};
+  rocksdb::ConfigOptions parsing;
+  parsing.env = options.env;
+  parsing.ignore_unknown_options = true;
+  rocksdb::DBOptions last;
+  std::vector<rocksdb::ColumnFamilyDescriptor> unused;
+  if (!rocksdb::LoadLatestOptions(parsing, directory, &last, &unused).ok()) return {};
+  const std::string before = last.wal_dir.empty() ? directory : last.wal_dir;
+  const auto bytes = wal_bytes_in(*options.env, before);
+  if (bytes.value_or(0) > 0) {
+    return fail(
+        ErrorCode::invalid,
+        fmt::format("{}: the write-ahead log is in {}, not in {}: set wal_dir as before, or move the .log files",
+                    directory, before, now));
+  }
+  if (bytes || last.wal_dir.empty() || wal_bytes_in(*options.env, now)) return {};
+  return fail(ErrorCode::corrupt,
+              fmt::format("{}: the write-ahead log is missing from {}: mount that directory or, if "
+                          "the log is gone, treat this node's data as lost (docs/guide/troubleshooting.md)",
+                          directory, before));
+}
+
+// Returns the column families of the database; none if there is no database.
+Result<FamilyNames> check_existing(const RocksdbOptions& wanted, const rocksdb::Options& options) {
+  const std::string path = wanted.directory.string();
+  FamilyNames found;
+  const auto found_if = [&found](const Result<void>& checked) {
+    return checked ? Result<FamilyNames>(found) : std::unexpected(checked.error());
+  };
+  std::error_code none;
+  if (!std::filesystem::exists(wanted.directory / "CURRENT", none)) return found_if(check_unused(wanted.directory));
+  const auto listed = rocksdb::DB::ListColumnFamilies(options, path, &found);
+  if (!listed.ok()) return std::unexpected(error_of(listed, wanted.directory));
+  const bool is_ours = std::ranges::count(found, raft_family) != 0;
+  for (const std::string& name : found) {
+    if (is_reserved(name)) continue;
+    if (!is_ours) return not_ours(wanted.directory);
+    if (std::ranges::count(wanted.column_families, name) != 0) continue;
+    return fail(ErrorCode::invalid,
+                fmt::format("{} has the column family '{}': add it to RocksdbOptions::column_families", path, name));
+  }
+  return found_if(is_ours ? check_wal_is_found(path, options) : check_empty(wanted.directory, options));
+}
+
+// Raft's comes first: a crash while they are created leaves no others without it.
+FamilyNames names_to_open(const FamilyNames& listed, const FamilyNames& found) {
+  std::set<std::string> others(listed.begin(), listed.end());
+  if (std::ranges::count(found, rocksdb::kPersistentStatsColumnFamilyName) != 0)
+    others.insert(rocksdb::kPersistentStatsColumnFamilyName);
+  FamilyNames names{rocksdb::kDefaultColumnFamilyName, std::string(raft_family)};
+  names.insert(names.end(), others.begin(), others.end());
+  return names;
+}
+
+Result<std::shared_ptr<OpenRocksdb>> connect(const std::filesystem::path& directory, const rocksdb::Options& options,
+                                             const FamilyNames& names) {
+  std::vector<rocksdb::ColumnFamilyDescriptor> families;
+  for (const std::string& name : names)
+    families.emplace_back(name, options);
+  auto open = std::make_shared<OpenRocksdb>();
+  open->path = directory;
+  const BlockedSignals blocked;  // for the threads that RocksDB starts
+  const auto opened = rocksdb::DB::Open(options, directory.string(), families, &open->handles, OpenedInto(open->db));
+  if (opened.ToString().contains("/LOCK")) {
+    return fail(ErrorCode::locked, fmt::format("{}: the database is still open, in this or another program: close it",
+                                               directory.string()));
+  }
+  if (!opened.ok()) return std::unexpected(error_of(opened, directory));
+  open->raft = open->handles[1];
+  open->is_bytewise = is_bytewise(*options.comparator);
+  return open;
+}
+
+// Rewrites the column families that have files in another format than block-based tables.
+Result<void> convert_tables(const OpenRocksdb& open) {
+  for (rocksdb::ColumnFamilyHandle* const family : open.handles) {
+    rocksdb::TablePropertiesCollection tables;
+    rocksdb::Status status = open.db->GetPropertiesOfAllTables(family, &tables);
+    const bool is_converted = std::ranges::all_of(tables, [](const auto& table) {
+      return table.second->user_collected_properties.contains(rocksdb::BlockBasedTablePropertyNames::kIndexType);
+    });
+    rocksdb::CompactRangeOptions all;
+    all.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForce;
+    if (status.ok() && !is_converted) status = open.db->CompactRange(all, family, nullptr, nullptr);
+    if (!status.ok()) return std::unexpected(error_of(status, open.path));
+  }
+  return {};
+}
+
+Result<void> find_families(OpenRocksdb& open) {
+  for (rocksdb::ColumnFamilyHandle* const handle : open.handles) {
+    if (is_reserved(handle->GetName())) continue;
+    const auto earlier = open.unlisted(handle->GetName());
+    const auto was_unlisted = earlier ? open.has_keys(*earlier) : false;
+    if (!was_unlisted) return std::unexpected(was_unlisted.error());
+    open.families[handle->GetName()] = *was_unlisted ? *earlier : RocksdbFamily{handle, {}};
+  }
+  return {};
+}
+
+}  // namespace
+
+Error error_of(const rocksdb::Status& status, const std::filesystem::path& path) {
+  const std::string file = path.string();
+  const std::string message = status.ToString();
+  if (status.IsNoSpace())
+    return {ErrorCode::overloaded, fmt::format("{}: no space left on the disk: free some and start again", file)};
+  if (status.subcode() == rocksdb::Status::kSpaceLimit) {
+    return {
+        ErrorCode::overloaded,
+        fmt::format("{}: the database has reached the limit of its sst_file_manager: raise it and start again", file)};
+  }
+  // RocksDB reports the files of its later versions as corruption, too. Only the words tell.
+  for (const std::string_view sign :
+       {"unknown tag", "newer version of RocksDB", "unsupported format_version", "unsupported checksum type"}) {
+    if (!message.contains(sign)) continue;
+    return {ErrorCode::wrong_version,
+            fmt::format("{}: RocksDB {} cannot read these files; use the version that wrote them (it says: {})", file,
+                        rocksdb::GetRocksVersionAsString(), message)};
+  }
+  if (status.IsCorruption()) {
+    return {ErrorCode::corrupt,
+            fmt::format("{}: {}: treat this node's data as lost (docs/guide/troubleshooting.md)", file, message)};
+  }
+  return {status.IsInvalidArgument() ? ErrorCode::invalid : ErrorCode::io, fmt::format("{}: {}", file, message)};
+}
+
+OpenRocksdb::~OpenRocksdb() {
+  for (rocksdb::ColumnFamilyHandle* const handle : handles)
+    db->DestroyColumnFamilyHandle(handle);
+}
+
+std::optional<RocksdbFamily> OpenRocksdb::unlisted(std::string_view name) const {
+  if (!is_bytewise || is_reserved(name) || name.contains('\0')) return std::nullopt;
+  return RocksdbFamily{handles.front(), std::string(name) + '\0'};
+}
+
+Result<bool> OpenRocksdb::has_keys(const RocksdbFamily& family, const rocksdb::ReadOptions& options) const {
+  const std::unique_ptr<rocksdb::Iterator> at(db->NewIterator(options, family.handle));
+  family.prefix.empty() ? at->SeekToFirst() : at->Seek(family.prefix);
+  if (!at->status().ok()) return std::unexpected(error_of(at->status(), path));
+  return at->Valid() && at->key().starts_with(family.prefix);
+}
+
+rocksdb::Status OpenRocksdb::flush() const {
+  rocksdb::FlushOptions now;
+  now.allow_write_stall = true;
+  return db->Flush(now, handles);
+}
+
+Result<std::shared_ptr<OpenRocksdb>> open_rocksdb(const RocksdbOptions& wanted) {
+  for (const std::string& name : wanted.column_families) {
+    if (is_reserved(name))
+      return fail(ErrorCode::invalid, fmt::format("'{}' cannot be a column family of the application", name));
+  }
+  const auto safe = safe_options(wanted);
+  if (!safe) return std::unexpected(safe.error());
+  const auto found = check_existing(wanted, safe->options);
+  if (!found) return std::unexpected(found.error());
+  ::mkdir(wanted.directory.c_str(), 0700);  // RocksDB would let everybody read it; it reports errors
+  const FamilyNames names = names_to_open(wanted.column_families, *found);
+  if (safe->for_old_tables && !found->empty()) {
+    const auto old = connect(wanted.directory, *safe->for_old_tables, names);
+    if (!old) return old;
+    if (auto converted = convert_tables(**old); !converted) return std::unexpected(std::move(converted).error());
+  }
+  auto open = connect(wanted.directory, safe->options, names);
+  if (!open) return open;
+  for (const std::string& name : safe->ignored)
+    rocksdb::Warn((*open)->db->GetDBOptions().info_log, "Keel ignores the option %s (docs/reference/stores.md)",
+                  name.c_str());
+  if (auto listed = find_families(**open); !listed) return std::unexpected(std::move(listed).error());
+  return open;
+}
+
+}  // namespace keel

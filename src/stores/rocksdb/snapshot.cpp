@@ -1,0 +1,84 @@
+#include "stores/rocksdb/snapshot.hpp"
+
+#include "core/wire/checksum.hpp"
+#include "stores/rocksdb/database.hpp"
+
+namespace keel {
+namespace {
+
+void put_text(FieldWriter& out, std::string_view text) {
+  out.put(static_cast<std::uint32_t>(text.size()));
+  out.bytes(std::as_bytes(std::span(text)));
+}
+
+std::string_view take_text(FieldReader& in, std::size_t size) {
+  const ByteView bytes = in.bytes(size);
+  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+}
+
+// The key of a first record without a family. It tells the receiver that it may store families that it does not list.
+constexpr std::string_view level_two_mark = "2";
+
+}  // namespace
+
+RocksdbDump::RocksdbDump(std::shared_ptr<OpenRocksdb> open, std::uint32_t format_level) : walk_(std::move(open)) {
+  if (format_level < 2) return;
+  add_record([](FieldWriter& out) {
+    put_text(out, {});
+    put_text(out, level_two_mark);
+  });
+}
+
+bool RocksdbDump::write_more() {
+  return walk_.step([this](std::string_view family, std::string_view key, std::string_view value) {
+    const bool is_first = family != family_;
+    if (is_first) family_ = family;
+    add_record([&](FieldWriter& out) {
+      put_text(out, is_first ? family : std::string_view());
+      put_text(out, key);
+      out.bytes(std::as_bytes(std::span(value)));
+    });
+  });
+}
+
+Result<void> RocksdbLoad::begin() {
+  db_.begin_restore();
+  return db_.status();
+}
+
+Result<void> RocksdbLoad::end() {
+  auto ended = Load::end();
+  if (ended) db_.end_restore();
+  return ended;
+}
+
+Result<void> RocksdbLoad::run(ByteView record) {
+  FieldReader in(record);
+  const std::string_view family = take_text(in, in.take<std::uint32_t>());
+  const std::string_view key = take_text(in, in.take<std::uint32_t>());
+  if (!in.ok()) return fail(ErrorCode::corrupt, "a record of the snapshot is too short");
+  if (!family.empty()) family_ = family;
+  if (family_.empty()) {
+    if (key != level_two_mark)
+      return fail(ErrorCode::wrong_version, "the snapshot has an unknown format: use a build that reads it");
+    format_level_ = 2;
+    return {};
+  }
+  tables_.begin(format_level_);
+  tables_.put(family_, key, take_text(in, in.left()));
+  const auto failure = tables_.end();
+  if (!failure) return {};
+  if (failure->is_local) db_.fail(failure->error);
+  return std::unexpected(failure->error);
+}
+
+Result<std::optional<StateDigest>> RocksdbDigester::step() {
+  const bool has_more = walk_.step([this](std::string_view family, std::string_view key, std::string_view value) {
+    for (const std::string_view part : {family, key, value})
+      digest_.value = wire::checksum_of(std::as_bytes(std::span(part)), digest_.value + part.size());
+  });
+  if (!walk_.status()) return std::unexpected(walk_.status().error());
+  return has_more ? std::nullopt : std::optional(digest_);
+}
+
+}  // namespace keel

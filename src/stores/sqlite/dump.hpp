@@ -1,0 +1,60 @@
+#pragma once
+
+#include <deque>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "stores/sqlite/connection.hpp"
+#include "stores/sqlite/settings.hpp"
+#include "stores/storage/database/snapshot_records.hpp"
+
+// The snapshot of format level 1: SQL statements with parameters, to be run in order. docs/internals/formats-storage.md
+// describes the bytes.
+namespace keel {
+
+class SqlDump final : public Dump {
+ public:
+  // Errors: `wrong_version` (statements cannot rebuild this database), and those of the database.
+  SqlDump(const std::filesystem::path& file, const ReplicatedPragmas& pragmas);
+
+ private:
+  // Rows to copy, or a statement that only has to run.
+  struct Step {
+    std::string sql;
+    std::string rows;  // the SELECT that returns the parameters of `sql`
+  };
+  void plan(const ReplicatedPragmas& pragmas);
+  void plan_rows(const std::string& name);
+  void add(std::string sql) { steps_.push_back({std::move(sql), {}}); }
+  void try_statements();
+  bool write_more() override;
+  void write_record(const std::string& sql, sqlite3_stmt* row);
+  [[nodiscard]] Result<void> status() const override { return status_ ? db_.status() : status_; }
+
+  Connection db_;
+  Result<void> status_;
+  std::deque<Step> steps_;
+  std::unique_ptr<Statement> rows_;  // of the first step
+};
+
+// Runs such statements on a database that has only Keel's tables. While it exists, the connection is not fit for commands.
+class SqlLoad {
+ public:
+  SqlLoad(Connection& db, bool ignores_checks);
+  ~SqlLoad();
+  SqlLoad(const SqlLoad&) = delete;
+  SqlLoad& operator=(const SqlLoad&) = delete;
+
+  Result<void> run(ByteView record);
+
+ private:
+  Result<void> status();
+
+  Connection& db_;
+  bool enforces_foreign_keys_;
+  bool ignores_checks_;  // after the load
+  std::unique_ptr<Statement> statement_;
+};
+
+}  // namespace keel

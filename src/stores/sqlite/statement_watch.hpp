@@ -1,0 +1,53 @@
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "stores/sqlite/catalog.hpp"
+#include "stores/sqlite/connection.hpp"
+
+namespace keel {
+
+// Reads each statement that a command has run, for what SQLite's authorizer cannot tell: it does not see EXPLAIN, and a
+// module's own statements look to it like those of the command.
+class StatementWatch {
+ public:
+  explicit StatementWatch(Connection& db) : db_(db) {}
+  // Call whenever the schema may have changed.
+  void scan();
+
+  void enter(std::uint32_t level);
+  // `may_define`: the command has compiled a change of the schema.
+  void note(sqlite3_stmt* statement, bool may_define);
+  // Why the command must be undone. Empty if it need not.
+  [[nodiscard]] const std::string& refusal() const { return refusal_; }
+  // Whether an index or a generated column uses LIKE: one that `scan` has found, or one that the command has defined since.
+  [[nodiscard]] bool stores_like() const { return schema_stores_like_ || command_stores_like_; }
+  // For the rest of the command, which has asked for a case-sensitive LIKE and cannot have it.
+  void refuse_like(bool refuses) { refuses_like_ = refuses; }
+
+  // Whether FTS or an R-tree may have a blob open. Whether it has one depends on its caches, and so on the replica.
+  [[nodiscard]] bool may_have_open_blob() const { return may_have_open_blob_; }
+
+ private:
+  void note_definition(std::string_view sql);
+  void check_tables(std::string_view sql, std::span<const ShadowTable> tables);
+
+  Connection& db_;
+  // Both have what `scan` has found, and then what the command has defined.
+  std::vector<ShadowTable> shadow_tables_;
+  std::vector<std::string> definitions_;  // of triggers and views, which may name a table before it exists
+  std::size_t scanned_tables_ = 0;
+  std::size_t scanned_definitions_ = 0;
+  bool schema_stores_like_ = false;
+  bool command_stores_like_ = false;
+  bool refuses_like_ = false;
+  bool may_have_open_blob_ = false;
+  std::uint32_t level_ = 1;
+  std::string refusal_;
+};
+
+}  // namespace keel

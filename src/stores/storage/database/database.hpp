@@ -1,0 +1,113 @@
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <filesystem>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "keel/base/error.hpp"
+#include "keel/port/durable_machine.hpp"
+#include "keel/raft/entry.hpp"
+#include "stores/storage/database/snapshot_records.hpp"
+
+// What a database must be able to do to keep a log, and an application's state beside it.
+namespace keel {
+
+// The two faces of a store. Each has its own transactions, so that no reply waits for the sync of later entries. Those of
+// the log are durable when they are committed, and with them all of the machine before them.
+enum class Face : std::uint8_t { machine, log };
+
+// How many bytes of entries are certain to fit. Either the disk sets the limit, or a setting does.
+struct Space {
+  std::uint64_t bytes = 0;
+  bool disk_limits = true;
+};
+
+// A database with a log, for one thread at a time. It keeps its first error, and after that its calls do nothing: a sequence
+// of calls needs a single check, of `status`.
+class LogDatabase {
+ public:
+  virtual ~LogDatabase() = default;
+
+  [[nodiscard]] virtual const std::filesystem::path& path() const = 0;
+  // Opens the database, or creates it, and begins a transaction. True if it is new: then it exists only once this transaction
+  // is committed. Everything found is durable afterwards: the process before may have been killed before its last sync.
+  virtual Result<bool> open() = 0;
+  [[nodiscard]] virtual Result<void> status() const = 0;
+  virtual void fail(Error error) = 0;
+
+  // On any thread, before closing: ends a wait for another program's lock.
+  virtual void stop_waiting() {}
+
+  virtual void begin(Face face) = 0;
+  // Whether this needed a sync.
+  virtual bool commit() = 0;
+  [[nodiscard]] virtual Space space() const = 0;  // on any thread
+
+  // The log: frames by index.
+  virtual void append(Index index, ByteView frame) = 0;
+  virtual void append_all(std::span<const Entry> entries);
+  virtual std::uint64_t remove(IndexRange range) = 0;  // returns the size of their frames
+  // Calls `take` for each frame in this range, ascending, until it returns false.
+  using Take = std::function<bool(Index, ByteView)>;
+  virtual void scan(IndexRange range, const Take& take) = 0;
+  // Raft's state: values by name. Empty if there is none.
+  virtual void save(std::string_view name, ByteView value) = 0;
+  virtual std::vector<std::byte> load(std::string_view name) = 0;
+};
+
+// Computes the digest of the application's state in steps. It shows the state at its construction, whatever is committed
+// meanwhile. Made, used and destroyed between other work on the database, which outlives it.
+class Digester {
+ public:
+  virtual ~Digester() = default;
+  // Works for about a millisecond. Returns the digest after the last step. An error does not stop the database.
+  [[nodiscard]] virtual Result<std::optional<StateDigest>> step() = 0;
+};
+
+// One that also keeps the state of an application.
+class StateDatabase : public LogDatabase {
+ public:
+  // Runs a command, all of it or nothing.
+  [[nodiscard]] virtual Reply run(const Command& command) = 0;
+  // Commits the commands up to this index, and begins another transaction.
+  using CommitThrough = std::function<void(Index)>;
+  // Runs a batch, which is all that the transaction has changed. `commit_through` is empty if the batch must not be split.
+  [[nodiscard]] virtual Replies run_batch(std::span<const Command> commands, const CommitThrough& commit_through);
+  // Of the values that `save` has stored: the names that begin with `prefix`; and how to remove one.
+  [[nodiscard]] virtual std::vector<std::string> names(std::string_view prefix) = 0;
+  virtual void erase(std::string_view name) = 0;
+  // A snapshot of the state as it is now, and a way to replace it.
+  [[nodiscard]] virtual std::unique_ptr<Dump> dump() = 0;
+  [[nodiscard]] virtual std::unique_ptr<Load> load_snapshot() = 0;
+  // Replaces the state by that of a new database. Called in a transaction and ends in one, but may commit in between.
+  virtual void reset_state() = 0;
+  // Called only if `has_digest`. The result may exist beside a Dump, and is destroyed before a Load begins.
+  [[nodiscard]] virtual std::unique_ptr<Digester> digester() { return nullptr; }
+  [[nodiscard]] virtual bool has_digest() const { return false; }  // on any thread
+  // Called before each `dump`.
+  void use_format_level(std::uint32_t level) { format_level_ = level; }
+  [[nodiscard]] std::uint64_t commands_begun() const { return commands_begun_; }  // on any thread
+
+ protected:
+  // A dump may contain only what every release that reads this level can load.
+  [[nodiscard]] std::uint32_t format_level() const { return format_level_; }
+  // Calls the application's function. What it throws is the error of the command. But without memory this node stops:
+  // other replicas may have it.
+  [[nodiscard]] Result<Reply> call(const std::function<Result<Reply>()>& execute);
+
+ private:
+  std::uint32_t format_level_ = 1;
+  std::atomic<std::uint64_t> commands_begun_ = 0;
+};
+
+// Half of the free space of the disk with this file: what a database writes, it copies later.
+[[nodiscard]] Space disk_space(const std::filesystem::path& file);
+
+}  // namespace keel

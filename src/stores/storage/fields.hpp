@@ -1,0 +1,39 @@
+#pragma once
+
+#include <algorithm>
+
+#include "core/raft/bytes.hpp"
+#include "core/wire/bytes.hpp"
+#include "core/wire/checksum.hpp"
+
+namespace keel {
+
+class FieldWriter : public ByteWriter {
+ public:
+  using ByteWriter::ByteWriter;
+
+  void pad_to(std::size_t multiple, std::size_t from = 0) {
+    while ((out_.size() - from) % multiple != 0) {
+      out_.push_back({});
+    }
+  }
+  // Appends the checksum of everything since `from`.
+  void checksum(std::uint64_t seed, std::size_t from = 0) {
+    put(wire::checksum_of(ByteView(out_).subspan(from), seed));
+  }
+};
+
+using FieldReader = ByteReader;
+
+[[nodiscard]] inline bool is_zero(ByteView bytes) {
+  return std::ranges::all_of(bytes, [](std::byte b) { return b == std::byte{}; });
+}
+
+// Whether the last 8 bytes are the checksum of the bytes before them.
+[[nodiscard]] inline bool checks_out(ByteView bytes, std::uint64_t seed) {
+  if (bytes.size() < sizeof(std::uint64_t)) return false;
+  const std::size_t checked = bytes.size() - sizeof(std::uint64_t);
+  return wire::load<std::uint64_t>(bytes.data() + checked) == wire::checksum_of(bytes.first(checked), seed);
+}
+
+}  // namespace keel

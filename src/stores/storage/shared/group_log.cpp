@@ -1,0 +1,199 @@
+#include "stores/storage/shared/group_log.hpp"
+
+#include <fmt/format.h>
+
+#include "keel/base/assert.hpp"
+#include "stores/storage/log_base.hpp"
+
+namespace keel::shared {
+namespace {
+
+// A read takes the runs that lie this close together. Others' carriers between them are read in vain.
+constexpr std::uint64_t widest_gap = 16;
+constexpr std::size_t read_at_once = 1u << 20;
+constexpr std::size_t cached_at_once = 64;  // carriers in one task
+
+}  // namespace
+
+void GroupLog::write(WriteBatch batch, Completion<void> done) {
+  Change change{.group = id_,
+                .hard_state = batch.hard_state,
+                .reset_to = std::move(batch.reset_to),
+                .truncate_from = batch.truncate_from,
+                .compact_to = std::move(batch.compact_to),
+                .notes = std::move(batch.notes)};
+  Index last = change.reset_to ? change.reset_to->position.index : group_.entries().last;
+  if (change.truncate_from) last = std::min(last, change.truncate_from->previous());
+  if (change.reset_to || change.truncate_from) ++rewrites_;
+  for (const Entry& entry : batch.entries) {
+    KEEL_ASSERT(entry.index == ++last, "appended entries directly follow the last one");
+    add_term(change.terms, entry.index, entry.term);
+    const ByteView frame = entry.payload.frame();
+    if (is_configuration(entry.kind)) change.configurations.push_back({entry.index, {frame.begin(), frame.end()}});
+  }
+  if (!batch.entries.empty()) change.appended_until = last;
+  log_.carry(batch.entries, change);
+  log_.change(change, std::move(done), is_open_);
+}
+
+struct GroupLog::Reading {
+  IndexRange wanted;
+  std::size_t max_bytes;
+  Completion<std::vector<Entry>> done;
+  std::uint64_t rewrites;
+  std::vector<Entry> entries = {};
+  std::size_t bytes = 0;
+  bool is_full = false;
+  bool is_careful = false;  // one carrier at a time, because a read of several has found damage
+  Index carrier = {};       // the first one of the read in progress
+
+  [[nodiscard]] Index next() const { return wanted.first + entries.size(); }
+};
+
+void GroupLog::read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done) {
+  // No peer can replace entry 1, but the heads have it too.
+  if (range.first == Index(1)) {
+    done = [this, done = std::move(done)](Result<std::vector<Entry>> found) mutable {
+      const bool is_damaged = !found && found.error().code == ErrorCode::corrupt;
+      done(is_damaged && !group_.first_frame().empty() ? decode_frames(group_.first_frame()) : std::move(found));
+    };
+  }
+  read_more(std::make_unique<Reading>(Reading{range, max_bytes, std::move(done), rewrites_}));
+}
+
+void GroupLog::read_more(std::unique_ptr<Reading> reading) {
+  const Index next = reading->next();
+  const IndexRange held = group_.entries();
+  if (next < held.first) {
+    return answer_later(std::move(reading),
+                        {ErrorCode::compacted, fmt::format("entry {} was compacted: the log starts at {}", next.value(),
+                                                           held.first.value())});
+  }
+  if (next > held.last) {
+    return answer_later(std::move(reading),
+                        {ErrorCode::not_found,
+                         fmt::format("entry {} is after the end of the log at {}", next.value(), held.last.value())});
+  }
+  const PlacedRun* run = group_.run_with(next);
+  if (run == nullptr || run->place.carrier == Index())
+    return answer_later(std::move(reading), {ErrorCode::corrupt, fmt::format("entry {} is damaged", next.value())});
+
+  const Place first = run->place;
+  IndexRange carriers{first.carrier, first.carrier};
+  std::size_t bytes = first.bytes;
+  const bool is_alone = reading->is_careful || first.bytes <= SmallCarriers::max_carrier_bytes;
+  while (!is_alone && reading->bytes + bytes < std::min(reading->max_bytes, read_at_once) &&
+         run->entries.last < reading->wanted.last) {
+    run = group_.run_with(run->entries.last.next());
+    if (run == nullptr || run->place.carrier <= carriers.last || run->place.carrier > carriers.last + widest_gap) break;
+    carriers.last = run->place.carrier;
+    bytes += run->place.bytes;
+  }
+  reading->carrier = first.carrier;
+  auto take = [this, is_open = is_open_,
+               reading = std::move(reading)](const Result<std::vector<Entry>>& found) mutable {
+    if (*is_open) took(std::move(reading), found);
+  };
+  if (carriers.first == carriers.last) return log_.read(first, std::move(take));
+  log_.read(carriers, std::min(2 * bytes, read_at_once), std::move(take));
+}
+
+// The places are looked up again, because the group has gone on writing, and the cleaner copying.
+void GroupLog::took(std::unique_ptr<Reading> reading, const Result<std::vector<Entry>>& carriers) {
+  if (std::exchange(reading->rewrites, rewrites_) != rewrites_) {
+    reading->entries.clear();
+    reading->bytes = 0;
+  }
+  Result<void> taken;
+  if (!carriers) {
+    const ErrorCode code = carriers.error().code;
+    const PlacedRun* const run = group_.run_with(reading->next());
+    if (code == ErrorCode::corrupt && reading->is_careful && run != nullptr) {
+      return run->place.carrier == reading->carrier ? rescue(std::move(reading), *run) : read_more(std::move(reading));
+    }
+    const bool tries_again =
+        code == ErrorCode::compacted || (code == ErrorCode::corrupt && !std::exchange(reading->is_careful, true));
+    if (!tries_again) taken = std::unexpected(carriers.error());
+  } else {
+    for (auto each = carriers->begin(); each != carriers->end() && taken && !reading->is_full; ++each)
+      taken = take_run(*reading, each->index, each->payload.bytes());
+  }
+  if (taken) taken = take_cached(*reading);
+  if (taken && !reading->is_full) return read_more(std::move(reading));
+  if (reading->entries.empty()) return reading->done(std::unexpected(std::move(taken).error()));
+  reading->done(std::move(reading->entries));
+}
+
+// One flipped bit must cost one entry, not all in its carrier: the peers may have lost others of those.
+void GroupLog::rescue(std::unique_ptr<Reading> reading, const PlacedRun& run) {
+  log_.read_damaged(run.place.carrier, [this, run, is_open = is_open_,
+                                        reading = std::move(reading)](const Result<std::vector<Entry>>& found) mutable {
+    if (!*is_open) return;
+    if (!found && found.error().code != ErrorCode::compacted) return answer_later(std::move(reading), found.error());
+    if (found) log_.carry_again(id_, run.entries.first, run.place.carrier, found->front().payload.bytes());
+    took(std::move(reading), std::vector<Entry>());
+  });
+}
+
+// No two runs may share a carrier, so the rest of a run that could not be rescued counts as lost too.
+void GroupLog::replace(Entry entry, Completion<void> done) {
+  const Index index = entry.index;
+  read({index, index}, 1,
+       [this, entry = std::move(entry), done = std::move(done)](const Result<std::vector<Entry>>& old) mutable {
+         if (!old && old.error().code != ErrorCode::corrupt) return done(std::unexpected(old.error()));
+         if (group_.term_at(entry.index) != entry.term)
+           return done(fail(ErrorCode::not_found, "the log does not have the entry that is to be replaced"));
+         Change change{.group = id_};
+         const PlacedRun* const run = group_.run_with(entry.index);
+         if (!old && run != nullptr && run->place.carrier != Index()) change.runs.push_back({run->entries, {}});
+         if (!old) log_.carry(std::span(&entry, 1), change);
+         log_.change(change, std::move(done), is_open_);
+       });
+}
+
+// A task for each small carrier would cost more than its entries.
+Result<void> GroupLog::take_cached(Reading& reading) {
+  for (std::size_t count = 0; count < cached_at_once && !reading.is_full; ++count) {
+    const PlacedRun* const run = group_.run_with(reading.next());
+    const ByteView frames = run == nullptr ? ByteView() : log_.cache().find(run->place.carrier);
+    if (frames.empty()) break;
+    if (auto taken = take_run(reading, run->place.carrier, frames); !taken) return taken;
+  }
+  return {};
+}
+
+Result<void> GroupLog::take_run(Reading& reading, Index carrier, ByteView frames) const {
+  const PlacedRun* run = group_.run_with(reading.next());
+  if (run == nullptr || run->place.carrier != carrier) return {};
+  auto entries = decode_frames(frames);
+  if (!entries) return std::unexpected(std::move(entries).error());
+  for (Entry& entry : *entries) {
+    if (entry.index != reading.next() || entry.index > run->entries.last) continue;
+    reading.bytes += entry.payload.size();
+    reading.is_full = reading.bytes > reading.max_bytes && !reading.entries.empty();
+    if (!reading.is_full) reading.entries.push_back(std::move(entry));
+    reading.is_full = reading.is_full || reading.next() > std::min(reading.wanted.last, group_.entries().last);
+    if (reading.is_full) return {};
+  }
+  if (reading.next() > run->entries.last) return {};
+  return fail(ErrorCode::corrupt, fmt::format("entry {} is not in its place", reading.next().value()));
+}
+
+// With the entries that were found before, if there are any.
+void GroupLog::answer_later(std::unique_ptr<Reading> reading, Error why) {
+  log_.executor().post([is_open = is_open_, reading = std::move(reading), why = std::move(why)]() mutable {
+    if (!*is_open) return;
+    if (reading->entries.empty()) return reading->done(std::unexpected(std::move(why)));
+    reading->done(std::move(reading->entries));
+  });
+}
+
+LogStats GroupLog::stats() const {
+  LogStats stats = log_.stats();
+  stats.first = group_.entries().first;
+  stats.last = group_.entries().last;
+  stats.bytes = group_.log_bytes();
+  return stats;
+}
+
+}  // namespace keel::shared

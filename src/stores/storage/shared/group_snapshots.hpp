@@ -1,0 +1,56 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+
+#include "keel/port/snapshot_store.hpp"
+#include "stores/storage/shared/shared_log.hpp"
+
+namespace keel::shared {
+
+// One group's snapshots, in pieces in a shared log, which must outlive this object and have the group. A save has one piece in
+// flight, so it delays others' writes by no more than that. Damage is found when a piece is read.
+//
+// The pieces of a save that fails take space until the cleaner has gone through the whole log. So a save that is unlikely to fit only
+// measures the state, and fails with `overloaded`. The next one is written if that size fits.
+class GroupSnapshots final : public SnapshotStore {
+ public:
+  // What a save does when the disk is full.
+  enum class IfFull : std::uint8_t { fail, wait };
+
+  GroupSnapshots(SharedLog& log, GroupId group, IfFull if_full = IfFull::fail);
+  ~GroupSnapshots() override;
+  GroupSnapshots(const GroupSnapshots&) = delete;
+  GroupSnapshots& operator=(const GroupSnapshots&) = delete;
+
+  Result<FoundSnapshots> open() override { return FoundSnapshots{group_.snapshots(), {}}; }
+  void save(LogBase base, std::unique_ptr<SnapshotSource> source, Completion<SnapshotInfo> done) override;
+  void read(Index index, std::uint64_t offset, std::size_t max_bytes, Completion<std::vector<std::byte>> done) override;
+  void drop(Index index, Completion<void> done) override;
+  // Once it is closed, any thread may destroy it.
+  void close() override;
+  [[nodiscard]] bool is_open() const { return *is_open_; }
+
+ private:
+  struct Save;
+
+  void read_source();
+  void took(const Result<std::vector<std::byte>>& bytes);
+  void measure_piece(bool is_last);
+  void release_claim(std::uint64_t bytes);
+  void write_piece(bool is_last);
+  void end_save(const Result<void>& result);
+
+  SharedLog& log_;
+  const GroupId id_;
+  const StoredGroup& group_;
+  const IfFull if_full_;
+  std::unique_ptr<Save> save_;
+  std::optional<std::uint64_t> measured_;  // by the last save, if that did not fit; max() if it has not reached the end
+  std::uint64_t claimed_ = 0;              // of the SpaceBudget
+  std::uint64_t margin_ = 1;  // sixteenths that are added to a measured size; doubles when a save has written in vain
+  bool is_measuring_ = false;
+  const std::shared_ptr<bool> is_open_ = std::make_shared<bool>(true);
+};
+
+}  // namespace keel::shared

@@ -1,0 +1,52 @@
+#pragma once
+
+#include <map>
+#include <memory>
+#include <vector>
+
+#include "stores/storage/shared/shared_format.hpp"
+#include "stores/storage/shared/space_budget.hpp"
+
+namespace keel::shared {
+
+class SharedLog;
+
+// Makes the beginning of a shared log useless: writes again what the groups still need of it. That wakes no group.
+//
+// The groups go on writing meanwhile. So what is still needed of a carrier is looked up after it was read, in the same step that
+// writes the copy. Otherwise the copy could bring back entries that were truncated, or a group that was removed.
+class LogCleaner : public std::enable_shared_from_this<LogCleaner> {
+ public:
+  // `done` runs when the entries up to `until` may go, unless this object is destroyed before. Its error is the log's.
+  LogCleaner(SharedLog& log, Index until, Completion<void> done) : log_(log), until_(until), done_(std::move(done)) {}
+
+  // Call this first. Returns about how much will be written.
+  [[nodiscard]] SpaceBudget::Copies plan();
+  void start() { read(false); }
+
+ private:
+  // What a carrier had at the start.
+  struct Load {
+    GroupId group;
+    Index snapshot;          // 0: entries
+    std::uint64_t position;  // the offset in that snapshot, or the first entry
+  };
+
+  void read(bool only_one);
+  void took(const Result<std::vector<Entry>>& carriers, bool only_one);
+  void copy_damaged();
+  void report_loss(const Load& load);
+  // `bytes` is empty if nothing in the carrier is of use.
+  void copy(Index carrier, const Load& load, ByteView bytes);
+  void summarize();
+  void go_on_when_durable();
+
+  SharedLog& log_;
+  const Index until_;
+  Completion<void> done_;
+  std::map<Index, Load> loads_;      // by carrier
+  std::vector<GroupId> summarized_;  // whose summary is among the entries that go
+  std::size_t written_ = 0;          // bytes since the last wait
+};
+
+}  // namespace keel::shared

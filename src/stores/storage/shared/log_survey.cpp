@@ -1,0 +1,172 @@
+#include "stores/storage/shared/log_survey.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "core/raft/bytes.hpp"
+#include "keel/storage/log_check.hpp"
+#include "stores/storage/wal/wal_votes.hpp"
+
+namespace keel::shared {
+
+Result<void> LogSurvey::run() {
+  const auto opened = log_.open(SealedSegments::read);
+  if (!opened && opened.error().code != ErrorCode::corrupt) return std::unexpected(opened.error());
+  if (!opened) problems_.push_back(with_file_name(opened.error().message));
+  can_start_ = opened.has_value();
+  if (opened && opened->last == Index()) return {};
+  if (auto checked = check_files(); !checked) return checked;
+  if (auto searched = search_.run(); !searched) return searched;
+  if (opened) search_.drop_from(opened->last.next());
+  end_ = opened ? opened->base.position.index : search_.base();
+  if (auto replayed = replay_heads(); !replayed) return replayed;
+
+  const auto votes = recover_votes(log_.disk(), log_.owner());
+  if (!votes) return std::unexpected(votes.error());
+  const Index reached = opened ? opened->last : std::max(log_.mark().reached, votes->newest.last.index);
+  if (reached > end_) note_gap(reached);
+  if (votes->file != nullptr && !votes->complete)
+    problems_.push_back(fmt::format("{}{}: a slot is damaged", prefix_of_shared_log, vote_file_name));
+  check_log_id();
+  for (auto& [id, group] : groups_) {
+    if (auto assessed = assess(group); !assessed) return assessed;
+  }
+  return {};
+}
+
+// A start makes the file `vote` and an unused segment again, so it does not miss them.
+Result<void> LogSurvey::check_files() {
+  const auto names = log_.disk().list();
+  if (!names) return std::unexpected(names.error());
+  std::vector expected{std::string(vote_file_name)};
+  if (log_.mark().last_segment != 0) expected.push_back(segment_name(log_.mark().last_segment));
+  for (const std::string& name : expected) {
+    const auto is_there = [&](const std::string& each) {
+      return each == name || (segment_sequence(name) && segment_sequence(each) > segment_sequence(name));
+    };
+    if (std::ranges::none_of(*names, is_there))
+      problems_.push_back(fmt::format("{}{}: this file is missing", prefix_of_shared_log, name));
+  }
+  for (const RestoredRange& range : log_.disk().restored()) {
+    problems_.push_back(fmt::format("{}{} at byte {}: {} bytes are damaged, and can be restored from parity",
+                                    prefix_of_shared_log, range.file, range.offset, range.bytes));
+  }
+  if (!can_start_) return {};
+  const auto checked = check_log(log_.disk(), log_.owner());
+  if (!checked) return std::unexpected(checked.error());
+  for (const LogDamage& damage : checked->damage)
+    problems_.push_back(
+        fmt::format("{}{} at byte {}: {}", prefix_of_shared_log, damage.file, damage.offset, damage.what));
+  return {};
+}
+
+Result<void> LogSurvey::replay_heads() {
+  for (const EntrySearch::Found& entry : search_.entries()) {
+    if (entry.index <= end_ || !entry.is_head || !entry.is_intact) continue;
+    const auto bytes = search_.read(entry.index);
+    if (!bytes) return std::unexpected(bytes.error());
+    const auto head = decode_head(*bytes);
+    if (!head && head.error().code != ErrorCode::corrupt) return std::unexpected(head.error());
+    if (head) take_head(*head);
+  }
+  return {};
+}
+
+void LogSurvey::take_head(const Head& head) {
+  if (head.first > end_.next()) note_gap(head.first.previous());
+  end_ = head.at.next();
+  const auto has_restored_place = [this](const auto& placed) { return was_restored(placed.place.carrier); };
+  for (const Change& change : head.changes) {
+    SurveyedGroup& group = groups_[change.group];
+    group.stored.apply(change, head.first, 0);
+    group.was_restored = group.was_restored || was_restored(head.at) || was_restored(end_) ||
+                         std::ranges::any_of(change.runs, has_restored_place) ||
+                         std::ranges::any_of(change.pieces, has_restored_place);
+  }
+}
+
+void LogSurvey::note_gap(Index last) {
+  problems_.push_back(fmt::format(
+      "{}*: the changes in entries {} to {} of this log are lost, with any group that had all its changes there",
+      prefix_of_shared_log, end_.next().value(), last.value()));
+  last_gap_ = last;
+  can_start_ = false;
+}
+
+void LogSurvey::check_log_id() {
+  const auto own = groups_.extract(catalogue_group);
+  const std::uint64_t id = own ? ByteReader(own.mapped().stored.label()).take<std::uint64_t>() : 0;
+  // Release 0.3 wrote no mark. The label has more than the id only from format level 3 on, which that release cannot open.
+  if (own && own.mapped().stored.label().size() > sizeof id && log_.mark().reached == Index()) {
+    problems_.push_back(
+        fmt::format("{}: this file is missing or damaged, so a loss of the log's end may go unnoticed", mark_file));
+  }
+  if (id == 0 || log_.mark().log_id == 0 || id == log_.mark().log_id) return;
+  problems_.push_back(fmt::format("{}*: these files are from another directory of this host", prefix_of_shared_log));
+  can_start_ = false;
+}
+
+Result<void> LogSurvey::assess(SurveyedGroup& group) {
+  const StoredGroup& stored = group.stored;
+  group.may_lack_changes = stored.summarized_at() <= last_gap_;
+  for (const SnapshotInfo& snapshot : stored.snapshots()) {
+    const bool is_whole = is_intact(stored, snapshot);
+    if (is_whole) group.snapshot = snapshot;
+    group.has_damage = group.has_damage || !is_whole;
+  }
+  group.readable_until = group.start().index;
+  // A crash may come between a snapshot from the leader and the reset of a log that contradicts it.
+  const auto joint = read_entries(stored, group.start().index);
+  if (!joint) return std::unexpected(joint.error());
+  if (!joint->empty() && joint->front().term != group.start().term) return {};
+  for (Term term = group.start().term; group.readable_until < stored.entries().last;) {
+    const PlacedRun* const run = stored.run_with(group.readable_until.next());
+    if (run != nullptr && is_intact(run->place) && last_gap_ == Index()) {
+      group.readable_until = run->entries.last;
+      continue;
+    }
+    const auto entries = read_entries(stored, group.readable_until.next());
+    if (!entries) return std::unexpected(entries.error());
+    if (entries->empty() || entries->front().term < std::exchange(term, entries->back().term)) break;
+    group.readable_until = entries->back().index;
+  }
+  group.has_damage =
+      group.has_damage || group.readable_until < stored.entries().last ||
+      !std::ranges::all_of(stored.runs(), [this](const auto& run) { return is_intact(run.second.place); });
+  return {};
+}
+
+Result<std::vector<Entry>> LogSurvey::read_entries(const StoredGroup& group, Index first) {
+  if (first == Index(1) && !group.first_frame().empty()) return intact_frames(group.first_frame());
+  const PlacedRun* const run = group.run_with(first);
+  if (run == nullptr) return {};
+  const auto bytes = search_.read(run->place.carrier);
+  if (!bytes) return std::unexpected(bytes.error());
+  std::vector<Entry> entries;
+  for (Entry& entry : intact_frames(*bytes)) {
+    if (entry.index == first + entries.size() && entry.index <= run->entries.last) entries.push_back(std::move(entry));
+  }
+  return entries;
+}
+
+bool LogSurvey::is_intact(const Place& place) const {
+  const EntrySearch::Found* const found = search_.find(place.carrier);
+  return found != nullptr && found->is_intact && found->bytes == place.bytes;
+}
+
+bool LogSurvey::is_intact(const StoredGroup& group, const SnapshotInfo& snapshot) const {
+  for (std::uint64_t offset = 0; offset < snapshot.bytes;) {
+    const PlacedPiece* const piece = group.piece_with(snapshot.base.position.index, offset);
+    if (piece == nullptr || piece->offset != offset || !is_intact(piece->place)) return false;
+    offset += piece->place.bytes;
+  }
+  return true;
+}
+
+bool LogSurvey::was_restored(Index entry) const {
+  const EntrySearch::Found* const found = search_.find(entry);
+  return found != nullptr && found->was_restored;
+}
+
+}  // namespace keel::shared

@@ -1,0 +1,69 @@
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "stores/storage/shared/entry_search.hpp"
+#include "stores/storage/shared/stopped_log.hpp"
+#include "stores/storage/shared/stored_group.hpp"
+
+namespace keel::shared {
+
+// What is left of one group.
+struct SurveyedGroup {
+  StoredGroup stored;                    // its label is empty if that is lost
+  std::optional<SnapshotInfo> snapshot;  // the newest intact one
+  Index readable_until;                  // the entries after that snapshot are intact up to here
+  bool has_damage = false;               // in any entry or snapshot
+  bool was_restored = false;             // parity has restored some of its bytes
+  // Heads are lost, and nothing shows that they had no changes of this group.
+  bool may_lack_changes = false;
+
+  [[nodiscard]] LogPosition start() const { return snapshot ? snapshot->base.position : LogPosition(); }
+};
+
+// Reads all of the shared log in a stopped host's directory, however damaged it is. Blocks, and writes nothing.
+class LogSurvey {
+ public:
+  // `host` is the owner of the directory.
+  LogSurvey(Disk& directory, const LogIdentity& host) : log_(directory, host) {}
+
+  // Damage is no error. Errors: `io`, `locked`, `wrong_version`, `wrong_cluster`, `wrong_node`.
+  [[nodiscard]] Result<void> run();
+
+  // Without the catalogue's, which only has the id of the log.
+  [[nodiscard]] const std::map<GroupId, SurveyedGroup>& groups() const { return groups_; }
+  // Missing files and damaged places, a line for each.
+  [[nodiscard]] const std::vector<std::string>& problems() const { return problems_; }
+  // Whether a host would accept this log.
+  [[nodiscard]] bool can_start() const { return can_start_; }
+
+  // Intact entries from `first` on, as many as one carrier has; none if the first is damaged. Errors: `io`.
+  [[nodiscard]] Result<std::vector<Entry>> read_entries(const StoredGroup& group, Index first);
+  [[nodiscard]] Result<std::vector<std::byte>> read_piece(const PlacedPiece& piece) {
+    return search_.read(piece.place.carrier);
+  }
+
+ private:
+  [[nodiscard]] Result<void> check_files();
+  [[nodiscard]] Result<void> replay_heads();
+  void take_head(const Head& head);
+  void note_gap(Index last);
+  void check_log_id();
+  [[nodiscard]] Result<void> assess(SurveyedGroup& group);
+  [[nodiscard]] bool is_intact(const Place& place) const;
+  [[nodiscard]] bool is_intact(const StoredGroup& group, const SnapshotInfo& snapshot) const;
+  [[nodiscard]] bool was_restored(Index entry) const;
+
+  StoppedLog log_;
+  EntrySearch search_{log_.disk(), log_.owner()};
+  std::map<GroupId, SurveyedGroup> groups_;
+  std::vector<std::string> problems_;
+  Index end_;       // of the last batch that was replayed
+  Index last_gap_;  // the last entry of the last batch whose head is lost
+  bool can_start_ = true;
+};
+
+}  // namespace keel::shared

@@ -1,0 +1,170 @@
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <memory>
+#include <vector>
+
+#include "keel/storage/write_ahead_log.hpp"
+#include "stores/storage/shared/log_gauge.hpp"
+#include "stores/storage/shared/log_mark.hpp"
+#include "stores/storage/shared/shared_replay.hpp"
+#include "stores/storage/shared/small_carriers.hpp"
+#include "stores/storage/shared/space_budget.hpp"
+
+namespace keel {
+class ParityDisk;
+}
+
+namespace keel::shared {
+
+class LogCleaner;
+
+// The logs, votes, notes and snapshots of many groups in one write-ahead log, so that one sync serves all that wait. Each group uses
+// it through a GroupLog and a GroupSnapshots. Lives on the executor; hold it in a shared_ptr.
+//
+// Changes take effect in memory at once, and on disk in the same order. One batch is being written, and the next gathers what comes
+// meanwhile. A batch with a vote, notes or a label is done when a second record has the copy of its head, because damage to a log's
+// last record can look like a write that was never finished.
+class SharedLog : public std::enable_shared_from_this<SharedLog> {
+ public:
+  static constexpr std::size_t max_carrier_bytes = 128u << 10;
+
+  // `failed` is called once, after the completions of the writes that have failed.
+  SharedLog(Disk& disk, Executor& executor, const WriteAheadLogOptions& options, LogIdentity owner,
+            std::function<void(const Error&)> failed = {});
+  ~SharedLog();
+  SharedLog(const SharedLog&) = delete;
+  SharedLog& operator=(const SharedLog&) = delete;
+
+  // Reads the whole log. Call it once, before anything else; `done` may run at once. Errors: those of WriteAheadLog::open and `replay`.
+  // Damaged sectors are restored from parity; `spare_trailer` is LogMark::trailer.
+  void open(Completion<void> done, ByteView spare_trailer = {});
+  // A line for each place that parity has restored since the last call.
+  [[nodiscard]] std::vector<std::string> take_restored();
+  // Valid once a change is durable.
+  [[nodiscard]] LogMark mark(std::uint64_t log_id, Incarnation directory) const;
+  // No completion runs afterwards.
+  void close();
+
+  [[nodiscard]] const StoredGroups& groups() const { return groups_; }
+  // Drops all that the group has, and gives it a label: a few bytes of its owner's. A group exists from its first label on.
+  void begin_group(GroupId group, std::vector<std::byte> label, Completion<void> done = {});
+  void relabel(GroupId group, std::vector<std::byte> label, Completion<void> done = {});
+
+  // What the cleaner has found damaged, and could not copy. The group does not know of it yet.
+  struct Loss {
+    GroupId group;
+    Index snapshot;          // 0: an entry
+    std::uint64_t position;  // the offset in that snapshot, or the entry
+  };
+  void note_loss(const Loss& loss) { losses_.push_back(loss); }
+  [[nodiscard]] std::vector<Loss> take_losses() { return std::exchange(losses_, {}); }
+
+  // For the stores of the groups, and the cleaner.
+
+  [[nodiscard]] Executor& executor() const { return executor_; }
+  // A carrier has at most this much, unless one entry is larger. Larger ones would leave much of each segment empty.
+  [[nodiscard]] std::size_t carrier_bytes() const {
+    return std::min<std::size_t>(max_carrier_bytes, std::max<std::size_t>(segment_bytes_ / 32, 8u << 10));
+  }
+  // The place must be named by the next `change`.
+  [[nodiscard]] Place carry(Payload bytes);
+  // Adds the runs of these entries to `change`, which must be the next one.
+  void carry(std::span<const Entry> entries, Change& change);
+  // Writes again what the group still has of the run in this carrier, which began with entry `first`. `bytes` are the carrier's, and
+  // may be damaged: entries that they lack count as lost from now on, until GroupLog::replace brings them back.
+  void carry_again(GroupId group, Index first, Index carrier, ByteView bytes);
+  // `done` runs when the change is durable, unless `is_wanted` is false by then. Both may be empty. An error is final.
+  void change(const Change& change, Completion<void> done, std::shared_ptr<const bool> is_wanted = {});
+  // `done` runs when all changes so far are durable.
+  void when_durable(Completion<void> done);
+  // Reads carriers, and the heads between them, like LogStore::read. `compacted`: what is needed of them has moved.
+  void read(IndexRange carriers, std::size_t max_bytes, Completion<std::vector<Entry>> done);
+  // The same for one carrier. A small one may come from the cache.
+  void read(const Place& place, Completion<std::vector<Entry>> done);
+  [[nodiscard]] SmallCarriers& cache() { return small_; }
+  // As DamagedEntry::read.
+  void read_damaged(Index carrier, Completion<std::vector<Entry>> done);
+
+  // Of the whole log. `free_bytes` is that of SpaceBudget.
+  [[nodiscard]] LogStats stats() const;
+  [[nodiscard]] std::uint64_t room_for_snapshots(std::uint64_t own_claim = 0) const {
+    return budget_.room_for_snapshots(unreserved_bytes(), own_claim);
+  }
+  [[nodiscard]] std::uint64_t room_to_grow() const { return budget_.room_to_grow(unreserved_bytes()); }
+  [[nodiscard]] std::uint64_t spare_bytes() const { return budget_.spare_bytes(bytes_left()); }
+  [[nodiscard]] SpaceBudget& budget() { return budget_; }
+  [[nodiscard]] LogGauge& gauge() { return gauge_; }
+  // Updates the gauge, and cleans if that is due. Each write does this. Call it now and then too, because other programs take and free space.
+  void look_at_space();
+  // Of the disk, which does one after the other.
+  [[nodiscard]] std::size_t reads_waiting() const { return reads_waiting_ + small_.reads_waiting(); }
+  // Of the carriers that wait for the write in progress.
+  [[nodiscard]] std::uint64_t waiting_bytes() const { return waiting_bytes_; }
+  [[nodiscard]] bool is_all_durable() const { return !is_writing_ && waiting_.empty() && !failure_; }
+  [[nodiscard]] bool is_writing() const { return is_writing_; }
+
+ private:
+  struct Waiter {
+    Completion<void> done;
+    std::shared_ptr<const bool> is_wanted;
+  };
+  struct Batch {
+    Head head;
+    std::vector<Entry> carriers = {};
+    std::vector<std::byte> changes = {};
+    std::size_t bytes = 0;  // of the carriers
+    bool has_promise = false;
+    std::vector<Waiter> waiters = {};
+  };
+
+  template <class F>
+  auto guarded(F f);
+  void start(const Recovered& found, Replayed replayed, Completion<void> done);
+  [[nodiscard]] bool is_in_log(Index carrier) const {
+    return waiting_.empty() || carrier < waiting_.front().head.first;
+  }
+  void restore_if_damaged(Index carrier, Result<std::vector<Entry>> found, Completion<std::vector<Entry>> done);
+  Batch& open_batch();
+  void seal();
+  [[nodiscard]] Entry framed(Index index, EntryKind kind, Payload bytes) const;
+  void write_soon();
+  void write_next();
+  void written(const Result<void>& result);
+  [[nodiscard]] std::uint64_t bytes_left() const { return budget_.left_in(log_.stats(), waiting_bytes_); }
+  [[nodiscard]] std::uint64_t unreserved_bytes() const;
+  void update_gauge() { gauge_.set(budget_.free_bytes(bytes_left())); }
+  void clean_if_due();
+  void cleaned(Index until, const Result<void>& result);
+  void fail_all(const Error& why);
+  [[nodiscard]] LogBase base_at(Index index) const;
+
+  Executor& executor_;
+  const std::uint64_t segment_bytes_;
+  const LogIdentity owner_;
+  const std::function<void(const Error&)> failed_;
+  const std::unique_ptr<ParityDisk> disk_;
+  WriteAheadLog log_;
+  Index writing_until_;
+  Index durable_until_;
+  StoredGroups groups_;
+  Stretches stretches_;
+  SpaceBudget budget_{segment_bytes_};
+  LogGauge gauge_;
+  std::uint64_t live_bytes_ = 0;  // of what the groups still need
+  std::size_t reads_waiting_ = 0;
+  Index next_;                 // entry of `log_` that nothing has been put into
+  std::deque<Batch> waiting_;  // only the last may be open, which means that its head has no index yet
+  std::uint64_t waiting_bytes_ = 0;
+  std::vector<Waiter> writing_;
+  SmallCarriers small_{log_, executor_};
+  std::shared_ptr<LogCleaner> cleaner_;
+  std::vector<Loss> losses_;
+  std::optional<Error> failure_;
+  bool is_posted_ = false;
+  bool is_writing_ = false;
+  bool is_open_ = false;
+};
+
+}  // namespace keel::shared

@@ -1,0 +1,92 @@
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+
+#include "keel/port/log_store.hpp"
+#include "stores/storage/shared/stored_group.hpp"
+
+namespace keel::shared {
+
+// Divides the space that a shared log has left, so that each way to free space works after those above it have stopped:
+//
+//   segments left  are needed by
+//   4              commands
+//   2.75           commands on followers, whose leaders may have more space
+//   2.25           commands that free space
+//   2              those on followers
+//   1.5            snapshots
+//   the rest       the cleaner, votes, and the removal of groups
+//
+// The steps are so wide because space comes back in whole segments. They grow a little with the live data, whose copies may fill
+// their segments less well than the originals, so that the cleaner loses space on its way to the garbage.
+class SpaceBudget {
+ public:
+  explicit SpaceBudget(std::uint64_t segment_bytes) : segment_(segment_bytes) {}
+
+  // For NodeOptions::min_free_bytes. A node takes the first four steps at parts of this: see SharedSpace.
+  [[nodiscard]] static std::uint64_t min_free_bytes(std::uint64_t segment_bytes) { return segment_bytes / 2; }
+
+  // The bytes that the write-ahead log can still take, after those that wait. The next functions take this as `left`.
+  [[nodiscard]] std::uint64_t left_in(const LogStats& log, std::uint64_t waiting_bytes) const;
+  [[nodiscard]] std::uint64_t free_bytes(std::uint64_t left) const;
+  [[nodiscard]] std::uint64_t room_for_snapshots(std::uint64_t left, std::uint64_t own_claim) const;
+  [[nodiscard]] std::uint64_t room_to_grow(std::uint64_t left) const;
+  // When this is 0, the groups must not even vote. What is left then is for starts, removals and the cleaner.
+  [[nodiscard]] std::uint64_t spare_bytes(std::uint64_t left) const;
+
+  struct Contents {
+    std::uint64_t bytes = 0;
+    Index oldest_end;  // of the stretch that would be cleaned
+    Index end;         // of the log
+  };
+  [[nodiscard]] bool wants_cleaning(std::uint64_t left, const Contents& log);
+  struct Copies {
+    std::uint64_t bytes = 0;
+    std::uint64_t gaps = 0;  // the sum of `gap_before` for all carriers
+  };
+  // A large carrier may leave so much of a segment empty, because it goes into the next one.
+  [[nodiscard]] std::uint64_t gap_before(std::uint64_t carrier_bytes) const {
+    return is_large(carrier_bytes, segment_) ? std::min(carrier_bytes, segment_) : 0;
+  }
+  // Whether the cleaner can copy so much. If not, `wants_cleaning` is false until that may have changed.
+  [[nodiscard]] bool allows_copying(std::uint64_t left, const Copies& copies);
+
+  // A carrier cannot be divided, so the space for a copy of the largest one is kept too, as long as a group needs it.
+  [[nodiscard]] static bool is_large(std::uint64_t bytes, std::uint64_t segment_bytes) {
+    return bytes > segment_bytes / 4;
+  }
+  void find_large_carriers(GroupId id, const StoredGroup& group);
+  // The same after a change, if that may matter.
+  void follow_large_carriers(const Change& change, const StoredGroup& group);
+
+  void set_live_bytes(std::uint64_t bytes) { live_ = bytes; }
+  void note_freed(std::uint64_t bytes) {
+    freed_ += bytes;
+    needed_to_copy_ -= std::min(needed_to_copy_, 3 * bytes);  // with the gaps that these bytes may have caused
+  }
+  // A snapshot that is being saved keeps the space that it expects to need from other snapshots.
+  void claim(std::uint64_t bytes) { claimed_ += bytes; }
+  void release(std::uint64_t bytes) { claimed_ -= bytes; }
+
+ private:
+  struct LargeCarriers {
+    std::uint64_t largest = 0;
+    std::uint64_t bytes = 0;
+  };
+
+  [[nodiscard]] std::uint64_t step() const;
+
+  const std::uint64_t segment_;
+  std::uint64_t live_ = 0;
+  std::map<GroupId, LargeCarriers> large_;  // only groups that have any
+  std::uint64_t largest_carrier_ = 0;       // these two sum that up
+  std::uint64_t large_bytes_ = 0;
+  std::uint64_t claimed_ = 0;
+  std::uint64_t needed_to_copy_ = 0;
+  std::uint64_t freed_ = segment_;  // by the groups, since the last pass began; unknown at the start
+  Index pass_ends_;                 // of the pass through the whole log, on a full disk
+};
+
+}  // namespace keel::shared

@@ -1,0 +1,40 @@
+#pragma once
+
+#include "keel/storage/read_only_disk.hpp"
+#include "stores/storage/catalogue_group.hpp"
+#include "stores/storage/disk/prefixed_disk.hpp"
+#include "stores/storage/shared/log_mark.hpp"
+#include "stores/storage/wal/parity_disk.hpp"
+
+namespace keel::shared {
+
+// An error's message, beginning with the file's name in the host's directory. The log itself knows its files without their prefix.
+[[nodiscard]] std::string with_file_name(std::string_view message);
+
+// The files of the shared log in a host's directory, as a start would find them. Blocks, and writes nothing.
+class StoppedLog {
+ public:
+  // `host` is the owner of the directory.
+  StoppedLog(Disk& directory, const LogIdentity& host)
+      : owner_{host.cluster, GroupId(), host.node}, directory_(directory) {}
+
+  // Call it once, and first. Errors: as WriteAheadLog::open; also `corrupt` if the log ends before its mark, or its end is lost.
+  // The other functions work after `corrupt` too.
+  [[nodiscard]] Result<Recovered> open(SealedSegments sealed);
+
+  [[nodiscard]] const LogIdentity& owner() const { return owner_; }
+  [[nodiscard]] const LogMark& mark() const { return mark_; }
+  // With the damaged sectors restored.
+  [[nodiscard]] ParityDisk& disk() { return restored_; }
+
+ private:
+  [[nodiscard]] Result<void> check_files_are_there();
+
+  const LogIdentity owner_;
+  ReadOnlyDisk directory_;
+  PrefixedDisk files_{directory_, std::string(prefix_of_shared_log)};
+  ParityDisk restored_{files_, ParityDisk::Writes::pretend};
+  LogMark mark_;
+};
+
+}  // namespace keel::shared

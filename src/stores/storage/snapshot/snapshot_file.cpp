@@ -1,0 +1,266 @@
+#include "keel/storage/snapshot_file.hpp"
+
+#include <fcntl.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <system_error>
+
+#include <fmt/format.h>
+
+#include "stores/storage/disk/posix_io.hpp"
+#include "stores/storage/fields.hpp"
+#include "stores/storage/other_formats.hpp"
+#include "stores/storage/snapshot/snapshot_format.hpp"
+
+namespace keel {
+namespace {
+
+constexpr std::uint64_t backup_magic = 0x314b4142'4c45454bULL;  // "KEELBAK1"
+constexpr std::uint32_t backup_part_bytes = 4u << 20;
+constexpr std::size_t trailer_size = 16;  // the size of the head, and the magic
+
+std::unexpected<Error> file_error(std::string_view operation, const std::filesystem::path& path, int reason) {
+  ErrorCode code = ErrorCode::io;
+  if (reason == ENOENT) code = ErrorCode::not_found;
+  if (reason == EEXIST) code = ErrorCode::exists;
+  if (reason == ENOSPC || reason == EDQUOT) code = ErrorCode::overloaded;
+  return fail(code, fmt::format("{} {}: {}", operation, path.string(), std::generic_category().message(reason)));
+}
+
+int append(int descriptor, ByteView bytes, std::uint64_t offset) {
+  iovec piece{const_cast<std::byte*>(bytes.data()), bytes.size()};
+  return write_all({&piece, 1}, offset, [descriptor](const iovec* pieces, int count, std::uint64_t at) {
+    return ::pwritev(descriptor, pieces, count, static_cast<off_t>(at));
+  });
+}
+
+// Between opening PATH.part and locking it, another writer may have made that very file the finished backup.
+bool has_name(int file, int directory, const std::string& name) {
+  struct stat opened{};
+  struct stat named{};
+  return ::fstat(file, &opened) == 0 && ::fstatat(directory, name.c_str(), &named, AT_SYMLINK_NOFOLLOW) == 0 &&
+         opened.st_dev == named.st_dev && opened.st_ino == named.st_ino;
+}
+
+// Counts and checks the bytes of a state, part by part.
+class PartChecksums {
+ public:
+  void add(ByteView bytes) {
+    size_ += bytes.size();
+    whole_.add(bytes);
+    while (!bytes.empty()) {
+      const ByteView step = bytes.first(std::min<std::size_t>(bytes.size(), backup_part_bytes - filled_));
+      part_.add(step);
+      filled_ += step.size();
+      if (filled_ == backup_part_bytes) end_part();
+      bytes = bytes.subspan(step.size());
+    }
+  }
+  void end() {
+    if (filled_ > 0) end_part();
+  }
+  [[nodiscard]] std::uint64_t size() const { return size_; }
+  [[nodiscard]] std::uint64_t whole() const { return whole_.value(); }
+  [[nodiscard]] const std::vector<std::uint64_t>& parts() const { return parts_; }
+
+ private:
+  void end_part() {
+    parts_.push_back(part_.value());
+    part_ = {};
+    filled_ = 0;
+  }
+
+  std::uint64_t size_ = 0;
+  std::size_t filled_ = 0;  // of the part that is not complete
+  wire::RunningChecksum whole_;
+  wire::RunningChecksum part_;
+  std::vector<std::uint64_t> parts_;
+};
+
+}  // namespace
+
+struct SnapshotFileWriter::State {
+  std::filesystem::path path;
+  std::string name;
+  std::string part_name;
+  std::unique_ptr<Descriptor> directory = nullptr;
+  std::unique_ptr<Descriptor> file = nullptr;
+  PartChecksums checksums = {};
+  bool is_ours = false;  // the file PATH.part
+};
+
+SnapshotFileWriter::SnapshotFileWriter(std::unique_ptr<State> state) : state_(std::move(state)) {}
+SnapshotFileWriter::SnapshotFileWriter(SnapshotFileWriter&&) noexcept = default;
+
+SnapshotFileWriter::~SnapshotFileWriter() {
+  if (state_ && state_->is_ours) (void)::unlinkat(state_->directory->number, state_->part_name.c_str(), 0);
+}
+
+Result<SnapshotFileWriter> SnapshotFileWriter::create(const std::filesystem::path& path) {
+  if (!path.has_filename()) return file_error("create", path, EISDIR);
+  const std::filesystem::path folder = path.has_parent_path() ? path.parent_path() : ".";
+  SnapshotFileWriter writer(std::make_unique<State>(
+      State{.path = path, .name = path.filename(), .part_name = path.filename().string() + ".part"}));
+  State& state = *writer.state_;
+  state.directory = std::make_unique<Descriptor>(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (state.directory->number < 0) return file_error("open directory", folder, errno);
+  const int directory = state.directory->number;
+  if (::faccessat(directory, state.name.c_str(), F_OK, AT_SYMLINK_NOFOLLOW) == 0)
+    return file_error("create", path, EEXIST);
+  state.file = std::make_unique<Descriptor>(
+      ::openat(directory, state.part_name.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
+  if (state.file->number < 0) return file_error("create", path.string() + ".part", errno);
+  if (::flock(state.file->number, LOCK_EX | LOCK_NB) < 0 || !has_name(state.file->number, directory, state.part_name))
+    return fail(ErrorCode::locked, fmt::format("{}.part is being written by another process", path.string()));
+  state.is_ours = true;
+  if (::ftruncate(state.file->number, 0) < 0) return file_error("truncate", path.string() + ".part", errno);
+  return writer;
+}
+
+Result<void> SnapshotFileWriter::add(ByteView bytes) {
+  State& state = *state_;
+  if (const int reason = append(state.file->number, bytes, state.checksums.size()); reason != 0)
+    return file_error("write", state.path.string() + ".part", reason);
+  state.checksums.add(bytes);
+  return {};
+}
+
+Result<void> SnapshotFileWriter::finish(const SnapshotInfo& info, const LogIdentity& from) {
+  State& state = *state_;
+  PartChecksums& checksums = state.checksums;
+  checksums.end();
+  if (checksums.size() != info.bytes || checksums.whole() != info.checksum) {
+    return fail(
+        ErrorCode::corrupt,
+        fmt::format("{}: the snapshot was damaged on its way: {} bytes with checksum {:016x} instead of {} with "
+                    "{:016x}",
+                    state.path.string(), checksums.size(), checksums.whole(), info.bytes, info.checksum));
+  }
+  if (checksums.parts().size() > max_snapshot_parts)
+    return fail(ErrorCode::overloaded, fmt::format("{}: the snapshot is too large for one file", state.path.string()));
+  std::vector<std::byte> end =
+      encode(SnapshotHead{.identity = from, .info = info, .part_bytes = backup_part_bytes, .parts = checksums.parts()});
+  FieldWriter out(end);
+  out.put(std::uint64_t{end.size()});
+  out.put(backup_magic);
+  int reason = append(state.file->number, end, info.bytes);
+  if (reason == 0) reason = until_done([&] { return ::fsync(state.file->number); });
+  if (reason != 0) return file_error("write", state.path.string() + ".part", reason);
+  reason = rename_to_new(state.directory->number, state.part_name, state.name);
+  if (reason == 0) state.is_ours = false;
+  if (reason == 0) reason = until_done([&] { return ::fsync(state.directory->number); });
+  if (reason != 0) return file_error("create", state.path, reason);
+  return {};
+}
+
+struct SnapshotFile::State {
+  // Fewer bytes than asked for only at the end of the file.
+  [[nodiscard]] Result<std::vector<std::byte>> read(std::uint64_t offset, std::size_t size) const {
+    std::vector<std::byte> bytes(size);
+    std::size_t got = 0;
+    const int reason = read_all(bytes, offset, got, 1, [this](std::byte* at, std::size_t left, std::uint64_t where) {
+      return ::pread(file->number, at, left, static_cast<off_t>(where));
+    });
+    if (reason != 0) return file_error("read", path, reason);
+    bytes.resize(got);
+    return bytes;
+  }
+
+  std::filesystem::path path;
+  std::unique_ptr<Descriptor> file;
+  SnapshotHead head = {};
+};
+
+namespace {
+
+std::unexpected<Error> no_backup(const std::filesystem::path& path, std::string_view why) {
+  return fail(ErrorCode::corrupt, fmt::format("{}: {}: it is not a complete snapshot file", path.string(), why));
+}
+
+// Reads a file part by part, and hands out what has been checked.
+template <class State>
+class PartSource final : public SnapshotSource {
+ public:
+  PartSource(std::shared_ptr<const State> file, std::function<void(std::uint64_t)> progress)
+      : file_(std::move(file)), progress_(std::move(progress)) {}
+
+  void read(std::size_t max_bytes, Completion<std::vector<std::byte>> done) override {
+    if (given_ == part_.size()) {
+      if (auto loaded = load(); !loaded) return done(std::unexpected(std::move(loaded.error())));
+    }
+    const ByteView next = ByteView(part_).subspan(given_);
+    const ByteView wanted = next.first(std::min(max_bytes, next.size()));
+    given_ += wanted.size();
+    done(std::vector(wanted.begin(), wanted.end()));
+  }
+
+ private:
+  Result<void> load() {
+    part_.clear();
+    given_ = 0;
+    const SnapshotHead& head = file_->head;
+    const std::uint64_t offset = std::uint64_t{next_} * head.part_bytes;
+    if (progress_) progress_(std::min(offset, head.info.bytes));
+    if (next_ == head.parts.size()) return {};
+    auto bytes = file_->read(offset, head.part_size(next_));
+    if (!bytes) return std::unexpected(std::move(bytes.error()));
+    if (bytes->size() != head.part_size(next_) || wire::checksum_of(*bytes) != head.parts[next_]) {
+      return fail(ErrorCode::corrupt, fmt::format("{}: checksum mismatch in the {} bytes from byte {} on",
+                                                  file_->path.string(), head.part_size(next_), offset));
+    }
+    part_ = std::move(*bytes);
+    ++next_;
+    return {};
+  }
+
+  const std::shared_ptr<const State> file_;
+  const std::function<void(std::uint64_t)> progress_;
+  std::size_t next_ = 0;  // the next part to load
+  std::vector<std::byte> part_;
+  std::size_t given_ = 0;  // of `part_`
+};
+
+}  // namespace
+
+SnapshotFile::SnapshotFile(std::shared_ptr<State> state) : state_(std::move(state)) {}
+SnapshotFile::SnapshotFile(SnapshotFile&&) noexcept = default;
+SnapshotFile::~SnapshotFile() = default;
+
+Result<SnapshotFile> SnapshotFile::open(const std::filesystem::path& path) {
+  auto state = std::make_shared<State>(
+      State{.path = path, .file = std::make_unique<Descriptor>(::open(path.c_str(), O_RDONLY | O_CLOEXEC))});
+  if (state->file->number < 0) return file_error("open", path, errno);
+  struct stat status{};
+  if (::fstat(state->file->number, &status) < 0) return file_error("stat", path, errno);
+  if (!S_ISREG(status.st_mode)) return file_error("open", path, S_ISDIR(status.st_mode) ? EISDIR : EINVAL);
+  const auto size = static_cast<std::uint64_t>(status.st_size);
+  if (size < trailer_size) return no_backup(path, "it is too short");
+  const auto trailer = state->read(size - trailer_size, trailer_size);
+  if (!trailer) return std::unexpected(trailer.error());
+  if (trailer->size() != trailer_size) return no_backup(path, "it is too short");
+  if (const std::uint32_t format = claimed_format(ByteView(*trailer).subspan(8), backup_magic); format > 1)
+    return fail(ErrorCode::wrong_version, fmt::format("{}: {}", path.string(), other_format(format).error().message));
+  if (wire::load<std::uint64_t>(trailer->data() + 8) != backup_magic)
+    return no_backup(path, "wrong magic number at its end");
+  const auto head_size = wire::load<std::uint64_t>(trailer->data());
+  if (head_size > max_snapshot_head || head_size > size - trailer_size) return no_backup(path, "damaged end");
+  const auto bytes = state->read(size - trailer_size - head_size, static_cast<std::size_t>(head_size));
+  if (!bytes) return std::unexpected(bytes.error());
+  auto head = decode_snapshot_head(*bytes);
+  if (!head && head.error().code == ErrorCode::corrupt) return no_backup(path, head.error().message);
+  if (!head) return fail(head.error().code, fmt::format("{}: {}", path.string(), head.error().message));
+  if (head->info.bytes != size - trailer_size - head_size) return no_backup(path, "wrong size");
+  state->head = std::move(*head);
+  return SnapshotFile(std::move(state));
+}
+
+const SnapshotInfo& SnapshotFile::info() const { return state_->head.info; }
+const LogIdentity& SnapshotFile::from() const { return state_->head.identity; }
+std::unique_ptr<SnapshotSource> SnapshotFile::source(std::function<void(std::uint64_t)> progress) const {
+  return std::make_unique<PartSource<State>>(state_, std::move(progress));
+}
+
+}  // namespace keel

@@ -1,0 +1,31 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "stores/storage/wal/segment_parity.hpp"
+
+namespace keel {
+
+// A segment's trailer is in a file with this prefix if the segment was found without one.
+inline constexpr std::string_view parity_file_prefix = "parity-";
+[[nodiscard]] std::string parity_file_name(std::uint64_t sequence);
+
+// What a segment's parity says about it.
+struct ParityCheck {
+  std::uint64_t protected_end = 0;          // a trailer on this disk covers the bytes before this offset
+  std::optional<Trailer> trailer;           // that one
+  std::vector<Patch> restored;              // the damaged sectors, as they should be
+  std::optional<SegmentParity> parity;      // up to `protected_end`, if those bytes were read and are intact
+  std::optional<std::uint64_t> trailer_at;  // in a segment without a footer, if the trailer there fits
+};
+
+// Whether a check reads the records of a segment whose header and footer are intact.
+enum class SealedSegments : std::uint8_t { trust, read };
+
+// Blocks, and writes nothing. `spare` is a trailer that was kept elsewhere, perhaps of another segment. Damage that parity cannot
+// undo is left for the log to find. Errors: `io`, `not_found`.
+[[nodiscard]] Result<ParityCheck> check_parity(Disk& disk, File& segment, SealedSegments sealed, ByteView spare);
+
+}  // namespace keel

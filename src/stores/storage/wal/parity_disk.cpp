@@ -1,0 +1,186 @@
+#include "stores/storage/wal/parity_disk.hpp"
+
+#include <algorithm>
+#include <cstring>
+
+#include "keel/base/assert.hpp"
+
+namespace keel {
+namespace {
+
+std::vector<std::byte> encode_as_recycled(SegmentHeader header) {
+  header.recycled = true;
+  return encode(header);
+}
+
+DiskBuffer buffer_with(ByteView bytes) {
+  const Payload copy = Payload::copy_of(bytes);
+  return {copy.bytes(), copy};
+}
+
+DiskBuffer buffer_with(const Trailer& trailer) {
+  Payload bytes = Payload::with_size(trailer_bytes);
+  encode(trailer, bytes.mutable_bytes());
+  return {bytes.bytes(), bytes};
+}
+
+}  // namespace
+
+Result<void> ParityDisk::restore(SealedSegments sealed, ByteView spare) {
+  if (auto locked = lock(); !locked) return locked;
+  const auto names = list();
+  if (!names) return std::unexpected(names.error());
+  for (const std::string& name : *names) {
+    if (name.starts_with(parity_file_prefix)) {
+      const std::string segment = name.substr(parity_file_prefix.size());
+      with_parity_file_.insert(segment);
+      if (!std::ranges::binary_search(*names, segment)) forget(segment);
+    }
+    // Once the log is open, it may be making or removing files.
+    const auto sequence = segment_sequence(name);
+    if (!sequence || open_.contains(name) || (last_segment() != 0 && *sequence > last_segment())) continue;
+    if (auto done = restore_segment(name, sealed, spare); !done && done.error().code != ErrorCode::not_found)
+      return done;
+  }
+  return {};
+}
+
+// The log would take a trailer for the rest of a torn write, and close the segment at each start. So it sees zeros there.
+Result<void> ParityDisk::restore_segment(const std::string& name, SealedSegments sealed, ByteView spare) {
+  const auto file = open(name);
+  if (!file) return std::unexpected(file.error());
+  const auto found = check_parity(disk_, **file, sealed, spare);
+  if (!found) return std::unexpected(found.error());
+  for (const Patch& patch : found->restored) {
+    if (auto written = overwrite(**file, patch); !written) return written;
+    note_restored(name, patch);
+  }
+  if (const auto at = found->trailer_at) shown_[name].push_back({*at, std::vector<std::byte>(trailer_bytes)});
+  checked_[name] = *found;
+  return {};
+}
+
+void ParityDisk::note_restored(const std::string& name, const Patch& patch) {
+  const bool continues = !restored_.empty() && restored_.back().file == name &&
+                         restored_.back().offset + restored_.back().bytes == patch.offset;
+  if (!continues) restored_.push_back({name, patch.offset, 0});
+  restored_.back().bytes += patch.bytes.size();
+}
+
+// A write may put zeros into the rest of its block.
+Result<void> ParityDisk::overwrite(File& file, const Patch& patch) {
+  const std::uint64_t offset = patch.offset / parity_bytes * parity_bytes;
+  auto block = read_now(file, offset, parity_bytes);
+  if (!block) return std::unexpected(block.error());
+  apply_patch(patch, offset, *block);
+  return write_now(file, offset, *block);
+}
+
+// A missing trailer goes to a file of its own: the segment may have no room, or the evidence of a torn write in that place.
+Result<void> ParityDisk::protect(const Segment& segment, bool is_open) {
+  File& file = *segment.file;
+  ParityCheck found = std::move(checked_[file.name()]);
+  checked_.erase(file.name());
+  shown_.erase(file.name());
+  durable_->segment = std::max(durable_->segment, segment.sequence());
+  if (is_open && !segment.header.recycled) {
+    if (auto marked = overwrite(file, {0, encode_as_recycled(segment.header)}); !marked) return marked;
+    found = {};
+  }
+  const bool is_protected = found.protected_end == segment.records_end;
+  if (found.trailer) reads_->set_trailer(segment.sequence(), buffer_with(*found.trailer));
+  if (is_protected && !is_open) return {};
+  SegmentParity parity = is_protected ? found.parity.value_or(SegmentParity()) : SegmentParity();
+  FileReader reader(disk_, file, segment.records_end);
+  if (auto read = parity.read_until(reader, segment.records_end); !read) return read;
+  if (is_open) open_[file.name()] = {segment.header, parity};
+  if (is_protected) return {};
+  const DiskBuffer trailer = buffer_with(parity.trailer(segment.header.salt, segment.sequence()));
+  reads_->set_trailer(segment.sequence(), trailer);
+  return write_parity_file(segment.sequence(), trailer.bytes);
+}
+
+// A full disk must not keep the log from opening.
+Result<void> ParityDisk::write_parity_file(std::uint64_t sequence, ByteView trailer) {
+  with_parity_file_.insert(segment_name(sequence));
+  const auto written = replace_now(parity_file_name(sequence), trailer);
+  return !written && written.error().code == ErrorCode::overloaded ? Result<void>() : written;
+}
+
+Result<std::vector<std::byte>> ParityDisk::read_now(File& file, std::uint64_t offset, std::size_t size) {
+  auto bytes = disk_.read_now(file, offset, size);
+  if (const auto patches = shown_.find(file.name()); bytes && patches != shown_.end()) {
+    for (const Patch& patch : patches->second)
+      apply_patch(patch, offset, *bytes);
+  }
+  return bytes;
+}
+
+Result<void> ParityDisk::write_now(File& file, std::uint64_t offset, ByteView bytes) {
+  if (writes_ == Writes::real) return disk_.write_now(file, offset, bytes);
+  if (segment_sequence(file.name())) shown_[file.name()].push_back({offset, {bytes.begin(), bytes.end()}});
+  return {};
+}
+
+// A segment gets a header, then records, and last a footer, which ends where the file ends.
+void ParityDisk::write_sync(File& file, std::uint64_t offset, std::vector<DiskBuffer> buffers, Completion<void> done) {
+  if (offset == 0 && segment_sequence(file.name())) {
+    const SegmentHeader header = decode_segment_header(buffers.front().bytes).value();
+    open_[file.name()] = {header};
+    buffers = {buffer_with(encode_as_recycled(header))};
+  }
+  if (const auto segment = open_.find(file.name()); segment != open_.end()) {
+    if (offset + buffers.front().bytes.size() != segment->second.header.size) {
+      KEEL_ASSERT(offset == segment->second.parity.end(), "a segment with parity is only appended to");
+      return append(file, segment->second, std::move(buffers), std::move(done));
+    }
+    open_.erase(segment);
+  }
+  disk_.write_sync(file, offset, std::move(buffers), std::move(done));
+}
+
+// The write begins with its whole first block, which the disk would otherwise have to read.
+void ParityDisk::append(File& file, OpenSegment& segment, std::vector<DiskBuffer> buffers, Completion<void> done) {
+  auto& [header, parity] = segment;
+  DiskBuffer before = buffer_with(parity.last_block());
+  const std::uint64_t offset = parity.end() - before.bytes.size();
+  for (const DiskBuffer& buffer : buffers)
+    parity.add(buffer.bytes);
+  if (!before.bytes.empty()) buffers.insert(buffers.begin(), std::move(before));
+
+  const std::size_t padding = trailer_offset(parity.end()) - parity.end();
+  Payload after = Payload::with_size(padding + trailer_bytes);
+  std::memset(after.mutable_bytes().data(), 0, padding);
+  encode(parity.trailer(header.salt, header.sequence), after.mutable_bytes().subspan(padding));
+  buffers.push_back({after.bytes(), after});
+  disk_.write_sync(file, offset, std::move(buffers),
+                   [durable = durable_, weak = std::weak_ptr(reads_), after, sequence = header.sequence,
+                    is_record = parity.end() > segment_prefix, done = std::move(done)](Result<void> written) mutable {
+                     if (written && is_record) durable->trailer = {after.bytes().last(trailer_bytes), after};
+                     if (const auto reads = weak.lock(); reads && written && is_record)
+                       reads->set_trailer(sequence, durable->trailer);
+                     if (written) durable->segment = std::max(durable->segment, sequence);
+                     done(std::move(written));
+                   });
+}
+
+void ParityDisk::rename(File& file, std::string to, Completion<void> done) {
+  forget(file.name());
+  disk_.rename(file, std::move(to), std::move(done));
+}
+
+void ParityDisk::remove(std::string name, Completion<void> done) {
+  forget(name);
+  disk_.remove(std::move(name), std::move(done));
+}
+
+void ParityDisk::forget(const std::string& name) {
+  reads_->forget(segment_sequence(name).value_or(0));
+  checked_.erase(name);
+  shown_.erase(name);
+  open_.erase(name);
+  if (with_parity_file_.erase(name) > 0)
+    disk_.remove(std::string(parity_file_prefix) + name, [](const Result<void>&) {});
+}
+
+}  // namespace keel

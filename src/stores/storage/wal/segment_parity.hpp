@@ -1,0 +1,90 @@
+#pragma once
+
+#include <array>
+#include <optional>
+#include <vector>
+
+#include "stores/storage/wal/wal_scan.hpp"
+
+// The parity of a segment's header and records. Think of them as rows of eight sectors, so that a row is a block of 4 KiB. For each
+// column there is the XOR of its sectors, and the sum of their checksums. If one sector of a column is damaged, the XOR shows which
+// bits have changed, and the sum shows where: it fits again only if those bits are flipped in the right sector.
+namespace keel {
+
+inline constexpr std::size_t parity_columns = 8;
+inline constexpr std::size_t parity_bytes = parity_columns * sector_bytes;
+inline constexpr std::size_t trailer_bytes = 24 + (8 * parity_columns) + parity_bytes + 8;
+
+// A trailer shares no block with the bytes that it protects.
+[[nodiscard]] constexpr std::uint64_t trailer_offset(std::uint64_t end) {
+  return (end + parity_bytes - 1) / parity_bytes * parity_bytes;
+}
+
+struct Trailer {
+  std::uint64_t salt = 0;
+  std::uint64_t sequence = 0;
+  std::uint64_t end = 0;  // of the protected bytes; the rest of their last sector counts as zeros
+  std::array<std::uint64_t, parity_columns> sums = {};
+  std::array<std::byte, parity_bytes> parity = {};
+};
+// `out` has trailer_bytes.
+void encode(const Trailer& trailer, std::span<std::byte> out);
+// `bytes` may continue after the trailer.
+[[nodiscard]] std::optional<Trailer> decode_trailer(ByteView bytes);
+
+// Computes the parity of a segment's bytes, from its start on.
+class SegmentParity {
+ public:
+  SegmentParity();
+
+  void add(ByteView bytes);
+  // Adds the file's bytes up to `end`. Errors: those of the reader.
+  Result<void> read_until(FileReader& reader, std::uint64_t end);
+
+  [[nodiscard]] std::uint64_t end() const { return whole_.end; }
+  // The bytes after the last whole block.
+  [[nodiscard]] ByteView last_block() const { return ByteView(block_).first(end() % parity_bytes); }
+  [[nodiscard]] Trailer trailer(std::uint64_t salt, std::uint64_t sequence) const;
+
+ private:
+  Trailer whole_;  // its sums and parity leave out a sector that is not full
+  std::array<std::byte, parity_bytes> block_ = {};
+};
+
+// Bytes that belong at this place of a file.
+struct Patch {
+  std::uint64_t offset = 0;
+  std::vector<std::byte> bytes;
+};
+
+// `bytes` are those of the file from `offset` on.
+void apply_patch(const Patch& patch, std::uint64_t offset, std::span<std::byte> bytes);
+
+// Finds the damaged sectors of a segment in a second pass over its bytes.
+class SectorSearch {
+ public:
+  // `found` is the parity of the file up to the end that `stored` names.
+  SectorSearch(const Trailer& stored, const SegmentParity& found)
+      : stored_(stored), now_(found.trailer(stored.salt, stored.sequence)) {}
+
+  // The next bytes of the segment: whole sectors, except at the end.
+  void add(ByteView bytes);
+  [[nodiscard]] std::uint64_t offset() const { return offset_; }
+  // Whether the patches undo all damage.
+  [[nodiscard]] bool is_complete() const { return now_.sums == stored_.sums; }
+  [[nodiscard]] const std::vector<Patch>& patches() const { return patches_; }
+
+ private:
+  void try_sector(ByteView bytes);
+
+  Trailer stored_;
+  Trailer now_;
+  std::uint64_t offset_ = 0;
+  std::vector<Patch> patches_;
+};
+
+// The same in one call, which blocks. Errors: `corrupt` if a column has more than one damaged sector, `io`.
+[[nodiscard]] Result<std::vector<Patch>> restore_sectors(FileReader& reader, const Trailer& stored,
+                                                         const SegmentParity& found);
+
+}  // namespace keel

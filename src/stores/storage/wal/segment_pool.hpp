@@ -1,0 +1,91 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "keel/port/executor.hpp"
+#include "stores/storage/wal/log_state.hpp"
+
+namespace keel {
+
+// Prepares the next segment while the log fills the current one, by recycling a file that compaction freed if there is
+// one, and keeps track of disk space.
+class SegmentPool : public std::enable_shared_from_this<SegmentPool> {
+ public:
+  // `told` runs on the executor when a needed segment is ready or cannot be created, and when the disk fails. Lack of
+  // space for a segment that is not needed yet is not reported: the pool retries.
+  using Told = std::function<void(Result<void>)>;
+  SegmentPool(Disk& disk, Executor& executor, const WriteAheadLogOptions& options, const LogIdentity& identity,
+              Told told);
+
+  // `last_size`: of the log's last segment; 0 if it has none.
+  void adopt(std::optional<Segment> ready, std::vector<Segment> spares, std::vector<std::string> orphan_files,
+             std::uint64_t live_bytes, std::uint64_t last_size);
+  void close();
+
+  // The size of the next segment, unless one batch needs more.
+  [[nodiscard]] std::uint64_t next_size() const { return size_after(last_size_); }
+  // Requests a segment with this sequence number, of at least `size` bytes. `needed`: the log cannot continue without
+  // it, so limits are ignored and a failure is reported; otherwise it is created once there is space.
+  void prepare(std::uint64_t sequence, std::uint64_t size, bool needed);
+  [[nodiscard]] bool has_ready(std::uint64_t size) const { return ready_ && ready_->header.size >= size; }
+  Segment take();
+  // The log has written a record of this size. New files are made to suit the recent ones.
+  void count_record(std::uint64_t bytes) { usual_record_ = (15 * usual_record_ + bytes) / 16; }
+  // Takes back a segment that the log no longer needs.
+  void recycle(Segment segment);
+  // Removes these files.
+  void discard(std::vector<std::string> names);
+
+  // Bytes of records that fit into the prepared segment and those that can still be created.
+  [[nodiscard]] std::uint64_t free_bytes() const;
+  // Whether `free_bytes` is limited by the disk's free space, not by max_log_bytes.
+  [[nodiscard]] bool disk_limits() const;
+  [[nodiscard]] static std::uint64_t usable(std::uint64_t segment_size);
+
+ private:
+  [[nodiscard]] std::uint64_t budget() const;  // what max_log_bytes leaves for new segments
+  [[nodiscard]] std::uint64_t size_after(std::uint64_t size) const;
+  [[nodiscard]] std::uint64_t usable_in_new_segments() const;
+  struct Wanted {
+    std::uint64_t sequence;
+    std::uint64_t size;
+    bool needed;
+  };
+
+  void work();
+  bool clean_up();
+  bool may_make();
+  void make();
+  void write_header(const std::shared_ptr<File>& file, std::uint64_t size, bool recycled);
+  void remove(const std::string& name, std::uint64_t size);
+  void fail_making(const Error& error);
+  void look_again();
+  void see(std::uint64_t free);
+  void look_again_later();
+  template <class F>
+  auto guarded(F f);
+
+  Disk& disk_;
+  Executor& executor_;
+  const WriteAheadLogOptions& options_;
+  const LogIdentity& identity_;
+  Told told_;
+  std::optional<Wanted> wanted_;
+  std::optional<Segment> ready_;
+  std::vector<Segment> spares_;
+  std::vector<std::string> orphan_files_;
+  bool working_ = false;
+  bool starved_ = false;  // the last attempt failed, for lack of space or another reason
+  bool closed_ = false;
+  TimerId retry_;
+  std::uint64_t allocated_ = 0;
+  std::uint64_t free_ = 0;
+  std::uint64_t last_size_ = 0;     // of the segment that the log writes to
+  std::uint64_t usual_record_ = 0;  // a moving average
+};
+
+}  // namespace keel

@@ -1,0 +1,12 @@
+#pragma once
+
+#include "stores/storage/wal/wal_recovery.hpp"
+
+namespace keel {
+
+// What remains of a node's promises when its log is damaged: its vote, its notes, and the last entry that it may have
+// acknowledged. `RecoveredLog::state` is an empty log, and `damaged` are the old segments. Changes nothing in them.
+// Errors: as WriteAheadLog::open; `corrupt` also if the file `vote` is damaged, because then the last vote may be lost.
+Result<RecoveredLog> recover_damaged_log(Disk& disk, const LogIdentity& identity);
+
+}  // namespace keel

@@ -1,0 +1,190 @@
+#include "stores/storage/wal/wal_scan.hpp"
+
+#include <algorithm>
+
+#include "core/wire/bytes.hpp"
+#include "keel/wire/frame.hpp"
+#include "stores/storage/fields.hpp"
+#include "stores/storage/other_formats.hpp"
+#include "stores/storage/wal/wal_errors.hpp"
+
+namespace keel {
+namespace {
+
+class Scanner {
+ public:
+  Scanner(Disk& disk, File& file, const SegmentHeader& header)
+      : reader_(disk, file, header.size), name_(file.name()), header_(header) {}
+
+  Result<Scan> run(std::optional<std::uint64_t> chain) {
+    Scan scan;
+    while (true) {
+      auto head = head_at(scan.end);
+      if (!head) return std::unexpected(std::move(head.error()));
+      if (!*head || (chain && (*head)->chain != *chain)) break;
+      scan.synced = std::max<std::uint64_t>(scan.synced, (*head)->synced);
+      ScannedRecord record{std::move(**head), scan.end, {}};
+      if (auto checked = check_frames(record); !checked) return std::unexpected(std::move(checked.error()));
+      chain = record.head.checksum;
+      scan.end += record.head.size();
+      scan.records.push_back(std::move(record));
+    }
+    if (auto looked = look_behind(scan); !looked) return std::unexpected(std::move(looked.error()));
+    if (auto judged = judge_end(scan); !judged) return std::unexpected(std::move(judged.error()));
+    return scan;
+  }
+
+ private:
+  // The head at `offset`, if it is intact and its record fits into the segment.
+  Result<std::optional<RecordHead>> head_at(std::uint64_t offset) {
+    auto bytes = reader_.at(offset, record_fixed);
+    if (!bytes) return std::unexpected(std::move(bytes.error()));
+    const auto extent = record_extent(*bytes, header_.salt);
+    if (!extent || extent->size() > reader_.size() - offset) return std::nullopt;
+    bytes = reader_.at(offset, extent->head_size);
+    if (!bytes) return std::unexpected(std::move(bytes.error()));
+    auto head = decode_record_head(*bytes, header_.salt);
+    if (!head && checks_out(*bytes, header_.salt)) return wrong(name_, unknown_contents().error());
+    return head;
+  }
+
+  Result<void> check_frames(ScannedRecord& record) {
+    std::uint64_t at = record.offset + record.head.head_size;
+    for (std::uint32_t i = 0; i < record.head.frames.size(); ++i) {
+      const std::uint32_t size = record.head.frames[i].size;
+      const auto bytes = reader_.at(at, size);
+      if (!bytes) return std::unexpected(bytes.error());
+      const auto frame = wire::decode_header(*bytes);
+      if (!frame && frame.error().code == ErrorCode::wrong_version) return wrong(name_, frame.error());
+      if (!frame || !is_whole(*frame, *bytes, record.head, i)) record.damaged.push_back(i);
+      at += size;
+    }
+    return {};
+  }
+
+  [[nodiscard]] bool is_whole(const wire::FrameHeader& frame, ByteView bytes, const RecordHead& head,
+                              std::uint32_t entry) const {
+    return frame.frame_size() == head.frames[entry].size && frame.cluster == header_.identity.cluster &&
+           frame.group == header_.identity.group && frame.index == head.first + entry &&
+           frame.term == head.term_of(entry) && wire::payload_intact(frame, bytes);
+  }
+
+  // Looks for parts of a torn write after the last record. Records start at multiples of 8 with the salt. A torn record
+  // may have lost the sector with its salt and kept the rest; if a new record were written there and torn in turn, the
+  // old one could become valid again. So anything but zeros near the end counts.
+  Result<void> look_behind(Scan& scan) {
+    constexpr std::size_t step = 64u << 10;
+    constexpr std::uint64_t block = 4096;  // no disk has larger sectors
+    const auto near = reader_.at(scan.end, static_cast<std::size_t>(2 * block - scan.end % block));
+    if (!near) return std::unexpected(near.error());
+    scan.torn_tail = !is_zero(*near);
+    for (std::uint64_t at = scan.end; at < reader_.size(); at += step) {
+      auto bytes = reader_.at(at, step);
+      if (!bytes) return std::unexpected(std::move(bytes.error()));
+      const std::vector<std::uint64_t> found = look_through(*bytes, at, scan);
+      for (const std::uint64_t place : found) {
+        auto head = head_at(place);
+        if (!head) return std::unexpected(std::move(head.error()));
+        if (*head && (*head)->synced <= place) scan.synced = std::max<std::uint64_t>(scan.synced, (*head)->synced);
+      }
+    }
+    return {};
+  }
+
+  // Returns the offsets of all salts. In a file created from zeros, any other non-zero word belongs to this segment,
+  // too. In a recycled file only a salt proves that.
+  [[nodiscard]] std::vector<std::uint64_t> look_through(ByteView bytes, std::uint64_t offset, Scan& scan) const {
+    std::vector<std::uint64_t> salts;
+    for (std::size_t i = 0; i + 8 <= bytes.size(); i += 8) {
+      const auto word = wire::load<std::uint64_t>(bytes.data() + i);
+      if (word == 0) continue;
+      const std::uint64_t place = offset + i;
+      // A damaged footer also has the salt, in its last bytes.
+      const bool is_salt = word == header_.salt && place + footer_trailer != reader_.size();
+      scan.torn_tail = scan.torn_tail || word == ~header_.salt;  // a trailer that fits no records: see ParityDisk
+      if (is_salt) salts.push_back(place);
+      if (!is_salt && header_.recycled) continue;
+      scan.torn_tail = true;
+      if (scan.torn_end == 0) scan.torn_begin = place;
+      scan.torn_end = place + 8;
+    }
+    return salts;
+  }
+
+  // Decides whether a damaged end is a torn write. Disks write whole sectors, so a torn write lacks at least one.
+  //
+  //   file                sectors of the damaged record    decision
+  //   ------------------  -------------------------------  ------------------------------------------------
+  //   created from zeros  one is zeros that should not be  torn: may be cut
+  //   created from zeros  all written                      damaged: counts as synced
+  //   recycled            cannot be seen                   torn: may be cut, unless known to have been synced
+  Result<void> judge_end(Scan& scan) {
+    if (header_.recycled) return note_torn_record(scan);
+    if (!scan.records.empty() && !scan.records.back().damaged.empty()) {
+      const auto full = is_there_in_full(scan.records.back().offset);
+      if (!full) return std::unexpected(full.error());
+      if (*full) scan.synced = std::max(scan.synced, scan.end);
+    }
+    const auto full = is_there_in_full(scan.end);
+    if (!full) return std::unexpected(full.error());
+    if (*full) scan.synced = std::max(scan.synced, scan.end + 1);
+    return {};
+  }
+
+  // Notes a torn record whose salt is damaged, which `look_behind` cannot find.
+  Result<void> note_torn_record(Scan& scan) {
+    const auto bytes = reader_.at(scan.end, record_fixed);
+    if (!bytes) return std::unexpected(bytes.error());
+    if (!record_extent(*bytes, header_.salt)) return {};
+    scan.torn_begin = scan.end;
+    scan.torn_end = std::max(scan.torn_end, scan.end + record_fixed);
+    return {};
+  }
+
+  // Whether a record was written at `offset` and none of its sectors is missing.
+  Result<bool> is_there_in_full(std::uint64_t offset) {
+    auto bytes = reader_.at(offset, record_fixed);
+    if (!bytes) return std::unexpected(std::move(bytes.error()));
+    const auto extent = record_extent(*bytes, header_.salt);
+    const bool has_salt = bytes->size() >= 8 && wire::load<std::uint64_t>(bytes->data()) == header_.salt;
+    if (!extent && !has_salt) return false;  // nothing, or parts of a footer
+    const std::uint64_t end = std::min(offset + (extent ? extent->size() : record_fixed), reader_.size());
+    std::uint64_t zeros = 0;
+    for (std::uint64_t at = offset; at < end;) {
+      const std::uint64_t next = std::min((at / sector_bytes + 1) * sector_bytes, end);
+      bytes = reader_.at(at, static_cast<std::size_t>(next - at));
+      if (!bytes) return std::unexpected(std::move(bytes.error()));
+      if (is_zero(*bytes)) ++zeros;
+      at = next;
+    }
+    return zeros <= (extent ? extent->zero_sectors : 0);
+  }
+
+  FileReader reader_;
+  const std::string name_;
+  const SegmentHeader& header_;
+};
+
+}  // namespace
+
+Result<ByteView> FileReader::at(std::uint64_t offset, std::size_t size) {
+  if (offset >= size_) return ByteView{};
+  size = static_cast<std::size_t>(std::min<std::uint64_t>(size, size_ - offset));
+  if (offset < begin_ || offset + size > begin_ + held_.size()) {
+    const std::uint64_t wanted = std::max<std::uint64_t>(size, window);
+    auto bytes = disk_.read_now(file_, offset, static_cast<std::size_t>(std::min(wanted, size_ - offset)));
+    if (!bytes) return std::unexpected(std::move(bytes.error()));
+    held_ = std::move(*bytes);
+    begin_ = offset;
+    if (held_.size() < size) {
+      return fail(ErrorCode::corrupt, file_.name() + " is shorter than the size in its header");
+    }
+  }
+  return ByteView(held_).subspan(static_cast<std::size_t>(offset - begin_), size);
+}
+
+Result<Scan> scan_segment(Disk& disk, File& file, const SegmentHeader& header, std::optional<std::uint64_t> chain) {
+  return Scanner(disk, file, header).run(chain);
+}
+
+}  // namespace keel

@@ -1,0 +1,53 @@
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "keel/port/disk.hpp"
+#include "stores/storage/wal/wal_format.hpp"
+
+namespace keel {
+
+// Buffered reads during `open`: sequential access reads each byte about once.
+class FileReader {
+ public:
+  FileReader(Disk& disk, File& file, std::uint64_t size) : disk_(disk), file_(file), size_(size) {}
+  [[nodiscard]] std::uint64_t size() const { return size_; }
+  // Returns `size` bytes at `offset`, or fewer at the end of the file; valid until the next call.
+  Result<ByteView> at(std::uint64_t offset, std::size_t size);
+
+ private:
+  static constexpr std::size_t window = 1u << 20;
+  Disk& disk_;
+  File& file_;
+  std::uint64_t size_;
+  std::uint64_t begin_ = 0;
+  std::vector<std::byte> held_;
+};
+
+struct ScannedRecord {
+  RecordHead head;
+  std::uint64_t offset = 0;
+  std::vector<std::uint32_t> damaged;  // damaged entries, counted from the record's first
+};
+
+// The result of reading through a segment's records.
+struct Scan {
+  std::vector<ScannedRecord> records;  // each has an intact head and is chained to the one before
+  std::uint64_t end = segment_prefix;  // of the last of them
+  // Everything below this was durable at some time, or all its sectors were written. So a checksum mismatch below it is
+  // damage, not a torn write.
+  std::uint64_t synced = 0;
+  bool torn_tail = false;  // parts of a torn write may follow `end`: do not append to this segment
+  // Bytes after `end` that certainly belong to a torn write, from the first to the last; both 0 if there are none.
+  std::uint64_t torn_begin = 0;
+  std::uint64_t torn_end = 0;
+};
+
+// `chain`: checksum of the record head before this segment's first; without it, the first record's own value is
+// trusted.
+// Errors: `io`, `corrupt` (the file is shorter than its header says), `wrong_version` (an intact head or frame that this
+// build cannot read).
+Result<Scan> scan_segment(Disk& disk, File& file, const SegmentHeader& header, std::optional<std::uint64_t> chain);
+
+}  // namespace keel

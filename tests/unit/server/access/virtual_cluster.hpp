@@ -1,0 +1,244 @@
+// Whole replicas, their operator and their clients on virtual time, with real certificates in real files.
+#pragma once
+
+#include <deque>
+#include <optional>
+#include <set>
+
+#include <fmt/format.h>
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "certificates.hpp"
+#include "client/connector.hpp"
+#include "keel/port/session_machine.hpp"
+#include "keel/port/simple_machine.hpp"
+#include "server/group/invitation.hpp"
+#include "server/process/host_core.hpp"
+#include "sim/operator/sim_platform.hpp"
+#include "temporary_directory.hpp"
+
+namespace keel::test {
+
+using namespace std::chrono_literals;
+using testing::AllOf;
+using testing::HasSubstr;
+using testing::Not;
+
+// Keeps every command, a line each.
+class Journal final : public SimpleMachine {
+ public:
+  Reply execute(const Command& command) override {
+    text_.append(command.text()).append("\n");
+    return "done";
+  }
+  [[nodiscard]] std::optional<std::string> save() const override { return text_; }
+  bool load(std::string_view state) override { return text_ = state, true; }
+
+ private:
+  std::string text_ = "\n";
+};
+
+// What a caller has. The files are in `VirtualCluster::tools_`.
+struct Who {
+  std::string certificate = {};  // a user's
+  std::string token = {};
+  std::string user = {};
+  std::string password = {};
+  bool is_plain = false;
+  std::shared_ptr<const tls::Context> context = {};  // replaces `certificate`
+};
+inline const Who with_token{.token = std::string(sim::simulated_token)};
+
+class VirtualCluster : public testing::Test {
+ protected:
+  static constexpr Duration election_timeout = 1s;
+
+  struct Process {
+    explicit Process(sim::Computer& computer) : platform(computer) {}
+    ~Process() {
+      host.stop();
+      platform.executor().drop();
+      platform.executor().drop();
+    }
+    sim::SimPlatform platform;
+    Journal machine;
+    SessionMachine sessions{machine};
+    HostCore host{{.platform = platform, .open_peers = [this](TcpOptions options) {
+                     const auto made = std::make_shared<TcpHub>(platform.network(), std::move(options));
+                     hub = made.get();
+                     return HostCore::Peers{made, hub};
+                   }}};
+    TcpHub* hub = nullptr;
+    std::shared_ptr<void> own_port;  // that a program has added
+  };
+  struct Server {
+    sim::Computer computer;
+    ReplicaOptions options = {};
+    std::string log = {};
+    std::unique_ptr<Process> process = {};
+    bool has_sessions = false;
+  };
+
+  explicit VirtualCluster(net::MemoryFabric::Options wires = {}) : fabric_(wires_, wires) {
+    authority_.trust_in(tools_);
+  }
+  ~VirtualCluster() override {
+    for (Server& server : servers_)
+      server.process.reset();
+  }
+
+  [[nodiscard]] WallTime now() const { return operator_.clock.wall_now(); }
+  [[nodiscard]] tls::Validity for_a_year() const { return {now(), Authority::year}; }
+  bool run_until(const std::function<bool()>& ended, Duration longest = 1min) {
+    const sim::SimTime end = timeline_.now() + longest;
+    timeline_.post(0, end, [] {});
+    while (!ended() && timeline_.now() < end && timeline_.step()) {
+    }
+    return ended();
+  }
+  void run_for(Duration time) {
+    run_until([] { return false; }, time);
+  }
+  template <class T, class Begin>
+  Result<T> await(Begin begin) {
+    return wait_for<T>(surroundings_.run, begin);
+  }
+
+  // A machine with an empty disk, and its own directory of certificates.
+  Server& add_server(std::uint64_t id, std::size_t founders) {
+    const std::string host = fmt::format("10.0.0.{}", servers_.size() + 1);
+    Server& server = servers_.emplace_back(sim::Computer(surroundings_, host, sim::Random(servers_.size() + 1)));
+    ReplicaOptions& options = server.options;
+    options = {.cluster = "shop", .id = id, .members = {{id, host + ":7101"}}, .directory = "data"};
+    for (std::uint64_t each = 1; each <= founders; ++each)
+      options.members[each] = fmt::format("10.0.0.{}:7101", each);
+    if (founders == 0) options.join_through = {"10.0.0.1:9101", "10.0.0.2:9101"};
+    options.admin = {.listen = host + ":9101", .token_file = "token"};
+    options.clients = {
+        .listen = host + ":7201", .answer = [](std::string_view) { return "answer"; }, .token_file = "token"};
+    options.log = [&server](const LogLine& line) {
+      server.log += fmt::format("{} {}: {}\n", to_string(line.level), to_string(line.subject), line.text);
+    };
+    options.tune = [](ReplicaSettings& settings) {
+      settings.log.segment_bytes = settings.log.first_segment_bytes = 64u << 10;
+    };
+    options.tls.directory = certificates_of(server);
+    authority_.trust_in(options.tls.directory);
+    renew(server, authority_);
+    return server;
+  }
+  [[nodiscard]] std::filesystem::path certificates_of(const Server& server) const {
+    return folder_.path() / server.computer.host;
+  }
+  void renew(Server& server, const Authority& authority, std::optional<tls::Validity> validity = {}) const {
+    authority.node(certificates_of(server), server.options.id, validity.value_or(for_a_year()), {server.computer.host});
+  }
+
+  static Result<void> try_start(Server& server) {
+    server.process.reset();
+    server.process = std::make_unique<Process>(server.computer);
+    Process& process = *server.process;
+    auto opened = server.has_sessions ? process.host.open(server.options, process.sessions)
+                                      : process.host.open(server.options, process.machine);
+    if (!opened) server.process.reset();
+    return opened;
+  }
+  static void start(Server& server) {
+    const auto opened = try_start(server);
+    ASSERT_TRUE(opened) << opened.error().message;
+  }
+  void close(Server& server) {
+    EXPECT_TRUE(await<void>([&](Completion<void> done) { server.process->host.close(std::move(done)); }));
+    server.process.reset();
+  }
+  // Founds a cluster; `change` may alter each founder's options.
+  void found(std::size_t size, const std::function<void(ReplicaOptions&)>& change = {}) {
+    for (std::size_t id = 1; id <= size; ++id) {
+      Server& server = add_server(id, size);
+      server.options.start = Start::new_cluster;
+      server.has_sessions = have_sessions_;
+      if (change) change(server.options);
+      start(server);
+      server.options.start = Start::automatic;
+    }
+    settle();
+  }
+  void settle() {
+    const auto is_ready = [](const Server& each) { return !each.process || !status_of(each).not_ready; };
+    ASSERT_TRUE(run_until([&] { return timeline_.steps() % 16 == 0 && std::ranges::all_of(servers_, is_ready); }))
+        << logs();
+    run_for(1s);
+  }
+  static NodeStatus status_of(const Server& server) { return server.process->host.group().node().status(); }
+  static AccessList access_of(const Server& server) { return status_of(server).members->access; }
+  Server& with_role(RoleName role) {
+    return *std::ranges::find_if(servers_,
+                                 [&](const Server& each) { return each.process && status_of(each).raft.role == role; });
+  }
+  [[nodiscard]] std::string logs() const {
+    std::string all;
+    for (const Server& server : servers_)
+      all += "== " + server.computer.host + "\n" + server.log;
+    return all;
+  }
+
+  [[nodiscard]] std::shared_ptr<const tls::Context> context_of(const Who& who) const {
+    if (who.is_plain || who.context) return who.context;
+    return tls::load({.directory = tools_, .user = who.certificate, .is_anonymous = who.certificate.empty()}, now())
+        .value();
+  }
+  // "STATUS BODY", or "CODE: MESSAGE".
+  std::string ask(const Server& server, const Who& who, std::string_view target,
+                  std::optional<std::string_view> body = {}) {
+    sim::SimPlatform tool(operator_);
+    const std::string& host = server.computer.host;
+    const AdminAddress address{
+        .host = host, .port = "9101", .token = who.token, .user = who.user, .password = who.password};
+    const auto reply =
+        call_admin(tool, {address, protect_blocking(tool.executor(), context_of(who), host)}, target, body, 2min);
+    if (!reply) return fmt::format("{}: {}", to_string(reply.error().code), reply.error().message);
+    return fmt::format("{} {}", reply->status, reply->body);
+  }
+  void command(const Server& server, std::string_view target, std::string_view body) {
+    ASSERT_THAT(ask(server, with_token, target, body), testing::StartsWith("200 ")) << logs();
+  }
+
+  // A keel::Client without its thread.
+  struct Caller {
+    Caller(sim::Computer& computer, const std::string& host)
+        : platform(computer), connector(platform.network(), {.servers = {host + ":7201"}}, {.cluster = "shop"}) {}
+    sim::SimPlatform platform;
+    client::Connector connector;
+  };
+  std::unique_ptr<Caller> connect(const Server& server, const Who& who) {
+    auto caller = std::make_unique<Caller>(operator_, server.computer.host);
+    const std::string token = who.password.empty() ? who.token : client::token_of({who.user, who.password});
+    caller->connector.use(
+        [fixed = client::Credentials{token, context_of(who)}](WallTime, const client::Credentials&) { return fixed; },
+        {}, net::Worker::Kind::at_once);
+    return caller;
+  }
+  // The reply, or "CODE: MESSAGE".
+  std::string call(Caller& caller, client::RequestKind kind, std::string body = "x") {
+    const auto answer = await<client::Answer>([&](Completion<client::Answer> done) {
+      caller.connector.call({.kind = kind, .body = std::move(body)}, 5s, std::move(done));
+    });
+    return answer ? answer->body : fmt::format("{}: {}", to_string(answer.error().code), answer.error().message);
+  }
+
+  bool have_sessions_ = false;  // the founders
+  TemporaryDirectory folder_;
+  const std::filesystem::path tools_ = folder_.path() / "tools";
+  sim::Timeline timeline_;
+  sim::Clock wires_clock_{timeline_, Instant(), WallTime()};
+  sim::SimExecutor wires_{timeline_, wires_clock_, 0};
+  net::MemoryFabric fabric_;
+  sim::Surroundings surroundings_{timeline_, fabric_,
+                                  [this](const std::function<bool()>& ended) { run_until(ended, 10min); }};
+  sim::Computer operator_{surroundings_, "10.1.0.1", sim::Random(99)};
+  const Authority authority_{"shop", now() - std::chrono::days(30)};
+  std::deque<Server> servers_;
+};
+
+}  // namespace keel::test

@@ -1,0 +1,68 @@
+// The stores of a group that runs on another thread than the shared log.
+#include "../../stores/shared/shared_disk.hpp"
+#include "keel/conformance/log_store.hpp"
+#include "keel/conformance/snapshot_store.hpp"
+#include "server/multi/bridged_stores.hpp"
+
+namespace keel::conformance {
+namespace {
+
+// A channel takes it for another thread.
+class SameLoop final : public Executor {
+ public:
+  explicit SameLoop(Executor& inner) : inner_(inner) {}
+  void post(Task task) override { inner_.post(std::move(task)); }
+  TimerId at(Instant when, Task task) override { return inner_.at(when, std::move(task)); }
+  void cancel(TimerId timer) override { inner_.cancel(timer); }
+  [[nodiscard]] Instant now() const override { return inner_.now(); }
+  [[nodiscard]] WallTime wall_now() const override { return inner_.wall_now(); }
+
+ private:
+  Executor& inner_;
+};
+
+template <class Interface>
+struct AcrossBridge {
+  ~AcrossBridge() { close_stores(); }
+
+  std::unique_ptr<Interface> make() {
+    close_stores();
+    EXPECT_TRUE(shared.open());
+    if (!shared.log->groups().contains(group)) {
+      EXPECT_TRUE(
+          shared.wait<void>([&](Completion<void> done) { shared.log->begin_group(group, {}, std::move(done)); }));
+    }
+    stores = std::make_shared<multi::GroupStores>(*shared.log, group, true);
+    gauge.set(shared.log->stats().free_bytes);
+    if constexpr (std::is_same_v<Interface, LogStore>) {
+      return std::make_unique<multi::BridgedLog>(bridge, gauge, stores);
+    } else {
+      return std::make_unique<multi::BridgedSnapshots>(bridge, stores);
+    }
+  }
+  void crash(std::unique_ptr<Interface> /*store*/) {
+    close_stores();
+    shared.crash();
+  }
+  bool run_until(const std::function<bool()>& done) { return shared.executor->run_until(done); }
+  bool fail_writes() {
+    shared.media.fail_all(sim::DiskOp::sync, true);
+    return true;
+  }
+  void close_stores() const {
+    if (stores != nullptr) stores->close();
+  }
+
+  test::SharedDisk shared{1, 1u << 20};
+  SameLoop loop{*shared.executor};
+  multi::Bridge bridge{*shared.executor, loop};
+  multi::LogGauge gauge;
+  std::shared_ptr<multi::GroupStores> stores;
+};
+
+}  // namespace
+
+INSTANTIATE_TYPED_TEST_SUITE_P(Bridged, LogStoreConformance, AcrossBridge<LogStore>);
+INSTANTIATE_TYPED_TEST_SUITE_P(Bridged, SnapshotStoreConformance, AcrossBridge<SnapshotStore>);
+
+}  // namespace keel::conformance
