@@ -13,7 +13,7 @@
 #include "keel/asio/executor.hpp"
 #include "runtime/asio/callbacks.hpp"
 #include "runtime/net/system/system_network.hpp"
-#include "runtime/port/intake.hpp"
+#include "runtime/port/call_batcher.hpp"
 #include "runtime/port/thread.hpp"
 
 namespace keel {
@@ -69,9 +69,9 @@ class Client::Core final : public std::enable_shared_from_this<Core> {
       request.group == GroupId() ? connector_.call(std::move(request), timeout, std::move(done))
                                  : groups().call(std::move(request), timeout, std::move(done));
     };
-    is_command ? intake_->add_commands(std::move(task)) : intake_->add_urgent(std::move(task));
+    is_command ? batcher_->add_commands(std::move(task)) : batcher_->add_urgent(std::move(task));
   }
-  void answered() { intake_->answered(); }
+  void answered() { batcher_->answered(); }
   [[nodiscard]] Consumer follow(GroupId group, Index from, FollowOptions options) {
     return consumers_->follow(from, std::move(options),
                               [this, group] { return std::make_unique<client::RemoteSource>(connector_, group); });
@@ -103,13 +103,13 @@ class Client::Core final : public std::enable_shared_from_this<Core> {
   net::SystemNetwork network_{executor_};
   client::Connector connector_;
   std::optional<client::GroupRouter> groups_;  // from the first call for a group on
-  const std::shared_ptr<Intake> intake_ = std::make_shared<Intake>(executor_);
+  const std::shared_ptr<CallBatcher> batcher_ = std::make_shared<CallBatcher>(executor_);
   const std::shared_ptr<client::ConsumerHub> consumers_ = std::make_shared<client::ConsumerHub>(executor_);
 };
 
 void Client::Core::close() {
-  intake_->close();
-  intake_->visit();
+  batcher_->close();
+  batcher_->visit();
   consumers_->stop();
   if (groups_) groups_->close();
   connector_.close();

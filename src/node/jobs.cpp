@@ -7,7 +7,7 @@ namespace {
 
 // The jobs that have work in each turn, in the order in which they run.
 auto in_order(auto& jobs) {
-  return std::tie(jobs.progress, jobs.repair, jobs.standing, jobs.member_changes, jobs.versions, jobs.checker,
+  return std::tie(jobs.progress, jobs.repair, jobs.eligibility, jobs.member_changes, jobs.versions, jobs.checker,
                   jobs.membership, jobs.proposer, jobs.timer_trigger, jobs.holds, jobs.applied_reader,
                   jobs.hold_requests, jobs.snapshotter, jobs.sender, jobs.receiver, jobs.gate, jobs.exchange,
                   jobs.scrubber, jobs.hand_over, jobs.clock_watch, jobs.output, jobs.submitter, jobs.change_forwarder,
@@ -47,7 +47,8 @@ bool Jobs::have_more() const {
 bool Jobs::are_idle() const {
   return submitter.waiting() == 0 && !member_changes.next_deadline() && !change_forwarder.next_deadline() &&
          !checker.has_callers() && !progress.is_hung() && !state.is_broken() && restorer.has_state() &&
-         !shelf.is_receiving() && !repair.unreadable_from() && !outbox.is_paused() && !notebook.notes().joining &&
+         !snapshot_set.is_receiving() && !repair.unreadable_from() && !outbox.is_paused() &&
+         !metadata.notes().joining &&
          (node.raft().role() == RoleName::leader || identity.is_known_to(node.raft().leader()));
 }
 
@@ -73,7 +74,7 @@ void Jobs::end_other_calls(const Error& why, const Error& change) {
   member_changes.end_all(change);
   checker.end_all(why);
   snapshotter.end_all(why);
-  shelf.end_all(why);
+  snapshot_set.end_all(why);
 }
 
 void Jobs::machine_stopped(const Error& why) {

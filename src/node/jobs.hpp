@@ -79,39 +79,39 @@ struct Jobs {
   SnapshotSpace room;
 
   // identity/: who this node is.
-  Notebook notebook{{node, pilot.log}, std::move(found->notes)};
-  Messenger messenger{{node, notebook, outbox}};
+  MetadataStore metadata{{node, pilot.log}, std::move(found->notes)};
+  Messenger messenger{{node, metadata, outbox}};
   PeerFormats formats{{node}};
-  Founding founding{{node, pilot.log, notebook, formats, applier}};
-  Standing standing{{node, notebook, outbox, applier}};
-  Identity identity{{node, notebook, outbox, messenger, formats, standing}};
+  Founding founding{{node, pilot.log, metadata, formats, applier}};
+  Eligibility eligibility{{node, metadata, outbox, applier}};
+  Identity identity{{node, metadata, outbox, messenger, formats, eligibility}};
 
   // storage/: what this node stores.
-  MachineState state{{node, notebook, applier, digester}, found->applied, found->log_time, [this](const Error& why) {
+  MachineState state{{node, metadata, applier, digester}, found->applied, found->log_time, [this](const Error& why) {
                        machine_stopped(why);
                      }};
-  Holds holds{{node, notebook}};
+  Holds holds{{node, metadata}};
   Retention retention{{node, pilot.log, holds, applier, timed.stack()}, found->last_known(), found->log_time};
-  SnapshotShelf shelf{{node, pilot.log, pilot.snapshots, state, retention, holds},
-                      std::move(found->snapshots),
-                      [this](Index index, const Error& why) { return snapshotter.removal_failed(index, why); }};
+  SnapshotSet snapshot_set{{node, pilot.log, pilot.snapshots, state, retention, holds},
+                           std::move(found->snapshots),
+                           [this](Index index, const Error& why) { return snapshotter.removal_failed(index, why); }};
   LogSpace space{{node, pilot.log, pilot.machine, room}};
   Versions versions{{node, pilot.machine, applier, reports, catch_up, founding, state}, found->machine_version};
   DataExchange exchange{{node, pilot.gate, messenger}};
   DataGate gate{{node, pilot.log, pilot.gate, messenger, applier},
                 [this](Message request) { inbox.receive_raft_message(std::move(request), nullptr); }};
-  LogRepair repair{{node, pilot.log, notebook, outbox, messenger, formats, clock, applier, state, shelf, gate}};
-  SnapshotDigests digests{{node, pilot.machine, notebook, reports, shelf}};
-  Restorer restorer{{node, pilot.machine, pilot.snapshots, applier, digester, state, shelf, digests, repair, notebook,
-                     timed.stack()}};
-  ProgressWatch progress{{node, pilot.machine, applier, digester, state, shelf, restorer}};
-  MachineHistory machine_history{{node, pilot.machine, notebook, state, restorer}};
+  LogRepair repair{{node, pilot.log, metadata, outbox, messenger, formats, clock, applier, state, snapshot_set, gate}};
+  SnapshotDigests digests{{node, pilot.machine, metadata, reports, snapshot_set}};
+  Restorer restorer{{node, pilot.machine, pilot.snapshots, applier, digester, state, snapshot_set, digests, repair,
+                     metadata, timed.stack()}};
+  ProgressWatch progress{{node, pilot.machine, applier, digester, state, snapshot_set, restorer}};
+  MachineHistory machine_history{{node, pilot.machine, metadata, state, restorer}};
 
   // members/: members and leadership.
-  Health health{{node, notebook, outbox, clock, applier, catch_up, founding, state, shelf, space, versions, gate,
+  Health health{{node, metadata, outbox, clock, applier, catch_up, founding, state, snapshot_set, space, versions, gate,
                  repair, restorer, identity, progress}};
-  Membership membership{{node, notebook, outbox, identity, founding, versions}};
-  ChangeForwarder change_forwarder{{node, notebook, messenger}};
+  Membership membership{{node, metadata, outbox, identity, founding, versions}};
+  ChangeForwarder change_forwarder{{node, metadata, messenger}};
   HandOver hand_over{{node, outbox, messenger, gate, health, change_forwarder}};
   MemberChanges member_changes{{node, formats, membership, change_forwarder, space}};
   ClockWatch clock_watch{{node, clock}};
@@ -119,33 +119,33 @@ struct Jobs {
 
   // commands/: commands and reads.
   Proposer proposer{{node, pilot.machine, clock, founding, holds, space, gate, applier}};
-  Submitter submitter{{node, notebook, messenger, space, versions, gate, health, proposer}};
+  Submitter submitter{{node, metadata, messenger, space, versions, gate, health, proposer}};
   ForwardServer forward_server{{node, messenger, space, versions, gate, proposer, submitter, member_changes}};
   Reader reader{{node, applier, state, restorer, health, progress}};
 
   // consumers/: readers of the log.
-  AppliedReader applied_reader{{node, pilot.log, timed, notebook, applier, state, repair, restorer, health}};
-  HoldRequests hold_requests{{node, holds, shelf, space, proposer, submitter}};
+  AppliedReader applied_reader{{node, pilot.log, timed, metadata, applier, state, repair, restorer, health}};
+  HoldRequests hold_requests{{node, holds, snapshot_set, space, proposer, submitter}};
 
   // snapshots/: saving, sending and receiving snapshots.
-  RoomMaker room_maker{{node, pilot.log, pilot.snapshots, applier, room, state, shelf, space, restorer}};
-  Snapshotter snapshotter{{node, pilot.log, pilot.machine, pilot.snapshots, applier, digester, room, state, shelf,
-                           digests, repair, restorer, room_maker, founding, health}};
-  SnapshotSender sender{{node, pilot.snapshots, messenger, reports, state, shelf, snapshotter, holds}};
-  SnapshotReceiver receiver{{node, pilot.snapshots, notebook, messenger, clock, applier, room, state, shelf, digests,
-                             restorer, room_maker, snapshotter, member_changes, submitter, holds, progress}};
+  SnapshotPruner pruner{{node, pilot.log, pilot.snapshots, applier, room, state, snapshot_set, space, restorer}};
+  Snapshotter snapshotter{{node, pilot.log, pilot.machine, pilot.snapshots, applier, digester, room, state,
+                           snapshot_set, digests, repair, restorer, pruner, founding, health}};
+  SnapshotSender sender{{node, pilot.snapshots, messenger, reports, state, snapshot_set, snapshotter, holds}};
+  SnapshotReceiver receiver{{node, pilot.snapshots, metadata, messenger, clock, applier, room, state, snapshot_set,
+                             digests, restorer, pruner, snapshotter, member_changes, submitter, holds, progress}};
 
   // background/: checks and timers.
-  Scrubber scrubber{{node, pilot.log, state, shelf, repair, restorer}};
-  Checker checker{{node, notebook, messenger, digester, reports, founding, state, shelf, space, versions, digests,
-                   proposer, applier, progress}};
+  Scrubber scrubber{{node, pilot.log, state, snapshot_set, repair, restorer}};
+  Checker checker{{node, metadata, messenger, digester, reports, founding, state, snapshot_set, space, versions,
+                   digests, proposer, applier, progress}};
   TimerTrigger timer_trigger{{node, timed, clock, applier, state, space, proposer}};
 
   // io/: input and output.
   MachineFeed machine_feed{{node, timed, applier, founding, state, versions, gate, repair, submitter, snapshotter,
-                            checker, holds, retention, notebook, shelf, restorer}};
-  RaftOutput output{{node,        pilot.log, outbox, notebook,    messenger, clock,      applier,          founding,
-                     standing,    gate,      repair, restorer,    health,    membership, change_forwarder, hand_over,
+                            checker, holds, retention, metadata, snapshot_set, restorer}};
+  RaftOutput output{{node,        pilot.log, outbox, metadata,    messenger, clock,      applier,          founding,
+                     eligibility, gate,      repair, restorer,    health,    membership, change_forwarder, hand_over,
                      clock_watch, submitter, reader, machine_feed}};
   Inbox inbox{{node, clock, catch_up, founding, identity, space, exchange, gate, repair, change_forwarder, hand_over,
                change_server, submitter, forward_server, sender, receiver, checker, output}};

@@ -108,12 +108,12 @@ void Node::take_snapshot(Completion<Index> done) {
 void Node::read_snapshot(Index index, std::uint64_t offset, std::size_t max_bytes,
                          Completion<std::vector<std::byte>> done) {
   if (!accepts_call(*impl_, done)) return;
-  impl_->jobs().shelf.read_for_caller(index, offset, max_bytes, std::move(done));
+  impl_->jobs().snapshot_set.read_for_caller(index, offset, max_bytes, std::move(done));
 }
 
 std::vector<SnapshotInfo> Node::snapshots() const {
   check_thread(impl_->executor());
-  return impl_->jobs().shelf.stored();
+  return impl_->jobs().snapshot_set.stored();
 }
 
 void Node::expire(Timer timer) {

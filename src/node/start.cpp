@@ -189,13 +189,14 @@ Index last_known(Index applied, Index base, const std::vector<SnapshotInfo>& sna
 }
 
 void choose_state(Jobs& jobs, Index applied) {
-  const bool is_behind = jobs.shelf.newest() > applied;
+  const bool is_behind = jobs.snapshot_set.newest() > applied;
   if (!log_continues(applied, jobs.node.raft().log().base().index)) {
-    if (is_behind) jobs.restorer.install(jobs.shelf.stored().back());
+    if (is_behind) jobs.restorer.install(jobs.snapshot_set.stored().back());
     return;
   }
-  if (const SnapshotInfo* snapshot = snapshot_before(applied, jobs.shelf.stored())) jobs.state.reached(snapshot->base);
-  if (is_behind) jobs.restorer.keep_in_reserve(jobs.shelf.newest());
+  if (const SnapshotInfo* snapshot = snapshot_before(applied, jobs.snapshot_set.stored()))
+    jobs.state.reached(snapshot->base);
+  if (is_behind) jobs.restorer.keep_in_reserve(jobs.snapshot_set.newest());
 }
 
 // A sole member never removes the snapshot that it has failed to load, so there the operator has, and knows the machine's files.
@@ -264,7 +265,7 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
     return machine.applied();
   });
   if (!applied) return refuse(applied.error());
-  if (auto good = recall_pledges(*found, *notes, options.raft.id, *applied); !good) return refuse(good.error());
+  if (auto good = apply_recovery_state(*found, *notes, options.raft.id, *applied); !good) return refuse(good.error());
   LogPosition& acknowledged = found->recovered.acknowledged;
 
   const std::vector<Index> damaged = pilot.log.can_replace() ? take_replaceable(*found) : std::vector<Index>();
@@ -285,10 +286,10 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   if (raft->lacks_entries()) notes->acknowledged = acknowledged;
   const Payload first_entry = encode(*raft->genesis());
   notes->genesis.assign(reinterpret_cast<const char*>(first_entry.bytes().data()), first_entry.size());
-  notes->pledges = pledges_of(*raft, notes->pledges, !notes->peers.empty());
+  notes->recovery_state = recovery_state_of(*raft, notes->recovery_state, !notes->peers.empty());
   raft->limit_promises(
-      notes->pledges.longest_promise.value_or(Duration()));  // nothing is sent before the notes are durable
-  if (!notes->pledges.distrusts_machine && *applied > notes->pledges.distrusted_index) {
+      notes->recovery_state.longest_promise.value_or(Duration()));  // nothing is sent before the notes are durable
+  if (!notes->recovery_state.distrusts_machine && *applied > notes->recovery_state.distrusted_index) {
     if (auto good = check_applied(*applied, found->recovered); !good) return refuse(good.error());
   }
   const std::vector<Index> useless = take_useless(snapshots->snapshots, raft->log());
@@ -303,9 +304,9 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
         *notes);
   });
   if (!judged) return refuse(judged.error());
-  if (notes->pledges.distrusts_machine) *applied = Index();
+  if (notes->recovery_state.distrusts_machine) *applied = Index();
   std::optional<Error> lost_state = check_restorable(*applied, raft->log().base().index, *snapshots);
-  if (notes->pledges.distrusts_machine && newest == Index()) lost_state = distrusted_machine_error();
+  if (notes->recovery_state.distrusts_machine && newest == Index()) lost_state = distrusted_machine_error();
   if (!lost_state)
     lost_state = check_reload_ended(*notes, *applied, *snapshots, !is_alone(*raft) && pilot.snapshots != nullptr);
   if (lost_state && (is_alone(*raft) || pilot.snapshots == nullptr))
@@ -328,7 +329,7 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   std::unique_ptr<Node> node(new Node(std::move(impl)));
   const auto begun =
       call_part<void>("the log store, the gate or the transport", "when the node started", [&]() -> Result<void> {
-        if (auto opened = jobs.gate.start(jobs.exchange, jobs.shelf.newest()); !opened) return opened;
+        if (auto opened = jobs.gate.start(jobs.exchange, jobs.snapshot_set.newest()); !opened) return opened;
         node->impl_->begin();
         if (found->recovered.torn_tail) node->impl_->record(LogTailCut{*found->recovered.torn_tail});
         jobs.repair.start(damaged, found->damage ? found->damage : found->corrected);
@@ -336,7 +337,7 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
         for (std::string& what : snapshots->damaged)
           node->impl_->record(SnapshotFailed{{ErrorCode::corrupt, std::move(what)}});
         for (const Index index : useless)
-          jobs.shelf.drop(index);
+          jobs.snapshot_set.drop(index);
         pilot.transport.attach(options.raft.group, *node);
         return {};
       });
@@ -352,18 +353,18 @@ void Node::Impl::begin() {
   raft().want_events(events().wanted() | handled_events);
   const Log& log = raft().log();
   record(NodeStarted{raft().term(), log.last().index});
-  if (jobs_.notebook.notes().incarnation == directory_without_notes)
+  if (jobs_.metadata.notes().incarnation == directory_without_notes)
     record(OptionsWarning{std::string(without_notes_advice)});
   jobs_.state.start();
   jobs_.output.follow_settings();
-  jobs_.standing.start();
+  jobs_.eligibility.start();
   jobs_.membership.start();
   jobs_.clock.start(jobs_.pilot.log, {log.first(), log.stable()}, jobs_.state.log_time(), alive());
   // Otherwise a power cut could leave the first entry alone, which is what a founder begins with.
-  if (log.stable() == Index(0) && jobs_.notebook.notes().joining) jobs_.notebook.write();
+  if (log.stable() == Index(0) && jobs_.metadata.notes().joining) jobs_.metadata.write();
   // Start writing a new log's first entry before any message can ask this node for a vote or an acknowledgement.
   if (log.stable() == Index(0)) guard([this] { do_work(); });
-  jobs_.founding.recall(jobs_.shelf.newest());
+  jobs_.founding.recall(jobs_.snapshot_set.newest());
   jobs_.scrubber.start();
   jobs_.identity.introduce();
   wake();

@@ -22,9 +22,9 @@ void add_members(NodeStatus& status, const Raft& raft) {
 }
 
 void add_snapshots(NodeStatus& status, const Jobs& jobs) {
-  status.snapshot = jobs.shelf.newest();
-  if (!jobs.shelf.stored().empty()) status.snapshot_bytes = jobs.shelf.stored().back().bytes;
-  status.saving_snapshot = jobs.shelf.is_saving();
+  status.snapshot = jobs.snapshot_set.newest();
+  if (!jobs.snapshot_set.stored().empty()) status.snapshot_bytes = jobs.snapshot_set.stored().back().bytes;
+  status.saving_snapshot = jobs.snapshot_set.is_saving();
   status.restoring = !jobs.restorer.has_state();
   if (const SnapshotTransfer* transfer = jobs.receiver.transfer()) {
     status.snapshot_bytes_wanted = transfer->offer.bytes;
@@ -59,7 +59,7 @@ NodeStatus Node::Impl::status() {
   status.caught_exceptions = completions().caught() + events().caught() + jobs_.outbox.caught() + caught_at_stop_;
   status.not_ready = why_not_ready(jobs_);
   if (runs() && status.raft.ready) status.redundancy = redundancy_of(raft(), status.peer_fitness, !status.not_ready);
-  const Notes& notes = jobs_.notebook.notes();
+  const Notes& notes = jobs_.metadata.notes();
   status.directory = notes.incarnation;
   status.is_joining = notes.joining;
   status.differs_at = notes.differs_at;

@@ -107,7 +107,9 @@ void acl_getuser(KvConnection& connection, Args args, RespWriter&) {
   });
 }
 
-void acl_whoami(KvConnection& connection, Args, RespWriter& reply) { reply.bulk(connection.session().standing.user); }
+void acl_whoami(KvConnection& connection, Args, RespWriter& reply) {
+  reply.bulk(connection.session().authorization.user);
+}
 
 void refuse_arguments(std::string_view subcommand, RespWriter& reply) {
   reply.error(fmt::format("ERR unknown subcommand or wrong number of arguments for '{}'. Try ACL HELP.", subcommand));

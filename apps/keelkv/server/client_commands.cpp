@@ -28,7 +28,7 @@ std::string describe(const KvConnection& connection, const KvSession& session, I
       "cmd={} user={} lib-name={} lib-ver={} resp={}\n",
       session.id, session.peer, session.local, session.name, seconds_since(session.since),
       seconds_since(session.last_active), connection.transaction().queued(), connection.input_bytes(),
-      connection.output_bytes(), connection.memory(), session.last_command, escape_controls(session.standing.user),
+      connection.output_bytes(), connection.memory(), session.last_command, escape_controls(session.authorization.user),
       session.library_name, session.library_version, static_cast<int>(session.version));
 }
 
@@ -117,7 +117,7 @@ struct KillFilter {
   [[nodiscard]] bool fits(const KvSession& session) const {
     return normal && id.value_or(session.id) == session.id && peer.value_or(session.peer) == session.peer &&
            local.value_or(session.local) == session.local &&
-           user.value_or(session.standing.user) == session.standing.user;
+           user.value_or(session.authorization.user) == session.authorization.user;
   }
 };
 
@@ -149,7 +149,7 @@ std::string read_filter(KillFilter& filter, std::string_view name, std::string_v
 // A user who has only a certificate is known by its connections.
 bool is_known_user(KvServer& server, std::string_view name) {
   return server.users().find(name) != nullptr || std::ranges::any_of(server.connections(), [&](const auto& each) {
-           return each.second->session().standing.user == name;
+           return each.second->session().authorization.user == name;
          });
 }
 

@@ -116,7 +116,7 @@ void hello(KvConnection& connection, Args args, RespWriter& reply) {
     greet(connection, greeting);
   };
   if (!options.auth.empty()) return sign_in(connection, options.auth[0], options.auth[1], welcome);
-  if (session.standing.rules != nullptr) return welcome(reply);
+  if (session.authorization.rules != nullptr) return welcome(reply);
   reply.error(
       "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> "
       "<pass> option can be used to authenticate the client and select the RESP protocol version at the same time");

@@ -36,18 +36,18 @@ bool asks_for_requirepass(const CommandSpec& command, Args args) {
 }  // namespace
 
 Result<void> KvConnection::present(Credentials given) {
-  auto standing = server_.users().judge(given);
-  if (!standing) return std::unexpected(std::move(standing).error());
-  become(std::move(given), std::move(*standing));
+  auto authorization = server_.users().judge(given);
+  if (!authorization) return std::unexpected(std::move(authorization).error());
+  become(std::move(given), std::move(*authorization));
   return {};
 }
 
-void KvConnection::become(Credentials given, Standing standing) {
+void KvConnection::become(Credentials given, Authorization authorization) {
   using enum Credentials::Way;
   if (given.way == none || given.way == let_in)
-    given.way = standing.rules && !standing.is_by_certificate ? let_in : none;
+    given.way = authorization.rules && !authorization.is_by_certificate ? let_in : none;
   session_.credentials = std::move(given);
-  session_.standing = std::move(standing);
+  session_.authorization = std::move(authorization);
   list_version_ = server_.users().guard().list_version();
 }
 
@@ -57,16 +57,17 @@ void KvConnection::judge_again() {
   const auto good = present(session_.credentials);
   if (good) return;
   audit_refusal("closing its connection: " + good.error().message);
-  session_.standing.rules.reset();
+  session_.authorization.rules.reset();
   expulsion_ = "NOAUTH " + good.error().message;
   server_.touched(*this);
 }
 
 Result<void> KvConnection::still_allows(std::string_view command) {
-  const auto standing = server_.users().judge(session_.credentials);
-  if (standing && standing->rules && standing->rules->allows(*CommandTable::get().find_in_full(command))) return {};
+  const auto authorization = server_.users().judge(session_.credentials);
+  if (authorization && authorization->rules && authorization->rules->allows(*CommandTable::get().find_in_full(command)))
+    return {};
   const std::string why =
-      fmt::format("user {} may not run '{}' any more", escape_controls(session_.standing.user), command);
+      fmt::format("user {} may not run '{}' any more", escape_controls(session_.authorization.user), command);
   audit_refusal(why);
   return fail(ErrorCode::denied, why);
 }
@@ -128,25 +129,26 @@ void KvConnection::audit_refusal(std::string_view why) {
 
 void KvConnection::audit_change(std::string_view what) {
   server_.users().guard().audit().change(
-      fmt::format("user {} at {} has run {}", session_.standing.user, session_.peer, what));
+      fmt::format("user {} at {} has run {}", session_.authorization.user, session_.peer, what));
 }
 
 std::optional<KvConnection::Denial> KvConnection::denial_of(const CommandSpec& command, Args args) const {
-  const Standing& standing = session_.standing;
-  if (standing.rules == nullptr) {
+  const Authorization& authorization = session_.authorization;
+  if (authorization.rules == nullptr) {
     if (is_open_to_all(command)) return std::nullopt;
     return Denial{"NOAUTH Authentication required.", "a command without a password or a user's certificate"};
   }
-  const auto denial = standing.rules->denial(command, args);
+  const auto denial = authorization.rules->denial(command, args);
   if (!denial) return std::nullopt;
   if (denial->key) {
     return Denial{"NOPERM No permissions to access a key",
-                  fmt::format("user {} may not use a key with '{}'", standing.user, command.name),
+                  fmt::format("user {} may not use a key with '{}'", authorization.user, command.name),
                   &KvCounters::denied_keys};
   }
-  return Denial{fmt::format("NOPERM User {} has no permissions to run the '{}' command", escape_controls(standing.user),
-                            command.name),
-                fmt::format("user {} may not run '{}'", standing.user, command.name), &KvCounters::denied_commands};
+  return Denial{fmt::format("NOPERM User {} has no permissions to run the '{}' command",
+                            escape_controls(authorization.user), command.name),
+                fmt::format("user {} may not run '{}'", authorization.user, command.name),
+                &KvCounters::denied_commands};
 }
 
 // The rules may have changed since the commands were queued.

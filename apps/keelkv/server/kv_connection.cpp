@@ -37,8 +37,8 @@ KvConnection::KvConnection(KvServer& server, std::unique_ptr<net::Stream> stream
   session_.since = session_.last_active = server.executor().now();
 }
 
-void KvConnection::start(Credentials given, Standing standing) {
-  become(std::move(given), std::move(standing));
+void KvConnection::start(Credentials given, Authorization authorization) {
+  become(std::move(given), std::move(authorization));
   server_.log().debug("client {}: connected from {}", session_.id, session_.peer);
   receive();
   server_.touched(*this);

@@ -38,9 +38,9 @@ struct KvSession {
   std::string library_version;
   RespVersion version = RespVersion::resp2;
   Credentials credentials;
-  Standing standing;       // as of the last judgement
-  bool read_only = false;  // the client sent READONLY
-  ReadOptions reads = {};  // KEEL READ
+  Authorization authorization;  // as of the last judgement
+  bool read_only = false;       // the client sent READONLY
+  ReadOptions reads = {};       // KEEL READ
   bool no_evict = false;
   bool no_touch = false;
   Instant since;
@@ -58,7 +58,7 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
  public:
   KvConnection(KvServer& server, std::unique_ptr<net::Stream> stream, std::uint64_t id);
 
-  void start(Credentials given, Standing standing);
+  void start(Credentials given, Authorization authorization);
   // Called once per turn of the event loop after something happened: resumes waiting requests and sends output.
   void settle();
   void close();
@@ -152,9 +152,9 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   void request_done();
 
   // kv_access.cpp
-  void become(Credentials given, Standing standing);
+  void become(Credentials given, Authorization authorization);
   [[nodiscard]] bool may_do_everything() const {
-    return session_.standing.rules != nullptr && session_.standing.rules->allows_everything();
+    return session_.authorization.rules != nullptr && session_.authorization.rules->allows_everything();
   }
   [[nodiscard]] std::optional<Denial> denial_of(const CommandSpec& command, Args args) const;
   [[nodiscard]] std::optional<Denial> denial_of_transaction(std::string_view encoded) const;

@@ -33,7 +33,7 @@ bool KvConnection::take_request() {
   if (list_version_ != server_.users().guard().list_version()) judge_again();
   if (expulsion_) return leave(*expulsion_);
   if (output_bytes() > output_pause) return wait(Waiting::for_output);
-  parser_.restrict(session_.standing.rules == nullptr);
+  parser_.restrict(session_.authorization.rules == nullptr);
   switch (parser_.parse(input_.readable())) {
     case RespParser::Status::incomplete: return false;
     case RespParser::Status::complete: break;

@@ -87,9 +87,9 @@ void KvServer::accepted(std::unique_ptr<net::Stream> stream) {
       audit.refusal(redis_port_name, given.login.from, "protected mode: no password is set");
     return turn_away(*stream, refusal);
   }
-  auto standing = users_.judge(given);
-  if (!standing) {
-    const Error& why = standing.error();
+  auto authorization = users_.judge(given);
+  if (!authorization) {
+    const Error& why = authorization.error();
     audit.refusal(redis_port_name, given.login.from, why.message);
     std::string reply;
     RespWriter(reply, RespVersion::resp2).error((why.code == ErrorCode::denied ? "NOAUTH " : "ERR ") + why.message);
@@ -100,7 +100,7 @@ void KvServer::accepted(std::unique_ptr<net::Stream> stream) {
   const std::uint64_t id = next_id_++;
   const boost::intrusive_ptr<KvConnection> connection(new KvConnection(*this, std::move(stream), id));
   connections_.emplace(id, connection);
-  connection->start(std::move(given), std::move(*standing));
+  connection->start(std::move(given), std::move(*authorization));
 }
 
 void KvServer::turn_away(net::Stream& stream, std::string_view reply) {

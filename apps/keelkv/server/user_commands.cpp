@@ -104,7 +104,7 @@ class SetUser : public std::enable_shared_from_this<SetUser> {
 
   const boost::intrusive_ptr<KvConnection> connection_;
   KvUsers& users_ = connection_->server().users();
-  const Standing caller_ = connection_->session().standing;
+  const Authorization caller_ = connection_->session().authorization;
   UserEdit edit_;
   int attempts_ = 0;
 };
@@ -133,7 +133,7 @@ void acl_deluser(KvConnection& connection, Args args, RespWriter& reply) {
   connection.hold_requests();
   KvServer& server = connection.server();
   server.replica().edit_access(
-      [deletion, &server, self = boost::intrusive_ptr(&connection), caller = connection.session().standing](
+      [deletion, &server, self = boost::intrusive_ptr(&connection), caller = connection.session().authorization](
           AccessList& access, WallTime now) -> Result<void> {
         if (auto allowed = self->still_allows("acl|deluser"); !allowed) return allowed;
         const auto count = delete_users(access, deletion->names, now, server.users(), caller);

@@ -41,7 +41,7 @@ UserRole role_within(UserRole role, const AclRules& rules) {
 }
 
 // The list does not have the users who have only a certificate, but the caller may be one.
-bool has_manager(const AccessList& access, const KvUsers& users, const Standing* caller) {
+bool has_manager(const AccessList& access, const KvUsers& users, const Authorization* caller) {
   if (caller != nullptr && caller->is_by_certificate) {
     const User* listed = access.find(caller->user);
     const User own = listed == nullptr ? User() : *listed;
@@ -79,7 +79,7 @@ Result<void> check_space(const AccessList& before, const AccessList& after) {
 
 // `caller`: null if the change revokes its certificate.
 Result<void> check_outcome(const AccessList& before, const AccessList& after, const KvUsers& users,
-                           const Standing* caller) {
+                           const Authorization* caller) {
   if (auto good = check_space(before, after); !good) return refused_edit(good.error().message);
   if (has_administrator(before) && !has_administrator(after))
     return refused_edit("This is the last user with the role admin: add another one with 'keelctl user' first");
@@ -144,7 +144,7 @@ void UserEdit::compare_with(std::vector<std::string> hashes) {
 }
 
 // A new user is off and may do nothing, as in Redis. But a caller who has only a certificate begins as what that makes it.
-Result<void> UserEdit::apply(AccessList& access, const KvUsers& users, const Standing& caller) const {
+Result<void> UserEdit::apply(AccessList& access, const KvUsers& users, const Authorization& caller) const {
   const User* known = KvUsers::find(access, name_);
   const bool is_own = caller.is_by_certificate && caller.user == name_;
   User user = known == nullptr
@@ -172,7 +172,8 @@ Result<void> UserEdit::apply(AccessList& access, const KvUsers& users, const Sta
   return store(user, access, users, caller);
 }
 
-Result<void> UserEdit::store(const User& user, AccessList& access, const KvUsers& users, const Standing& caller) const {
+Result<void> UserEdit::store(const User& user, AccessList& access, const KvUsers& users,
+                             const Authorization& caller) const {
   const AccessList before = access;
   put_user(access, user);
   const bool must_succeed = !rules_.empty() && std::ranges::all_of(rules_, only_takes_away, &Rule::text);
@@ -245,7 +246,7 @@ Result<void> complete_user_change(const UserChange& change, const AccessList& be
 }
 
 Result<std::size_t> delete_users(AccessList& access, std::span<const std::string> names, WallTime now,
-                                 const KvUsers& users, const Standing& caller) {
+                                 const KvUsers& users, const Authorization& caller) {
   const AccessList before = access;
   for (const std::string& name : names)
     remove_user(access, name, users.guard().seen().revoke_until(name, now));

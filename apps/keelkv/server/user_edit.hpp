@@ -35,7 +35,7 @@ class UserEdit {
   [[nodiscard]] std::span<Password> passwords() { return passwords_; }
 
   // Also fails with `conflict` if the user has a hash that was not compared.
-  [[nodiscard]] Result<void> apply(AccessList& access, const KvUsers& users, const Standing& caller) const;
+  [[nodiscard]] Result<void> apply(AccessList& access, const KvUsers& users, const Authorization& caller) const;
 
  private:
   struct Rule {
@@ -46,7 +46,7 @@ class UserEdit {
   Result<void> add_password_rule(std::string_view rule);
   Result<void> apply(const Rule& rule, User& user, AclRules& rules, const KvUsers& users) const;
   // If the list is full, an edit that only takes rights away takes them all.
-  Result<void> store(const User& user, AccessList& access, const KvUsers& users, const Standing& caller) const;
+  Result<void> store(const User& user, AccessList& access, const KvUsers& users, const Authorization& caller) const;
 
   std::string name_;
   std::vector<Rule> rules_;
@@ -59,6 +59,6 @@ class UserEdit {
 
 // Returns how many of them were in the list. With TLS, the certificates of all of them are revoked.
 [[nodiscard]] Result<std::size_t> delete_users(AccessList& access, std::span<const std::string> names, WallTime now,
-                                               const KvUsers& users, const Standing& caller);
+                                               const KvUsers& users, const Authorization& caller);
 
 }  // namespace keelkv

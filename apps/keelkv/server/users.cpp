@@ -10,21 +10,21 @@
 
 namespace keelkv {
 
-Result<Standing> KvUsers::judge(const Credentials& given) {
+Result<Authorization> KvUsers::judge(const Credentials& given) {
   const auto caller = guard_.identify(given.login, PortRules());
   if (!caller) return std::unexpected(caller.error());
   if (caller->kind == Caller::Kind::node)
     return fail(ErrorCode::denied, "a node's certificate does not open the Redis port: use one of a user");
   const User& fallback = *find(default_user);
   switch (given.way) {
-    case Credentials::Way::password: return standing_of(*find(caller->user));
+    case Credentials::Way::password: return authorization_of(*find(caller->user));
     case Credentials::Way::requirepass:
       if (fallback.is_enabled && rules_of(fallback)->passwords() != AclRules::Passwords::reset)
-        return standing_of(fallback);
+        return authorization_of(fallback);
       return fail(ErrorCode::denied, "user default is disabled, or requirepass is not its password any more");
     case Credentials::Way::nopass:
       if (const User* user = find(given.user); user != nullptr && cluster_asks_no_password(*user))
-        return standing_of(*user);
+        return authorization_of(*user);
       return fail(ErrorCode::denied,
                   fmt::format("user {} was removed or disabled, or needs a password now", escape_controls(given.user)));
     case Credentials::Way::none:
@@ -32,14 +32,17 @@ Result<Standing> KvUsers::judge(const Credentials& given) {
   }
   if (caller->kind == Caller::Kind::user) {
     const User* listed = guard_.access().find(caller->user);
-    return Standing{caller->user, caller->role, true, rules_of(listed == nullptr ? User() : *listed, caller->role)};
+    return Authorization{caller->user, caller->role, true,
+                         rules_of(listed == nullptr ? User() : *listed, caller->role)};
   }
   const bool is_let_in = given.way == Credentials::Way::let_in ? cluster_asks_no_password(fallback)
                                                                : needs_no_password(default_user, given.login.from);
-  return is_let_in ? standing_of(fallback) : Standing();
+  return is_let_in ? authorization_of(fallback) : Authorization();
 }
 
-Standing KvUsers::standing_of(const User& user) const { return {user.name, role_of(user), false, rules_of(user)}; }
+Authorization KvUsers::authorization_of(const User& user) const {
+  return {user.name, role_of(user), false, rules_of(user)};
+}
 
 bool KvUsers::turns_away(const Login& login) const {
   const bool may_sign_in = !guard_.access().users.empty() || login.proof.certificate || guard_.requires_tls();

@@ -36,7 +36,7 @@ struct Credentials {
 };
 
 // Who a client is, and what it may do.
-struct Standing {
+struct Authorization {
   std::string user = std::string(default_user);
   UserRole role = UserRole::none;  // gives the rules of a user who has none
   bool is_by_certificate = false;
@@ -50,7 +50,7 @@ class KvUsers {
   KvUsers(Guard& guard, const KvSettings& settings) : guard_(guard), settings_(settings) {}
 
   // Errors, after which the connection is closed: those of Guard::identify, and `denied`.
-  [[nodiscard]] Result<Standing> judge(const Credentials& given);
+  [[nodiscard]] Result<Authorization> judge(const Credentials& given);
   // Whether protected mode refuses the connection, because there is nobody that it could sign in as.
   [[nodiscard]] bool turns_away(const Login& login) const;
 
@@ -81,7 +81,7 @@ class KvUsers {
  private:
   static constexpr std::size_t max_parsed = 1024;
 
-  [[nodiscard]] Standing standing_of(const User& user) const;
+  [[nodiscard]] Authorization authorization_of(const User& user) const;
   [[nodiscard]] bool cluster_asks_no_password(const User& user) const;
   [[nodiscard]] bool is_protected_from(const net::Address& client) const;
 

@@ -68,7 +68,7 @@ class SessionMachine final : public ForwardingMachine {
   [[nodiscard]] const PassedOver* commands_passed_over() const override;
 
  private:
-  void go_on();
+  void resume();
   void collect();
   void apply_collected();
   bool keep(Replies& replies);

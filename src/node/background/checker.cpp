@@ -48,7 +48,7 @@ CheckResults::Members Checker::checked_members() const {
 void Checker::exchange_reports() {
   if (const auto& current = raft.configurations().current(); current != reported_to_) {
     reported_to_ = current;
-    reports.set_members(*current, options.raft.id, notebook.notes().joining);
+    reports.set_members(*current, options.raft.id, metadata.notes().joining);
   }
   reports.publish(own_facts());
   if (const auto due = reports.next_deadline(); !due || node.now() < *due) return;
@@ -78,7 +78,7 @@ MachineFacts Checker::own_facts() const {
           .snapshot = digests.newest(),
           .restored_at = state.restored_at(),
           .wants_check_after = wanted >= results_.newest() ? wanted : Index(),
-          .differs_at = notebook.notes().differs_at,
+          .differs_at = metadata.notes().differs_at,
           .held_at = versions.held_at()};
 }
 
@@ -87,7 +87,7 @@ void Checker::handle_report(NodeId from, const Sender& sender, const MachineRepo
   if (!raft.is_possible(std::max({facts.check.index, facts.wants_check_after, facts.held_at})))
     return node.reject(from, "MachineReport", RejectReason::malformed);
   if (!reports.receive(from, sender, report)) return;
-  if (raft.cluster().is_member(from) || notebook.notes().joining) results_.add(from, sender.incarnation, facts.check);
+  if (raft.cluster().is_member(from) || metadata.notes().joining) results_.add(from, sender.incarnation, facts.check);
 }
 
 void Checker::repeat_report(NodeId member) {
@@ -115,7 +115,7 @@ bool Checker::needs_check() {
 // A machine without a digest is checked through a snapshot, and has only one at a time. Under load the node may nearly always be
 // saving one. Commands wait meanwhile, so a large snapshot is not waited for to its end.
 bool Checker::waits_for_snapshot() {
-  if (!shelf.is_saving() || digester.has_own_digest() || !has_level_two(raft)) return false;
+  if (!snapshot_set.is_saving() || digester.has_own_digest() || !has_level_two(raft)) return false;
   if (!waits_until_) {
     waits_until_ = node.now() + raft.options().election_timeout / 2;
     waits_after_ = applier.position();
@@ -136,13 +136,13 @@ void Checker::check_state(Index index, std::uint32_t format_level) {
   const bool is_from_before = index <= node.last_index_at_start() && raft.log().term_at(index) <= last_term_at_start_;
   if (index < newest || (is_from_before && index != newest)) return state.passed_check(index);
   if (digester.is_busy()) return digest_finished({.index = index});
-  digester.begin(index, format_level, !shelf.is_saving());
+  digester.begin(index, format_level, !snapshot_set.is_saving());
   if (!digester.is_busy()) schedule_.finished(node.now(), digester.cost().total, digester.cost().blocking);
 }
 
 void Checker::digest_finished(const DigestAt& digest) {
   schedule_.finished(node.now(), digester.cost().total, digester.cost().blocking);
-  results_.add(options.raft.id, notebook.notes().incarnation, digest);
+  results_.add(options.raft.id, metadata.notes().incarnation, digest);
   if (digest.index > own_digest_.index) own_digest_ = digest;
   node.wake();
 }

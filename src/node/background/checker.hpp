@@ -10,7 +10,7 @@
 #include "node/commands/proposer.hpp"
 #include "node/identity/founding.hpp"
 #include "node/identity/messenger.hpp"
-#include "node/identity/notebook.hpp"
+#include "node/identity/metadata_store.hpp"
 #include "node/state/digester.hpp"
 #include "node/state/machine_reports.hpp"
 #include "node/state/runtime.hpp"
@@ -18,20 +18,20 @@
 #include "node/storage/machine_state.hpp"
 #include "node/storage/progress_watch.hpp"
 #include "node/storage/snapshot_digests.hpp"
-#include "node/storage/snapshot_shelf.hpp"
+#include "node/storage/snapshot_set.hpp"
 #include "node/storage/versions.hpp"
 
 namespace keel {
 
 struct CheckerNeeds {
   Runtime& node;
-  const Notebook& notebook;
+  const MetadataStore& metadata;
   Messenger& messenger;
   MachineDigester& digester;
   MachineReports& reports;
   const Founding& founding;
   MachineState& state;
-  const SnapshotShelf& shelf;
+  const SnapshotSet& snapshot_set;
   LogSpace& space;
   const Versions& versions;
   const SnapshotDigests& digests;

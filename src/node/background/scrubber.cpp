@@ -31,7 +31,7 @@ std::optional<Instant> Scrubber::next_deadline() const {
 // Spreads the pieces evenly over the interval.
 Duration Scrubber::pause() const {
   std::uint64_t bytes = log.stats().bytes;
-  for (const SnapshotInfo& each : shelf.stored())
+  for (const SnapshotInfo& each : snapshot_set.stored())
     bytes += each.bytes;
   const auto pieces = static_cast<Duration::rep>(bytes / background_piece + 1);
   return options.scrub_interval / pieces;
@@ -56,15 +56,15 @@ void Scrubber::scrub_log() {
 // After the last one the next pass begins.
 void Scrubber::begin_next_snapshot() {
   const auto next = std::ranges::find_if(
-      shelf.stored(), [this](const SnapshotInfo& each) { return each.base.position.index > snapshot_; });
+      snapshot_set.stored(), [this](const SnapshotInfo& each) { return each.base.position.index > snapshot_; });
   reading_ = false;
   offset_ = 0;
   next_entry_ = Index();
-  snapshot_ = next == shelf.stored().end() ? Index() : next->base.position.index;
+  snapshot_ = next == snapshot_set.stored().end() ? Index() : next->base.position.index;
 }
 
 void Scrubber::scrub_snapshot() {
-  shelf.read(snapshot_, offset_, background_piece, [this](const Result<Bytes>& bytes) {
+  snapshot_set.read(snapshot_, offset_, background_piece, [this](const Result<Bytes>& bytes) {
     reading_ = false;
     if (!bytes || bytes->empty()) return begin_next_snapshot();
     offset_ += bytes->size();

@@ -7,7 +7,7 @@
 #include "node/storage/log_repair.hpp"
 #include "node/storage/machine_state.hpp"
 #include "node/storage/restorer.hpp"
-#include "node/storage/snapshot_shelf.hpp"
+#include "node/storage/snapshot_set.hpp"
 
 namespace keel {
 
@@ -15,7 +15,7 @@ struct ScrubberNeeds {
   Runtime& node;
   LogStore& log;
   const MachineState& state;
-  SnapshotShelf& shelf;
+  SnapshotSet& snapshot_set;
   LogRepair& repair;
   const Restorer& restorer;
   const Raft& raft = node.raft();

@@ -139,7 +139,7 @@ void Submitter::forward(ByteView bytes, SubmitOptions submitted, Completion<Appl
                            .deadline = submitted.deadline.value_or(default_deadline()),
                            .request = std::move(request),
                            .bytes = bytes.size(),
-                           .directory = notebook.directory_of(leader),
+                           .directory = metadata.directory_of(leader),
                            .judged_under = restrictions_in(raft)},
                           node.now());
   messenger.send_next_turn(leader, std::move(request));

@@ -7,7 +7,7 @@
 #include "node/commands/commands.hpp"
 #include "node/commands/proposer.hpp"
 #include "node/identity/messenger.hpp"
-#include "node/identity/notebook.hpp"
+#include "node/identity/metadata_store.hpp"
 #include "node/members/health.hpp"
 #include "node/state/forwards.hpp"
 #include "node/state/runtime.hpp"
@@ -19,7 +19,7 @@ namespace keel {
 
 struct SubmitterNeeds {
   Runtime& node;
-  const Notebook& notebook;
+  const MetadataStore& metadata;
   Messenger& messenger;
   LogSpace& space;
   const Versions& versions;

@@ -62,7 +62,7 @@ Executed AppliedReader::executed() const {
 }
 
 bool AppliedReader::is_removed() const {
-  return !raft.is_member() && !notebook.notes().joining && raft.leader() == nobody;
+  return !raft.is_member() && !metadata.notes().joining && raft.leader() == nobody;
 }
 
 AppliedReader::Answer AppliedReader::serve(Call& call) {

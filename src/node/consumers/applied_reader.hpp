@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "node/consumers/executed.hpp"
-#include "node/identity/notebook.hpp"
+#include "node/identity/metadata_store.hpp"
 #include "node/members/health.hpp"
 #include "node/state/applier.hpp"
 #include "node/state/runtime.hpp"
@@ -23,7 +23,7 @@ struct AppliedReaderNeeds {
   Runtime& node;
   LogStore& log;
   const TimerMachine& machine;
-  const Notebook& notebook;
+  const MetadataStore& metadata;
   const Applier& applier;
   const MachineState& state;
   LogRepair& repair;

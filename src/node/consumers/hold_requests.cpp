@@ -38,7 +38,7 @@ void HoldRequests::hold(std::string consumer, Index from, Duration timeout, Comp
 // From format level 3 on, the offer of a snapshot has the table.
 void HoldRequests::run() {
   const Index latest = holds.latest_entry();
-  if (latest == Index() || latest > shelf.newest_sent() || raft.role() != RoleName::leader) return;
+  if (latest == Index() || latest > snapshot_set.newest_sent() || raft.role() != RoleName::leader) return;
   if (raft.configurations().current()->format_level >= format_with_histories) return;
   const std::vector<std::byte> no_change = encode_hold_table({});
   if (space.check_command(EntryKind::hold, no_change)) return;

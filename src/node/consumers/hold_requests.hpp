@@ -7,14 +7,14 @@
 #include "node/state/runtime.hpp"
 #include "node/storage/holds.hpp"
 #include "node/storage/log_space.hpp"
-#include "node/storage/snapshot_shelf.hpp"
+#include "node/storage/snapshot_set.hpp"
 
 namespace keel {
 
 struct HoldRequestsNeeds {
   Runtime& node;
   const Holds& holds;
-  SnapshotShelf& shelf;
+  SnapshotSet& snapshot_set;
   LogSpace& space;
   Proposer& proposer;
   Submitter& submitter;

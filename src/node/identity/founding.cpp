@@ -17,7 +17,7 @@ std::uint64_t Founding::draw() const {
 
 // 0.3 refuses a peer whose founding is not exactly its own. A cluster that has begun with it keeps its provisional one.
 std::uint64_t Founding::tag_of_entry(Index index) const {
-  const std::uint64_t own = notebook.notes().founding;
+  const std::uint64_t own = metadata.notes().founding;
   if (!is_provisional(own)) return index == founding_index ? draw() : 0;
   const bool has_begun = std::ranges::any_of(raft.configurations().current()->members,
                                              [](const Member& member) { return member.directory != Incarnation(); });
@@ -26,17 +26,17 @@ std::uint64_t Founding::tag_of_entry(Index index) const {
 }
 
 void Founding::observe(const std::vector<Entry>& entries) {
-  const std::uint64_t own = notebook.notes().founding;
+  const std::uint64_t own = metadata.notes().founding;
   if (!is_provisional(own) || entries.empty() || entries.front().index != raft.log().first()) return;
   const Entry& first = entries.front();
   const std::uint64_t tag = wire::envelope_of(first.payload).origin_tag;
   if (first.kind == EntryKind::term_start && have_same_source(tag, own))
-    notebook.set_proposal({{first.term, first.index}, tag});
+    metadata.set_proposal({{first.term, first.index}, tag});
 }
 
 void Founding::confirm() {
-  if (!is_provisional(notebook.notes().founding) || notebook.awaits_proposal()) return;
-  if (const auto proposal = notebook.proposal()) {
+  if (!is_provisional(metadata.notes().founding) || metadata.awaits_proposal()) return;
+  if (const auto proposal = metadata.proposal()) {
     if (raft.commit() >= proposal->entry.index) learn(proposal->founding);
   } else if (leaders_founding_ != 0 && !is_provisional(leaders_founding_)) {
     learn(leaders_founding_);
@@ -46,32 +46,32 @@ void Founding::confirm() {
 }
 
 void Founding::learn(std::uint64_t founding) {
-  const std::uint64_t own = notebook.notes().founding;
+  const std::uint64_t own = metadata.notes().founding;
   const bool completes = is_provisional(own) && founding != own && have_same_source(founding, own);
   if (founding == 0 || (own != 0 && !completes)) return;
-  notebook.edit().founding = founding;
-  notebook.write();
+  metadata.edit().founding = founding;
+  metadata.write();
 }
 
 // A proposal must not be taken for the founding. A node that has entries and no founding is not of a restored cluster, where it
 // would have begun with a snapshot. One with a proposal of its own waits until that is committed or replaced.
 void Founding::learn_from_leader(const PeerMessage& message) {
-  const std::uint64_t own = notebook.notes().founding;
+  const std::uint64_t own = metadata.notes().founding;
   if (own != 0 && (!is_provisional(own) || is_provisional(message.sender.founding))) return;
   const bool is_committed = !may_carry_proposal(message.body) || has_committed_in_this_term() ||
                             (own == 0 && raft.log().last().index > Index(1));
   if (!is_committed) return;
   leaders_founding_ = message.sender.founding;
-  if (!notebook.proposal()) learn(leaders_founding_);
+  if (!metadata.proposal()) learn(leaders_founding_);
 }
 
 // A durable state machine or a snapshot may have come past the entry with the founding before the notes had it. That entry is
 // then never applied again.
 void Founding::recall(Index snapshot) {
-  if (is_provisional(notebook.notes().founding)) return recall_proposal();
+  if (is_provisional(metadata.notes().founding)) return recall_proposal();
   const bool is_passed = std::max(applier.applied(), snapshot) >= founding_index;
   const bool is_in_log = raft.log().first() <= founding_index && founding_index <= raft.log().stable();
-  if (notebook.notes().founding != 0 || !is_passed || !is_in_log) return;
+  if (metadata.notes().founding != 0 || !is_passed || !is_in_log) return;
   log.read({founding_index, founding_index}, 1, node.completion([this](Result<std::vector<Entry>> found) {
     if (!found || found->empty()) return;  // a leader tells it too
     node.feed([&] { learn(wire::envelope_of(found->front().payload).origin_tag); });
@@ -81,10 +81,10 @@ void Founding::recall(Index snapshot) {
 void Founding::recall_proposal() {
   const Index first = raft.log().first();
   if (first > raft.log().stable()) return;
-  notebook.set_awaits_proposal(true);
+  metadata.set_awaits_proposal(true);
   log.read({first, first}, 1, node.completion([this](const Result<std::vector<Entry>>& found) {
     node.feed([&] {
-      notebook.set_awaits_proposal(false);
+      metadata.set_awaits_proposal(false);
       if (!found) return;  // the entry is repaired later, and a leader tells the founding too
       observe(*found);
       confirm();
@@ -101,14 +101,14 @@ std::uint32_t Founding::level_to_record() const {
 
 // A founder with an older release may have been heard only after the first leader drew the founding.
 std::uint32_t Founding::founded_level() const {
-  return std::min<std::uint32_t>(level_of_founding(notebook.notes().founding), formats.common());
+  return std::min<std::uint32_t>(level_of_founding(metadata.notes().founding), formats.common());
 }
 
 // A new cluster takes its first command only when it has the level that it was founded with. Otherwise the machine's rules for
 // that command would depend on a race.
 bool Founding::is_in_progress() const {
   if (!options.start || has_level_two(raft)) return false;
-  const std::uint64_t founding = notebook.notes().founding;
+  const std::uint64_t founding = metadata.notes().founding;
   if (founding == 0) return applier.applied() < founding_index;
   return level_to_record() != 0;
 }
@@ -121,7 +121,7 @@ bool Founding::is_ahead_of_machine() const {
 }
 
 HistoryRecord Founding::history() const {
-  const std::uint64_t number = notebook.notes().founding;
+  const std::uint64_t number = metadata.notes().founding;
   if (number == 0 || (is_provisional(number) && !stays_provisional_)) return {};
   const HistoryRecord& recorded = raft.configurations().current()->history;
   HistoryRecord history = recorded.id.number == 0 || recorded.id.number == number ? recorded : HistoryRecord();
@@ -133,7 +133,7 @@ HistoryRecord Founding::history() const {
 // recovered from it before.
 HistoryId Founding::history_to_record(std::uint32_t level) const {
   const HistoryRecord& recorded = raft.configurations().current()->history;
-  if (level < format_with_histories || recorded.id.number == notebook.notes().founding) return {};
+  if (level < format_with_histories || recorded.id.number == metadata.notes().founding) return {};
   HistoryId id = history().id;
   const bool begins_now = recorded != HistoryRecord() || level_of_founding(id.number) >= format_with_histories;
   if (begins_now) id.rank = std::max(id.rank, rank_of_time(node.executor().wall_now()));

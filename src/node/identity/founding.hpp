@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "node/identity/notebook.hpp"
+#include "node/identity/metadata_store.hpp"
 #include "node/identity/peer_formats.hpp"
 #include "node/state/applier.hpp"
 #include "node/state/runtime.hpp"
@@ -13,7 +13,7 @@ namespace keel {
 struct FoundingNeeds {
   Runtime& node;
   LogStore& log;
-  Notebook& notebook;
+  MetadataStore& metadata;
   const PeerFormats& formats;
   const Applier& applier;
   const Raft& raft = node.raft();

@@ -25,8 +25,8 @@ bool is_raft_reply(const PeerMessage& message) {
 // missing from this node's notes, and the peer would take the node for an older copy of itself.
 void Identity::introduce() {
   outbox.pause();
-  notebook.write([this] {
-    if (standing.is_failing()) return;
+  metadata.write([this] {
+    if (eligibility.is_failing()) return;
     outbox.resume();
     begin_introductions();
   });
@@ -35,7 +35,7 @@ void Identity::introduce() {
 // At the start, and when the members change.
 void Identity::begin_introductions() {
   if (outbox.is_paused()) return;
-  std::erase_if(knows_us_, [this](NodeId peer) { return !notebook.notes().peers.contains(peer); });  // it was replaced
+  std::erase_if(knows_us_, [this](NodeId peer) { return !metadata.notes().peers.contains(peer); });  // it was replaced
   introduction_due_ = node.now();
   introduction_pause_ = raft.options().heartbeat_interval;
 }
@@ -57,7 +57,7 @@ void Identity::run() {
 
 // Whether to process a message that is addressed to this node.
 bool Identity::admits(const PeerMessage& message, const Route* route) {
-  if (standing.is_failing() || notebook.awaits_proposal()) return false;
+  if (eligibility.is_failing() || metadata.awaits_proposal()) return false;
   const NodeId from = message.from;
   const auto* introduction = std::get_if<Introduction>(&message.body);
   const bool asks = introduction != nullptr && introduction->wants_answer;
@@ -65,8 +65,8 @@ bool Identity::admits(const PeerMessage& message, const Route* route) {
     node.reject(from, "message with an impossible index", RejectReason::malformed);
     return false;
   }
-  notebook.follow_directories();
-  if (peers.forget_replaced(message)) notebook.write();
+  metadata.follow_directories();
+  if (peers.forget_replaced(message)) metadata.write();
   // Until a leader knows this start, it may still count acknowledgements of the last one: see Raft::doubt.
   const auto* protocol = std::get_if<Message>(&message.body);
   const bool is_early = raft.doubt() && protocol != nullptr && std::holds_alternative<Heartbeat>(protocol->body) &&
@@ -74,12 +74,12 @@ bool Identity::admits(const PeerMessage& message, const Route* route) {
   Peers::Verdict verdict = peers.judge(message);
   // The sender may be a member whose proposal has lost. If it is of another history, its other messages show that.
   if (verdict == Peers::Verdict::other_founding && may_carry_proposal(message.body) &&
-      have_same_source(message.sender.founding, notebook.notes().founding))
+      have_same_source(message.sender.founding, metadata.notes().founding))
     return false;
-  if (const auto proposal = notebook.proposal(); proposal && contradicts(message, *proposal, raft.log()))
+  if (const auto proposal = metadata.proposal(); proposal && contradicts(message, *proposal, raft.log()))
     verdict = Peers::Verdict::other_founding;
   if (verdict == Peers::Verdict::lost_disk && peers.named(from) == Incarnation() && is_from_elected(message)) {
-    notebook.edit().peers.erase(from);  // this node had met the wrong directory
+    metadata.edit().peers.erase(from);  // this node had met the wrong directory
     verdict = peers.judge(message);
   }
   if (verdict == Peers::Verdict::lost_disk && knows_later_members(message)) {
@@ -105,14 +105,14 @@ bool Identity::admits(const PeerMessage& message, const Route* route) {
       return false;
     case Peers::Verdict::refuses_us:
     case Peers::Verdict::outdates_us:
-    case Peers::Verdict::cannot_tell: standing.refused_by(verdict, message); return false;
-    case Peers::Verdict::other_founding: standing.yield_to_earlier_cluster(message); [[fallthrough]];
+    case Peers::Verdict::cannot_tell: eligibility.refused_by(verdict, message); return false;
+    case Peers::Verdict::other_founding: eligibility.yield_to_earlier_cluster(message); [[fallthrough]];
     case Peers::Verdict::other_cluster:
     case Peers::Verdict::lost_disk:
     case Peers::Verdict::old_copy: refuse(verdict, message, route); return false;
   }
   if (raft.cluster().is_member(from)) formats.heard(from, message.sender.newest_format);
-  standing.accepted_by(from);
+  eligibility.accepted_by(from);
   node.forget_refusal(from);
   if (meeting_.contains(from)) return false;
   if (introduction_due_ && peers.knows_us(message.sender)) knows_us_.insert(from);
@@ -127,7 +127,7 @@ bool Identity::knows_later_members(const PeerMessage& message) const {
   if (message.sender.added > raft.configurations().current()->find(message.from)->added) return true;
   // This log may also end with a configuration that was never committed.
   if (is_from_elected(message)) return true;
-  if (message.sender.founding == 0 || message.sender.founding != notebook.notes().founding) return false;
+  if (message.sender.founding == 0 || message.sender.founding != metadata.notes().founding) return false;
   const auto* protocol = std::get_if<Message>(&message.body);
   const auto* request = protocol == nullptr ? nullptr : std::get_if<VoteRequest>(&protocol->body);
   if (request != nullptr) return request->last > raft.log().last();
@@ -138,8 +138,8 @@ bool Identity::knows_later_members(const PeerMessage& message) const {
 // compare, and nothing to lose.
 bool Identity::is_from_elected(const PeerMessage& message) const {
   const std::uint64_t founding = message.sender.founding;
-  const std::uint64_t own = notebook.notes().founding;
-  const auto proposal = notebook.proposal();
+  const std::uint64_t own = metadata.notes().founding;
+  const auto proposal = metadata.proposal();
   const bool has_no_data =
       raft.log().last().index == Index(1) || (is_provisional(own) && raft.log().last() == raft.log().base());
   const bool is_ours = founding != 0 && (founding == (proposal ? proposal->founding : own) || has_no_data);
@@ -165,7 +165,7 @@ void Identity::meet(const PeerMessage& message, const Route* route) {
   peers.remember(message, *raft.configurations().current());
   met_[from] = node.now();
   if (first) meeting_.insert(from);
-  notebook.write([this, message] {
+  metadata.write([this, message] {
     meeting_.erase(message.from);
     answer(message, nullptr);
   });

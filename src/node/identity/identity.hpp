@@ -5,10 +5,10 @@
 #include <optional>
 #include <set>
 
+#include "node/identity/eligibility.hpp"
 #include "node/identity/messenger.hpp"
-#include "node/identity/notebook.hpp"
+#include "node/identity/metadata_store.hpp"
 #include "node/identity/peer_formats.hpp"
-#include "node/identity/standing.hpp"
 #include "node/state/outbox.hpp"
 #include "node/state/runtime.hpp"
 
@@ -16,14 +16,14 @@ namespace keel {
 
 struct IdentityNeeds {
   Runtime& node;
-  Notebook& notebook;
+  MetadataStore& metadata;
   Outbox& outbox;
   Messenger& messenger;
   PeerFormats& formats;
-  Standing& standing;
+  Eligibility& eligibility;
   const Raft& raft = node.raft();
   const NodeOptions& options = node.options();
-  Peers& peers = notebook.peers();
+  Peers& peers = metadata.peers();
 };
 
 // Introduces this start to the members, and decides whose messages the node accepts. See Peers for the rules.
@@ -46,7 +46,7 @@ class Identity : private IdentityNeeds {
     return !introduction_due_ || knows_us_.contains(peer) || !raft.cluster().is_member(peer);
   }
   // The peers whose directory is durable in the notes.
-  [[nodiscard]] std::size_t peers_met() const { return notebook.notes().peers.size() - meeting_.size(); }
+  [[nodiscard]] std::size_t peers_met() const { return metadata.notes().peers.size() - meeting_.size(); }
 
  private:
   struct Question {

@@ -20,11 +20,11 @@ void Messenger::send_queued() {
 }
 
 PeerMessage Messenger::address(NodeId to, Body body) {
-  notebook.follow_directories();
+  metadata.follow_directories();
   Sender sender = peers.sender_to(to);
   sender.newest_format = options.newest_format;
-  sender.founding = notebook.notes().founding;
-  if (const auto proposal = notebook.proposal(); proposal && may_carry_proposal(body))
+  sender.founding = metadata.notes().founding;
+  if (const auto proposal = metadata.proposal(); proposal && may_carry_proposal(body))
     sender.founding = proposal->founding;
   return {options.raft.group, options.raft.id, to, std::move(body), sender};
 }

@@ -2,7 +2,7 @@
 
 #include <vector>
 
-#include "node/identity/notebook.hpp"
+#include "node/identity/metadata_store.hpp"
 #include "node/state/outbox.hpp"
 #include "node/state/runtime.hpp"
 
@@ -10,10 +10,10 @@ namespace keel {
 
 struct MessengerNeeds {
   Runtime& node;
-  Notebook& notebook;
+  MetadataStore& metadata;
   Outbox& outbox;
   const NodeOptions& options = node.options();
-  Peers& peers = notebook.peers();
+  Peers& peers = metadata.peers();
 };
 
 // Gives outgoing messages this node's identity, and passes them to the Outbox.

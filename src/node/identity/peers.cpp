@@ -47,16 +47,18 @@ void read_holds(wire::Reader& reader, Notes& notes) {
 
 std::vector<std::byte> encode(const Notes& notes) {
   LogPosition acknowledged = notes.acknowledged;
-  StoredPledges pledges = pack(notes.pledges, notes.starts, acknowledged);
-  pledges.bits |= bits_of(notes.stack);
-  const bool has_pledges = pledges.bits != 0;
-  const std::size_t peers = notes.peers.size() + (has_pledges ? 1 : 0);
+  StoredRecoveryState recovery_state = pack(notes.recovery_state, notes.starts, acknowledged);
+  recovery_state.bits |= bits_of(notes.stack);
+  const bool has_recovery_state = recovery_state.bits != 0;
+  const std::size_t peers = notes.peers.size() + (has_recovery_state ? 1 : 0);
   std::vector<std::byte> bytes(fixed_size + notes.genesis.size() + peers * peer_size + notes.draws.size() * draw_size +
                                (notes.has_level_two ? level_two_size(notes.snapshot_digests.size()) : 0));
   wire::Writer writer(bytes.data());
   writer(notes.has_level_two ? notes_version_of_level_two : notes_version, notes.incarnation, notes.starts,
          notes.outdated, acknowledged, notes.joining, notes.founding, notes.genesis, static_cast<std::uint32_t>(peers));
-  if (has_pledges) writer(nobody, pledges.doubted_term, pledges.starts, pledges.bits, pledges.acknowledged);
+  if (has_recovery_state)
+    writer(nobody, recovery_state.doubted_term, recovery_state.starts, recovery_state.bits,
+           recovery_state.acknowledged);
   for (const auto& [id, peer] : notes.peers)
     writer(id, peer.incarnation, peer.run.count, peer.run.drawn, peer.added);
   for (const std::uint32_t drawn : notes.draws)
@@ -106,8 +108,8 @@ Result<Notes> decode_notes(ByteView bytes) {
                      notes.peers.size() == peers && peers <= Peers::max_peers + notes.peers.count(nobody);
   const auto first = notes.peers.extract(nobody);
   const Notes::Peer stored = first ? first.mapped() : Notes::Peer{};
-  notes.pledges = unpack({stored.incarnation.value(), stored.run.count, stored.run.drawn, stored.added}, notes.starts,
-                         notes.acknowledged);
+  notes.recovery_state = unpack({stored.incarnation.value(), stored.run.count, stored.run.drawn, stored.added},
+                                notes.starts, notes.acknowledged);
   if (stored.run.count == notes.starts) notes.stack = stack_record_in(stored.run.drawn);
   if (whole && notes.incarnation != Incarnation()) return notes;
   return fail(ErrorCode::corrupt,

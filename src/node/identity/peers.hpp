@@ -11,7 +11,7 @@
 #include "keel/base/time.hpp"
 #include "keel/raft/configuration.hpp"
 #include "keel/wire/peer_message.hpp"
-#include "node/identity/pledges.hpp"
+#include "node/identity/recovery_state.hpp"
 #include "node/state/hold_table.hpp"
 #include "node/state/stack_record.hpp"
 
@@ -42,7 +42,7 @@ struct Notes {
   // Run::drawn of the last min(starts, max_draws) starts, newest last.
   std::vector<std::uint32_t> draws;
   static constexpr std::uint32_t max_draws = 8192;
-  Pledges pledges = {};
+  RecoveryState recovery_state = {};
   // The log may have entries of format level 2. The notes then have a version that 0.2 refuses before it touches the log,
   // where it would take those entries for damage.
   bool has_level_two = false;

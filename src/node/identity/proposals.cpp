@@ -13,7 +13,7 @@ bool may_carry_proposal(const decltype(PeerMessage::body)& body) {
           std::holds_alternative<VoteRequest>(protocol->body));
 }
 
-bool contradicts(const PeerMessage& message, const Notebook::Proposal& proposal, const Log& log) {
+bool contradicts(const PeerMessage& message, const MetadataStore::Proposal& proposal, const Log& log) {
   if (may_be_same_founding(message.sender.founding, proposal.founding)) return false;
   const auto matches = [&](LogPosition position) {
     return position.index >= proposal.entry.index && log.has(position);

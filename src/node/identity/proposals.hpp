@@ -11,7 +11,7 @@
 
 #include "keel/raft/log.hpp"
 #include "keel/wire/peer_message.hpp"
-#include "node/identity/notebook.hpp"
+#include "node/identity/metadata_store.hpp"
 
 namespace keel {
 
@@ -20,6 +20,6 @@ namespace keel {
 [[nodiscard]] bool may_carry_proposal(const decltype(PeerMessage::body)& body);
 
 // Whether the message shows that its sender is of another history than the log with this proposal.
-[[nodiscard]] bool contradicts(const PeerMessage& message, const Notebook::Proposal& proposal, const Log& log);
+[[nodiscard]] bool contradicts(const PeerMessage& message, const MetadataStore::Proposal& proposal, const Log& log);
 
 }  // namespace keel

@@ -31,16 +31,16 @@ void MachineFeed::apply() {
 // A machine that has failed without sessions may have failed for their lack, so that is not held against the next start.
 void MachineFeed::record_stack() {
   if (raft.configurations().current()->format_level < format_with_histories) return;
-  StackRecord record = notebook.notes().stack;
+  StackRecord record = metadata.notes().stack;
   if (state.is_broken()) {
     record.lacks_sessions = false;
   } else if (restorer.has_state() && state.log_time() != WallTime()) {
-    const bool needs_sessions = has_opened_session_ || shelf.newest() != Index();
+    const bool needs_sessions = has_opened_session_ || snapshot_set.newest() != Index();
     record.has_sessions = record.has_sessions || (machine.stack().has_sessions && needs_sessions);
     record.lacks_sessions = machine.stack().lacks_sessions && !record.has_sessions;
     record.has_used_timers = record.has_used_timers || has_fired_timer_ || machine.table().size() > 0;
   }
-  if (std::exchange(notebook.edit().stack, record) != record) notebook.write();
+  if (std::exchange(metadata.edit().stack, record) != record) metadata.write();
 }
 
 template <class Call>
@@ -108,7 +108,7 @@ Context MachineFeed::context_of(const Entry& entry, const Envelope& envelope) {
 // All that the node itself keeps of an entry. It happens here, so that it is the same for applied and recalled ones.
 void MachineFeed::learn(const Entry& entry, const Envelope* envelope) {
   state.applied(entry, envelope);
-  if (const SnapshotInfo* snapshot = shelf.find({entry.term, entry.index})) state.reached(snapshot->base);
+  if (const SnapshotInfo* snapshot = snapshot_set.find({entry.term, entry.index})) state.reached(snapshot->base);
   if (entry.index == founding_index) founding.learn(wire::envelope_of(entry.payload).origin_tag);
   if (entry.kind == EntryKind::timer) has_fired_timer_ = true;
   if (entry.kind == EntryKind::session) has_opened_session_ = true;
@@ -158,7 +158,8 @@ void MachineFeed::machine_failed(Index first, Error error) { state.stop_as_faile
 
 // The machine does not need an entry that it has, and a sole member has nobody to get it from.
 void MachineFeed::log_unreadable(Index first, Error error) {
-  if (error.code == ErrorCode::corrupt && first <= applier.applied() && (first <= shelf.newest() || is_alone(raft))) {
+  if (error.code == ErrorCode::corrupt && first <= applier.applied() &&
+      (first <= snapshot_set.newest() || is_alone(raft))) {
     repair.entry_unreadable(first, error);
     return applier.pass_unreadable();
   }

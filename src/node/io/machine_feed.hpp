@@ -33,8 +33,8 @@ struct MachineFeedNeeds {
   Checker& checker;
   Holds& holds;
   Retention& retention;
-  Notebook& notebook;
-  const SnapshotShelf& shelf;
+  MetadataStore& metadata;
+  const SnapshotSet& snapshot_set;
   Restorer& restorer;
   const Raft& raft = node.raft();
   const NodeOptions& options = node.options();

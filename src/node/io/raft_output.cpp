@@ -36,7 +36,7 @@ void RaftOutput::handle(Output& out, const Route* route) {
     }
     if (!node.runs()) return;
   }
-  if (out.members != nullptr) notebook.note_format_level(out.members->format_level);
+  if (out.members != nullptr) metadata.note_format_level(out.members->format_level);
   if (!node.runs()) return;
   if (out.write) prepare_entries(out.write->batch.entries);
   if (out.write) machine_feed.announce(out.write->batch.entries);
@@ -85,7 +85,7 @@ void RaftOutput::handle_event(const RaftEvent& event) {
   } else if (const auto* lost = std::get_if<EntriesLost>(&event)) {
     repair.entries_lost(*lost);
   } else if (const auto* joined = std::get_if<JoinedLog>(&event)) {
-    standing.joined_log(*joined);
+    eligibility.joined_log(*joined);
   } else if (const auto* cut = std::get_if<EntriesTruncated>(&event)) {
     machine_feed.truncated(cut->range);
   } else if (const auto* ended = std::get_if<TransferEnded>(&event)) {

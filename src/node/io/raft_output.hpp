@@ -4,10 +4,10 @@
 
 #include "node/commands/reader.hpp"
 #include "node/commands/submitter.hpp"
+#include "node/identity/eligibility.hpp"
 #include "node/identity/founding.hpp"
 #include "node/identity/messenger.hpp"
-#include "node/identity/notebook.hpp"
-#include "node/identity/standing.hpp"
+#include "node/identity/metadata_store.hpp"
 #include "node/io/commit_times.hpp"
 #include "node/io/machine_feed.hpp"
 #include "node/members/change_forwarder.hpp"
@@ -35,12 +35,12 @@ struct RaftOutputNeeds {
   Runtime& node;
   LogStore& log;
   Outbox& outbox;
-  Notebook& notebook;
+  MetadataStore& metadata;
   Messenger& messenger;
   LogClock& clock;
   Applier& applier;
   Founding& founding;
-  Standing& standing;
+  Eligibility& eligibility;
   DataGate& gate;
   LogRepair& repair;
   Restorer& restorer;

@@ -14,7 +14,7 @@ void ChangeForwarder::forward(ChangeRequest request, Completion<Index> done) {
   const NodeId leader = raft.leader();
   request.term = raft.term();
   request.timeout = std::clamp(request.timeout, Duration::zero(), longest_timeout);
-  request = waiting_.add(leader, notebook.directory_of(leader), std::move(request), std::move(done), node.now());
+  request = waiting_.add(leader, metadata.directory_of(leader), std::move(request), std::move(done), node.now());
   messenger.send_next_turn(leader, std::move(request));
   node.wake();
 }

@@ -3,7 +3,7 @@
 #include <optional>
 
 #include "node/identity/messenger.hpp"
-#include "node/identity/notebook.hpp"
+#include "node/identity/metadata_store.hpp"
 #include "node/members/forwarded_changes.hpp"
 #include "node/state/runtime.hpp"
 
@@ -11,7 +11,7 @@ namespace keel {
 
 struct ChangeForwarderNeeds {
   Runtime& node;
-  const Notebook& notebook;
+  const MetadataStore& metadata;
   Messenger& messenger;
   const Raft& raft = node.raft();
   const NodeOptions& options = node.options();

@@ -27,7 +27,8 @@ Fitness Health::fitness() {
   space.check_free_bytes();
   const bool has_space = raft.role() == RoleName::leader ? !space.is_full() : space.has_space_to_lead();
   if (!has_space) return Fitness::full;
-  const bool lacks_snapshot = shelf.is_supported() && raft.log().base().index > Index(1) && !shelf.has_readable();
+  const bool lacks_snapshot =
+      snapshot_set.is_supported() && raft.log().base().index > Index(1) && !snapshot_set.has_readable();
   const bool lacks_gate = gate.gated_voter() != nobody && raft.cluster().can_lead(options.raft.id);
   const bool is_poor_source = repair.unreadable_from() || state.is_suspect();  // for a peer that lags or joins
   return is_poor_source || lacks_snapshot || lacks_gate ? Fitness::damaged : Fitness::fit;
@@ -72,9 +73,9 @@ std::optional<Error> Health::why_not_ready() {
       return Error{ErrorCode::overloaded, "this node's log store is full"};
     return std::nullopt;
   }
-  if (notebook.notes().joining) return wait("this node is joining the cluster");
+  if (metadata.notes().joining) return wait("this node is joining the cluster");
   if (!raft.is_member()) return wait("this node is not a member");
-  if (shelf.is_receiving()) return wait("receiving a snapshot");
+  if (snapshot_set.is_receiving()) return wait("receiving a snapshot");
   if (!catch_up.is_caught_up()) return wait("catching up with the leader");
   if (!identity.is_known_to(raft.leader())) return wait("the leader has not met this node since its start");
   return std::nullopt;

@@ -4,7 +4,7 @@
 
 #include "node/identity/founding.hpp"
 #include "node/identity/identity.hpp"
-#include "node/identity/notebook.hpp"
+#include "node/identity/metadata_store.hpp"
 #include "node/state/applier.hpp"
 #include "node/state/catch_up.hpp"
 #include "node/state/log_clock.hpp"
@@ -16,21 +16,21 @@
 #include "node/storage/machine_state.hpp"
 #include "node/storage/progress_watch.hpp"
 #include "node/storage/restorer.hpp"
-#include "node/storage/snapshot_shelf.hpp"
+#include "node/storage/snapshot_set.hpp"
 #include "node/storage/versions.hpp"
 
 namespace keel {
 
 struct HealthNeeds {
   Runtime& node;
-  const Notebook& notebook;
+  const MetadataStore& metadata;
   const Outbox& outbox;
   const LogClock& clock;
   const Applier& applier;
   const CatchUp& catch_up;
   const Founding& founding;
   const MachineState& state;
-  const SnapshotShelf& shelf;
+  const SnapshotSet& snapshot_set;
   LogSpace& space;
   const Versions& versions;
   const DataGate& gate;

@@ -28,12 +28,12 @@ Result<void> check_own_format(const Configuration& configuration, const NodeOpti
 
 void Membership::start() {
   warn_of_options();
-  was_joining_ = notebook.notes().joining;
+  was_joining_ = metadata.notes().joining;
   was_member_ = raft.is_member() && !was_joining_;
 }
 
 void Membership::run() {
-  const bool is_joining = notebook.notes().joining;
+  const bool is_joining = metadata.notes().joining;
   if (std::exchange(was_joining_, is_joining) && !is_joining) connect_members();
   if (is_joining) was_member_ = false;
   if (auto good = check_own_format(*raft.configurations().current(), options); !good) {
@@ -72,8 +72,8 @@ void Membership::changed(std::shared_ptr<const Configuration> in_force) {
   in_force_ = std::move(in_force);
   std::erase_if(former_members_,
                 [&](const FormerMember& former) { return configuration.find(former.member.id) != nullptr; });
-  notebook.follow_directories();
-  if (peers.forget_replaced(configuration)) notebook.write();
+  metadata.follow_directories();
+  if (peers.forget_replaced(configuration)) metadata.write();
   connect_members();
   identity.begin_introductions();
   warn_of_options();
@@ -87,7 +87,7 @@ void Membership::set_contacts(std::vector<Member> members) {
 // What the configuration should say and does not: the level that the cluster was founded with, the directories that this
 // node has met, and what the members' reports call for.
 Records Membership::records() {
-  notebook.follow_directories();
+  metadata.follow_directories();
   const Configuration& current = *raft.configurations().current();
   Records due;
   due.format_level = founding.level_to_record();
@@ -128,7 +128,7 @@ void Membership::connect_members() {
   };
   // The contacts' addresses are newer than those of the first members. The log may bring older ones while it is replayed, and
   // newer ones at its end.
-  const bool is_new = notebook.notes().joining || !raft.cluster().is_member(options.raft.id);
+  const bool is_new = metadata.notes().joining || !raft.cluster().is_member(options.raft.id);
   const bool has_only_founders = raft.configurations().changed_at() == Index(1);
   if (is_new && has_only_founders) std::ranges::for_each(contacts_, add);
   std::ranges::for_each(known_members(), add);

@@ -5,7 +5,7 @@
 
 #include "node/identity/founding.hpp"
 #include "node/identity/identity.hpp"
-#include "node/identity/notebook.hpp"
+#include "node/identity/metadata_store.hpp"
 #include "node/state/outbox.hpp"
 #include "node/state/runtime.hpp"
 #include "node/storage/versions.hpp"
@@ -17,14 +17,14 @@ namespace keel {
 
 struct MembershipNeeds {
   Runtime& node;
-  Notebook& notebook;
+  MetadataStore& metadata;
   Outbox& outbox;
   Identity& identity;
   const Founding& founding;
   const Versions& versions;
   Raft& raft = node.raft();
   const NodeOptions& options = node.options();
-  Peers& peers = notebook.peers();
+  Peers& peers = metadata.peers();
 };
 
 // Follows the configuration in force: who this node stays connected to, and what it records there when it leads.

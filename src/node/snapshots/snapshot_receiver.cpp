@@ -56,7 +56,7 @@ void SnapshotReceiver::handle_offer(NodeId from, const SnapshotOffer& offer) {
   auto offered = base_of(offer);
   if (offered && raft.is_possible(offered->names.entry)) holds.take(offered->names.entry, offered->names.table);
   // Its own one at this position has the same state, even if the bytes differ.
-  if (const SnapshotInfo* known = shelf.find(offer.id.position)) return snapshot_arrived(*known);
+  if (const SnapshotInfo* known = snapshot_set.find(offer.id.position)) return snapshot_arrived(*known);
   if (SnapshotTransfer* const current = arriving_.get()) {
     // A former leader may finish its transfer. If it has died, the election alone has taken longer than this.
     const Duration timeout = raft.options().election_timeout;
@@ -69,8 +69,8 @@ void SnapshotReceiver::handle_offer(NodeId from, const SnapshotOffer& offer) {
     return;
   }
   snapshotter.abandon_save();  // the next offer finds the store free
-  shelf.make_way_for(index);
-  if (shelf.is_saving() || shelf.is_being_removed(index) || node.now() < next_receipt_) return;
+  snapshot_set.make_way_for(index);
+  if (snapshot_set.is_saving() || snapshot_set.is_being_removed(index) || node.now() < next_receipt_) return;
   if (room.delays_saving(node.now())) return;
   const Term term = offer.id.position.term;
   const bool is_possible =
@@ -93,10 +93,10 @@ void SnapshotReceiver::receive_snapshot(NodeId from, const SnapshotOffer& offer,
     node.wake();
     feed_store(*std::shared_ptr(transfer));  // the store may destroy this source
   });
-  if (restorer.is_installing()) shelf.remove_obsolete(offer.id.position.index);  // they would pile up
-  room_maker.prepare_save();
-  shelf.save(
-      SnapshotShelf::Origin::peer, std::move(base), std::move(read), [this, transfer](Result<SnapshotInfo> saved) {
+  if (restorer.is_installing()) snapshot_set.remove_obsolete(offer.id.position.index);  // they would pile up
+  pruner.prepare_save();
+  snapshot_set.save(
+      SnapshotSet::Origin::peer, std::move(base), std::move(read), [this, transfer](Result<SnapshotInfo> saved) {
         arriving_ = nullptr;
         node.feed([&] { saved ? snapshot_received(*transfer, *saved) : receipt_failed(*transfer, saved.error()); });
       });
@@ -104,12 +104,12 @@ void SnapshotReceiver::receive_snapshot(NodeId from, const SnapshotOffer& offer,
 
 void SnapshotReceiver::snapshot_received(const SnapshotTransfer& transfer, const SnapshotInfo& saved) {
   if (saved.checksum != transfer.offer.id.checksum) {
-    shelf.remove_from_store(saved.base.position.index);  // it is a copy of nothing
+    snapshot_set.remove_from_store(saved.base.position.index);  // it is a copy of nothing
     return receipt_failed(transfer, {ErrorCode::corrupt, "a snapshot was changed on its way from the leader"});
   }
-  shelf.add(saved);
-  room_maker.saved();
-  notebook.note_format_level(saved.base.configuration->format_level);
+  snapshot_set.add(saved);
+  pruner.saved();
+  metadata.note_format_level(saved.base.configuration->format_level);
   digests.note_received(transfer.from, saved.base.position.index);
   snapshot_arrived(saved);
 }
@@ -118,7 +118,7 @@ void SnapshotReceiver::snapshot_received(const SnapshotTransfer& transfer, const
 void SnapshotReceiver::receipt_failed(const SnapshotTransfer& transfer, const Error& why) {
   if (transfer.overtaken) return;
   if (why.code == ErrorCode::overloaded) {
-    shelf.remove_obsolete(transfer.offer.id.position.index);
+    snapshot_set.remove_obsolete(transfer.offer.id.position.index);
     next_receipt_ = snapshotter.did_not_fit(why, false);
     return;
   }

@@ -7,9 +7,9 @@
 
 #include "node/commands/submitter.hpp"
 #include "node/identity/messenger.hpp"
-#include "node/identity/notebook.hpp"
+#include "node/identity/metadata_store.hpp"
 #include "node/members/member_changes.hpp"
-#include "node/snapshots/room_maker.hpp"
+#include "node/snapshots/snapshot_pruner.hpp"
 #include "node/snapshots/snapshot_window.hpp"
 #include "node/snapshots/snapshotter.hpp"
 #include "node/state/applier.hpp"
@@ -21,7 +21,7 @@
 #include "node/storage/progress_watch.hpp"
 #include "node/storage/restorer.hpp"
 #include "node/storage/snapshot_digests.hpp"
-#include "node/storage/snapshot_shelf.hpp"
+#include "node/storage/snapshot_set.hpp"
 
 namespace keel {
 
@@ -41,16 +41,16 @@ struct SnapshotTransfer {
 struct SnapshotReceiverNeeds {
   Runtime& node;
   SnapshotStore* store;
-  Notebook& notebook;
+  MetadataStore& metadata;
   Messenger& messenger;
   LogClock& clock;
   Applier& applier;
   const SnapshotSpace& room;
   const MachineState& state;
-  SnapshotShelf& shelf;
+  SnapshotSet& snapshot_set;
   SnapshotDigests& digests;
   Restorer& restorer;
-  RoomMaker& room_maker;
+  SnapshotPruner& pruner;
   Snapshotter& snapshotter;
   MemberChanges& member_changes;
   Submitter& submitter;

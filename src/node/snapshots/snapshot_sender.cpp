@@ -26,14 +26,14 @@ std::optional<Instant> SnapshotSender::next_deadline() const {
 void SnapshotSender::offer_snapshots() {
   const auto* leader = std::get_if<Leader>(&raft.role_state());
   const Instant now = node.now();
-  if (leader == nullptr || shelf.stored().empty() || now < next_offer_ || state.differs()) return;
+  if (leader == nullptr || snapshot_set.stored().empty() || now < next_offer_ || state.differs()) return;
   next_offer_ = now + raft.options().heartbeat_interval;
   for (const Progress& peer : leader->peers) {
     const bool is_alive = now < peer.last_heard + raft.options().election_timeout;
     if (peer.state != ReplicationState::snapshot || !is_alive) continue;
     const auto report = has_level_two(raft) ? reports.unconfirmed_by(peer.id) : std::nullopt;
     if (report) messenger.send(peer.id, *report);  // it has the snapshot's digest
-    messenger.send(peer.id, offer_of(shelf.best_to_send(), names_to_offer()));
+    messenger.send(peer.id, offer_of(snapshot_set.best_to_send(), names_to_offer()));
   }
 }
 
@@ -43,10 +43,10 @@ OfferedNames SnapshotSender::names_to_offer() const {
 }
 
 void SnapshotSender::offer_on_request(NodeId peer, Index first_useful) {
-  if (shelf.newest() < first_useful || shelf.stored().empty()) {
+  if (snapshot_set.newest() < first_useful || snapshot_set.stored().empty()) {
     return snapshotter.want(std::max(first_useful, Index(1)));  // the peer may have the whole log
   }
-  messenger.send(peer, offer_of(shelf.best_to_send(first_useful), names_to_offer()));
+  messenger.send(peer, offer_of(snapshot_set.best_to_send(first_useful), names_to_offer()));
 }
 
 void SnapshotSender::handle_request(NodeId from, const SnapshotRequest& request) {
@@ -57,11 +57,11 @@ void SnapshotSender::handle_request(NodeId from, const SnapshotRequest& request)
 
 void SnapshotSender::answer_requests() {
   while (const auto due = requests_.take(node.now(), options.snapshot_bytes_per_second)) {
-    const SnapshotInfo* const info = shelf.find(due->request.id.position);
+    const SnapshotInfo* const info = snapshot_set.find(due->request.id.position);
     if (info == nullptr || info->checksum != due->request.id.checksum || state.differs()) {
       send_part(due->peer, due->request, {});
     } else {
-      shelf.mark_served(info->base.position.index);
+      snapshot_set.mark_served(info->base.position.index);
       read_part(due->peer, due->request, {}, max_reads_per_part);
     }
   }
@@ -69,16 +69,16 @@ void SnapshotSender::answer_requests() {
 
 void SnapshotSender::read_part(NodeId to, const SnapshotRequest& request, Bytes so_far, int reads_left) {
   const std::size_t have = so_far.size();
-  shelf.read(request.id.position.index, request.offset + have, request.max_bytes - have,
-             [this, to, request, so_far = std::move(so_far), reads_left](const Result<Bytes>& more) mutable {
-               if (more) so_far.insert(so_far.end(), more->begin(), more->end());
-               const SnapshotInfo* const info = shelf.find(request.id.position);
-               const bool has_more =
-                   more && !more->empty() && info != nullptr && request.offset + so_far.size() < info->bytes;
-               if (has_more && so_far.size() < request.max_bytes && reads_left > 1)
-                 return read_part(to, request, std::move(so_far), reads_left - 1);
-               send_part(to, request, so_far);
-             });
+  snapshot_set.read(request.id.position.index, request.offset + have, request.max_bytes - have,
+                    [this, to, request, so_far = std::move(so_far), reads_left](const Result<Bytes>& more) mutable {
+                      if (more) so_far.insert(so_far.end(), more->begin(), more->end());
+                      const SnapshotInfo* const info = snapshot_set.find(request.id.position);
+                      const bool has_more =
+                          more && !more->empty() && info != nullptr && request.offset + so_far.size() < info->bytes;
+                      if (has_more && so_far.size() < request.max_bytes && reads_left > 1)
+                        return read_part(to, request, std::move(so_far), reads_left - 1);
+                      send_part(to, request, so_far);
+                    });
 }
 
 // Without bytes, the part says that the snapshot is gone.

@@ -10,7 +10,7 @@
 #include "node/state/runtime.hpp"
 #include "node/storage/holds.hpp"
 #include "node/storage/machine_state.hpp"
-#include "node/storage/snapshot_shelf.hpp"
+#include "node/storage/snapshot_set.hpp"
 
 namespace keel {
 
@@ -20,7 +20,7 @@ struct SnapshotSenderNeeds {
   Messenger& messenger;
   const MachineReports& reports;
   const MachineState& state;
-  SnapshotShelf& shelf;
+  SnapshotSet& snapshot_set;
   Snapshotter& snapshotter;
   const Holds& holds;
   const Raft& raft = node.raft();

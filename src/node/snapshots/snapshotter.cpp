@@ -35,17 +35,18 @@ std::unexpected<Error> abandoned_for_leader() {
 void Snapshotter::run() {
   if (store == nullptr) return;
   found_busy_ = applier.is_applying();
-  shelf.retry_removal();
-  if (const auto entry = repair.unreadable_from(); entry && !keeps_for_consumers(*entry) && shelf.compact_past(*entry))
+  snapshot_set.retry_removal();
+  if (const auto entry = repair.unreadable_from();
+      entry && !keeps_for_consumers(*entry) && snapshot_set.compact_past(*entry))
     repair.forget_unreadable(*entry);
-  if (skipped_in_log_ && shelf.compact_past(*skipped_in_log_)) skipped_in_log_.reset();
-  if (restorer.has_state()) shelf.compact_held();
-  room_maker.make_room_if_needed(node.now() >= next_try_);
-  if (restorer.has_state() && !state.is_broken()) shelf.remove_obsolete(applier.applied());
+  if (skipped_in_log_ && snapshot_set.compact_past(*skipped_in_log_)) skipped_in_log_.reset();
+  if (restorer.has_state()) snapshot_set.compact_held();
+  pruner.make_room_if_needed(node.now() >= next_try_);
+  if (restorer.has_state() && !state.is_broken()) snapshot_set.remove_obsolete(applier.applied());
   answer_callers();
   end_hopeless_calls();
   if (!callers_.empty()) commit_applied();
-  if (!shelf.is_supported()) warn_of_growth();
+  if (!snapshot_set.is_supported()) warn_of_growth();
   if (!needs_snapshot()) return;
   // A snapshot does not contain the founding. A cluster that is restored from an earlier one would stay at level 1.
   if (!founding.is_ahead_of_machine()) return save_snapshot();
@@ -54,11 +55,13 @@ void Snapshotter::run() {
 
 std::optional<Instant> Snapshotter::next_deadline() const {
   const auto own = earliest(earliest(node.if_ahead(next_try_), node.if_ahead(leader_first_until_)), patience_ends_);
-  return earliest(earliest(room_maker.next_deadline(), shelf.next_removal()), own);
+  return earliest(earliest(pruner.next_deadline(), snapshot_set.next_removal()), own);
 }
 
 // A peer's copy may repair the entry in a moment.
-bool Snapshotter::keeps_for_consumers(Index damaged) const { return repair.seeks_copies() && shelf.is_needed(damaged); }
+bool Snapshotter::keeps_for_consumers(Index damaged) const {
+  return repair.seeks_copies() && snapshot_set.is_needed(damaged);
+}
 
 // After a restart a durable machine has entries that Raft does not yet know to be committed, and no leader may come to say so.
 // The machine has applied only committed entries, so it is proof enough, unless this log has lost some.
@@ -83,28 +86,29 @@ void Snapshotter::warn_of_growth() {
 }
 
 bool Snapshotter::needs_snapshot() {
-  if (shelf.is_saving() || shelf.is_receiving() || !restorer.has_state() || !shelf.is_supported() || state.is_broken())
+  if (snapshot_set.is_saving() || snapshot_set.is_receiving() || !restorer.has_state() ||
+      !snapshot_set.is_supported() || state.is_broken())
     return false;
   if (digester.holds_snapshot() || node.now() < leader_first_until_) return false;
-  if (applier.is_applying() || applier.position() != applier.applied() || applier.position() <= shelf.newest())
+  if (applier.is_applying() || applier.position() != applier.applied() || applier.position() <= snapshot_set.newest())
     return false;
   if (applier.position() < state.reported()) return false;  // it was restored from an older snapshot
-  if (shelf.is_being_removed(applier.position()) || room.delays_saving(node.now())) return false;
+  if (snapshot_set.is_being_removed(applier.position()) || room.delays_saving(node.now())) return false;
   if (!callers_.empty()) return true;
   if (node.now() < next_try_) return false;
   if (room.wants_snapshot() && !options.shares_space) return true;
   if (repair.unreadable_from() && applier.position() >= *repair.unreadable_from()) return true;
   if (skipped_in_log_ && applier.position() >= *skipped_in_log_) return true;
-  if (wanted_ > shelf.newest() && applier.position() >= wanted_) return true;
-  if (shelf.stored().empty() && raft.log().base().index > Index()) return true;  // a peer may need one
-  if (shelf.is_unreadable(shelf.newest())) return true;
-  const bool is_first = shelf.stored().empty();
-  const WallTime last_taken = is_first ? state.log_time() : shelf.stored().back().base.time;
+  if (wanted_ > snapshot_set.newest() && applier.position() >= wanted_) return true;
+  if (snapshot_set.stored().empty() && raft.log().base().index > Index()) return true;  // a peer may need one
+  if (snapshot_set.is_unreadable(snapshot_set.newest())) return true;
+  const bool is_first = snapshot_set.stored().empty();
+  const WallTime last_taken = is_first ? state.log_time() : snapshot_set.stored().back().base.time;
   const SnapshotSituation now{.log_bytes = state.log_bytes(),
-                              .snapshot_bytes = is_first ? 0 : shelf.stored().back().bytes,
+                              .snapshot_bytes = is_first ? 0 : snapshot_set.stored().back().bytes,
                               .age = std::max<Duration>(state.log_time() - last_taken, Duration()),
                               .log = stats_of(log)};
-  if (!options.snapshot_policy) return is_worth_a_snapshot(now, shelf.stored().size(), options);
+  if (!options.snapshot_policy) return is_worth_a_snapshot(now, snapshot_set.stored().size(), options);
   try {
     return options.snapshot_policy(now);
   } catch (const std::exception& e) {
@@ -124,7 +128,7 @@ void Snapshotter::save_snapshot() {
   });
   if (!node.runs()) return;
   if (!source) {
-    if (source.error().code == ErrorCode::unsupported) shelf.set_unsupported();
+    if (source.error().code == ErrorCode::unsupported) snapshot_set.set_unsupported();
     return snapshot_failed(source.error());
   }
   const auto abandoned = std::make_shared<bool>(false);
@@ -139,21 +143,21 @@ void Snapshotter::save_snapshot() {
   };
   abandoned_ = abandoned;
   digests.note_own(base.position.index);
-  room_maker.prepare_save();
-  room_maker.set_space_aside();
-  shelf.save(SnapshotShelf::Origin::machine, std::move(base), std::move(read),
-             [this, abandoned, covered = state.log_bytes()](Result<SnapshotInfo> saved) {
-               if (saved) {
-                 state.snapshot_covers(covered);
-                 node.guard([&] { snapshot_saved(*saved); });
-               } else if (saved.error().code == ErrorCode::overloaded) {
-                 next_try_ = did_not_fit(saved.error(), true);
-               } else if (*abandoned) {
-                 room.failed_otherwise();
-               } else {
-                 snapshot_failed(saved.error());
-               }
-             });
+  pruner.prepare_save();
+  pruner.set_space_aside();
+  snapshot_set.save(SnapshotSet::Origin::machine, std::move(base), std::move(read),
+                    [this, abandoned, covered = state.log_bytes()](Result<SnapshotInfo> saved) {
+                      if (saved) {
+                        state.snapshot_covers(covered);
+                        node.guard([&] { snapshot_saved(*saved); });
+                      } else if (saved.error().code == ErrorCode::overloaded) {
+                        next_try_ = did_not_fit(saved.error(), true);
+                      } else if (*abandoned) {
+                        room.failed_otherwise();
+                      } else {
+                        snapshot_failed(saved.error());
+                      }
+                    });
 }
 
 // Empty if no read waits.
@@ -165,17 +169,17 @@ Completion<Bytes> Snapshotter::take_waiting(const std::weak_ptr<Reading>& weak) 
 // The snapshot is still due afterwards. If it began again at once, every offer of the leader would find the store busy. A read in
 // progress is not waited for, because the machine may hang.
 void Snapshotter::abandon_save() {
-  if (!shelf.is_saving()) return;
+  if (!snapshot_set.is_saving()) return;
   *abandoned_ = true;
   leader_first_until_ = node.now() + raft.options().election_timeout;
   if (auto waiting = take_waiting(reading_)) waiting(abandoned_for_leader());
 }
 
 void Snapshotter::snapshot_saved(const SnapshotInfo& saved) {
-  shelf.add(saved);
-  room_maker.saved();
+  snapshot_set.add(saved);
+  pruner.saved();
   node.record(SnapshotSaved{saved.base.position.index, saved.bytes});
-  shelf.drop_old();
+  snapshot_set.drop_old();
 }
 
 void Snapshotter::snapshot_failed(const Error& why) {
@@ -212,7 +216,7 @@ void Snapshotter::take(Completion<Index> done) {
     refused = node.failed_error();
   } else if (state.is_broken()) {
     refused = state.why_stopped();
-  } else if (!shelf.is_supported()) {
+  } else if (!snapshot_set.is_supported()) {
     refused = Error{ErrorCode::unsupported, "this node has no snapshot store, or its state machine has no snapshots"};
   }
   node.wake();
@@ -222,10 +226,10 @@ void Snapshotter::take(Completion<Index> done) {
 
 // A snapshot that was being saved when somebody asked for one may be too old.
 void Snapshotter::answer_callers() {
-  if (shelf.stored().empty()) return;
+  if (snapshot_set.stored().empty()) return;
   std::erase_if(callers_, [this](Caller& caller) {
-    if (caller.wanted > shelf.newest()) return false;
-    node.completions().add<Index>(std::move(caller.done), shelf.newest());
+    if (caller.wanted > snapshot_set.newest()) return false;
+    node.completions().add<Index>(std::move(caller.done), snapshot_set.newest());
     return true;
   });
 }
@@ -241,9 +245,9 @@ void Snapshotter::end_hopeless_calls() {
   const std::optional<Error> hung = callers_.empty() ? std::nullopt : health.why_hung();
   if (!hung) patience_ends_.reset();
   if (hung && !patience_ends_) patience_ends_ = node.now() + (more_stalls_for_a_save * options.max_machine_stall);
-  if (hung && (!shelf.is_saving() || node.now() >= *patience_ends_)) end_all(*hung);
+  if (hung && (!snapshot_set.is_saving() || node.now() >= *patience_ends_)) end_all(*hung);
   if (callers_.empty()) return patience_ends_.reset();
-  if (state.is_broken() && !shelf.is_saving()) end_all(state.why_stopped());
+  if (state.is_broken() && !snapshot_set.is_saving()) end_all(state.why_stopped());
 }
 
 void Snapshotter::end_all(const Error& why) {

@@ -6,7 +6,7 @@
 
 #include "node/identity/founding.hpp"
 #include "node/members/health.hpp"
-#include "node/snapshots/room_maker.hpp"
+#include "node/snapshots/snapshot_pruner.hpp"
 #include "node/state/applier.hpp"
 #include "node/state/digester.hpp"
 #include "node/state/runtime.hpp"
@@ -15,7 +15,7 @@
 #include "node/storage/machine_state.hpp"
 #include "node/storage/restorer.hpp"
 #include "node/storage/snapshot_digests.hpp"
-#include "node/storage/snapshot_shelf.hpp"
+#include "node/storage/snapshot_set.hpp"
 
 namespace keel {
 
@@ -28,11 +28,11 @@ struct SnapshotterNeeds {
   const MachineDigester& digester;
   SnapshotSpace& room;
   MachineState& state;
-  SnapshotShelf& shelf;
+  SnapshotSet& snapshot_set;
   SnapshotDigests& digests;
   LogRepair& repair;
   const Restorer& restorer;
-  RoomMaker& room_maker;
+  SnapshotPruner& pruner;
   const Founding& founding;
   const Health& health;
   Raft& raft = node.raft();

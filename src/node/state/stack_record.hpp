@@ -22,7 +22,7 @@ struct StackRecord {
   bool operator==(const StackRecord&) const = default;
 };
 
-// As bits 24 to 27 of StoredPledges::bits. Earlier releases drop them, so the record is never older than the last start.
+// As bits 24 to 27 of StoredRecoveryState::bits. Earlier releases drop them, so the record is never older than the last start.
 [[nodiscard]] std::uint32_t bits_of(const StackRecord& record);
 [[nodiscard]] StackRecord stack_record_in(std::uint32_t bits);
 

@@ -10,7 +10,7 @@ std::optional<Index> Holds::first_needed() const {
   return std::ranges::min_element(table(), {}, &HoldTable::value_type::second)->second;
 }
 
-Index Holds::latest_entry() const { return has_proposed() ? proposed_at_.index : notebook.notes().holds_at; }
+Index Holds::latest_entry() const { return has_proposed() ? proposed_at_.index : metadata.notes().holds_at; }
 
 // A leader that is ready has applied the tables of all earlier terms.
 Result<HoldTable> Holds::table_after(ByteView request) const {
@@ -45,15 +45,15 @@ void Holds::take(Index entry, HoldTable table) {
 }
 
 void Holds::note(Index entry, HoldTable table) {
-  if (entry <= notebook.notes().holds_at) return;
-  notebook.edit().holds = std::move(table);
-  notebook.edit().holds_at = entry;
+  if (entry <= metadata.notes().holds_at) return;
+  metadata.edit().holds = std::move(table);
+  metadata.edit().holds_at = entry;
   is_unwritten_ = true;
 }
 
 void Holds::run() {
   if (!std::exchange(is_unwritten_, false)) return;
-  notebook.write([this, written = applied_entry()] {
+  metadata.write([this, written = applied_entry()] {
     durable_at_ = std::max(durable_at_, written);
     for (auto& [entry, then] : std::exchange(waiting_, {}))
       when_durable(entry, std::move(then));

@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/identity/notebook.hpp"
+#include "node/identity/metadata_store.hpp"
 #include "node/state/hold_table.hpp"
 #include "node/state/runtime.hpp"
 
@@ -12,7 +12,7 @@ namespace keel {
 
 struct HoldsNeeds {
   Runtime& node;
-  Notebook& notebook;
+  MetadataStore& metadata;
   const Raft& raft = node.raft();
 };
 
@@ -22,7 +22,7 @@ class Holds : private HoldsNeeds {
  public:
   explicit Holds(const HoldsNeeds& needs) : HoldsNeeds(needs) {}
 
-  [[nodiscard]] const HoldTable& table() const { return notebook.notes().holds; }
+  [[nodiscard]] const HoldTable& table() const { return metadata.notes().holds; }
   // The first entry that some consumer needs.
   [[nodiscard]] std::optional<Index> first_needed() const;
   // The entry with the latest table that this node has applied or proposed; 0: there has never been one.
@@ -39,7 +39,7 @@ class Holds : private HoldsNeeds {
   // Writes the notes, once for all entries of a turn.
   void run();
   // The entry with the latest table that this node has applied; 0: none.
-  [[nodiscard]] Index applied_entry() const { return notebook.notes().holds_at; }
+  [[nodiscard]] Index applied_entry() const { return metadata.notes().holds_at; }
   // Runs `then` when the table of this entry, or a later one, is durable; at once if it is.
   void when_durable(Index entry, Task then);
 
@@ -50,7 +50,7 @@ class Holds : private HoldsNeeds {
   LogPosition proposed_at_;
   HoldTable proposed_;
   bool is_unwritten_ = false;
-  Index durable_at_ = notebook.notes().holds_at;
+  Index durable_at_ = metadata.notes().holds_at;
   std::vector<std::pair<Index, Task>> waiting_;  // one for each read of a snapshot that is being saved
 };
 

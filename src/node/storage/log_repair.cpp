@@ -46,7 +46,7 @@ void LogRepair::run() {
 
 // Without `damage`, entries are missing and nothing else is known.
 void LogRepair::begin(const std::optional<Error>& damage) {
-  if (!damage && notebook.notes().joining) return;  // nothing was lost
+  if (!damage && metadata.notes().joining) return;  // nothing was lost
   if (repairing_ || (!damage && !raft.lacks_entries())) return;
   repairing_ = true;
   const Error lost{
@@ -60,8 +60,8 @@ void LogRepair::begin(const std::optional<Error>& damage) {
 // anything is removed from the log. The node may have applied entries whose acknowledgement never reached the leader. They are
 // committed, so every later leader has them too.
 void LogRepair::entries_lost(const EntriesLost& event) {
-  notebook.edit().acknowledged = {event.acknowledged.term, std::max(event.acknowledged.index, applier.applied())};
-  notebook.write();
+  metadata.edit().acknowledged = {event.acknowledged.term, std::max(event.acknowledged.index, applier.applied())};
+  metadata.write();
   begin({});
 }
 
@@ -82,7 +82,7 @@ void LogRepair::committed_entry_unreadable(Index first, Error error) {
 // An applied entry is only needed by peers that lag.
 void LogRepair::entry_unreadable(Index index, const Error& why) {
   unreadable_from_ = std::max(index, unreadable_from_.value_or(index));
-  if (repair_entry(index, why) || shelf.is_supported()) begin(why);
+  if (repair_entry(index, why) || snapshot_set.is_supported()) begin(why);
 }
 
 void LogRepair::forget_unreadable(Index index) {

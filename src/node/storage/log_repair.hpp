@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "node/identity/messenger.hpp"
-#include "node/identity/notebook.hpp"
+#include "node/identity/metadata_store.hpp"
 #include "node/identity/peer_formats.hpp"
 #include "node/state/applier.hpp"
 #include "node/state/log_clock.hpp"
@@ -14,21 +14,21 @@
 #include "node/storage/data_gate.hpp"
 #include "node/storage/entry_repair.hpp"
 #include "node/storage/machine_state.hpp"
-#include "node/storage/snapshot_shelf.hpp"
+#include "node/storage/snapshot_set.hpp"
 
 namespace keel {
 
 struct LogRepairNeeds {
   Runtime& node;
   LogStore& log;
-  Notebook& notebook;
+  MetadataStore& metadata;
   Outbox& outbox;
   Messenger& messenger;
   const PeerFormats& formats;
   LogClock& clock;
   Applier& applier;
   const MachineState& state;
-  const SnapshotShelf& shelf;
+  const SnapshotSet& snapshot_set;
   DataGate& gate;
   Raft& raft = node.raft();
   const NodeOptions& options = node.options();

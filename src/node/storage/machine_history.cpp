@@ -26,7 +26,7 @@ bool is_of_this_history(std::uint64_t stored, const MachineAtStart& found, const
 }  // namespace
 
 Result<void> judge_machine_history(const MachineAtStart& found, Notes& notes) {
-  bool& distrusts = notes.pledges.distrusts_machine;
+  bool& distrusts = notes.recovery_state.distrusts_machine;
   if (found.applied == Index() || found.machine.state_is_in_memory()) {
     distrusts = false;
     return {};
@@ -41,7 +41,7 @@ Result<void> judge_machine_history(const MachineAtStart& found, Notes& notes) {
   }
   const bool is_first_start = notes.starts == 0 && notes.founding != 0;
   const bool is_foreign = !is_of_this_history(stored, found, notes);
-  Index& old_index = notes.pledges.distrusted_index;
+  Index& old_index = notes.recovery_state.distrusted_index;
   if (found.joins || (is_first_start && found.snapshot != Index()) || (is_foreign && found.snapshot > found.applied)) {
     distrusts = true;
     old_index = found.applied;
@@ -63,17 +63,17 @@ Error distrusted_machine_error() {
 }
 
 void MachineHistory::run() {
-  const Notes& notes = notebook.notes();
+  const Notes& notes = metadata.notes();
   awaited_snapshot_ = awaited_snapshot_ || !restorer.has_state();
-  if (notes.pledges.distrusts_machine && awaited_snapshot_ && restorer.has_state() && !state.is_broken()) {
-    notebook.edit().pledges.distrusts_machine = false;
-    notebook.write();
+  if (notes.recovery_state.distrusts_machine && awaited_snapshot_ && restorer.has_state() && !state.is_broken()) {
+    metadata.edit().recovery_state.distrusts_machine = false;
+    metadata.write();
   }
   tell_machine();
 }
 
 void MachineHistory::tell_machine() {
-  const std::uint64_t founding = notebook.notes().founding;
+  const std::uint64_t founding = metadata.notes().founding;
   if (std::exchange(told_, founding) == founding || state.is_broken()) return;
   const auto told = call_machine<void>([this]() -> Result<void> {
     machine.use_history(told_);

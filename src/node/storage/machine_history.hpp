@@ -12,7 +12,7 @@
 
 #include <cstdint>
 
-#include "node/identity/notebook.hpp"
+#include "node/identity/metadata_store.hpp"
 #include "node/state/runtime.hpp"
 #include "node/storage/restorer.hpp"
 
@@ -28,7 +28,7 @@ struct MachineAtStart {
   bool joins = false;
 };
 
-// Sets Pledges::distrusts_machine if a snapshot must replace the machine's state. Error: `wrong_cluster`. The machine may throw.
+// Sets RecoveryState::distrusts_machine if a snapshot must replace the machine's state. Error: `wrong_cluster`. The machine may throw.
 [[nodiscard]] Result<void> judge_machine_history(const MachineAtStart& found, Notes& notes);
 // For Restorer::lose_state, if the node has no such snapshot.
 [[nodiscard]] Error distrusted_machine_error();
@@ -36,7 +36,7 @@ struct MachineAtStart {
 struct MachineHistoryNeeds {
   Runtime& node;
   StateMachine& machine;
-  Notebook& notebook;
+  MetadataStore& metadata;
   MachineState& state;
   const Restorer& restorer;
 };

@@ -15,7 +15,7 @@ MachineState::MachineState(const MachineStateNeeds& needs, Index applied, WallTi
 
 void MachineState::start() {
   if (!differs()) return;
-  node.record(StatesDiffer{notebook.notes().differs_at, options.raft.id, true});
+  node.record(StatesDiffer{metadata.notes().differs_at, options.raft.id, true});
   stop_applying();
 }
 
@@ -24,7 +24,7 @@ Error MachineState::why_stopped() const {
   return {ErrorCode::failed,
           fmt::format(
               "this node's state differs from the majority's at entry {}: rebuild it (docs/guide/troubleshooting.md)",
-              notebook.notes().differs_at.value())};
+              metadata.notes().differs_at.value())};
 }
 
 void MachineState::stop_as_failed(Index first, Error error) {
@@ -37,8 +37,8 @@ void MachineState::stop_as_failed(Index first, Error error) {
 // The state stays as it is, as evidence. Like a node whose machine has failed, this one still votes and stores entries.
 void MachineState::stop_as_different(Index index) {
   if (differs()) return;
-  notebook.edit().differs_at = index;
-  notebook.write();
+  metadata.edit().differs_at = index;
+  metadata.write();
   stop_applying();
 }
 

@@ -5,7 +5,7 @@
 #include <functional>
 #include <optional>
 
-#include "node/identity/notebook.hpp"
+#include "node/identity/metadata_store.hpp"
 #include "node/state/applier.hpp"
 #include "node/state/digester.hpp"
 #include "node/state/runtime.hpp"
@@ -14,7 +14,7 @@ namespace keel {
 
 struct MachineStateNeeds {
   Runtime& node;
-  Notebook& notebook;
+  MetadataStore& metadata;
   Applier& applier;
   MachineDigester& digester;
   Raft& raft = node.raft();
@@ -34,7 +34,7 @@ class MachineState : private MachineStateNeeds {
 
   // It has failed, or differs: nothing is applied any more.
   [[nodiscard]] bool is_broken() const { return is_broken_; }
-  [[nodiscard]] bool differs() const { return notebook.notes().differs_at != Index(); }
+  [[nodiscard]] bool differs() const { return metadata.notes().differs_at != Index(); }
   [[nodiscard]] const std::optional<Error>& failure() const { return failure_; }
   // Requires `is_broken`.
   [[nodiscard]] Error why_stopped() const;

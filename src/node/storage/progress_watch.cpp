@@ -23,7 +23,7 @@ void ProgressWatch::run() {
   const Instant now = node.now();
   if (probe_at_ && now >= *probe_at_) probe();
   if (!node.runs()) return;  // the machine may stop the node from inside any call
-  if (digester.is_busy() || shelf.is_saving() || stalled_for_ >= interval()) query_may_follow();
+  if (digester.is_busy() || snapshot_set.is_saving() || stalled_for_ >= interval()) query_may_follow();
   const bool was_hung = is_hung();
   measure(now);
   if (was_hung || !is_hung()) return;

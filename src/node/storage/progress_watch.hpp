@@ -8,7 +8,7 @@
 #include "node/state/runtime.hpp"
 #include "node/storage/machine_state.hpp"
 #include "node/storage/restorer.hpp"
-#include "node/storage/snapshot_shelf.hpp"
+#include "node/storage/snapshot_set.hpp"
 
 namespace keel {
 
@@ -18,7 +18,7 @@ struct ProgressWatchNeeds {
   const Applier& applier;
   const MachineDigester& digester;
   const MachineState& state;
-  const SnapshotShelf& shelf;
+  const SnapshotSet& snapshot_set;
   const Restorer& restorer;
 };
 

@@ -26,7 +26,7 @@ void ignore_covered(Recovered& log, const std::vector<SnapshotInfo>& snapshots) 
 // members, and so has a log without its end: then it counts only if the node has never met another.
 bool was_alone(const FoundLog& found, const Notes& notes, NodeId self) {
   const bool may_be_cut_back = found.new_base || found.recovered.doubt;
-  if (may_be_cut_back && !notes.peers.empty()) return notes.pledges.is_alone;
+  if (may_be_cut_back && !notes.peers.empty()) return notes.recovery_state.is_alone;
   const auto members = found.new_base ? Configurations(*found.new_base) : Configurations::recover(found.recovered);
   return members && members->has_any() && is_sole_voter(members->cluster(), self);
 }
@@ -87,11 +87,11 @@ Result<void> give_up_damaged(FoundLog& found, const std::vector<SnapshotInfo>& s
   return {};
 }
 
-Result<void> recall_pledges(FoundLog& found, const Notes& notes, NodeId self, Index applied) {
+Result<void> apply_recovery_state(FoundLog& found, const Notes& notes, NodeId self, Index applied) {
   Recovered& log = found.recovered;
-  log.doubt = doubt_of(log, notes.pledges.doubt);
+  log.doubt = doubt_of(log, notes.recovery_state.doubt);
   log.acknowledged = std::max(is_end_of_term(log.acknowledged) ? LogPosition{} : log.acknowledged, notes.acknowledged);
-  log.longest_promise = notes.pledges.longest_promise;
+  log.longest_promise = notes.recovery_state.longest_promise;
   if (found.new_base && !log.longest_promise) log.longest_promise = found.new_base->configuration->settings.lease;
   if (was_alone(found, notes, self)) {
     if (found.damage) return std::unexpected(lost_for_good(*found.damage));

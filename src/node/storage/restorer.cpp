@@ -21,8 +21,8 @@ void Restorer::install(const SnapshotInfo& info) {
 
 bool Restorer::install_instead_of(Index entry) {
   const auto snapshot = std::ranges::find_if(
-      shelf.stored(), [this](const SnapshotInfo& each) { return each.base.position.index == reserve_; });
-  if (entry > reserve_ || snapshot == shelf.stored().end()) return false;
+      snapshot_set.stored(), [this](const SnapshotInfo& each) { return each.base.position.index == reserve_; });
+  if (entry > reserve_ || snapshot == snapshot_set.stored().end()) return false;
   install(*snapshot);
   node.wake();
   return true;
@@ -31,7 +31,7 @@ bool Restorer::install_instead_of(Index entry) {
 // With a log that lacks its beginning, every start knows that the machine needs a snapshot.
 bool Restorer::must_record_reload() const {
   return stack.may_be_on_disk && !stack.has_database && raft.log().base().index <= Index(1) &&
-         raft.configurations().current()->format_level >= format_with_histories && !notebook.notes().stack.is_reloading;
+         raft.configurations().current()->format_level >= format_with_histories && !metadata.notes().stack.is_reloading;
 }
 
 // Once the new log is durable, it does not continue from older snapshots; until then, a crash would have brought the old log back,
@@ -39,16 +39,16 @@ bool Restorer::must_record_reload() const {
 void Restorer::written(WriteId write) {
   if (!reset_ || *reset_ > write) return;
   reset_.reset();
-  while (!shelf.stored().empty() && shelf.stored().front().base.position.index < raft.log().base().index)
-    shelf.drop(shelf.stored().front().base.position.index);
+  while (!snapshot_set.stored().empty() && snapshot_set.stored().front().base.position.index < raft.log().base().index)
+    snapshot_set.drop(snapshot_set.stored().front().base.position.index);
 }
 
 // Runs at the end of a turn, when all reads that the old state could answer have been answered.
 void Restorer::restore_if_due() {
   if (!installing_ || reset_ || is_recording_ || restoring_ || applier.is_applying() || state.is_broken()) return;
   if (must_record_reload()) {
-    notebook.edit().stack.is_reloading = is_recording_ = true;
-    return notebook.write([this] { is_recording_ = false; });
+    metadata.edit().stack.is_reloading = is_recording_ = true;
+    return metadata.write([this] { is_recording_ = false; });
   }
   const auto attempt = std::make_shared<Attempt>(Attempt{*installing_});
   restoring_ = attempt;
@@ -101,7 +101,7 @@ void Restorer::end_restore(const std::shared_ptr<Attempt>& attempt, const Result
 
 void Restorer::succeeded(const SnapshotInfo& info) {
   state.restored(info.base);
-  if (std::exchange(notebook.edit().stack.is_reloading, false)) notebook.write();
+  if (std::exchange(metadata.edit().stack.is_reloading, false)) metadata.write();
   node.record(SnapshotRestored{info.base.position.index, info.bytes});
 }
 
@@ -111,21 +111,21 @@ void Restorer::restore_failed(const Attempt& attempt, const Error& why) {
   const Index index = attempt.info.base.position.index;
   node.record(SnapshotFailed{why});
   if (attempt.is_damaged) {
-    shelf.drop(index);
+    snapshot_set.drop(index);
   } else {
-    shelf.mark_unloadable(index);
+    snapshot_set.mark_unloadable(index);
   }
-  for (auto each = shelf.stored().rbegin(); each != shelf.stored().rend(); ++each) {
+  for (auto each = snapshot_set.stored().rbegin(); each != snapshot_set.stored().rend(); ++each) {
     if (each->base.position.index < index && each->base.position.index >= raft.log().base().index)
       return install(*each);
   }
-  if (shelf.unloadable().empty() && !is_alone(raft)) return lose_state(why);
-  const std::string advice = shelf.unloadable().empty()
+  if (snapshot_set.unloadable().empty() && !is_alone(raft)) return lose_state(why);
+  const std::string advice = snapshot_set.unloadable().empty()
                                  ? std::string()
                                  : fmt::format(
                                        "; the snapshot at entry {} is not known to be damaged, and was kept: start a "
                                        "release that can load it, or check the disk",
-                                       shelf.unloadable().rbegin()->value());
+                                       snapshot_set.unloadable().rbegin()->value());
   state.stop_as_failed(index,
                        {why.code, "cannot restore the state machine from its snapshot: " + why.message + advice});
 }

@@ -10,7 +10,7 @@
 #include "node/storage/log_repair.hpp"
 #include "node/storage/machine_state.hpp"
 #include "node/storage/snapshot_digests.hpp"
-#include "node/storage/snapshot_shelf.hpp"
+#include "node/storage/snapshot_set.hpp"
 #include "runtime/machine/stack.hpp"
 
 namespace keel {
@@ -22,10 +22,10 @@ struct RestorerNeeds {
   Applier& applier;
   MachineDigester& digester;
   MachineState& state;
-  SnapshotShelf& shelf;
+  SnapshotSet& snapshot_set;
   const SnapshotDigests& digests;
   LogRepair& repair;
-  Notebook& notebook;
+  MetadataStore& metadata;
   const MachineStack& stack;
   const Raft& raft = node.raft();
 };

@@ -7,7 +7,7 @@
 namespace keel {
 
 void SnapshotDigests::note_own(Index index) {
-  if (notebook.notes().has_level_two) note(quick_digest_of(machine, index));
+  if (metadata.notes().has_level_two) note(quick_digest_of(machine, index));
 }
 
 // Called when a snapshot of `sender` is stored.
@@ -18,23 +18,24 @@ void SnapshotDigests::note_received(NodeId sender, Index index) {
 
 // The digests of the stored snapshots are kept in the notes, because every log store keeps those.
 void SnapshotDigests::note(const DigestAt& digest) {
-  auto& stored = notebook.edit().snapshot_digests;
-  if (!notebook.notes().has_level_two || digest.method == MachineReport::no_digest) return;
+  auto& stored = metadata.edit().snapshot_digests;
+  if (!metadata.notes().has_level_two || digest.method == MachineReport::no_digest) return;
   if (std::ranges::count(stored, digest) > 0) return;
-  std::erase_if(stored, [&](const DigestAt& each) { return each.index == digest.index || !shelf.has(each.index); });
+  std::erase_if(stored,
+                [&](const DigestAt& each) { return each.index == digest.index || !snapshot_set.has(each.index); });
   if (stored.size() == Notes::max_snapshot_digests) stored.erase(stored.begin());
   stored.push_back(digest);
-  notebook.write();
+  metadata.write();
 }
 
 DigestAt SnapshotDigests::newest() const {
-  const auto& stored = notebook.notes().snapshot_digests;
-  const auto found = std::ranges::find(stored, shelf.newest(), &DigestAt::index);
+  const auto& stored = metadata.notes().snapshot_digests;
+  const auto found = std::ranges::find(stored, snapshot_set.newest(), &DigestAt::index);
   return found == stored.end() ? DigestAt{} : *found;
 }
 
 Result<void> SnapshotDigests::check_restored(Index index) const {
-  const auto& stored = notebook.notes().snapshot_digests;
+  const auto& stored = metadata.notes().snapshot_digests;
   const auto saved = std::ranges::find(stored, index, &DigestAt::index);
   if (saved == stored.end()) return {};
   const DigestAt loaded = quick_digest_of(machine, index);

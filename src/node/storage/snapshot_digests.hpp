@@ -1,18 +1,18 @@
 #pragma once
 
-#include "node/identity/notebook.hpp"
+#include "node/identity/metadata_store.hpp"
 #include "node/state/machine_reports.hpp"
 #include "node/state/runtime.hpp"
-#include "node/storage/snapshot_shelf.hpp"
+#include "node/storage/snapshot_set.hpp"
 
 namespace keel {
 
 struct SnapshotDigestsNeeds {
   Runtime& node;
   const StateMachine& machine;
-  Notebook& notebook;
+  MetadataStore& metadata;
   const MachineReports& reports;
-  const SnapshotShelf& shelf;
+  const SnapshotSet& snapshot_set;
 };
 
 // Remembers the digest that the state had when a snapshot was saved, and compares it with the state that is loaded.

@@ -25,7 +25,7 @@ class Lane : public std::enable_shared_from_this<Lane> {
   // The same, and later calls wait for `end`.
   void begin(Task task) { add({std::move(task), true}); }
   // Before any further call, also between `begin` and `end`.
-  void go_on(Task task) { add_urgent({std::move(task), false}); }
+  void resume(Task task) { add_urgent({std::move(task), false}); }
   // The same, and later calls may follow.
   void end(Task task) { add_urgent({std::move(task), true}); }
 

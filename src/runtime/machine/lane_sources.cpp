@@ -41,7 +41,7 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
     const auto asked = catching([&] {
       (*taken->source)
           ->read(max_bytes_ - bytes_.size(), [self = shared_from_this(), number = reads_](Result<Piece> piece) {
-            self->lane_->go_on([self, number, piece = std::move(piece)]() mutable {
+            self->lane_->resume([self, number, piece = std::move(piece)]() mutable {
               if (number == self->reads_) self->take(std::move(piece));
             });
           });
@@ -119,7 +119,7 @@ class NodesSource final : public SnapshotSource {
       if (source == nullptr) return;
       source->read(max_bytes, [lane, on_worker = std::move(on_worker)](Result<Piece> piece) mutable {
         if (!on_worker) return;
-        lane->go_on(
+        lane->resume(
             [done = std::exchange(on_worker, nullptr), piece = std::move(piece)]() mutable { done(std::move(piece)); });
       });
     });

@@ -128,12 +128,12 @@ void SessionMachine::apply(std::span<Command> commands, Index up_to, Completion<
   replies_.assign(commands.size(), {});
   next_ = 0;
   passed_ = Index(0);
-  go_on();
+  resume();
 }
 
 // Many machines answer before `apply` returns. Then the next commands follow here and not in the completion, which would
 // need more stack for each part of the batch.
-void SessionMachine::go_on() {
+void SessionMachine::resume() {
   do {
     collect();
     // A durable machine must also store what the table has answered by itself.
@@ -194,7 +194,7 @@ void SessionMachine::take(Result<Replies> replies) {
   for (std::size_t i = 0; i < places_.size(); ++i)
     replies_[places_[i]] = std::move((*replies)[i]);
   was_answered_ = is_asking_;
-  if (!is_asking_) go_on();
+  if (!is_asking_) resume();
 }
 
 Result<std::unique_ptr<SnapshotSource>> SessionMachine::snapshot() {

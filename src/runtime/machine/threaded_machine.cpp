@@ -309,7 +309,7 @@ class ThreadedMachine::Impl {
   void abort_from_task(Error why) {
     const std::scoped_lock lock(lane_mutex_);
     if (lane_ == nullptr) return;
-    lane_->go_on([this, why = std::move(why)] {
+    lane_->resume([this, why = std::move(why)] {
       if (!work_.abort) work_.failure = why;
       abort(why);
     });
@@ -342,7 +342,7 @@ class ThreadedMachine::Impl {
   void ask_for_digest(const std::shared_ptr<Lane>& lane, Completion<StateDigest> done) {
     const bool was_digesting = std::exchange(work_.is_digesting, true);
     const auto end = first_result<StateDigest>(
-        lane, &Lane::go_on, [this, lane, was_digesting, done = std::move(done)](Result<StateDigest> digest) mutable {
+        lane, &Lane::resume, [this, lane, was_digesting, done = std::move(done)](Result<StateDigest> digest) mutable {
           if (!was_digesting) work_.is_digesting = false;
           lane->answer([this, digest = std::move(digest), done = std::move(done)]() mutable {
             known_.has_digest = digest || digest.error().code != ErrorCode::unsupported;

@@ -60,7 +60,7 @@ class CallQueue::Call : public Retry {
     return why;
   }
   void answer_command(Completion<Applied>& done, Result<Applied> result) {
-    queue_.intake_->answered();
+    queue_.batcher_->answered();
     answer(done, std::move(result));
   }
   // Completes the call exactly once. A call that is destroyed without a result never reached the node.
@@ -312,7 +312,7 @@ Instant CallQueue::deadline_after(Duration timeout) const {
 
 void CallQueue::submit(std::string command, Duration timeout, Completion<Applied> done) {
   if (!admit(command.size(), done)) return;
-  intake_->add_commands(
+  batcher_->add_commands(
       starter(std::make_unique<CommandCall>(*this, std::move(command), deadline_after(timeout), std::move(done))));
 }
 
@@ -335,7 +335,7 @@ void CallQueue::submit_all(std::vector<std::string> commands, Duration timeout, 
     calls[i] = std::make_unique<CommandCall>(*this, std::move(commands[i]), deadline,
                                              [all, i](Result<Applied> result) { all->results[i] = std::move(result); });
   }
-  intake_->add_commands(
+  batcher_->add_commands(
       [this, all = std::move(all), calls = std::move(calls)]() mutable {
         for (std::unique_ptr<Retry>& call : calls)
           start(std::move(call));
@@ -346,8 +346,8 @@ void CallQueue::submit_all(std::vector<std::string> commands, Duration timeout, 
 void CallQueue::submit(std::shared_ptr<Session> session, std::string command, Duration timeout,
                        Completion<Applied> done) {
   if (!admit(command.size(), done)) return;
-  intake_->add_commands(starter(std::make_unique<SessionCall>(*this, std::move(session), std::move(command),
-                                                              deadline_after(timeout), std::move(done))));
+  batcher_->add_commands(starter(std::make_unique<SessionCall>(*this, std::move(session), std::move(command),
+                                                               deadline_after(timeout), std::move(done))));
 }
 
 void CallQueue::open_session(Duration timeout, Completion<std::shared_ptr<Session>> done) {
@@ -410,7 +410,7 @@ void CallQueue::start(std::unique_ptr<Retry> call) {
 void CallQueue::stop() {
   closed_ = true;
   is_stopped_ = true;
-  intake_->close();
+  batcher_->close();
   retries_.end();
   admission_.end();
 }

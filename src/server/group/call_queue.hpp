@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "keel/replica/options.hpp"
-#include "runtime/port/intake.hpp"
+#include "runtime/port/call_batcher.hpp"
 #include "server/group/admission.hpp"
 #include "server/group/retries.hpp"
 
@@ -46,7 +46,7 @@ class CallQueue {
   void verify(Duration timeout, Completion<StateCheck> done);
   void status(Completion<NodeStatus> done);
   // Runs `task` on the executor, after the calls before it have begun.
-  void post(Task task) { intake_->add_urgent(std::move(task)); }
+  void post(Task task) { batcher_->add_urgent(std::move(task)); }
 
   // On the executor. Refuses further calls.
   void close() { closed_ = true; }
@@ -77,7 +77,7 @@ class CallQueue {
   bool is_stopped_ = false;
   Admission admission_;
   Retries retries_{executor_};
-  const std::shared_ptr<Intake> intake_ = std::make_shared<Intake>(executor_);
+  const std::shared_ptr<CallBatcher> batcher_ = std::make_shared<CallBatcher>(executor_);
 };
 
 }  // namespace keel

@@ -19,7 +19,7 @@ struct BackupInMemory {
 
 // Applies a copy of a replica's log to a machine of its own, and takes a snapshot of that. The copy's node is the only voter, so all its
 // entries are committed. Nothing of this reaches the replica, the disk or another host. Lives on the group's loop.
-class CopyReplay final : private SplitMachine::Nursery {
+class CopyReplay final : private SplitMachine::SplitListener {
  public:
   CopyReplay(Executor& executor, LogCopy copy);
   ~CopyReplay() override { stop(); }

@@ -33,7 +33,7 @@ void GroupLoop::add(std::shared_ptr<HostedGroup> group) {
 void GroupLoop::remove(GroupId id) {
   const auto removed = groups_.extract(id);
   if (!removed) return;
-  sleepers_.remove(id);
+  quiescence_.remove(id);
   removed.mapped()->stop({ErrorCode::not_found, fmt::format("group {} was removed from this host", id.value())});
   balancer_.set_leading(id, false);
   reclaimer_.remove(id);
@@ -43,8 +43,8 @@ void GroupLoop::remove(GroupId id) {
 }
 
 void GroupLoop::start_waiting(std::size_t most) {
-  starts_between_ticks_ = most >= Sleepers::max_settling / 2;
-  for (; most > 0 && !unstarted_.empty() && sleepers_.has_room(); --most) {
+  starts_between_ticks_ = most >= Quiescence::max_settling / 2;
+  for (; most > 0 && !unstarted_.empty() && quiescence_.has_room(); --most) {
     const GroupId id = unstarted_.front();
     unstarted_.pop_front();
     (void)find_started(id);
@@ -78,7 +78,7 @@ void GroupLoop::tick(Tick tick) {
     warn(fmt::format("{} more problems of groups are not shown", lines - max_lines_per_tick));
   links_.set_peers(std::move(tick.peers));
   peer_space_.begin_tick();
-  for (const GroupId id : sleepers_.awake()) {
+  for (const GroupId id : quiescence_.awake()) {
     HostedGroup& group = *groups_.at(id);
     group.raise_format(format_.level());
     backlog_.look(group);
@@ -87,21 +87,21 @@ void GroupLoop::tick(Tick tick) {
     if (peer_space_.is_blocked(id, *group.raft(), shared_.executor.now())) group.node()->step_down();
   }
   backlog_.end_tick(shared_.executor.now());
-  const bool is_nearly_full = space() != Sleepers::Space::to_lead || links_.has_full_peer();
+  const bool is_nearly_full = space() != Quiescence::Space::to_lead || links_.has_full_peer();
   reclaimer_.tick(is_nearly_full ? 1u << 10 : std::max<std::uint64_t>(share_of_log() / 8, 16u << 10), is_nearly_full);
-  sleepers_.set_space(space());
-  sleepers_.tick();
+  quiescence_.set_space(space());
+  quiescence_.tick();
   if (tick.balances || tick.is_draining) balancer_.tick(tick.leads_on_other_loops, tick.is_draining);
   trim_caches();
 }
 
 // The limits are those of a node: see LogSpace.
-Sleepers::Space GroupLoop::space() const {
+Quiescence::Space GroupLoop::space() const {
   const std::uint64_t free_bytes = shared_.gauge.free_bytes();
   const std::uint64_t reserve = shared::SpaceBudget::min_free_bytes(options_.segment_bytes);
-  if (free_bytes < reserve - (reserve / 4)) return Sleepers::Space::none;
+  if (free_bytes < reserve - (reserve / 4)) return Quiescence::Space::none;
   const std::uint64_t to_lead = reserve + std::max<std::uint64_t>(reserve, RaftOptions{.seed = 0}.max_entry_bytes);
-  return free_bytes < to_lead ? Sleepers::Space::to_follow : Sleepers::Space::to_lead;
+  return free_bytes < to_lead ? Quiescence::Space::to_follow : Quiescence::Space::to_lead;
 }
 
 // Sleeping groups have no cache. Those below an equal share keep theirs.
@@ -109,7 +109,7 @@ void GroupLoop::trim_caches() {
   const std::size_t budget = Budget(options_.memory_bytes).caches / options_.threads;
   std::vector<Node*> nodes;
   std::size_t bytes = 0;
-  for (const GroupId id : sleepers_.awake()) {
+  for (const GroupId id : quiescence_.awake()) {
     const HostedGroup& group = *groups_.at(id);
     if (group.raft() == nullptr) continue;
     nodes.push_back(group.node());
@@ -128,8 +128,8 @@ void GroupLoop::publish() {
 }
 
 GroupLoop::Totals GroupLoop::totals() const {
-  const bool is_busy = unstarted_.size() > Sleepers::max_settling || backlog_.is_busy(shared_.executor.now());
-  return {sleepers_.awake().size(), balancer_.is_drained(), is_busy || space() != Sleepers::Space::to_lead};
+  const bool is_busy = unstarted_.size() > Quiescence::max_settling || backlog_.is_busy(shared_.executor.now());
+  return {quiescence_.awake().size(), balancer_.is_drained(), is_busy || space() != Quiescence::Space::to_lead};
 }
 
 void GroupLoop::on_group_message(PeerMessage&& message) {
@@ -137,10 +137,10 @@ void GroupLoop::on_group_message(PeerMessage&& message) {
   if (group == nullptr || group->node() == nullptr) return;
   const auto* offer = std::get_if<SnapshotOffer>(&message.body);
   if (offer != nullptr && !has_room_for(*offer, message.group)) return;
-  sleepers_.before_message(*group, message);
+  quiescence_.before_message(*group, message);
   group->node()->receive(std::move(message));
-  sleepers_.after_message(*group);
-  if (!unstarted_.empty() && sleepers_.has_room() && std::exchange(starts_between_ticks_, false))
+  quiescence_.after_message(*group);
+  if (!unstarted_.empty() && quiescence_.has_room() && std::exchange(starts_between_ticks_, false))
     bridge_.to_host.send([&owner = owner_] { owner.on_room_for_starts(); });
 }
 
@@ -163,12 +163,12 @@ bool GroupLoop::keeps_place(GroupId id, Transfer& transfer) const {
 
 void GroupLoop::on_host_gone(NodeId host) {
   links_.set_up(host, false);
-  sleepers_.on_host_gone(host);
+  quiescence_.on_host_gone(host);
 }
 
 void GroupLoop::on_host_back(NodeId host) {
   links_.set_up(host, true);
-  sleepers_.on_host_back(host);
+  quiescence_.on_host_back(host);
 }
 
 // Returns a completion for the host's executor. `done` stays here, and ends with the parent.
@@ -251,7 +251,7 @@ void GroupLoop::stop() {
 void GroupLoop::release() {
   deliveries_.clear();
   for (const auto& [id, group] : groups_) {
-    sleepers_.remove(id);
+    quiescence_.remove(id);
     group->release();
   }
   groups_.clear();

@@ -8,7 +8,7 @@
 #include "server/multi/balancer.hpp"
 #include "server/multi/copy_replay.hpp"
 #include "server/multi/hosts_format.hpp"
-#include "server/multi/sleepers.hpp"
+#include "server/multi/quiescence.hpp"
 #include "server/multi/space_reclaimer.hpp"
 
 namespace keel::multi {
@@ -91,13 +91,13 @@ class GroupLoop final : private HostedGroup::Listener {
 
   // As in HostLinks::Listener.
   void on_group_message(PeerMessage&& message);
-  void on_notes(NodeId host, const Beat& beat) { sleepers_.on_notes(host, beat); }
-  void on_lost_messages(NodeId host) { sleepers_.on_lost_messages(host); }
+  void on_notes(NodeId host, const Beat& beat) { quiescence_.on_notes(host, beat); }
+  void on_lost_messages(NodeId host) { quiescence_.on_lost_messages(host); }
   void on_dropped_queue(NodeId host, GroupId group) { links_.report_unreachable(group, host); }
   void on_capacity(NodeId host, Capacity capacity) { links_.set_capacity(host, capacity); }
   void on_host_gone(NodeId host);
   void on_host_back(NodeId host);
-  void on_lapse(NodeId host) { sleepers_.on_lapse(host); }
+  void on_lapse(NodeId host) { quiescence_.on_lapse(host); }
 
  private:
   struct Delivery {
@@ -114,14 +114,14 @@ class GroupLoop final : private HostedGroup::Listener {
   [[nodiscard]] bool keeps_place(GroupId id, Transfer& transfer) const;
   [[nodiscard]] Completion<SplitOutcome> hold(GroupId parent, Completion<SplitOutcome> done);
   void trim_caches();
-  [[nodiscard]] Sleepers::Space space() const;
+  [[nodiscard]] Quiescence::Space space() const;
   void warn(const std::string& line) const { log_.write(LogSubject::replication, LogLevel::warn, line); }
 
   void ask_to_split(GroupId parent, const Origin& child, Completion<SplitOutcome> done) override;
   [[nodiscard]] bool counts_refusals() const override { return may_abandon_splits(format_); }
   void deliver(GroupId parent, const Origin& child, const Birth& birth, Result<std::unique_ptr<SnapshotSource>> state,
                Completion<SplitOutcome> done) override;
-  void on_started(HostedGroup& group) override { sleepers_.add(group.id()); }
+  void on_started(HostedGroup& group) override { quiescence_.add(group.id()); }
   void on_state_changed(HostedGroup& group) override { unpublished_.insert(group.id()); }
   void on_event(HostedGroup& group, const NodeEvent& event) override;
   [[nodiscard]] bool is_paused(GroupId group) const override { return deliveries_.contains(group); }
@@ -138,7 +138,7 @@ class GroupLoop final : private HostedGroup::Listener {
   PeerSpace peer_space_{links_, options_.threads, shared::SpaceBudget::min_free_bytes(options_.segment_bytes)};
   const HostedGroup::Shared shared_;
   HostedGroups groups_;
-  Sleepers sleepers_{groups_, links_};
+  Quiescence quiescence_{groups_, links_};
   Balancer balancer_{groups_, links_};
   SpaceReclaimer reclaimer_{groups_, shared_.executor};
   BacklogWatch backlog_{options_};

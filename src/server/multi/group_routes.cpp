@@ -47,7 +47,7 @@ Result<std::string> GroupRoutes::list(const AdminRequest& request) const {
   }
   const bool wants_worst = *filter + 1 == filter_names.size();
   const std::size_t limit = request.parameter("limit").empty() ? usual_page : request.number("limit");
-  const Roll::Troubles troubles = host_->roll.troubles(wants_worst ? limit : 0);
+  const GroupStatusView::Troubles troubles = host_->status_view.troubles(wants_worst ? limit : 0);
   const GroupList list =
       host_->list(wants_worst ? GroupQuery{.limit = 0}
                               : GroupQuery{static_cast<GroupFilter>(*filter), limit, request.number("after")});
@@ -68,7 +68,7 @@ Result<std::string> GroupRoutes::list(const AdminRequest& request) const {
 void GroupRoutes::add_metrics(MetricsText& out) const {
   if (host_ == nullptr) return;
   const GroupList list = host_->list({.limit = 0});
-  const Roll::Troubles troubles = host_->roll.troubles(0);
+  const GroupStatusView::Troubles troubles = host_->status_view.troubles(0);
   const LogStats log = host_->log.stats();
   const auto number = [](std::uint64_t value) { return static_cast<double>(value); };
   out.gauge("keel_groups", "Groups in the cluster.", number(list.in_cluster));
@@ -92,7 +92,7 @@ void GroupRoutes::add_metrics(MetricsText& out) const {
 std::uint64_t GroupRoutes::count() const { return host_ == nullptr ? 0 : host_->catalogue.state().groups.size(); }
 
 void GroupRoutes::limit(Redundancy& redundancy) const {
-  host_ == nullptr ? void(redundancy = {}) : host_->roll.limit(redundancy);
+  host_ == nullptr ? void(redundancy = {}) : host_->status_view.limit(redundancy);
 }
 
 std::string GroupRoutes::why_not_ready() const {

@@ -1,12 +1,12 @@
 #pragma once
 
 #include "server/multi/host_parts.hpp"
-#include "server/ports/group_desk.hpp"
+#include "server/ports/group_admin.hpp"
 
 namespace keel::multi {
 
 // A host's groups on its admin port: docs/reference/admin.md.
-class GroupRoutes final : public GroupDesk {
+class GroupRoutes final : public GroupAdmin {
  public:
   // Null while the host does not run.
   void serve(HostParts* host) { host_ = host; }

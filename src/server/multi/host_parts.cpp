@@ -5,9 +5,9 @@ namespace keel::multi {
 GroupList HostParts::list(const GroupQuery& query) const {
   const LogStats stats = log.stats();
   const GroupLoop::Totals totals = loops.totals();
-  return {.groups = roll.page(query),
+  return {.groups = status_view.page(query),
           .in_cluster = catalogue.state().groups.size(),
-          .here = steward.replicas(),
+          .here = reconciler.replicas(),
           .led_here = loops.leads(),
           .awake = totals.awake,
           .log_bytes = stats.bytes,

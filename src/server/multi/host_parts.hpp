@@ -1,11 +1,11 @@
 #pragma once
 
 #include "server/group/group_core.hpp"
+#include "server/multi/change_driver.hpp"
 #include "server/multi/disk_watch.hpp"
-#include "server/multi/driver.hpp"
+#include "server/multi/group_status_view.hpp"
 #include "server/multi/imports.hpp"
 #include "server/multi/log_backups.hpp"
-#include "server/multi/roll.hpp"
 
 namespace keel::multi {
 
@@ -37,15 +37,15 @@ struct HostParts {
   Random random{platform.random_number()};
   DiskWatch disk_watch{log, options.heartbeat_interval};
   Loops loops{common, executor, executors, random.next()};
-  Steward steward{{NodeId(options.id), common.cluster, log, catalogue, catalogue_calls, loops, random, options,
-                   common.format, moved_on}};
-  Driver driver{{executor, options, catalogue, catalogue_calls, steward, links, loops, catalogue_replica.node().raft(),
-                 common.format}};
+  ReplicaReconciler reconciler{{NodeId(options.id), common.cluster, log, catalogue, catalogue_calls, loops, random,
+                                options, common.format, moved_on}};
+  ChangeDriver driver{{executor, options, catalogue, catalogue_calls, reconciler, links, loops,
+                       catalogue_replica.node().raft(), common.format}};
   Management management{
-      {executor, options, catalogue, catalogue_calls, catalogue_replica.node().raft(), steward, links, loops}};
-  Imports imports{executor, platform.worker_kind(), options, catalogue_replica.node().raft(), management, steward};
-  LogBackups log_backups{options, log, steward, loops};
-  Roll roll{catalogue, steward, links, loops};
+      {executor, options, catalogue, catalogue_calls, catalogue_replica.node().raft(), reconciler, links, loops}};
+  Imports imports{executor, platform.worker_kind(), options, catalogue_replica.node().raft(), management, reconciler};
+  LogBackups log_backups{options, log, reconciler, loops};
+  GroupStatusView status_view{catalogue, reconciler, links, loops};
 };
 
 }  // namespace keel::multi

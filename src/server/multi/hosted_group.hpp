@@ -31,7 +31,7 @@ class HostedGroup final : private Observer {
       "is paused until its split is saved and a majority of all hosts has recorded it";
 
   // What a replica tells its loop.
-  class Listener : public SplitMachine::Nursery {
+  class Listener : public SplitMachine::SplitListener {
    public:
     virtual void on_started(HostedGroup& group) = 0;
     // The published state may be out of date, until `publish` returns true.

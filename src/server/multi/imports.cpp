@@ -31,7 +31,7 @@ void Imports::add(NewGroup group, std::filesystem::path path, const FencingOptio
 }
 
 void Imports::run() {
-  while (!waiting_.empty() && active_.size() < max_active && steward_.is_enrolled() && !is_stopped_) {
+  while (!waiting_.empty() && active_.size() < max_active && reconciler_.is_enrolled() && !is_stopped_) {
     const auto job = waiting_.begin();
     active_.splice(active_.end(), waiting_, job);
     job->checking = worker_.compute(
@@ -87,11 +87,11 @@ void Imports::save(Jobs::iterator job, const Listing* listing, std::shared_ptr<I
                        {ErrorCode::conflict, "this host has lost its disk since the import began: import again"});
     return end(job);
   }
-  steward_.bear(origin, listing->birth, std::make_unique<Source>(worker_, std::move(state)),
-                [this, job, origin](const Result<void>& saved) {
-                  if (!saved) management_.refuse(origin, saved.error());
-                  end(job);
-                });
+  reconciler_.bear(origin, listing->birth, std::make_unique<Source>(worker_, std::move(state)),
+                   [this, job, origin](const Result<void>& saved) {
+                     if (!saved) management_.refuse(origin, saved.error());
+                     end(job);
+                   });
 }
 
 void Imports::end(Jobs::iterator job) {

@@ -10,18 +10,18 @@
 namespace keel::multi {
 
 // The calls of Host::import_group. A worker checks the file before anything changes. Then the catalogue lists the group as unborn, this
-// host saves its state, and the Driver does the rest. Lives on the host's executor.
+// host saves its state, and the ChangeDriver does the rest. Lives on the host's executor.
 class Imports {
  public:
   static constexpr std::size_t max_active = 8;  // each has a file open
 
   Imports(Executor& executor, net::Worker::Kind kind, const HostOptions& options, const Raft& catalogue,
-          Management& management, Steward& steward)
+          Management& management, ReplicaReconciler& reconciler)
       : executor_(executor),
         options_(options),
         catalogue_(catalogue),
         management_(management),
-        steward_(steward),
+        reconciler_(reconciler),
         worker_(executor, kind) {}
 
   void add(NewGroup group, std::filesystem::path path, const FencingOptions& fencing, Duration timeout,
@@ -51,7 +51,7 @@ class Imports {
   const HostOptions& options_;
   const Raft& catalogue_;
   Management& management_;
-  Steward& steward_;
+  ReplicaReconciler& reconciler_;
   std::atomic<bool> is_stopped_ = false;  // before the worker, which reads it
   net::Worker worker_;
   Jobs waiting_;

@@ -9,7 +9,7 @@
 namespace keel::multi {
 
 Result<void> LogBackups::check(GroupId group) const {
-  if (steward_.find(group) == nullptr) return std::unexpected(Loops::missing_error(group));
+  if (reconciler_.find(group) == nullptr) return std::unexpected(Loops::missing_error(group));
   if (loops_.is_stalled(group)) return std::unexpected(Loops::stall_error());
   if (done_ || (!made_.state.empty() && made_.info.from.group != group))
     return fail(ErrorCode::overloaded, "this host makes one backup of a whole log at a time: try again later");
@@ -27,8 +27,8 @@ void LogBackups::save(GroupId group, Index last, Completion<BackupInfo> done) {
   forget();
   done_ = std::move(done);
   // A replica that came after a split has never had the child's keys to itself.
-  const auto has_child = [this, since = steward_.find(group)->label().since](const Origin& child) {
-    return since > child.created ? steward_.was_made(child) : steward_.has_had_state_of(child);
+  const auto has_child = [this, since = reconciler_.find(group)->label().since](const Origin& child) {
+    return since > child.created ? reconciler_.was_made(child) : reconciler_.has_had_state_of(child);
   };
   copier_ = std::make_unique<LogCopier>(log_, LogCopier::Wish{NodeId(options_.id), group, last, has_child});
   copier_->start([this, group](Result<LogCopy> copy) {

@@ -3,7 +3,7 @@
 #include <memory>
 #include <optional>
 
-#include "server/multi/steward.hpp"
+#include "server/multi/replica_reconciler.hpp"
 
 namespace keel::multi {
 
@@ -14,8 +14,8 @@ class LogBackups {
   // For a reader that has gone.
   static constexpr Duration patience = std::chrono::seconds(30);
 
-  LogBackups(const HostOptions& options, shared::SharedLog& log, const Steward& steward, Loops& loops)
-      : options_(options), log_(log), steward_(steward), loops_(loops) {}
+  LogBackups(const HostOptions& options, shared::SharedLog& log, const ReplicaReconciler& reconciler, Loops& loops)
+      : options_(options), log_(log), reconciler_(reconciler), loops_(loops) {}
 
   // `done` may run at once.
   void save(GroupId group, Index last, Completion<BackupInfo> done);
@@ -33,7 +33,7 @@ class LogBackups {
 
   const HostOptions& options_;
   shared::SharedLog& log_;
-  const Steward& steward_;
+  const ReplicaReconciler& reconciler_;
   Loops& loops_;
   Completion<BackupInfo> done_;  // of the backup that is being made
   std::unique_ptr<LogCopier> copier_;

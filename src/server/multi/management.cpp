@@ -75,7 +75,7 @@ bool Management::awaits_founders(const Call& call) const {
   const bool is_patient = needs_.executor.now() < call.patience_ends;
   const auto doubtful =
       std::ranges::count_if(founders, [&](NodeId host) { return may_have_new_log(host, is_patient); });
-  return !needs_.steward.is_enrolled() || (doubtful > 0 && 2 * doubtful >= std::ssize(founders));
+  return !needs_.reconciler.is_enrolled() || (doubtful > 0 && 2 * doubtful >= std::ssize(founders));
 }
 
 void Management::submit_postponed() {
@@ -148,7 +148,7 @@ Result<void> Management::check(const Request& request) const {
     if (!needs_.catalogue_raft.cluster().is_member(host))
       return fail(ErrorCode::invalid, fmt::format("there is no host {}: let it join the cluster first", host.value()));
   }
-  const Label* const unknown = is_move ? nullptr : needs_.steward.find_unknown(request.group);
+  const Label* const unknown = is_move ? nullptr : needs_.reconciler.find_unknown(request.group);
   if (unknown == nullptr || (request.kind == Request::Kind::create && unknown->birth == Birth())) return {};
   return fail(
       ErrorCode::exists,
@@ -223,7 +223,7 @@ std::optional<Result<void>> Management::result_of(Call& call) const {
     if (outcome) call.finished_at = needs_.catalogue.state().index;
     call.patience_ends = now + 2 * needs_.options.election_timeout;
   }
-  if (call.finished_at != Index() && needs_.steward.followed() >= call.finished_at) {
+  if (call.finished_at != Index() && needs_.reconciler.followed() >= call.finished_at) {
     const auto lags = [&](const auto& peer) {
       return peer.second.is_up && peer.second.last.followed < call.finished_at;
     };

@@ -2,7 +2,7 @@
 
 #include <list>
 
-#include "server/multi/steward.hpp"
+#include "server/multi/replica_reconciler.hpp"
 
 namespace keel::multi {
 
@@ -17,7 +17,7 @@ class Management {
     const Catalogue& catalogue;
     CallQueue& catalogue_calls;
     const Raft& catalogue_raft;
-    const Steward& steward;
+    const ReplicaReconciler& reconciler;
     const HostLinks& links;
     Loops& loops;
   };

@@ -132,7 +132,7 @@ Result<void> MultiHost::start(ClusterId cluster) {
                              core_.group(),
                              *log_,
                              [this] { follow_soon(); }});
-  if (auto opened = parts_->steward.open(); !opened) return opened;
+  if (auto opened = parts_->reconciler.open(); !opened) return opened;
   links_.start(*hub_, NodeId(options_.id), cluster, core_.group().node().status().directory, platform_.random_number());
   service_.serve(parts_.get());
   routes_.serve(parts_.get());
@@ -147,7 +147,7 @@ void MultiHost::tick() {
   log_->look_at_space();
   watch_space();
   report_damage();
-  mark_->tick(parts_->steward.log_id());
+  mark_->tick(parts_->reconciler.log_id());
   parts_->disk_watch.tick();
   const bool is_stalled = parts_->disk_watch.is_stalled();
   if (!std::exchange(was_disk_stalled_, is_stalled) && is_stalled)
@@ -202,30 +202,30 @@ Capacity MultiHost::capacity() const {
 
 void MultiHost::beat() {
   beaten_capacity_ = capacity();
-  beaten_followed_ = parts_->steward.followed();
+  beaten_followed_ = parts_->reconciler.followed();
   links_.beat({.leads = Beat::leads_with(beaten_capacity_, parts_->loops.leads()),
                .followed = beaten_followed_,
                .is_draining = is_draining()},
               log_->gauge().free_bytes());
 }
 
-// Not from inside a callback of a node, which the steward may destroy.
+// Not from inside a callback of a node, which the reconciler may destroy.
 void MultiHost::follow_soon() {
   if (!is_running_ || std::exchange(is_posted_, true)) return;
   executor_.post([this] {
     is_posted_ = false;
     if (is_running_) stop_if_catalogue_differs();
     if (is_running_) format_.follow(core_.group().node().raft());
-    if (is_running_) parts_->steward.run();
+    if (is_running_) parts_->reconciler.run();
     if (is_running_) parts_->driver.run();
-    if (is_running_ && parts_->steward.followed() != beaten_followed_) beat();
+    if (is_running_ && parts_->reconciler.followed() != beaten_followed_) beat();
     if (is_running_) parts_->imports.run();
     if (is_running_) parts_->management.run();
   });
 }
 
 void MultiHost::stop_if_catalogue_differs() {
-  const Result<void> same = parts_->steward.is_log_replaced()
+  const Result<void> same = parts_->reconciler.is_log_replaced()
                                 ? std::unexpected(of_shared_log(from_another_directory(), options_.directory))
                                 : check_sessions(catalogue_.state().sessions, options_);
   if (same) return;
@@ -260,11 +260,11 @@ void MultiHost::tell_loops(void (GroupLoop::*news)(NodeId), NodeId host) {
 }
 
 void MultiHost::before_split(const Origin& child, Completion<SplitOutcome> done) {
-  if (is_running_) parts_->steward.ask_to_split(child, std::move(done));
+  if (is_running_) parts_->reconciler.ask_to_split(child, std::move(done));
 }
 
 void MultiHost::on_split(AppliedSplit split, Completion<SplitOutcome> done) {
-  if (is_running_) parts_->steward.deliver(std::move(split), std::move(done));
+  if (is_running_) parts_->reconciler.deliver(std::move(split), std::move(done));
 }
 
 void MultiHost::on_line(LogSubject subject, LogLevel level, const std::string& line) {
@@ -273,7 +273,7 @@ void MultiHost::on_line(LogSubject subject, LogLevel level, const std::string& l
 
 Result<std::shared_ptr<HostedGroup>> MultiHost::group(GroupId id) const {
   if (!is_running_) return fail(ErrorCode::stopping, "this host is closed, or has failed: see its log");
-  if (auto found = parts_->steward.find(id)) return found;
+  if (auto found = parts_->reconciler.find(id)) return found;
   return fail(ErrorCode::not_found,
               fmt::format("host {} has no replica of group {}: it was not created, was removed, or "
                           "is on other hosts",
@@ -306,7 +306,7 @@ void MultiHost::stop() {
   if (parts_ != nullptr) {
     parts_->imports.stop();
     parts_->log_backups.stop();
-    parts_->steward.stop();
+    parts_->reconciler.stop();
     parts_->management.stop();
     parts_->loops.stop();
   }
@@ -322,7 +322,7 @@ void MultiHost::on_core_stopped() {
 
 void MultiHost::release(Task then) {
   if (parts_ == nullptr) return then ? then() : void();
-  parts_->steward.release();
+  parts_->reconciler.release();
   parts_->loops.release(std::move(then));
 }
 

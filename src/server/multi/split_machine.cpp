@@ -61,7 +61,7 @@ struct SplitMachine::Batch {
 };
 
 Result<std::unique_ptr<SplitMachine>> SplitMachine::make(const HostOptions& options, const GroupInfo& info,
-                                                         Nursery& nursery, const Executor& executor,
+                                                         SplitListener& split_listener, const Executor& executor,
                                                          const EventLog& log) {
   std::unique_ptr<StateMachine> own;
   try {
@@ -77,11 +77,11 @@ Result<std::unique_ptr<SplitMachine>> SplitMachine::make(const HostOptions& opti
   auto stack = std::make_unique<Stack>(std::move(own), executor, log, GroupId(info.id));
   stack->watch.start([&options] { return StallWatch::Timeouts{options.heartbeat_interval, options.election_timeout}; });
   if (options.sessions) stack->sessions.emplace(stack->source, *options.sessions);
-  return std::unique_ptr<SplitMachine>(new SplitMachine(std::move(stack), GroupId(info.id), nursery));
+  return std::unique_ptr<SplitMachine>(new SplitMachine(std::move(stack), GroupId(info.id), split_listener));
 }
 
-SplitMachine::SplitMachine(std::unique_ptr<Stack> stack, GroupId group, Nursery& nursery)
-    : ForwardingMachine(stack->top()), stack_(std::move(stack)), group_(group), nursery_(nursery) {}
+SplitMachine::SplitMachine(std::unique_ptr<Stack> stack, GroupId group, SplitListener& split_listener)
+    : ForwardingMachine(stack->top()), stack_(std::move(stack)), group_(group), split_listener_(split_listener) {}
 
 SplitMachine::~SplitMachine() = default;
 
@@ -103,7 +103,7 @@ void SplitMachine::apply(std::span<Command> commands, Index up_to, Completion<Re
   note_changes(commands);
   if (std::ranges::find(commands, EntryKind::split, &Command::kind) == commands.end())
     return inner().apply(commands, up_to, std::move(done));
-  go_on(std::make_shared<Batch>(Batch{commands, up_to, std::move(done)}));
+  resume(std::make_shared<Batch>(Batch{commands, up_to, std::move(done)}));
 }
 
 void SplitMachine::note_changes(std::span<const Command> commands) {
@@ -123,7 +123,7 @@ void SplitMachine::guarded(const std::shared_ptr<Batch>& batch, Call call) {
   if (!called) end_part(batch, std::unexpected(called.error()));
 }
 
-void SplitMachine::go_on(const std::shared_ptr<Batch>& batch) {
+void SplitMachine::resume(const std::shared_ptr<Batch>& batch) {
   if (batch->left.empty()) return std::exchange(batch->done, nullptr)(std::move(batch->replies));
   const auto end = std::ranges::find(batch->left, EntryKind::split, &Command::kind);
   const std::span<Command> part(batch->left.begin(), end == batch->left.begin() ? end + 1 : end);
@@ -144,7 +144,7 @@ void SplitMachine::end_part(const std::shared_ptr<Batch>& batch, Result<Replies>
     return;
   }
   std::ranges::move(*replies, std::back_inserter(batch->replies));
-  go_on(batch);
+  resume(batch);
 }
 
 void SplitMachine::split(const std::shared_ptr<Batch>& batch, const Command& command) {
@@ -157,10 +157,11 @@ void SplitMachine::split(const std::shared_ptr<Batch>& batch, const Command& com
   const auto call = [this, batch, origin = *child, birth] {
     guarded(batch, [&] { call_split(batch, origin, birth); });
   };
-  nursery_.ask_to_split(group_, *child, [this, batch, call, index = command.index](const Result<SplitOutcome>& known) {
-    if (known == SplitOutcome::refused) return resume_after(batch, index);
-    known == SplitOutcome::open ? stack_->checkpoints.take_checkpoint(call) : call();
-  });
+  split_listener_.ask_to_split(group_, *child,
+                               [this, batch, call, index = command.index](const Result<SplitOutcome>& known) {
+                                 if (known == SplitOutcome::refused) return resume_after(batch, index);
+                                 known == SplitOutcome::open ? stack_->checkpoints.take_checkpoint(call) : call();
+                               });
 }
 
 // A machine that throws has refused too, but may have changed its state. Below format level 3 it fails instead, because one refusal
@@ -182,12 +183,14 @@ void SplitMachine::call_split(const std::shared_ptr<Batch>& batch, const Origin&
     state = with_split_head(Index(), inner().snapshot().value());
   } else {
     attempt.result = std::unexpected(state.error());
-    if (!attempt.is_unchanged && !nursery_.counts_refusals()) return end_part(batch, std::unexpected(state.error()));
+    if (!attempt.is_unchanged && !split_listener_.counts_refusals())
+      return end_part(batch, std::unexpected(state.error()));
   }
-  nursery_.deliver(group_, child, birth, std::move(state), [this, batch, attempt](const Result<SplitOutcome>& outcome) {
-    if (!outcome) return end_part(batch, std::unexpected(outcome.error()));
-    guarded(batch, [&] { end_split(batch, attempt, *outcome); });
-  });
+  split_listener_.deliver(group_, child, birth, std::move(state),
+                          [this, batch, attempt](const Result<SplitOutcome>& outcome) {
+                            if (!outcome) return end_part(batch, std::unexpected(outcome.error()));
+                            guarded(batch, [&] { end_split(batch, attempt, *outcome); });
+                          });
 }
 
 void SplitMachine::end_split(const std::shared_ptr<Batch>& batch, const Attempt& own, SplitOutcome outcome) {

@@ -27,9 +27,9 @@ class SplitMachine final : public ForwardingMachine {
   static constexpr std::size_t head_bytes = sizeof(std::uint64_t);
 
   // What a split needs of the host.
-  class Nursery {
+  class SplitListener {
    public:
-    virtual ~Nursery() = default;
+    virtual ~SplitListener() = default;
     // Whether a refusal is only one vote. That goes by the format level of the hosts: a group's own may be lower.
     [[nodiscard]] virtual bool counts_refusals() const = 0;
     // Before the machine is called: what is known of the split. `done` may run at once.
@@ -41,8 +41,9 @@ class SplitMachine final : public ForwardingMachine {
   };
 
   // Around what HostOptions::make_machine returns. Errors: `failed`, `invalid`, `unsupported`.
-  static Result<std::unique_ptr<SplitMachine>> make(const HostOptions& options, const GroupInfo& info, Nursery& nursery,
-                                                    const Executor& executor, const EventLog& log);
+  static Result<std::unique_ptr<SplitMachine>> make(const HostOptions& options, const GroupInfo& info,
+                                                    SplitListener& split_listener, const Executor& executor,
+                                                    const EventLog& log);
   ~SplitMachine() override;
   SplitMachine(const SplitMachine&) = delete;
   SplitMachine& operator=(const SplitMachine&) = delete;
@@ -80,8 +81,8 @@ class SplitMachine final : public ForwardingMachine {
     Task then;
   };
 
-  SplitMachine(std::unique_ptr<Stack> stack, GroupId group, Nursery& nursery);
-  void go_on(const std::shared_ptr<Batch>& batch);
+  SplitMachine(std::unique_ptr<Stack> stack, GroupId group, SplitListener& split_listener);
+  void resume(const std::shared_ptr<Batch>& batch);
   void note_changes(std::span<const Command> commands);
   template <class Call>
   void guarded(const std::shared_ptr<Batch>& batch, Call call);
@@ -93,7 +94,7 @@ class SplitMachine final : public ForwardingMachine {
 
   const std::unique_ptr<Stack> stack_;
   const GroupId group_;
-  Nursery& nursery_;
+  SplitListener& split_listener_;
   Index last_split_;
   Index changed_at_;
   Index shrunk_at_;

@@ -44,10 +44,10 @@ Configuration with_members_of(const Genesis& genesis, const HistoryRecord& histo
 
 // A survivor that has joined may not have replaced its state machine's old files yet: see machine_history.hpp.
 std::vector<std::byte> with_distrust_of(ByteView survivors_notes, ByteView new_notes) {
-  const Pledges old = decode_notes(survivors_notes).value_or(Notes()).pledges;
+  const RecoveryState old = decode_notes(survivors_notes).value_or(Notes()).recovery_state;
   Notes notes = decode_notes(new_notes).value();
-  notes.pledges.distrusts_machine = old.distrusts_machine;
-  notes.pledges.distrusted_index = old.distrusted_index;
+  notes.recovery_state.distrusts_machine = old.distrusts_machine;
+  notes.recovery_state.distrusted_index = old.distrusted_index;
   return encode(notes);
 }
 
@@ -101,7 +101,7 @@ Result<void> SurvivorData::open(const Progress& progress) {
   info_.committed = std::max({Index(1), start().index, recovered_.base.position.index,
                               all_.empty() ? Index() : all_.back().base.position.index});
   const LogPosition end = is_log_readable_ ? std::max(Log(recovered_).last(), info_.last) : info_.last;
-  const Doubt noted = decode_notes(recovered_.notes).value_or(Notes()).pledges.doubt;
+  const Doubt noted = decode_notes(recovered_.notes).value_or(Notes()).recovery_state.doubt;
   for (const Doubt& doubt : {recovered_.doubt, noted}) {
     if (doubt.end == LogEnd::lost) recovered_.acknowledged = std::max(recovered_.acknowledged, end_of_term(doubt.term));
   }

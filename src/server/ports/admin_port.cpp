@@ -120,7 +120,7 @@ std::string json_of(const ChangeDone& done, bool names_revoked) {
 
 // A request that waits keeps its connection. So commands leave some for changes of access, these for requests that need no
 // leader, and all of them for health checks.
-std::size_t connections_for(const AdminDoor::Need& need, bool changes_access) {
+std::size_t connections_for(const AdminAuth::Need& need, bool changes_access) {
   constexpr std::size_t reserve = 2;
   if (need.role == UserRole::none) return HttpServer::max_connections;
   if (!need.needs_leader) return HttpServer::max_connections - reserve;
@@ -168,22 +168,22 @@ void Admin::handle(const AdminRequest& request, Answer answer) {
   if (route == std::end(routes)) route = nullptr;
   const UserRole elsewhere = request.path() == "*" ? UserRole::none : UserRole::read;
   const bool is_command = route != nullptr && route->query == nullptr;
-  const AdminDoor::Need need{
+  const AdminAuth::Need need{
       .role = route != nullptr ? route->role : elsewhere,
       .is_command = is_command,
       .serves_joining = request.path() == "/join" || request.path() == "/members",
       .needs_leader = is_command && request.method == AdminRequest::Method::post && !is_local_backup(request)};
   if (server_.unanswered() > connections_for(need, is_command && route->edit != nullptr))
     return answer(refuse(503, "too many admin requests are waiting; try again", ErrorCode::overloaded));
-  door_.admit(request, need,
+  auth_.admit(request, need,
               [this, route, &request,
-               answer = std::move(answer)](std::expected<AdminDoor::Admitted, AdminAnswer> admitted) mutable {
+               answer = std::move(answer)](std::expected<AdminAuth::Admitted, AdminAnswer> admitted) mutable {
                 if (!admitted) return answer(std::move(admitted).error());
                 const Caller& caller = admitted->caller;
                 if (caller.kind != Caller::Kind::node || route == nullptr || route->role == UserRole::none ||
                     asks_to_join(request, caller.node))
                   return serve(route, request, *admitted, std::move(answer));
-                answer(door_.deny(request, caller,
+                answer(auth_.deny(request, caller,
                                   {ErrorCode::denied, "a node's certificate allows only joining under its own id"}));
               });
 }
@@ -196,7 +196,7 @@ bool Admin::asks_to_join(const AdminRequest& request, NodeId node) const {
   return changes && is_own_join(*changes, node, node_.raft().configurations().current()->format_level);
 }
 
-void Admin::serve(const Route* route, const AdminRequest& request, const AdminDoor::Admitted& admitted, Answer answer) {
+void Admin::serve(const Route* route, const AdminRequest& request, const AdminAuth::Admitted& admitted, Answer answer) {
   const Caller& caller = admitted.caller;
   using Method = AdminRequest::Method;
   if (request.path() == "*") return answer({.type = {}, .allow = "GET, HEAD, OPTIONS, POST"});
@@ -452,7 +452,7 @@ NodeView Admin::view() {
 Admin::Admin(AdminOptions options, Parts parts, const PortRules& rules)
     : options_(std::move(options)),
       parts_(std::move(parts)),
-      door_(parts_.platform.executor(), parts_.group, parts_.guard, rules, options_.host_names),
+      auth_(parts_.platform.executor(), parts_.group, parts_.guard, rules, options_.host_names),
       started_(parts_.platform.executor().now()),
       server_(parts_.platform.network(),
               [this](const AdminRequest& request, Answer answer) { handle(request, std::move(answer)); }) {}
@@ -463,7 +463,7 @@ Result<std::unique_ptr<Admin>> Admin::open(AdminOptions options, Parts parts) {
   std::unique_ptr<Admin> admin(new Admin(std::move(options), std::move(parts), *address->rules));
   const auto listening =
       admin->server_.listen(address->numeric, [&guard = admin->parts_.guard](net::Accepted accepted) {
-        return guard.accepting({std::string(AdminDoor::port_name), max_admin_handshakes}, std::move(accepted));
+        return guard.accepting({std::string(AdminAuth::port_name), max_admin_handshakes}, std::move(accepted));
       });
   if (!listening) return cannot_listen(admin->options_.listen, admin_port, listening.error().message);
   admin->address_ = listening->text();

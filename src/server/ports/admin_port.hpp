@@ -11,10 +11,10 @@
 #include "server/admin/http_server.hpp"
 #include "server/group/group_core.hpp"
 #include "server/ports/access_routes.hpp"
-#include "server/ports/admin_door.hpp"
+#include "server/ports/admin_auth.hpp"
 #include "server/ports/client_port.hpp"
 #include "server/ports/event_record.hpp"
-#include "server/ports/group_desk.hpp"
+#include "server/ports/group_admin.hpp"
 #include "server/ports/node_view.hpp"
 
 namespace keel {
@@ -32,7 +32,7 @@ class Admin {
     Guard& guard;
     AccessEditor& editor;
     const ClientPort* clients;  // null without a port for clients
-    GroupDesk* groups;          // null unless this is a keel::Host
+    GroupAdmin* groups;         // null unless this is a keel::Host
   };
   // Error: `invalid`, for the person who chose the address.
   static Result<std::unique_ptr<Admin>> open(AdminOptions options, Parts parts);
@@ -42,7 +42,7 @@ class Admin {
   // Closes all connections. May be called from inside a request.
   void stop() {
     server_.stop();
-    door_.stop();
+    auth_.stop();
   }
   [[nodiscard]] const std::string& address() const { return address_; }  // numeric
 
@@ -52,7 +52,7 @@ class Admin {
 
   Admin(AdminOptions options, Parts parts, const PortRules& rules);
   void handle(const AdminRequest& request, Answer answer);
-  void serve(const Route* route, const AdminRequest& request, const AdminDoor::Admitted& admitted, Answer answer);
+  void serve(const Route* route, const AdminRequest& request, const AdminAuth::Admitted& admitted, Answer answer);
   [[nodiscard]] bool asks_to_join(const AdminRequest& request, NodeId node) const;
 
   AdminAnswer page(const AdminRequest& request);
@@ -78,7 +78,7 @@ class Admin {
   const AdminOptions options_;
   const Parts parts_;
   Node& node_ = parts_.group.node();
-  AdminDoor door_;
+  AdminAuth auth_;
   AccessRoutes access_routes_{parts_.guard, parts_.editor, parts_.peers, node_.raft().options().id};
   const Instant started_;
   bool is_closing_ = false;

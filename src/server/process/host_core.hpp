@@ -39,7 +39,7 @@ class HostCore {
     // The rest only for a keel::Host, whose catalogue this is.
     GroupId group = {};
     client::Responder* responder = nullptr;
-    GroupDesk* groups = nullptr;
+    GroupAdmin* groups = nullptr;
   };
 
   explicit HostCore(Parts parts) : parts_(std::move(parts)) {}

@@ -13,12 +13,12 @@ namespace {
 // Watches that the members keep taking snapshots under a load, and that their logs have only its latest commands.
 class LogWatch {
  public:
-  explicit LogWatch(Crew& crew) : crew_(crew), site_(crew.site()) {}
+  explicit LogWatch(Operator& admin) : admin_(admin), site_(admin.site()) {}
 
   void run_until(Duration since_beginning) {
     while (site_.now() < begun_ + since_beginning) {
       site_.run_for(std::chrono::milliseconds(250));
-      for (const Server* member : crew_.members())
+      for (const Server* member : admin_.members())
         look_at(*member);
     }
   }
@@ -56,28 +56,28 @@ class LogWatch {
                            member.name(), status.log.first.value(), status.log.last.value(), then->applied.value()));
   }
 
-  Crew& crew_;
+  Operator& admin_;
   Site& site_;
   const SimTime begun_ = site_.now();
   std::map<NodeId, Looks> looks_;
 };
 
 // No fault is active, so the first attempts must succeed.
-void expect_check_and_backup(Crew& crew) {
-  Site& site = crew.site();
-  const auto check = crew.console().post(crew.any_member(), "/verify", JsonObject());
+void expect_check_and_backup(Operator& admin) {
+  Site& site = admin.site();
+  const auto check = admin.console().post(admin.any_member(), "/verify", JsonObject());
   if (!check || !check->contains(R"("equal")"))
     site.fail("saturation", "a check under a saturating load ends with: " + (check ? *check : check.error().message));
-  const Server& member = crew.any_member();
-  if (const auto backup = crew.console().back_up(member); !backup)
+  const Server& member = admin.any_member();
+  if (const auto backup = admin.console().back_up(member); !backup)
     site.fail("saturation",
               fmt::format("a backup of {} under a saturating load fails: {}", member.name(), backup.error().message));
 }
 
-Server& leader_or_any_member(Crew& crew) {
-  const std::vector<Server*> members = crew.members();
+Server& leader_or_any_member(Operator& admin) {
+  const std::vector<Server*> members = admin.members();
   const auto leader = std::ranges::find_if(members, &Server::leads);
-  return leader != members.end() && crew.random().chance(0.6) ? **leader : crew.any_member();
+  return leader != members.end() && admin.random().chance(0.6) ? **leader : admin.any_member();
 }
 
 // A consumer that got empty batches would take them for a quiet cluster.
@@ -91,63 +91,63 @@ void expect_consumers_to_be_refused(Site& site, const Server& hung) {
 }
 
 // A database whose thread hangs writes no log either, so its member counts for no majority.
-void expect_others_to_serve(Crew& crew, const Server& hung) {
-  std::vector<Server*> others = crew.members();
+void expect_others_to_serve(Operator& admin, const Server& hung) {
+  std::vector<Server*> others = admin.members();
   std::erase(others, &hung);
-  if (others.size() < (crew.site().recipe().make_database ? 2 : 1)) return;
-  if (hung.leads()) crew.site().fail("hung machine", hung.name() + " still leads although its machine hangs");
-  Server& other = *crew.random().pick(others);
-  if (const auto applied = crew.users().submit_at(other, 3 * crew.site().election_timeout()); !applied) {
-    crew.site().fail("hung machine", fmt::format("the machine of {} hangs, and a command at {} fails: {}", hung.name(),
-                                                 other.name(), applied.error().message));
+  if (others.size() < (admin.site().recipe().make_database ? 2 : 1)) return;
+  if (hung.leads()) admin.site().fail("hung machine", hung.name() + " still leads although its machine hangs");
+  Server& other = *admin.random().pick(others);
+  if (const auto applied = admin.users().submit_at(other, 3 * admin.site().election_timeout()); !applied) {
+    admin.site().fail("hung machine", fmt::format("the machine of {} hangs, and a command at {} fails: {}", hung.name(),
+                                                  other.name(), applied.error().message));
   }
 }
 
 }  // namespace
 
-bool saturate(Crew& crew) {
-  Site& site = crew.site();
+bool saturate(Operator& admin) {
+  Site& site = admin.site();
   const NodeOptions& limits = site.schedule().world.node;
   const bool has_large_limits = std::max(limits.snapshot_log_bytes, limits.max_held_log_bytes) > 32u << 10;
   if (site.recipe().make_users_machine || has_large_limits) return false;
   // This load ends with the faults: a machine that they have set back is no faster than the leader's, and could not catch up.
-  if (!crew.is_calm() && crew.random().chance(0.25)) {
-    const Load under_faults(site, crew.members(), Load::saturating_callers);
-    site.run_for(crew.random().between(Duration(), std::chrono::seconds(4)));
+  if (!admin.is_calm() && admin.random().chance(0.25)) {
+    const Load under_faults(site, admin.members(), Load::saturating_callers);
+    site.run_for(admin.random().between(Duration(), std::chrono::seconds(4)));
   }
-  crew.calm_down();
-  const Load load(site, crew.members(), Load::saturating_callers);
-  LogWatch watch(crew);
+  admin.calm_down();
+  const Load load(site, admin.members(), Load::saturating_callers);
+  LogWatch watch(admin);
   watch.run_until(LogWatch::longest_snapshot_pause + std::chrono::milliseconds(250));  // nobody asks for one so far
-  expect_check_and_backup(crew);
+  expect_check_and_backup(admin);
   watch.run_until(watch.longest_life_of_entry() + std::chrono::seconds(1));
   return true;
 }
 
-bool hang_machine(Crew& crew) {
-  Site& site = crew.site();
+bool hang_machine(Operator& admin) {
+  Site& site = admin.site();
   const NodeOptions& limits = site.schedule().world.node;
   if (site.recipe().make_users_machine || !site.recipe().has_thread() || limits.max_machine_stall == Duration())
     return false;
-  crew.calm_down();
-  Server& hung = leader_or_any_member(crew);
+  admin.calm_down();
+  Server& hung = leader_or_any_member(admin);
   {
-    const Load load(site, crew.members(), 1);  // a machine without work cannot hang
+    const Load load(site, admin.members(), 1);  // a machine without work cannot hang
     hung.hang_machine(true);
     // A database may hang before the machine gets a command, in the write of its entry.
     const Duration write_stall = site.recipe().make_database ? limits.raft.write_stall_timeout : Duration();
     site.run_for(std::max(limits.max_machine_stall, write_stall) + 4 * site.election_timeout());
   }
-  if (crew.console().is_ready(hung))
+  if (admin.console().is_ready(hung))
     site.fail("hung machine", hung.name() + " is still ready although its machine hangs");
-  expect_others_to_serve(crew, hung);
+  expect_others_to_serve(admin, hung);
   expect_consumers_to_be_refused(site, hung);
-  if (crew.random().chance(0.3)) {
-    crew.stop(hung);
-    crew.switch_on(hung);
+  if (admin.random().chance(0.3)) {
+    admin.stop(hung);
+    admin.switch_on(hung);
   }
   hung.hang_machine(false);
-  crew.settle();
+  admin.settle();
   return true;
 }
 

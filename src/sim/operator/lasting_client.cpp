@@ -9,9 +9,9 @@ namespace {
 
 constexpr Duration lasting_timeout = std::chrono::seconds(3);
 
-client::Dispatcher::Options lasting_options(Crew& crew, const std::vector<std::string>& later_hosts) {
-  client::Dispatcher::Options options{.servers = {}, .seed = crew.random().next()};
-  for (const Server* member : crew.members()) {
+client::Dispatcher::Options lasting_options(Operator& admin, const std::vector<std::string>& later_hosts) {
+  client::Dispatcher::Options options{.servers = {}, .seed = admin.random().next()};
+  for (const Server* member : admin.members()) {
     options.servers.push_back(member->address(port_for_clients));
     options.exactly_once = options.exactly_once || (member->runs() && member->has_sessions());
   }
@@ -31,11 +31,11 @@ FollowOptions lasting_follow_options() {
 
 }  // namespace
 
-LastingClient::LastingClient(Crew& crew, const std::vector<std::string>& later_hosts)
-    : crew_(crew),
-      platform_(crew.site().add_computer()),
-      connector_(platform_.network(), lasting_options(crew, later_hosts),
-                 {.cluster = crew.cluster(), .token = std::string(simulated_token)}),
+LastingClient::LastingClient(Operator& admin, const std::vector<std::string>& later_hosts)
+    : admin_(admin),
+      platform_(admin.site().add_computer()),
+      connector_(platform_.network(), lasting_options(admin, later_hosts),
+                 {.cluster = admin.cluster(), .token = std::string(simulated_token)}),
       hub_(std::make_shared<client::ConsumerHub>(
           platform_.executor(), [this] { return std::make_unique<client::RemoteSource>(connector_); })),
       consumer_(hub_->follow(Index(1), lasting_follow_options())) {}
@@ -47,40 +47,41 @@ LastingClient::~LastingClient() {
 }
 
 Result<FollowedBatch> LastingClient::next_batch() {
-  return wait_at<FollowedBatch>(crew_.site(), [&](Completion<FollowedBatch> done) { consumer_.next(std::move(done)); });
+  return wait_at<FollowedBatch>(admin_.site(),
+                                [&](Completion<FollowedBatch> done) { consumer_.next(std::move(done)); });
 }
 
 bool LastingClient::can_read(Duration timeout) {
   const auto read = [&](Completion<client::Answer> done) {
     connector_.call({.kind = client::RequestKind::read}, timeout, std::move(done));
   };
-  return wait_at<client::Answer>(crew_.site(), read).has_value();
+  return wait_at<client::Answer>(admin_.site(), read).has_value();
 }
 
 void LastingClient::write_and_follow() {
   Result<Applied> applied;
-  crew_.until("the lasting client has had a command applied", [&] {
-    applied = crew_.users().submit_through(connector_, crew_.ledger(), lasting_timeout);
+  admin_.until("the lasting client has had a command applied", [&] {
+    applied = admin_.users().submit_through(connector_, admin_.ledger(), lasting_timeout);
     return applied.has_value();
   });
-  crew_.until("the lasting consumer has got that command", [&] {
+  admin_.until("the lasting consumer has got that command", [&] {
     follow_once();
-    return followed_ == &crew_.ledger() && next_ > applied->position.index;
+    return followed_ == &admin_.ledger() && next_ > applied->position.index;
   });
 }
 
 void LastingClient::follow_once() {
-  Ledger& ledger = crew_.ledger();
+  Ledger& ledger = admin_.ledger();
   const Result<FollowedBatch> batch = next_batch();
   if (!batch && batch.error().code != ErrorCode::compacted) return;
   if (followed_ != nullptr && followed_ != &ledger) {
     const bool is_told = !batch && batch.error().other_history;
     if (last_ && !is_told && !ledger.has_same_command(*followed_, *last_)) {
-      crew_.site().fail("following", fmt::format("a consumer is not told that the new cluster lacks its command at {}",
-                                                 last_->value()));
+      admin_.site().fail("following", fmt::format("a consumer is not told that the new cluster lacks its command at {}",
+                                                  last_->value()));
     }
-    crew_.site().journal().count(is_told ? "consumers: told of another history"
-                                         : "consumers: went on in a new history");
+    admin_.site().journal().count(is_told ? "consumers: told of another history"
+                                          : "consumers: went on in a new history");
     if (last_) next_ = last_->next();
   }
   followed_ = &ledger;
@@ -96,16 +97,16 @@ void LastingClient::begin_again(const Error& why) {
 }
 
 void LastingClient::expect_no_service() {
-  Site& site = crew_.site();
-  const bool is_served = crew_.users().submit_through(connector_, crew_.ledger(), lasting_timeout) ||
+  Site& site = admin_.site();
+  const bool is_served = admin_.users().submit_through(connector_, admin_.ledger(), lasting_timeout) ||
                          can_read(lasting_timeout) || next_batch();
   if (is_served) site.fail("history", "a client has returned to the cluster from before a restore or recovery");
   site.journal().count("clients: kept from an old cluster");
 }
 
 void LastingClient::expect_no_service_for(Duration timeout) {
-  if (can_read(timeout)) crew_.site().fail("history", "a client has left its cluster for one that was founded empty");
-  crew_.site().journal().count("clients: kept from an empty cluster");
+  if (can_read(timeout)) admin_.site().fail("history", "a client has left its cluster for one that was founded empty");
+  admin_.site().journal().count("clients: kept from an empty cluster");
 }
 
 }  // namespace keel::sim

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "client/consumer_hub.hpp"
-#include "sim/operator/crew.hpp"
+#include "sim/operator/operator.hpp"
 
 namespace keel::sim {
 
@@ -15,15 +15,15 @@ namespace keel::sim {
 class LastingClient {
  public:
   // It knows the present members and `later_hosts`, where the next cluster will run.
-  LastingClient(Crew& crew, const std::vector<std::string>& later_hosts);
+  LastingClient(Operator& admin, const std::vector<std::string>& later_hosts);
   ~LastingClient();
   LastingClient(const LastingClient&) = delete;
   LastingClient& operator=(const LastingClient&) = delete;
 
-  // Has a command applied by the crew's cluster, and follows the log up to it. If that cluster is a new one, the consumer must be
+  // Has a command applied by the operator's cluster, and follows the log up to it. If that cluster is a new one, the consumer must be
   // told unless it has all that the consumer has got.
   void write_and_follow();
-  // While the crew's cluster is switched off, no call may succeed.
+  // While the operator's cluster is switched off, no call may succeed.
   void expect_no_service();
   // The same for one read with this timeout, while a cluster that was founded empty runs.
   void expect_no_service_for(Duration timeout);
@@ -34,7 +34,7 @@ class LastingClient {
   void follow_once();
   void begin_again(const Error& why);
 
-  Crew& crew_;
+  Operator& admin_;
   SimPlatform platform_;
   client::Connector connector_;
   const std::shared_ptr<client::ConsumerHub> hub_;

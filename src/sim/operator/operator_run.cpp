@@ -12,30 +12,30 @@ namespace keel::sim {
 namespace {
 
 // In the order of StepKind.
-constexpr std::array<bool (*)(Crew&), step_kinds> step_functions = {grow,
-                                                                    remove_member,
-                                                                    replace_member,
-                                                                    move_member,
-                                                                    change_role,
-                                                                    roll,
-                                                                    cancel_join,
-                                                                    work_without_member,
-                                                                    found_again,
-                                                                    restore_backup,
-                                                                    recover_survivor,
-                                                                    start_old_machine,
-                                                                    start_empty_directory,
-                                                                    found_second_cluster,
-                                                                    put_back_old_copy,
-                                                                    start_clone,
-                                                                    join_with_taken_id,
-                                                                    move_to_taken_address,
-                                                                    join_twice,
-                                                                    saturate,
-                                                                    hang_machine,
-                                                                    damage_snapshot,
-                                                                    name_consumers,
-                                                                    start_wrong_stack};
+constexpr std::array<bool (*)(Operator&), step_kinds> step_functions = {grow,
+                                                                        remove_member,
+                                                                        replace_member,
+                                                                        move_member,
+                                                                        change_role,
+                                                                        roll,
+                                                                        cancel_join,
+                                                                        work_without_member,
+                                                                        found_again,
+                                                                        restore_backup,
+                                                                        recover_survivor,
+                                                                        start_old_machine,
+                                                                        start_empty_directory,
+                                                                        found_second_cluster,
+                                                                        put_back_old_copy,
+                                                                        start_clone,
+                                                                        join_with_taken_id,
+                                                                        move_to_taken_address,
+                                                                        join_twice,
+                                                                        saturate,
+                                                                        hang_machine,
+                                                                        damage_snapshot,
+                                                                        name_consumers,
+                                                                        start_wrong_stack};
 
 class OperatorRun {
  public:
@@ -52,7 +52,7 @@ class OperatorRun {
     }
     site_.journal().note(TraceKind::fault, nobody, {}, summary(site_.schedule()));
     count_parts();
-    found_cluster(crew_);
+    found_cluster(admin_);
     for (const PlannedStep& step : site_.schedule().steps)
       take(step);
     finish();
@@ -73,23 +73,23 @@ class OperatorRun {
   }
 
   void take(const PlannedStep& step) {
-    crew_.begin_step(step.choice, step.calm);
+    admin_.begin_step(step.choice, step.calm);
     site_.journal().note(TraceKind::fault, nobody, "operator", describe(step));
-    if (step_functions.at(static_cast<std::size_t>(step.kind))(crew_))
+    if (step_functions.at(static_cast<std::size_t>(step.kind))(admin_))
       site_.journal().count(fmt::format("operator: {}", to_string(step.kind)));
   }
 
   // Strays that were forgotten run on.
   void finish() {
-    crew_.calm_down();
+    admin_.calm_down();
     users_.stop();
-    crew_.until("every call is answered", [&] { return users_.are_answered(); });
-    const auto last = users_.submit_at(crew_.any_member(), recovery_bound);
+    admin_.until("every call is answered", [&] { return users_.are_answered(); });
+    const auto last = users_.submit_at(admin_.any_member(), recovery_bound);
     if (!last) site_.fail("recovery", "a command fails after all faults have ended: " + last.error().message);
-    (void)crew_.console().post(crew_.any_member(), "/verify", JsonObject());  // a difference is an event
-    for (const Server* member : crew_.members()) {
-      crew_.until(member->name() + " has applied everything",
-                  [&] { return member->reached() >= last->position.index; });
+    (void)admin_.console().post(admin_.any_member(), "/verify", JsonObject());  // a difference is an event
+    for (const Server* member : admin_.members()) {
+      admin_.until(member->name() + " has applied everything",
+                   [&] { return member->reached() >= last->position.index; });
       const std::string wrong = options_.check_machine ? options_.check_machine(member->machine()) : "";
       if (!wrong.empty()) site_.fail("own check", member->name() + ": " + wrong);
     }
@@ -97,9 +97,9 @@ class OperatorRun {
 
   const RunOptions& options_;
   Site site_;
-  Mishaps mishaps_{site_};
+  FaultInjector injector_{site_};
   Users users_{site_, options_};
-  Crew crew_{site_, mishaps_, users_};
+  Operator admin_{site_, injector_, users_};
   Subscribers subscribers_{site_, users_};
 };
 

@@ -16,14 +16,14 @@ namespace {
 class Succession {
  public:
   // The new cluster keeps the old one's name or its machines, since it cannot keep both.
-  Succession(Crew& crew, std::size_t size)
-      : crew_(crew), old_members_(crew.members()), keeps_name_(crew.random().chance(0.5)) {
-    fencing_.keep_position = crew.random().chance(0.2);
+  Succession(Operator& admin, std::size_t size)
+      : admin_(admin), old_members_(admin.members()), keeps_name_(admin.random().chance(0.5)) {
+    fencing_.keep_position = admin.random().chance(0.2);
     for (std::size_t member = 0; member < size; ++member) {
       const bool is_reused = !keeps_name_ && member < old_members_.size();
       hosts_.push_back(is_reused ? old_members_[member]->host() : site_.new_host());
     }
-    if (keeps_name_) client_.emplace(crew, hosts_);
+    if (keeps_name_) client_.emplace(admin, hosts_);
     use_cluster();
   }
 
@@ -35,86 +35,86 @@ class Succession {
 
   // The new cluster has the old one's commands up to `index`. Its servers are still off, and have no data.
   void begin_new_cluster(Index index, bool has_snapshot) {
-    start_.emplace(crew_.ledger().continued_from(index, fencing_.keep_position ? Ledger::Raised::nothing
-                                                        : has_snapshot         ? Ledger::Raised::terms_and_indexes
-                                                                               : Ledger::Raised::terms));
+    start_.emplace(admin_.ledger().continued_from(index, fencing_.keep_position ? Ledger::Raised::nothing
+                                                         : has_snapshot         ? Ledger::Raised::terms_and_indexes
+                                                                                : Ledger::Raised::terms));
     retire_members();
-    crew_.begin_cluster(site_.add_ledger(*start_), crew_.cluster() + (keeps_name_ ? "" : "2"), hosts_);
+    admin_.begin_cluster(site_.add_ledger(*start_), admin_.cluster() + (keeps_name_ ? "" : "2"), hosts_);
   }
   // The same again, while `kept` stays as it is. It is no member of the result, unless it shares its ledger.
   void begin_again(Server& kept, bool shares_ledger) {
     retire_members(&kept);
-    crew_
+    admin_
         .forget_retired();  // they have the same name and addresses, and clients that have seen neither cannot tell them apart
-    crew_.begin_cluster(shares_ledger ? kept.ledger() : site_.add_ledger(*start_), crew_.cluster(), hosts_);
-    crew_.users().stop();
+    admin_.begin_cluster(shares_ledger ? kept.ledger() : site_.add_ledger(*start_), admin_.cluster(), hosts_);
+    admin_.users().stop();
   }
 
   // With the new cluster ready.
   void finish() {
     use_cluster();
-    if (has_own_files() && crew_.random().chance(0.5)) join_with_old_files();
-    if (client_ && crew_.random().chance(0.5)) let_old_cluster_return();
-    if (client_ && crew_.random().chance(0.3)) found_empty_cluster_during_outage();
+    if (has_own_files() && admin_.random().chance(0.5)) join_with_old_files();
+    if (client_ && admin_.random().chance(0.5)) let_old_cluster_return();
+    if (client_ && admin_.random().chance(0.3)) found_empty_cluster_during_outage();
   }
 
  private:
   [[nodiscard]] bool has_own_files() const { return site_.recipe().is_durable() && !site_.recipe().make_database; }
 
   void retire_members(const Server* running = nullptr) {
-    for (Server* server : crew_.members()) {
+    for (Server* server : admin_.members()) {
       if (server != running) server->switch_off();
-      crew_.retire(*server);
+      admin_.retire(*server);
     }
   }
 
   void join_with_old_files() {
-    Server& joiner = crew_.new_joiner(crew_.new_id(), site_.new_host());
-    joiner.machine_files().copy_from(crew_.random().pick(old_members_)->machine_files());
-    crew_.adopt(joiner);
-    crew_.switch_on(joiner);
-    crew_.settle();
+    Server& joiner = admin_.new_joiner(admin_.new_id(), site_.new_host());
+    joiner.machine_files().copy_from(admin_.random().pick(old_members_)->machine_files());
+    admin_.adopt(joiner);
+    admin_.switch_on(joiner);
+    admin_.settle();
     site_.journal().count("operator: joined with old files");
   }
 
   void let_old_cluster_return() {
-    for (Server* server : crew_.members())
+    for (Server* server : admin_.members())
       server->switch_off();
     for (Server* server : old_members_)
-      crew_.switch_on(*server);
+      admin_.switch_on(*server);
     site_.run_for(4 * site_.election_timeout());
     client_->expect_no_service();
     for (Server* server : old_members_)
       server->switch_off();
-    start_all(crew_);
+    start_all(admin_);
     use_cluster();
   }
 
   // It has the cluster's name, and an address that the client knows.
   void found_empty_cluster_during_outage() {
-    crew_.calm_down();
+    admin_.calm_down();
     use_cluster();
-    for (Server* server : crew_.members())
+    for (Server* server : admin_.members())
       server->switch_off();
     const Server& old = *old_members_.front();
-    const std::uint64_t id = crew_.new_id();
-    const ReplicaOptions options{.cluster = crew_.cluster(),
+    const std::uint64_t id = admin_.new_id();
+    const ReplicaOptions options{.cluster = admin_.cluster(),
                                  .id = id,
                                  .members = {{id, old.address()}},
                                  .directory = {},
                                  .start = Start::new_cluster};
     Server& empty = site_.add_server(site_.add_ledger(Ledger(site_.journal())), old.host(), options);
     empty.set_purpose(Purpose::stray);
-    crew_.switch_on(empty);
-    crew_.until("an empty cluster is founded", [&] { return crew_.console().is_ready(empty); });
+    admin_.switch_on(empty);
+    admin_.until("an empty cluster is founded", [&] { return admin_.console().is_ready(empty); });
     client_->expect_no_service_for(client::KnownHistory::search_time / 2);
     empty.switch_off();
-    start_all(crew_);
+    start_all(admin_);
     use_cluster();
   }
 
-  Crew& crew_;
-  Site& site_ = crew_.site();
+  Operator& admin_;
+  Site& site_ = admin_.site();
   const std::vector<Server*> old_members_;
   const bool keeps_name_;
   FencingOptions fencing_;
@@ -125,11 +125,11 @@ class Succession {
 
 class Restore {
  public:
-  Restore(Crew& crew, Succession& succession, Console::Backup backup)
-      : crew_(crew), succession_(succession), backup_(std::move(backup)) {}
+  Restore(Operator& admin, Succession& succession, Console::Backup backup)
+      : admin_(admin), succession_(succession), backup_(std::move(backup)) {}
 
   void make_directories(const Server* except = nullptr) {
-    for (Server* server : crew_.members()) {
+    for (Server* server : admin_.members()) {
       if (except != nullptr && server->id() == except->id()) continue;
       SimPlatform tool(server->computer());
       auto state = make_snapshot_source([bytes = backup_.state]() mutable { return std::exchange(bytes, {}); });
@@ -141,18 +141,18 @@ class Restore {
 
   // The operator begins again on two of three members, and forgets the third.
   void start_and_repeat() {
-    Server& kept = crew_.any_member();
-    crew_.users().stop();
-    const bool has_commands = crew_.random().chance(0.5) || interrupt_first_election();
+    Server& kept = admin_.any_member();
+    admin_.users().stop();
+    const bool has_commands = admin_.random().chance(0.5) || interrupt_first_election();
     has_commands ? repeat_after_commands(kept) : repeat_without_commands(kept);
-    crew_.users().use(crew_.ledger(), crew_.cluster());
+    admin_.users().use(admin_.ledger(), admin_.cluster());
     site_.journal().count(has_commands ? "operator: restore repeated" : "operator: restore interrupted and repeated");
   }
 
  private:
   // Returns whether a command was applied by then, which a timer can cause.
   bool interrupt_first_election() {
-    const std::vector<Server*> all = crew_.members();
+    const std::vector<Server*> all = admin_.members();
     const Index first = fenced_position(backup_.info.snapshot.base.position, succession_.fencing()).value().index;
     for (Server* server : all)
       server->switch_on();
@@ -162,7 +162,7 @@ class Restore {
              std::ranges::any_of(all, [](Server* each) { return each->runs() && each->leads(); });
     });
     const WorldOptions& world = site_.schedule().world;
-    site_.run_for(crew_.random().between(Duration(), 4 * (world.link.min_latency + world.sync_latency)));
+    site_.run_for(admin_.random().between(Duration(), 4 * (world.link.min_latency + world.sync_latency)));
     const bool has_commands = std::ranges::any_of(all, [&](const Server* each) {
       return each->runs() &&
              (each->reached() > first || (site_.recipe().is_durable() && each->node().status().timers > 0));
@@ -173,104 +173,104 @@ class Restore {
   }
 
   void repeat_after_commands(Server& kept) {
-    start_all(crew_);
-    crew_.until(kept.name() + " has applied a command",
-                [&] { return kept.runs() && crew_.users().submit_at(kept, recovery_bound); });
+    start_all(admin_);
+    admin_.until(kept.name() + " has applied a command",
+                 [&] { return kept.runs() && admin_.users().submit_at(kept, recovery_bound); });
     Server& unused = begin_again(kept, false);
-    if (crew_.random().chance(0.5)) kept.crash(false, {});
-    crew_.settle();
+    if (admin_.random().chance(0.5)) kept.crash(false, {});
+    admin_.settle();
     site_.run_for(3 * site_.election_timeout());
-    crew_.until("a command is applied in the second history", [&] {
-      Server& member = crew_.any_member();
-      return member.runs() && crew_.users().submit_at(member, recovery_bound);
+    admin_.until("a command is applied in the second history", [&] {
+      Server& member = admin_.any_member();
+      return member.runs() && admin_.users().submit_at(member, recovery_bound);
     });
-    crew_.expect_never_ready(kept);
+    admin_.expect_never_ready(kept);
     kept.switch_off();
-    crew_.replace(unused);
+    admin_.replace(unused);
   }
 
   // Either history may go on. A member that has lost is replaced.
   void repeat_without_commands(Server& kept) {
     kept.ledger().forget_leaders();
     begin_again(kept, true);
-    crew_.adopt(kept);
-    const std::vector<Server*> all = crew_.members();
+    admin_.adopt(kept);
+    const std::vector<Server*> all = admin_.members();
     for (Server* server : all)
       server->set_purpose(Purpose::stray);
-    site_.run_for(crew_.random().between(Duration(), 3 * site_.election_timeout()));
+    site_.run_for(admin_.random().between(Duration(), 3 * site_.election_timeout()));
     kept.switch_on();
-    const auto is_ready = [&](const Server* server) { return crew_.console().is_ready(*server); };
-    crew_.until("two members are ready", [&] { return std::ranges::count_if(all, is_ready) >= 2; });
+    const auto is_ready = [&](const Server* server) { return admin_.console().is_ready(*server); };
+    admin_.until("two members are ready", [&] { return std::ranges::count_if(all, is_ready) >= 2; });
     site_.run_for(5 * site_.election_timeout());
     const auto lost = std::ranges::find_if_not(all, is_ready);
-    if (lost == all.end()) return crew_.settle();
+    if (lost == all.end()) return admin_.settle();
     (*lost)->switch_off();
-    crew_.replace(**lost);
+    admin_.replace(**lost);
   }
 
   // Starts the two new members. Returns the server that stands in for `kept`, which has no data and is off.
   Server& begin_again(Server& kept, bool shares_ledger) {
     succession_.begin_again(kept, shares_ledger);
     make_directories(&kept);
-    const std::vector<Server*> all = crew_.members();
+    const std::vector<Server*> all = admin_.members();
     for (Server* server : all) {
-      if (server->id() != kept.id()) crew_.switch_on(*server);
+      if (server->id() != kept.id()) admin_.switch_on(*server);
     }
     return **std::ranges::find(all, kept.id(), &Server::id);
   }
 
-  Crew& crew_;
-  Site& site_ = crew_.site();
+  Operator& admin_;
+  Site& site_ = admin_.site();
   Succession& succession_;
   const Console::Backup backup_;
 };
 
-std::optional<Console::Backup> take_backup(Crew& crew) {
-  const Index answered = crew.ledger().answered();
+std::optional<Console::Backup> take_backup(Operator& admin) {
+  const Index answered = admin.ledger().answered();
   Result<Console::Backup> backup;
-  crew.until("a backup is complete", [&] {
-    backup = crew.console().back_up(crew.any_member());
+  admin.until("a backup is complete", [&] {
+    backup = admin.console().back_up(admin.any_member());
     return backup || backup.error().code == ErrorCode::unsupported;
   });
   if (!backup) return std::nullopt;
   const Index index = backup->info.snapshot.base.position.index;
   if (index < answered) {
-    crew.site().fail("backup", fmt::format("a backup ends at entry {}, but entry {} was answered before it began",
-                                           index.value(), answered.value()));
+    admin.site().fail("backup", fmt::format("a backup ends at entry {}, but entry {} was answered before it began",
+                                            index.value(), answered.value()));
   }
   return std::move(*backup);
 }
 
 }  // namespace
 
-bool restore_backup(Crew& crew) {
-  const std::size_t size = crew.random().chance(0.7) ? 3 : 1;
-  const bool is_repeated = size == 3 && crew.random().chance(0.5);
-  if (is_repeated) crew.calm_down();
-  Succession succession(crew, size);
-  std::optional<Console::Backup> backup = take_backup(crew);
+bool restore_backup(Operator& admin) {
+  const std::size_t size = admin.random().chance(0.7) ? 3 : 1;
+  const bool is_repeated = size == 3 && admin.random().chance(0.5);
+  if (is_repeated) admin.calm_down();
+  Succession succession(admin, size);
+  std::optional<Console::Backup> backup = take_backup(admin);
   if (!backup) return false;
-  crew.site().run_for(crew.random().between(Duration(), std::chrono::seconds(2)));
-  if (crew.random().chance(0.7)) succession.use_cluster();
+  admin.site().run_for(admin.random().between(Duration(), std::chrono::seconds(2)));
+  if (admin.random().chance(0.7)) succession.use_cluster();
   succession.begin_new_cluster(backup->info.snapshot.base.position.index, true);
-  Restore restore(crew, succession, std::move(*backup));
+  Restore restore(admin, succession, std::move(*backup));
   restore.make_directories();
-  is_repeated ? restore.start_and_repeat() : start_all(crew);
+  is_repeated ? restore.start_and_repeat() : start_all(admin);
   succession.finish();
   return true;
 }
 
-bool recover_survivor(Crew& crew) {
-  Site& site = crew.site();
-  Succession succession(crew, 1);
-  Server& survivor = crew.any_member();
-  const bool falls_behind = crew.has_spare() && crew.random().chance(0.5);
-  if (falls_behind) crew.wait_until_spare(survivor);
+bool recover_survivor(Operator& admin) {
+  Site& site = admin.site();
+  Succession succession(admin, 1);
+  Server& survivor = admin.any_member();
+  const bool falls_behind = admin.has_spare() && admin.random().chance(0.5);
+  if (falls_behind) admin.wait_until_spare(survivor);
   survivor.switch_off();
   if (falls_behind) succession.use_cluster();
 
   Computer bench(survivor.computer().surroundings, survivor.host(), site.new_random());  // faults do not reach it
-  bench.media = survivor.computer().media.copy(crew.random().next());
+  bench.media = survivor.computer().media.copy(admin.random().next());
   {  // the tool closes the survivor's database before the old cluster returns
     SimPlatform reader(bench);
     const auto disk = reader.open_directory({}).value();
@@ -283,12 +283,12 @@ bool recover_survivor(Crew& crew) {
     }
     // Only a machine with snapshots gets higher indexes.
     succession.begin_new_cluster(survivor.reached(), info.snapshot.has_value());
-    Server& heir = crew.any_member();
+    Server& heir = admin.any_member();
     SimPlatform writer(heir.computer());
     if (const auto made = recover_directory(writer, heir.options(), data, {}, {succession.fencing()}); !made)
       site.fail("recovery", made.error().message);
   }
-  start_all(crew);
+  start_all(admin);
   succession.finish();
   return true;
 }

@@ -61,7 +61,7 @@ void Storm::watch_cut_log(NodeId node) {
     const auto notes = decode_notes(world_.checks().durable(node).notes);
     const bool is_whole = world_.is_up(node) && !world_.raft(node).doubt() && !world_.raft(node).lacks_entries() &&
                           world_.checks().lost_entries(node) == LostEntries::none &&
-                          !world_.node(node).status().restoring && notes && !notes->pledges.doubt;
+                          !world_.node(node).status().restoring && notes && !notes->recovery_state.doubt;
     if (!is_whole) return watch_cut_log(node);
     cut_.erase(node);
     world_.options(node).raft.absent_member_wait = usual_wait_for_absent(world_.election_timeout());

@@ -52,7 +52,7 @@ void make_saturation_cheap(NodeOptions& node) {
   node.max_held_log_bytes = 16u << 10;
 }
 
-std::vector<PlannedFault> draw_mishaps(const Schedule& schedule, Random random) {
+std::vector<PlannedFault> draw_injected_faults(const Schedule& schedule, Random random) {
   constexpr std::array kinds{FaultKind::crash,   FaultKind::crash,     FaultKind::crash,    FaultKind::crash_all,
                              FaultKind::pause,   FaultKind::isolate,   FaultKind::isolate,  FaultKind::cut_pair,
                              FaultKind::one_way, FaultKind::slow_disk, FaultKind::hang_disk};
@@ -106,7 +106,7 @@ Schedule draw_operator_schedule(std::uint64_t seed, const Profile& profile) {
   schedule.sessions = random.fork(5).chance(0.7);
   schedule.machine = draw_machine(random.fork(6));
   schedule.automatic_start = random.fork(2).chance(0.5);
-  schedule.faults = draw_mishaps(schedule, random.fork(3));
+  schedule.faults = draw_injected_faults(schedule, random.fork(3));
   schedule.steps = draw_steps(schedule, random.fork(4));
   if (std::ranges::count(schedule.steps, StepKind::saturate, &PlannedStep::kind) > 0)
     make_saturation_cheap(schedule.world.node);

@@ -113,7 +113,7 @@ Result<std::optional<OldLog>> open_log_of_0_1(Disk& disk, const UpgradeOptions& 
   log.last = reader->last();
   log.notes = notes_for(identity ? identity->incarnation : Incarnation(drawn), *peers);
   // Damage can look like a torn write, and the new log will not show that there was one.
-  if (reader->had_torn_tail()) log.notes.pledges.doubt = {LogEnd::torn, log.hard_state.term};
+  if (reader->had_torn_tail()) log.notes.recovery_state.doubt = {LogEnd::torn, log.hard_state.term};
   log.segment_bytes = reader->segment_bytes();
   log.read = [reader, &options](Index first, std::size_t max_bytes) {
     auto entries = reader->read(first, max_bytes);
@@ -164,7 +164,7 @@ Result<OldLog> reopen_converted_log(Disk& disk, Executor& executor, const RunUnt
   log.notes = std::move(*notes);
   const LogEnd end = std::max(found->doubt.end, found->torn_tail ? LogEnd::torn : LogEnd::certain);
   if (end != LogEnd::certain)
-    log.notes.pledges.doubt = {std::max(end, log.notes.pledges.doubt.end), log.hard_state.term};
+    log.notes.recovery_state.doubt = {std::max(end, log.notes.recovery_state.doubt.end), log.hard_state.term};
   return log;
 }
 

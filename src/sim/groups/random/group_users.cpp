@@ -6,7 +6,7 @@ namespace keel::sim {
 
 using namespace std::chrono_literals;
 
-GroupUsers::GroupUsers(HostSite& site, GroupAdmin& admin, ReadLevel reads)
+GroupUsers::GroupUsers(HostSite& site, GroupOperator& admin, ReadLevel reads)
     : site_(site), admin_(admin), reads_(reads) {}
 
 void GroupUsers::start() {

@@ -1,14 +1,14 @@
 #pragma once
 
 #include "sim/groups/group_client.hpp"
-#include "sim/groups/random/group_admin.hpp"
+#include "sim/groups/random/group_operator.hpp"
 
 namespace keel::sim {
 
 // Those who write, read and follow the groups: in the hosts' own programs, and through a Client. Every answer goes to the ledger.
 class GroupUsers {
  public:
-  GroupUsers(HostSite& site, GroupAdmin& admin, ReadLevel reads);
+  GroupUsers(HostSite& site, GroupOperator& admin, ReadLevel reads);
 
   void start();
   // Begins no further call.
@@ -43,7 +43,7 @@ class GroupUsers {
   void read_snapshot();
 
   HostSite& site_;
-  GroupAdmin& admin_;
+  GroupOperator& admin_;
   const ReadLevel reads_;
   Random random_ = site_.random().fork(100);
   bool is_stopped_ = false;

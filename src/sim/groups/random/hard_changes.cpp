@@ -71,7 +71,7 @@ void cancel_move_to_filling_disk(HostsScene& scene, const KeyRange& group, std::
   site.disk(to).set_capacity(site.disk(to).used_bytes() + free);
   site.require("recovery", "a start on a small disk", site.try_start(to));
   site.pass(1s);
-  const GroupAdmin::Pending move = scene.admin.move(group, {from, to}, 2s);
+  const GroupOperator::Pending move = scene.admin.move(group, {from, to}, 2s);
   site.pass_up_to(300ms);
   for (std::size_t count = 0; count < 20; ++count) {
     const KeyWrite write{KeyWrite::Kind::store, group.keys[count % group.keys.size()], 0, 20'000};
@@ -92,7 +92,7 @@ void cancel_move_to_dead_host(HostsScene& scene) {
   if (scene.random.chance(0.25)) return cancel_move_to_broken_machine(scene, group, from, to);
   if (scene.random.chance(0.25)) return cancel_move_to_filling_disk(scene, group, from, to);
   if (scene.random.chance(0.3)) scene.site.crash(to);
-  const GroupAdmin::Pending move = scene.admin.move(group, {from, to}, 1s);
+  const GroupOperator::Pending move = scene.admin.move(group, {from, to}, 1s);
   scene.site.pass_up_to(scene.random.chance(0.5) ? 5ms : 500ms);
   if (scene.site.is_up(to)) scene.site.crash(to);
   (void)scene.admin.result_of(move);
@@ -104,7 +104,7 @@ void cancel_move_to_dead_host(HostsScene& scene) {
 void split_without_majority(HostsScene& scene) {
   const KeyRange group = scene.admin.splittable_group();
   const std::uint64_t survivor = scene.random.pick(group.voters);
-  const GroupAdmin::Pending split = scene.admin.split({group.info, {survivor}, group.keys}, 1s);
+  const GroupOperator::Pending split = scene.admin.split({group.info, {survivor}, group.keys}, 1s);
   scene.site.pass_up_to(3ms);
   for (const std::uint64_t id : group.voters) {
     if (id != survivor) scene.site.crash(id);
@@ -140,7 +140,7 @@ void remove_during_change(HostsScene& scene) {
   const KeyRange group = scene.admin.splittable_group();
   const std::uint64_t to = scene.admin.host_outside(group);
   const bool moves = to != 0 && scene.random.chance(0.5);
-  const GroupAdmin::Pending change =
+  const GroupOperator::Pending change =
       moves ? scene.admin.move(group, {scene.random.pick(group.voters), to}) : scene.admin.split(group);
   scene.site.pass_up_to(moves ? 50ms : 4ms);
   scene.admin.must_succeed("removing a group during a change", scene.admin.remove(group));

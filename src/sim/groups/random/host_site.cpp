@@ -128,9 +128,9 @@ std::vector<std::uint64_t> HostSite::running_hosts() {
 std::vector<std::shared_ptr<multi::HostedGroup>> HostSite::replicas_on(std::uint64_t id) {
   std::vector<std::shared_ptr<multi::HostedGroup>> all;
   if (!runs(id)) return all;
-  const multi::Steward& steward = host(id).parts().steward;
-  for (const auto* each = steward.next_after(GroupId()); each != nullptr; each = steward.next_after(each->id()))
-    all.push_back(steward.find(each->id()));
+  const multi::ReplicaReconciler& reconciler = host(id).parts().reconciler;
+  for (const auto* each = reconciler.next_after(GroupId()); each != nullptr; each = reconciler.next_after(each->id()))
+    all.push_back(reconciler.find(each->id()));
   return all;
 }
 
@@ -198,7 +198,7 @@ std::string HostSite::why_unsettled(std::uint64_t id) {
   if (const auto why = node.status().not_ready) return "the catalogue is not ready: " + why->message;
   const multi::Listings& listed = catalogue(id);
   const bool lags = listed.index != catalogue(1).index || node.raft().last_applied() != node.raft().log().last().index;
-  if (lags || !host(id).parts().steward.is_enrolled()) return "the catalogue lags";
+  if (lags || !host(id).parts().reconciler.is_enrolled()) return "the catalogue lags";
   if (node.raft().cluster().incoming().size() != size()) return "the catalogue lacks a voter";
   std::size_t expected = 0;
   for (const auto& [group, listing] : listed.groups) {
@@ -209,7 +209,7 @@ std::string HostSite::why_unsettled(std::uint64_t id) {
     if (here == nullptr) return fmt::format("group {} is missing", group.value());
     if (const auto why = here->problem()) return fmt::format("group {} is not ready: {}", group.value(), why->message);
   }
-  return host(id).parts().steward.replicas() == expected ? "" : "a replica is left over";
+  return host(id).parts().reconciler.replicas() == expected ? "" : "a replica is left over";
 }
 
 }  // namespace keel::sim

@@ -8,7 +8,7 @@ namespace keel::sim {
 // What a step works with.
 struct HostsScene {
   HostSite& site;
-  GroupAdmin& admin;
+  GroupOperator& admin;
   GroupUsers& users;
   Random& random = site.random();
 };

@@ -158,7 +158,7 @@ class HostsRun {
   const HostsPlan plan_;
   HostSite site_;
   Random& random_ = site_.random();
-  GroupAdmin admin_{site_};
+  GroupOperator admin_{site_};
   GroupUsers users_;
   HostsScene scene_{site_, admin_, users_};
 };

@@ -53,7 +53,7 @@ void LogCleaner::took(const Result<std::vector<Entry>>& carriers, bool only_one)
   for (const Entry& carrier : *carriers) {
     if (const auto load = loads_.extract(carrier.index)) copy(carrier.index, load.mapped(), carrier.payload.bytes());
   }
-  written_ < cleaned_at_once ? read(false) : go_on_when_durable();
+  written_ < cleaned_at_once ? read(false) : resume_when_durable();
 }
 
 // Each entry has a checksum of its own, but a piece of a snapshot has none.
@@ -95,11 +95,11 @@ void LogCleaner::summarize() {
     log_.change(log_.groups().at(summarized_.back()).summary(summarized_.back()), {});
     written_ += usual_summary_bytes;
   }
-  go_on_when_durable();
+  resume_when_durable();
 }
 
 // Also if nothing was copied: the changes that have made the old entries useless may not be durable yet.
-void LogCleaner::go_on_when_durable() {
+void LogCleaner::resume_when_durable() {
   written_ = 0;
   log_.when_durable([weak = weak_from_this()](const Result<void>& result) {
     const auto self = weak.lock();

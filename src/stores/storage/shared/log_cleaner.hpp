@@ -39,7 +39,7 @@ class LogCleaner : public std::enable_shared_from_this<LogCleaner> {
   // `bytes` is empty if nothing in the carrier is of use.
   void copy(Index carrier, const Load& load, ByteView bytes);
   void summarize();
-  void go_on_when_durable();
+  void resume_when_durable();
 
   SharedLog& log_;
   const Index until_;

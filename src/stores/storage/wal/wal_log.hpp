@@ -71,7 +71,7 @@ class WriteAheadLog::Log : public std::enable_shared_from_this<Log> {
   void write_record();
   [[nodiscard]] std::vector<DiskBuffer> buffers_of(const std::vector<Entry>& entries);
   void on_written(Result<void> result);
-  void go_on();
+  void resume();
   using Step = void (Log::*)();
   void write_vote(const HardState& state, Step then);
   void write_notes(std::size_t copy);

@@ -215,7 +215,7 @@ void WriteAheadLog::Log::pump() {
   const WriteGroup& group = queue_.front();
   if (!group.has_record()) {
     take_next();
-    return go_on();
+    return resume();
   }
   const Segment* const segment = active();
   if (segment == nullptr || segment->sealed || segment->torn_tail) return rotate(group);
@@ -365,17 +365,17 @@ void WriteAheadLog::Log::on_written(Result<void> result) {
   if (!result) return fail_log(result.error());
   ++syncs_;
   sync_times_.add(executor_.now() - last_begin_);
-  go_on();
+  resume();
 }
 
 // Continues with the group's vote and notes, once its record is durable.
-void WriteAheadLog::Log::go_on() {
+void WriteAheadLog::Log::resume() {
   // The vote file is written only after the record is durable, because it also records that the log is durable up to
   // here.
   const WriteBatch& batch = in_flight_->batch;
   const HardState state = batch.hard_state.value_or(vote_.hard_state);
   // After a reset no entry shows any more how far the log had reached, should this record be damaged.
-  if (state != vote_.hard_state || (batch.reset_to && !is_end_recorded())) return write_vote(state, &Log::go_on);
+  if (state != vote_.hard_state || (batch.reset_to && !is_end_recorded())) return write_vote(state, &Log::resume);
   if (in_flight_->batch.notes) return write_notes(0);
   finish();
 }

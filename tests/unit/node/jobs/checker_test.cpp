@@ -168,7 +168,7 @@ TEST_F(CheckerTest, OnlyAJoiningNodeTakesTheDigestOfANonMember) {
   checker().check_state(Index(5), 2);
   ASSERT_EQ(machine.digests.size(), 1u);
   machine.digests[0](StateDigest{});
-  jobs().notebook.edit().joining = true;
+  jobs().metadata.edit().joining = true;
   report(9, {.check = {Index(7), 1, 7}});
   checker().check_state(Index(6), 2);
   EXPECT_EQ(machine.digests.size(), 1u);

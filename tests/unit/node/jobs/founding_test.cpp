@@ -15,7 +15,7 @@ class FoundingTest : public JobTest {
     log.reads.back().done(std::vector{
         framed({founding_index, Term(2), EntryKind::term_start, Payload::with_size(0)}, {.origin_tag = number})});
   }
-  std::uint64_t known() { return jobs().notebook.notes().founding; }
+  std::uint64_t known() { return jobs().metadata.notes().founding; }
 };
 
 TEST_F(FoundingTest, LearnsOnlyTheFirstNumber) {

@@ -16,7 +16,7 @@ class IdentityTest : public JobTest {
   }
   // As if the sender had met this start.
   PeerMessage knowing(PeerMessage message) {
-    const Sender own = jobs().notebook.peers().sender_to(message.from);
+    const Sender own = jobs().metadata.peers().sender_to(message.from);
     message.sender.peer = own.incarnation;
     message.sender.peer_run = own.run;
     return message;
@@ -166,7 +166,7 @@ TEST_F(IdentityTest, AnotherDirectoryIsHeardAsCandidateOnlyWithALongerLogOfThisC
   EXPECT_FALSE(admits(from_three(VoteRequest{.last = raft().log().last()})));
   EXPECT_FALSE(admits(from_three(longer, 0)));
   EXPECT_TRUE(admits(from_three(longer)));
-  jobs().notebook.edit().founding = 0;
+  jobs().metadata.edit().founding = 0;
   EXPECT_FALSE(admits(from_three(longer, 0)));
   EXPECT_FALSE(admits(from_three(longer, 6)));
   EXPECT_FALSE(admits(from_three(Heartbeat{}, 0)));
@@ -249,7 +249,7 @@ TEST_F(IdentityTest, ALeaderWithAnotherDirectoryThanTheNamedOneErasesNoMemory) {
   know(3);
   begin_with_other_three();
   EXPECT_TRUE(admits(from_three(Heartbeat{})));
-  EXPECT_TRUE(jobs().notebook.notes().peers.contains(NodeId(3)));
+  EXPECT_TRUE(jobs().metadata.notes().peers.contains(NodeId(3)));
 }
 
 TEST_F(IdentityTest, AnElectedLeaderWithTheNamedDirectoryStillShowsThatThisIsAnOlderCopy) {
@@ -258,7 +258,7 @@ TEST_F(IdentityTest, AnElectedLeaderWithTheNamedDirectoryStillShowsThatThisIsAnO
   message.sender.incarnation = Incarnation(31);
   ++message.sender.peer_run.count;
   EXPECT_FALSE(admits(message));
-  EXPECT_TRUE(jobs().notebook.notes().outdated);
+  EXPECT_TRUE(jobs().metadata.notes().outdated);
 }
 
 }  // namespace

@@ -24,7 +24,7 @@ TEST_F(InboxTest, LearnsTheFoundingOnlyFromALeaderThatItAdmits) {
   stranger.sender.cluster = ClusterId(1);
   receive(follower);
   receive(stranger);
-  EXPECT_EQ(jobs().notebook.notes().founding, 0u);
+  EXPECT_EQ(jobs().metadata.notes().founding, 0u);
 }
 
 TEST_F(InboxTest, ADeposedLeaderSetsNoGoal) {

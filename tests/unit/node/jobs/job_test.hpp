@@ -117,7 +117,7 @@ class JobTest : public testing::Test, private Observer {
                                          std::move(found));
     node->events().add(*this);
     if (knows_time) jobs().clock.start(log, {Index(1), Index(0)}, {}, node->alive());
-    ASSERT_TRUE(jobs().gate.start(jobs().exchange, jobs().shelf.newest()));
+    ASSERT_TRUE(jobs().gate.start(jobs().exchange, jobs().snapshot_set.newest()));
     settle();
   }
 
@@ -142,7 +142,7 @@ class JobTest : public testing::Test, private Observer {
   }
   [[nodiscard]] Numbers stored() {
     Numbers indexes;
-    for (const SnapshotInfo& each : jobs().shelf.stored())
+    for (const SnapshotInfo& each : jobs().snapshot_set.stored())
       indexes.push_back(each.base.position.index.value());
     return indexes;
   }

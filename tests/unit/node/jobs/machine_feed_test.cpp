@@ -100,7 +100,7 @@ TEST_F(MachineFeedTest, TheTagOfALaterCommandIsNoFounding) {
   hear(AppendRequest{raft().log().last(), {}, {forwarded}});
   apply(3);
   EXPECT_EQ(machine.seen, (Numbers{2, 3}));
-  EXPECT_EQ(jobs().notebook.notes().founding, 0u);
+  EXPECT_EQ(jobs().metadata.notes().founding, 0u);
 }
 
 }  // namespace

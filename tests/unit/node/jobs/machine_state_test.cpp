@@ -12,7 +12,7 @@ TEST_F(MachineStateTest, StopsOnceAndKeepsTheFirstReason) {
   EXPECT_EQ(told<MachineFailed>(), 1);
   jobs().state.stop_as_different(Index(5));
   jobs().state.stop_as_different(Index(6));
-  EXPECT_EQ(jobs().notebook.notes().differs_at.value(), 5u);
+  EXPECT_EQ(jobs().metadata.notes().differs_at.value(), 5u);
 }
 
 TEST_F(MachineStateTest, ANodeThatHasFailedReportsNoFailureOfItsMachine) {

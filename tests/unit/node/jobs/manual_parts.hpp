@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "keel/storage/memory_log_store.hpp"
-#include "node/storage/snapshot_shelf.hpp"
+#include "node/storage/snapshot_set.hpp"
 
 // A pilot's parts that only record their calls. They keep each completion, so a test can call it at any time, in any order,
 // and twice.

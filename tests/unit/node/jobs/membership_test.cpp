@@ -52,11 +52,11 @@ TEST_F(MembershipTest, ReportsItsRemovalOnceAndOnlyWhenThatIsCommitted) {
 
 TEST_F(MembershipTest, ReportsNoRemovalThatItPassesOnItsWayToThePresent) {
   begin();
-  jobs().notebook.edit().joining = true;
+  jobs().metadata.edit().joining = true;
   configure([](Configuration& next) { next.members.erase(next.members.begin()); });
   commit(2);
   run(membership());
-  jobs().notebook.edit().joining = false;
+  jobs().metadata.edit().joining = false;
   run(membership());
   EXPECT_EQ(told<LeftCluster>(), 0);
 }
@@ -67,11 +67,11 @@ TEST_F(MembershipTest, OnlyANewNodeUsesItsContactsAndOnlyUntilTheLogHasLaterAddr
   membership().set_contacts({{.id = NodeId(2), .address = "contact:2"}, {.id = NodeId(9), .address = "contact:9"}});
   EXPECT_EQ(transport.connected.size(), 5u);
   EXPECT_EQ(address_of_two(), "host:2");
-  jobs().notebook.edit().joining = true;
+  jobs().metadata.edit().joining = true;
   membership().changed(std::make_shared<const Configuration>(genesis->configuration));
   EXPECT_EQ(transport.connected.size(), 6u);
   EXPECT_EQ(address_of_two(), "contact:2");
-  jobs().notebook.edit().joining = false;
+  jobs().metadata.edit().joining = false;
   configure([](Configuration& next) { next.members.erase(next.members.begin()); });
   EXPECT_EQ(transport.connected.size(), 6u);
   EXPECT_EQ(address_of_two(), "host:2");
@@ -93,7 +93,7 @@ TEST_F(MembershipTest, TellsTheTransportOfTheEndOfAJoinButNotOfEachTurnBefore) {
   const int before = transport.member_updates;
   run(membership());
   EXPECT_EQ(transport.member_updates, before);
-  jobs().notebook.edit().joining = false;
+  jobs().metadata.edit().joining = false;
   run(membership());
   EXPECT_EQ(transport.member_updates, before + 1);
 }
@@ -105,7 +105,7 @@ TEST_F(MembershipTest, ANodeWasNoMemberOfAConfigurationThatItPassedWhileItJoined
   run(membership());
   configure([](Configuration& next) { next.members.erase(next.members.begin()); });
   commit(2);
-  jobs().notebook.edit().joining = false;
+  jobs().metadata.edit().joining = false;
   run(membership());
   EXPECT_EQ(told<LeftCluster>(), 0);
 }
@@ -133,7 +133,7 @@ TEST_F(MembershipTest, ALeaderAtLevelTwoRecordsDirectoriesHoweverItWasStarted) {
   raise_level();
   lead();
   run(membership());
-  EXPECT_TRUE(raft().configurations().current()->find(NodeId(1))->directory == jobs().notebook.notes().incarnation);
+  EXPECT_TRUE(raft().configurations().current()->find(NodeId(1))->directory == jobs().metadata.notes().incarnation);
 }
 
 }  // namespace

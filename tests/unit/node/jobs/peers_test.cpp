@@ -6,7 +6,7 @@ namespace {
 class PeersTest : public JobTest {
  protected:
   void SetUp() override { start(); }
-  Peers& peers() { return jobs().notebook.peers(); }
+  Peers& peers() { return jobs().metadata.peers(); }
   void remember(std::uint64_t id, std::uint64_t added = 0) {
     PeerMessage message = from(id);
     message.sender.added = Index(added);
@@ -181,7 +181,7 @@ TEST_F(PeersTest, NotesWithExtraBytesOrWithoutADirectoryAreDamaged) {
 TEST_F(PeersTest, AFollowerKeepsItsSuccessors) {
   name(3, 31);
   peers().accept_successor(from(3));
-  jobs().notebook.follow_directories();
+  jobs().metadata.follow_directories();
   EXPECT_TRUE(peers().is_successor(from(3)));
 }
 

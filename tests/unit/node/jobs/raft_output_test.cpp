@@ -41,15 +41,15 @@ TEST_F(RaftOutputTest, NothingIsWrittenOrReceivedAfterTheTransportHasFailedTheNo
 TEST_F(RaftOutputTest, AFailedWriteOfTheNotesFailsTheNodeAndNothingFollowsFromIt) {
   start();
   bool has_followed = false;
-  jobs().notebook.write([&] { has_followed = true; });
+  jobs().metadata.write([&] { has_followed = true; });
   log.writes.at(0).done(failure(ErrorCode::io));
   EXPECT_FALSE(node->runs() || has_followed);
 }
 
 TEST_F(RaftOutputTest, TheLevelIsNotedOnce) {
   start();
-  jobs().notebook.note_format_level(2);
-  jobs().notebook.note_format_level(2);
+  jobs().metadata.note_format_level(2);
+  jobs().metadata.note_format_level(2);
   EXPECT_EQ(log.writes.size(), 1u);
 }
 

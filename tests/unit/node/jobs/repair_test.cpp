@@ -13,8 +13,8 @@ class RepairTest : public JobTest {
   LogEnd doubt(LogEnd of_store, Doubt noted = {}, std::uint64_t applied = 0) {
     FoundLog copy = found;
     copy.recovered.doubt.end = of_store;
-    notes.pledges.doubt = noted;
-    EXPECT_TRUE(recall_pledges(copy, notes, NodeId(1), Index(applied)));
+    notes.recovery_state.doubt = noted;
+    EXPECT_TRUE(apply_recovery_state(copy, notes, NodeId(1), Index(applied)));
     return copy.recovered.doubt.end;
   }
 
@@ -49,18 +49,18 @@ TEST_F(RepairTest, OnlyAFirstWriteThatWasInterruptedLeavesNoDoubt) {
 
 TEST_F(RepairTest, OnlyTheNotesTellWhetherALogThatWasCutBackWasAlone) {
   notes.peers[NodeId(2)] = {};
-  notes.pledges.is_alone = true;
+  notes.recovery_state.is_alone = true;
   EXPECT_TRUE(doubt(LogEnd::torn) == LogEnd::certain);
   found.damage = Error{};
-  EXPECT_TRUE(recall_pledges(found, notes, NodeId(1), {}));
+  EXPECT_TRUE(apply_recovery_state(found, notes, NodeId(1), {}));
   found.new_base = snapshot(4).base;
-  EXPECT_FALSE(recall_pledges(found, notes, NodeId(1), {}));
+  EXPECT_FALSE(apply_recovery_state(found, notes, NodeId(1), {}));
 }
 
 TEST_F(RepairTest, TheRecordedPromiseCountsAlsoWhenTheLogIsReplaced) {
-  notes.pledges.longest_promise = 5s;
+  notes.recovery_state.longest_promise = 5s;
   found.new_base = snapshot(4).base;
-  ASSERT_TRUE(recall_pledges(found, notes, NodeId(1), {}));
+  ASSERT_TRUE(apply_recovery_state(found, notes, NodeId(1), {}));
   EXPECT_TRUE(found.recovered.longest_promise == 5s);
 }
 
@@ -105,10 +105,10 @@ TEST_F(RepairTest, AMajorityOfOneIsNotAloneWhileItsLogMayBeIncomplete) {
 }
 
 TEST_F(RepairTest, ANotedDoubtKeepsItsTerm) {
-  notes.pledges.doubt = {LogEnd::torn, Term(2)};
+  notes.recovery_state.doubt = {LogEnd::torn, Term(2)};
   found.recovered.hard_state.term = Term(5);
-  ASSERT_TRUE(recall_pledges(found, notes, NodeId(1), {}));
-  EXPECT_TRUE(found.recovered.doubt == notes.pledges.doubt);
+  ASSERT_TRUE(apply_recovery_state(found, notes, NodeId(1), {}));
+  EXPECT_TRUE(found.recovered.doubt == notes.recovery_state.doubt);
 }
 
 TEST_F(RepairTest, AMachineWithinTheLogShowsNoLossWhateverTheStoreCallsAcknowledged) {

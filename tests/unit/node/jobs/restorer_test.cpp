@@ -8,7 +8,7 @@ class RestorerTest : public JobTest {
   Restorer& restorer() { return jobs().restorer; }
   void begin(const AtStart& at = {.last = 9, .snapshots = {3, 6}}) {
     start(at);
-    restorer().install(jobs().shelf.stored().back());
+    restorer().install(jobs().snapshot_set.stored().back());
     restorer().restore_if_due();
   }
   void end_last(Result<void> result) {

@@ -13,11 +13,11 @@ class SnapshotDigestsTest : public JobTest {
   void save(std::uint64_t index, std::uint64_t value = 7) {
     machine.quick = StateDigest{1, value};
     digests().note_own(Index(index));
-    if (!jobs().shelf.has(Index(index))) jobs().shelf.add(snapshot(index));
+    if (!jobs().snapshot_set.has(Index(index))) jobs().snapshot_set.add(snapshot(index));
   }
   Numbers noted() {
     Numbers indexes;
-    for (const DigestAt& digest : jobs().notebook.notes().snapshot_digests)
+    for (const DigestAt& digest : jobs().metadata.notes().snapshot_digests)
       indexes.push_back(digest.index.value());
     return indexes;
   }
@@ -32,7 +32,7 @@ TEST_F(SnapshotDigestsTest, AFullTableForgetsTheOldestDigest) {
 TEST_F(SnapshotDigestsTest, ForgetsDigestsOfSnapshotsThatAreGoneOrSavedAgain) {
   save(3);
   save(4);
-  jobs().shelf.drop(Index(3));
+  jobs().snapshot_set.drop(Index(3));
   save(4, 8);
   EXPECT_EQ(noted(), Numbers{4});
   EXPECT_EQ(digests().newest().value, 8u);
@@ -50,10 +50,10 @@ TEST_F(SnapshotDigestsTest, TakesTheSendersDigestOnlyForTheSameSnapshotAndAtLeve
   digests().note_received(NodeId(2), Index(5));
   report(2, {.snapshot = {Index(6), 1, 7}});
   digests().note_received(NodeId(2), Index(5));
-  jobs().notebook.edit().has_level_two = false;
+  jobs().metadata.edit().has_level_two = false;
   digests().note_received(NodeId(2), Index(6));
   EXPECT_TRUE(noted().empty());
-  jobs().notebook.edit().has_level_two = true;
+  jobs().metadata.edit().has_level_two = true;
   digests().note_received(NodeId(2), Index(6));
   EXPECT_EQ(noted(), Numbers{6});
 }

@@ -123,7 +123,7 @@ TEST_F(SnapshotReceiverTest, WaitsUntilItsOwnSaveHasEnded) {
 
 TEST_F(SnapshotReceiverTest, WaitsUntilTheStoreHasFreedThePlace) {
   begin({.last = 9, .snapshots = {20}});
-  jobs().shelf.drop(Index(20));
+  jobs().snapshot_set.drop(Index(20));
   EXPECT_FALSE(takes(20));
   store.drops.at(0).done({});
   EXPECT_TRUE(takes(20));
@@ -257,7 +257,7 @@ TEST_F(SnapshotReceiverTest, ASaveThatCompletesTwiceDoesNotEndTheNextTransfer) {
 
 TEST_F(SnapshotReceiverTest, ASnapshotThatDoesNotFitTakesThePlaceOfOnesThatWereGivenUp) {
   begin({.last = 9, .snapshots = {8}});
-  jobs().shelf.drop(Index(8));
+  jobs().snapshot_set.drop(Index(8));
   ASSERT_TRUE(takes(20));
   fail_save(ErrorCode::overloaded);
   EXPECT_EQ(store.drops.size(), 1u);

@@ -120,7 +120,7 @@ TEST_F(SnapshotSenderTest, SendsWhatItHasWhenAReadFailsOrEndsEarlyOrTheSnapshotI
   ask(20);
   end_read(Bytes());
   ask(20);
-  jobs().shelf.drop(Index(6));
+  jobs().snapshot_set.drop(Index(6));
   end_read(Bytes(10));
   ASSERT_EQ(sent<SnapshotPart>().size(), 3u);
   EXPECT_EQ(sent<SnapshotPart>()[0].bytes.size(), 10u);

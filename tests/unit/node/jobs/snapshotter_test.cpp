@@ -83,7 +83,7 @@ TEST_F(SnapshotterTest, ACallerDoesNotWaitForAFoundingThatHasLostItsLeader) {
 TEST_F(SnapshotterTest, WarnsOnceOfAMachineWithoutSnapshotsWhenTheFirstIsDue) {
   options.snapshot_log_bytes = 400;
   start({.last = 20});
-  jobs().shelf.set_unsupported();
+  jobs().snapshot_set.set_unsupported();
   apply(2);
   run(snapshotter());
   EXPECT_EQ(told<OptionsWarning>(), 0);
@@ -149,13 +149,13 @@ TEST_F(SnapshotterTest, WaitsWhileADigestReadsTheMachinesSnapshot) {
 
 TEST_F(SnapshotterTest, WaitsWhileTheStoreReceivesASnapshot) {
   begin();
-  jobs().shelf.save(SnapshotShelf::Origin::peer, snapshot(20).base, {}, {});
+  jobs().snapshot_set.save(SnapshotSet::Origin::peer, snapshot(20).base, {}, {});
   EXPECT_FALSE(saves_for_caller());
 }
 
 TEST_F(SnapshotterTest, WaitsWhileTheStoreRemovesASnapshotAtTheSameIndex) {
   begin();
-  jobs().shelf.remove_from_store(Index(6));
+  jobs().snapshot_set.remove_from_store(Index(6));
   EXPECT_FALSE(saves_for_caller());
   store.drops[0].done({});
   EXPECT_TRUE(saves());
@@ -305,14 +305,14 @@ TEST_F(SnapshotterTest, ACompactedLogNeedsASnapshot) {
 TEST_F(SnapshotterTest, AnUnreadableSnapshotIsReplaced) {
   begin({4});
   EXPECT_FALSE(saves());
-  jobs().shelf.mark_unloadable(Index(4));
+  jobs().snapshot_set.mark_unloadable(Index(4));
   EXPECT_TRUE(saves());
 }
 
 TEST_F(SnapshotterTest, ADroppedSnapshotStaysInTheStoreUntilTheMachineHasItsState) {
   start({.last = 9, .applied = 6, .snapshots = {5, 8}});
-  jobs().shelf.drop(Index(5));
-  jobs().shelf.drop(Index(8));
+  jobs().snapshot_set.drop(Index(5));
+  jobs().snapshot_set.drop(Index(8));
   EXPECT_FALSE(saves());
   ASSERT_EQ(store.drops.size(), 1u);
   EXPECT_EQ(store.drops[0].index.value(), 5u);
@@ -320,7 +320,7 @@ TEST_F(SnapshotterTest, ADroppedSnapshotStaysInTheStoreUntilTheMachineHasItsStat
 
 TEST_F(SnapshotterTest, ADroppedSnapshotStaysInTheStoreWhileTheStateIsLost) {
   begin({5});
-  jobs().shelf.drop(Index(5));
+  jobs().snapshot_set.drop(Index(5));
   jobs().state.lose();
   EXPECT_FALSE(saves());
   EXPECT_TRUE(store.drops.empty());
@@ -328,7 +328,7 @@ TEST_F(SnapshotterTest, ADroppedSnapshotStaysInTheStoreWhileTheStateIsLost) {
 
 TEST_F(SnapshotterTest, ADroppedSnapshotStaysInTheStoreIfTheMachineHasFailed) {
   begin({5});
-  jobs().shelf.drop(Index(5));
+  jobs().snapshot_set.drop(Index(5));
   fail_machine();
   EXPECT_FALSE(saves());
   EXPECT_TRUE(store.drops.empty());
@@ -337,7 +337,7 @@ TEST_F(SnapshotterTest, ADroppedSnapshotStaysInTheStoreIfTheMachineHasFailed) {
 TEST_F(SnapshotterTest, AFailedRemovalEndsOnlyCallersWhoNeedItsPlace) {
   begin();
   EXPECT_FALSE(snapshotter().removal_failed(Index(6), error_of(ErrorCode::io)));
-  jobs().shelf.remove_from_store(Index(6));
+  jobs().snapshot_set.remove_from_store(Index(6));
   EXPECT_FALSE(saves_for_caller());
   EXPECT_FALSE(snapshotter().removal_failed(Index(5), error_of(ErrorCode::io)));
   store.drops[0].done(failure(ErrorCode::io));
@@ -403,7 +403,7 @@ TEST_F(SnapshotterTest, ThePolicyNeverSeesANegativeAge) {
   begin();
   SnapshotInfo later = snapshot(4);
   later.base.time = WallTime(1h);
-  jobs().shelf.add(later);
+  jobs().snapshot_set.add(later);
   EXPECT_FALSE(saves());
   EXPECT_TRUE(age == Duration());
 }

@@ -49,7 +49,7 @@ TEST_F(StartTest, AMachineMayBeAheadOfTheLogOnlyByEntriesThatTheDiskHasLost) {
 }
 
 TEST_F(StartTest, AMachineMayBeAheadOfALogWhoseEndIsInDoubt) {
-  notes.pledges.doubt = {LogEnd::torn, Term(2)};
+  notes.recovery_state.doubt = {LogEnd::torn, Term(2)};
   prepare({.last = 4});
   machine.applied_at_start = Index(7);
   EXPECT_TRUE(open());
@@ -74,7 +74,7 @@ class MachineAheadTest : public StartTest {
 };
 
 TEST_F(MachineAheadTest, ANodeRestartsAfterTheLeaderHasEndedItsDoubt) {
-  notes.pledges.doubt = {LogEnd::lost, Term(2)};
+  notes.recovery_state.doubt = {LogEnd::lost, Term(2)};
   EXPECT_TRUE(restarts_after_leader_counts_on(Term(2), Index(4)));
 }
 

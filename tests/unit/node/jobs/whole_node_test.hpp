@@ -10,7 +10,7 @@ class WholeNodeTest : public JobTest {
   // Leaves a log, and no running jobs.
   void prepare(const AtStart& at, bool has_notes = true) {
     start(at);
-    if (has_notes) jobs().notebook.write();
+    if (has_notes) jobs().metadata.write();
     node.reset();
     parts.snapshots = at.has_store ? &store : nullptr;
     parts.gate = at.has_gate ? &user_gate : nullptr;

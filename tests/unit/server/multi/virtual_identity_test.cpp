@@ -94,7 +94,7 @@ TEST_P(HostIdentity, NoOtherVoterCanStopUntilAHostWithANewDiskHasItsReplica) {
   join(2);
   ASSERT_TRUE(run_until([&] {
     Redundancy redundancy{.failures_tolerated = 1, .can_stop = {NodeId(3)}};
-    host(1).parts().roll.limit(redundancy);
+    host(1).parts().status_view.limit(redundancy);
     return !redundancy.can_stop.empty();
   }));
   kill(3);

@@ -81,7 +81,7 @@ TEST_P(GroupRest, MovesToAHostThatHasDiedHoldUpNoOtherChangeAndCanBeCancelled) {
   for (std::uint64_t group = 1; group <= groups; ++group)
     on(1).move(GroupId(group), {3, 4}, 1s, [](const Result<void>&) {});
   ASSERT_TRUE(run_until(
-      [&] { return replica(4, groups) != nullptr && host(4).parts().steward.followed() > Index(2 * groups); }));
+      [&] { return replica(4, groups) != nullptr && host(4).parts().reconciler.followed() > Index(2 * groups); }));
   run_for(2ms);
   kill(4);
   run_for(3s);

@@ -20,7 +20,7 @@ class GroupRestart : public testing::Test, protected VirtualHosts {
 };
 
 TEST_F(GroupRestart, ReplicasThatFindTheirLeadersMakeRoomForOthersAtOnce) {
-  constexpr std::uint64_t groups = multi::Sleepers::max_settling + 100;
+  constexpr std::uint64_t groups = multi::Quiescence::max_settling + 100;
   found_idle(groups);
   kill(3);
   run_for(3s);

@@ -204,7 +204,7 @@ TEST_P(GroupSleep, ManyGroupsElectABatchAtATimeAndEachOnce) {
     run_for(10ms);
     most_awake = std::max(most_awake, list(2, {.limit = 0}).awake);
   }
-  EXPECT_LE(most_awake, GetParam() * multi::Sleepers::max_settling + 2 * multi::Balancer::transfers_per_tick);
+  EXPECT_LE(most_awake, GetParam() * multi::Quiescence::max_settling + 2 * multi::Balancer::transfers_per_tick);
   ASSERT_TRUE(all_get_leaders(3 * groups, 1s));
   for (std::uint64_t group = 1; group <= 3 * groups; ++group)
     ASSERT_LE(term_of(group), terms[group - 1] + 2) << group;  // one more if the leadership was balanced

@@ -213,7 +213,7 @@ TEST(CatalogueAtLevelTwo, TellsARefusedSplitFromALaterOneWhoseChildWasRemoved) {
 }
 
 TEST_P(DisputedSplit, MoreSplitsThanAHostHasStepsEndWithoutATimeout) {
-  constexpr std::uint64_t groups = 2 * multi::Driver::max_steps;
+  constexpr std::uint64_t groups = 2 * multi::ChangeDriver::max_steps;
   found(1);
   create_many(groups, {1});
   std::uint64_t made = 0;

@@ -168,7 +168,7 @@ TEST(Upgrade, KeepsVotePeersAndEveryEntry) {
   EXPECT_EQ(log.notes().founding, 0u) << "nothing shows that the entry is committed";
   EXPECT_EQ(log.notes().incarnation, Incarnation(0x1111));
   EXPECT_EQ(log.notes().peers.at(NodeId(2)).incarnation, Incarnation(0x2222));
-  EXPECT_FALSE(log.notes().pledges.doubt);
+  EXPECT_FALSE(log.notes().recovery_state.doubt);
   EXPECT_THAT(media.files(), testing::Each(testing::MatchesRegex("identity|peers|vote|notes|log-[0-9]+")));
 }
 
@@ -249,7 +249,7 @@ TEST(Upgrade, CutsATornWriteAndRecordsTheDoubt) {
   damage_text(media, "entry 43 of term 4");
   const Contents log = converted(media);
   EXPECT_EQ(log.found.last, Index(41));
-  EXPECT_EQ(log.notes().pledges.doubt, (Doubt{LogEnd::torn, Term(4)}));
+  EXPECT_EQ(log.notes().recovery_state.doubt, (Doubt{LogEnd::torn, Term(4)}));
 }
 
 TEST(Upgrade, RefusesDamageBeforeTheLastWrite) {
@@ -276,7 +276,7 @@ TEST(Upgrade, NeverConvertsDamageIntoOtherData) {
         continue;
       }
       Contents log = contents_of(media).value();
-      if (log.notes().pledges.doubt && log.found.last == Index(41)) {
+      if (log.notes().recovery_state.doubt && log.found.last == Index(41)) {
         log.entries.insert(log.entries.end(), {whole.at(42), whole.at(43)});
         log.found.notes = whole.found.notes;
       }

@@ -1,0 +1,159 @@
+// Whether this directory may take part: founding a cluster, and what to do when other nodes know another directory under this id.
+//
+//   this directory                        who refuses it                                      then the node
+//   ------------------------------------  --------------------------------------------------  -----------------------------
+//   lacks a start that a peer remembers   a voter or a leader; anybody if it is a sole voter  fails, also at each later start
+//   is named in its configuration         a leader that has committed that configuration      fails: it was replaced
+//   has no data and could found           a leader; anybody with Start::automatic             founds nothing, and waits
+//   has founded a cluster                 the leader of another one with the same genesis     fails; waits after a restart
+//   any other, unless it waits to join    so many voters that the rest is no majority         fails
+//
+// No single machine that was left behind can stop a member: it is no leader, unless it is the sole voter of its cluster. That
+// takes a genesis with one member, and stops only that one.
+#include "node/identity/eligibility.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "core/raft/sole_voter.hpp"
+#include "node/identity/history_rank.hpp"
+
+namespace keel {
+namespace {
+
+constexpr Duration shortest_listening = std::chrono::seconds(1);
+
+bool has_no_data(const Raft& raft) { return raft.log().last().index <= Index(1); }
+
+}  // namespace
+
+std::optional<Index> commit_of_leader(const PeerMessage& message) {
+  const auto* protocol = std::get_if<Message>(&message.body);
+  if (protocol == nullptr) return std::nullopt;
+  if (const auto* append = std::get_if<AppendRequest>(&protocol->body)) return append->commit;
+  if (const auto* heartbeat = std::get_if<Heartbeat>(&protocol->body)) return heartbeat->commit;
+  return std::nullopt;
+}
+
+void Eligibility::start() {
+  choose_start();
+  began_joining_ = metadata.notes().joining;
+}
+
+void Eligibility::run() {
+  while (auto warning = raft.take_warning())
+    node.record(OptionsWarning{std::move(*warning)});
+  RecoveryState& recorded = metadata.edit().recovery_state;
+  RecoveryState due = recovery_state_of(raft, recorded, !metadata.notes().peers.empty());
+  // A durable state machine that is ahead of the log is accepted at the next start only if the notes say why.
+  if (!due.doubt && applier.applied() > raft.log().stable()) due.doubt = recorded.doubt;
+  if (due != recorded) {
+    const Duration promise = due.longest_promise.value_or(Duration());
+    const bool grows = promise > recorded.longest_promise.value_or(Duration());
+    recorded = due;
+    if (promise < raft.promise_limit()) raft.limit_promises(promise);
+    metadata.write([this, promise, grows] {
+      if (grows) raft.limit_promises(promise);
+    });
+  }
+  if (metadata.notes().joining && !raft.lacks_entries()) {
+    metadata.edit().joining = false;
+    metadata.write();
+  }
+}
+
+// The node has heard how far it must catch up. The notes are written before the leader gets an answer.
+void Eligibility::joined_log(const JoinedLog& event) {
+  metadata.edit().acknowledged = event.until;
+  metadata.write();
+}
+
+// A member of an earlier cluster that has no leader is silent for up to two election timeouts, and must connect first.
+void Eligibility::choose_start() {
+  const bool has_lost_data = raft.lacks_entries() || raft.doubt();  // it is a member, which is being repaired
+  if (!has_no_data(raft) || has_lost_data || metadata.notes().joining) return;
+  if (options.start == Start::existing) return wait_to_be_added();
+  if (options.start != Start::automatic) return;
+  raft.delay_campaign(node.now() + std::max(raft.options().election_timeout * 5 / 2, shortest_listening));
+}
+
+// The caller writes the notes, so that a restart changes nothing.
+void Eligibility::wait_to_be_added() {
+  raft.wait_to_be_added();
+  metadata.edit().joining = true;
+  metadata.edit().acknowledged = unknown_end;
+}
+
+void Eligibility::refused_by(Peers::Verdict verdict, const PeerMessage& message) {
+  const NodeId from = message.from;
+  const std::optional<Index> commit = commit_of_leader(message);
+  const bool has_other = verdict == Peers::Verdict::refuses_us;
+  const bool expects_it = metadata.notes().joining && (!options.start || options.asks_to_join);
+  if (has_other && (expects_it || peers.is_recorded())) {
+    // A leader that has committed less may not have heard of this directory yet.
+    const bool was_replaced = !expects_it && !began_joining_ && commit >= raft.configurations().current_index();
+    if (was_replaced) node.fail_node(peers.explain(verdict, message), ErrorCode::failed);
+    return node.wake();
+  }
+  const bool may_found = has_no_data(raft) && (options.start || is_sole_voter(raft));
+  const bool prevents_founding = has_other && may_found && (commit || options.start == Start::automatic);
+  const bool proves_copy = verdict == Peers::Verdict::outdates_us && (commit || is_sole_voter(raft));
+  if (!raft.cluster().is_voter(from) && !prevents_founding && !proves_copy) return;
+  if (prevents_founding && !metadata.notes().joining) {
+    wait_to_be_added();
+    metadata.write();
+  }
+  if (refusing_.size() == Peers::max_peers || !refusing_.insert(from).second) return;
+  const Error why = peers.explain(verdict, message);
+  node.note_refusal(from, why);
+  node.record(RefusedByPeer{from, why});
+  if (verdict == Peers::Verdict::outdates_us) {
+    metadata.edit().outdated = true;
+    return fail_when_noted(why);
+  }
+  if (prevents_founding && is_sole_voter(raft)) {
+    return fail_when_noted(
+        {ErrorCode::wrong_incarnation,
+         fmt::format("this data directory is new, but node {} belongs to a cluster of which this node "
+                     "is a member already, so none was founded: let this node join that cluster "
+                     "(docs/guide/troubleshooting.md), or start it with Start::new_cluster if that cluster is gone",
+                     from.value())});
+  }
+  // They expect the directory that this id had before, until they hear that it was replaced.
+  const bool may_be_new = expects_it || (began_joining_ && !metadata.notes().joining) || peers.added() > Index();
+  if (!may_be_new && !raft.cluster().is_quorum([&](NodeId id) { return !refusing_.contains(id); }))
+    fail_when_noted(why);
+  node.wake();
+}
+
+// The message is from a cluster with the same genesis and another founding. If that one works, and had another directory as this
+// member, then this one was founded by mistake, and its clients write into nothing. A restore or recovery is no such mistake: the
+// other cluster is then the one that the operator has given up.
+void Eligibility::yield_to_earlier_cluster(const PeerMessage& message) {
+  if (raft.term().value() >= terms_per_rank || raft.configurations().current()->history.shared_until != Index()) return;
+  const Member* self = raft.configurations().current()->find(options.raft.id);
+  const bool is_founder = self != nullptr && self->added == Index();
+  const bool had_other = message.sender.peer != Incarnation() && message.sender.peer != metadata.notes().incarnation;
+  if (!is_founder || !had_other || !commit_of_leader(message)) return;
+  wait_to_be_added();
+  fail_when_noted({ErrorCode::wrong_incarnation,
+                   fmt::format("node {} leads a cluster that began with the same name, members and addresses, and that "
+                               "had another data directory as this member: this node has founded a second cluster, and "
+                               "has stopped. Its files are kept, with writes that the other cluster lacks. Move them "
+                               "aside, and let this node join with an empty directory "
+                               "(docs/guide/troubleshooting.md); or start it with Start::new_cluster if the other "
+                               "cluster is the wrong one",
+                               message.from.value())});
+}
+
+// Sends nothing any more, and fails once the notes say why.
+void Eligibility::fail_when_noted(const Error& why) {
+  is_failing_ = true;
+  outbox.pause();
+  metadata.write([this, why] { node.fail_node(why, ErrorCode::failed); });
+  node.wake();
+}
+
+}  // namespace keel

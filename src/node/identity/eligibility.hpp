@@ -1,0 +1,54 @@
+#pragma once
+
+#include <optional>
+#include <set>
+
+#include "node/identity/metadata_store.hpp"
+#include "node/state/applier.hpp"
+#include "node/state/outbox.hpp"
+#include "node/state/runtime.hpp"
+
+namespace keel {
+
+// What the sender has committed at least, if only a leader sends such a message.
+[[nodiscard]] std::optional<Index> commit_of_leader(const PeerMessage& message);
+
+struct EligibilityNeeds {
+  Runtime& node;
+  MetadataStore& metadata;
+  Outbox& outbox;
+  const Applier& applier;
+  Raft& raft = node.raft();
+  const NodeOptions& options = node.options();
+  Peers& peers = metadata.peers();
+};
+
+// Decides whether this directory may take part in its cluster, and keeps what it owes the cluster in the notes.
+class Eligibility : private EligibilityNeeds {
+ public:
+  explicit Eligibility(const EligibilityNeeds& needs) : EligibilityNeeds(needs) {}
+
+  // Call this before the first turn.
+  void start();
+  // Runs once per turn, after Raft's writes were handed to the store.
+  void run();
+  void joined_log(const JoinedLog& event);
+
+  // The sender of the message does not accept this directory.
+  void refused_by(Peers::Verdict verdict, const PeerMessage& message);
+  void accepted_by(NodeId peer) { refusing_.erase(peer); }
+  void yield_to_earlier_cluster(const PeerMessage& message);
+  // The node takes no part any more, and fails when the notes are written.
+  [[nodiscard]] bool is_failing() const { return is_failing_; }
+
+ private:
+  void choose_start();
+  void wait_to_be_added();
+  void fail_when_noted(const Error& why);
+
+  std::set<NodeId> refusing_;   // peers that refuse this node
+  bool began_joining_ = false;  // this start has found the node waiting to be added
+  bool is_failing_ = false;
+};
+
+}  // namespace keel

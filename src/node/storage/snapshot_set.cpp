@@ -1,0 +1,236 @@
+#include "node/storage/snapshot_set.hpp"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "node/state/old_log_store.hpp"
+
+namespace keel {
+namespace {
+
+// If the newest is damaged, the one before and the log give the same state.
+constexpr std::size_t kept_snapshots = 2;
+
+}  // namespace
+
+bool is_half_full(const LogStats& log) { return std::max(log.left, log.free_bytes) < log.bytes; }
+
+SnapshotSet::SnapshotSet(const SnapshotSetNeeds& needs, std::vector<SnapshotInfo> found, RemovalFailed removal_failed)
+    : SnapshotSetNeeds(needs), removal_failed_(std::move(removal_failed)), stored_(std::move(found)) {}
+
+bool SnapshotSet::has(Index index) const {
+  return std::ranges::any_of(stored_, [index](const SnapshotInfo& each) { return each.base.position.index == index; });
+}
+
+const SnapshotInfo* SnapshotSet::find(LogPosition position) const {
+  const auto found =
+      std::ranges::find_if(stored_, [&](const SnapshotInfo& each) { return each.base.position == position; });
+  return found == stored_.end() ? nullptr : &*found;
+}
+
+const SnapshotInfo& SnapshotSet::best_to_send(Index first_useful) const {
+  for (auto each = stored_.rbegin(); each != stored_.rend() && each->base.position.index >= first_useful; ++each) {
+    if (!unreadable_.contains(each->base.position.index)) return *each;
+  }
+  return stored_.back();
+}
+
+void SnapshotSet::mark_unloadable(Index index) {
+  if (!has(index)) return;
+  unreadable_.insert(index);
+  unloadable_.insert(index);
+}
+
+// After a restart no entry before a snapshot is read again, so the consumers' names must be durable before the snapshot is.
+void SnapshotSet::save(Origin origin, LogBase base, FunctionSource::Read source, Completion<SnapshotInfo> done) {
+  saving_ = origin;
+  auto read = node.while_running(
+      [this, names = holds.applied_entry(), owned = std::make_shared<FunctionSource::Read>(std::move(source))](
+          std::size_t max_bytes, Completion<Bytes> piece) {
+        holds.when_durable(names, [weak = std::weak_ptr(owned), max_bytes, piece = std::move(piece)]() mutable {
+          if (const auto still = weak.lock()) (*still)(max_bytes, std::move(piece));
+        });
+      });
+  store->save(std::move(base), std::make_unique<FunctionSource>(std::move(read)),
+              node.completion([this, done = std::move(done)](Result<SnapshotInfo> saved) mutable {
+                saving_.reset();
+                node.wake();
+                done(std::move(saved));
+              }));
+}
+
+void SnapshotSet::add(const SnapshotInfo& info) {
+  const auto index_of = [](const SnapshotInfo& each) { return each.base.position.index; };
+  stored_.insert(std::ranges::upper_bound(stored_, index_of(info), {}, index_of), info);
+}
+
+void SnapshotSet::read(Index index, std::uint64_t offset, std::size_t max_bytes, Completion<Bytes> done) {
+  store->read(index, offset, max_bytes,
+              node.completion([this, index, done = std::move(done)](Result<Bytes> bytes) mutable {
+                if (!bytes) read_failed(index, bytes.error());
+                done(std::move(bytes));
+                node.wake();
+              }));
+}
+
+// Only a damaged snapshot is dropped at once. Other errors may pass, and this node may need the snapshot at its next start.
+void SnapshotSet::read_failed(Index index, const Error& why) {
+  if (!has(index)) return;
+  const bool is_damaged = why.code == ErrorCode::corrupt;
+  if (is_damaged || unreadable_.insert(index).second) node.record(SnapshotFailed{why});
+  if (is_damaged) drop(index);
+}
+
+void SnapshotSet::read_for_caller(Index index, std::uint64_t offset, std::size_t max_bytes, Completion<Bytes> done) {
+  node.wake();
+  if (state.differs()) return node.completions().add<Bytes>(std::move(done), std::unexpected(state.why_stopped()));
+  if (!node.runs() || !has(index)) {
+    return node.completions().add<Bytes>(
+        std::move(done), node.runs()
+                             ? fail(ErrorCode::not_found, fmt::format("there is no snapshot at {}", index.value()))
+                             : fail(ErrorCode::failed, "this node has failed"));
+  }
+  served_[index] = node.now();
+  const std::uint64_t reader = ++last_reader_;
+  readers_.emplace(reader, std::move(done));
+  read(index, offset, max_bytes, [this, reader](Result<Bytes> bytes) {
+    node.completions().add<Bytes>(std::move(readers_.extract(reader).mapped()), std::move(bytes));
+  });
+}
+
+void SnapshotSet::end_all(const Error& why) {
+  for (auto& [number, done] : std::exchange(readers_, {}))
+    node.completions().add<Bytes>(std::move(done), std::unexpected(why));
+}
+
+// The node no longer uses this snapshot. It stays in the store until `remove_obsolete`.
+void SnapshotSet::drop(Index index) {
+  served_.erase(index);
+  unreadable_.erase(index);
+  unloadable_.erase(index);
+  std::erase_if(stored_, [&](const SnapshotInfo& each) { return each.base.position.index == index; });
+  if (!dropping_.contains(index)) obsolete_.insert(index);
+}
+
+// Keeps the newest two, and those that are in use unless space is short. The log keeps everything after the oldest
+// that stays, so a peer that receives any of them can continue from the log.
+void SnapshotSet::drop_old() {
+  const bool is_short = is_half_full(stats_of(log));
+  while (!is_short && stored_.size() > kept_snapshots && !unreadable_.empty())
+    drop(*unreadable_.begin());  // rather than an older one that can be read
+  follow_receivers();
+  std::vector<Index> useless;
+  for (std::size_t i = 0; i + kept_snapshots < stored_.size(); ++i) {
+    const Index index = stored_[i].base.position.index;
+    if (is_short || !is_in_use(index)) useless.push_back(index);
+  }
+  for (const Index index : useless)
+    drop(index);
+  if (stored_.size() >= kept_snapshots) compact_unheld();
+}
+
+void SnapshotSet::compact_unheld() {
+  const LogBase& oldest = stored_.front().base;
+  raft.compact(is_half_full(stats_of(log)) ? oldest : retention.limit(oldest, need_of_receivers_));
+  has_held_entries_ = raft.log().base().index < oldest.position.index;
+}
+
+void SnapshotSet::compact_held() {
+  if (has_held_entries_ && stored_.size() >= kept_snapshots && stored_.front().base.position.index <= state.reported())
+    compact_unheld();
+}
+
+void SnapshotSet::mark_served(Index index) {
+  served_[index] = node.now();
+  newest_sent_ = std::max(newest_sent_, index);
+}
+
+// Whether somebody has read this snapshot lately.
+bool SnapshotSet::is_in_use(Index index) const {
+  const auto served = served_.find(index);
+  return served != served_.end() && node.now() < served->second + 4 * raft.options().election_timeout;
+}
+
+// A peer that has received an older snapshot continues from the log. Under full load it may lag for long, so the log keeps only
+// what the peer still lacks, and the snapshot itself can go.
+std::optional<Index> SnapshotSet::first_needed_by_receivers() const {
+  const auto* leader = std::get_if<Leader>(&raft.role_state());
+  if (leader == nullptr || stored_.size() < kept_snapshots) return std::nullopt;
+  const Index oldest_kept = stored_[stored_.size() - kept_snapshots].base.position.index;
+  const bool has_sent_older = !served_.empty() && served_.begin()->first < oldest_kept;
+  if (!has_sent_older && !need_of_receivers_.first) return std::nullopt;
+  std::optional<Index> first;
+  for (const Progress& peer : leader->peers) {
+    const bool is_alive = node.now() < peer.last_heard + raft.options().election_timeout;
+    if (is_alive && peer.match >= raft.log().base().index && peer.match < oldest_kept)
+      first = std::min(peer.match.next(), first.value_or(peer.match.next()));
+  }
+  return first;
+}
+
+// How far a receiver lags after its transfer depends on how long that took, so no fixed bound would let each one catch up. One that
+// lags twice as far as it did then is not catching up, and gets only what a named consumer would.
+void SnapshotSet::follow_receivers() {
+  const std::optional<Index> first = first_needed_by_receivers();
+  const std::uint64_t lag = first ? newest() - *first : 0;
+  if (!need_of_receivers_.first) first_lag_ = lag;
+  const bool is_catching_up = lag <= 2 * first_lag_;
+  need_of_receivers_ = {first, is_catching_up ? ~std::uint64_t{0} : node.options().max_held_log_bytes};
+}
+
+// Gives up everything before the stored snapshot with this base.
+void SnapshotSet::compact_to(const LogBase& base) {
+  while (stored_.front().base.position.index < base.position.index)
+    drop(stored_.front().base.position.index);
+  raft.compact(base);
+}
+
+// An entry that cannot be read, or is skipped, is not needed any more once a snapshot contains it: a peer then gets the
+// snapshot. Older snapshots cannot be continued without the entry.
+bool SnapshotSet::compact_past(Index entry) {
+  const auto useful = std::ranges::find_if(stored_, [&](const SnapshotInfo& each) {
+    const Index index = each.base.position.index;
+    return index >= entry && index <= state.reported() && !unreadable_.contains(index);
+  });
+  if (useful == stored_.end()) return false;
+  compact_to(LogBase(useful->base));
+  return true;
+}
+
+// Even a snapshot that is damaged or does not fit the log may be the last copy of its state. So it is removed only when the
+// state up to `up_to` is known to exist elsewhere: in the state machine, or on a leader that offers it.
+void SnapshotSet::remove_obsolete(Index up_to) {
+  while (!obsolete_.empty() && *obsolete_.begin() <= up_to)
+    remove_from_store(obsolete_.extract(obsolete_.begin()).value());
+}
+
+void SnapshotSet::make_way_for(Index index) {
+  if (obsolete_.erase(index) > 0) remove_from_store(index);
+}
+
+// A snapshot that stayed in the store would waste its space, and no other could be saved at its index.
+void SnapshotSet::remove_from_store(Index index) {
+  const bool is_first_try = dropping_.insert_or_assign(index, Instant::max()).second;
+  store->drop(index, node.completion([this, index, is_first_try](const Result<void>& dropped) {
+    node.wake();
+    if (dropped || dropped.error().code == ErrorCode::not_found) return void(dropping_.erase(index));
+    dropping_[index] = node.now() + raft.options().election_timeout;
+    if (!removal_failed_(index, dropped.error()) && is_first_try) node.record(SnapshotFailed{dropped.error()});
+  }));
+}
+
+void SnapshotSet::retry_removal() {
+  const auto due = std::ranges::find_if(dropping_, [this](const auto& each) { return each.second <= raft.now(); });
+  if (due != dropping_.end()) remove_from_store(due->first);
+}
+
+std::optional<Instant> SnapshotSet::next_removal() const {
+  std::optional<Instant> next;
+  for (const auto& [index, due] : dropping_) {
+    if (due != Instant::max()) next = earliest(next, due);
+  }
+  return next;
+}
+
+}  // namespace keel

@@ -1,0 +1,128 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "node/state/runtime.hpp"
+#include "node/storage/machine_state.hpp"
+#include "node/storage/retention.hpp"
+
+namespace keel {
+
+using Bytes = std::vector<std::byte>;
+
+// A source whose reads are calls of one function.
+class FunctionSource final : public SnapshotSource {
+ public:
+  using Read = std::move_only_function<void(std::size_t max_bytes, Completion<Bytes> done)>;
+  explicit FunctionSource(Read read) : read_(std::move(read)) {}
+  void read(std::size_t max_bytes, Completion<Bytes> done) override { read_(max_bytes, std::move(done)); }
+
+ private:
+  Read read_;
+};
+
+[[nodiscard]] bool is_half_full(const LogStats& log);
+
+struct SnapshotSetNeeds {
+  Runtime& node;
+  const LogStore& log;
+  SnapshotStore* store;
+  const MachineState& state;
+  const Retention& retention;
+  Holds& holds;
+  Raft& raft = node.raft();
+};
+
+// The snapshots in this node's store: which ones can be read, which are in use, and when one may be removed.
+class SnapshotSet : private SnapshotSetNeeds {
+ public:
+  // Returns whether it has reported the error.
+  using RemovalFailed = std::function<bool(Index index, const Error& why)>;
+  SnapshotSet(const SnapshotSetNeeds& needs, std::vector<SnapshotInfo> found, RemovalFailed removal_failed);
+
+  // Whether there is a store, and a state machine that is not known to have no snapshots.
+  [[nodiscard]] bool is_supported() const { return store != nullptr && !is_unsupported_; }
+  void set_unsupported() { is_unsupported_ = true; }
+
+  // Oldest first.
+  [[nodiscard]] const std::vector<SnapshotInfo>& stored() const { return stored_; }
+  // 0: there is none.
+  [[nodiscard]] Index newest() const { return stored_.empty() ? Index() : stored_.back().base.position.index; }
+  [[nodiscard]] bool has(Index index) const;
+  [[nodiscard]] const SnapshotInfo* find(LogPosition position) const;
+  // The newest readable one. Without one, the newest is worth another try. Requires one at `first_useful` or later.
+  [[nodiscard]] const SnapshotInfo& best_to_send(Index first_useful = {}) const;
+
+  // A snapshot is unreadable after a read or a restore has failed, and unloadable after a restore has.
+  [[nodiscard]] bool has_readable() const { return stored_.size() > unreadable_.size(); }
+  [[nodiscard]] bool is_unreadable(Index index) const { return unreadable_.contains(index); }
+  [[nodiscard]] const std::set<Index>& unloadable() const { return unloadable_; }
+  void mark_unloadable(Index index);
+  void mark_readable(Index index) { unreadable_.erase(index); }
+
+  // The store saves one snapshot at a time. The caller adds the result if it is of use.
+  enum class Origin : std::uint8_t { machine, peer };
+  void save(Origin origin, LogBase base, FunctionSource::Read source, Completion<SnapshotInfo> done);
+  void add(const SnapshotInfo& info);
+  [[nodiscard]] bool is_saving() const { return saving_ == Origin::machine; }
+  [[nodiscard]] bool is_receiving() const { return saving_ == Origin::peer; }
+
+  // `done` is not called once the node has stopped.
+  void read(Index index, std::uint64_t offset, std::size_t max_bytes, Completion<Bytes> done);
+  // For Node::read_snapshot.
+  void read_for_caller(Index index, std::uint64_t offset, std::size_t max_bytes, Completion<Bytes> done);
+  // A peer reads this snapshot, so it stays for a while.
+  void mark_served(Index index);
+  // The newest snapshot that a peer has read; 0: none.
+  [[nodiscard]] Index newest_sent() const { return newest_sent_; }
+  void end_all(const Error& why);
+
+  void drop(Index index);
+  void drop_old();
+  // Drops the entries that stayed for named consumers, as far as these have moved on, or all if space is short.
+  void compact_held();
+  [[nodiscard]] bool is_needed(Index entry) const { return retention.is_needed(entry); }
+  void compact_to(const LogBase& base);
+  // Returns whether the entry has left the log.
+  bool compact_past(Index entry);
+  void remove_obsolete(Index up_to);
+  // Frees the place of a snapshot that was given up: a store has one snapshot per index.
+  void make_way_for(Index index);
+  void remove_from_store(Index index);
+  [[nodiscard]] bool is_being_removed(Index index) const { return dropping_.contains(index); }
+  void retry_removal();
+  [[nodiscard]] std::optional<Instant> next_removal() const;
+
+ private:
+  void compact_unheld();
+  void read_failed(Index index, const Error& why);
+  [[nodiscard]] bool is_in_use(Index index) const;
+  [[nodiscard]] std::optional<Index> first_needed_by_receivers() const;
+  void follow_receivers();
+
+  RemovalFailed removal_failed_;
+  std::vector<SnapshotInfo> stored_;
+  std::map<Index, Instant> served_;  // when each of them was last read, by a peer or a caller
+  Index newest_sent_;
+  Retention::Need need_of_receivers_;  // as it was when the last snapshot was saved
+  std::uint64_t first_lag_ = 0;        // in entries, when that need began
+  bool has_held_entries_ =
+      retention.has_ever_held();  // the log may begin before the oldest snapshot, for named consumers
+  std::set<Index> unreadable_;
+  std::set<Index> unloadable_;
+  std::set<Index> obsolete_;           // given up, and kept in the store until the state machine has their state
+  std::map<Index, Instant> dropping_;  // being removed from the store: when to try again; max() during a try
+  std::optional<Origin> saving_;
+  std::map<std::uint64_t, Completion<Bytes>> readers_;  // of `read_for_caller`, by number
+  std::uint64_t last_reader_ = 0;
+  bool is_unsupported_ = false;
+};
+
+}  // namespace keel

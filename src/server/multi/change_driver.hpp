@@ -1,0 +1,68 @@
+#pragma once
+
+#include <map>
+
+#include "server/multi/replica_reconciler.hpp"
+
+namespace keel::multi {
+
+// Carries on what the catalogue lists as unfinished, as far as that is this host's part: as a group's leader, or as a founder of a child.
+// It keeps nothing that another host would need to take over. Lives on the host's executor.
+class ChangeDriver {
+ public:
+  static constexpr std::size_t max_steps = 64;  // in progress
+
+  struct Needs {
+    Executor& executor;
+    const HostOptions& options;
+    const Catalogue& catalogue;
+    CallQueue& catalogue_calls;
+    const ReplicaReconciler& reconciler;
+    const HostLinks& links;
+    Loops& loops;
+    const Raft& catalogue_raft;
+    const HostsFormat& format;
+  };
+  explicit ChangeDriver(const Needs& needs) : needs_(needs) {}
+
+  void run();
+
+ private:
+  // At most one step is in progress for each, and after one that has failed there is a pause.
+  struct Goal {
+    GroupId group;
+    Request::Kind kind;
+    Index version;
+
+    auto operator<=>(const Goal&) const = default;
+  };
+
+  // Of a split that is open.
+  struct Pause {
+    Index created;
+    Instant listed;
+    Instant began;          // with the first report of a founder
+    Instant last_possible;  // when a majority of the founders last seemed able to make the child
+  };
+
+  void declare_sessions();
+  void drive(const Listing& listing);
+  [[nodiscard]] bool begin(const Goal& goal);
+  void end(const Goal& goal, bool has_worked);
+  void report(const Goal& goal, const Request& request);
+  void check_members(const Goal& goal, Term term);
+  void change_members(const Goal& goal, Term term, const Listing& listing);
+  [[nodiscard]] Hosts unready_in(const Listing& listing) const;
+  void append_split(const Listing& child);
+  void abandon_if_hopeless(const Listing& child);
+  void report_birth(const Listing& child);
+  void report_import(const Goal& goal, const Request& born, const Origin& origin);
+
+  const Needs needs_;
+  std::map<Goal, Instant> busy_until_;
+  std::map<GroupId, Pause> pauses_;  // by child
+  std::size_t steps_ = 0;
+  GroupId last_driven_;
+};
+
+}  // namespace keel::multi

@@ -1,0 +1,49 @@
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "server/multi/replica_reconciler.hpp"
+
+namespace keel::multi {
+
+// The groups as the catalogue lists them, with the states that this host's replicas have published. Lives on the host's executor.
+class GroupStatusView {
+ public:
+  static constexpr std::size_t max_listed = 10'000;
+
+  // Of this host's replicas, and of groups without any host that could report them.
+  struct Troubles {
+    std::uint64_t unavailable = 0;   // they cannot serve
+    std::uint64_t degraded = 0;      // they serve, but a voter's host is down
+    std::vector<GroupStatus> worst;  // in that order, and then those that are being changed
+  };
+
+  GroupStatusView(const Catalogue& catalogue, const ReplicaReconciler& reconciler, const HostLinks& links,
+                  const Loops& loops)
+      : catalogue_(catalogue), reconciler_(reconciler), links_(links), loops_(loops) {}
+
+  [[nodiscard]] std::vector<GroupStatus> page(const GroupQuery& query) const;
+  [[nodiscard]] Troubles troubles(std::size_t limit) const;
+  // Lowers it to what every group can do without, going by the hosts that are up.
+  void limit(Redundancy& redundancy) const;
+
+ private:
+  // Calls `visit(listing, here)` by ascending id while it returns true.
+  template <class Visit>
+  void for_each_after(GroupId after, Visit visit) const;
+  [[nodiscard]] std::size_t voters_up(const Listing& listing) const;
+  [[nodiscard]] std::size_t voters_with_replica(const Listing& listing) const;
+  [[nodiscard]] bool is_deserted(const Listing& listing) const { return voters_up(listing) == 0; }
+  [[nodiscard]] ReplicaState state_of(const HostedGroup& group) const;
+  // The first voter whose host is down.
+  [[nodiscard]] NodeId absentee_in(const Listing& listing) const;
+  [[nodiscard]] GroupStatus status_of(const Listing& listing, const std::optional<ReplicaState>& here) const;
+
+  const Catalogue& catalogue_;
+  const ReplicaReconciler& reconciler_;
+  const HostLinks& links_;
+  const Loops& loops_;
+};
+
+}  // namespace keel::multi

@@ -1,0 +1,229 @@
+#include "server/multi/quiescence.hpp"
+
+#include <algorithm>
+
+namespace keel::multi {
+namespace {
+
+// A group that is busy, or stuck, must not keep the others waiting forever. But one that is only slow shows that some host is overloaded,
+// and more groups would make that worse.
+constexpr int longest_settling_ticks = 200;
+constexpr int ticks_without_hope = 10;  // a tick with new entries, or without a quorum, counts as so many
+constexpr int ticks_to_trust_space = 10;
+constexpr int ticks_to_find_leader = 10;
+constexpr std::uint64_t short_replay = 256;  // entries
+
+}  // namespace
+
+void Quiescence::add(GroupId group) {
+  begin_settling(group);
+  const Raft* const raft = groups_.at(group)->raft();
+  if (raft != nullptr && raft->log().stable() > Index(1)) restarted_.emplace(group, 0);
+}
+
+void Quiescence::begin_settling(GroupId group) {
+  awake_[group].ticks_to_settle = longest_settling_ticks;
+  load_ += load_of_election;
+}
+
+// A restarted replica that finds a leader needs no election.
+void Quiescence::after_message(const HostedGroup& group) {
+  if (restarted_.empty() || group.raft() == nullptr || group.raft()->leader() == nobody) return;
+  const auto seen = awake_.find(group.id());
+  if (restarted_.erase(group.id()) == 0 || seen == awake_.end()) return;
+  seen->second.load = 1;
+  load_ -= std::min(load_, load_of_election - 1);
+}
+
+// A leader answers a restarted replica at once. If none has, then probably all hosts have restarted, and each batch of groups would
+// wait for an election timeout. So the last leader asks for pre-votes at every other tick, unless it has much to replay.
+void Quiescence::recall_leaders() {
+  std::erase_if(restarted_, [this](const auto& each) {
+    const Raft* const raft = groups_.at(each.first)->raft();
+    return raft == nullptr || raft->leader() != nobody || each.second == ticks_to_find_leader;
+  });
+  for (auto& [id, ticks] : restarted_) {
+    const HostedGroup& group = *groups_.at(id);
+    const Raft& raft = *group.raft();
+    const auto* candidate = std::get_if<Candidate>(&raft.role_state());
+    if (++ticks % 2 != 0 || (candidate != nullptr && !candidate->pre_vote) || !has_quorum(raft)) continue;
+    if (raft.hard_state().vote == links_.self() && raft.log().last().index <= raft.last_applied() + short_replay)
+      group.node()->expire(Timer::election);
+  }
+}
+
+void Quiescence::tick() {
+  recall_leaders();
+  load_ = 0;
+  for (auto each = awake_.begin(); each != awake_.end();) {
+    HostedGroup& group = *groups_.at(each->first);
+    Awake& seen = each->second;
+    const Raft* const raft = group.raft();
+    if (raft == nullptr) {
+      ++each;
+      continue;
+    }
+    group.hurry_first_election();
+    break_tie(group, seen);
+    const LogPosition last = raft->log().last();
+    const bool has_grown = std::exchange(seen.last, last.index) != last.index;
+    if (has_grown || !may_sleep(group) || !sleep(group)) {
+      seen.ticks_to_settle =
+          std::max(seen.ticks_to_settle - (has_grown || !has_quorum(*raft) ? ticks_without_hope : 1), 0);
+      if (seen.ticks_to_settle > 0) load_ += seen.load;
+      ++each;
+      continue;
+    }
+    for (const NodeId member : raft->cluster().members()) {
+      if (member != links_.self() && links_.is_up(member)) links_.tell_to_sleep(member, {group.id(), last});
+    }
+    each = awake_.erase(each);
+  }
+  while (!alarms_.empty() && has_room()) {
+    const auto alarm = alarms_.extract(alarms_.begin());
+    ring(alarm.key(), alarm.mapped());
+  }
+}
+
+// Among thousands of elections some votes split, and Raft would wait a whole timeout for the hosts that are down. The candidates take
+// turns instead, two ticks apart.
+void Quiescence::break_tie(HostedGroup& group, Awake& seen) {
+  const Raft& raft = *group.raft();
+  const auto* candidate = std::get_if<Candidate>(&raft.role_state());
+  const auto is_awaited = [&](NodeId voter) {
+    return links_.is_up(voter) &&
+           std::ranges::find(candidate->ballots, voter, &Ballot::voter) == candidate->ballots.end();
+  };
+  const std::span<const NodeId> voters = raft.cluster().incoming();
+  if (candidate == nullptr || candidate->pre_vote || std::ranges::any_of(voters, is_awaited)) {
+    seen.tied_ticks = 0;
+    return;
+  }
+  const auto goes_first = [&](NodeId voter) { return voter < links_.self() && links_.is_up(voter); };
+  if (seen.tied_ticks++ >= 2 * std::ranges::count_if(voters, goes_first)) group.node()->expire(Timer::election);
+}
+
+bool Quiescence::has_quorum(const Raft& raft) const {
+  return raft.cluster().is_quorum([this](NodeId id) { return links_.is_up(id); });
+}
+
+// The balancer goes by what the peers have reported last, so one that has just restarted must report that it is fit again.
+// A full peer is not waited for: it wakes the group when it has space.
+bool Quiescence::may_sleep(const HostedGroup& group) const {
+  const Raft& raft = *group.raft();
+  const auto* leader = std::get_if<Leader>(&raft.role_state());
+  const auto is_full = [&](const Progress& peer) {
+    if (peer.is_fit) return false;
+    const std::map<NodeId, Fitness> reports = group.node()->status().peer_fitness;
+    return reports.contains(peer.id) && reports.at(peer.id) == Fitness::full;
+  };
+  return leader != nullptr && has_quorum(raft) && std::ranges::all_of(leader->peers, [&](const Progress& peer) {
+           const bool is_current = peer.match == raft.commit() && peer.commit_sent == raft.commit() && peer.is_fit;
+           return !peer.leaves && (is_current || !links_.is_up(peer.id) || is_full(peer));
+         });
+}
+
+// The leaders of groups that are awake now may still go to sleep on an old report, so more space counts only after a while.
+void Quiescence::set_space(Space space) {
+  ticks_with_more_space_ = space > space_ ? ticks_with_more_space_ + 1 : 0;
+  if (space > space_ && ticks_with_more_space_ < ticks_to_trust_space) return;
+  if (space <= std::exchange(space_, space)) return;
+  std::erase_if(short_of_space_, [&](const auto& each) {
+    if (each.second < space) alarms_.try_emplace(each.first, Alarm::check);
+    return each.second < space;
+  });
+}
+
+bool Quiescence::sleep(HostedGroup& group) {
+  return group.node()->sleep([this, id = group.id()] { woken(id); });
+}
+
+// Whoever has woken it waits, so its alarm need not.
+void Quiescence::woken(GroupId id) {
+  HostedGroup* const group = find_in(groups_, id);
+  if (group == nullptr) return;
+  group->unpublish();
+  awake_.try_emplace(id);
+  if (const auto alarm = alarms_.extract(id)) ring(id, alarm.mapped());
+}
+
+void Quiescence::ring(GroupId id, Alarm alarm) {
+  const HostedGroup* const group = find_in(groups_, id);
+  if (group == nullptr || group->raft() == nullptr) return;
+  const NodeId leader = group->raft()->leader();
+  if (group->raft()->is_asleep()) begin_settling(id);
+  group->node()->wake(alarm == Alarm::leader_is_gone);
+  if (group->leads()) group->node()->expire(Timer::heartbeat);
+  if (alarm == Alarm::check && leader != links_.self() && leader != nobody) links_.tell_to_wake(leader, id);
+}
+
+// Another follower may have come to this group first, and needs this one's vote. Any other message may be of a new leader, which an
+// alarm must not be held against.
+void Quiescence::before_message(HostedGroup& group, const PeerMessage& message) {
+  if (alarms_.empty() || !std::holds_alternative<Message>(message.body)) return;
+  if (const auto alarm = alarms_.extract(group.id())) ring(group.id(), alarm.mapped());
+}
+
+void Quiescence::on_notes(NodeId host, const Beat& beat) {
+  for (const auto& [id, last] : beat.sleep) {
+    HostedGroup* const group = find_in(groups_, id);
+    const Raft* const raft = group == nullptr ? nullptr : group->raft();
+    if (raft == nullptr) continue;
+    const bool agrees =
+        raft->leader() == host && raft->term() == last.term && (raft->log().last() == last || space_ == Space::none);
+    if (space_ != Space::to_lead) short_of_space_[id] = space_;
+    if (agrees && (raft->is_asleep() || sleep(*group))) {
+      awake_.erase(id);
+    } else {
+      links_.tell_to_wake(host, id);
+    }
+  }
+  for (const GroupId id : beat.wake) {
+    const HostedGroup* const group = find_in(groups_, id);
+    if (group == nullptr || !group->leads()) continue;
+    group->node()->wake();
+    const auto is_unfit = [host](const Progress& peer) { return peer.id == host && !peer.is_fit; };
+    if (group->leads() && std::ranges::any_of(std::get<Leader>(group->raft()->role_state()).peers, is_unfit))
+      group->node()->expire(Timer::heartbeat);  // for a new report
+  }
+}
+
+void Quiescence::on_lost_messages(NodeId host) {
+  for (const auto& [id, seen] : awake_) {
+    const HostedGroup& group = *groups_.at(id);
+    if (group.leads() && group.raft()->cluster().is_member(host)) links_.report_unreachable(id, host);
+  }
+}
+
+void Quiescence::on_host_gone(NodeId host) {
+  for (const auto& [id, group] : groups_) {
+    const Raft* const raft = group->raft();
+    if (raft == nullptr || !raft->cluster().is_member(host)) continue;
+    if (raft->leader() == host) {
+      raft->is_asleep() ? void(alarms_[id] = Alarm::leader_is_gone) : ring(id, Alarm::leader_is_gone);
+    } else if (group->leads() && !has_quorum(*raft)) {
+      alarms_.try_emplace(id, Alarm::check);
+    }
+  }
+}
+
+// A follower that lags may not know that it is a voter, or who the others are, so it cannot wake the leader itself.
+void Quiescence::on_host_back(NodeId host) {
+  for (const auto& [id, group] : groups_) {
+    if (!group->leads() || !group->raft()->is_asleep()) continue;
+    const auto lags = [&, commit = group->raft()->commit()](const Progress& peer) {
+      return peer.id == host && peer.match < commit;
+    };
+    if (std::ranges::any_of(std::get<Leader>(group->raft()->role_state()).peers, lags))
+      alarms_.try_emplace(id, Alarm::check);
+  }
+}
+
+void Quiescence::on_lapse(NodeId host) {
+  for (const auto& [id, group] : groups_) {
+    const Raft* const raft = group->raft();
+    if (raft != nullptr && raft->is_asleep() && raft->leader() == host) alarms_.try_emplace(id, Alarm::check);
+  }
+}
+
+}  // namespace keel::multi

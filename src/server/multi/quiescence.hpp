@@ -1,0 +1,82 @@
+#pragma once
+
+#include <map>
+#include <ranges>
+
+#include "server/multi/hosted_group.hpp"
+#include "server/multi/loop_links.hpp"
+
+namespace keel::multi {
+
+// Puts idle groups to sleep, and wakes those that Raft::sleep asks to be woken.
+//
+// A leader sleeps at once, and only tells its followers. One that misses the note, or cannot sleep, wakes the leader again, at the
+// latest by its pre-vote. So a lost note costs a few messages, and none needs an answer.
+class Quiescence {
+ public:
+  // No more groups are started or woken for an election while so many have not gone back to sleep. Otherwise their messages would
+  // delay the heartbeats of the others, and cause more elections.
+  static constexpr std::size_t max_settling = 512;
+
+  // What the space on this host's disk is enough for.
+  enum class Space : std::uint8_t { none, to_follow, to_lead };
+
+  Quiescence(const HostedGroups& groups, LoopLinks& links) : groups_(groups), links_(links) {}
+
+  // A replica that has just started.
+  void add(GroupId group);
+  void remove(GroupId group) {
+    awake_.erase(group);
+    restarted_.erase(group);
+    short_of_space_.erase(group);
+  }
+  // Before each tick.
+  void set_space(Space space);
+  // With each heartbeat interval, before the beat.
+  void tick();
+  // Whether another group may begin to elect now.
+  [[nodiscard]] bool has_room() const { return load_ < max_settling * load_of_election; }
+  [[nodiscard]] auto awake() const { return std::views::keys(awake_); }
+
+  // As in HostLinks::Listener.
+  void before_message(HostedGroup& group, const PeerMessage& message);
+  void after_message(const HostedGroup& group);
+  void on_notes(NodeId host, const Beat& beat);
+  void on_lost_messages(NodeId host);
+  void on_host_gone(NodeId host);
+  void on_host_back(NodeId host);
+  void on_lapse(NodeId host);
+
+ private:
+  static constexpr std::size_t load_of_election = 4;  // relative to a replica that only catches up with its leader
+
+  struct Awake {
+    Index last;               // of its log at the last tick
+    int tied_ticks = 0;       // since its election has ended without a winner
+    int ticks_to_settle = 0;  // it counts towards `max_settling` for so long
+    std::size_t load = load_of_election;
+  };
+  // Why a sleeping group waits to be woken.
+  enum class Alarm : std::uint8_t { check, leader_is_gone };
+
+  [[nodiscard]] bool has_quorum(const Raft& raft) const;
+  [[nodiscard]] bool may_sleep(const HostedGroup& group) const;
+  void begin_settling(GroupId group);
+  void recall_leaders();
+  void break_tie(HostedGroup& group, Awake& seen);
+  bool sleep(HostedGroup& group);
+  void woken(GroupId id);
+  void ring(GroupId id, Alarm alarm);
+
+  const HostedGroups& groups_;
+  LoopLinks& links_;
+  std::map<GroupId, Awake> awake_;
+  std::map<GroupId, Alarm> alarms_;
+  std::map<GroupId, Space> short_of_space_;  // followers, with the space that there was when they went to sleep
+  std::map<GroupId, int> restarted_;         // replicas that have found no leader yet, with the ticks since their start
+  int ticks_with_more_space_ = 0;
+  Space space_ = Space::to_lead;
+  std::size_t load_ = 0;  // of the groups that are settling
+};
+
+}  // namespace keel::multi

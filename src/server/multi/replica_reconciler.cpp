@@ -1,0 +1,388 @@
+#include "server/multi/replica_reconciler.hpp"
+
+#include <algorithm>
+
+#include "core/raft/bytes.hpp"
+#include "keel/node/restore.hpp"
+#include "keel/raft/configurations.hpp"
+#include "keel/raft/random.hpp"
+#include "stores/storage/catalogue_group.hpp"
+
+namespace keel::multi {
+namespace {
+
+constexpr std::size_t followed_at_once = 1024;
+constexpr int patience_with_births = 10;          // election timeouts without progress
+constexpr std::size_t written_by_a_start = 2048;  // bytes, for one replica
+constexpr std::size_t max_replaying = 512;        // more would delay the reads of a group that somebody waits for
+
+std::vector<std::byte> label_bytes(const Label& label) {
+  const std::string text = encode_record(label);
+  const ByteView bytes = bytes_in(text);
+  return {bytes.begin(), bytes.end()};
+}
+
+// Until its split is decided, a child has a vote in the term of its birth. No election uses that term, and version 0.3, which reads
+// no further state of a label, is not disturbed by it.
+HardState mark_of_undecided(const Label& child, NodeId self) { return {child.birth.position.term, self}; }
+
+Result<Configurations> configurations_of(const shared::StoredGroup& group) {
+  const auto stored = group.recovered();
+  return stored ? Configurations::recover(*stored) : std::unexpected(stored.error());
+}
+
+// A salvaged replica was founded in another cluster, so this catalogue's indices say nothing about it.
+bool is_salvaged(const Label& label, const shared::SharedLog& log, ClusterId cluster) {
+  const auto known = configurations_of(log.groups().at(label.origin.group));
+  return label.state == Label::State::live && known && known->genesis() != nullptr &&
+         known->genesis()->cluster_name != genesis_of_group(label.origin, cluster).cluster_name;
+}
+
+// Whether this host's first replica of a child was moved to another host.
+bool has_left(const Label& child, const Listing* listing, NodeId self) {
+  if (listing == nullptr || listing->origin.created != child.since) return false;
+  return !listing->holders.contains(self) || listing->holders.at(self) != child.since;
+}
+
+}  // namespace
+
+// The label of the catalogue's group, which has nothing else here, is the log's id and then perhaps the cluster's SessionChoice.
+Result<void> ReplicaReconciler::open() {
+  for (const auto& [id, stored] : log_.groups()) {
+    if (id == catalogue_group) {
+      ByteReader in(stored.label());
+      log_id_ = in.take<std::uint64_t>();
+      if (in.left() > 0) recorded_sessions_ = static_cast<SessionChoice>(in.take<std::uint8_t>());
+      if (auto same = check_sessions(recorded_sessions_, needs_.options); !same) return same;
+      continue;
+    }
+    auto label = decode_record<Label>(stored.label());
+    if (!label) return std::unexpected(std::move(label).error());
+    const bool is_undecided = label->birth != Birth() && stored.hard_state() == mark_of_undecided(*label, needs_.self);
+    if (label->state == Label::State::live) is_undecided ? void(undecided_.insert(id)) : add(std::move(*label));
+    due_.insert(id);
+  }
+  has_old_replicas_ = !replicas_.empty();
+  if (log_id_ != 0) return {};
+  const std::uint64_t drawn = needs_.random.next() | 1;
+  std::vector<std::byte> label;
+  ByteWriter(label).put(drawn);
+  log_.begin_group(catalogue_group, std::move(label), [this, drawn](const Result<void>& written) {
+    if (written) log_id_ = drawn;
+  });
+  return {};
+}
+
+std::shared_ptr<HostedGroup> ReplicaReconciler::find(GroupId group) const {
+  const std::scoped_lock lock(mutex_);
+  const auto found = replicas_.find(group);
+  return found == replicas_.end() ? nullptr : found->second.group;
+}
+
+const HostedGroup* ReplicaReconciler::next_after(GroupId group) const {
+  const auto found = replicas_.upper_bound(group);
+  return found == replicas_.end() ? nullptr : found->second.group.get();
+}
+
+Hosts ReplicaReconciler::voters_of(const HostedGroup& replica) const {
+  const auto known = configurations_of(log_.groups().at(replica.id()));
+  if (!known || !known->has_any()) return replica.label().origin.founders;
+  Hosts voters;
+  for (const Member& member : known->current()->members) {
+    if (member.role == MemberRole::voter) voters.push_back(member.id);
+  }
+  return voters;
+}
+
+bool ReplicaReconciler::is_enrolled() const {
+  const auto known = catalogue_.state().logs.find(needs_.self);
+  return known != catalogue_.state().logs.end() && known->second == log_id_;
+}
+
+bool ReplicaReconciler::may_enrol() const {
+  return log_id_ != 0 && (replicas_.empty() || (splits_.has_caught_up() && !is_log_replaced()));
+}
+
+// A catalogue that release 0.3 has founded again lists none of the replicas, so they stay when their log is enrolled.
+bool ReplicaReconciler::is_log_replaced() const {
+  if (is_enrolled() || !splits_.has_caught_up() || !catalogue_.state().logs.contains(needs_.self)) return false;
+  return std::ranges::any_of(replicas_, [this](const auto& each) { return catalogue_.find(each.first) != nullptr; });
+}
+
+std::optional<Label> ReplicaReconciler::label_of(GroupId id) const {
+  const auto stored = log_.groups().find(id);
+  if (stored == log_.groups().end()) return std::nullopt;
+  return decode_record<Label>(stored->second.label()).value();
+}
+
+void ReplicaReconciler::run() {
+  if (is_enrolled()) {
+    cancel_stalled_births();
+    due_.merge(catalogue_.take_touched());
+    if (!postponed_.empty() && log_.room_for_snapshots() > 0) due_.merge(std::exchange(postponed_, {}));
+    for (std::size_t count = 0; count < followed_at_once && !due_.empty() && !is_stopped_; ++count)
+      follow(due_.extract(due_.begin()).value());
+    start_decided();
+    record_sessions();
+    if (due_.empty() && births_.empty()) confirm(catalogue_.state().index);
+  }
+  splits_.run();
+  const std::size_t room = std::min<std::uint64_t>(max_replaying - std::min(max_replaying, log_.reads_waiting()),
+                                                   log_.spare_bytes() / written_by_a_start / needs_.options.threads);
+  needs_.loops.tell_all([room](GroupLoop& loop) { loop.start_waiting(room); });
+}
+
+void ReplicaReconciler::cancel_birth(GroupId id) {
+  std::exchange(births_.extract(id).mapped().done, nullptr)({});
+  due_.insert(id);
+}
+
+// A birth holds up the parent and `followed`. Once a majority has the child, this host can get the state from them instead.
+void ReplicaReconciler::cancel_stalled_births() {
+  const Instant now = log_.executor().now();
+  for (auto each = births_.begin(); each != births_.end();) {
+    auto& [id, saving] = *each++;
+    const std::uint64_t bytes = log_.groups().at(id).live_bytes();
+    const bool is_made = catalogue_.outcome_of(id, label_of(id).value_or(Label()).since) == SplitOutcome::made;
+    if (std::exchange(saving.bytes, bytes) != bytes || !is_made) saving.moved_at = now;
+    if (now >= saving.moved_at + patience_with_births * needs_.options.election_timeout) cancel_birth(id);
+  }
+}
+
+// The parent of a child that has never run has all its keys, unless the catalogue is of another history and knows neither.
+void ReplicaReconciler::start_decided() {
+  for (auto each = undecided_.begin(); each != undecided_.end() && !is_stopped_;) {
+    const GroupId id = *each++;
+    Label label = label_of(id).value_or(Label());
+    const SplitOutcome outcome = catalogue_.outcome_of(id, label.origin.created);
+    if (outcome == SplitOutcome::not_reached || outcome == SplitOutcome::open) continue;
+    const GroupId parent = label.origin.parent;
+    const bool knows_parent = catalogue_.find(parent) != nullptr || catalogue_.state().removed.contains(parent);
+    undecided_.erase(id);
+    if (outcome == SplitOutcome::refused && knows_parent) {
+      remove(id, label.since);
+      continue;
+    }
+    log_.change({.group = id, .hard_state = HardState{label.birth.position.term, nobody}}, {});
+    add(std::move(label));
+  }
+}
+
+// So that the next start can refuse other options before it has the catalogue.
+void ReplicaReconciler::record_sessions() {
+  const SessionChoice choice = catalogue_.state().sessions;
+  if (choice == SessionChoice::unknown || is_stopped_ || std::exchange(recorded_sessions_, choice) == choice) return;
+  std::vector<std::byte> label;
+  ByteWriter(label).put(log_id_);
+  label.push_back(static_cast<std::byte>(choice));
+  log_.relabel(catalogue_group, std::move(label));
+}
+
+// A removed replica serves until the news has reached its loop.
+void ReplicaReconciler::confirm(Index index) {
+  if (std::exchange(following_, index) == index || is_stopped_) return;
+  const auto when_durable = [this, index] {
+    if (is_stopped_) return;
+    const auto durable = [this, index](const Result<void>& written) {
+      if (written) followed_ = std::max(followed_, index);
+      needs_.moved_on();
+    };
+    log_.is_all_durable() ? durable({}) : log_.when_durable(durable);
+  };
+  followed_ < last_removal_ ? needs_.loops.survey(false, when_durable) : when_durable();
+}
+
+// Whether the catalogue says that this replica's group is gone. An unborn replica has nothing that its parent lacks.
+bool ReplicaReconciler::is_given_up(const Label& label) const {
+  const Listings& state = catalogue_.state();
+  const auto refusal = state.refusals.find(label.origin.group);
+  return label.state == Label::State::unborn || state.removed.contains(label.origin.group) ||
+         (refusal != state.refusals.end() && refusal->second.created >= label.origin.created);
+}
+
+const Label* ReplicaReconciler::find_unknown(GroupId group) const {
+  const auto found = replicas_.find(group);
+  if (found == replicas_.end() || catalogue_.find(group) != nullptr) return nullptr;
+  const Label& label = found->second.group->label();
+  return is_given_up(label) ? nullptr : &label;
+}
+
+void ReplicaReconciler::follow(GroupId id) {
+  const std::optional<Label> label = label_of(id);
+  if (births_.contains(id)) {
+    // A child that was given up or moved away may wait forever, for space or for its state. A birth that ends is due again.
+    const bool is_wanted = !catalogue_.state().removed.contains(id) &&
+                           catalogue_.outcome_of(id, label->since) != SplitOutcome::refused &&
+                           !has_left(*label, catalogue_.find(id), needs_.self);
+    if (label->origin.parent == GroupId() || is_wanted) return;
+    return cancel_birth(id);
+  }
+  if (label && label->since > catalogue_.state().index) return;
+  const Listing* const listing = catalogue_.find(id);
+  const NodeId self = needs_.self;
+  const Index wanted = listing != nullptr && listing->holders.contains(self) ? listing->holders.at(self) : Index();
+  if (label && label->state != Label::State::removed && label->since != wanted) {
+    if (listing == nullptr && !is_given_up(*label)) return;
+    // Only a split or an import can be refused, and free its id. So this catalogue has lost the group that the replica belongs to.
+    if (listing != nullptr && listing->origin.created != label->origin.created && label->birth == Birth()) return;
+    if (is_salvaged(*label, log_, needs_.cluster)) return;
+    remove(id, label->since);
+  }
+  const bool is_new =
+      !label || wanted > label->since || (wanted == label->since && label->state == Label::State::unborn);
+  if (wanted == Index() || !is_new) return;
+  log_.room_for_snapshots() > 0 ? create(*listing, wanted) : void(postponed_.insert(id));
+}
+
+// A child's founder normally gets the state from its own replica of the parent. If a majority was faster, it gets it from them. Its log
+// then begins at the same position, so it never takes the child for an empty group.
+void ReplicaReconciler::create(const Listing& listing, Index since) {
+  const Label label{.since = since, .origin = listing.origin};
+  if ((!listing.is_unborn && listing.birth == Birth()) || !label.is_founder()) {
+    log_.begin_group(label.origin.group, label_bytes(label));
+    return add(label);
+  }
+  if (listing.is_unborn) return;
+  const Label unborn{Label::State::unborn, since, listing.origin, listing.birth};
+  log_.begin_group(label.origin.group, label_bytes(unborn));
+  finish_birth(unborn, {});
+}
+
+void ReplicaReconciler::remove(GroupId id, Index since) {
+  std::unique_lock lock(mutex_);
+  const auto removed = replicas_.extract(id);
+  lock.unlock();
+  undecided_.erase(id);
+  if (removed) {
+    needs_.loops.tell(id, [id](GroupLoop& loop) { loop.remove(id); });
+    removed.mapped().stores->close();
+    last_removal_ = catalogue_.state().index;
+  }
+  log_.begin_group(id, label_bytes({.state = Label::State::removed, .since = since, .origin = {.group = id}}));
+}
+
+void ReplicaReconciler::add(Label label) {
+  const GroupId id = label.origin.group;
+  auto stores = std::make_shared<GroupStores>(log_, id, needs_.loops.are_bridged());
+  Replica replica{needs_.loops.add(std::move(label), stores), stores};
+  const std::scoped_lock lock(mutex_);
+  replicas_.emplace(id, std::move(replica));
+}
+
+// If so, the split was made, and its replay needs no catalogue.
+bool ReplicaReconciler::runs_here(const Origin& child) const {
+  const auto found = replicas_.find(child.group);
+  return found != replicas_.end() && found->second.group->label().origin.created == child.created;
+}
+
+void ReplicaReconciler::ask_to_split(const Origin& child, Completion<SplitOutcome> done) {
+  if (runs_here(child)) return done(SplitOutcome::made);
+  splits_.when_reached(child, std::move(done));
+  needs_.moved_on();
+}
+
+// A replica of the parent that came here after the split only replays it. This host's part in the child, if any, is in the past.
+void ReplicaReconciler::deliver(AppliedSplit split, Completion<SplitOutcome> done) {
+  const Origin& child = split.child;
+  if (runs_here(child)) return done(SplitOutcome::made);
+  auto await = [this, child, has_split = split.state.has_value(),
+                done = std::move(done)](const Result<void>& made) mutable {
+    // At a lower level one refusal would delete the child, which hosts of version 0.3 may be serving.
+    if (!made && has_split && !may_abandon_splits(needs_.format)) return done(std::unexpected(made.error()));
+    splits_.when_decided(child, made ? std::nullopt : std::optional(made.error()), std::move(done));
+    needs_.moved_on();
+  };
+  if (!split.state) return await(std::unexpected(split.state.error()));
+  const bool is_founder = std::ranges::binary_search(child.founders, needs_.self) && split.parent_since < child.created;
+  is_founder ? bear(child, split.birth, std::move(*split.state), std::move(await)) : await({});
+}
+
+std::optional<Birth> ReplicaReconciler::birth_of(const Origin& origin) const {
+  const std::optional<Label> label = label_of(origin.group);
+  if (!label || label->state != Label::State::live || label->since != origin.created ||
+      unwritten_.contains(origin.group))
+    return std::nullopt;
+  return label->birth;
+}
+
+bool ReplicaReconciler::was_made(const Origin& child) const {
+  const SplitOutcome outcome = catalogue_.outcome_of(child.group, child.created);
+  return runs_here(child) || outcome == SplitOutcome::made || outcome == SplitOutcome::forgotten;
+}
+
+// A replica that was to get the state from its peers has no snapshot until then. A removed one may be of a split that was refused.
+bool ReplicaReconciler::has_had_state_of(const Origin& child) const {
+  if (runs_here(child)) return !log_.groups().at(child.group).snapshots().empty();
+  const std::optional<Label> label = label_of(child.group);
+  return was_made(child) && label && label->since >= child.created && label->state == Label::State::removed;
+}
+
+void ReplicaReconciler::bear(const Origin& origin, const Birth& birth, std::unique_ptr<SnapshotSource> state,
+                             Completion<void> done) {
+  if (is_stopped_) return done(fail(ErrorCode::stopping, "this host is closed"));
+  const std::optional<Label> known = label_of(origin.group);
+  if (known && known->origin != origin && is_salvaged(*known, log_, needs_.cluster))
+    return done(fail(ErrorCode::exists, "a host has a salvaged group with this id: choose a new one"));
+  const bool was_born = known && (known->since > origin.created ||
+                                  (known->since == origin.created && known->state != Label::State::unborn));
+  if (was_born || births_.contains(origin.group)) return done({});
+
+  if (known && known->state == Label::State::live)
+    remove(origin.group, known->since);  // of an attempt that was refused
+  const Label label{Label::State::unborn, origin.created, origin, birth};
+  log_.begin_group(origin.group, label_bytes(label));
+  using IfFull = shared::GroupSnapshots::IfFull;
+  const bool may_refuse = origin.parent == GroupId() || may_abandon_splits(needs_.format);
+  auto store = std::make_unique<shared::GroupSnapshots>(log_, origin.group, may_refuse ? IfFull::fail : IfFull::wait);
+  const Saving& saving = births_[origin.group] = {std::move(store), std::move(done), log_.executor().now()};
+  due_.insert(origin.group);  // the child may have been moved away or removed already
+  saving.store->save(base_of(label), std::move(state), [this, label](const Result<SnapshotInfo>& saved) {
+    Completion<void> waiting = std::move(births_.extract(label.origin.group).mapped().done);
+    due_.insert(label.origin.group);
+    saved ? finish_birth(label, std::move(waiting)) : waiting(std::unexpected(saved.error()));
+  });
+}
+
+// The label comes last, so a crash leaves a whole child or none.
+void ReplicaReconciler::finish_birth(Label label, Completion<void> done) {
+  const GroupId id = label.origin.group;
+  const std::uint64_t founding = Random(needs_.cluster.value() ^ label.origin.created.value()).next() | 1;
+  WriteBatch first = first_write_of_restored(base_of(label), founding, needs_.random.next());
+  if (label.origin.parent != GroupId()) first.hard_state = mark_of_undecided(label, needs_.self);
+  shared::GroupLog(log_, id).write(std::move(first), {});
+  label.state = Label::State::live;
+  unwritten_.insert(id);
+  log_.relabel(id, label_bytes(label), [this, id, done = std::move(done)](Result<void> written) mutable {
+    if (written) unwritten_.erase(id);
+    needs_.moved_on();
+    if (done) done(std::move(written));
+  });
+  label.origin.parent == GroupId() ? add(std::move(label)) : void(undecided_.insert(id));
+}
+
+LogBase ReplicaReconciler::base_of(const Label& child) const {
+  const auto genesis = std::make_shared<const Genesis>(genesis_of_group(child.origin, needs_.cluster));
+  Configuration members = genesis->configuration;
+  members.format_level = format_with_directories;
+  members.machine_version = child.birth.machine_version;
+  members.changed_at = child.birth.position.index;
+  return {child.birth.position, child.birth.time, genesis, std::make_shared<const Configuration>(std::move(members))};
+}
+
+void ReplicaReconciler::stop() {
+  if (std::exchange(is_stopped_, true)) return;
+  splits_.stop();
+  for (const auto& [id, saving] : births_)
+    saving.store->close();
+  for (const auto& [id, replica] : replicas_)
+    replica.stores->close();
+}
+
+void ReplicaReconciler::release() {
+  births_.clear();
+  splits_.release();
+  const std::scoped_lock lock(mutex_);
+  replicas_.clear();
+}
+
+}  // namespace keel::multi

@@ -1,0 +1,127 @@
+#pragma once
+
+#include <map>
+#include <mutex>
+#include <set>
+
+#include "server/multi/loops.hpp"
+#include "server/multi/open_splits.hpp"
+
+namespace keel::multi {
+
+// The replicas of one host. It creates and removes them as the catalogue says, and those of a child when its parent splits. No message
+// of a group ever creates one. Lives on the host's executor.
+//
+// The catalogue is replayed after each restart, and may then say what is long past. So each replica has a label with the entry that has
+// put it here, which outlasts the replica. Only a later entry than that can remove it, or create another. A replica that the catalogue
+// does not know stays: it may be the last copy.
+class ReplicaReconciler {
+ public:
+  struct Needs {
+    NodeId self;
+    ClusterId cluster;
+    shared::SharedLog& log;
+    Catalogue& catalogue;
+    CallQueue& catalogue_calls;
+    Loops& loops;
+    Random& random;
+    const HostOptions& options;
+    const HostsFormat& format;
+    std::function<void()> moved_on;  // asks for another `run`, and says that `followed` or `birth_of` may have changed
+  };
+  explicit ReplicaReconciler(Needs needs) : needs_(std::move(needs)) {}
+
+  // Errors: `corrupt`, `wrong_version`; those of `check_sessions`.
+  [[nodiscard]] Result<void> open();
+  // Starts, creates and removes as many replicas as there is room for.
+  void run();
+  // No replica writes any more. May be called from any callback.
+  void stop();
+  // Afterwards. Lets go of all replicas.
+  void release();
+
+  // From any thread; null if there is none.
+  [[nodiscard]] std::shared_ptr<HostedGroup> find(GroupId group) const;
+  // On the executor: the replica with the next higher id; null after the last.
+  [[nodiscard]] const HostedGroup* next_after(GroupId group) const;
+  // What the log of a replica here says.
+  [[nodiscard]] LogPosition last_entry_of(GroupId group) const { return log_.groups().at(group).last_position(); }
+  [[nodiscard]] Hosts voters_of(const HostedGroup& replica) const;
+  [[nodiscard]] std::size_t replicas() const { return replicas_.size(); }
+  // Of the shared log; 0 until that is durable. The catalogue must have it before this host creates any replica.
+  [[nodiscard]] std::uint64_t log_id() const { return log_id_; }
+  [[nodiscard]] bool is_enrolled() const;
+  // Enrolling in place of another log has the listed replicas here deleted, so only a log without any may do that.
+  [[nodiscard]] bool may_enrol() const;
+  // Whether the catalogue is known to name another log for this host, although this one has replicas of its groups.
+  [[nodiscard]] bool is_log_replaced() const;
+  // The label of a replica here that the catalogue does not know, as after a salvage; null if there is none.
+  [[nodiscard]] const Label* find_unknown(GroupId group) const;
+  // Whether the log had replicas when it was opened.
+  [[nodiscard]] bool has_old_replicas() const { return has_old_replicas_; }
+  // Empty until the first state of this child or imported group is durable here.
+  [[nodiscard]] std::optional<Birth> birth_of(const Origin& origin) const;
+  // The replicas are as this entry of the catalogue says, also after a crash. Those that it removes have ended, unless their loop is
+  // stalled.
+  [[nodiscard]] Index followed() const { return followed_; }
+
+  // As in SplitMachine::SplitListener.
+  void ask_to_split(const Origin& child, Completion<SplitOutcome> done);
+  void deliver(AppliedSplit split, Completion<SplitOutcome> done);
+  // False also if this host cannot tell yet.
+  [[nodiscard]] bool was_made(const Origin& child) const;
+  // Whether this host stores the state of that child, or has removed its replica.
+  [[nodiscard]] bool has_had_state_of(const Origin& child) const;
+  [[nodiscard]] const OpenSplits& splits() const { return splits_; }
+  // Gives the first replica of a group its state, unless it has or had one. `done` may run at once.
+  void bear(const Origin& origin, const Birth& birth, std::unique_ptr<SnapshotSource> state, Completion<void> done);
+
+ private:
+  struct Replica {
+    std::shared_ptr<HostedGroup> group;
+    std::shared_ptr<GroupStores> stores;
+  };
+  struct Saving {
+    std::unique_ptr<shared::GroupSnapshots> store;
+    Completion<void> done;
+    Instant moved_at;         // when `bytes` last changed, or the split was last seen open
+    std::uint64_t bytes = 0;  // of the group in the log
+  };
+
+  void follow(GroupId id);
+  void cancel_birth(GroupId id);
+  void cancel_stalled_births();
+  void start_decided();
+  void record_sessions();
+  [[nodiscard]] bool runs_here(const Origin& child) const;
+  void confirm(Index index);
+  [[nodiscard]] bool is_given_up(const Label& label) const;
+  void create(const Listing& listing, Index since);
+  void remove(GroupId id, Index since);
+  void finish_birth(Label label, Completion<void> done);
+  void add(Label label);
+  [[nodiscard]] std::optional<Label> label_of(GroupId id) const;
+  [[nodiscard]] LogBase base_of(const Label& child) const;
+
+  const Needs needs_;
+  shared::SharedLog& log_ = needs_.log;
+  Catalogue& catalogue_ = needs_.catalogue;
+  mutable std::mutex mutex_;  // held while `replicas_` is changed or searched
+  std::map<GroupId, Replica> replicas_;
+  std::set<GroupId> due_;        // to be compared with the catalogue
+  std::set<GroupId> postponed_;  // to be created when the disk has space
+  OpenSplits splits_{catalogue_, needs_.catalogue_calls};
+  std::map<GroupId, Saving> births_;  // groups whose first state is being saved
+  std::set<GroupId> unwritten_;
+  std::set<GroupId>
+      undecided_;  // children that have their state, and do not run until the catalogue says that their split was made
+  SessionChoice recorded_sessions_ = SessionChoice::unknown;
+  std::uint64_t log_id_ = 0;
+  Index followed_;
+  Index following_;     // the same, without waiting for the loops and the disk
+  Index last_removal_;  // how far the catalogue was when a replica last left this host
+  bool has_old_replicas_ = false;
+  bool is_stopped_ = false;
+};
+
+}  // namespace keel::multi

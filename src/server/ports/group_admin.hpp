@@ -1,0 +1,41 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "keel/node/node.hpp"
+#include "keel/replica/backup.hpp"
+#include "keel/replica/metrics.hpp"
+#include "server/admin/request.hpp"
+
+namespace keel {
+
+// What the admin port of a keel::Host needs of its groups. All on the host's executor; completions may run at once.
+class GroupAdmin {
+ public:
+  virtual ~GroupAdmin() = default;
+
+  // Brings what `list` and `add_metrics` show up to date.
+  virtual void survey(Task then) = 0;
+  // The JSON for GET /groups.
+  [[nodiscard]] virtual Result<std::string> list(const AdminRequest& request) const = 0;
+  virtual void add_metrics(MetricsText& out) const = 0;
+  // In the cluster.
+  [[nodiscard]] virtual std::uint64_t count() const = 0;
+  // Lowers what the catalogue can do without to what all groups can.
+  virtual void limit(Redundancy& redundancy) const = 0;
+  // Empty if the groups give no reason.
+  [[nodiscard]] virtual std::string why_not_ready() const = 0;
+  // Error: `conflict` if groups need this host.
+  [[nodiscard]] virtual Result<void> check_removal(NodeId host) const = 0;
+
+  // A POST to a path below /groups/.
+  virtual void change(const AdminRequest& request, Completion<void> done) = 0;
+  virtual void verify(GroupId group, Duration timeout, Completion<StateCheck> done) = 0;
+  virtual void save_for_backup(const BackupOptions& options, Completion<BackupInfo> done) = 0;
+  virtual void read_backup(GroupId group, Index index, std::uint64_t offset,
+                           Completion<std::vector<std::byte>> done) = 0;
+};
+
+}  // namespace keel

@@ -1,0 +1,57 @@
+#pragma once
+
+#include <optional>
+
+#include "sim/groups/random/host_site.hpp"
+
+namespace keel::sim {
+
+// A group as some host's catalogue has listed it.
+struct KeyRange {
+  GroupInfo info;
+  std::vector<std::uint64_t> voters;
+  std::vector<std::string> keys;  // ascending; the first is GroupInfo::data
+};
+
+// Creates, splits, moves and removes the groups of a run. A new group 7 has the keys "7a" to "7h", which splits pass on.
+class GroupOperator {
+ public:
+  // A change that has begun. Empty until it is answered.
+  using Pending = std::shared_ptr<std::optional<Result<void>>>;
+  static constexpr Duration patience = std::chrono::seconds(30);
+
+  explicit GroupOperator(HostSite& site) : site_(site) {}
+
+  // As a running host lists them, without the children that are not born yet.
+  std::vector<KeyRange> groups();
+  std::optional<KeyRange> any_group();
+  // A group that can be split; a new one if there is none. The hosts must have settled.
+  KeyRange splittable_group();
+  // 0 if every host is a voter.
+  std::uint64_t host_outside(const KeyRange& group);
+  [[nodiscard]] std::uint64_t next_id() const { return last_id_ + 1; }
+
+  // Each asks a running host.
+  Pending create();
+  Pending create_on(std::vector<std::uint64_t> voters);
+  Pending split(const KeyRange& group, Duration timeout = patience);
+  Pending move(const KeyRange& group, GroupMove move, Duration timeout = patience);
+  Pending remove(const KeyRange& group);
+  void begin_any_change();
+
+  Result<void> result_of(const Pending& change);
+  void must_succeed(std::string_view what, const Pending& change);
+  // Settles the hosts, at a moment when no change waits for its answer.
+  void settle();
+
+ private:
+  using Call = std::function<void(multi::Management&, Completion<void>)>;
+  Pending begin(std::string_view kind, const std::string& details, std::vector<std::uint64_t> hosts, const Call& call);
+
+  HostSite& site_;
+  Random& random_ = site_.random();
+  std::uint64_t last_id_ = 0;
+  std::size_t unanswered_ = 0;
+};
+
+}  // namespace keel::sim

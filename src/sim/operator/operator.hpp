@@ -1,0 +1,103 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "server/group/genesis.hpp"
+#include "sim/operator/console.hpp"
+#include "sim/operator/fault_injector.hpp"
+#include "sim/operator/users.hpp"
+
+namespace keel::sim {
+
+// What an operator knows about the cluster, and the small steps of which procedures and mistakes are made. The operator sees the
+// servers only through their admin ports, and repeats what has not worked. Every call may let time pass.
+class Operator {
+ public:
+  static constexpr std::size_t most_members = 5;
+
+  Operator(Site& site, FaultInjector& injector, Users& users);
+
+  [[nodiscard]] Site& site() { return site_; }
+  [[nodiscard]] FaultInjector& injector() { return injector_; }
+  [[nodiscard]] Users& users() { return users_; }
+  [[nodiscard]] Console& console() { return console_; }
+  [[nodiscard]] Random& random() { return random_; }
+  // Begins a step: its choices follow from `choice`. If it `is_calm`, all faults end first, and none begins during it.
+  void begin_step(std::uint64_t choice, bool is_calm);
+  void calm_down();
+  [[nodiscard]] bool is_calm() const { return is_calm_; }
+
+  // The cluster.
+
+  // Begins one with a server at each host, all switched off. The servers of the one before must be retired.
+  void begin_cluster(Ledger& ledger, std::string name, const std::vector<std::string>& hosts);
+  [[nodiscard]] Ledger& ledger() const { return *ledger_; }
+  [[nodiscard]] const std::string& cluster() const { return cluster_; }
+  [[nodiscard]] const MemberAddresses& founders() const { return founders_; }
+  [[nodiscard]] std::vector<Server*> members() const;
+  [[nodiscard]] MemberAddresses addresses() const;
+  [[nodiscard]] Server& any_member();  // that is switched on, if one is
+  [[nodiscard]] std::uint64_t new_id() { return ++last_id_; }
+  [[nodiscard]] bool may_shrink() const { return members_.size() - 1 > founders_.size() / 2; }
+  // Whether the others could remove or replace a member that is dead.
+  [[nodiscard]] bool has_spare() const { return members_.size() >= 3 && may_shrink(); }
+  void forget_retired() { retired_.clear(); }
+  // Those that were members, of any cluster.
+  [[nodiscard]] const std::vector<Server*>& retired() const { return retired_; }
+
+  // Servers.
+
+  // With an empty directory, switched off.
+  [[nodiscard]] Server& new_server(std::string host, ReplicaOptions options, Purpose purpose);
+  // It will ask some of the members to let it join.
+  [[nodiscard]] Server& new_joiner(std::uint64_t id, std::string host);
+  // Switches off any stray at its address first.
+  void switch_on(Server& server);
+  // Lets it hand over, or cuts its power.
+  void stop(Server& server);
+  // The operator counts on it from now on, or no more.
+  void adopt(Server& server);
+  void retire(Server& server);
+  // The role that a member should have from now on; at first "voter".
+  void expect_role(NodeId id, std::string_view role) { roles_[id] = role; }
+
+  // Waiting. All fail the run by the check "progress" if that takes too long after the last fault.
+
+  void until(std::string_view what, const std::function<bool()>& holds);
+  // All members that are switched on are ready, and have the members that the operator counts on. Until then `change` is requested.
+  void settle(std::string_view change = {});
+  // The leader says that the cluster can do without this member.
+  void wait_until_spare(const Server& server);
+  // Fails the run if the stray becomes ready in the next seconds.
+  void expect_never_ready(const Server& stray);
+
+  // Procedures that others use.
+
+  Server& replace(Server& member);
+  void restart(Server& member);
+
+ private:
+  [[nodiscard]] bool is_settled();
+
+  Site& site_;
+  FaultInjector& injector_;
+  Users& users_;
+  Console console_{site_};
+  Random random_;
+  bool is_calm_ = false;
+  Ledger* ledger_ = nullptr;
+  std::string cluster_;
+  MemberAddresses founders_;
+  std::map<NodeId, Server*> members_;
+  std::map<NodeId, std::string_view> roles_;
+  std::vector<Server*> retired_;
+  std::uint64_t last_id_ = 0;
+};
+
+}  // namespace keel::sim
