@@ -10,6 +10,7 @@
 #include "client/consumer_hub.hpp"
 #include "client/group_router.hpp"
 #include "client/remote_source.hpp"
+#include "core/base/try.hpp"
 #include "keel/asio/executor.hpp"
 #include "runtime/asio/callbacks.hpp"
 #include "runtime/net/system/system_network.hpp"
@@ -25,7 +26,7 @@ Result<void> validate(const ClientOptions& options) {
   if (options.cluster.size() > client::max_text_bytes / 2)
     return fail(ErrorCode::invalid, "the cluster name is too long");
   for (const std::string& server : options.servers) {
-    if (const auto address = net::Address::parse(server); !address) return std::unexpected(address.error());
+    KEEL_TRY(net::Address::parse(server));
   }
   return {};
 }
@@ -51,10 +52,9 @@ class Client::Core final : public std::enable_shared_from_this<Core> {
 
   Result<void> read_credentials() {
     client::CredentialFiles files{options_.token_file, options_.tls, options_.user, options_.password_file};
-    auto first = files.read(executor_.wall_now());
-    if (!first) return std::unexpected(first.error());
+    KEEL_ASSIGN(auto first, files.read(executor_.wall_now()));
     const auto again = [files](WallTime now, const client::Credentials& known) { return files.read(now, known); };
-    if (!files.is_empty()) connector_.use(again, std::move(*first), net::Worker::Kind::thread);
+    if (!files.is_empty()) connector_.use(again, std::move(first), net::Worker::Kind::thread);
     return {};
   }
 
@@ -132,10 +132,10 @@ Result<Client> Client::open(ClientOptions options, boost::asio::io_context& loop
 }
 
 Result<Client> Client::open_on(boost::asio::io_context* loop, ClientOptions options) {
-  if (auto valid = validate(options); !valid) return std::unexpected(valid.error());
+  KEEL_TRY(validate(options));
   try {
     auto core = std::make_shared<Core>(loop, std::move(options));
-    if (auto read = core->read_credentials(); !read) return std::unexpected(read.error());
+    KEEL_TRY(core->read_credentials());
     if (loop == nullptr) core->run_on_own_thread();
     return Client(std::move(core));
   } catch (const std::exception& thrown) {  // for example, no file descriptor or no thread is available

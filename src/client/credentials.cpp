@@ -2,6 +2,7 @@
 
 #include "core/base/text.hpp"
 #include "core/base/token_file.hpp"
+#include "core/base/try.hpp"
 #include "core/base/words.hpp"
 
 namespace keel::client {
@@ -12,16 +13,14 @@ constexpr std::size_t longest_password = 512;
 Result<std::string> token_in(const CredentialFiles& files) {
   if (files.password_file.empty()) {
     if (files.token_file.empty()) return std::string();
-    const auto tokens = read_tokens(files.token_file);
-    if (!tokens) return std::unexpected(tokens.error());
-    return tokens->front();
+    KEEL_ASSIGN(const auto tokens, read_tokens(files.token_file));
+    return tokens.front();
   }
   if (!files.token_file.empty()) return fail(ErrorCode::invalid, "give a token or a password, not both");
-  const auto line = read_secret(files.password_file, "password");
-  if (!line) return std::unexpected(line.error());
-  if (line->tidy.empty() || line->tidy.size() > longest_password)
+  KEEL_ASSIGN(const auto line, read_secret(files.password_file, "password"));
+  if (line.tidy.empty() || line.tidy.size() > longest_password)
     return fail(ErrorCode::invalid, "the password in " + excerpt(files.password_file) + " must have 1 to 512 bytes");
-  return token_of({files.user, line->tidy});
+  return token_of({files.user, line.tidy});
 }
 
 tls::Holder holder_for(const TlsOptions& options, const std::string& user, bool has_token, bool has_password) {
@@ -35,7 +34,7 @@ Result<std::shared_ptr<const tls::Context>> load_for_caller(const TlsOptions& op
   if (options.mode == TlsMode::optional) return fail(ErrorCode::invalid, "only a replica can have TlsMode::optional");
   const bool has_tls = !options.directory.empty() && options.mode != TlsMode::off;
   if (has_password && user.empty()) return fail(ErrorCode::invalid, "a password needs ClientOptions::user");
-  if (auto good = user.empty() ? Result<void>() : validate_user_name(user); !good) return std::unexpected(good.error());
+  KEEL_TRY(user.empty() ? Result<void>() : validate_user_name(user));
   if (!user.empty() && !has_password && !has_tls)
     return fail(ErrorCode::invalid, "ClientOptions::user needs ClientOptions::password_file or TlsOptions::directory");
   if (!has_tls) return nullptr;
@@ -43,16 +42,14 @@ Result<std::shared_ptr<const tls::Context>> load_for_caller(const TlsOptions& op
 }
 
 Result<Credentials> CredentialFiles::read(WallTime now, const Credentials& known) const {
-  auto token = token_in(*this);
-  if (!token) return std::unexpected(token.error());
+  KEEL_ASSIGN(auto token, token_in(*this));
   if (known.context) {
     auto renewal =
         tls::renew(holder_for(tls, user, !token_file.empty(), !password_file.empty()), now, {.in_use = known.context});
-    return Credentials{std::move(*token), std::move(renewal.context), std::move(renewal.problem)};
+    return Credentials{std::move(token), std::move(renewal.context), std::move(renewal.problem)};
   }
-  auto context = load_for_caller(tls, user, !token_file.empty(), !password_file.empty(), now);
-  if (!context) return std::unexpected(context.error());
-  return Credentials{std::move(*token), std::move(*context)};
+  KEEL_ASSIGN(auto context, load_for_caller(tls, user, !token_file.empty(), !password_file.empty(), now));
+  return Credentials{std::move(token), std::move(context)};
 }
 
 std::string token_of(const UserPassword& login) { return '\0' + login.user + '\0' + login.password; }

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "core/wire/checksum.hpp"
 #include "core/wire/fields.hpp"
 
@@ -105,7 +106,7 @@ Result<Message> decode(ByteView frame) {
   reader(type);
   if (type != static_cast<std::uint8_t>(type_of(message))) return corrupt("a message has an unexpected type");
   if constexpr (std::same_as<Message, Hello>) {
-    if (auto known = check_version({reader.at(), reader.left()}); !known) return std::unexpected(known.error());
+    KEEL_TRY(check_version({reader.at(), reader.left()}));
   }
   fields(reader, message);
   if (!reader.ok() || !is_valid(message)) return corrupt("a message has a field that is out of range");

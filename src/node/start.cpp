@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "keel/wire/frame.hpp"
 #include "node/impl.hpp"
 #include "node/state/old_log_store.hpp"
@@ -237,7 +238,7 @@ Result<std::unique_ptr<Node>> Node::join(const Genesis& genesis, const NodeOptio
 
 Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& options, Pilot pilot,
                                          Executor& executor) {
-  if (auto good = validate(options); !good) return std::unexpected(good.error());
+  KEEL_TRY(validate(options));
   const auto timed = std::make_shared<TimerMachine>(pilot.machine, pilot.timers);
   StateMachine& machine = *timed;
   auto found = call_part<FoundLog>("the log store", "when opened", [&] { return open_log(pilot.log); });

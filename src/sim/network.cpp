@@ -4,6 +4,7 @@
 #include <cmath>
 #include <utility>
 
+#include "core/base/try.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/wire/codec.hpp"
 
@@ -367,7 +368,7 @@ void Network::lose(const PeerMessage& message, MessageId id, Loss why) {
 
 Result<PeerMessage> Network::recode(const PeerMessage& message) const {
   wire::Encoded encoded;
-  if (auto result = wire::encode(message, encoded); !result) return std::unexpected(result.error());
+  KEEL_TRY(wire::encode(message, encoded));
   Block* block = Block::make(encoded.size());
   std::byte* out = block->data();
   for (const ByteView piece : encoded.pieces())

@@ -5,6 +5,7 @@
 
 #include "core/base/text.hpp"
 #include "core/base/token_file.hpp"
+#include "core/base/try.hpp"
 #include "core/base/words.hpp"
 
 namespace keel {
@@ -65,11 +66,10 @@ Result<SecretLine> read_secret(const std::string& file, std::string_view what) {
 }
 
 Result<std::string> read_presented_token(const std::string& file) {
-  auto line = read_secret(file, "token");
-  if (!line) return std::unexpected(line.error());
-  if (line->is_empty_file) return unreadable("token", file, "the file is empty");
-  if (escape_controls(line->tidy) != line->tidy) return unreadable("token", file, "the file is not text");
-  return std::move(line->tidy);
+  KEEL_ASSIGN(auto line, read_secret(file, "token"));
+  if (line.is_empty_file) return unreadable("token", file, "the file is empty");
+  if (escape_controls(line.tidy) != line.tidy) return unreadable("token", file, "the file is not text");
+  return std::move(line.tidy);
 }
 
 Result<std::vector<std::string>> read_tokens(const std::string& file) {
@@ -83,10 +83,9 @@ Result<std::vector<std::string>> read_tokens(const std::string& file) {
 }
 
 Result<std::string> read_token(const std::string& file) {
-  auto tokens = read_tokens(file);
-  if (!tokens) return std::unexpected(tokens.error());
-  if (tokens->size() > 1) return no_token(file);
-  return std::move(tokens->front());
+  KEEL_ASSIGN(auto tokens, read_tokens(file));
+  if (tokens.size() > 1) return no_token(file);
+  return std::move(tokens.front());
 }
 
 }  // namespace keel

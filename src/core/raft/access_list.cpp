@@ -6,6 +6,8 @@
 #include <tuple>
 #include <utility>
 
+#include "core/base/try.hpp"
+
 namespace keel {
 namespace {
 
@@ -29,7 +31,7 @@ bool is_of_node(const Revocation& revocation) { return revocation.node != nobody
 Result<void> validate_users(const std::vector<User>& users) {
   std::size_t bytes = 0;
   for (const User& user : users) {
-    if (auto good = validate_user_name(user.name); !good) return good;
+    KEEL_TRY(validate_user_name(user.name));
     if (user.role > UserRole::admin) return bad_access("user " + user.name + " has an unknown role");
     if (user.password_hashes.size() > max_passwords)
       return bad_access("user " + user.name + " has more than " + std::to_string(max_passwords) + " passwords");
@@ -133,11 +135,11 @@ Result<void> validate_user_name(std::string_view name) {
 }
 
 Result<void> validate(const AccessList& access) {
-  if (auto good = validate_users(access.users); !good) return good;
+  KEEL_TRY(validate_users(access.users));
   for (const Revocation& each : access.revoked) {
     if (is_of_node(each) != each.user.empty()) return bad_access("a revocation names either a node or a user");
     if (is_of_node(each)) continue;
-    if (auto good = validate_user_name(each.user); !good) return good;
+    KEEL_TRY(validate_user_name(each.user));
   }
   const auto nodes = static_cast<std::size_t>(std::ranges::count_if(access.revoked, is_of_node));
   if (std::max(nodes, access.revoked.size() - nodes) <= max_revocations) return {};

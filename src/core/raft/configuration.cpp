@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "core/base/try.hpp"
 #include "core/raft/access_list.hpp"
 #include "core/raft/bytes.hpp"
 #include "core/raft/settings_bytes.hpp"
@@ -274,7 +275,7 @@ Result<void> validate(const Configuration& configuration) {
       std::ranges::adjacent_find(skipped, std::greater_equal()) != skipped.end())
     return bad("skipped entries must be ascending, and at most 32");
   for (const Member& member : members) {
-    if (auto good = validate(member); !good) return good;
+    KEEL_TRY(validate(member));
     if (member.replaced && !configuration.joint) return bad("only a joint configuration replaces a directory");
     if (member.role == MemberRole::none && (!configuration.joint || member.old_role == MemberRole::none))
       return bad("member " + std::to_string(member.id.value()) + " has no role");
@@ -287,7 +288,7 @@ Result<void> validate(const Configuration& configuration) {
   if (configuration.joint && std::ranges::count(members, MemberRole::voter, &Member::old_role) == 0) {
     return bad("joint, but the old half has no voter");
   }
-  if (auto good = validate(configuration.access); !good) return good;
+  KEEL_TRY(validate(configuration.access));
   return validate(configuration.settings);
 }
 
@@ -307,12 +308,12 @@ Result<Configuration> joint_configuration(const Configuration& current, std::spa
   for (const MemberChange& change : changes) {
     if (std::ranges::count(changes, change.id, &MemberChange::id) > 1)
       return bad("member " + std::to_string(change.id.value()) + " is changed twice");
-    if (auto good = apply(next, change, index); !good) return std::unexpected(good.error());
+    KEEL_TRY(apply(next, change, index));
   }
   keep_newcomers_revoked(next, current);
-  if (auto good = validate(next); !good) return std::unexpected(good.error());
+  KEEL_TRY(validate(next));
   for (const MemberChange& change : changes) {
-    if (auto good = check_address(next, change); !good) return std::unexpected(good.error());
+    KEEL_TRY(check_address(next, change));
   }
   if (new_half(next) == current) return bad("the change changes nothing");
   return next;
@@ -355,7 +356,7 @@ Result<void> validate(const Genesis& genesis) {
   if (genesis.configuration.joint) return bad("the first configuration cannot be joint");
   if (needs_level_two(genesis.configuration)) return bad("the first configuration cannot name directories");
   if (has_history(genesis.configuration)) return bad("the first configuration cannot name a history");
-  if (auto good = validate(genesis.configuration); !good) return good;
+  KEEL_TRY(validate(genesis.configuration));
   const auto voters =
       static_cast<std::uint32_t>(std::ranges::count(genesis.configuration.members, MemberRole::voter, &Member::role));
   if (genesis.min_election_voters == 0 || genesis.min_election_voters > voters) {
@@ -394,28 +395,27 @@ Payload encode(const Genesis& genesis) {
 
 Result<Configuration> decode_configuration(ByteView bytes) {
   ByteReader in(bytes);
-  const auto version = read_version(in, "configuration", codec_version_with_history);
-  if (!version) return std::unexpected(version.error());
+  KEEL_ASSIGN(const auto version, read_version(in, "configuration", codec_version_with_history));
   Configuration configuration = read_configuration(in);
-  if (*version >= codec_version_with_directories) read_level_two(in, configuration);
-  if (*version >= codec_version_with_history) configuration.history = read_history(in);
-  const bool lists_access = *version >= codec_version_with_history ? in.flag() : *version == codec_version_with_access;
+  if (version >= codec_version_with_directories) read_level_two(in, configuration);
+  if (version >= codec_version_with_history) configuration.history = read_history(in);
+  const bool lists_access = version >= codec_version_with_history ? in.flag() : version == codec_version_with_access;
   if (lists_access) configuration.access = read_access(in);
   // Each configuration has one encoding.
-  in.require(*version == version_for(configuration) && lists_access == has_access(configuration));
-  if (auto good = check_read(in, "configuration"); !good) return std::unexpected(good.error());
+  in.require(version == version_for(configuration) && lists_access == has_access(configuration));
+  KEEL_TRY(check_read(in, "configuration"));
   if (auto good = validate(configuration); !good) return fail(ErrorCode::corrupt, good.error().message);
   return configuration;
 }
 
 Result<Genesis> decode_genesis(ByteView bytes) {
   ByteReader in(bytes);
-  if (auto good = read_version(in, "genesis", codec_version); !good) return std::unexpected(good.error());
+  KEEL_TRY(read_version(in, "genesis", codec_version));
   Genesis genesis;
   genesis.cluster_name = take_text(in);
   genesis.min_election_voters = in.take<std::uint32_t>();
   genesis.configuration = read_configuration(in);
-  if (auto good = check_read(in, "genesis"); !good) return std::unexpected(good.error());
+  KEEL_TRY(check_read(in, "genesis"));
   if (auto good = validate(genesis); !good) return fail(ErrorCode::corrupt, good.error().message);
   return genesis;
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/try.hpp"
 #include "keel/base/assert.hpp"
 
 namespace keel {
@@ -14,7 +15,7 @@ Configurations::Configurations(const LogBase& base) : genesis_(base.genesis) {
 Result<Configurations> Configurations::recover(const Recovered& recovered) {
   Configurations all(recovered.base);
   for (const Entry& entry : recovered.configurations) {
-    if (auto taken = all.append(entry); !taken) return std::unexpected(std::move(taken.error()));
+    KEEL_TRY(all.append(entry));
   }
   return all;
 }
@@ -22,15 +23,13 @@ Result<Configurations> Configurations::recover(const Recovered& recovered) {
 Result<void> Configurations::append(const Entry& entry) {
   std::shared_ptr<const Configuration> next;
   if (entry.kind == EntryKind::genesis) {
-    auto genesis = decode_genesis(entry.payload.bytes());
-    if (!genesis) return std::unexpected(std::move(genesis.error()));
-    auto shared = std::make_shared<const Genesis>(std::move(*genesis));
+    KEEL_ASSIGN(auto genesis, decode_genesis(entry.payload.bytes()));
+    auto shared = std::make_shared<const Genesis>(std::move(genesis));
     next = std::shared_ptr<const Configuration>(shared, &shared->configuration);
     genesis_ = std::move(shared);
   } else {
-    auto configuration = decode_configuration(entry.payload.bytes());
-    if (!configuration) return std::unexpected(std::move(configuration.error()));
-    next = std::make_shared<const Configuration>(std::move(*configuration));
+    KEEL_ASSIGN(auto configuration, decode_configuration(entry.payload.bytes()));
+    next = std::make_shared<const Configuration>(std::move(configuration));
   }
   KEEL_ASSERT(known_.empty() || known_.back().index < entry.index, "configuration indexes must ascend");
   known_.push_back({entry.index, std::move(next)});

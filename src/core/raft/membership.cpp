@@ -2,6 +2,7 @@
 // When that is committed, the leader of the moment appends the new half alone.
 #include <algorithm>
 
+#include "core/base/try.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/raft/raft.hpp"
 
@@ -9,22 +10,22 @@ namespace keel {
 
 Result<LogPosition> Raft::change_members(std::span<const MemberChange> changes, std::optional<Index> expected,
                                          const ClusterChange& cluster, const Records& records) {
-  if (auto good = check_may_change(expected); !good) return std::unexpected(good.error());
+  KEEL_TRY(check_may_change(expected));
   auto& leader = std::get<Leader>(role_);
   const Index index = log_.last().index.next();
-  auto joint = joint_configuration(with_records(*configurations_.current(), records), changes, index, cluster);
-  if (!joint) return std::unexpected(joint.error());
-  if (auto good = check_replaced(leader, *joint); !good) return std::unexpected(good.error());
-  if (auto good = check_new_voters(leader, *joint); !good) return std::unexpected(good.error());
-  if (auto good = check_timeouts(leader, joint->settings); !good) return std::unexpected(good.error());
+  KEEL_ASSIGN(auto joint,
+              joint_configuration(with_records(*configurations_.current(), records), changes, index, cluster));
+  KEEL_TRY(check_replaced(leader, joint));
+  KEEL_TRY(check_new_voters(leader, joint));
+  KEEL_TRY(check_timeouts(leader, joint.settings));
   has_input_ = true;
   leader.changes_unasked = false;
-  append_configuration(std::move(*joint), index);
+  append_configuration(std::move(joint), index);
   return log_.last();
 }
 
 Result<LogPosition> Raft::record(const Records& records) {
-  if (auto good = check_may_change(std::nullopt); !good) return std::unexpected(good.error());
+  KEEL_TRY(check_may_change(std::nullopt));
   Configuration next = with_records(*configurations_.current(), records);
   if (next == *configurations_.current()) return fail(ErrorCode::invalid, "everything is recorded already");
   has_input_ = true;

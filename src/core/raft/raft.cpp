@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/try.hpp"
 #include "core/raft/overloaded.hpp"
 #include "keel/base/assert.hpp"
 
@@ -104,10 +105,9 @@ Result<void> check(const Recovered& found) {
 }  // namespace
 
 Result<Raft> Raft::make(RaftOptions options, const Recovered& recovered, Instant now) {
-  if (auto good = validate(options); !good) return std::unexpected(good.error());
-  if (auto good = check(recovered); !good) return std::unexpected(good.error());
-  auto configurations = Configurations::recover(recovered);
-  if (!configurations) return std::unexpected(configurations.error());
+  KEEL_TRY(validate(options));
+  KEEL_TRY(check(recovered));
+  KEEL_ASSIGN(auto configurations, Configurations::recover(recovered));
 
   Raft raft(options);
   raft.now_ = now;
@@ -115,7 +115,7 @@ Result<Raft> Raft::make(RaftOptions options, const Recovered& recovered, Instant
   raft.hard_state_ = recovered.hard_state;
   raft.log_ = Log(recovered);
   raft.writes_.start_at(recovered.last);
-  raft.configurations_ = std::move(*configurations);
+  raft.configurations_ = std::move(configurations);
   raft.commit_ = raft.applied_ = raft.apply_until_ = recovered.base.position.index;
   raft.vote_floor_ = recovered.acknowledged;
   raft.read_context_ = raft.random_.next() >> 1;  // ignores replies to read requests of an earlier start
@@ -131,7 +131,7 @@ Result<Raft> Raft::make(RaftOptions options, const Recovered& recovered, Instant
 
 // No promise of this voter can become durable before its genesis entry, because writes become durable in order.
 Result<Raft> Raft::bootstrap(RaftOptions options, const Genesis& genesis, Instant now) {
-  if (auto good = validate(genesis); !good) return std::unexpected(good.error());
+  KEEL_TRY(validate(genesis));
   if (genesis.configuration.find(options.id) == nullptr) {
     return fail(ErrorCode::invalid, "node " + std::to_string(options.id.value()) +
                                         " is not among the first members of this cluster: it cannot bootstrap, "
@@ -156,7 +156,7 @@ void Raft::begin_log(const Genesis& genesis) {
 }
 
 Result<Raft> Raft::join(RaftOptions options, const Genesis& genesis, Instant now) {
-  if (auto good = validate(genesis); !good) return std::unexpected(good.error());
+  KEEL_TRY(validate(genesis));
   Recovered nothing;
   nothing.acknowledged = unknown_end;
   auto made = make(options, nothing, now);

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "core/wire/checksum.hpp"
 #include "core/wire/fields.hpp"
 #include "core/wire/headroom.hpp"
@@ -324,7 +325,7 @@ Result<PeerMessage> Decoder::with() {
   constexpr bool has_term = std::constructible_from<MessageBody, Body>;
   if (!has_term && head_.term != Term{}) return corrupt("term in a message without one");
   if constexpr (has_tail<Body>) {
-    if (auto whole = tail(body); !whole) return std::unexpected(std::move(whole).error());
+    KEEL_TRY(tail(body));
   }
   if (reader_.left() != 0) return corrupt("unexpected bytes after its end");
   return finish(std::move(body));
@@ -343,20 +344,18 @@ Result<void> Decoder::tail(AppendRequest& body) {
   LogPosition last = body.previous;
   for (std::uint32_t i = 0; i < tail_count_; ++i) {
     const std::size_t at = offset_ + bytes_.size() - reader_.left();
-    const auto header = decode_header({reader_.at(), reader_.left()});
-    if (!header) return std::unexpected(header.error());
-    if (header->cluster != cluster_ || header->group != head_.group) {
+    KEEL_ASSIGN(const auto header, decode_header({reader_.at(), reader_.left()}));
+    if (header.cluster != cluster_ || header.group != head_.group) {
       return fail(ErrorCode::wrong_cluster,
                   fmt::format("entry {} of cluster {:016x}, group {} in a message of cluster {:016x}, group {}",
-                              header->index.value(), header->cluster.value(), header->group.value(), cluster_.value(),
+                              header.index.value(), header.cluster.value(), header.group.value(), cluster_.value(),
                               head_.group.value()));
     }
-    if (header->index != last.index.next() || header->term < last.term) return corrupt("entries out of order");
-    auto entry = decode_frame(*header, block_, at, offset_ + bytes_.size());
-    if (!entry) return std::unexpected(std::move(entry).error());
-    reader_.skip(header->frame_size());
-    last = {header->term, header->index};
-    body.entries.push_back(*std::move(entry));
+    if (header.index != last.index.next() || header.term < last.term) return corrupt("entries out of order");
+    KEEL_ASSIGN(auto entry, decode_frame(header, block_, at, offset_ + bytes_.size()));
+    reader_.skip(header.frame_size());
+    last = {header.term, header.index};
+    body.entries.push_back(std::move(entry));
   }
   return {};
 }

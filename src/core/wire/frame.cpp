@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "core/wire/arena.hpp"
 #include "core/wire/checksum.hpp"
 #include "core/wire/envelope_bytes.hpp"
@@ -144,9 +145,8 @@ Result<Entry> decode_frame(const FrameHeader& header, Block& block, std::size_t 
 
 Result<Entry> decode_frame(Block& block, std::size_t offset, std::size_t limit) {
   KEEL_ASSERT(offset <= limit && limit <= block.size(), "the bytes to decode lie inside the block");
-  const auto header = decode_header({block.data() + offset, limit - offset});
-  if (!header) return std::unexpected(header.error());
-  return decode_frame(*header, block, offset, limit);
+  KEEL_ASSIGN(const auto header, decode_header({block.data() + offset, limit - offset}));
+  return decode_frame(header, block, offset, limit);
 }
 
 }  // namespace keel::wire

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "core/wire/checksum.hpp"
 #include "core/wire/fields.hpp"
 #include "keel/base/assert.hpp"
@@ -78,11 +79,10 @@ std::unexpected<Error> corrupt(const char* what) {
 template <class Handshake>
 Result<Handshake> decode_any(ByteView bytes) {
   if (bytes.size() < handshake_prefix_bytes) return corrupt("truncated");
-  const auto size = handshake_size(bytes);
-  if (!size) return std::unexpected(size.error());
-  if (bytes.size() < *size) return corrupt("truncated");
-  if (bytes.size() > *size) return corrupt("unexpected bytes after its end");
-  const ByteView checked = bytes.first(*size - checksum_size);
+  KEEL_ASSIGN(const auto size, handshake_size(bytes));
+  if (bytes.size() < size) return corrupt("truncated");
+  if (bytes.size() > size) return corrupt("unexpected bytes after its end");
+  const ByteView checked = bytes.first(size - checksum_size);
   if (checksum_of(checked) != load<std::uint64_t>(checked.data() + checked.size())) return corrupt("checksum mismatch");
 
   Handshake handshake;

@@ -3,6 +3,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/base/try.hpp"
 #include "core/raft/bytes.hpp"
 
 namespace keel {
@@ -42,14 +43,12 @@ Result<OfferedBase> base_of(const SnapshotOffer& offer) {
   }
   const ByteView genesis_bytes = in.bytes(offer.genesis_bytes & ~offer_has_names);
   if (!in.ok()) return fail(ErrorCode::corrupt, "the genesis is not complete");
-  auto genesis = decode_genesis(genesis_bytes);
-  if (!genesis) return std::unexpected(genesis.error());
-  auto configuration = decode_configuration(in.bytes(in.left()));
-  if (!configuration) return std::unexpected(configuration.error());
+  KEEL_ASSIGN(auto genesis, decode_genesis(genesis_bytes));
+  KEEL_ASSIGN(auto configuration, decode_configuration(in.bytes(in.left())));
   return OfferedBase{{.position = offer.id.position,
                       .time = offer.time,
-                      .genesis = std::make_shared<const Genesis>(std::move(*genesis)),
-                      .configuration = std::make_shared<const Configuration>(std::move(*configuration))},
+                      .genesis = std::make_shared<const Genesis>(std::move(genesis)),
+                      .configuration = std::make_shared<const Configuration>(std::move(configuration))},
                      std::move(names)};
 }
 

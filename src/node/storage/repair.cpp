@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "core/raft/sole_voter.hpp"
 #include "node/storage/entry_repair.hpp"
 
@@ -44,11 +45,10 @@ Doubt doubt_of(const Recovered& log, const Doubt& earlier) {
 }  // namespace
 
 Result<LogBase> base_after_genesis(const Notes& notes) {
-  auto genesis = decode_genesis(std::as_bytes(std::span(notes.genesis)));
-  if (!genesis) return std::unexpected(genesis.error());
+  KEEL_ASSIGN(auto genesis, decode_genesis(std::as_bytes(std::span(notes.genesis))));
   LogBase base;
   base.position = {Term(1), Index(1)};
-  base.genesis = std::make_shared<const Genesis>(std::move(*genesis));
+  base.genesis = std::make_shared<const Genesis>(std::move(genesis));
   base.configuration = std::shared_ptr<const Configuration>(base.genesis, &base.genesis->configuration);
   return base;
 }

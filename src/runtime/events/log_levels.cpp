@@ -5,6 +5,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/text.hpp"
+#include "core/base/try.hpp"
 #include "core/base/words.hpp"
 #include "keel/port/event_log.hpp"
 
@@ -34,10 +35,9 @@ Result<LogLevels> LogLevels::parse(std::string_view list) {
   LogLevels levels;
   for (const std::string_view item : typed::items_of(list)) {
     const std::size_t equals = item.find('=');
-    const auto level = parse_level(equals == std::string_view::npos ? item : item.substr(equals + 1));
-    if (!level) return std::unexpected(level.error());
+    KEEL_ASSIGN(const auto level, parse_level(equals == std::string_view::npos ? item : item.substr(equals + 1)));
     if (equals == std::string_view::npos) {
-      levels.levels_.fill(*level);
+      levels.levels_.fill(level);
       continue;
     }
     const auto subject = typed::find_name(item.substr(0, equals), subject_names);
@@ -45,7 +45,7 @@ Result<LogLevels> LogLevels::parse(std::string_view list) {
       return fail(ErrorCode::invalid, fmt::format("unknown subject '{}': expected one of {}",
                                                   excerpt(item.substr(0, equals)), fmt::join(subject_names, ", ")));
     }
-    levels.set(static_cast<LogSubject>(*subject), *level);
+    levels.set(static_cast<LogSubject>(*subject), level);
   }
   return levels;
 }

@@ -1,5 +1,6 @@
 #include "keel/port/durable_machine.hpp"
 
+#include "core/base/try.hpp"
 #include "runtime/machine/timer_table.hpp"
 
 namespace keel {
@@ -35,7 +36,7 @@ Result<DurableMachine::Values> DurableMachine::stored_values() {
     return all;
   }
   timer_table_->history().take_value(*all);
-  if (auto taken = timer_table_->take_values(*all); !taken) return std::unexpected(std::move(taken).error());
+  KEEL_TRY(timer_table_->take_values(*all));
   return all;
 }
 

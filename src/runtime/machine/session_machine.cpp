@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "core/base/try.hpp"
 #include "core/raft/bytes.hpp"
 #include "core/wire/checksum.hpp"
 #include "runtime/machine/session_snapshot.hpp"
@@ -89,9 +90,8 @@ bool begins_with_sessions(ByteView snapshot) {
 }
 
 Result<std::uint64_t> size_of_sessions(ByteView beginning) {
-  const auto head = read_head(beginning);
-  if (!head) return std::unexpected(head.error());
-  return head_size + head->size;
+  KEEL_ASSIGN(const auto head, read_head(beginning));
+  return head_size + head.size;
 }
 
 SessionMachine::SessionMachine(StateMachine& inner, SessionLimits limits)

@@ -10,6 +10,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/text.hpp"
+#include "core/base/try.hpp"
 #include "runtime/tls/authority.hpp"
 
 namespace keel::tls {
@@ -79,20 +80,18 @@ Result<Files> read_shared_files(const Holder& holder) {
   auto authorities = read_file(holder.directory / "ca.crt");
   if (!authorities) return fail(ErrorCode::invalid, authorities.error().message + "; 'keelctl cert init' makes it");
   files.authorities = std::move(*authorities);
-  auto identities = is_there(holder.directory / "identities") ? read_file(holder.directory / "identities") : File();
-  if (!identities) return std::unexpected(identities.error());
-  files.identities = std::move(*identities);
+  KEEL_ASSIGN(auto identities,
+              is_there(holder.directory / "identities") ? read_file(holder.directory / "identities") : File());
+  files.identities = std::move(identities);
   return files;
 }
 
 Result<Files> with_own_files(const Holder& holder, Files files) {
-  const auto stem = stem_for(holder);
-  if (!stem) return std::unexpected(stem.error());
-  if (stem->empty()) return files;
+  KEEL_ASSIGN(const auto stem, stem_for(holder));
+  if (stem.empty()) return files;
   for (const auto& [ending, file] : {std::pair{".crt", &files.certificate}, {".key", &files.key}}) {
-    auto read = read_file(holder.directory / (*stem + ending));
-    if (!read) return std::unexpected(read.error());
-    *file = std::move(*read);
+    KEEL_ASSIGN(auto read, read_file(holder.directory / (stem + ending)));
+    *file = std::move(read);
   }
   return files;
 }
@@ -135,8 +134,7 @@ Result<std::shared_ptr<const Context>> context_of(const Holder& holder, Result<F
                                         ": wrong order: the holder's certificate comes first, then its authorities");
   }
   if (own && identities) {
-    if (auto fits = check_holder(holder, identities->of(own->front()), files->certificate); !fits)
-      return std::unexpected(fits.error());
+    KEEL_TRY(check_holder(holder, identities->of(own->front()), files->certificate));
   }
   return Context::make(std::move(*files), holder.node != nobody, now);
 }
@@ -150,10 +148,9 @@ bool is_premature(const Context& next, const Context& in_use, WallTime now) {
 }  // namespace
 
 Result<std::shared_ptr<const Context>> load(const Holder& holder, WallTime now) {
-  if (auto available = check_available(); !available) return std::unexpected(available.error());
-  auto shared = read_shared_files(holder);
-  if (!shared) return std::unexpected(shared.error());
-  return context_of(holder, with_own_files(holder, std::move(*shared)), now, {});
+  KEEL_TRY(check_available());
+  KEEL_ASSIGN(auto shared, read_shared_files(holder));
+  return context_of(holder, with_own_files(holder, std::move(shared)), now, {});
 }
 
 Renewal renew(const Holder& holder, WallTime now, const Renewal& last) {

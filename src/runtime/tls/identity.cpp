@@ -8,6 +8,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/text.hpp"
+#include "core/base/try.hpp"
 #include "core/base/words.hpp"
 #include "runtime/net/address.hpp"
 #include "runtime/tls/file_text.hpp"
@@ -176,14 +177,12 @@ Result<IdentityMap::Rule> IdentityMap::parse_rule(std::string_view line) {
   if (rule.is_node && rule.who != "*" && node_named(rule.who) == nobody)
     return wrong(fmt::format("invalid id '{}': expected a number from 1, or *", excerpt(rule.who)));
   if (!rule.is_node) {
-    if (auto good = validate_user_name(rule.who); !good) return std::unexpected(good.error());
-    const auto role = parse_role(take_word(line));
-    if (!role) return std::unexpected(role.error());
-    rule.role = *role;
+    KEEL_TRY(validate_user_name(rule.who));
+    KEEL_ASSIGN(const auto role, parse_role(take_word(line)));
+    rule.role = role;
   }
-  auto name = parse_name(line);
-  if (!name) return std::unexpected(name.error());
-  rule.name = std::move(*name);
+  KEEL_ASSIGN(auto name, parse_name(line));
+  rule.name = std::move(name);
   const auto stars = std::ranges::count(rule.name, '*');
   if (stars > 1 || (rule.who == "*" && stars == 0))
     return wrong("a name has at most one *, and needs it for an id or user *");

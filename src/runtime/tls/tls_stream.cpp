@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "core/base/text.hpp"
+#include "core/base/try.hpp"
 
 namespace keel::tls {
 namespace {
@@ -105,7 +106,7 @@ Result<std::size_t> TlsStream::write(std::span<const ByteView> pieces) {
   } else if (unreported_ == 0) {
     std::vector<std::byte>& out = scratch().encrypted;
     out.clear();
-    if (auto done = encrypt(pieces, out); !done) return std::unexpected(done.error());
+    KEEL_TRY(encrypt(pieces, out));
     const auto written = send(out);
     if (!written) return written;
     if (sent_ < out.size()) unsent_ = out;

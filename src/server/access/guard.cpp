@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "core/base/text.hpp"
+#include "core/base/try.hpp"
 #include "runtime/tls/acceptor.hpp"
 #include "runtime/tls/password.hpp"
 #include "runtime/tls/tls_stream.hpp"
@@ -49,7 +50,7 @@ Result<void> Guard::follow(std::shared_ptr<const Configuration> configuration, s
     audit_.warn("this cluster requires TLS, and TlsMode::off overrides that: all ports speak plain text");
   }
   if (!has_tls()) return {};
-  if (auto started = certificates_->start(cluster_); !started) return started;
+  KEEL_TRY(certificates_->start(cluster_));
   watch_time();
   return {};
 }
@@ -110,10 +111,9 @@ net::Protect Guard::joining() {
 }
 
 Result<const PortRules*> Guard::rules_for(const std::string& token_file, UserRole token_role, bool is_local) {
-  auto tokens = token_file.empty() ? std::vector<std::string>() : platform_.read_tokens(token_file);
-  if (!tokens) return std::unexpected(tokens.error());
+  KEEL_ASSIGN(auto tokens, token_file.empty() ? std::vector<std::string>() : platform_.read_tokens(token_file));
   TokenFile& added = token_files_.emplace_back();
-  added.rules = {*tokens, token_role, is_local};
+  added.rules = {tokens, token_role, is_local};
   if (token_file.empty()) return &added.rules;
   using Tokens = Reloaded<std::vector<std::string>>;
   added.file.emplace(
@@ -128,7 +128,7 @@ Result<const PortRules*> Guard::rules_for(const std::string& token_file, UserRol
                           notify_soon();
                         },
                     .failed = [this](const Error& why) { audit_.warn("keeping the tokens in use: " + why.message); }},
-      std::move(*tokens));
+      std::move(tokens));
   return &added.rules;
 }
 

@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/text.hpp"
+#include "core/base/try.hpp"
 
 namespace keel {
 namespace {
@@ -20,11 +21,10 @@ double seconds_since_1970(WallTime time) { return std::chrono::duration<double>(
 Result<std::unique_ptr<NodeCertificates>> NodeCertificates::open(const ReplicaOptions& options, Parts parts) {
   if (options.tls.directory.empty() || options.tls.mode == TlsMode::off) return nullptr;
   tls::Holder holder{.directory = options.tls.directory, .cluster = options.cluster, .node = NodeId(options.id)};
-  auto first = tls::load(holder, parts.executor.wall_now());
-  if (!first) return std::unexpected(first.error());
+  KEEL_ASSIGN(auto first, tls::load(holder, parts.executor.wall_now()));
   // A node that joins may not know its cluster's name yet. Its certificate must keep the one that it has.
-  if (holder.cluster.empty()) holder.cluster = (*first)->identities().of(*(*first)->own()).cluster;
-  return std::unique_ptr<NodeCertificates>(new NodeCertificates(std::move(parts), holder, std::move(*first)));
+  if (holder.cluster.empty()) holder.cluster = first->identities().of(*first->own()).cluster;
+  return std::unique_ptr<NodeCertificates>(new NodeCertificates(std::move(parts), holder, std::move(first)));
 }
 
 NodeCertificates::NodeCertificates(Parts parts, const tls::Holder& holder, std::shared_ptr<const tls::Context> first)

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "core/base/text.hpp"
+#include "core/base/try.hpp"
 #include "core/raft/access_list.hpp"
 #include "keel/base/secret.hpp"
 
@@ -63,8 +64,7 @@ Result<tls::Identity> identity_of(const net::Proof& proof, const Trust& trust, b
     return denied(fmt::format("wrong cluster: the certificate of {} is for '{}', not '{}'", identity.text(),
                               excerpt(identity.cluster), excerpt(trust.cluster)));
   }
-  if (auto good = check_revocations(identity, certificate, trust, is_leaving); !good)
-    return std::unexpected(good.error());
+  KEEL_TRY(check_revocations(identity, certificate, trust, is_leaving));
   return identity;
 }
 
@@ -91,24 +91,22 @@ Result<void> check_peer(const net::Proof& proof, NodeId claimed, const Trust& tr
                 "plain text on a TLS port: give every node TlsOptions::directory; to turn TLS on node by node, also "
                 "TlsMode::optional");
   }
-  const auto identity = identity_of(proof, trust, is_leaving);
-  if (!identity) return std::unexpected(identity.error());
-  if (identity->node == nobody)
-    return denied(fmt::format("the certificate names {}, and only nodes may use the port for peers", identity->text()));
-  if (claimed != nobody && claimed != identity->node)
-    return denied(fmt::format("wrong id: node {} has the certificate of {}", claimed.value(), identity->text()));
+  KEEL_ASSIGN(const auto identity, identity_of(proof, trust, is_leaving));
+  if (identity.node == nobody)
+    return denied(fmt::format("the certificate names {}, and only nodes may use the port for peers", identity.text()));
+  if (claimed != nobody && claimed != identity.node)
+    return denied(fmt::format("wrong id: node {} has the certificate of {}", claimed.value(), identity.text()));
   return {};
 }
 
 Result<Caller> caller_of(const Login& login, const PortRules& rules, const Trust& trust) {
-  if (auto good = check_encrypted(login.proof, trust); !good) return std::unexpected(good.error());
-  const auto identity = identity_of(login.proof, trust, false);
-  if (!identity) return std::unexpected(identity.error());
+  KEEL_TRY(check_encrypted(login.proof, trust));
+  KEEL_ASSIGN(const auto identity, identity_of(login.proof, trust, false));
   const AccessList& access = trust.configuration.access;
   Caller caller{.address = login.from.text()};
-  if (identity->node != nobody) {
+  if (identity.node != nobody) {
     caller.kind = Caller::Kind::node;
-    caller.node = identity->node;
+    caller.node = identity.node;
     return caller;
   }
   if (!login.user.empty()) {
@@ -123,7 +121,7 @@ Result<Caller> caller_of(const Login& login, const PortRules& rules, const Trust
     caller.role = rules.token_role;
     return caller;
   }
-  if (!identity->user.empty()) return as_user(std::move(caller), identity->user, identity->role, access);
+  if (!identity.user.empty()) return as_user(std::move(caller), identity.user, identity.role, access);
   if (rules.is_local && rules.tokens.empty() && !trust.requires_tls) caller.role = rules.token_role;
   return caller;
 }

@@ -1,5 +1,6 @@
 #include "server/admin/backup_offer.hpp"
 
+#include "core/base/try.hpp"
 #include "server/admin/hex.hpp"
 #include "server/admin/json_fields.hpp"
 #include "stores/storage/snapshot/snapshot_format.hpp"
@@ -19,17 +20,15 @@ std::string backup_offer_json(const BackupInfo& info) {
 }
 
 Result<BackupInfo> parse_backup_offer(std::string_view json) {
-  const auto object = parse_object(json);
-  if (!object) return std::unexpected(object.error());
-  const JsonValue* const field = find_field(*object, "description");
+  KEEL_ASSIGN(const auto object, parse_object(json));
+  const JsonValue* const field = find_field(object, "description");
   std::string hex;
   const auto bytes = field != nullptr && read_json(*field, hex) ? bytes_of_hex(hex) : std::nullopt;
   if (!bytes) return fail(ErrorCode::invalid, "expected the field 'description', in hex");
-  auto head = decode_snapshot_head(*bytes);
-  if (!head) return std::unexpected(head.error());
-  if (head->info.base.genesis == nullptr || head->info.base.configuration == nullptr)
+  KEEL_ASSIGN(auto head, decode_snapshot_head(*bytes));
+  if (head.info.base.genesis == nullptr || head.info.base.configuration == nullptr)
     return fail(ErrorCode::invalid, "the description names no cluster");
-  return BackupInfo{std::move(head->info), head->identity};
+  return BackupInfo{std::move(head.info), head.identity};
 }
 
 }  // namespace keel

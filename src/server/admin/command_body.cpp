@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/text.hpp"
+#include "core/base/try.hpp"
 #include "core/base/units.hpp"
 #include "core/base/words.hpp"
 #include "server/admin/json_fields.hpp"
@@ -97,9 +98,8 @@ Result<bool> CommandBody::flag(std::string_view name) const {
 
 Result<Duration> CommandBody::timeout(Duration usual) const {
   constexpr std::uint64_t longest_ms = 86'400'000;
-  const auto given = number("timeout_ms");
-  if (!given) return std::unexpected(given.error());
-  return *given ? std::chrono::milliseconds(std::min(**given, longest_ms)) : usual;
+  KEEL_ASSIGN(const auto given, number("timeout_ms"));
+  return given ? std::chrono::milliseconds(std::min(*given, longest_ms)) : usual;
 }
 
 }  // namespace keel

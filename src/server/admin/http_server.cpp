@@ -10,6 +10,7 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "runtime/net/connection.hpp"
 #include "server/admin/http_request_reader.hpp"
 
@@ -135,9 +136,8 @@ void HttpServer::Connection::end() {
 Result<net::Address> HttpServer::listen(const net::Address& address,
                                         const std::function<net::Accepted(net::Accepted)>& guard) {
   const net::Accepted accepted = [this](std::unique_ptr<net::Stream> stream) { add(std::move(stream)); };
-  auto listener = network_.listen(address, {guard ? guard(accepted) : accepted});
-  if (!listener) return std::unexpected(listener.error());
-  listener_ = std::move(*listener);
+  KEEL_ASSIGN(auto listener, network_.listen(address, {guard ? guard(accepted) : accepted}));
+  listener_ = std::move(listener);
   return listener_->address();
 }
 

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "core/base/text.hpp"
+#include "core/base/try.hpp"
 #include "core/base/units.hpp"
 #include "core/base/words.hpp"
 #include "runtime/net/address.hpp"
@@ -62,9 +63,8 @@ Result<MemberChange> parse_one(std::string_view text) {
     } else if (const auto directory = directory_in(word); directory && !change.directory) {
       change.directory = directory;
     } else if (!change.address && word.contains(':')) {
-      const auto address = net::Address::parse_typed(word);
-      if (!address) return std::unexpected(address.error());
-      change.address = fmt::format("{}:{}", word.substr(0, word.rfind(':')), address->port);  // no leading 0
+      KEEL_ASSIGN(const auto address, net::Address::parse_typed(word));
+      change.address = fmt::format("{}:{}", word.substr(0, word.rfind(':')), address.port);  // no leading 0
     } else {
       return wrong(role ? "" : typed::suggestion(word, role_names));
     }
@@ -79,9 +79,8 @@ Result<std::vector<MemberChange>> parse_member_changes(std::string_view text) {
   if (items.empty()) items.emplace_back();  // refused, with the form of a change
   std::vector<MemberChange> changes;
   for (const std::string_view item : items) {
-    auto change = parse_one(item);
-    if (!change) return std::unexpected(change.error());
-    changes.push_back(std::move(*change));
+    KEEL_ASSIGN(auto change, parse_one(item));
+    changes.push_back(std::move(change));
   }
   return changes;
 }

@@ -4,6 +4,7 @@
 
 #include <fmt/ranges.h>
 
+#include "core/base/try.hpp"
 #include "keel/replica/report.hpp"
 #include "server/admin/directory_text.hpp"
 #include "server/admin/hex.hpp"
@@ -216,32 +217,29 @@ std::string to_json(const Configuration& configuration) {
 }
 
 Result<Configuration> parse_configuration(std::string_view json) {
-  const auto plain = parse_fields<PlainConfiguration>(json);
-  if (!plain) return std::unexpected(plain.error());
-  Configuration configuration{.members = {}, .joint = plain->joint, .format_level = plain->format_level};
-  configuration.changed_at = Index(plain->changed_at.value_or(0));
-  configuration.machine_version = plain->machine_version.value_or(1);
-  for (const std::uint64_t index : plain->skipped.value_or(std::vector<std::uint64_t>()))
+  KEEL_ASSIGN(const auto plain, parse_fields<PlainConfiguration>(json));
+  Configuration configuration{.members = {}, .joint = plain.joint, .format_level = plain.format_level};
+  configuration.changed_at = Index(plain.changed_at.value_or(0));
+  configuration.machine_version = plain.machine_version.value_or(1);
+  for (const std::uint64_t index : plain.skipped.value_or(std::vector<std::uint64_t>()))
     configuration.skipped.emplace_back(index);
-  if (const auto& history = plain->history) {
+  if (const auto& history = plain.history) {
     const auto number = parse_hex_number(history->number);
     const auto parent = parse_hex_number(history->parent);
     if (!number || !parent) return fail(ErrorCode::invalid, "history: 'number' and 'parent' must be hexadecimal");
     configuration.history = {
         {*number, history->rank}, *parent, Index(history->shared_until), Index(history->taken_until)};
   }
-  for (const PlainMember& each : plain->members) {
-    auto member = member_of(each);
-    if (!member) return std::unexpected(member.error());
-    configuration.members.push_back(std::move(*member));
+  for (const PlainMember& each : plain.members) {
+    KEEL_ASSIGN(auto member, member_of(each));
+    configuration.members.push_back(std::move(member));
   }
   std::ranges::sort(configuration.members, {}, &Member::id);
-  for (const auto& [name, value] : plain->settings) {
-    auto changed = change_settings(configuration.settings, fmt::format("{}={}", name, value));
-    if (!changed) return std::unexpected(changed.error());
-    configuration.settings = *changed->settings;
+  for (const auto& [name, value] : plain.settings) {
+    KEEL_ASSIGN(auto changed, change_settings(configuration.settings, fmt::format("{}={}", name, value)));
+    configuration.settings = *changed.settings;
   }
-  if (auto valid = validate(configuration); !valid) return std::unexpected(valid.error());
+  KEEL_TRY(validate(configuration));
   return configuration;
 }
 

@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/text.hpp"
+#include "core/base/try.hpp"
 #include "core/base/units.hpp"
 #include "core/base/words.hpp"
 
@@ -81,7 +82,7 @@ Result<ClusterChange> change_settings(const ClusterSettings& current, std::strin
   std::vector<std::string_view> items = typed::items_of(text);
   if (items.empty()) items.emplace_back();  // refused, with the names of all settings
   for (const std::string_view item : items) {
-    if (auto good = change_one(next, item); !good) return std::unexpected(good.error());
+    KEEL_TRY(change_one(next, item));
   }
   return next;
 }

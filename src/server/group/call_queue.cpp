@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "keel/port/call_options.hpp"
 #include "keel/port/session_machine.hpp"
 #include "runtime/machine/session_numbers.hpp"
@@ -157,9 +158,8 @@ class CallQueue::SessionCall final : public Call {
 
  private:
   static Result<Applied> reply_in(Applied applied) {
-    auto reply = session_reply(std::move(applied.reply));
-    if (!reply) return std::unexpected(std::move(reply).error());
-    return Applied{std::move(*reply), applied.position};
+    KEEL_ASSIGN(auto reply, session_reply(std::move(applied.reply)));
+    return Applied{std::move(reply), applied.position};
   }
   // Whatever became of the last attempt, an earlier one may have been applied.
   void finish(Result<Applied> result) {

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "keel/storage/read_only_disk.hpp"
 #include "stores/storage/snapshot/snapshot_format.hpp"
 #include "stores/storage/wal/wal_format.hpp"
@@ -43,15 +44,14 @@ Result<void> copy_log(LogStore& from, const Recovered& found, LogStore& to, cons
 Result<void> fill_store(StartingDirectory& directory, const ReplicaOptions& options) {
   ReadOnlyDisk disk(directory.disk());
   WriteAheadLog log(disk, directory.executor(), {.salt_seed = 1}, directory.owner());
-  const auto found = log.open();
-  if (!found) return std::unexpected(found.error());
+  KEEL_ASSIGN(const auto found, log.open());
   // An intact log that ends at a sector's boundary counts as perhaps torn. This one was durable before the directory got its identity.
-  const bool has_lost_end = found->torn_tail || found->doubt.end == LogEnd::lost;
-  if (found->last == Index() || has_lost_end || found->acknowledged.index > found->last)
+  const bool has_lost_end = found.torn_tail || found.doubt.end == LogEnd::lost;
+  if (found.last == Index() || has_lost_end || found.acknowledged.index > found.last)
     return fail(ErrorCode::corrupt, "the log is incomplete: empty the directory, and restore or recover it again");
   const auto store = options.make_log(directory.executor(), directory.owner());
-  if (auto opened = open_unused_store(*store, found->notes); !opened) return opened;
-  auto copied = copy_log(log, *found, *store, directory.run());
+  KEEL_TRY(open_unused_store(*store, found.notes));
+  auto copied = copy_log(log, found, *store, directory.run());
   store->close();
   log.close();
   return copied;
@@ -62,9 +62,8 @@ Result<void> fill_store(StartingDirectory& directory, const ReplicaOptions& opti
 Result<std::unique_ptr<StartingDirectory>> StartingDirectory::open(Platform& waiting, const ReplicaOptions& options,
                                                                    RunUntil run) {
   auto directory = std::make_unique<StartingDirectory>(waiting, options.directory, std::move(run));
-  auto disk = waiting.open_directory(options.directory);
-  if (!disk) return std::unexpected(std::move(disk).error());
-  directory->disk_ = std::move(*disk);
+  KEEL_ASSIGN(auto disk, waiting.open_directory(options.directory));
+  directory->disk_ = std::move(disk);
   const auto identity = read_data_directory(*directory->disk_);
   if (!identity && identity.error().code != ErrorCode::not_found) return std::unexpected(identity.error());
   if (!identity || identity->node != NodeId(options.id)) return nullptr;
@@ -75,9 +74,8 @@ Result<std::unique_ptr<StartingDirectory>> StartingDirectory::open(Platform& wai
 
 Result<void> StartingDirectory::reopen() {
   disk_.reset();
-  auto disk = platform_.open_directory(path_);
-  if (!disk) return std::unexpected(std::move(disk).error());
-  disk_ = std::move(*disk);
+  KEEL_ASSIGN(auto disk, platform_.open_directory(path_));
+  disk_ = std::move(disk);
   return disk_->lock();
 }
 
@@ -102,31 +100,28 @@ Result<void> open_unused_store(LogStore& store, ByteView own_notes) {
 Result<void> move_unstarted_log(Platform& platform, const ReplicaOptions& options) {
   if (!platform.has_file(options.directory / unstarted_file)) return {};
   const auto waiting = platform.aside();
-  const auto opened = StartingDirectory::open(*waiting, options, waiting->runner());
-  if (!opened) return std::unexpected(opened.error());
-  if (*opened == nullptr) return {};
-  StartingDirectory& directory = **opened;
-  const auto names = directory.disk().list();
-  if (!names) return std::unexpected(names.error());
-  if (std::ranges::find(*names, moved_log_file) == names->end()) {
+  KEEL_ASSIGN(const auto opened, StartingDirectory::open(*waiting, options, waiting->runner()));
+  if (opened == nullptr) return {};
+  StartingDirectory& directory = *opened;
+  KEEL_ASSIGN(const auto names, directory.disk().list());
+  if (std::ranges::find(names, moved_log_file) == names.end()) {
     if (!options.make_log) return directory.remove(unstarted_file);
-    if (auto filled = fill_store(directory, options); !filled) return filled;
-    if (auto noted = directory.disk().replace_now(moved_log_file, {}); !noted) return noted;
+    KEEL_TRY(fill_store(directory, options));
+    KEEL_TRY(directory.disk().replace_now(moved_log_file, {}));
   }
-  for (const std::string& name : *names) {
+  for (const std::string& name : names) {
     if (name != vote_file_name && name != notes_file_name && !segment_sequence(name)) continue;
-    if (auto removed = directory.remove(name); !removed) return removed;
+    KEEL_TRY(directory.remove(name));
   }
   return directory.remove(unstarted_file);
 }
 
 Result<void> check_never_had_data(Disk& disk) {
-  const auto names = disk.list();
-  if (!names) return std::unexpected(names.error());
-  const auto sign = std::ranges::find_if(*names, [](const std::string& name) {
+  KEEL_ASSIGN(const auto names, disk.list());
+  const auto sign = std::ranges::find_if(names, [](const std::string& name) {
     return name == moved_log_file || name == next_index_file || snapshot_number(name);
   });
-  if (sign == names->end()) return {};
+  if (sign == names.end()) return {};
   return fail(
       ErrorCode::invalid,
       fmt::format("this replica has had data (see the file '{}'), but its log store is empty: start it with the "

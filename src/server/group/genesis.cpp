@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "core/base/text.hpp"
+#include "core/base/try.hpp"
 #include "keel/storage/data_directory.hpp"
 #include "server/group/invitation.hpp"
 
@@ -34,7 +35,7 @@ std::unexpected<Error> in_directory(const ReplicaOptions& options, Error error) 
 
 Result<void> check_start(const ReplicaOptions& options) {
   if (options.join_through.empty()) {
-    if (const auto genesis = genesis_of(options); !genesis) return std::unexpected(genesis.error());
+    KEEL_TRY(genesis_of(options));
   } else if (!options.members.contains(options.id)) {
     return fail(ErrorCode::invalid, fmt::format("id {} is not among the members: a replica that joins must give the "
                                                 "address at which the others reach it",
@@ -48,7 +49,7 @@ Result<void> check_start(const ReplicaOptions& options) {
 Result<Genesis> genesis_of(const ReplicaOptions& options) {
   const auto& members = options.first_members.empty() ? options.members : options.first_members;
   Genesis genesis = make_genesis(options.cluster, members_of(members));
-  if (auto valid = validate(genesis); !valid) return std::unexpected(valid.error());
+  KEEL_TRY(validate(genesis));
   if (!options.members.contains(options.id)) {
     return fail(ErrorCode::invalid, fmt::format("id {} is not among the members", options.id));
   }
@@ -56,12 +57,10 @@ Result<Genesis> genesis_of(const ReplicaOptions& options) {
 }
 
 Result<Genesis> ask_for_genesis(Platform& platform, const ReplicaOptions& options) {
-  auto invitation = ask_for_invitation(platform, options);
-  if (!invitation) return std::unexpected(invitation.error());
-  if (auto free = check_address_is_free(*invitation, NodeId(options.id), options.members.at(options.id)); !free)
-    return std::unexpected(free.error());
-  const std::string& name = invitation->genesis.cluster_name;
-  if (options.cluster.empty() || options.cluster == name) return std::move(invitation->genesis);
+  KEEL_ASSIGN(auto invitation, ask_for_invitation(platform, options));
+  KEEL_TRY(check_address_is_free(invitation, NodeId(options.id), options.members.at(options.id)));
+  const std::string& name = invitation.genesis.cluster_name;
+  if (options.cluster.empty() || options.cluster == name) return std::move(invitation.genesis);
   return fail(ErrorCode::wrong_cluster, fmt::format("cannot join: this is cluster \"{}\", not \"{}\"",
                                                     escape_controls(name), escape_controls(options.cluster)));
 }
@@ -81,9 +80,8 @@ Result<std::optional<Genesis>> find_genesis(Platform& platform, Disk& disk, Repl
   }
   std::optional<Genesis> genesis;
   if (!owner) {
-    auto told = ask_for_genesis(platform, options);
-    if (!told) return std::unexpected(told.error());
-    genesis = std::move(*told);
+    KEEL_ASSIGN(auto told, ask_for_genesis(platform, options));
+    genesis = std::move(told);
   }
   if (options.cluster.empty()) options.cluster = owner ? owner->cluster_name : genesis->cluster_name;
   return genesis;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/try.hpp"
 #include "runtime/machine/has_sessions.hpp"
 #include "server/group/first_start.hpp"
 #include "server/group/genesis.hpp"
@@ -51,7 +52,7 @@ Result<void> GroupCore::start(const ReplicaOptions& options, const ReplicaSettin
 Result<void> GroupCore::start_node(const ReplicaOptions& options, const ReplicaSettings& settings, Parts parts) {
   const bool may_found = options.join_through.empty();
   if (may_found && !options.make_log && !has_log_files(parts.disk).value_or(true)) {  // before an empty log is created
-    if (auto fresh = check_never_had_data(parts.disk); !fresh) return fresh;
+    KEEL_TRY(check_never_had_data(parts.disk));
     if (parts.genesis && parts.identity.cluster != parts.genesis->cluster_id()) return other_genesis();
   }
   auto node = open_node(options, settings, parts, nullptr);
@@ -61,11 +62,10 @@ Result<void> GroupCore::start_node(const ReplicaOptions& options, const ReplicaS
                   "this directory has a write-ahead log, and the store from `make_log` is empty: start without "
                   "`make_log`. To change the store, let this node join with an empty directory");
     }
-    if (auto fresh = may_found ? check_never_had_data(parts.disk) : Result<void>(); !fresh) return fresh;
+    KEEL_TRY(may_found ? check_never_had_data(parts.disk) : Result<void>());
     if (!parts.genesis) {  // the first start was interrupted before it wrote a log
-      auto told = ask_for_genesis(platform_, options);
-      if (!told) return std::unexpected(told.error());
-      parts.genesis = std::move(*told);
+      KEEL_ASSIGN(auto told, ask_for_genesis(platform_, options));
+      parts.genesis = std::move(told);
     }
     if (parts.identity.cluster != parts.genesis->cluster_id()) return other_genesis();
     node = open_node(options, settings, parts, &*parts.genesis);
@@ -99,12 +99,11 @@ Result<std::unique_ptr<Node>> GroupCore::open_node(const ReplicaOptions& options
 Result<void> GroupCore::run(const ReplicaOptions& options, const ReplicaSettings& settings,
                             const net::Protect& protect) {
   if (!options.join_through.empty()) {
-    auto ports = ports_to_join(platform_, options, protect);
-    if (!ports) return std::unexpected(ports.error());
+    KEEL_ASSIGN(auto ports, ports_to_join(platform_, options, protect));
     auto log = settings.join_log ? settings.join_log : [this](std::string_view line) {
       announcer_.log().write(LogSubject::membership, LogLevel::info, line);
     };
-    joiner_ = std::make_unique<Joiner>(std::move(*ports), options.members.at(options.id),
+    joiner_ = std::make_unique<Joiner>(std::move(ports), options.members.at(options.id),
                                        Joiner::Parts{*node_, platform_.network(), std::move(log)});
     joiner_->start();
   } else if (node_->status().is_joining) {

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "keel/base/json.hpp"
 #include "runtime/net/address.hpp"
 #include "runtime/tls/directory.hpp"
@@ -40,11 +41,9 @@ Result<Invitation> Invitation::parse(std::string_view json) {
     const auto hex = body->text(name).value_or(std::nullopt);
     return bytes_of_hex(hex.value_or("")).value_or(std::vector<std::byte>());
   };
-  auto genesis = decode_genesis(field("genesis"));
-  if (!genesis) return std::unexpected(genesis.error());
-  auto members = decode_configuration(field("members"));
-  if (!members) return std::unexpected(members.error());
-  return Invitation{std::move(*genesis), std::move(*members),
+  KEEL_ASSIGN(auto genesis, decode_genesis(field("genesis")));
+  KEEL_ASSIGN(auto members, decode_configuration(field("members")));
+  return Invitation{std::move(genesis), std::move(members),
                     NodeId(body->number("leader").value_or(std::nullopt).value_or(0))};
 }
 
@@ -52,15 +51,13 @@ Result<std::vector<AdminTarget>> ports_to_join(Platform& platform, const Replica
                                                const net::Protect& protect) {
   std::string token;
   if (!options.admin.token_file.empty()) {
-    auto read = platform.read_tokens(options.admin.token_file);
-    if (!read) return std::unexpected(read.error());
-    token = std::move(read->front());
+    KEEL_ASSIGN(auto read, platform.read_tokens(options.admin.token_file));
+    token = std::move(read.front());
   }
   std::vector<AdminTarget> ports;
   for (const std::string& text : options.join_through) {
-    auto address = net::Address::parse_typed(text, "http");
-    if (!address) return std::unexpected(address.error());
-    const AdminAddress port{.host = std::move(address->host), .port = std::to_string(address->port), .token = token};
+    KEEL_ASSIGN(auto address, net::Address::parse_typed(text, "http"));
+    const AdminAddress port{.host = std::move(address.host), .port = std::to_string(address.port), .token = token};
     ports.push_back({port, protect});
     if (protect && options.tls.mode == TlsMode::optional) ports.push_back({port});
   }
@@ -107,8 +104,7 @@ Result<Invitation> ask_for_invitation(Platform& platform, const ReplicaOptions& 
   if (!options.tls.directory.empty() && options.tls.mode != TlsMode::off)
     context = tls::load({.directory = options.tls.directory, .node = NodeId(options.id)}, executor.wall_now());
   if (!context) return std::unexpected(context.error());
-  const auto ports = ports_to_join(platform, options, protect_blocking(executor, *context, {}));
-  if (!ports) return std::unexpected(ports.error());
+  KEEL_ASSIGN(const auto ports, ports_to_join(platform, options, protect_blocking(executor, *context, {})));
   const std::string target = fmt::format("/join?id={}", options.id);
   const Instant began = executor.now();
   while (true) {
@@ -116,8 +112,8 @@ Result<Invitation> ask_for_invitation(Platform& platform, const ReplicaOptions& 
     bool is_taken = false;
     bool may_pass = false;
     bool is_denied = false;
-    for (std::size_t i = 0; i < ports->size(); ++i) {
-      const auto reply = call_admin(*waiting, (*ports)[i], target, {}, longest_answer);
+    for (std::size_t i = 0; i < ports.size(); ++i) {
+      const auto reply = call_admin(*waiting, ports[i], target, {}, longest_answer);
       const auto invitation =
           reply && reply->status == 200 ? Invitation::parse(reply->body) : fail(ErrorCode::io, "it refused");
       if (invitation) return invitation;
@@ -125,7 +121,7 @@ Result<Invitation> ask_for_invitation(Platform& platform, const ReplicaOptions& 
       is_denied =
           is_denied || (reply ? is_refused_with(*reply, ErrorCode::denied) : reply.error().code == ErrorCode::denied);
       may_pass = may_pass || (reply && (reply->status == 409 || reply->status == 503));
-      why += fmt::format("; {}: {}", options.join_through[i * options.join_through.size() / ports->size()],
+      why += fmt::format("; {}: {}", options.join_through[i * options.join_through.size() / ports.size()],
                          !reply                 ? reply.error().message
                          : reply->status == 200 ? invitation.error().message
                                                 : refusal_in(*reply));

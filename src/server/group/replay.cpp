@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "keel/raft/configurations.hpp"
 #include "node/storage/repair.hpp"
 #include "runtime/machine/timer_table.hpp"
@@ -62,27 +63,25 @@ class Replay {
       : directory_(directory), options_(options), settings_(settings), log_(log) {}
 
   Result<std::unique_ptr<ResumedMachine>> run(StateMachine& machine) {
-    const auto next = read_next_index();
-    if (!next) return std::unexpected(next.error());
-    const auto is_due = check_log(*next);
-    if (!is_due) return std::unexpected(is_due.error());
-    if (!*is_due) return nullptr;
-    if (auto opened = directory_.reopen(); !opened) return std::unexpected(opened.error());
+    KEEL_ASSIGN(const auto next, read_next_index());
+    KEEL_ASSIGN(const auto is_due, check_log(next));
+    if (!is_due) return nullptr;
+    KEEL_TRY(directory_.reopen());
     log_.write(LogSubject::log, LogLevel::info,
-               fmt::format("applying the recovered log; the new cluster continues after entry {}", next->value()));
+               fmt::format("applying the recovered log; the new cluster continues after entry {}", next.value()));
     const auto timers = std::make_shared<TimerTable>(machine.durable_part() != nullptr);
     timers->set_paused(
         true);  // an entry after the replay's snapshot would be applied, and then dropped with the old log
     const auto replayed = apply_all(machine, timers);
     timers->set_paused(false);
     if (!replayed) return std::unexpected(replayed.error());
-    if (auto opened = directory_.reopen(); !opened) return std::unexpected(opened.error());
+    KEEL_TRY(directory_.reopen());
     if (replayed->snapshot) {
-      if (auto moved = continue_at(*next, *replayed->snapshot); !moved) return std::unexpected(moved.error());
+      KEEL_TRY(continue_at(next, *replayed->snapshot));
     } else {
       warn_of_old_indexes("the state machine has no snapshots");
     }
-    if (auto removed = directory_.remove(next_index_file); !removed) return std::unexpected(removed.error());
+    KEEL_TRY(directory_.remove(next_index_file));
     return std::make_unique<ResumedMachine>(machine, replayed->applied, timers);
   }
 
@@ -93,12 +92,9 @@ class Replay {
   };
 
   Result<Index> read_next_index() {
-    const auto file = directory_.disk().open(next_index_file);
-    if (!file) return std::unexpected(file.error());
-    const auto bytes = directory_.disk().read_now(**file, 0, next_index_bytes);
-    if (!bytes) return std::unexpected(bytes.error());
-    if (bytes->size() == next_index_bytes && checks_out(*bytes, next_index_seed))
-      return FieldReader(*bytes).id<Index>();
+    KEEL_ASSIGN(const auto file, directory_.disk().open(next_index_file));
+    KEEL_ASSIGN(const auto bytes, directory_.disk().read_now(*file, 0, next_index_bytes));
+    if (bytes.size() == next_index_bytes && checks_out(bytes, next_index_seed)) return FieldReader(bytes).id<Index>();
     return fail(ErrorCode::corrupt, fmt::format("the file '{}' is damaged: recover the node again", next_index_file));
   }
 
@@ -111,17 +107,16 @@ class Replay {
   Result<bool> check_log(Index next) {
     if (!options_.make_log && !has_log_files(directory_.disk()).value_or(true)) return false;
     const auto store = make_log();
-    const auto found = open_log(*store);
-    if (!found) return std::unexpected(found.error());
+    KEEL_ASSIGN(const auto found, open_log(*store));
     store->close();
-    if (found->damage) return true;
-    if (found->recovered.last == Index()) return false;
-    if (found->recovered.last < next) {
-      const auto members = Configurations::recover(found->recovered);
+    if (found.damage) return true;
+    if (found.recovered.last == Index()) return false;
+    if (found.recovered.last < next) {
+      const auto members = Configurations::recover(found.recovered);
       if (!members || !members->has_any() || members->current()->members.size() == 1) return true;
       warn_of_old_indexes("an earlier release has started it, and other members have joined");
     }
-    if (auto removed = directory_.remove(next_index_file); !removed) return std::unexpected(removed.error());
+    KEEL_TRY(directory_.remove(next_index_file));
     return false;
   }
 
@@ -134,10 +129,10 @@ class Replay {
     MissingData missing;
     const auto store = make_log();
     FileSnapshotStore snapshots(directory_.disk(), directory_.executor(), directory_.owner(), settings_.snapshots);
-    const auto started = Node::start(options, {transport, *store, machine, &snapshots, &missing, options_.gate, timers},
-                                     directory_.executor());
-    if (!started) return std::unexpected(started.error());
-    Node& node = **started;
+    KEEL_ASSIGN(const auto started,
+                Node::start(options, {transport, *store, machine, &snapshots, &missing, options_.gate, timers},
+                            directory_.executor()));
+    Node& node = *started;
     std::optional<Error> failure;
     const RunUntil until_failure = [&](const std::function<bool()>& ended) {
       directory_.run()([&] {
@@ -160,7 +155,7 @@ class Replay {
     base.position.index = next;
     if (auto copied = copy_snapshot(snapshot, base); !copied) return copied;
     const auto store = make_log();
-    if (const auto opened = store->open(); !opened) return std::unexpected(opened.error());
+    KEEL_TRY(store->open());
     WriteBatch batch;
     batch.reset_to = std::move(base);
     auto written =
@@ -171,7 +166,7 @@ class Replay {
 
   Result<void> copy_snapshot(const SnapshotInfo& snapshot, const LogBase& base) {
     FileSnapshotStore store(directory_.disk(), directory_.executor(), directory_.owner(), settings_.snapshots);
-    if (const auto opened = store.open(); !opened) return std::unexpected(opened.error());
+    KEEL_TRY(store.open());
     auto dropped = wait_for<void>(directory_.run(), [&](auto done) {
       store.drop(base.position.index, std::move(done));  // left by an interrupted start
     });

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "core/raft/bytes.hpp"
 #include "keel/storage/data_directory.hpp"
 #include "server/process/correction.hpp"
@@ -114,9 +115,8 @@ Result<void> MarkKeeper::write_first() {
   const std::vector<std::byte> bytes = encode(mark_, cluster_);
   if (auto made = is_new ? directory_.replace_now(shared::mark_file, bytes) : Result<void>(); !made)
     return made.error().code == ErrorCode::overloaded ? Result<void>() : made;
-  auto file = directory_.open(shared::mark_file);
-  if (!file) return std::unexpected(std::move(file).error());
-  file_ = std::move(*file);
+  KEEL_ASSIGN(auto file, directory_.open(shared::mark_file));
+  file_ = std::move(file);
   return is_new ? Result<void>() : directory_.write_now(*file_, 0, bytes);
 }
 

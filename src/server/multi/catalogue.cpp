@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "core/wire/error_code.hpp"
 
 namespace keel::multi {
@@ -179,7 +180,7 @@ void Catalogue::declare(const Request& request) {
 }
 
 Result<void> Catalogue::create(const Request& request, Hosts founders) {
-  if (auto valid = check_new(request, founders); !valid) return valid;
+  KEEL_TRY(check_new(request, founders));
   const std::uint64_t id = request.group.value();
   if (const Listing* same = find(request.group)) {
     const Origin& origin = same->origin;
@@ -213,14 +214,14 @@ Result<void> Catalogue::create(const Request& request, Hosts founders) {
 
 // The other voters join when the first has the state.
 Result<void> Catalogue::import_backup(const Request& request) {
-  if (auto valid = check_new(request, request.voters); !valid) return valid;
+  KEEL_TRY(check_new(request, request.voters));
   if (!has_host(request.voters, request.from) || request.birth == Birth()) {
     return fail(ErrorCode::invalid, fmt::format("host {} is not among the voters of group {}: import on one that is",
                                                 request.from.value(), request.group.value()));
   }
   if (const Listing* same = find(request.group))  // a repetition, or an error
     return create(request, same->is_unborn ? Hosts{request.from} : same->origin.founders);
-  if (auto created = create(request, {request.from}); !created) return created;
+  KEEL_TRY(create(request, {request.from}));
   Listing& listing = state_.groups.at(request.group);
   listing.voters = request.voters;
   listing.birth = request.birth;
@@ -235,7 +236,7 @@ Result<void> Catalogue::split(const Request& request) {
   Listing& parent = found->second;
   if (find(request.group) != nullptr) return create(request, parent.voters);  // a repetition, or an error
   if (parent.is_changing()) return busy(parent);
-  if (auto created = create(request, parent.voters); !created) return created;
+  KEEL_TRY(create(request, parent.voters));
   parent.child = request.group;
   touch(parent);
   return {};

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "client/node_source.hpp"
+#include "core/base/try.hpp"
 #include "keel/port/call_options.hpp"
 #include "runtime/machine/has_sessions.hpp"
 
@@ -80,9 +81,9 @@ void HostedGroup::start() {
 }
 
 Result<void> HostedGroup::make_machine() {
-  auto machine = SplitMachine::make(shared_.options, info_, shared_.listener, shared_.executor, shared_.log);
-  if (!machine) return std::unexpected(std::move(machine).error());
-  machine_ = std::move(*machine);
+  KEEL_ASSIGN(auto machine,
+              SplitMachine::make(shared_.options, info_, shared_.listener, shared_.executor, shared_.log));
+  machine_ = std::move(machine);
   return {};
 }
 

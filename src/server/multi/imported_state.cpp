@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "keel/port/simple_machine.hpp"
 #include "keel/port/snapshot_source.hpp"
 #include "runtime/machine/session_snapshot.hpp"
@@ -37,15 +38,13 @@ std::vector<std::byte> table_without_sessions(const SessionLimits& limits) {
 Result<std::shared_ptr<ImportedState>> ImportedState::open(const std::filesystem::path& path,
                                                            const std::optional<SessionLimits>& sessions,
                                                            const std::atomic<bool>& is_cancelled) {
-  auto file = SnapshotFile::open(path);
-  if (!file) return std::unexpected(std::move(file).error());
-  for (const auto source = file->source();;) {
+  KEEL_ASSIGN(auto file, SnapshotFile::open(path));
+  for (const auto source = file.source();;) {
     if (is_cancelled) return fail(ErrorCode::stopping, "this host is closed");
-    const auto piece = read_at_once(*source, checked_at_once);
-    if (!piece) return std::unexpected(piece.error());
-    if (piece->empty()) break;
+    KEEL_ASSIGN(const auto piece, read_at_once(*source, checked_at_once));
+    if (piece.empty()) break;
   }
-  auto state = std::make_shared<ImportedState>(std::move(*file));
+  auto state = std::make_shared<ImportedState>(std::move(file));
   if (auto found = state->find_layout(sessions); !found)
     return fail(found.error().code, fmt::format("{}: {}", path.string(), found.error().message));
   return state;
@@ -53,14 +52,12 @@ Result<std::shared_ptr<ImportedState>> ImportedState::open(const std::filesystem
 
 Result<void> ImportedState::find_layout(const std::optional<SessionLimits>& sessions) {
   const auto beginning = bytes_at(0, timers_head_size);
-  const auto timers = beginning ? size_of_timers(*beginning) : std::unexpected(beginning.error());
-  if (!timers) return std::unexpected(timers.error());
-  timers_left_ = *timers;
+  KEEL_ASSIGN(const auto timers, beginning ? size_of_timers(*beginning) : std::unexpected(beginning.error()));
+  timers_left_ = timers;
   to_drop_ = is_backup_of_group({file_.info(), file_.from()}) ? SplitMachine::head_bytes : 0;
   if (timers_left_ + to_drop_ > file_.info().bytes) return fail(ErrorCode::corrupt, "the state ends too early");
-  const auto head = bytes_at(timers_left_ + to_drop_, sessions_head_size);
-  if (!head) return std::unexpected(head.error());
-  const auto table = size_of_sessions(*head);
+  KEEL_ASSIGN(const auto head, bytes_at(timers_left_ + to_drop_, sessions_head_size));
+  const auto table = size_of_sessions(head);
   if (!table && table.error().code == ErrorCode::wrong_version) return std::unexpected(table.error());
   if (table && !sessions)
     return fail(ErrorCode::unsupported, "this backup has sessions, and the host has none: set HostOptions::sessions");

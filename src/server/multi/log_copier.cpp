@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "keel/node/restore.hpp"
 #include "keel/wire/envelope.hpp"
 #include "keel/wire/frame.hpp"
@@ -41,9 +42,8 @@ void LogCopier::start(Completion<LogCopy> done) {
 }
 
 Result<void> LogCopier::inspect() {
-  auto found = log_.open();
-  if (!found) return std::unexpected(std::move(found).error());
-  found_ = std::move(*found);
+  KEEL_ASSIGN(auto found, log_.open());
+  found_ = std::move(found);
   if (found_.last <= Index(1)) return fail(ErrorCode::no_data, "this replica has not received any data yet");
   terms_ = Log(found_);
   last_ = wish_.last == Index() ? found_.last : std::min(wish_.last, found_.last);
@@ -125,15 +125,13 @@ Result<Entry> LogCopier::carry_over(const Entry& entry) {
   if (!terms_.has({entry.term, entry.index})) return std::unexpected(changed_meanwhile());
   if (entry.index == founding_index) founding_ = wire::envelope_of(entry.payload).origin_tag;
   if (entry.kind == EntryKind::configuration) {
-    const auto old = decode_configuration(entry.payload.bytes());
-    if (!old) return std::unexpected(old.error());
-    format_level_ = std::max(format_level_, old->format_level);
-    return carried_over(entry, alone(*old), founding_);
+    KEEL_ASSIGN(const auto old, decode_configuration(entry.payload.bytes()));
+    format_level_ = std::max(format_level_, old.format_level);
+    return carried_over(entry, alone(old), founding_);
   }
   if (entry.kind == EntryKind::split) {
-    const auto child = decode_record<Origin>(entry.payload.bytes());
-    if (!child) return std::unexpected(child.error());
-    if (!wish_.has_child(*child)) return without_effect(entry);
+    KEEL_ASSIGN(const auto child, decode_record<Origin>(entry.payload.bytes()));
+    if (!wish_.has_child(child)) return without_effect(entry);
   }
   return carried_over(entry, {}, founding_);
 }

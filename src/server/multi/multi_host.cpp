@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "server/group/genesis.hpp"
 #include "stores/storage/catalogue_group.hpp"
 
@@ -65,8 +66,8 @@ MultiHost::MultiHost(Platform& platform, HostOptions options, std::vector<Execut
              .groups = &routes_}) {}
 
 Result<void> MultiHost::open_catalogue() {
-  if (auto valid = check(options_); !valid) return valid;
-  if (auto whole = check_both_logs(platform_, options_.directory); !whole) return whole;
+  KEEL_TRY(check(options_));
+  KEEL_TRY(check_both_logs(platform_, options_.directory));
   const auto tune = [](ReplicaSettings& settings) {
     // A log always has its next file ready. With this reserve, that is enough to remove and move groups on a disk that is full.
     settings.log.segment_bytes = 1u << 20;

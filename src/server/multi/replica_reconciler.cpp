@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/try.hpp"
 #include "core/raft/bytes.hpp"
 #include "keel/node/restore.hpp"
 #include "keel/raft/configurations.hpp"
@@ -53,13 +54,12 @@ Result<void> ReplicaReconciler::open() {
       ByteReader in(stored.label());
       log_id_ = in.take<std::uint64_t>();
       if (in.left() > 0) recorded_sessions_ = static_cast<SessionChoice>(in.take<std::uint8_t>());
-      if (auto same = check_sessions(recorded_sessions_, needs_.options); !same) return same;
+      KEEL_TRY(check_sessions(recorded_sessions_, needs_.options));
       continue;
     }
-    auto label = decode_record<Label>(stored.label());
-    if (!label) return std::unexpected(std::move(label).error());
-    const bool is_undecided = label->birth != Birth() && stored.hard_state() == mark_of_undecided(*label, needs_.self);
-    if (label->state == Label::State::live) is_undecided ? void(undecided_.insert(id)) : add(std::move(*label));
+    KEEL_ASSIGN(auto label, decode_record<Label>(stored.label()));
+    const bool is_undecided = label.birth != Birth() && stored.hard_state() == mark_of_undecided(label, needs_.self);
+    if (label.state == Label::State::live) is_undecided ? void(undecided_.insert(id)) : add(std::move(label));
     due_.insert(id);
   }
   has_old_replicas_ = !replicas_.empty();

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "core/base/try.hpp"
 #include "core/raft/bytes.hpp"
 #include "node/state/call_machine.hpp"
 #include "runtime/machine/has_sessions.hpp"
@@ -171,7 +172,7 @@ void SplitMachine::call_split(const std::shared_ptr<Batch>& batch, const Origin&
   is_splitting_ = true;
   Attempt attempt{.index = birth.position.index};
   State state = call_machine<std::unique_ptr<SnapshotSource>>([&]() -> State {
-    if (auto able = check_splittable(); !able) return std::unexpected(able.error());
+    KEEL_TRY(check_splittable());
     State made = dynamic_cast<Splittable&>(*stack_->own).split(child.info());
     if (made && *made == nullptr)
       return fail(ErrorCode::failed, "the state machine has returned no state from `split`");

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "keel/storage/snapshot_file.hpp"
 
 namespace keel {
@@ -15,16 +16,15 @@ Result<BackupInfo> copy_snapshot(BackupSource& source, SnapshotFileWriter& file,
   const SnapshotInfo& snapshot = info->snapshot;
   for (std::uint64_t offset = 0; offset < snapshot.bytes;) {
     if (progress) progress(offset, snapshot.bytes);
-    const auto piece = source.read(snapshot.base.position.index, offset);
-    if (!piece) return std::unexpected(piece.error());
-    if (piece->empty()) {
+    KEEL_ASSIGN(const auto piece, source.read(snapshot.base.position.index, offset));
+    if (piece.empty()) {
       return fail(ErrorCode::corrupt,
                   fmt::format("the node's snapshot ends after {} of {} bytes", offset, snapshot.bytes));
     }
-    if (auto added = file.add(*piece); !added) return std::unexpected(added.error());
-    offset += piece->size();
+    KEEL_TRY(file.add(piece));
+    offset += piece.size();
   }
-  if (auto finished = file.finish(snapshot, info->from); !finished) return std::unexpected(finished.error());
+  KEEL_TRY(file.finish(snapshot, info->from));
   return info;
 }
 
@@ -33,9 +33,8 @@ Result<BackupInfo> copy_snapshot(BackupSource& source, SnapshotFileWriter& file,
 Result<BackupInfo> write_backup(BackupSource& source, const std::filesystem::path& path,
                                 const BackupProgress& progress) {
   for (int attempt = 1;; ++attempt) {
-    auto file = SnapshotFileWriter::create(path);
-    if (!file) return std::unexpected(file.error());
-    auto copied = copy_snapshot(source, *file, progress);
+    KEEL_ASSIGN(auto file, SnapshotFileWriter::create(path));
+    auto copied = copy_snapshot(source, file, progress);
     if (copied || copied.error().code != ErrorCode::not_found || attempt == most_backup_attempts) return copied;
   }
 }

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "core/base/text.hpp"
+#include "core/base/try.hpp"
 #include "keel/storage/file_snapshot_store.hpp"
 #include "server/group/first_start.hpp"
 #include "server/group/replay.hpp"
@@ -40,25 +41,23 @@ Result<void> check_store_is_unused(const ReplicaOptions& options, Executor& exec
 
 // Looks first: locking creates a file, and this may be anybody's directory.
 Result<void> NewDirectory::lock_empty() {
-  const auto names = disk_.list();
-  if (!names) return std::unexpected(names.error());
-  if (names->empty()) return disk_.lock();
+  KEEL_ASSIGN(const auto names, disk_.list());
+  if (names.empty()) return disk_.lock();
   return fail(ErrorCode::exists,
-              fmt::format("this directory is not empty ({}, ...): name a new or empty one", names->front()));
+              fmt::format("this directory is not empty ({}, ...): name a new or empty one", names.front()));
 }
 
 Result<void> NewDirectory::write_log(WriteBatch first, const NextEntries& next, std::uint64_t bytes) {
   const std::uint64_t size = segment_bytes_for(bytes);
   WriteAheadLog log(disk_, executor_,
                     {.segment_bytes = size, .salt_seed = random_number(), .first_segment_bytes = size}, owner());
-  if (auto opened = log.open(); !opened) return std::unexpected(std::move(opened.error()));
+  KEEL_TRY(log.open());
   for (WriteBatch batch = std::move(first); !batch.empty();) {
     auto written = wait_for<void>(run_, [&](Completion<void> done) { log.write(std::move(batch), std::move(done)); });
     if (!written) return written;
-    auto entries = next();
-    if (!entries) return std::unexpected(std::move(entries.error()));
+    KEEL_ASSIGN(auto entries, next());
     batch.clear();
-    batch.entries = std::move(*entries);
+    batch.entries = std::move(entries);
   }
   log.close();
   return {};
@@ -67,7 +66,7 @@ Result<void> NewDirectory::write_log(WriteBatch first, const NextEntries& next, 
 Result<void> NewDirectory::save_snapshot(const LogBase& base, std::unique_ptr<SnapshotSource> source,
                                          std::uint64_t checksum) {
   FileSnapshotStore store(disk_, executor_, owner(), snapshots_);
-  if (auto opened = store.open(); !opened) return std::unexpected(std::move(opened.error()));
+  KEEL_TRY(store.open());
   const auto saved = wait_for<SnapshotInfo>(
       run_, [&](Completion<SnapshotInfo> done) { store.save(base, std::move(source), std::move(done)); });
   if (!saved) return std::unexpected(saved.error());
@@ -80,7 +79,7 @@ Result<void> NewDirectory::continue_at(Index next) {
 }
 
 Result<void> NewDirectory::finish() {
-  if (auto marked = disk_.replace_now(unstarted_file, {}); !marked) return marked;
+  KEEL_TRY(disk_.replace_now(unstarted_file, {}));
   return assign_data_directory(disk_, owner_);
 }
 
@@ -94,10 +93,9 @@ Result<void> make_directory(Platform& platform, const ReplicaOptions& options, c
   }
   const auto waiting = platform.aside();
   Executor& executor = waiting->executor();
-  auto disk = waiting->open_directory(options.directory);
-  if (!disk) return std::unexpected(std::move(disk.error()));
+  KEEL_ASSIGN(auto disk, waiting->open_directory(options.directory));
   NewDirectory made(
-      **disk, executor, waiting->runner(),
+      *disk, executor, waiting->runner(),
       {.cluster = genesis.cluster_id(), .cluster_name = options.cluster, .group = group, .node = NodeId(options.id)},
       platform.random_number(), tuned_snapshot_options(options));
   Result<void> done = made.lock_empty();
@@ -105,7 +103,7 @@ Result<void> make_directory(Platform& platform, const ReplicaOptions& options, c
   if (done) done = check_store_is_unused(options, executor, made.owner());
   if (done) done = fill(made);
   if (done) done = made.finish();
-  (*disk)->stop();
+  disk->stop();
   if (done) return {};
   if (is_ours) platform.empty_directory(options.directory);
   Error error = std::move(done.error());

@@ -1,5 +1,6 @@
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "server/group/genesis.hpp"
 #include "server/offline/recovery_fencing.hpp"
 #include "server/offline/survivor.hpp"
@@ -8,9 +9,8 @@ namespace keel {
 
 Result<void> recover_directory(Platform& platform, const ReplicaOptions& options, SurvivorData& data,
                                const SurvivorData::Progress& progress, const RecoveryOptions& recovery) {
-  const auto genesis = genesis_of(options);
-  if (!genesis) return std::unexpected(genesis.error());
-  if (genesis->configuration.members.size() != 1) {
+  KEEL_ASSIGN(const auto genesis, genesis_of(options));
+  if (genesis.configuration.members.size() != 1) {
     return fail(
         ErrorCode::invalid,
         "a recovered cluster begins with one member: name only this replica in `members`, and add others later");
@@ -23,11 +23,11 @@ Result<void> recover_directory(Platform& platform, const ReplicaOptions& options
                     "is gone, accept that with RecoveryOptions::snapshot_only",
                     other_store_advice));
   }
-  const auto fenced = fenced_position({info.term, info.last.index}, fencing_for_recovery(info, recovery.fencing));
-  if (!fenced) return std::unexpected(fenced.error());
-  return make_directory(platform, options, *genesis, info.owner.cluster, [&](NewDirectory& made) {
-    auto copied = data.copy_to(made, *genesis, progress, fenced->term);
-    return copied && fenced->index > info.last.index ? made.continue_at(fenced->index) : copied;
+  KEEL_ASSIGN(const auto fenced,
+              fenced_position({info.term, info.last.index}, fencing_for_recovery(info, recovery.fencing)));
+  return make_directory(platform, options, genesis, info.owner.cluster, [&](NewDirectory& made) {
+    auto copied = data.copy_to(made, genesis, progress, fenced.term);
+    return copied && fenced.index > info.last.index ? made.continue_at(fenced.index) : copied;
   });
 }
 

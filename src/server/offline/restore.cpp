@@ -1,5 +1,6 @@
 #include "server/offline/restore.hpp"
 
+#include "core/base/try.hpp"
 #include "core/raft/access_list.hpp"
 #include "keel/node/restore.hpp"
 #include "keel/raft/random.hpp"
@@ -27,25 +28,23 @@ Result<void> restore_directory(Platform& platform, const ReplicaOptions& options
   if (is_backup_of_group(backup))
     return fail(ErrorCode::unsupported,
                 "this is a backup of a group: import it on a keel::Host (docs/guide/groups.md)");
-  const auto genesis = genesis_of(options);
-  if (!genesis) return std::unexpected(genesis.error());
+  KEEL_ASSIGN(const auto genesis, genesis_of(options));
   LogBase base = backup.snapshot.base;
-  const auto position = fenced_position(base.position, fencing);
-  if (!position) return std::unexpected(position.error());
+  KEEL_ASSIGN(const auto position, fenced_position(base.position, fencing));
   // The members are new, and the first leader records their directories.
-  Configuration members = genesis->configuration;
+  Configuration members = genesis.configuration;
   members.format_level = base.configuration->format_level;
   members.machine_version = base.configuration->machine_version;
   members.access = base.configuration->access;
   keep_newcomers_revoked(members, *base.configuration);
-  if (members.format_level >= format_with_directories) members.changed_at = position->index;
+  if (members.format_level >= format_with_directories) members.changed_at = position.index;
   if (members.format_level >= format_with_histories)
     members.history =
         history_after(base.configuration->history.id, base.position.term, base.position.index, base.position.index);
-  base.position = *position;
-  base.genesis = std::make_shared<const Genesis>(*genesis);
+  base.position = position;
+  base.genesis = std::make_shared<const Genesis>(genesis);
   base.configuration = std::make_shared<const Configuration>(std::move(members));
-  return make_directory(platform, options, *genesis, backup.from.cluster, [&](NewDirectory& made) {
+  return make_directory(platform, options, genesis, backup.from.cluster, [&](NewDirectory& made) {
     auto written = made.write_log(
         first_write_of_restored(base, founding_of(base, backup.snapshot.checksum), made.random_number()),
         [] { return std::vector<Entry>(); }, 0);

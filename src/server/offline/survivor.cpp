@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "core/base/try.hpp"
 #include "core/raft/access_list.hpp"
 #include "keel/node/restore.hpp"
 #include "keel/raft/configurations.hpp"
@@ -74,18 +75,17 @@ class SurvivorData::Source final : public SnapshotSource {
 };
 
 Result<void> SurvivorData::open(const Progress& progress) {
-  const auto identity = read_data_directory(disk_);
-  if (!identity) return std::unexpected(identity.error());
-  if (identity->group == catalogue_group)
+  KEEL_ASSIGN(const auto identity, read_data_directory(disk_));
+  if (identity.group == catalogue_group)
     return fail(ErrorCode::unsupported,
                 "this is the directory of a keel::Host, whose groups are saved one by one with `keelctl backup`. "
                 "If the host cannot start, `keelctl log salvage DIR NEW_DIR` makes a copy that can");
-  info_.cluster = identity->cluster_name;
-  info_.owner = {identity->cluster, identity->group, identity->node};
-  if (auto opened = open_log(); !opened) return opened;
+  info_.cluster = identity.cluster_name;
+  info_.owner = {identity.cluster, identity.group, identity.node};
+  KEEL_TRY(open_log());
   if (const auto notes = decode_notes(recovered_.notes); !notes && notes.error().code == ErrorCode::wrong_version)
     return std::unexpected(notes.error());
-  if (auto opened = open_snapshots(); !opened) return opened;
+  KEEL_TRY(open_snapshots());
   progress_ = progress;
   total_ = log_bytes_ + (all_.empty() ? 0 : all_.back().bytes);
   for (auto each = all_.rbegin(); each != all_.rend() && !info_.snapshot; ++each) {
@@ -93,10 +93,9 @@ Result<void> SurvivorData::open(const Progress& progress) {
     if (read) info_.snapshot = *each;
     if (!read) info_.problems.push_back("a snapshot cannot be read: " + read.error().message);
   }
-  if (auto read = read_entries(); !read) return read;
-  auto members = newest_members();
-  if (!members) return std::unexpected(std::move(members.error()));
-  info_.members = std::move(*members);
+  KEEL_TRY(read_entries());
+  KEEL_ASSIGN(auto members, newest_members());
+  info_.members = std::move(members);
   info_.term = std::max(recovered_.hard_state.term, info_.last.term);
   info_.committed = std::max({Index(1), start().index, recovered_.base.position.index,
                               all_.empty() ? Index() : all_.back().base.position.index});
@@ -139,10 +138,9 @@ Result<void> SurvivorData::open_log() {
 
 Result<void> SurvivorData::open_snapshots() {
   snapshots_ = std::make_unique<FileSnapshotStore>(disk_, executor_, info_.owner);
-  auto found = snapshots_->open();
-  if (!found) return std::unexpected(std::move(found.error()));
-  all_ = std::move(found->snapshots);
-  std::ranges::move(found->damaged, std::back_inserter(info_.problems));
+  KEEL_ASSIGN(auto found, snapshots_->open());
+  all_ = std::move(found.snapshots);
+  std::ranges::move(found.damaged, std::back_inserter(info_.problems));
   return {};
 }
 
@@ -170,7 +168,7 @@ Result<void> SurvivorData::read_entries() {
   }
   info_.last = start();
   if (!is_log_readable_ && !make_log_) {
-    if (auto salvaged = salvage_entries(); !salvaged) return salvaged;
+    KEEL_TRY(salvage_entries());
   }
   if (!info_.snapshot && (is_log_readable_ ? log.base().index > Index(1) : info_.last == start())) {
     return fail(ErrorCode::corrupt,
@@ -201,9 +199,8 @@ Result<void> SurvivorData::read_entries() {
 
 // Takes from a log that cannot be opened the intact entries that continue the snapshot.
 Result<void> SurvivorData::salvage_entries() {
-  auto salvage = LogSalvage::open(disk_, info_.owner);
-  if (!salvage) return std::unexpected(std::move(salvage.error()));
-  salvage_.emplace(std::move(*salvage));
+  KEEL_ASSIGN(auto salvage, LogSalvage::open(disk_, info_.owner));
+  salvage_.emplace(std::move(salvage));
   LogBase base = info_.snapshot ? info_.snapshot->base : LogBase();
   if (!info_.snapshot) {
     const auto first = base_after_genesis(decode_notes(recovered_.notes).value_or(Notes()));
@@ -217,8 +214,7 @@ Result<void> SurvivorData::salvage_entries() {
     if (!entries && entries.error().code != ErrorCode::corrupt) return std::unexpected(entries.error());
     if (!entries) break;
     for (const Entry& entry : *entries) {
-      if (auto taken = is_configuration(entry.kind) ? take_configuration(base, entry) : Result<void>(); !taken)
-        return taken;
+      KEEL_TRY(is_configuration(entry.kind) ? take_configuration(base, entry) : Result<void>());
       info_.last = {entry.term, entry.index};
     }
   }
@@ -242,9 +238,8 @@ Result<std::shared_ptr<const Configuration>> SurvivorData::newest_members() cons
   if (info_.snapshot && info_.last == start()) return info_.snapshot->base.configuration;
   Recovered readable = recovered_;
   std::erase_if(readable.configurations, [&](const Entry& entry) { return entry.index > info_.last.index; });
-  const auto configurations = Configurations::recover(readable);
-  if (!configurations) return std::unexpected(configurations.error());
-  return configurations->current();
+  KEEL_ASSIGN(const auto configurations, Configurations::recover(readable));
+  return configurations.current();
 }
 
 void SurvivorData::count(std::uint64_t bytes) {
@@ -256,9 +251,8 @@ void SurvivorData::count(std::uint64_t bytes) {
 Result<std::uint32_t> SurvivorData::level_at_founding() {
   if (info_.snapshot || info_.last.index < founding_index)
     return level_of_founding(decode_notes(recovered_.notes).value_or(Notes()).founding);
-  const auto entry = read({founding_index, founding_index});
-  if (!entry) return std::unexpected(entry.error());
-  return level_of_founding(wire::envelope_of(entry->front().payload).origin_tag);
+  KEEL_ASSIGN(const auto entry, read({founding_index, founding_index}));
+  return level_of_founding(wire::envelope_of(entry.front().payload).origin_tag);
 }
 
 Result<void> SurvivorData::copy_to(NewDirectory& made, const Genesis& genesis, const Progress& progress, Term term) {
@@ -273,11 +267,10 @@ Result<void> SurvivorData::copy_to(NewDirectory& made, const Genesis& genesis, c
   base.configuration = std::make_shared<const Configuration>(
       info_.snapshot ? with_members_of(genesis, history, *base.configuration) : genesis.configuration);
 
-  const auto level = level_at_founding();
-  if (!level) return std::unexpected(level.error());
-  const std::uint64_t founding = make_founding(made.random_number() | 1, static_cast<std::uint8_t>(*level));
+  KEEL_ASSIGN(const auto level, level_at_founding());
+  const std::uint64_t founding = make_founding(made.random_number() | 1, static_cast<std::uint8_t>(level));
   WriteBatch first =
-      first_write_of_restored(base, founding, made.random_number(), std::max(*level, info_.members->format_level));
+      first_write_of_restored(base, founding, made.random_number(), std::max(level, info_.members->format_level));
   first.hard_state = HardState{std::max(term, info_.term), nobody};
   first.notes = with_distrust_of(recovered_.notes, *first.notes);
   Index next = base.position.index.next();

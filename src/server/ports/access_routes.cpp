@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "core/raft/access_list.hpp"
 #include "keel/base/json.hpp"
 #include "server/admin/command_body.hpp"
@@ -16,31 +17,26 @@ constexpr Duration edit_timeout = std::chrono::seconds(30);
 
 // {"name": "alice", "role": "write", "password": "...", "enabled": true}, or {"name": "alice", "remove": true}
 Result<UserChange> user_change_in(std::string_view text) {
-  const auto body = CommandBody::parse(text, {"name", "role", "password", "enabled", "remove", "force"});
-  if (!body) return std::unexpected(body.error());
+  KEEL_ASSIGN(const auto body, CommandBody::parse(text, {"name", "role", "password", "enabled", "remove", "force"}));
   UserChange change;
-  const auto name = body->text("name");
-  if (!name) return std::unexpected(name.error());
-  if (!*name) return fail(ErrorCode::invalid, "'name' is required");
-  change.name = **name;
-  const auto role = body->text("role");
-  if (!role) return std::unexpected(role.error());
-  if (*role) {
-    const auto parsed = tls::parse_role(**role);
-    if (!parsed) return std::unexpected(parsed.error());
-    change.role = *parsed;
+  KEEL_ASSIGN(const auto name, body.text("name"));
+  if (!name) return fail(ErrorCode::invalid, "'name' is required");
+  change.name = *name;
+  KEEL_ASSIGN(const auto role, body.text("role"));
+  if (role) {
+    KEEL_ASSIGN(const auto parsed, tls::parse_role(*role));
+    change.role = parsed;
   }
-  auto password = body->text("password");
+  auto password = body.text("password");
   if (!password) return fail(ErrorCode::invalid, "'password' must be a text");
   change.password = std::move(*password);
   bool is_enabled = false;
   for (const auto& [field, value] :
        {std::pair{"enabled", &is_enabled}, {"remove", &change.remove}, {"force", &change.force}}) {
-    const auto flag = body->flag(field);
-    if (!flag) return std::unexpected(flag.error());
-    *value = *flag;
+    KEEL_ASSIGN(const auto flag, body.flag(field));
+    *value = flag;
   }
-  if (body->has("enabled")) change.is_enabled = is_enabled;
+  if (body.has("enabled")) change.is_enabled = is_enabled;
   return change;
 }
 
@@ -65,18 +61,15 @@ void revoke_absent(AccessList& access, NodeId node, WallTime now) {
 
 // {"node": 3} or {"user": "alice"}; with "issued_until_ms", or "undo": true
 Result<AccessEdit> revocation_in(std::string_view text, const SeenCertificates& seen) {
-  const auto body = CommandBody::parse(text, {"node", "user", "issued_until_ms", "undo"});
-  if (!body) return std::unexpected(body.error());
-  const auto node = body->node("node");
-  if (!node) return std::unexpected(node.error());
-  const auto user = body->text("user");
-  if (!user) return std::unexpected(user.error());
-  const auto until = body->number("issued_until_ms");
+  KEEL_ASSIGN(const auto body, CommandBody::parse(text, {"node", "user", "issued_until_ms", "undo"}));
+  KEEL_ASSIGN(const auto node, body.node("node"));
+  KEEL_ASSIGN(const auto user, body.text("user"));
+  const auto until = body.number("issued_until_ms");
   if (!until) return std::unexpected(until.error());
-  const auto undo = body->flag("undo");
+  const auto undo = body.flag("undo");
   if (!undo) return std::unexpected(undo.error());
-  if (node->has_value() == user->has_value()) return fail(ErrorCode::invalid, "expected either 'node' or 'user'");
-  return [&seen, named = Revocation{.node = node->value_or(nobody), .user = user->value_or("")}, until = *until,
+  if (node.has_value() == user.has_value()) return fail(ErrorCode::invalid, "expected either 'node' or 'user'");
+  return [&seen, named = Revocation{.node = node.value_or(nobody), .user = user.value_or("")}, until = *until,
           undo = *undo](AccessList& access, WallTime now) -> Result<void> {
     if (undo) return undo_revocations(access, named);
     Revocation revocation = named;

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "keel/base/json.hpp"
 #include "server/admin/backup_offer.hpp"
 #include "server/admin/command_body.hpp"
@@ -347,7 +348,7 @@ void Admin::members(const AdminRequest& request, Answer answer) {
 Result<void> Admin::check_removals(const std::vector<MemberChange>& changes) const {
   for (const MemberChange& change : changes) {
     if (parts_.groups == nullptr || change.role != MemberRole::none) continue;
-    if (auto allowed = parts_.groups->check_removal(change.id); !allowed) return allowed;
+    KEEL_TRY(parts_.groups->check_removal(change.id));
   }
   return {};
 }
@@ -458,13 +459,11 @@ Admin::Admin(AdminOptions options, Parts parts, const PortRules& rules)
               [this](const AdminRequest& request, Answer answer) { handle(request, std::move(answer)); }) {}
 
 Result<std::unique_ptr<Admin>> Admin::open(AdminOptions options, Parts parts) {
-  auto address = guard_address(parts.platform, parts.guard, options.listen, options.token_file, admin_port);
-  if (!address) return std::unexpected(address.error());
-  std::unique_ptr<Admin> admin(new Admin(std::move(options), std::move(parts), *address->rules));
-  const auto listening =
-      admin->server_.listen(address->numeric, [&guard = admin->parts_.guard](net::Accepted accepted) {
-        return guard.accepting({std::string(AdminAuth::port_name), max_admin_handshakes}, std::move(accepted));
-      });
+  KEEL_ASSIGN(auto address, guard_address(parts.platform, parts.guard, options.listen, options.token_file, admin_port));
+  std::unique_ptr<Admin> admin(new Admin(std::move(options), std::move(parts), *address.rules));
+  const auto listening = admin->server_.listen(address.numeric, [&guard = admin->parts_.guard](net::Accepted accepted) {
+    return guard.accepting({std::string(AdminAuth::port_name), max_admin_handshakes}, std::move(accepted));
+  });
   if (!listening) return cannot_listen(admin->options_.listen, admin_port, listening.error().message);
   admin->address_ = listening->text();
   return admin;

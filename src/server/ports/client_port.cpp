@@ -11,6 +11,7 @@
 #include "client/frame_connection.hpp"
 #include "client/known_history.hpp"
 #include "core/base/text.hpp"
+#include "core/base/try.hpp"
 #include "server/access/list_confirmer.hpp"
 #include "server/ports/guarded_address.hpp"
 
@@ -352,13 +353,13 @@ Result<std::unique_ptr<ClientPort>> ClientPort::open(const ClientPortOptions& op
                          fmt::format("ClientPortOptions::max_request_bytes is {}, and must be from 1 to {}",
                                      options.max_request_bytes, client::max_body_bytes));
   }
-  auto address = guard_address(parts.platform, parts.guard, options.listen, options.token_file, client_port);
-  if (!address) return std::unexpected(address.error());
-  std::unique_ptr<ClientPort> port(new ClientPort(options, std::move(parts), *address->rules));
+  KEEL_ASSIGN(auto address,
+              guard_address(parts.platform, parts.guard, options.listen, options.token_file, client_port));
+  std::unique_ptr<ClientPort> port(new ClientPort(options, std::move(parts), *address.rules));
   const auto accepted = port->parts_.guard.accepting(
       {std::string(client_port_name), max_client_handshakes},
       [raw = port.get()](std::unique_ptr<net::Stream> stream) { raw->add(std::move(stream)); });
-  auto listener = port->parts_.platform.network().listen(address->numeric, {accepted});
+  auto listener = port->parts_.platform.network().listen(address.numeric, {accepted});
   if (!listener) return cannot_listen(options.listen, client_port, listener.error().message);
   port->address_ = (*listener)->address().text();
   port->listener_ = std::move(*listener);
@@ -405,7 +406,7 @@ Result<Caller> ClientPort::identify(const Login& login) const {
     return fail(ErrorCode::denied, fmt::format("a token is required: set ClientOptions::token_file{}",
                                                parts_.guard.has_tls() ? ", or ClientOptions::user" : ""));
   }
-  if (auto enough = check_role(*caller, UserRole::read); !enough) return std::unexpected(enough.error());
+  KEEL_TRY(check_role(*caller, UserRole::read));
   return caller;
 }
 

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
+
 namespace keel {
 
 std::unexpected<Error> cannot_listen(const std::string& listen, const PortNames& names, std::string_view why) {
@@ -21,9 +23,8 @@ Result<GuardedAddress> guard_address(Platform& platform, Guard& guard, const std
                                      "'head -c 24 /dev/urandom | base64 > FILE', and name the file in {}",
                                      names.token_option));
   }
-  const auto rules = guard.rules_for(token_file, names.token_role, is_local);
-  if (!rules) return std::unexpected(rules.error());
-  return GuardedAddress{found->front(), *rules};
+  KEEL_ASSIGN(const auto rules, guard.rules_for(token_file, names.token_role, is_local));
+  return GuardedAddress{found->front(), rules};
 }
 
 }  // namespace keel

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/try.hpp"
 #include "keel/storage/read_only_disk.hpp"
 #include "node/identity/peers.hpp"
 #include "runtime/transport/tcp/tcp_hub.hpp"
@@ -57,13 +58,10 @@ std::optional<UnusedLog> read_unused_log(StartingDirectory& directory) {
 
 // The owner that a segment names, because the directory may have no identity any more.
 Result<LogIdentity> owner_of_segment(Disk& disk, const std::string& name) {
-  const auto file = disk.open(name);
-  if (!file) return std::unexpected(file.error());
-  const auto bytes = disk.read_now(**file, 0, segment_prefix);
-  if (!bytes) return std::unexpected(bytes.error());
-  const auto header = decode_segment_header(*bytes);
-  if (!header) return std::unexpected(header.error());
-  return header->identity;
+  KEEL_ASSIGN(const auto file, disk.open(name));
+  KEEL_ASSIGN(const auto bytes, disk.read_now(*file, 0, segment_prefix));
+  KEEL_ASSIGN(const auto header, decode_segment_header(bytes));
+  return header.identity;
 }
 
 // An unused catalogue does not show that a host has no groups: release 0.3 founded a lost one again.
@@ -76,9 +74,8 @@ bool has_no_groups(StartingDirectory& directory) {
 // The same for what an interrupted correction has left: files may have been put back since.
 Result<void> check_no_groups_are_left(Disk& disk) {
   PrefixedDisk files(disk, std::string(prefix_of_shared_log));
-  const auto names = files.list();
-  if (!names) return std::unexpected(names.error());
-  for (const std::string& name : *names) {
+  KEEL_ASSIGN(const auto names, files.list());
+  for (const std::string& name : names) {
     const auto owner = owner_of_segment(files, name);
     if (!owner && owner.error().code == ErrorCode::io) return std::unexpected(owner.error());
     if (!owner) continue;
@@ -145,13 +142,12 @@ Result<void> begin_again(Disk& disk, const RunUntil& run, const DirectoryIdentit
   const auto remove = [&](std::string_view name) {
     return wait_for<void>(run, [&](Completion<void> done) { disk.remove(std::string(name), std::move(done)); });
   };
-  const auto names = disk.list();
-  if (!names) return std::unexpected(names.error());
+  KEEL_ASSIGN(const auto names, disk.list());
   if (auto noted = disk.replace_now(correcting_file, {}); !noted) return noted;
-  if (std::ranges::count(*names, "identity") > 0) {
+  if (std::ranges::count(names, "identity") > 0) {
     if (auto removed = remove("identity"); !removed) return removed;
   }
-  for (const std::string& name : *names) {
+  for (const std::string& name : names) {
     const bool is_of_log = name == vote_file_name || name == notes_file_name || segment_sequence(name);
     if (!is_of_log && !name.starts_with(prefix_of_shared_log) && name != shared::mark_file) continue;
     if (auto removed = remove(name); !removed) return removed;
@@ -162,14 +158,13 @@ Result<void> begin_again(Disk& disk, const RunUntil& run, const DirectoryIdentit
 
 // A directory that has an identity has not begun to be removed, or is done.
 Result<void> finish_interrupted(Platform& waiting, const ReplicaOptions& options, const DirectoryIdentity& identity) {
-  const auto disk = waiting.open_directory(options.directory);
-  if (!disk) return std::unexpected(disk.error());
-  const auto found = read_data_directory(**disk);
+  KEEL_ASSIGN(const auto disk, waiting.open_directory(options.directory));
+  const auto found = read_data_directory(*disk);
   if (!found && found.error().code != ErrorCode::not_found) return std::unexpected(found.error());
-  if (auto empty = found ? Result<void>() : check_no_groups_are_left(**disk); !empty) return empty;
-  if (!found) return begin_again(**disk, waiting.runner(), identity);
+  KEEL_TRY(found ? Result<void>() : check_no_groups_are_left(*disk));
+  if (!found) return begin_again(*disk, waiting.runner(), identity);
   return wait_for<void>(waiting.runner(),
-                        [&](Completion<void> done) { (*disk)->remove(std::string(correcting_file), std::move(done)); });
+                        [&](Completion<void> done) { disk->remove(std::string(correcting_file), std::move(done)); });
 }
 
 }  // namespace
@@ -182,12 +177,11 @@ Result<void> record_first_ids(Disk& disk, const Genesis& genesis) {
 Result<void> correct_first_members(Platform& platform, const ReplicaOptions& options, GroupId group,
                                    const TcpOptions& tcp, const EventLog& log) {
   if (!options.join_through.empty() || options.make_log) return {};
-  const auto corrected = genesis_of(options);
-  if (!corrected) return std::unexpected(corrected.error());
+  KEEL_ASSIGN(const auto corrected, genesis_of(options));
   const DirectoryIdentity identity{
-      .cluster = corrected->cluster_id(), .cluster_name = options.cluster, .group = group, .node = NodeId(options.id)};
+      .cluster = corrected.cluster_id(), .cluster_name = options.cluster, .group = group, .node = NodeId(options.id)};
   if (platform.has_file(options.directory / correcting_file)) {
-    if (auto finished = finish_interrupted(*platform.aside(), options, identity); !finished) return finished;
+    KEEL_TRY(finish_interrupted(*platform.aside(), options, identity));
   }
   if (!platform.has_file(options.directory / "identity")) return {};
   const auto waiting = platform.aside();
@@ -196,17 +190,16 @@ Result<void> correct_first_members(Platform& platform, const ReplicaOptions& opt
       (*opened)->owner().group != group)
     return {};
   const auto unused = read_unused_log(**opened);
-  if (!unused || !may_begin_again(*unused, options.start) || !has_same_ids((*opened)->disk(), *unused, *corrected))
+  if (!unused || !may_begin_again(*unused, options.start) || !has_same_ids((*opened)->disk(), *unused, corrected))
     return {};
   if (!has_no_groups(**opened)) return {};
-  const auto guard = Guard::open(options, *waiting, log);
-  if (!guard) return std::unexpected(guard.error());
-  EarlierList earlier = ask_members(*waiting, **guard, tcp, (*opened)->owner().cluster, *corrected);
+  KEEL_ASSIGN(const auto guard, Guard::open(options, *waiting, log));
+  EarlierList earlier = ask_members(*waiting, *guard, tcp, (*opened)->owner().cluster, corrected);
   earlier.has_met_peer = !unused->notes.peers.empty();
   if (unused->genesis && earlier.may_be_in_use()) return {};
   log.write(LogSubject::membership, LogLevel::info,
             "this node has never had data, so it begins again with the corrected members " +
-                list_of(corrected->configuration.members));
+                list_of(corrected.configuration.members));
   return begin_again((*opened)->disk(), (*opened)->run(), identity);
 }
 

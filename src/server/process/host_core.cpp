@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "core/base/try.hpp"
 #include "server/access/security_options.hpp"
 #include "server/process/correction.hpp"
 #include "stores/storage/wal/wal_recovery.hpp"
@@ -14,41 +15,40 @@ constexpr Duration listen_interval = std::chrono::seconds(1);
 }  // namespace
 
 Result<void> HostCore::open(ReplicaOptions options, StateMachine& machine) {
-  if (auto valid = check_start(options); !valid) return valid;
+  KEEL_TRY(check_start(options));
   if (!options.admin.listen.empty()) events_ = std::make_unique<EventRecord>(NodeId(options.id), executor_);
   std::vector<Observer*> observers{events_.get(), options.observer};
   std::erase(observers, nullptr);
   announcer_.start(EventLog(options.log, options.log_levels), std::move(observers));
-  if (auto guarded = open_guard(options); !guarded) return guarded;
+  KEEL_TRY(open_guard(options));
 
   ReplicaSettings settings = settings_for(options);
   if (options.tune) options.tune(settings);
-  if (auto valid = validate(settings.tcp); !valid) return valid;
+  KEEL_TRY(validate(settings.tcp));
   StallWatch& watch = stall_watch_.emplace(machine, executor_, announcer_.log());
   group_.calls().run_queries_on(machine_.emplace(watch, executor_));
-  if (auto started = start_group(options, settings, *machine_); !started) return started;
+  KEEL_TRY(start_group(options, settings, *machine_));
 
   Node& node = group_.node();
   watch.start([&in_force = node.raft()] {
     return StallWatch::Timeouts{in_force.options().heartbeat_interval, in_force.options().election_timeout};
   });
   leader_work_.serve(node);
-  if (auto allowed = guard_->follow(node.status().members, options.cluster); !allowed) return allowed;
+  KEEL_TRY(guard_->follow(node.status().members, options.cluster));
   node.add_observer(*guard_);
   if (peer_access_) peer_access_->watch(*peers_.hub);
   prefer_changed_addresses(options.members);
   if (settings.tcp.silence_timeout == options.election_timeout)  // not if it was tuned
     node.add_observer(shared_timeout_.emplace(*peers_.hub, options.election_timeout, *node.status().members));
-  if (auto opened = open_ports(options, *machine_); !opened) return opened;
-  if (auto running = group_.run(options, settings, guard_->joining()); !running) return running;
+  KEEL_TRY(open_ports(options, *machine_));
+  KEEL_TRY(group_.run(options, settings, guard_->joining()));
   return listen(options.listen.empty() ? options.members.at(options.id) : options.listen);
 }
 
 Result<void> HostCore::open_guard(const ReplicaOptions& options) {
-  if (auto effective = check_security_options(options); !effective) return effective;
-  auto guard = Guard::open(options, platform_, announcer_.log());
-  if (!guard) return std::unexpected(guard.error());
-  guard_ = std::move(*guard);
+  KEEL_TRY(check_security_options(options));
+  KEEL_ASSIGN(auto guard, Guard::open(options, platform_, announcer_.log()));
+  guard_ = std::move(guard);
   editor_.emplace(executor_, group_, *guard_);
   if (guard_->has_tls()) peer_access_.emplace(*guard_, executor_);
   return {};
@@ -96,21 +96,20 @@ Result<void> HostCore::start_group(ReplicaOptions& options, ReplicaSettings& set
   if (auto corrected = correct_first_members(platform_, options, parts_.group, settings.tcp, announcer_.log());
       !corrected)
     return in_directory(options, corrected.error());
-  if (auto prepared = group_.prepare(options, settings, machine); !prepared) return prepared;
+  KEEL_TRY(group_.prepare(options, settings, machine));
   auto disk = platform_.open_directory(options.directory);
   if (!disk) return fail(ErrorCode::invalid, disk.error().message);  // the directory, not the disk
   disk_ = std::move(*disk);
-  auto genesis = find_genesis(platform_, *disk_, options);
-  if (!genesis) return std::unexpected(genesis.error());
-  const auto identity = open_data_directory(*disk_, {.cluster = *genesis ? (*genesis)->cluster_id() : ClusterId(),
+  KEEL_ASSIGN(auto genesis, find_genesis(platform_, *disk_, options));
+  const auto identity = open_data_directory(*disk_, {.cluster = genesis ? genesis->cluster_id() : ClusterId(),
                                                      .cluster_name = options.cluster,
                                                      .group = parts_.group,
                                                      .node = NodeId(options.id)});
   if (!identity) return in_directory(options, identity.error());
 
-  const bool founds = *genesis && options.join_through.empty() && identity->cluster == (*genesis)->cluster_id();
+  const bool founds = genesis && options.join_through.empty() && identity->cluster == genesis->cluster_id();
   if (founds && !options.make_log && !has_log_files(*disk_).value_or(true)) {
-    if (auto recorded = record_first_ids(*disk_, **genesis); !recorded) return in_directory(options, recorded.error());
+    if (auto recorded = record_first_ids(*disk_, *genesis); !recorded) return in_directory(options, recorded.error());
   }
 
   // The stored id, not that of the genesis: an address may have changed since the first start.
@@ -119,7 +118,7 @@ Result<void> HostCore::start_group(ReplicaOptions& options, ReplicaSettings& set
   peers_ = parts_.open_peers(settings.tcp);
   if (peer_access_) peers_.hub->set_guard(*peer_access_);
   Transport& transport = settings.wrap ? settings.wrap(*peers_.transport) : *peers_.transport;
-  return group_.start(options, settings, {*disk_, *identity, std::move(*genesis), transport, machine});
+  return group_.start(options, settings, {*disk_, *identity, std::move(genesis), transport, machine});
 }
 
 // An address that was changed here since the cluster was founded takes precedence over the one in the log. But one that was
@@ -136,16 +135,14 @@ void HostCore::prefer_changed_addresses(const MemberAddresses& given) {
 
 Result<void> HostCore::open_ports(const ReplicaOptions& options, StateMachine& machine) {
   if (!options.clients.listen.empty()) {
-    auto clients = ClientPort::open(options.clients,
-                                    {options.cluster, group_.node(), platform_, *guard_, machine, parts_.responder});
-    if (!clients) return std::unexpected(clients.error());
-    clients_ = std::move(*clients);
+    KEEL_ASSIGN(auto clients, ClientPort::open(options.clients, {options.cluster, group_.node(), platform_, *guard_,
+                                                                 machine, parts_.responder}));
+    clients_ = std::move(clients);
   }
   if (options.admin.listen.empty()) return {};
-  auto admin = Admin::open(options.admin, {options.cluster, group_, *peers_.hub, *events_, platform_, *guard_, *editor_,
-                                           clients_.get(), parts_.groups});
-  if (!admin) return std::unexpected(admin.error());
-  admin_ = std::move(*admin);
+  KEEL_ASSIGN(auto admin, Admin::open(options.admin, {options.cluster, group_, *peers_.hub, *events_, platform_,
+                                                      *guard_, *editor_, clients_.get(), parts_.groups}));
+  admin_ = std::move(admin);
   return {};
 }
 

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "client/credentials.hpp"
+#include "core/base/try.hpp"
 #include "keel/base/json.hpp"
 #include "server/admin/backup_offer.hpp"
 #include "server/admin/refusal.hpp"
@@ -26,19 +27,17 @@ class AdminBackupSource final : public BackupSource {
     request.add("local", options_.local).add("without_gate_data", options_.without_gate_data);
     if (options_.whole_log) request.add("whole_log", true);
     if (options_.last_index != 0) request.add("last_index", options_.last_index);
-    const auto body = post("/backup", request.add("timeout_ms", timeout.count()), longest_save);
-    if (!body) return std::unexpected(body.error());
-    auto offer = parse_backup_offer(*body);
+    KEEL_ASSIGN(const auto body, post("/backup", request.add("timeout_ms", timeout.count()), longest_save));
+    auto offer = parse_backup_offer(body);
     if (offer) return offer;
     return at_node(offer.error().code == ErrorCode::wrong_version ? ErrorCode::wrong_version : ErrorCode::failed,
                    "unexpected reply: " + offer.error().message);
   }
 
   Result<std::vector<std::byte>> read(Index index, std::uint64_t offset) override {
-    const auto body =
-        post("/backup/part", for_group().add("index", index.value()).add("offset", offset), longest_piece);
-    if (!body) return std::unexpected(body.error());
-    const ByteView bytes = std::as_bytes(std::span(*body));
+    KEEL_ASSIGN(const auto body,
+                post("/backup/part", for_group().add("index", index.value()).add("offset", offset), longest_piece));
+    const ByteView bytes = std::as_bytes(std::span(body));
     return std::vector(bytes.begin(), bytes.end());
   }
 
@@ -85,10 +84,9 @@ Result<AdminReply> ask_admin(const AdminAddress& address, std::string_view targe
   AdminAddress numbered = address;
   if (const auto port = net::port_of_service(address.port)) numbered.port = std::to_string(*port);
   SystemPlatform platform;
-  const auto context = client::load_for_caller(address.tls, address.user, !address.token.empty(),
-                                               !address.password.empty(), platform.executor().wall_now());
-  if (!context) return std::unexpected(context.error());
-  return call_admin(platform, {numbered, protect_blocking(platform.executor(), *context, address.host)}, target, change,
+  KEEL_ASSIGN(const auto context, client::load_for_caller(address.tls, address.user, !address.token.empty(),
+                                                          !address.password.empty(), platform.executor().wall_now()));
+  return call_admin(platform, {numbered, protect_blocking(platform.executor(), context, address.host)}, target, change,
                     timeout);
 }
 

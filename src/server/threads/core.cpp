@@ -5,6 +5,7 @@
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/post.hpp>
 
+#include "core/base/try.hpp"
 #include "runtime/asio/callbacks.hpp"
 #include "runtime/port/thread.hpp"
 #include "server/threads/default_log.hpp"
@@ -26,11 +27,11 @@ Replica::Core::~Core() {
 }
 
 Result<void> Replica::Core::open(ReplicaOptions options, StateMachine& machine) {
-  if (auto read = read_skip_variable(options); !read) return read;
+  KEEL_TRY(read_skip_variable(options));
   if (!options.log)
     options.log =
         default_log("keel: node " + std::to_string(options.id) + ": ", options.log_levels, platform_.executor());
-  if (auto opened = host_.open(std::move(options), machine); !opened) return opened;
+  KEEL_TRY(host_.open(std::move(options), machine));
   if (platform_.owns_loop())
     thread_ = start_thread([self = shared_from_this(), busy = boost::asio::make_work_guard(loop())] { self->run(); });
   return {};

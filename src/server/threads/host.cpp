@@ -1,5 +1,6 @@
 #include "keel/host.hpp"
 
+#include "core/base/try.hpp"
 #include "keel/base/assert.hpp"
 #include "runtime/port/machine_thread.hpp"
 #include "server/threads/host_thread.hpp"
@@ -135,10 +136,10 @@ std::future<Result<void>> Group::split(GroupSplit split, CallOptions options) co
 }
 
 Result<Host> Host::open(HostOptions options) {
-  if (auto valid = multi::MultiHost::check(options); !valid) return std::unexpected(std::move(valid).error());
+  KEEL_TRY(multi::MultiHost::check(options));
   try {
     auto thread = std::make_shared<HostThread>(std::move(options));
-    if (auto opened = thread->open(); !opened) return std::unexpected(opened.error());
+    KEEL_TRY(thread->open());
     return Host(std::move(thread));
   } catch (const std::exception& thrown) {  // for example, no file descriptor or no thread is available
     return fail(ErrorCode::io, std::string("cannot start a host: ") + thrown.what());
@@ -190,9 +191,8 @@ std::future<Result<void>> Host::drain(CallOptions options) {
 }
 
 Result<Group> Host::group(std::uint64_t id) const {
-  auto found = thread_->host().group(GroupId(id));
-  if (!found) return std::unexpected(std::move(found).error());
-  return Group(thread_, std::move(*found));
+  KEEL_ASSIGN(auto found, thread_->host().group(GroupId(id)));
+  return Group(thread_, std::move(found));
 }
 
 std::future<Result<GroupList>> Host::groups(GroupQuery query) const {

@@ -4,6 +4,7 @@
 
 #include <boost/asio/executor_work_guard.hpp>
 
+#include "core/base/try.hpp"
 #include "keel/port/future.hpp"
 #include "runtime/asio/callbacks.hpp"
 #include "runtime/port/thread.hpp"
@@ -45,7 +46,7 @@ Result<void> HostThread::open() {
   auto [done, opened] = make_future<void>();
   host_.open(std::move(done));
   if (opened.wait_for(Duration()) == std::future_status::ready) {
-    if (auto early = opened.get(); !early) return early;
+    KEEL_TRY(opened.get());
   }
   try {
     for (GroupThread& each : group_threads_)

@@ -1,6 +1,7 @@
 // The offline tools on this machine's files.
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "keel/replica/recover.hpp"
 #include "keel/replica/restore.hpp"
 #include "keel/storage/posix_disk.hpp"
@@ -30,9 +31,8 @@ Result<Survivor> Survivor::open(const std::filesystem::path& directory, const Pr
 Result<Survivor> Survivor::open_replica(const ReplicaOptions& options, const Progress& progress) {
   const std::filesystem::path& directory = options.directory;
   auto state = std::make_unique<State>();
-  auto disk = PosixDisk::open_read_only(directory, state->platform.executor());
-  if (!disk) return std::unexpected(std::move(disk.error()));
-  state->disk = std::move(*disk);
+  KEEL_ASSIGN(auto disk, PosixDisk::open_read_only(directory, state->platform.executor()));
+  state->disk = std::move(disk);
   state->data = std::make_unique<SurvivorData>(*state->disk, state->platform.executor(), state->platform.runner(),
                                                options.make_log);
   if (auto opened = state->data->open(progress); !opened) {

@@ -1,5 +1,6 @@
 #include "keel/replica.hpp"
 
+#include "core/base/try.hpp"
 #include "keel/base/assert.hpp"
 #include "runtime/port/machine_thread.hpp"
 #include "server/threads/core.hpp"
@@ -17,7 +18,7 @@ Result<Replica> Replica::open(ReplicaOptions options, StateMachine& machine, boo
 Result<Replica> Replica::open_on(boost::asio::io_context* loop, ReplicaOptions options, StateMachine& machine) {
   try {
     auto core = std::make_shared<Core>(loop);
-    if (auto opened = core->open(std::move(options), machine); !opened) return std::unexpected(opened.error());
+    KEEL_TRY(core->open(std::move(options), machine));
     return Replica(std::move(core));
   } catch (const std::exception& thrown) {  // for example, no file descriptor or no thread is available
     return fail(ErrorCode::io, std::string("cannot start a replica: ") + thrown.what());

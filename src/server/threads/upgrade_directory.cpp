@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "keel/replica/upgrade.hpp"
 #include "keel/storage/posix_disk.hpp"
 #include "server/offline/upgrade/staged_disk.hpp"
@@ -62,16 +63,15 @@ Result<void> give_files_back(const std::filesystem::path& directory) {
 }
 
 Result<UpgradeReport> upgrade_files(const std::filesystem::path& directory, const UpgradeOptions& options) {
-  if (auto found = check_is_data_directory(directory); !found) return std::unexpected(std::move(found.error()));
+  KEEL_TRY(check_is_data_directory(directory));
   SystemPlatform platform;
-  const auto disk = PosixDisk::open(directory, platform.executor());
-  if (!disk) return std::unexpected(disk.error());
-  if (auto locked = (*disk)->lock(); !locked) {
+  KEEL_ASSIGN(const auto disk, PosixDisk::open(directory, platform.executor()));
+  if (auto locked = disk->lock(); !locked) {
     if (locked.error().code == ErrorCode::locked)
       locked.error().message = "a node is running on this directory: stop it";
     return std::unexpected(std::move(locked.error()));
   }
-  auto report = upgrade_disk(**disk, platform.executor(), platform.runner(), options, platform.random_number());
+  auto report = upgrade_disk(*disk, platform.executor(), platform.runner(), options, platform.random_number());
   if (auto given = give_files_back(directory); report && !given) return std::unexpected(std::move(given.error()));
   return report;
 }

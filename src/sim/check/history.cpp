@@ -2,6 +2,8 @@
 
 #include <map>
 
+#include "core/base/try.hpp"
+
 namespace keel::sim {
 namespace {
 
@@ -127,7 +129,7 @@ Result<void> check_linearizable(const std::vector<RegisterOperation>& history, s
     if (!blind) keys[operation.key].push_back(operation);
   }
   for (const auto& [key, operations] : keys) {
-    if (auto checked = check_key(key, operations, budget); !checked) return checked;
+    KEEL_TRY(check_key(key, operations, budget));
   }
   return {};
 }

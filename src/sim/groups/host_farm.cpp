@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
+
 namespace keel::sim {
 
 HostFarm::Process::Process(Computer& computer, const HostOptions& options)
@@ -45,7 +47,7 @@ Result<void> HostFarm::try_found(std::uint64_t size, const Tune& change) {
       options.hosts[each] = address_of(each) + ":7101";
     options.start = Start::new_cluster;
     if (change) change(options);
-    if (auto started = try_start(id); !started) return started;
+    KEEL_TRY(try_start(id));
     options.start = Start::automatic;
   }
   run_for(3 * server(1).options.election_timeout);

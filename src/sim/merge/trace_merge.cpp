@@ -13,6 +13,7 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "sim/merge/trace_line.hpp"
 
 namespace keel::sim {
@@ -237,12 +238,11 @@ Result<MergedTrace> merge_traces(std::span<const std::string> files, std::FILE* 
   std::string failure;
   bool walls = false;
   for (const std::string& path : files) {
-    auto source = reader.read(path);
-    if (!source) return std::unexpected(source.error());
-    walls = walls || source->on_the_wall;
-    title += (title.empty() ? "" : ", ") + source->title;
-    if (failure.empty()) failure = source->failure;
-    sources.push_back(std::move(*source));
+    KEEL_ASSIGN(auto source, reader.read(path));
+    walls = walls || source.on_the_wall;
+    title += (title.empty() ? "" : ", ") + source.title;
+    if (failure.empty()) failure = source.failure;
+    sources.push_back(std::move(source));
   }
   if (sources.size() == 1 && !walls) {
     const auto writer = make_trace_writer(out, format, title);

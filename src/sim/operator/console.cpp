@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "server/admin/backup_offer.hpp"
 #include "server/admin/refusal.hpp"
 #include "server/group/invitation.hpp"
@@ -43,19 +44,17 @@ Result<std::string> Console::post(const Server& server, std::string_view target,
 Result<Console::Backup> Console::back_up(const Server& server) {
   const bool has_commands = server.ledger().answered() > Index();
   const auto offer = post(server, "/backup", JsonObject());
-  auto info = offer ? parse_backup_offer(*offer) : std::unexpected(offer.error());
-  if (!info) return std::unexpected(std::move(info).error());
-  Backup backup{std::move(*info), {}};
+  KEEL_ASSIGN(auto info, offer ? parse_backup_offer(*offer) : std::unexpected(offer.error()));
+  Backup backup{std::move(info), {}};
   const SnapshotInfo& snapshot = backup.info.snapshot;
   if (snapshot.base.time == WallTime() && has_commands)
     site_.fail("backup", server.name() + " has made a backup without the time of the log");
   while (backup.state.size() < snapshot.bytes) {
     JsonObject request;
     request.add("index", snapshot.base.position.index.value()).add("offset", backup.state.size());
-    const auto part = post(server, "/backup/part", request);
-    if (!part) return std::unexpected(part.error());
-    if (part->empty()) site_.fail("backup", server.name() + " has sent only a part of its backup");
-    backup.state += *part;
+    KEEL_ASSIGN(const auto part, post(server, "/backup/part", request));
+    if (part.empty()) site_.fail("backup", server.name() + " has sent only a part of its backup");
+    backup.state += part;
   }
   return backup;
 }

@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "core/base/try.hpp"
 #include "runtime/machine/timer_table.hpp"
 #include "stores/rocksdb/keys.hpp"
 #include "stores/rocksdb/snapshot.hpp"
@@ -29,14 +30,12 @@ RocksdbDatabase::~RocksdbDatabase() {
 }
 
 Result<bool> RocksdbDatabase::open() {
-  auto opened = open_rocksdb(options_);
-  if (!opened) return std::unexpected(std::move(opened).error());
-  open_ = std::move(*opened);
+  KEEL_ASSIGN(auto opened, open_rocksdb(options_));
+  open_ = std::move(opened);
   tables_.emplace(*open_, pending_);
   space_.emplace(*open_);
-  const auto has_log = open_->has_keys({open_->raft, {}});
-  if (!has_log) return std::unexpected(has_log.error());
-  return !*has_log;
+  KEEL_ASSIGN(const auto has_log, open_->has_keys({open_->raft, {}}));
+  return !has_log;
 }
 
 Result<void> RocksdbDatabase::status() const {

@@ -11,6 +11,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "runtime/port/thread.hpp"
 #include "stores/rocksdb/keys.hpp"
 #include "stores/rocksdb/opened_into.hpp"
@@ -55,9 +56,8 @@ Result<void> check_empty(const std::filesystem::path& directory, const rocksdb::
   open.path = directory;
   const auto opened = rocksdb::DB::OpenForReadOnly(options, directory.string(), OpenedInto(open.db));
   if (!opened.ok()) return std::unexpected(error_of(opened, directory));
-  const auto has_keys = open.has_keys({open.db->DefaultColumnFamily(), {}});
-  if (!has_keys) return std::unexpected(has_keys.error());
-  return *has_keys ? not_ours(directory) : Result<void>();
+  KEEL_ASSIGN(const auto has_keys, open.has_keys({open.db->DefaultColumnFamily(), {}}));
+  return has_keys ? not_ours(directory) : Result<void>();
 }
 
 // The size of the write-ahead logs in this directory; empty if it has none.
@@ -167,9 +167,8 @@ Result<void> find_families(OpenRocksdb& open) {
   for (rocksdb::ColumnFamilyHandle* const handle : open.handles) {
     if (is_reserved(handle->GetName())) continue;
     const auto earlier = open.unlisted(handle->GetName());
-    const auto was_unlisted = earlier ? open.has_keys(*earlier) : false;
-    if (!was_unlisted) return std::unexpected(was_unlisted.error());
-    open.families[handle->GetName()] = *was_unlisted ? *earlier : RocksdbFamily{handle, {}};
+    KEEL_ASSIGN(const auto was_unlisted, earlier ? open.has_keys(*earlier) : false);
+    open.families[handle->GetName()] = was_unlisted ? *earlier : RocksdbFamily{handle, {}};
   }
   return {};
 }
@@ -229,23 +228,21 @@ Result<std::shared_ptr<OpenRocksdb>> open_rocksdb(const RocksdbOptions& wanted) 
     if (is_reserved(name))
       return fail(ErrorCode::invalid, fmt::format("'{}' cannot be a column family of the application", name));
   }
-  const auto safe = safe_options(wanted);
-  if (!safe) return std::unexpected(safe.error());
-  const auto found = check_existing(wanted, safe->options);
-  if (!found) return std::unexpected(found.error());
+  KEEL_ASSIGN(const auto safe, safe_options(wanted));
+  KEEL_ASSIGN(const auto found, check_existing(wanted, safe.options));
   ::mkdir(wanted.directory.c_str(), 0700);  // RocksDB would let everybody read it; it reports errors
-  const FamilyNames names = names_to_open(wanted.column_families, *found);
-  if (safe->for_old_tables && !found->empty()) {
-    const auto old = connect(wanted.directory, *safe->for_old_tables, names);
+  const FamilyNames names = names_to_open(wanted.column_families, found);
+  if (safe.for_old_tables && !found.empty()) {
+    const auto old = connect(wanted.directory, *safe.for_old_tables, names);
     if (!old) return old;
-    if (auto converted = convert_tables(**old); !converted) return std::unexpected(std::move(converted).error());
+    KEEL_TRY(convert_tables(**old));
   }
-  auto open = connect(wanted.directory, safe->options, names);
+  auto open = connect(wanted.directory, safe.options, names);
   if (!open) return open;
-  for (const std::string& name : safe->ignored)
+  for (const std::string& name : safe.ignored)
     rocksdb::Warn((*open)->db->GetDBOptions().info_log, "Keel ignores the option %s (docs/reference/stores.md)",
                   name.c_str());
-  if (auto listed = find_families(**open); !listed) return std::unexpected(std::move(listed).error());
+  KEEL_TRY(find_families(**open));
   return open;
 }
 

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "stores/sqlite/catalog.hpp"
 #include "stores/sqlite/digest.hpp"
 
@@ -50,8 +51,7 @@ SqliteDatabase::~SqliteDatabase() {
 Result<bool> SqliteDatabase::open() {
   ::mknod(options_.file.c_str(), S_IFREG | 0600, 0);  // SQLite would let everybody read it; it reports errors
   const int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE;
-  if (auto opened = db_.open(options_.file, flags, vfs_with_log_time()); !opened)
-    return std::unexpected(opened.error());
+  KEEL_TRY(db_.open(options_.file, flags, vfs_with_log_time()));
   std::error_code ignored;
   std::filesystem::remove(StagingDatabase::file_beside(options_.file), ignored);
   db_.wait_for_locks(options_.lock_timeout);
@@ -69,7 +69,7 @@ Result<bool> SqliteDatabase::open() {
     sqlite3_set_authorizer(reader_.handle(), ignore_locking_pragmas, nullptr);
     prepare(reader_);
   }
-  if (auto opened = reader_.status(); !opened) return std::unexpected(opened.error());
+  KEEL_TRY(reader_.status());
   return is_new;
 }
 
@@ -78,7 +78,7 @@ void SqliteDatabase::prepare(Connection& connection) {
   if (!options_.prepare) return;
   connection.execute("PRAGMA query_only = ON");
   const Result<Reply> prepared = call([&]() -> Result<Reply> {
-    if (auto done = options_.prepare(connection.handle()); !done) return std::unexpected(std::move(done).error());
+    KEEL_TRY(options_.prepare(connection.handle()));
     return Reply();
   });
   if (!prepared) {
@@ -112,7 +112,7 @@ Result<bool> SqliteDatabase::create_tables() {
   if (is_empty) db_.execute(keel_tables_sql);
   if (db_.ok()) commands_.refresh();
   if (is_empty) create_schema();
-  if (auto done = db_.status(); !done) return std::unexpected(std::move(done).error());
+  KEEL_TRY(db_.status());
   return is_empty;
 }
 

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "core/raft/bytes.hpp"
 
 namespace keel {
@@ -68,7 +69,7 @@ Result<std::optional<StateDigest>> SqliteDigester::step() {
       next_row();
     }
   }
-  if (auto read = db_.status(); !read) return std::unexpected(std::move(read).error());
+  KEEL_TRY(db_.status());
   if (!tables_.empty()) return std::optional<StateDigest>();
   return StateDigest{digest_method, sum_};
 }

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
+
 namespace keel {
 
 Result<void> SqliteRestore::begin() {
@@ -43,7 +45,7 @@ Result<void> SqliteRestore::end() {
 }
 
 Result<void> SqliteRestore::drop_state() {
-  if (auto begun = begin(); !begun) return begun;
+  KEEL_TRY(begin());
   staging_.emplace(StagingDatabase::file_beside(file_), page_size_);
   auto emptied = replace_by_nothing();
   clear();
@@ -59,14 +61,14 @@ Result<void> SqliteRestore::replace_by_nothing() {
 }
 
 Result<void> SqliteRestore::begin_statements() {
-  if (auto emptied = replace_by_nothing(); !emptied) return emptied;
+  KEEL_TRY(replace_by_nothing());
   use_disk(true);
   statements_.emplace(db_, commands_.pragmas().ignores_checks());
   return db_.status();
 }
 
 Result<void> SqliteRestore::take_pages(ByteView record) {
-  if (auto taken = pages_->take(record); !taken) return taken;
+  KEEL_TRY(pages_->take(record));
   if (pages_->head().page_size == page_size_) return staging_->status();
   return fail(ErrorCode::wrong_version,
               fmt::format("the snapshot has pages of {} bytes, and {} has {}: build SQLite with the same "
@@ -76,7 +78,7 @@ Result<void> SqliteRestore::take_pages(ByteView record) {
 
 // Only this thread writes, so the copy of the log is still the newest when it replaces the original.
 Result<void> SqliteRestore::replace(const PageSnapshotHead& head, std::span<const SchemaObject> objects) {
-  if (auto completed = staging_->complete(head, objects, db_); !completed) return completed;
+  KEEL_TRY(staging_->complete(head, objects, db_));
   db_.execute("COMMIT; PRAGMA cache_spill = ON");
   staging_->copy_to(db_);
   staging_.reset();  // before a checkpoint needs the space

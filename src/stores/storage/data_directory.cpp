@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "core/base/text.hpp"
+#include "core/base/try.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/raft/configuration.hpp"
 #include "stores/storage/catalogue_group.hpp"
@@ -66,21 +67,20 @@ Result<std::optional<DirectoryIdentity>> read_identity(Disk& disk) {
   auto file = disk.open(identity_file_name);
   if (!file && file.error().code == ErrorCode::not_found) return std::nullopt;
   if (!file) return std::unexpected(std::move(file.error()));
-  const auto bytes = disk.read_now(**file, 0, 2 * copy_bytes);
-  if (!bytes) return std::unexpected(bytes.error());
-  if (is_identity_of_0_1(*bytes)) return needs_upgrade();
+  KEEL_ASSIGN(const auto bytes, disk.read_now(**file, 0, 2 * copy_bytes));
+  if (is_identity_of_0_1(bytes)) return needs_upgrade();
   std::optional<DirectoryIdentity> found;
   std::size_t intact = 0;
-  for (std::size_t at = 0; at < bytes->size(); at += copy_bytes) {
-    auto copy = decode_copy(ByteView(*bytes).subspan(at));
+  for (std::size_t at = 0; at < bytes.size(); at += copy_bytes) {
+    auto copy = decode_copy(ByteView(bytes).subspan(at));
     if (!copy) return copy;
     if (!*copy) continue;
     ++intact;
     found = std::move(*copy);
   }
   if (!found) {
-    const ByteView second = ByteView(*bytes).subspan(std::min(copy_bytes, bytes->size()));
-    if (auto known = check_claimed_format(*bytes, second, identity_magic); !known)
+    const ByteView second = ByteView(bytes).subspan(std::min(copy_bytes, bytes.size()));
+    if (auto known = check_claimed_format(bytes, second, identity_magic); !known)
       return wrong(identity_file_name, known.error());
     return fail(ErrorCode::corrupt,
                 fmt::format("both copies in the file '{}' of the data directory are damaged: treat this node's data as "
@@ -88,8 +88,7 @@ Result<std::optional<DirectoryIdentity>> read_identity(Disk& disk) {
                             identity_file_name));
   }
   if (intact == 2) return found;
-  if (auto repaired = disk.replace_now(identity_file_name, encode(*found)); !repaired)
-    return std::unexpected(std::move(repaired.error()));
+  KEEL_TRY(disk.replace_now(identity_file_name, encode(*found)));
   return found;
 }
 
@@ -124,33 +123,30 @@ Result<void> check(const DirectoryIdentity& found, const DirectoryIdentity& expe
 }  // namespace
 
 Result<DirectoryIdentity> read_data_directory(Disk& disk) {
-  if (auto locked = disk.lock(); !locked) return std::unexpected(std::move(locked.error()));
-  auto found = read_identity(disk);
-  if (!found) return std::unexpected(std::move(found.error()));
-  if (*found) return std::move(**found);
-  if (auto known = check_log_format(disk); !known) return std::unexpected(std::move(known.error()));
+  KEEL_TRY(disk.lock());
+  KEEL_ASSIGN(auto found, read_identity(disk));
+  if (found) return std::move(*found);
+  KEEL_TRY(check_log_format(disk));
   return fail(ErrorCode::not_found, "not a data directory of Keel: it has no file 'identity'");
 }
 
 Result<DirectoryIdentity> open_data_directory(Disk& disk, const DirectoryIdentity& expected) {
-  if (auto locked = disk.lock(); !locked) return std::unexpected(std::move(locked.error()));
-  auto found = read_identity(disk);
-  if (!found) return std::unexpected(std::move(found.error()));
-  if (*found) {
-    if (auto good = check(**found, expected); !good) return std::unexpected(std::move(good.error()));
-    return std::move(**found);
+  KEEL_TRY(disk.lock());
+  KEEL_ASSIGN(auto found, read_identity(disk));
+  if (found) {
+    KEEL_TRY(check(*found, expected));
+    return std::move(*found);
   }
-  auto names = disk.list();
-  if (!names) return std::unexpected(std::move(names.error()));
-  if (!names->empty()) {
-    if (auto known = check_log_format(disk); !known) return std::unexpected(std::move(known.error()));
+  KEEL_ASSIGN(auto names, disk.list());
+  if (!names.empty()) {
+    KEEL_TRY(check_log_format(disk));
     return fail(
         ErrorCode::corrupt,
         fmt::format("the data directory has files ({}, ...) but no file 'identity': it is not a Keel data directory, "
                     "or that file was lost; use an empty directory",
-                    names->front()));
+                    names.front()));
   }
-  if (auto made = assign_data_directory(disk, expected); !made) return std::unexpected(std::move(made.error()));
+  KEEL_TRY(assign_data_directory(disk, expected));
   return expected;
 }
 

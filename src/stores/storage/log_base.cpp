@@ -1,18 +1,18 @@
 #include "stores/storage/log_base.hpp"
 
+#include "core/base/try.hpp"
+
 namespace keel {
 
 Result<void> take_configuration(LogBase& base, const Entry& entry) {
   if (entry.kind == EntryKind::genesis) {
-    auto genesis = decode_genesis(entry.payload.bytes());
-    if (!genesis) return std::unexpected(std::move(genesis.error()));
-    base.genesis = std::make_shared<const Genesis>(std::move(*genesis));
+    KEEL_ASSIGN(auto genesis, decode_genesis(entry.payload.bytes()));
+    base.genesis = std::make_shared<const Genesis>(std::move(genesis));
     base.configuration = std::shared_ptr<const Configuration>(base.genesis, &base.genesis->configuration);
     return {};
   }
-  auto configuration = decode_configuration(entry.payload.bytes());
-  if (!configuration) return std::unexpected(std::move(configuration.error()));
-  base.configuration = std::make_shared<const Configuration>(std::move(*configuration));
+  KEEL_ASSIGN(auto configuration, decode_configuration(entry.payload.bytes()));
+  base.configuration = std::make_shared<const Configuration>(std::move(configuration));
   return {};
 }
 

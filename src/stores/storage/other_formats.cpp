@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "stores/storage/fields.hpp"
 #include "stores/storage/wal/wal_errors.hpp"
 #include "stores/storage/wal/wal_format.hpp"
@@ -25,11 +26,10 @@ Result<std::vector<std::byte>> read_part(Disk& disk, std::string_view name, std:
 // Whether the segment's first record is one of 0.1; nothing if it has no intact one. Salt, size and checksum of a head have
 // kept their places, but the fixed part had no checksum of its own.
 Result<std::optional<bool>> begins_as_in_0_1(Disk& disk, std::string_view segment) {
-  const auto bytes = read_part(disk, segment, 0, segment_prefix + longest_first_head);
-  if (!bytes) return std::unexpected(bytes.error());
-  const auto header = decode_segment_header(*bytes);
-  if (!header || bytes->size() < segment_prefix + record_fixed) return std::nullopt;
-  const ByteView records = ByteView(*bytes).subspan(segment_prefix);
+  KEEL_ASSIGN(const auto bytes, read_part(disk, segment, 0, segment_prefix + longest_first_head));
+  const auto header = decode_segment_header(bytes);
+  if (!header || bytes.size() < segment_prefix + record_fixed) return std::nullopt;
+  const ByteView records = ByteView(bytes).subspan(segment_prefix);
   const auto head_size = wire::load<std::uint32_t>(records.subspan(16).data());
   if (head_size > records.size() || !checks_out(records.first(head_size), header->salt)) return std::nullopt;
   return !record_extent(records, header->salt);
@@ -83,35 +83,29 @@ bool is_identity_of_0_1(ByteView file) {
 }
 
 Result<bool> has_log_of_0_1(Disk& disk) {
-  const auto names = disk.list();
-  if (!names) return std::unexpected(names.error());
-  if (std::ranges::count(*names, notes_file_name) > 0) return false;  // later releases create that file first
-  for (const std::string& name : *names) {
+  KEEL_ASSIGN(const auto names, disk.list());
+  if (std::ranges::count(names, notes_file_name) > 0) return false;  // later releases create that file first
+  for (const std::string& name : names) {
     if (!segment_sequence(name)) continue;
-    const auto is_old = begins_as_in_0_1(disk, name);
-    if (!is_old) return std::unexpected(is_old.error());
-    if (const std::optional<bool>& known = *is_old) return *known;
+    KEEL_ASSIGN(const auto is_old, begins_as_in_0_1(disk, name));
+    if (const std::optional<bool>& known = is_old) return *known;
   }
   // A log that was never written to. Later releases fill both slots of a new `vote`.
-  const auto bytes = read_part(disk, vote_file_name, 0, vote_file_size);
-  if (!bytes) return std::unexpected(bytes.error());
-  const auto vote = decode_vote_slot(*bytes);
-  return vote && vote->counter == 1 && vote->segment == 0 && bytes->size() == vote_file_size &&
-         is_zero(ByteView(*bytes).subspan(vote_slot_distance));
+  KEEL_ASSIGN(const auto bytes, read_part(disk, vote_file_name, 0, vote_file_size));
+  const auto vote = decode_vote_slot(bytes);
+  return vote && vote->counter == 1 && vote->segment == 0 && bytes.size() == vote_file_size &&
+         is_zero(ByteView(bytes).subspan(vote_slot_distance));
 }
 
 Result<void> check_log_format(Disk& disk) {
-  const auto vote = read_part(disk, vote_file_name, 0, sector_bytes);
-  if (!vote) return std::unexpected(vote.error());
-  if (const auto slot = decode_vote_slot(*vote); !slot && slot.error().code == ErrorCode::wrong_version)
+  KEEL_ASSIGN(const auto vote, read_part(disk, vote_file_name, 0, sector_bytes));
+  if (const auto slot = decode_vote_slot(vote); !slot && slot.error().code == ErrorCode::wrong_version)
     return wrong(vote_file_name, slot.error());
-  const auto notes = read_part(disk, notes_file_name, 0, notes_copy_distance);
-  if (!notes) return std::unexpected(notes.error());
-  if (const auto copy = decode_notes_copy(*notes); !copy && copy.error().code == ErrorCode::wrong_version)
+  KEEL_ASSIGN(const auto notes, read_part(disk, notes_file_name, 0, notes_copy_distance));
+  if (const auto copy = decode_notes_copy(notes); !copy && copy.error().code == ErrorCode::wrong_version)
     return wrong(notes_file_name, copy.error());
-  const auto is_old = has_log_of_0_1(disk);
-  if (!is_old) return std::unexpected(is_old.error());
-  if (*is_old) return needs_upgrade();
+  KEEL_ASSIGN(const auto is_old, has_log_of_0_1(disk));
+  if (is_old) return needs_upgrade();
   return {};
 }
 

@@ -6,6 +6,7 @@
 #include <limits>
 #include <utility>
 
+#include "core/base/try.hpp"
 #include "runtime/net/system/system_resolver.hpp"
 
 namespace keel::net {
@@ -31,27 +32,25 @@ Result<BlockingStream> BlockingStream::connect(const Address& address, Deadline 
 Result<void> BlockingStream::finish_connecting(Deadline deadline) {
   socket_.probe_when_idle(std::chrono::seconds(15));
   while (true) {
-    if (auto ready = wait(POLLOUT, deadline); !ready) return ready;
-    const auto is_connected = socket_.is_connected();
-    if (!is_connected) return std::unexpected(is_connected.error());
-    if (*is_connected) return {};
+    KEEL_TRY(wait(POLLOUT, deadline));
+    KEEL_ASSIGN(const auto is_connected, socket_.is_connected());
+    if (is_connected) return {};
   }
 }
 
 Result<std::size_t> BlockingStream::read_some(std::span<std::byte> into, Deadline deadline) {
   while (true) {
-    if (auto ready = wait(POLLIN, deadline); !ready) return std::unexpected(ready.error());
+    KEEL_TRY(wait(POLLIN, deadline));
     if (auto bytes = socket_.read(into); !bytes || *bytes > 0) return bytes;
   }
 }
 
 Result<void> BlockingStream::write_all(ByteView bytes, Deadline deadline) {
   while (!bytes.empty()) {
-    const auto written = socket_.write(std::span(&bytes, 1));
-    if (!written) return std::unexpected(written.error());
-    bytes = bytes.subspan(*written);
-    if (*written > 0) continue;
-    if (auto ready = wait(POLLOUT, deadline); !ready) return ready;
+    KEEL_ASSIGN(const auto written, socket_.write(std::span(&bytes, 1)));
+    bytes = bytes.subspan(written);
+    if (written > 0) continue;
+    KEEL_TRY(wait(POLLOUT, deadline));
   }
   return {};
 }

@@ -14,6 +14,8 @@
 #include <string>
 #include <system_error>
 
+#include "core/base/try.hpp"
+
 namespace keel::net {
 namespace {
 
@@ -83,24 +85,22 @@ Socket::~Socket() {
 void Socket::set(int level, int option, int value) { ::setsockopt(descriptor_, level, option, &value, sizeof(value)); }
 
 Result<Socket> Socket::listen(const Address& address) {
-  auto raw = to_raw(address);
-  if (!raw) return std::unexpected(raw.error());
-  const int descriptor = ::socket(raw->bytes.ss_family, SOCK_STREAM | socket_flags, 0);
+  KEEL_ASSIGN(auto raw, to_raw(address));
+  const int descriptor = ::socket(raw.bytes.ss_family, SOCK_STREAM | socket_flags, 0);
   if (descriptor < 0) return socket_error(errno);
   Socket socket(descriptor, {});
   socket.set(SOL_SOCKET, SO_REUSEADDR, 1);
-  if (::bind(descriptor, raw->get(), raw->size) != 0 || ::listen(descriptor, SOMAXCONN) != 0)
+  if (::bind(descriptor, raw.get(), raw.size) != 0 || ::listen(descriptor, SOMAXCONN) != 0)
     return socket_error(errno, advice_for_listening(errno));
   return socket;
 }
 
 Result<Socket> Socket::connect(const Address& address) {
-  auto raw = to_raw(address);
-  if (!raw) return std::unexpected(raw.error());
-  const int descriptor = ::socket(raw->bytes.ss_family, SOCK_STREAM | socket_flags, 0);
+  KEEL_ASSIGN(auto raw, to_raw(address));
+  const int descriptor = ::socket(raw.bytes.ss_family, SOCK_STREAM | socket_flags, 0);
   if (descriptor < 0) return socket_error(errno);
   Socket socket(descriptor, address);
-  if (::connect(descriptor, raw->get(), raw->size) != 0 && errno != EINPROGRESS) return socket_error(errno);
+  if (::connect(descriptor, raw.get(), raw.size) != 0 && errno != EINPROGRESS) return socket_error(errno);
   return socket;
 }
 

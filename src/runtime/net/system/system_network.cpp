@@ -3,6 +3,8 @@
 #include <chrono>
 #include <utility>
 
+#include "core/base/try.hpp"
+
 namespace keel::net {
 namespace {
 
@@ -53,20 +55,18 @@ class SocketListener final : public Listener {
 Result<std::shared_ptr<SocketPoller>> SystemNetwork::poller() {
   if (auto shared = poller_.lock()) return shared;
   auto poller = std::make_shared<SocketPoller>();
-  if (auto opened = poller->open(executor_); !opened) return std::unexpected(opened.error());
+  KEEL_TRY(poller->open(executor_));
   poller_ = poller;
   return poller;
 }
 
 Result<std::unique_ptr<Listener>> SystemNetwork::listen(const Address& address, Listener::Callbacks callbacks) {
-  auto socket = Socket::listen(address);
-  if (!socket) return std::unexpected(socket.error());
-  auto shared = poller();
-  if (!shared) return std::unexpected(shared.error());
-  auto watch = executor_.watch(socket->descriptor());
+  KEEL_ASSIGN(auto socket, Socket::listen(address));
+  KEEL_ASSIGN(auto shared, poller());
+  auto watch = executor_.watch(socket.descriptor());
   if (watch == nullptr) return fail(ErrorCode::io, "the event loop cannot watch the socket");
-  return std::make_unique<SocketListener>(SocketStream::Loop{executor_, std::move(*shared), polling_},
-                                          std::move(*socket), std::move(watch), std::move(callbacks));
+  return std::make_unique<SocketListener>(SocketStream::Loop{executor_, std::move(shared), polling_}, std::move(socket),
+                                          std::move(watch), std::move(callbacks));
 }
 
 std::unique_ptr<Stream> SystemNetwork::connect(Addresses addresses) {

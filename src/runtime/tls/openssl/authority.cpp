@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "core/base/text.hpp"
+#include "core/base/try.hpp"
 #include "runtime/net/address.hpp"
 #include "runtime/tls/openssl/x509.hpp"
 
@@ -137,16 +138,15 @@ Result<KeyPair> make_authority(const std::string& cluster, Validity validity) {
 
 Result<KeyPair> issue(const KeyPair& authority, const Identity& identity, const std::vector<std::string>& hosts,
                       Validity validity) {
-  const auto signer = signer_in(authority);
-  if (!signer) return std::unexpected(signer.error());
+  KEEL_ASSIGN(const auto signer, signer_in(authority));
   use_openssl();
-  if (X509_check_ca(signer->certificate.get()) == 0)
+  if (X509_check_ca(signer.certificate.get()) == 0)
     return fail(ErrorCode::invalid, "the authority's certificate is not that of an authority");
-  const WallTime last = describe(signer->certificate.get()).expires;
+  const WallTime last = describe(signer.certificate.get()).expires;
   if (last <= validity.now)
     return fail(ErrorCode::invalid, fmt::format("the authority expired at {}: make a new one", time_text(last)));
   const bool is_node = identity.node != nobody;
-  Draft draft(&*signer, validity.now, std::min<WallTime>(validity.now + validity.lifetime, last));
+  Draft draft(&signer, validity.now, std::min<WallTime>(validity.now + validity.lifetime, last));
   draft.extend(NID_basic_constraints, "critical,CA:FALSE");
   draft.extend(NID_key_usage, "critical,digitalSignature");
   draft.extend(NID_ext_key_usage, is_node ? "serverAuth,clientAuth" : "clientAuth");
@@ -163,19 +163,17 @@ Result<KeyPair> issue(const KeyPair& authority, const Identity& identity, const 
 }
 
 Result<std::vector<net::Certificate>> read_certificates(std::string_view text) {
-  const auto all = parse_certificates(text);
-  if (!all) return std::unexpected(all.error());
+  KEEL_ASSIGN(const auto all, parse_certificates(text));
   std::vector<net::Certificate> described;
-  described.reserve(all->size());
-  for (const auto& each : *all)
+  described.reserve(all.size());
+  for (const auto& each : all)
     described.push_back(describe(each.get()));
   return described;
 }
 
 Result<std::string> certificate_for_key(const KeyPair& bundle) {
-  const auto signer = signer_in(bundle);
-  if (!signer) return std::unexpected(signer.error());
-  return pem_of(signer->certificate.get());
+  KEEL_ASSIGN(const auto signer, signer_in(bundle));
+  return pem_of(signer.certificate.get());
 }
 
 }  // namespace keel::tls

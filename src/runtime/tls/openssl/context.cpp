@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "core/base/text.hpp"
+#include "core/base/try.hpp"
 #include "runtime/tls/openssl/x509.hpp"
 
 namespace keel::tls {
@@ -40,8 +41,7 @@ Result<void> shake_hands_in_memory(Session& client, Session& server) {
   for (int flight = 0; flight < most_flights; ++flight) {
     const std::vector<std::byte> received = std::exchange(sent, {});
     ByteView in = received;
-    if (auto done = (flight % 2 == 0 ? client : server).handshake(in, sent); !done)
-      return std::unexpected(done.error());
+    KEEL_TRY((flight % 2 == 0 ? client : server).handshake(in, sent));
     if (client.certificate() && server.certificate()) return {};
   }
   return fail(ErrorCode::io, "it does not end");

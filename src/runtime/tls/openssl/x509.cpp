@@ -14,6 +14,7 @@
 #include <fmt/ranges.h>
 
 #include "core/base/text.hpp"
+#include "core/base/try.hpp"
 #include "runtime/tls/file_text.hpp"
 
 namespace keel::tls {
@@ -171,14 +172,12 @@ std::string text_in(BIO* memory) {
 
 Result<std::vector<Owned<X509>>> parse_certificates(std::string_view pem) {
   use_openssl();
-  const auto blocks = pem_blocks(pem);
-  if (!blocks) return std::unexpected(blocks.error());
+  KEEL_ASSIGN(const auto blocks, pem_blocks(pem));
   std::vector<Owned<X509>> all;
-  for (const PemBlock& block : *blocks) {
+  for (const PemBlock& block : blocks) {
     if (accompanies_certificate(block)) continue;
-    auto next = certificate_in(block);
-    if (!next) return std::unexpected(next.error());
-    all.push_back(std::move(*next));
+    KEEL_ASSIGN(auto next, certificate_in(block));
+    all.push_back(std::move(next));
   }
   if (all.empty()) return fail(ErrorCode::invalid, "no certificate: expected PEM, with -----BEGIN CERTIFICATE-----");
   return all;
@@ -186,10 +185,9 @@ Result<std::vector<Owned<X509>>> parse_certificates(std::string_view pem) {
 
 Result<Owned<EVP_PKEY>> parse_key(std::string_view pem) {
   use_openssl();
-  const auto blocks = pem_blocks(pem);
-  if (!blocks) return std::unexpected(blocks.error());
-  const auto block = std::ranges::find_if(*blocks, &PemBlock::is_private_key);
-  if (block == blocks->end())
+  KEEL_ASSIGN(const auto blocks, pem_blocks(pem));
+  const auto block = std::ranges::find_if(blocks, &PemBlock::is_private_key);
+  if (block == blocks.end())
     return fail(ErrorCode::invalid, "no private key: expected PEM, with -----BEGIN PRIVATE KEY-----");
   const std::string text = block->text();
   Owned<EVP_PKEY> key(PEM_read_bio_PrivateKey(reader_of(text).get(), nullptr, no_passphrase, nullptr));

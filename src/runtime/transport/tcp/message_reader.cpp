@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "core/base/try.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/wire/codec.hpp"
 
@@ -37,10 +38,9 @@ void MessageReader::commit(std::size_t bytes) {
 Result<std::optional<PeerMessage>> MessageReader::next() {
   while (wanted_ == wire::length_prefix_bytes) {
     if (filled_ - taken_ < wire::length_prefix_bytes) return std::nullopt;
-    const auto size = wire::decode_length({block_->data() + taken_, filled_ - taken_});
-    if (!size) return std::unexpected(size.error());
-    wanted_ += *size;
-    if (*size == 0) taken_ += wire::length_prefix_bytes;  // a keepalive
+    KEEL_ASSIGN(const auto size, wire::decode_length({block_->data() + taken_, filled_ - taken_}));
+    wanted_ += size;
+    if (size == 0) taken_ += wire::length_prefix_bytes;  // a keepalive
   }
   if (filled_ - taken_ < wanted_) return std::nullopt;
 

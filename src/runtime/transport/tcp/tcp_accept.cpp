@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "runtime/transport/tcp/tcp_hub.hpp"
 #include "runtime/transport/tcp/tcp_inbound.hpp"
 
@@ -25,12 +26,11 @@ Result<void> TcpHub::listen(std::string_view address) {
     return fail(ErrorCode::exists,
                 fmt::format("cannot listen at {}: already listening at {}", address, listening_at()));
   }
-  const auto parsed = net::Address::parse(address);
-  if (!parsed) return std::unexpected(parsed.error());
+  KEEL_ASSIGN(const auto parsed, net::Address::parse(address));
   const auto refuse = [&](const Error& error) {
     return fail(error.code, fmt::format("cannot listen at {}: {}", address, error.message));
   };
-  const auto found = network_.resolver().wait_for(*parsed, options_.silence_timeout);
+  const auto found = network_.resolver().wait_for(parsed, options_.silence_timeout);
   if (!found) return refuse(found.error());
   net::Accepted on_accepted = [this](std::unique_ptr<net::Stream> stream) { accepted(std::move(stream)); };
   if (guard_ != nullptr) on_accepted = guard_->accepting(options_.max_connections, std::move(on_accepted));
@@ -126,7 +126,7 @@ Result<void> TcpHub::check(const wire::Hello& theirs, NodeId expected) const {
                 fmt::format("node {} supports formats {} to {}, but node {} formats {} to {}: upgrade the older node",
                             they, theirs.min_format, theirs.max_format, we, ours.min_format, ours.max_format));
   }
-  if (auto admitted = options_.admit ? options_.admit(theirs) : Result<void>(); !admitted) return admitted;
+  KEEL_TRY(options_.admit ? options_.admit(theirs) : Result<void>());
   if (options_.on_hello) options_.on_hello(theirs);
   return {};
 }

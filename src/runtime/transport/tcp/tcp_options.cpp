@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "runtime/net/address.hpp"
 
 namespace keel {
@@ -32,7 +33,7 @@ Result<void> validate(const wire::Hello& self) {
 }  // namespace
 
 Result<void> validate(const TcpOptions& options) {
-  if (auto good = validate(options.self); !good) return good;
+  KEEL_TRY(validate(options.self));
   for (const auto& [node, address] : options.addresses) {
     if (const auto parsed = net::Address::parse(address); !parsed) {
       return fail(ErrorCode::invalid, fmt::format("node {}: {}", node.value(), parsed.error().message));

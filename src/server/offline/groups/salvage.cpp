@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "keel/node/restore.hpp"
 #include "keel/wire/frame.hpp"
 #include "node/identity/founding_number.hpp"
@@ -41,12 +42,11 @@ class GroupCopier {
     if (auto copied = group.snapshot ? copy_snapshot(id, group.stored, *group.snapshot) : Result<void>(); !copied)
       return copied;
     for (Index next = group.start().index.next(); next <= group.readable_until;) {
-      auto entries = from_.read_entries(group.stored, next);
-      if (!entries) return std::unexpected(entries.error());
-      if (entries->empty()) return fail(ErrorCode::io, "the old directory has changed while it was read");
-      next = entries->back().index.next();
+      KEEL_ASSIGN(auto entries, from_.read_entries(group.stored, next));
+      if (entries.empty()) return fail(ErrorCode::io, "the old directory has changed while it was read");
+      next = entries.back().index.next();
       WriteBatch batch;
-      batch.entries = std::move(*entries);
+      batch.entries = std::move(entries);
       shared::GroupLog(*log_, id).write(std::move(batch), {});
       if (auto written = flush_if_full(); !written) return written;
     }
@@ -57,9 +57,8 @@ class GroupCopier {
   Result<void> copy_snapshot(GroupId id, const shared::StoredGroup& group, const SnapshotInfo& snapshot) {
     for (const auto& [key, piece] : group.pieces()) {
       if (piece.snapshot != snapshot.base.position.index) continue;
-      const auto bytes = from_.read_piece(piece);
-      if (!bytes) return std::unexpected(bytes.error());
-      const shared::Place place = log_->carry(Payload::copy_of(*bytes));
+      KEEL_ASSIGN(const auto bytes, from_.read_piece(piece));
+      const shared::Place place = log_->carry(Payload::copy_of(bytes));
       log_->change({.group = id, .pieces = {{piece.snapshot, piece.offset, place}}}, {});
       if (auto written = flush_if_full(); !written) return written;
     }

@@ -1,5 +1,6 @@
 #include "server/offline/groups/stopped_host.hpp"
 
+#include "core/base/try.hpp"
 #include "keel/raft/configurations.hpp"
 #include "node/identity/peers.hpp"
 #include "server/multi/records.hpp"
@@ -57,7 +58,7 @@ Result<std::unique_ptr<StoppedHost>> StoppedHost::open(Disk& directory) {
     return fail(ErrorCode::unsupported, "this is not the directory of a keel::Host, so it has no groups");
   auto host = std::make_unique<StoppedHost>(directory, *identity);
   if (auto read = host->survey_.run(); !read) return with_advice_on_sectors(read.error());
-  if (auto listed = host->list_groups(); !listed) return std::unexpected(listed.error());
+  KEEL_TRY(host->list_groups());
   host->configuration_ = configuration_in(disk, *identity);
   return host;
 }
@@ -65,12 +66,11 @@ Result<std::unique_ptr<StoppedHost>> StoppedHost::open(Disk& directory) {
 Result<void> StoppedHost::list_groups() {
   for (const auto& [id, group] : survey_.groups()) {
     const ByteView stored = group.stored.label();
-    const auto label = stored.empty() ? multi::Label() : multi::decode_record<multi::Label>(stored);
-    if (!label) return std::unexpected(label.error());
-    if (label->state != multi::Label::State::live) continue;
+    KEEL_ASSIGN(const auto label, stored.empty() ? multi::Label() : multi::decode_record<multi::Label>(stored));
+    if (label.state != multi::Label::State::live) continue;
     groups_.push_back({.id = id,
                        .state = state_of_group(group),
-                       .data = label->origin.data,
+                       .data = label.origin.data,
                        .last = group.stored.last_position(),
                        .snapshot = group.start().index,
                        .readable_until = group.readable_until});

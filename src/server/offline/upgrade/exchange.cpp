@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/try.hpp"
 #include "server/offline/upgrade/staged_disk.hpp"
 #include "server/offline/v01/formats.hpp"
 #include "stores/storage/fields.hpp"
@@ -54,9 +55,8 @@ std::optional<FileExchange> decode_exchange(ByteView slot) {
 
 template <class Which>
 Result<void> remove_each(Disk& disk, const RunUntil& run, Which is_unwanted) {
-  const auto names = disk.list();
-  if (!names) return std::unexpected(names.error());
-  for (const std::string& name : *names) {
+  KEEL_ASSIGN(const auto names, disk.list());
+  for (const std::string& name : names) {
     if (!is_unwanted(name)) continue;
     auto removed = wait_for<void>(run, [&](Completion<void> done) { disk.remove(name, std::move(done)); });
     if (!removed) return removed;
@@ -65,14 +65,12 @@ Result<void> remove_each(Disk& disk, const RunUntil& run, Which is_unwanted) {
 }
 
 Result<void> rename_staged(Disk& disk, const RunUntil& run) {
-  const auto names = disk.list();
-  if (!names) return std::unexpected(names.error());
-  for (const std::string& name : *names) {
+  KEEL_ASSIGN(const auto names, disk.list());
+  for (const std::string& name : names) {
     const auto final_name = unstaged_name(name);
     if (!final_name || final_name == vote_file_name) continue;
-    auto file = disk.open(name);
-    if (!file) return std::unexpected(std::move(file.error()));
-    auto renamed = wait_for<void>(run, [&](auto done) { disk.rename(**file, *final_name, std::move(done)); });
+    KEEL_ASSIGN(auto file, disk.open(name));
+    auto renamed = wait_for<void>(run, [&](auto done) { disk.rename(*file, *final_name, std::move(done)); });
     if (!renamed) return renamed;
   }
   return {};
@@ -80,11 +78,9 @@ Result<void> rename_staged(Disk& disk, const RunUntil& run) {
 
 // A copy, because `rename` replaces no file.
 Result<void> install_vote(Disk& disk) {
-  auto file = disk.open(staged_name(vote_file_name));
-  if (!file) return std::unexpected(std::move(file.error()));
-  const auto bytes = disk.read_now(**file, 0, vote_file_size);
-  if (!bytes) return std::unexpected(bytes.error());
-  return disk.replace_now(vote_file_name, *bytes);
+  KEEL_ASSIGN(auto file, disk.open(staged_name(vote_file_name)));
+  KEEL_ASSIGN(const auto bytes, disk.read_now(*file, 0, vote_file_size));
+  return disk.replace_now(vote_file_name, bytes);
 }
 
 }  // namespace
@@ -94,16 +90,15 @@ Result<std::optional<FileExchange>> find_exchange(Disk& disk) {
   if (!file && file.error().code == ErrorCode::not_found) return std::nullopt;
   if (!file) return std::unexpected(std::move(file.error()));
   for (const std::uint64_t offset : {std::size_t{0}, vote_slot_distance}) {
-    const auto slot = disk.read_now(**file, offset, sector_bytes);
-    if (!slot) return std::unexpected(slot.error());
-    if (auto exchange = decode_exchange(*slot)) return exchange;
+    KEEL_ASSIGN(const auto slot, disk.read_now(**file, offset, sector_bytes));
+    if (auto exchange = decode_exchange(slot)) return exchange;
   }
   return std::nullopt;
 }
 
 Result<void> exchange_files(Disk& disk, const RunUntil& run, FileExchange exchange) {
   if (exchange.step == FileExchange::Step::remove) {
-    if (auto recorded = record_exchange(disk, exchange); !recorded) return recorded;
+    KEEL_TRY(record_exchange(disk, exchange));
     auto removed = remove_each(disk, run, [&](const std::string& name) {
       if (segment_sequence(name) || name == notes_file_name) return true;
       return !exchange.has_log && (name == identity_file_name || name == v01::peers_file_name);

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "core/wire/checksum.hpp"
 #include "keel/wire/frame.hpp"
 #include "stores/storage/wal/wal_format.hpp"
@@ -49,14 +50,13 @@ Result<void> LogCopy::check() {
   const auto sum = sum_up([this](Index next) { return read_converted(next, copied_at_once); });
   if (!sum) return std::unexpected(sum.error());
   sum_ = *sum;
-  const auto free = needs_.disk.free_bytes_now();
-  if (!free) return std::unexpected(free.error());
+  KEEL_ASSIGN(const auto free, needs_.disk.free_bytes_now());
   const std::uint64_t needed = sum_.bytes + sum_.bytes / 8 + segment_bytes() + notes_file_size + 4 * vote_file_size;
-  if (*free >= needed) return {};
+  if (free >= needed) return {};
   return fail(ErrorCode::overloaded,
               fmt::format("the new log needs {} bytes beside the old one, and the disk has {}: free some space, or "
                           "convert a copy of the directory on another disk. Nothing was changed",
-                          needed, *free));
+                          needed, free));
 }
 
 // Not larger than the program's own, which its limits allow for. But each needs an open file, so there are at most 256.
@@ -94,20 +94,19 @@ Result<void> LogCopy::write() {
 
 // Small records fill the segments well, so that the new log takes no more of the program's `max_log_bytes` than the old.
 Result<void> LogCopy::write_entries(WriteAheadLog& log) {
-  if (auto opened = log.open(); !opened) return std::unexpected(std::move(opened.error()));
+  KEEL_TRY(log.open());
   const auto store = [&](WriteBatch batch) {
     return wait_for<void>(needs_.run, [&](Completion<void> done) { log.write(std::move(batch), std::move(done)); });
   };
   if (auto stored = store(first_write()); !stored) return stored;
   const auto record_bytes = static_cast<std::size_t>(std::min<std::uint64_t>(copied_at_once, segment_bytes() / 16));
   for (Index next = old_.base.position.index.next(); next <= old_.last;) {
-    auto entries = read_converted(next, record_bytes);
-    if (!entries) return std::unexpected(std::move(entries.error()));
-    next = entries->back().index.next();
-    for (const Entry& entry : *entries)
+    KEEL_ASSIGN(auto entries, read_converted(next, record_bytes));
+    next = entries.back().index.next();
+    for (const Entry& entry : entries)
       count(entry.payload.frame().size());
     WriteBatch batch;
-    batch.entries = std::move(*entries);
+    batch.entries = std::move(entries);
     if (auto stored = store(std::move(batch)); !stored) return stored;
   }
   return {};

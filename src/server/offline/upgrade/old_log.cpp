@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "core/base/try.hpp"
 #include "server/offline/v01/log_reader.hpp"
 #include "stores/storage/fields.hpp"
 #include "stores/storage/other_formats.hpp"
@@ -23,9 +24,8 @@ Result<std::optional<std::vector<std::byte>>> read_small_file(Disk& disk, std::s
 }
 
 Result<v01::KnownPeers> read_known_peers(Disk& disk) {
-  const auto file = read_small_file(disk, v01::peers_file_name);
-  if (!file) return std::unexpected(file.error());
-  const auto& bytes = *file;
+  KEEL_ASSIGN(const auto file, read_small_file(disk, v01::peers_file_name));
+  const auto& bytes = file;
   if (!bytes) return {};
   if (auto peers = v01::decode_peers(*bytes)) return std::move(*peers);
   return corrupt(v01::peers_file_name, 0, "this file is damaged");
@@ -65,12 +65,10 @@ Notes notes_for(Incarnation own, const v01::KnownPeers& peers) {
 Result<void> find_old_genesis(OldLog& log) {
   if (log.base.genesis != nullptr) log.genesis = *log.base.genesis;
   if (log.base.position.index != Index() || log.last == Index()) return {};
-  const auto first = log.read(Index(1), 1);
-  if (!first) return std::unexpected(first.error());
-  if (first->front().kind != EntryKind::genesis) return {};
-  auto genesis = decode_genesis(first->front().payload.bytes());
-  if (!genesis) return std::unexpected(std::move(genesis.error()));
-  log.genesis = std::move(*genesis);
+  KEEL_ASSIGN(const auto first, log.read(Index(1), 1));
+  if (first.front().kind != EntryKind::genesis) return {};
+  KEEL_ASSIGN(auto genesis, decode_genesis(first.front().payload.bytes()));
+  log.genesis = std::move(genesis);
   return {};
 }
 
@@ -85,22 +83,19 @@ std::unexpected<Error> without_log(Disk& disk) {
 }  // namespace
 
 Result<std::optional<OldLog>> open_log_of_0_1(Disk& disk, const UpgradeOptions& options, std::uint64_t drawn) {
-  const auto file = read_small_file(disk, identity_file_name);
-  if (!file) return std::unexpected(file.error());
-  const auto& bytes = *file;
+  KEEL_ASSIGN(const auto file, read_small_file(disk, identity_file_name));
+  const auto& bytes = file;
   const auto identity = bytes ? v01::decode_identity(*bytes) : std::nullopt;
-  const auto is_old = bytes ? Result<bool>(identity.has_value()) : has_log_of_0_1(disk);
-  if (!is_old) return std::unexpected(is_old.error());
-  if (!*is_old) return std::nullopt;
-  const auto peers = read_known_peers(disk);
-  if (!peers) return std::unexpected(peers.error());
-  if (!identity && !peers->empty()) return corrupt(identity_file_name, 0, "this file is missing");
+  KEEL_ASSIGN(const auto is_old, bytes ? Result<bool>(identity.has_value()) : has_log_of_0_1(disk));
+  if (!is_old) return std::nullopt;
+  KEEL_ASSIGN(const auto peers, read_known_peers(disk));
+  if (!identity && !peers.empty()) return corrupt(identity_file_name, 0, "this file is missing");
 
   std::optional<LogIdentity> owner;
   if (identity) owner = {identity->cluster, identity->group, identity->node};
   const auto reader = std::make_shared<v01::LogReader>(disk, owner);
-  if (auto opened = reader->open(); !opened) return std::unexpected(std::move(opened.error()));
-  if (reader->last() == Index() && !peers->empty()) return without_log(disk);
+  KEEL_TRY(reader->open());
+  if (reader->last() == Index() && !peers.empty()) return without_log(disk);
 
   OldLog log;
   log.owner.cluster = reader->owner().cluster;
@@ -111,7 +106,7 @@ Result<std::optional<OldLog>> open_log_of_0_1(Disk& disk, const UpgradeOptions& 
   log.hard_state = reader->hard_state();
   log.base = reader->base();
   log.last = reader->last();
-  log.notes = notes_for(identity ? identity->incarnation : Incarnation(drawn), *peers);
+  log.notes = notes_for(identity ? identity->incarnation : Incarnation(drawn), peers);
   // Damage can look like a torn write, and the new log will not show that there was one.
   if (reader->had_torn_tail()) log.notes.recovery_state.doubt = {LogEnd::torn, log.hard_state.term};
   log.segment_bytes = reader->segment_bytes();
@@ -122,36 +117,33 @@ Result<std::optional<OldLog>> open_log_of_0_1(Disk& disk, const UpgradeOptions& 
       convert_envelope(entry, options);
     return entries;
   };
-  if (auto found = find_old_genesis(log); !found) return std::unexpected(std::move(found.error()));
+  KEEL_TRY(find_old_genesis(log));
   return log;
 }
 
 Result<OldLog> reopen_converted_log(Disk& disk, Executor& executor, const RunUntil& run,
                                     const DirectoryIdentity& owner) {
-  const auto names = disk.list();
-  if (!names) return std::unexpected(names.error());
+  KEEL_ASSIGN(const auto names, disk.list());
   const auto stopped = std::make_shared<StoppedLog>(disk, executor, run, owner);
-  const auto found = stopped->open();
-  if (!found) return std::unexpected(found.error());
+  KEEL_ASSIGN(const auto found, stopped->open());
   OldLog log;
   log.owner = owner;
   log.has_identity = true;
-  log.hard_state = found->hard_state;
-  log.base = found->base;
-  log.last = found->last;
+  log.hard_state = found.hard_state;
+  log.base = found.base;
+  log.last = found.last;
   log.segment_bytes = std::numeric_limits<std::uint64_t>::max();
   log.read = [stopped, last = log.last](Index first, std::size_t max_bytes) {
     return stopped->read({first, last}, max_bytes);
   };
-  if (auto known = find_old_genesis(log); !known) return std::unexpected(std::move(known.error()));
+  KEEL_TRY(find_old_genesis(log));
 
   bool may_change =
-      log.genesis && log.base.position.index == Index() && found->configurations.size() == 1 &&
-      std::ranges::none_of(*names, [](const std::string& name) { return snapshot_number(name).has_value(); });
+      log.genesis && log.base.position.index == Index() && found.configurations.size() == 1 &&
+      std::ranges::none_of(names, [](const std::string& name) { return snapshot_number(name).has_value(); });
   if (may_change && log.last >= founding_index) {
-    const auto second = log.read(founding_index, 1);
-    if (!second) return std::unexpected(second.error());
-    may_change = wire::envelope_of(second->front().payload).origin_tag == founding_for(second->front());
+    KEEL_ASSIGN(const auto second, log.read(founding_index, 1));
+    may_change = wire::envelope_of(second.front().payload).origin_tag == founding_for(second.front());
   }
   if (!may_change) {
     return fail(
@@ -159,10 +151,9 @@ Result<OldLog> reopen_converted_log(Disk& disk, Executor& executor, const RunUnt
         "the first members of this directory cannot be changed, because it is not one of 0.1, or has a snapshot "
         "or a new configuration since: give its first members to the other nodes instead");
   }
-  auto notes = decode_notes(found->notes);
-  if (!notes) return std::unexpected(std::move(notes.error()));
-  log.notes = std::move(*notes);
-  const LogEnd end = std::max(found->doubt.end, found->torn_tail ? LogEnd::torn : LogEnd::certain);
+  KEEL_ASSIGN(auto notes, decode_notes(found.notes));
+  log.notes = std::move(notes);
+  const LogEnd end = std::max(found.doubt.end, found.torn_tail ? LogEnd::torn : LogEnd::certain);
   if (end != LogEnd::certain)
     log.notes.recovery_state.doubt = {std::max(end, log.notes.recovery_state.doubt.end), log.hard_state.term};
   return log;

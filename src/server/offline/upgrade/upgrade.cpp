@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "keel/raft/random.hpp"
 #include "server/group/genesis.hpp"
 #include "server/offline/upgrade/exchange.hpp"
@@ -43,28 +44,24 @@ class DirectoryUpgrade {
       : disk_(disk), executor_(executor), run_(run), options_(options), random_(seed) {}
 
   Result<UpgradeReport> run() {
-    if (auto locked = disk_.lock(); !locked) return std::unexpected(std::move(locked.error()));
-    if (auto resumed = resume(); !resumed) return std::unexpected(std::move(resumed.error()));
-    auto old = open_log_of_0_1(disk_, options_, random_.next());
-    if (!old) return std::unexpected(std::move(old.error()));
-    std::optional<OldLog>& log = *old;
-    if (auto done = log ? convert(std::move(*log)) : check_current(); !done)
-      return std::unexpected(std::move(done.error()));
+    KEEL_TRY(disk_.lock());
+    KEEL_TRY(resume());
+    KEEL_ASSIGN(auto old, open_log_of_0_1(disk_, options_, random_.next()));
+    std::optional<OldLog>& log = old;
+    KEEL_TRY(log ? convert(std::move(*log)) : check_current());
     return report_;
   }
 
  private:
   // Somebody may have removed the staged files meanwhile. The old ones may then be the last copy.
   Result<void> resume() {
-    const auto found = find_exchange(disk_);
-    if (!found) return std::unexpected(found.error());
-    const std::optional<FileExchange>& exchange = *found;
+    KEEL_ASSIGN(const auto found, find_exchange(disk_));
+    const std::optional<FileExchange>& exchange = found;
     if (!exchange) return {};
     if (exchange->has_log && exchange->step == FileExchange::Step::remove) {
       StagedDisk staged(disk_);
-      const auto log = StoppedLog(staged, executor_, run_, exchange->owner).open();
-      if (!log) return std::unexpected(log.error());
-      if (log->last == Index() && log->hard_state == HardState())
+      KEEL_ASSIGN(const auto log, StoppedLog(staged, executor_, run_, exchange->owner).open());
+      if (log.last == Index() && log.hard_state == HardState())
         return fail(ErrorCode::corrupt,
                     "the files 'upgrade-*' of an interrupted conversion are missing: put them back");
     }
@@ -85,8 +82,8 @@ class DirectoryUpgrade {
     const OldLog log = std::move(opened);
     if (log.is_empty()) return FileExchange();
     LogCopy copy({disk_, executor_, run_, options_, random_.next()}, log);
-    if (auto checked = copy.check(); !checked) return std::unexpected(std::move(checked.error()));
-    if (auto written = copy.write(); !written) return std::unexpected(std::move(written.error()));
+    KEEL_TRY(copy.check());
+    KEEL_TRY(copy.write());
     return FileExchange{.owner = copy.owner(), .has_identity = log.has_identity, .has_log = true};
   }
 
@@ -98,14 +95,13 @@ class DirectoryUpgrade {
 
   // From the files, because an earlier call may have written them.
   Result<void> describe(const DirectoryIdentity& owner) {
-    const auto found = StoppedLog(disk_, executor_, run_, owner).open();
-    if (!found) return std::unexpected(found.error());
+    KEEL_ASSIGN(const auto found, StoppedLog(disk_, executor_, run_, owner).open());
     report_.node = owner.node;
-    report_.term = found->hard_state.term;
-    report_.last = found->last;
-    LogBase base = found->base;
-    if (!found->configurations.empty()) {
-      if (auto taken = take_configuration(base, found->configurations.front()); !taken) return taken;
+    report_.term = found.hard_state.term;
+    report_.last = found.last;
+    LogBase base = found.base;
+    if (!found.configurations.empty()) {
+      if (auto taken = take_configuration(base, found.configurations.front()); !taken) return taken;
     }
     if (base.genesis == nullptr) return {};
     report_.cluster = base.genesis->cluster_name;
@@ -118,9 +114,8 @@ class DirectoryUpgrade {
     const auto owner = read_data_directory(unchanged);
     if (!owner && owner.error().code != ErrorCode::not_found) return std::unexpected(owner.error());
     if (auto known = check_log_format(unchanged); !known) return known;
-    const auto names = disk_.list();
-    if (!names) return std::unexpected(names.error());
-    if (!owner && !names->empty() && std::ranges::count(*names, notes_file_name) == 0)
+    KEEL_ASSIGN(const auto names, disk_.list());
+    if (!owner && !names.empty() && std::ranges::count(names, notes_file_name) == 0)
       return std::unexpected(owner.error());
     if (auto discarded = discard_staged(disk_, run_); !discarded) return discarded;
     return owner && !options_.first_members.empty() ? change_first_members(*owner) : Result<void>();
@@ -128,10 +123,9 @@ class DirectoryUpgrade {
 
   Result<void> change_first_members(const DirectoryIdentity& owner) {
     if (make_genesis(owner.cluster_name, members_of(options_.first_members)).cluster_id() == owner.cluster) return {};
-    auto log = reopen_converted_log(disk_, executor_, run_, owner);
-    if (!log) return std::unexpected(std::move(log.error()));
-    if (log->genesis && addresses_of(*log->genesis) == options_.first_members) return {};
-    return convert(std::move(*log));
+    KEEL_ASSIGN(auto log, reopen_converted_log(disk_, executor_, run_, owner));
+    if (log.genesis && addresses_of(*log.genesis) == options_.first_members) return {};
+    return convert(std::move(log));
   }
 
   Disk& disk_;

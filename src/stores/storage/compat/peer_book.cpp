@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "stores/storage/compat/peer_files.hpp"
 #include "stores/storage/fields.hpp"
 
@@ -20,14 +21,11 @@ constexpr std::uint32_t peer_file_format = 1;
 constexpr std::size_t max_peer_file_bytes = 24 + 16 * PeerBook::max_peers;
 
 Result<PeerIncarnations> read_peer_file(Disk& disk, std::string_view name) {
-  const auto names = disk.list();
-  if (!names) return std::unexpected(names.error());
-  if (std::ranges::count(*names, name) == 0) return {};
-  const auto file = disk.open(name);
-  if (!file) return std::unexpected(file.error());
-  const auto bytes = disk.read_now(**file, 0, max_peer_file_bytes);
-  if (!bytes) return std::unexpected(bytes.error());
-  return decode_peer_file(name, *bytes);
+  KEEL_ASSIGN(const auto names, disk.list());
+  if (std::ranges::count(names, name) == 0) return {};
+  KEEL_ASSIGN(const auto file, disk.open(name));
+  KEEL_ASSIGN(const auto bytes, disk.read_now(*file, 0, max_peer_file_bytes));
+  return decode_peer_file(name, bytes);
 }
 
 // Sets or removes a peer, on disk first.
@@ -79,11 +77,9 @@ Result<PeerIncarnations> decode_peer_file(std::string_view name, ByteView bytes)
 }
 
 Result<PeerBook> PeerBook::open(Disk& disk) {
-  auto peers = read_peer_file(disk, known_peers_file);
-  if (!peers) return std::unexpected(peers.error());
-  auto forgotten = read_peer_file(disk, forgotten_peers_file);
-  if (!forgotten) return std::unexpected(forgotten.error());
-  return PeerBook(disk, std::move(*peers), std::move(*forgotten));
+  KEEL_ASSIGN(auto peers, read_peer_file(disk, known_peers_file));
+  KEEL_ASSIGN(auto forgotten, read_peer_file(disk, forgotten_peers_file));
+  return PeerBook(disk, std::move(peers), std::move(forgotten));
 }
 
 Result<void> PeerBook::admit(NodeId peer, Incarnation incarnation) {

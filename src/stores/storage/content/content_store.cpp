@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "core/wire/checksum.hpp"
 #include "keel/storage/posix_disk.hpp"
 #include "stores/storage/content/content_arrival.hpp"
@@ -50,15 +51,13 @@ Result<void> ContentStore::started(GateHost& host) {
                                                 options_.max_content_bytes, greatest_content));
   }
   if (options_.open_disk) {
-    auto disk = options_.open_disk(host.loop());
-    if (!disk) return std::unexpected(std::move(disk).error());
-    disk_ = std::move(*disk);
+    KEEL_ASSIGN(auto disk, options_.open_disk(host.loop()));
+    disk_ = std::move(disk);
   } else {
-    auto disk = PosixDisk::open(options_.directory, host.loop());
-    if (!disk) return std::unexpected(std::move(disk).error());
-    disk_ = std::move(*disk);
+    KEEL_ASSIGN(auto disk, PosixDisk::open(options_.directory, host.loop()));
+    disk_ = std::move(disk);
   }
-  if (auto found = find_contents(); !found) return found;
+  KEEL_TRY(find_contents());
   host_ = &host;
   const std::scoped_lock lock(mutex_);
   alive_ = std::make_shared<const bool>(true);
@@ -67,19 +66,16 @@ Result<void> ContentStore::started(GateHost& host) {
 }
 
 Result<void> ContentStore::find_contents() {
-  if (auto locked = disk_->lock(); !locked) return locked;
-  const auto names = disk_->list();
-  if (!names) return std::unexpected(names.error());
-  for (const std::string& name : *names) {
+  KEEL_TRY(disk_->lock());
+  KEEL_ASSIGN(const auto names, disk_->list());
+  for (const std::string& name : names) {
     if (name.ends_with(new_suffix)) disk_->remove(name, [](const Result<void>&) {});  // a crash left it
     const auto id = ContentId::parse(name);
     if (!id) continue;
-    const auto file = disk_->open(name);
-    if (!file) return std::unexpected(file.error());
-    const auto size = disk_->size(**file);
-    if (!size) return std::unexpected(size.error());
-    contents_[*id].bytes = *size;
-    bytes_ += *size;
+    KEEL_ASSIGN(const auto file, disk_->open(name));
+    KEEL_ASSIGN(const auto size, disk_->size(*file));
+    contents_[*id].bytes = size;
+    bytes_ += size;
   }
   return {};
 }

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "keel/port/disk.hpp"
 #include "keel/wire/frame.hpp"
 #include "stores/storage/fields.hpp"
@@ -42,9 +43,8 @@ void LogTable::create(const LogIdentity& owner) {
 }
 
 Result<void> LogTable::check(const LogIdentity& owner) {
-  const auto stored = load("owner");
-  if (!stored) return std::unexpected(stored.error());
-  FieldReader in(*stored);
+  KEEL_ASSIGN(const auto stored, load("owner"));
+  FieldReader in(stored);
   if (const auto format = in.take<std::uint32_t>(); format != table_format) {
     return fail(ErrorCode::wrong_version,
                 fmt::format("{} has format {}, this build reads format {}: use a build that reads it",
@@ -56,13 +56,12 @@ Result<void> LogTable::check(const LogIdentity& owner) {
 }
 
 Result<Recovered> LogTable::recover() {
-  if (auto loaded = load_state(); !loaded) return std::unexpected(loaded.error());
-  auto notes = load("notes");
-  if (!notes) return std::unexpected(notes.error());
+  KEEL_TRY(load_state());
+  KEEL_ASSIGN(auto notes, load("notes"));
   Recovered found;
   found.hard_state = hard_state_;
   found.base = base_;
-  found.notes = std::move(*notes);
+  found.notes = std::move(notes);
   last_ = base_.position.index;
   stored_first_ = first();
   Result<void> taken;
@@ -75,7 +74,7 @@ Result<Recovered> LogTable::recover() {
   if (!taken) return std::unexpected(std::move(taken).error());
   found.last = last_;
   found.acknowledged = {found.terms.empty() ? base_.position.term : found.terms.back().term, last_};
-  if (auto read = db_.status(); !read) return std::unexpected(read.error());
+  KEEL_TRY(db_.status());
   return found;
 }
 
@@ -86,9 +85,8 @@ std::unexpected<Error> LogTable::damage(std::string_view what) const {
 
 Result<void> LogTable::load_state() {
   for (const std::string_view name : {"raft", "applied", "genesis", "configuration"}) {
-    const auto value = load(name);
-    if (!value) return std::unexpected(value.error());
-    FieldReader in(*value);
+    KEEL_ASSIGN(const auto value, load(name));
+    FieldReader in(value);
     if (name == "raft") {
       hard_state_.term = in.id<Term>();
       hard_state_.vote = in.id<NodeId>();
@@ -96,10 +94,10 @@ Result<void> LogTable::load_state() {
       base_.time = WallTime(WallTime::duration(static_cast<WallTime::rep>(in.take<std::uint64_t>())));
     } else if (name == "applied") {
       applied_ = in.id<Index>();
-      unapplied_ = value->size() > sizeof(std::uint64_t) ? Unapplied{in.take<std::uint8_t>()} : Unapplied::unknown;
-    } else if (!value->empty()) {
+      unapplied_ = value.size() > sizeof(std::uint64_t) ? Unapplied{in.take<std::uint8_t>()} : Unapplied::unknown;
+    } else if (!value.empty()) {
       const EntryKind kind = name == "genesis" ? EntryKind::genesis : EntryKind::configuration;
-      if (auto taken = take_configuration(base_, {{}, {}, kind, Payload::copy_of(*value)}); !taken) return taken;
+      KEEL_TRY(take_configuration(base_, {{}, {}, kind, Payload::copy_of(value)}));
     }
     if (!in.ok()) return damage(fmt::format("'{}' is too short", name));
   }
@@ -213,7 +211,7 @@ void LogTable::save(std::string_view name, std::vector<std::byte> value) {
 
 Result<std::vector<std::byte>> LogTable::load(std::string_view name) const {
   std::vector<std::byte> value = db_.load(name);
-  if (auto read = db_.status(); !read) return std::unexpected(read.error());
+  KEEL_TRY(db_.status());
   if (!checks_out(value, seed_of(name))) return damage(fmt::format("'{}' is damaged or missing", name));
   value.resize(value.size() - wire::checksum_size);
   return value;

@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "runtime/machine/timer_table.hpp"
 #include "runtime/port/machine_thread.hpp"
 #include "runtime/port/thread.hpp"
@@ -63,18 +64,17 @@ void LogRounds::end_thread() {
 }
 
 Result<Recovered> LogRounds::open(const LogIdentity& owner) {
-  if (auto locked = lock(); !locked) return std::unexpected(locked.error());
-  const auto is_new = db_->open();
-  if (!is_new) return std::unexpected(is_new.error());
-  if (*is_new) log_.create(owner);
-  if (auto checked = log_.check(owner); !checked) return std::unexpected(checked.error());
+  KEEL_TRY(lock());
+  KEEL_ASSIGN(const auto is_new, db_->open());
+  if (is_new) log_.create(owner);
+  KEEL_TRY(log_.check(owner));
   db_->commit();
   db_->begin(Face::log);
   auto recovered = log_.recover();
   if (recovered) prepare_state();
   db_->commit();
   if (!recovered) return recovered;
-  if (auto prepared = db_->status(); !prepared) return std::unexpected(prepared.error());
+  KEEL_TRY(db_->status());
   stats_.first = log_.first();
   stats_.last = log_.last();
   reported_space_ = db_->space();
@@ -245,12 +245,11 @@ void StateRounds::erase_values() {
 Result<DurableMachine::Values> StateRounds::values_at_open() {
   DurableMachine::Values values;
   for (const std::string& name : state_->names(machine_prefix)) {
-    const auto value = log().load(name);
-    if (!value) return std::unexpected(value.error());
+    KEEL_ASSIGN(const auto value, log().load(name));
     values.emplace_back(name.substr(machine_prefix.size()),
-                        std::string(reinterpret_cast<const char*>(value->data()), value->size()));
+                        std::string(reinterpret_cast<const char*>(value.data()), value.size()));
   }
-  if (const auto status = state_->status(); !status) return std::unexpected(status.error());
+  KEEL_TRY(state_->status());
   return values;
 }
 

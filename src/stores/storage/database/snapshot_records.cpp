@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "core/base/try.hpp"
+
 namespace keel {
 
 Result<std::vector<std::byte>> Dump::next(std::size_t max_bytes) {
@@ -11,7 +13,7 @@ Result<std::vector<std::byte>> Dump::next(std::size_t max_bytes) {
   }
   while (written_.size() - returned_ < max_bytes && write_more()) {
   }
-  if (auto found = status(); !found) return std::unexpected(std::move(found).error());
+  KEEL_TRY(status());
   const auto begin = written_.begin() + static_cast<std::ptrdiff_t>(returned_);
   const std::size_t size = std::min(max_bytes, written_.size() - returned_);
   std::vector<std::byte> piece(begin, begin + static_cast<std::ptrdiff_t>(size));

@@ -4,6 +4,7 @@
 #include <array>
 #include <string_view>
 
+#include "core/base/try.hpp"
 #include "core/wire/bytes.hpp"
 #include "keel/wire/frame.hpp"
 #include "stores/storage/shared/shared_format.hpp"
@@ -26,18 +27,14 @@ std::size_t find_word(ByteView bytes, std::size_t from, std::uint64_t word) {
 }  // namespace
 
 Result<void> EntrySearch::run() {
-  auto names = disk_.list();
-  if (!names) return std::unexpected(names.error());
-  std::erase_if(*names, [](const std::string& name) { return !segment_sequence(name); });
-  for (const std::string& name : *names) {
-    auto opened = disk_.open(name);
-    if (!opened) return std::unexpected(opened.error());
-    File& file = *files_.emplace_back(std::move(*opened));
-    const auto size = disk_.size(file);
-    if (!size) return std::unexpected(size.error());
-    const auto bytes = disk_.read_now(file, 0, *size);
-    if (!bytes) return std::unexpected(bytes.error());
-    search(file, *bytes);
+  KEEL_ASSIGN(auto names, disk_.list());
+  std::erase_if(names, [](const std::string& name) { return !segment_sequence(name); });
+  for (const std::string& name : names) {
+    KEEL_ASSIGN(auto opened, disk_.open(name));
+    File& file = *files_.emplace_back(std::move(opened));
+    KEEL_ASSIGN(const auto size, disk_.size(file));
+    KEEL_ASSIGN(const auto bytes, disk_.read_now(file, 0, size));
+    search(file, bytes);
   }
   return {};
 }

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "keel/base/assert.hpp"
 #include "stores/storage/log_base.hpp"
 
@@ -157,7 +158,7 @@ Result<void> GroupLog::take_cached(Reading& reading) {
     const PlacedRun* const run = group_.run_with(reading.next());
     const ByteView frames = run == nullptr ? ByteView() : log_.cache().find(run->place.carrier);
     if (frames.empty()) break;
-    if (auto taken = take_run(reading, run->place.carrier, frames); !taken) return taken;
+    KEEL_TRY(take_run(reading, run->place.carrier, frames));
   }
   return {};
 }
@@ -165,9 +166,8 @@ Result<void> GroupLog::take_cached(Reading& reading) {
 Result<void> GroupLog::take_run(Reading& reading, Index carrier, ByteView frames) const {
   const PlacedRun* run = group_.run_with(reading.next());
   if (run == nullptr || run->place.carrier != carrier) return {};
-  auto entries = decode_frames(frames);
-  if (!entries) return std::unexpected(std::move(entries).error());
-  for (Entry& entry : *entries) {
+  KEEL_ASSIGN(auto entries, decode_frames(frames));
+  for (Entry& entry : entries) {
     if (entry.index != reading.next() || entry.index > run->entries.last) continue;
     reading.bytes += entry.payload.size();
     reading.is_full = reading.bytes > reading.max_bytes && !reading.entries.empty();

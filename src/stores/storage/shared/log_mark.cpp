@@ -1,5 +1,6 @@
 #include "stores/storage/shared/log_mark.hpp"
 
+#include "core/base/try.hpp"
 #include "stores/storage/fields.hpp"
 #include "stores/storage/wal/wal_format.hpp"
 
@@ -41,9 +42,8 @@ Result<LogMark> read_mark(Disk& directory, ClusterId cluster) {
   const auto file = directory.open(mark_file);
   if (!file && file.error().code == ErrorCode::not_found) return {};
   if (!file) return std::unexpected(file.error());
-  const auto bytes = directory.read_now(**file, 0, mark_file_bytes);
-  if (!bytes) return std::unexpected(bytes.error());
-  return decode_mark(*bytes, cluster);
+  KEEL_ASSIGN(const auto bytes, directory.read_now(**file, 0, mark_file_bytes));
+  return decode_mark(bytes, cluster);
 }
 
 }  // namespace keel::shared

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "core/raft/bytes.hpp"
 #include "keel/storage/log_check.hpp"
 #include "stores/storage/wal/wal_votes.hpp"
@@ -16,36 +17,34 @@ Result<void> LogSurvey::run() {
   if (!opened) problems_.push_back(with_file_name(opened.error().message));
   can_start_ = opened.has_value();
   if (opened && opened->last == Index()) return {};
-  if (auto checked = check_files(); !checked) return checked;
-  if (auto searched = search_.run(); !searched) return searched;
+  KEEL_TRY(check_files());
+  KEEL_TRY(search_.run());
   if (opened) search_.drop_from(opened->last.next());
   end_ = opened ? opened->base.position.index : search_.base();
-  if (auto replayed = replay_heads(); !replayed) return replayed;
+  KEEL_TRY(replay_heads());
 
-  const auto votes = recover_votes(log_.disk(), log_.owner());
-  if (!votes) return std::unexpected(votes.error());
-  const Index reached = opened ? opened->last : std::max(log_.mark().reached, votes->newest.last.index);
+  KEEL_ASSIGN(const auto votes, recover_votes(log_.disk(), log_.owner()));
+  const Index reached = opened ? opened->last : std::max(log_.mark().reached, votes.newest.last.index);
   if (reached > end_) note_gap(reached);
-  if (votes->file != nullptr && !votes->complete)
+  if (votes.file != nullptr && !votes.complete)
     problems_.push_back(fmt::format("{}{}: a slot is damaged", prefix_of_shared_log, vote_file_name));
   check_log_id();
   for (auto& [id, group] : groups_) {
-    if (auto assessed = assess(group); !assessed) return assessed;
+    KEEL_TRY(assess(group));
   }
   return {};
 }
 
 // A start makes the file `vote` and an unused segment again, so it does not miss them.
 Result<void> LogSurvey::check_files() {
-  const auto names = log_.disk().list();
-  if (!names) return std::unexpected(names.error());
+  KEEL_ASSIGN(const auto names, log_.disk().list());
   std::vector expected{std::string(vote_file_name)};
   if (log_.mark().last_segment != 0) expected.push_back(segment_name(log_.mark().last_segment));
   for (const std::string& name : expected) {
     const auto is_there = [&](const std::string& each) {
       return each == name || (segment_sequence(name) && segment_sequence(each) > segment_sequence(name));
     };
-    if (std::ranges::none_of(*names, is_there))
+    if (std::ranges::none_of(names, is_there))
       problems_.push_back(fmt::format("{}{}: this file is missing", prefix_of_shared_log, name));
   }
   for (const RestoredRange& range : log_.disk().restored()) {
@@ -53,9 +52,8 @@ Result<void> LogSurvey::check_files() {
                                     prefix_of_shared_log, range.file, range.offset, range.bytes));
   }
   if (!can_start_) return {};
-  const auto checked = check_log(log_.disk(), log_.owner());
-  if (!checked) return std::unexpected(checked.error());
-  for (const LogDamage& damage : checked->damage)
+  KEEL_ASSIGN(const auto checked, check_log(log_.disk(), log_.owner()));
+  for (const LogDamage& damage : checked.damage)
     problems_.push_back(
         fmt::format("{}{} at byte {}: {}", prefix_of_shared_log, damage.file, damage.offset, damage.what));
   return {};
@@ -64,9 +62,8 @@ Result<void> LogSurvey::check_files() {
 Result<void> LogSurvey::replay_heads() {
   for (const EntrySearch::Found& entry : search_.entries()) {
     if (entry.index <= end_ || !entry.is_head || !entry.is_intact) continue;
-    const auto bytes = search_.read(entry.index);
-    if (!bytes) return std::unexpected(bytes.error());
-    const auto head = decode_head(*bytes);
+    KEEL_ASSIGN(const auto bytes, search_.read(entry.index));
+    const auto head = decode_head(bytes);
     if (!head && head.error().code != ErrorCode::corrupt) return std::unexpected(head.error());
     if (head) take_head(*head);
   }
@@ -117,19 +114,17 @@ Result<void> LogSurvey::assess(SurveyedGroup& group) {
   }
   group.readable_until = group.start().index;
   // A crash may come between a snapshot from the leader and the reset of a log that contradicts it.
-  const auto joint = read_entries(stored, group.start().index);
-  if (!joint) return std::unexpected(joint.error());
-  if (!joint->empty() && joint->front().term != group.start().term) return {};
+  KEEL_ASSIGN(const auto joint, read_entries(stored, group.start().index));
+  if (!joint.empty() && joint.front().term != group.start().term) return {};
   for (Term term = group.start().term; group.readable_until < stored.entries().last;) {
     const PlacedRun* const run = stored.run_with(group.readable_until.next());
     if (run != nullptr && is_intact(run->place) && last_gap_ == Index()) {
       group.readable_until = run->entries.last;
       continue;
     }
-    const auto entries = read_entries(stored, group.readable_until.next());
-    if (!entries) return std::unexpected(entries.error());
-    if (entries->empty() || entries->front().term < std::exchange(term, entries->back().term)) break;
-    group.readable_until = entries->back().index;
+    KEEL_ASSIGN(const auto entries, read_entries(stored, group.readable_until.next()));
+    if (entries.empty() || entries.front().term < std::exchange(term, entries.back().term)) break;
+    group.readable_until = entries.back().index;
   }
   group.has_damage =
       group.has_damage || group.readable_until < stored.entries().last ||
@@ -141,10 +136,9 @@ Result<std::vector<Entry>> LogSurvey::read_entries(const StoredGroup& group, Ind
   if (first == Index(1) && !group.first_frame().empty()) return intact_frames(group.first_frame());
   const PlacedRun* const run = group.run_with(first);
   if (run == nullptr) return {};
-  const auto bytes = search_.read(run->place.carrier);
-  if (!bytes) return std::unexpected(bytes.error());
+  KEEL_ASSIGN(const auto bytes, search_.read(run->place.carrier));
   std::vector<Entry> entries;
-  for (Entry& entry : intact_frames(*bytes)) {
+  for (Entry& entry : intact_frames(bytes)) {
     if (entry.index == first + entries.size() && entry.index <= run->entries.last) entries.push_back(std::move(entry));
   }
   return entries;

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "core/raft/bytes.hpp"
 #include "core/wire/fields.hpp"
 #include "keel/port/disk.hpp"
@@ -138,10 +139,9 @@ Result<std::vector<Entry>> decode_frames(ByteView frames) {
   std::copy_n(frames.data(), frames.size(), block->data());
   std::vector<Entry> entries;
   for (std::size_t at = 0; at < frames.size();) {
-    auto entry = wire::decode_frame(*block, at, frames.size());
-    if (!entry) return std::unexpected(std::move(entry).error());
-    at += entry->payload.frame().size();
-    entries.push_back(std::move(*entry));
+    KEEL_ASSIGN(auto entry, wire::decode_frame(*block, at, frames.size()));
+    at += entry.payload.frame().size();
+    entries.push_back(std::move(entry));
   }
   return entries;
 }

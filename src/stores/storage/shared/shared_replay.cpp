@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
+
 namespace keel::shared {
 namespace {
 
@@ -60,21 +62,20 @@ class Replay : public std::enable_shared_from_this<Replay> {
   }
 
   Result<void> take_head(const Entry& entry) {
-    const auto head = decode_head(entry.payload.bytes());
-    if (!head) return std::unexpected(head.error());
-    if (head->first != found_.end.next() || entry.index - head->at > 1) return lost_head();
-    if (head->casts_doubt) {
+    KEEL_ASSIGN(const auto head, decode_head(entry.payload.bytes()));
+    if (head.first != found_.end.next() || entry.index - head.at > 1) return lost_head();
+    if (head.casts_doubt) {
       for (auto& [id, group] : found_.groups)
         group.cast_doubt();
     }
-    for (const Change& change : head->changes) {
+    for (const Change& change : head.changes) {
       encoded_.clear();
       if (change.is_summary) encode(change, encoded_);
-      found_.groups[change.group].apply(change, head->first, encoded_.size());
+      found_.groups[change.group].apply(change, head.first, encoded_.size());
     }
-    found_.end = head->at.next();
+    found_.end = head.at.next();
     found_.stretches.add_batch(found_.end, std::exchange(batch_bytes_, 0) + entry.payload.frame().size());
-    if (entry.index == head->at) found_.lone_head = entry.payload;
+    if (entry.index == head.at) found_.lone_head = entry.payload;
     may_lack_head_ = false;
     return {};
   }

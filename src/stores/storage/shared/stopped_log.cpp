@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "stores/storage/wal/wal_correct.hpp"
 #include "stores/storage/wal/wal_recovery.hpp"
 
@@ -14,11 +15,10 @@ std::string with_file_name(std::string_view message) {
 }
 
 Result<Recovered> StoppedLog::open(SealedSegments sealed) {
-  auto mark = read_mark(directory_, owner_.cluster);
-  if (!mark) return std::unexpected(mark.error());
-  mark_ = std::move(*mark);
-  if (auto there = check_files_are_there(); !there) return std::unexpected(there.error());
-  if (auto restored = restored_.restore(sealed, mark_.trailer); !restored) return std::unexpected(restored.error());
+  KEEL_ASSIGN(auto mark, read_mark(directory_, owner_.cluster));
+  mark_ = std::move(mark);
+  KEEL_TRY(check_files_are_there());
+  KEEL_TRY(restored_.restore(sealed, mark_.trailer));
   auto log = recover_log(restored_, owner_);
   if (!log && log.error().code == ErrorCode::corrupt && correct_flipped_bits(restored_).value_or(0) > 0)
     log = recover_log(restored_, owner_);
@@ -34,9 +34,8 @@ Result<Recovered> StoppedLog::open(SealedSegments sealed) {
 
 // Release 0.3 wrote no mark. But a first start makes the files of both logs before the catalogue has a second entry.
 Result<void> StoppedLog::check_files_are_there() {
-  const auto has_files = has_log_files(files_);
-  if (!has_files) return std::unexpected(has_files.error());
-  if (*has_files) return {};
+  KEEL_ASSIGN(const auto has_files, has_log_files(files_));
+  if (has_files) return {};
   if (mark_.reached == Index()) {
     const auto catalogue = recover_log(directory_, {owner_.cluster, catalogue_group, owner_.node});
     if (!catalogue && catalogue.error().code != ErrorCode::corrupt) return std::unexpected(catalogue.error());

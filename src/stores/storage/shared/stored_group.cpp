@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/try.hpp"
 #include "stores/storage/log_base.hpp"
 
 namespace keel::shared {
@@ -144,9 +145,8 @@ Result<Recovered> StoredGroup::recovered() const {
   found.notes = notes_;
   if (has_doubt_ && last_ != Index()) found.doubt = {LogEnd::torn, hard_state_.term};
   for (const ConfigurationFrame& each : configurations_) {
-    auto entries = decode_frames(each.frame);
-    if (!entries) return std::unexpected(std::move(entries).error());
-    found.configurations.insert(found.configurations.end(), entries->begin(), entries->end());
+    KEEL_ASSIGN(auto entries, decode_frames(each.frame));
+    found.configurations.insert(found.configurations.end(), entries.begin(), entries.end());
   }
   return found;
 }

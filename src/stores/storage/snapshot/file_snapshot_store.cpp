@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/try.hpp"
 #include "keel/base/assert.hpp"
 #include "stores/storage/snapshot/snapshot_errors.hpp"
 #include "stores/storage/snapshot/snapshot_reader.hpp"
@@ -19,14 +20,13 @@ class FileSnapshotStore::Store : public std::enable_shared_from_this<Store> {
         reader_(std::make_shared<SnapshotReader>(disk, executor)) {}
 
   Result<FoundSnapshots> open() {
-    if (auto locked = disk_.lock(); !locked) return std::unexpected(std::move(locked.error()));
-    auto found = find_snapshots(disk_, identity_);
-    if (!found) return std::unexpected(std::move(found.error()));
-    snapshots_ = std::move(found->snapshots);
-    damaged_files_ = std::move(found->damaged_files);
-    last_number_ = found->last_number;
-    remove_files(disk_, std::move(found->unfinished), [] {});
-    FoundSnapshots result{{}, std::move(found->damaged)};
+    KEEL_TRY(disk_.lock());
+    KEEL_ASSIGN(auto found, find_snapshots(disk_, identity_));
+    snapshots_ = std::move(found.snapshots);
+    damaged_files_ = std::move(found.damaged_files);
+    last_number_ = found.last_number;
+    remove_files(disk_, std::move(found.unfinished), [] {});
+    FoundSnapshots result{{}, std::move(found.damaged)};
     for (const auto& [index, snapshot] : snapshots_) {
       result.snapshots.push_back(snapshot->head.info);
     }

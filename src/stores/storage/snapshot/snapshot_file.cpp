@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "stores/storage/disk/posix_io.hpp"
 #include "stores/storage/fields.hpp"
 #include "stores/storage/other_formats.hpp"
@@ -205,13 +206,12 @@ class PartSource final : public SnapshotSource {
     const std::uint64_t offset = std::uint64_t{next_} * head.part_bytes;
     if (progress_) progress_(std::min(offset, head.info.bytes));
     if (next_ == head.parts.size()) return {};
-    auto bytes = file_->read(offset, head.part_size(next_));
-    if (!bytes) return std::unexpected(std::move(bytes.error()));
-    if (bytes->size() != head.part_size(next_) || wire::checksum_of(*bytes) != head.parts[next_]) {
+    KEEL_ASSIGN(auto bytes, file_->read(offset, head.part_size(next_)));
+    if (bytes.size() != head.part_size(next_) || wire::checksum_of(bytes) != head.parts[next_]) {
       return fail(ErrorCode::corrupt, fmt::format("{}: checksum mismatch in the {} bytes from byte {} on",
                                                   file_->path.string(), head.part_size(next_), offset));
     }
-    part_ = std::move(*bytes);
+    part_ = std::move(bytes);
     ++next_;
     return {};
   }
@@ -238,18 +238,16 @@ Result<SnapshotFile> SnapshotFile::open(const std::filesystem::path& path) {
   if (!S_ISREG(status.st_mode)) return file_error("open", path, S_ISDIR(status.st_mode) ? EISDIR : EINVAL);
   const auto size = static_cast<std::uint64_t>(status.st_size);
   if (size < trailer_size) return no_backup(path, "it is too short");
-  const auto trailer = state->read(size - trailer_size, trailer_size);
-  if (!trailer) return std::unexpected(trailer.error());
-  if (trailer->size() != trailer_size) return no_backup(path, "it is too short");
-  if (const std::uint32_t format = claimed_format(ByteView(*trailer).subspan(8), backup_magic); format > 1)
+  KEEL_ASSIGN(const auto trailer, state->read(size - trailer_size, trailer_size));
+  if (trailer.size() != trailer_size) return no_backup(path, "it is too short");
+  if (const std::uint32_t format = claimed_format(ByteView(trailer).subspan(8), backup_magic); format > 1)
     return fail(ErrorCode::wrong_version, fmt::format("{}: {}", path.string(), other_format(format).error().message));
-  if (wire::load<std::uint64_t>(trailer->data() + 8) != backup_magic)
+  if (wire::load<std::uint64_t>(trailer.data() + 8) != backup_magic)
     return no_backup(path, "wrong magic number at its end");
-  const auto head_size = wire::load<std::uint64_t>(trailer->data());
+  const auto head_size = wire::load<std::uint64_t>(trailer.data());
   if (head_size > max_snapshot_head || head_size > size - trailer_size) return no_backup(path, "damaged end");
-  const auto bytes = state->read(size - trailer_size - head_size, static_cast<std::size_t>(head_size));
-  if (!bytes) return std::unexpected(bytes.error());
-  auto head = decode_snapshot_head(*bytes);
+  KEEL_ASSIGN(const auto bytes, state->read(size - trailer_size - head_size, static_cast<std::size_t>(head_size)));
+  auto head = decode_snapshot_head(bytes);
   if (!head && head.error().code == ErrorCode::corrupt) return no_backup(path, head.error().message);
   if (!head) return fail(head.error().code, fmt::format("{}: {}", path.string(), head.error().message));
   if (head->info.bytes != size - trailer_size - head_size) return no_backup(path, "wrong size");

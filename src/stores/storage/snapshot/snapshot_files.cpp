@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "stores/storage/wal/wal_errors.hpp"
 
 namespace keel {
@@ -13,11 +14,9 @@ namespace {
 using Damage = std::string;
 
 Result<SnapshotHead> read_head(Disk& disk, const std::string& name) {
-  auto file = disk.open(name);
-  if (!file) return std::unexpected(std::move(file.error()));
-  auto bytes = disk.read_now(**file, 0, max_snapshot_head);
-  if (!bytes) return std::unexpected(std::move(bytes.error()));
-  auto head = decode_snapshot_head(*bytes);
+  KEEL_ASSIGN(auto file, disk.open(name));
+  KEEL_ASSIGN(auto bytes, disk.read_now(*file, 0, max_snapshot_head));
+  auto head = decode_snapshot_head(bytes);
   if (!head) return wrong(name, head.error());
   return head;
 }
@@ -28,10 +27,9 @@ Result<Damage> check_parts(Disk& disk, const StoredSnapshot& snapshot) {
     auto file = disk.open(names[part]);
     if (!file && file.error().code == ErrorCode::not_found) return names[part] + ": this part is missing";
     if (!file) return std::unexpected(std::move(file.error()));
-    const auto size = disk.size(**file);
-    if (!size) return std::unexpected(size.error());
-    if (*size != snapshot.head.part_size(part)) {
-      return fmt::format("{}: {} bytes instead of {}", names[part], *size, snapshot.head.part_size(part));
+    KEEL_ASSIGN(const auto size, disk.size(**file));
+    if (size != snapshot.head.part_size(part)) {
+      return fmt::format("{}: {} bytes instead of {}", names[part], size, snapshot.head.part_size(part));
     }
   }
   return Damage{};
@@ -66,10 +64,9 @@ std::vector<std::string> StoredSnapshot::part_names() const {
 }
 
 Result<SnapshotsOnDisk> find_snapshots(Disk& disk, const LogIdentity& identity) {
-  const auto names = disk.list();
-  if (!names) return std::unexpected(names.error());
+  KEEL_ASSIGN(const auto names, disk.list());
   std::map<std::uint64_t, std::vector<std::string>> files;
-  for (const std::string& name : *names) {
+  for (const std::string& name : names) {
     if (const auto number = snapshot_number(name)) files[*number].push_back(name);
   }
   SnapshotsOnDisk found;

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "stores/storage/wal/wal_recovery.hpp"
 #include "stores/storage/wal/wal_scan.hpp"
 
@@ -25,7 +26,7 @@ class LogChecker {
     std::uint64_t done = 0;
     for (std::size_t i = 0; i < log_.segments.size(); ++i) {
       if (progress) progress(done, check.bytes);
-      if (auto read = check_segment(i); !read) return std::unexpected(std::move(read.error()));
+      KEEL_TRY(check_segment(i));
       done += log_.segments[i].header.size;
     }
     if (progress) progress(done, check.bytes);
@@ -37,19 +38,18 @@ class LogChecker {
   Result<void> check_segment(std::size_t i) {
     const Segment& segment = log_.segments[i];
     if (auto read = check_header(segment); !read) return read;
-    auto scan = scan_segment(disk_, *segment.file, segment.header, segment.chain_before);
-    if (!scan) return std::unexpected(std::move(scan.error()));
+    KEEL_ASSIGN(auto scan, scan_segment(disk_, *segment.file, segment.header, segment.chain_before));
     Index next = segment.first.value_or(log_.state.last().next());
-    for (const ScannedRecord& record : scan->records) {
+    for (const ScannedRecord& record : scan.records) {
       if (record.offset >= segment.records_end) break;  // an unfinished write, which was cut off
       check_frames(segment, record);
       next = record.head.last().next();
     }
-    if (scan->end < segment.records_end) {
+    if (scan.end < segment.records_end) {
       const Index last = last_before(i + 1);
-      note(segment, scan->end, {std::min(next, first_after(segment, scan->end, last)), last},
+      note(segment, scan.end, {std::min(next, first_after(segment, scan.end, last)), last},
            fmt::format("damaged record; the rest of this file, {} bytes, was not checked",
-                       segment.records_end - scan->end));
+                       segment.records_end - scan.end));
     }
     const bool is_last = i + 1 == log_.segments.size();
     if (!is_last && !segment.sealed) note(segment, segment.records_end, no_entries, "damaged footer");
@@ -57,10 +57,9 @@ class LogChecker {
   }
 
   Result<void> check_header(const Segment& segment) {
-    const auto bytes = disk_.read_now(*segment.file, 0, segment_prefix);
-    if (!bytes) return std::unexpected(bytes.error());
-    for (std::size_t at = 0; at < bytes->size(); at += sector_bytes) {
-      if (!decode_segment_header(ByteView(*bytes).subspan(at, sector_bytes)))
+    KEEL_ASSIGN(const auto bytes, disk_.read_now(*segment.file, 0, segment_prefix));
+    for (std::size_t at = 0; at < bytes.size(); at += sector_bytes) {
+      if (!decode_segment_header(ByteView(bytes).subspan(at, sector_bytes)))
         note(segment, at, no_entries, "one of the two copies of the header is damaged");
     }
     return {};
@@ -130,11 +129,10 @@ Result<void> expect_write_ahead_log(Disk& disk) {
 
 Result<LogCheck> check_log(Disk& disk, const LogIdentity& identity,
                            const std::function<void(std::uint64_t, std::uint64_t)>& progress) {
-  if (auto locked = disk.lock(); !locked) return std::unexpected(std::move(locked.error()));
-  if (auto found = expect_write_ahead_log(disk); !found) return std::unexpected(std::move(found.error()));
-  auto log = recover_log(disk, identity);
-  if (!log) return std::unexpected(std::move(log.error()));
-  return LogChecker(disk, std::move(*log)).run(progress);
+  KEEL_TRY(disk.lock());
+  KEEL_TRY(expect_write_ahead_log(disk));
+  KEEL_ASSIGN(auto log, recover_log(disk, identity));
+  return LogChecker(disk, std::move(log)).run(progress);
 }
 
 }  // namespace keel

@@ -1,5 +1,6 @@
 #include "stores/storage/wal/parity_check.hpp"
 
+#include "core/base/try.hpp"
 #include "core/wire/bytes.hpp"
 
 namespace keel {
@@ -111,9 +112,8 @@ std::string parity_file_name(std::uint64_t sequence) {
 }
 
 Result<ParityCheck> check_parity(Disk& disk, File& segment, SealedSegments sealed, ByteView spare) {
-  const auto size = disk.size(segment);
-  if (!size) return std::unexpected(size.error());
-  return ParityChecker(disk, segment, *size).run(sealed, spare);
+  KEEL_ASSIGN(const auto size, disk.size(segment));
+  return ParityChecker(disk, segment, size).run(sealed, spare);
 }
 
 }  // namespace keel

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "core/base/try.hpp"
 #include "keel/base/assert.hpp"
 
 namespace keel {
@@ -27,14 +28,13 @@ DiskBuffer buffer_with(const Trailer& trailer) {
 }  // namespace
 
 Result<void> ParityDisk::restore(SealedSegments sealed, ByteView spare) {
-  if (auto locked = lock(); !locked) return locked;
-  const auto names = list();
-  if (!names) return std::unexpected(names.error());
-  for (const std::string& name : *names) {
+  KEEL_TRY(lock());
+  KEEL_ASSIGN(const auto names, list());
+  for (const std::string& name : names) {
     if (name.starts_with(parity_file_prefix)) {
       const std::string segment = name.substr(parity_file_prefix.size());
       with_parity_file_.insert(segment);
-      if (!std::ranges::binary_search(*names, segment)) forget(segment);
+      if (!std::ranges::binary_search(names, segment)) forget(segment);
     }
     // Once the log is open, it may be making or removing files.
     const auto sequence = segment_sequence(name);
@@ -47,16 +47,14 @@ Result<void> ParityDisk::restore(SealedSegments sealed, ByteView spare) {
 
 // The log would take a trailer for the rest of a torn write, and close the segment at each start. So it sees zeros there.
 Result<void> ParityDisk::restore_segment(const std::string& name, SealedSegments sealed, ByteView spare) {
-  const auto file = open(name);
-  if (!file) return std::unexpected(file.error());
-  const auto found = check_parity(disk_, **file, sealed, spare);
-  if (!found) return std::unexpected(found.error());
-  for (const Patch& patch : found->restored) {
-    if (auto written = overwrite(**file, patch); !written) return written;
+  KEEL_ASSIGN(const auto file, open(name));
+  KEEL_ASSIGN(const auto found, check_parity(disk_, *file, sealed, spare));
+  for (const Patch& patch : found.restored) {
+    KEEL_TRY(overwrite(*file, patch));
     note_restored(name, patch);
   }
-  if (const auto at = found->trailer_at) shown_[name].push_back({*at, std::vector<std::byte>(trailer_bytes)});
-  checked_[name] = *found;
+  if (const auto at = found.trailer_at) shown_[name].push_back({*at, std::vector<std::byte>(trailer_bytes)});
+  checked_[name] = found;
   return {};
 }
 
@@ -70,10 +68,9 @@ void ParityDisk::note_restored(const std::string& name, const Patch& patch) {
 // A write may put zeros into the rest of its block.
 Result<void> ParityDisk::overwrite(File& file, const Patch& patch) {
   const std::uint64_t offset = patch.offset / parity_bytes * parity_bytes;
-  auto block = read_now(file, offset, parity_bytes);
-  if (!block) return std::unexpected(block.error());
-  apply_patch(patch, offset, *block);
-  return write_now(file, offset, *block);
+  KEEL_ASSIGN(auto block, read_now(file, offset, parity_bytes));
+  apply_patch(patch, offset, block);
+  return write_now(file, offset, block);
 }
 
 // A missing trailer goes to a file of its own: the segment may have no room, or the evidence of a torn write in that place.
@@ -84,7 +81,7 @@ Result<void> ParityDisk::protect(const Segment& segment, bool is_open) {
   shown_.erase(file.name());
   durable_->segment = std::max(durable_->segment, segment.sequence());
   if (is_open && !segment.header.recycled) {
-    if (auto marked = overwrite(file, {0, encode_as_recycled(segment.header)}); !marked) return marked;
+    KEEL_TRY(overwrite(file, {0, encode_as_recycled(segment.header)}));
     found = {};
   }
   const bool is_protected = found.protected_end == segment.records_end;
@@ -92,7 +89,7 @@ Result<void> ParityDisk::protect(const Segment& segment, bool is_open) {
   if (is_protected && !is_open) return {};
   SegmentParity parity = is_protected ? found.parity.value_or(SegmentParity()) : SegmentParity();
   FileReader reader(disk_, file, segment.records_end);
-  if (auto read = parity.read_until(reader, segment.records_end); !read) return read;
+  KEEL_TRY(parity.read_until(reader, segment.records_end));
   if (is_open) open_[file.name()] = {segment.header, parity};
   if (is_protected) return {};
   const DiskBuffer trailer = buffer_with(parity.trailer(segment.header.salt, segment.sequence()));

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "core/base/try.hpp"
 #include "stores/storage/fields.hpp"
 
 namespace keel {
@@ -76,9 +77,8 @@ void SegmentParity::add(ByteView bytes) {
 
 Result<void> SegmentParity::read_until(FileReader& reader, std::uint64_t end) {
   while (whole_.end < std::min(end, reader.size())) {
-    const auto bytes = reader.at(whole_.end, std::min<std::uint64_t>(end - whole_.end, parity_bytes));
-    if (!bytes) return std::unexpected(bytes.error());
-    add(*bytes);
+    KEEL_ASSIGN(const auto bytes, reader.at(whole_.end, std::min<std::uint64_t>(end - whole_.end, parity_bytes)));
+    add(bytes);
   }
   return {};
 }
@@ -127,9 +127,8 @@ void SectorSearch::try_sector(ByteView bytes) {
 Result<std::vector<Patch>> restore_sectors(FileReader& reader, const Trailer& stored, const SegmentParity& found) {
   SectorSearch search(stored, found);
   for (std::uint64_t at = 0; at < found.end() && !search.is_complete(); at += parity_bytes) {
-    const auto bytes = reader.at(at, std::min<std::uint64_t>(parity_bytes, found.end() - at));
-    if (!bytes) return std::unexpected(bytes.error());
-    search.add(*bytes);
+    KEEL_ASSIGN(const auto bytes, reader.at(at, std::min<std::uint64_t>(parity_bytes, found.end() - at)));
+    search.add(bytes);
   }
   if (!search.is_complete()) return fail(ErrorCode::corrupt, "more sectors are damaged than parity can restore");
   return search.patches();

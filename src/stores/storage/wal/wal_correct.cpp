@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include "core/base/try.hpp"
 #include "keel/wire/frame.hpp"
 #include "stores/storage/wal/wal_scan.hpp"
 
@@ -36,11 +37,10 @@ class BitCorrector {
 
   Result<std::size_t> run() {
     for (std::uint64_t offset = segment_prefix;;) {
-      const auto fixed = reader_.at(offset, record_fixed);
-      if (!fixed) return std::unexpected(fixed.error());
-      const auto extent = corrected_extent(*fixed, salt_);
+      KEEL_ASSIGN(const auto fixed, reader_.at(offset, record_fixed));
+      const auto extent = corrected_extent(fixed, salt_);
       if (!extent || extent->size() > reader_.size() - offset) return corrected_;
-      if (auto done = correct_record(offset, extent->head_size); !done) return std::unexpected(done.error());
+      KEEL_TRY(correct_record(offset, extent->head_size));
       offset += extent->size();
     }
   }
@@ -55,7 +55,7 @@ class BitCorrector {
     offset += head_size;
     for (const RecordHead::Frame& frame : head->frames) {
       if (frame.configuration) {
-        if (auto entry = corrected(offset, frame.size, is_intact_frame); !entry) return std::unexpected(entry.error());
+        KEEL_TRY(corrected(offset, frame.size, is_intact_frame));
       }
       offset += frame.size;
     }
@@ -66,9 +66,8 @@ class BitCorrector {
   template <class IsIntact>
   Result<std::vector<std::byte>> corrected(std::uint64_t offset, std::size_t size, IsIntact is_intact) {
     constexpr std::uint64_t block = 4096;  // is written as a whole
-    const auto found = reader_.at(offset, size);
-    if (!found) return std::unexpected(found.error());
-    std::vector<std::byte> bytes(found->begin(), found->end());
+    KEEL_ASSIGN(const auto found, reader_.at(offset, size));
+    std::vector<std::byte> bytes(found.begin(), found.end());
     const auto bit = is_intact(ByteView(bytes)) ? std::nullopt : flip_back(bytes, is_intact);
     if (!bit) return bytes;
     const std::uint64_t at = offset + *bit / 8;
@@ -76,8 +75,7 @@ class BitCorrector {
     if (!around) return around;
     if (around->size() != block) return bytes;
     (*around)[at % block] = bytes[*bit / 8];
-    if (auto written = disk_.write_now(file_, at / block * block, *around); !written)
-      return std::unexpected(written.error());
+    KEEL_TRY(disk_.write_now(file_, at / block * block, *around));
     ++corrected_;
     return bytes;
   }
@@ -90,15 +88,12 @@ class BitCorrector {
 };
 
 Result<std::size_t> correct_segment(Disk& disk, const std::string& name) {
-  const auto file = disk.open(name);
-  if (!file) return std::unexpected(file.error());
-  const auto size = disk.size(**file);
-  if (!size) return std::unexpected(size.error());
-  const auto prefix = disk.read_now(**file, 0, segment_prefix);
-  if (!prefix) return std::unexpected(prefix.error());
-  const auto header = decode_segment_header(*prefix);
-  if (!header || header->size != *size) return 0;
-  return BitCorrector(disk, **file, *header).run();
+  KEEL_ASSIGN(const auto file, disk.open(name));
+  KEEL_ASSIGN(const auto size, disk.size(*file));
+  KEEL_ASSIGN(const auto prefix, disk.read_now(*file, 0, segment_prefix));
+  const auto header = decode_segment_header(prefix);
+  if (!header || header->size != size) return 0;
+  return BitCorrector(disk, *file, *header).run();
 }
 
 }  // namespace
@@ -123,10 +118,9 @@ bool correct_frame_header(std::span<std::byte> bytes) {
 }
 
 Result<std::size_t> correct_flipped_bits(Disk& disk) {
-  const auto names = disk.list();
-  if (!names) return std::unexpected(names.error());
+  KEEL_ASSIGN(const auto names, disk.list());
   std::size_t corrected = 0;
-  for (const std::string& name : *names) {
+  for (const std::string& name : names) {
     const auto in_segment = segment_sequence(name) ? correct_segment(disk, name) : 0;
     if (!in_segment) return in_segment;
     corrected += *in_segment;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "core/base/try.hpp"
 #include "core/wire/bytes.hpp"
 #include "keel/wire/frame.hpp"
 #include "stores/storage/fields.hpp"
@@ -38,24 +39,20 @@ class Survey {
       : reader_(disk, file, size), identity_(identity), promised_(promised) {}
 
   Result<Surveyed> run() {
-    const auto prefix = reader_.at(0, segment_prefix);
-    if (!prefix) return std::unexpected(prefix.error());
-    if (const auto header = decode_segment_header(*prefix)) {
+    KEEL_ASSIGN(const auto prefix, reader_.at(0, segment_prefix));
+    if (const auto header = decode_segment_header(prefix)) {
       found_.header = *header;
       salt_ = header->salt;
     }
     for (std::uint64_t at = segment_prefix; at + record_fixed <= reader_.size();) {
-      const auto bytes = reader_.at(at, chunk);
-      if (!bytes) return std::unexpected(bytes.error());
-      at += first_candidate(*bytes);
-      const auto size = take(at);
-      if (!size) return std::unexpected(size.error());
-      at += *size;
+      KEEL_ASSIGN(const auto bytes, reader_.at(at, chunk));
+      at += first_candidate(bytes);
+      KEEL_ASSIGN(const auto size, take(at));
+      at += size;
     }
     if (salt_ == 0 || reader_.size() < segment_prefix + footer_trailer) return found_;
-    const auto trailer = reader_.at(reader_.size() - footer_trailer, footer_trailer);
-    if (!trailer) return std::unexpected(trailer.error());
-    found_.is_sealed = wire::load<std::uint64_t>(trailer->data()) == salt_;
+    KEEL_ASSIGN(const auto trailer, reader_.at(reader_.size() - footer_trailer, footer_trailer));
+    found_.is_sealed = wire::load<std::uint64_t>(trailer.data()) == salt_;
     return found_;
   }
 
@@ -117,13 +114,12 @@ class Survey {
 Result<LogEnd> judge_open_segment(Disk& disk, const Surveyed& tail, std::uint64_t confirmed) {
   const std::uint64_t end = std::max(tail.records_end, confirmed);
   FileReader reader(disk, *tail.file, tail.size);
-  const auto after = reader.at(end, record_fixed);
-  if (!after) return std::unexpected(after.error());
+  KEEL_ASSIGN(const auto after, reader.at(end, record_fixed));
   return judge_log_end(reader, *tail.header,
                        {.offset = end,
                         .is_confirmed = confirmed == end,
                         .is_damaged = confirmed > tail.records_end,
-                        .has_more = tail.last_salt >= end || (!tail.header->recycled && !is_zero(*after))});
+                        .has_more = tail.last_salt >= end || (!tail.header->recycled && !is_zero(after))});
 }
 
 // The surveys show how far the log reached only if its newest records are among them. At most one segment follows the one
@@ -143,49 +139,42 @@ Result<LogEnd> judge_surveyed_end(Disk& disk, const std::map<std::uint64_t, Surv
 }  // namespace
 
 Result<RecoveredLog> recover_damaged_log(Disk& disk, const LogIdentity& identity) {
-  auto votes = recover_votes(disk, identity);
-  if (!votes) return std::unexpected(std::move(votes.error()));
-  if (votes->file == nullptr || !votes->complete) {
+  KEEL_ASSIGN(auto votes, recover_votes(disk, identity));
+  if (votes.file == nullptr || !votes.complete) {
     return corrupt(vote_file_name, 0, "the second copy of this node's vote is damaged");
   }
-  auto notes = recover_notes(disk, identity, false);
-  if (!notes) return std::unexpected(std::move(notes.error()));
-  auto names = disk.list();
-  if (!names) return std::unexpected(std::move(names.error()));
+  KEEL_ASSIGN(auto notes, recover_notes(disk, identity, false));
+  KEEL_ASSIGN(auto names, disk.list());
 
   RecoveredLog log;
-  const HardState promised = votes->newest.hard_state;
-  LogPosition last = votes->newest.last;
+  const HardState promised = votes.newest.hard_state;
+  LogPosition last = votes.newest.last;
   std::map<std::uint64_t, Surveyed> segments;
-  for (const std::string& name : *names) {
+  for (const std::string& name : names) {
     if (is_set_aside(name)) log.set_aside.push_back(name);
     const auto sequence = segment_sequence(name);
     if (!sequence) continue;
-    auto file = disk.open(name);
-    if (!file) return std::unexpected(std::move(file.error()));
-    auto size = disk.size(**file);
-    if (!size) return std::unexpected(std::move(size.error()));
-    auto found = Survey(disk, **file, *size, identity, promised).run();
-    if (!found) return std::unexpected(found.error());
-    found->file = file->get();
-    found->size = *size;
-    segments.emplace(*sequence, *found);
-    last = std::max(last, found->last);
+    KEEL_ASSIGN(auto file, disk.open(name));
+    KEEL_ASSIGN(auto size, disk.size(*file));
+    KEEL_ASSIGN(auto found, Survey(disk, *file, size, identity, promised).run());
+    found.file = file.get();
+    found.size = size;
+    segments.emplace(*sequence, found);
+    last = std::max(last, found.last);
     log.last_sequence = std::max(log.last_sequence, *sequence);
-    log.damaged.push_back(std::move(*file));
+    log.damaged.push_back(std::move(file));
   }
-  const auto end = judge_surveyed_end(disk, segments, votes->newest);
-  if (!end) return std::unexpected(end.error());
-  if (*end != LogEnd::certain) log.report.doubt = {*end, promised.term};
-  if (*end == LogEnd::lost) last = end_of_term(promised.term);
-  log.last_sequence = std::max(log.last_sequence, votes->newest.segment);
+  KEEL_ASSIGN(const auto end, judge_surveyed_end(disk, segments, votes.newest));
+  if (end != LogEnd::certain) log.report.doubt = {end, promised.term};
+  if (end == LogEnd::lost) last = end_of_term(promised.term);
+  log.last_sequence = std::max(log.last_sequence, votes.newest.segment);
 
   log.state.set_hard_state(promised);
-  log.vote_file = std::move(votes->file);
-  log.vote = votes->newest;
-  log.vote_slot = votes->slot;
-  log.notes_file = std::move(notes->file);
-  log.notes = std::move(notes->newest);
+  log.vote_file = std::move(votes.file);
+  log.vote = votes.newest;
+  log.vote_slot = votes.slot;
+  log.notes_file = std::move(notes.file);
+  log.notes = std::move(notes.newest);
   log.report.hard_state = promised;
   log.report.acknowledged = last;
   log.report.notes = log.notes.notes;

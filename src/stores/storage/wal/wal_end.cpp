@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/try.hpp"
 #include "stores/storage/fields.hpp"
 
 namespace keel {
@@ -14,10 +15,9 @@ Result<LogEnd> judge_log_end(FileReader& reader, const SegmentHeader& header, co
   bool ends_in_zeros = false;
   bool last_sector_is_blank = in_last_sector == 0;  // a record may reach into it with nothing but zeros
   if (seen.offset > segment_prefix) {
-    const auto last = reader.at(seen.offset - closing_bytes, closing_bytes);
-    if (!last) return std::unexpected(last.error());
-    ends_in_zeros = is_zero(*last);
-    last_sector_is_blank = is_zero(last->last(std::min(in_last_sector, last->size())));
+    KEEL_ASSIGN(const auto last, reader.at(seen.offset - closing_bytes, closing_bytes));
+    ends_in_zeros = is_zero(last);
+    last_sector_is_blank = is_zero(last.last(std::min(in_last_sector, last.size())));
   }
   if (ends_in_zeros || seen.has_more) {
     return seen.is_damaged || (ends_in_zeros && seen.is_confirmed) ? LogEnd::lost : LogEnd::torn;

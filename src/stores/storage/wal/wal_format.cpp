@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/wire/frame.hpp"
 #include "stores/storage/fields.hpp"
@@ -179,8 +180,7 @@ Result<SegmentHeader> decode_segment_header(ByteView bytes) {
     return header;
   }
   if (bytes.size() >= segment_prefix) {
-    if (auto known = check_claimed_format(bytes, bytes.subspan(sector_bytes), segment_magic); !known)
-      return std::unexpected(std::move(known.error()));
+    KEEL_TRY(check_claimed_format(bytes, bytes.subspan(sector_bytes), segment_magic));
   }
   return fail(ErrorCode::corrupt, "both copies of the header are damaged");
 }

@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "core/base/try.hpp"
 #include "stores/storage/other_formats.hpp"
 #include "stores/storage/wal/wal_errors.hpp"
 
@@ -15,10 +16,9 @@ Result<RecoveredNotes> make_notes(Disk& disk, const LogIdentity& identity) {
   contents.resize(notes_copy_distance);
   contents.insert(contents.end(), copy.begin(), copy.end());
   contents.resize(notes_file_size);
-  if (auto made = disk.replace_now(notes_file_name, contents); !made) return std::unexpected(std::move(made.error()));
-  auto file = disk.open(notes_file_name);
-  if (!file) return std::unexpected(std::move(file.error()));
-  return RecoveredNotes{std::move(*file), std::move(none)};
+  KEEL_TRY(disk.replace_now(notes_file_name, contents));
+  KEEL_ASSIGN(auto file, disk.open(notes_file_name));
+  return RecoveredNotes{std::move(file), std::move(none)};
 }
 
 }  // namespace
@@ -28,14 +28,13 @@ Result<RecoveredNotes> recover_notes(Disk& disk, const LogIdentity& identity, bo
   if (!file && file.error().code != ErrorCode::not_found) return std::unexpected(std::move(file.error()));
   if (!file && is_new) return make_notes(disk, identity);
   if (!file) return corrupt(notes_file_name, 0, "this file is missing");
-  if (auto synced = disk.sync_now(**file); !synced) return std::unexpected(std::move(synced.error()));
+  KEEL_TRY(disk.sync_now(**file));
   NotesCopy newest;
   std::size_t place = 0;
   std::array<std::vector<std::byte>, 2> copies;
   for (std::size_t copy = 0; copy < 2; ++copy) {
-    auto bytes = disk.read_now(**file, copy * notes_copy_distance, notes_copy_distance);
-    if (!bytes) return std::unexpected(std::move(bytes.error()));
-    copies.at(copy) = std::move(*bytes);
+    KEEL_ASSIGN(auto bytes, disk.read_now(**file, copy * notes_copy_distance, notes_copy_distance));
+    copies.at(copy) = std::move(bytes);
     auto found = decode_notes_copy(copies.at(copy));
     if (!found && found.error().code != ErrorCode::corrupt) return wrong(notes_file_name, found.error());
     if (!found) continue;

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "keel/wire/frame.hpp"
 #include "stores/storage/fields.hpp"
 #include "stores/storage/log_base.hpp"
@@ -44,7 +45,7 @@ class Recovery {
     for (const Step step : {&Recovery::read_votes, &Recovery::find_segments, &Recovery::find_tail, &Recovery::walk_back,
                             &Recovery::replay, &Recovery::load_configurations, &Recovery::doubt_end,
                             &Recovery::rewrite_end, &Recovery::read_notes, &Recovery::settle_vote}) {
-      if (auto done = (this->*step)(); !done) return std::unexpected(std::move(done.error()));
+      KEEL_TRY((this->*step)());
     }
     report();
     return std::move(log_);
@@ -52,24 +53,22 @@ class Recovery {
 
  private:
   Result<void> read_votes() {
-    auto found = recover_votes(disk_, identity_);
-    if (!found) return std::unexpected(std::move(found.error()));
-    log_.vote_file = std::move(found->file);
-    log_.vote = found->newest;
-    log_.vote_slot = found->slot;
+    KEEL_ASSIGN(auto found, recover_votes(disk_, identity_));
+    log_.vote_file = std::move(found.file);
+    log_.vote = found.newest;
+    log_.vote_slot = found.slot;
     return {};
   }
 
   Result<void> find_segments() {
-    auto names = disk_.list();
-    if (!names) return std::unexpected(std::move(names.error()));
+    KEEL_ASSIGN(auto names, disk_.list());
     std::uint64_t highest = 0;
-    for (const std::string& name : *names) {
+    for (const std::string& name : names) {
       is_new_ = is_new_ && name != vote_file_name && !segment_sequence(name);
       if (is_set_aside(name)) log_.set_aside.push_back(name);
       highest = std::max(highest, segment_sequence(name).value_or(0));
     }
-    for (const std::string& name : *names) {
+    for (const std::string& name : names) {
       const auto sequence = segment_sequence(name);
       if (!sequence || *sequence == 0) continue;
       auto found = look_at(name, *sequence, highest - *sequence < may_be_unsynced);
@@ -88,41 +87,37 @@ class Recovery {
 
   Result<Found> look_at(const std::string& name, std::uint64_t sequence, bool sync) {
     Found found;
-    auto file = disk_.open(name);
-    if (!file) return std::unexpected(std::move(file.error()));
-    found.file = std::move(*file);
+    KEEL_ASSIGN(auto file, disk_.open(name));
+    found.file = std::move(file);
     // A killed process may have left data only in the page cache. Sync it before relying on it.
     if (auto synced = sync ? disk_.sync_now(*found.file) : Result<void>{}; !synced) {
       return std::unexpected(std::move(synced.error()));
     }
-    auto size = disk_.size(*found.file);
-    if (!size) return std::unexpected(std::move(size.error()));
-    found.file_size = *size;
-    auto bytes = disk_.read_now(*found.file, 0, segment_prefix + min_segment);
-    if (!bytes) return std::unexpected(std::move(bytes.error()));
-    auto header = decode_segment_header(*bytes);
+    KEEL_ASSIGN(auto size, disk_.size(*found.file));
+    found.file_size = size;
+    KEEL_ASSIGN(auto bytes, disk_.read_now(*found.file, 0, segment_prefix + min_segment));
+    auto header = decode_segment_header(bytes);
     if (!header && header.error().code != ErrorCode::corrupt) return wrong(name, header.error());
     if (header && header->sequence == sequence) {
-      if (auto good = check_owner(name, header->identity, identity_); !good) return std::unexpected(good.error());
+      KEEL_TRY(check_owner(name, header->identity, identity_));
       found.is_cut_off = header->size > found.file_size;
       if (header->size == found.file_size && header->size >= min_segment &&
           header->size <= std::numeric_limits<std::uint32_t>::max()) {
         found.header = *header;
       }
     }
-    if (auto looked = look_for_records(found, sequence); !looked) return std::unexpected(std::move(looked.error()));
+    KEEL_TRY(look_for_records(found, sequence));
     return found;
   }
 
   // Looks for a footer, or else a first record. The footer repeats the header, so it can replace a damaged one.
   Result<void> look_for_records(Found& found, std::uint64_t sequence) {
-    auto footer = read_footer(found);
-    if (!footer) return std::unexpected(std::move(footer.error()));
-    if (*footer && (*footer)->header.sequence == sequence && (*footer)->header.identity == identity_ &&
-        (!found.header || found.header->salt == (*footer)->header.salt)) {
-      if (!found.header) found.header = (*footer)->header;
-      found.chain_before = (*footer)->chain_before;
-      found.footer = std::move(**footer);
+    KEEL_ASSIGN(auto footer, read_footer(found));
+    if (footer && footer->header.sequence == sequence && footer->header.identity == identity_ &&
+        (!found.header || found.header->salt == footer->header.salt)) {
+      if (!found.header) found.header = footer->header;
+      found.chain_before = footer->chain_before;
+      found.footer = std::move(*footer);
     }
     if (!found.header || found.chain_before) return {};
     FileReader reader(disk_, *found.file, found.file_size);
@@ -140,12 +135,11 @@ class Recovery {
     if (found.file_size < min_segment) return std::nullopt;
     std::size_t size = min_segment;
     for (int attempt = 0; attempt < 2; ++attempt) {
-      auto bytes = disk_.read_now(*found.file, found.file_size - size, size);
-      if (!bytes) return std::unexpected(std::move(bytes.error()));
-      const auto claimed = footer_size(*bytes);
+      KEEL_ASSIGN(auto bytes, disk_.read_now(*found.file, found.file_size - size, size));
+      const auto claimed = footer_size(bytes);
       if (!claimed || *claimed > found.file_size - segment_prefix) return std::nullopt;
       if (*claimed <= size) {
-        const ByteView stored = ByteView(*bytes).last(*claimed);
+        const ByteView stored = ByteView(bytes).last(*claimed);
         auto footer = decode_footer(stored);
         if (!footer && is_intact_footer(stored)) return wrong(found.name(), unknown_contents().error());
         return footer;
@@ -204,9 +198,8 @@ class Recovery {
   // A first segment that was never finished contains at most a header.
   Result<bool> is_blank(const Found& found) {
     FileReader reader(disk_, *found.file, found.file_size);
-    auto bytes = reader.at(segment_prefix, record_fixed);
-    if (!bytes) return std::unexpected(std::move(bytes.error()));
-    return is_zero(*bytes);
+    KEEL_ASSIGN(auto bytes, reader.at(segment_prefix, record_fixed));
+    return is_zero(bytes);
   }
 
   static std::unexpected<Error> without_header(const Found& found) {
@@ -269,11 +262,10 @@ class Recovery {
   // Reads through a segment without a footer and decides where it ends. `chain`: the checksum it must end with, if a
   // segment with records follows.
   Result<void> read_through(Found& found, std::optional<std::uint64_t> chain) {
-    auto scan = scan_segment(disk_, *found.file, *found.header, std::nullopt);
-    if (!scan) return std::unexpected(std::move(scan.error()));
+    KEEL_ASSIGN(auto scan, scan_segment(disk_, *found.file, *found.header, std::nullopt));
     const bool is_tail = found.header->sequence == tail_;
-    Result<void> good = is_tail ? cut_tail(found, *scan) : chain ? end_at(found, *scan, *chain) : Result<void>{};
-    found.scan = std::move(*scan);
+    Result<void> good = is_tail ? cut_tail(found, scan) : chain ? end_at(found, scan, *chain) : Result<void>{};
+    found.scan = std::move(scan);
     return good;
   }
 
@@ -396,10 +388,9 @@ class Recovery {
   Result<void> load_configurations() {
     for (KnownConfiguration& each : log_.state.configurations()) {
       const Segment& segment = log_.segments[static_cast<std::size_t>(each.segment - first_)];
-      auto bytes = disk_.read_now(*segment.file, each.offset, each.size);
-      if (!bytes) return std::unexpected(std::move(bytes.error()));
-      const BlockPtr block(Block::make(bytes->size()));
-      std::ranges::copy(*bytes, block->data());
+      KEEL_ASSIGN(auto bytes, disk_.read_now(*segment.file, each.offset, each.size));
+      const BlockPtr block(Block::make(bytes.size()));
+      std::ranges::copy(bytes, block->data());
       auto entry = wire::decode_frame(*block, 0, block->size());
       LogBase decoded;
       const bool is_intact = entry && entry->index == each.index && entry->term == log_.state.term_at(each.index) &&
@@ -425,9 +416,8 @@ class Recovery {
         .is_damaged = last != nullptr && !last->damaged.empty() && last->damaged.back() + 1 == last->head.frames.size(),
         .has_more = log_.report.torn_tail.has_value()};
     FileReader reader(disk_, *tail.file, tail.file_size);
-    const auto judged = judge_log_end(reader, *tail.header, seen);
-    if (!judged) return std::unexpected(judged.error());
-    log_.report.doubt.end = *judged;
+    KEEL_ASSIGN(const auto judged, judge_log_end(reader, *tail.header, seen));
+    log_.report.doubt.end = judged;
     return {};
   }
 
@@ -456,18 +446,17 @@ class Recovery {
     constexpr std::size_t step = 1u << 20;
     for (std::uint64_t at = begin / block * block; at < end; at += step) {
       const std::uint64_t left = (end - at + block - 1) / block * block;
-      const auto bytes = disk_.read_now(file, at, static_cast<std::size_t>(std::min<std::uint64_t>(left, step)));
-      if (!bytes) return std::unexpected(bytes.error());
-      if (auto written = disk_.write_now(file, at, *bytes); !written) return written;
+      KEEL_ASSIGN(const auto bytes,
+                  disk_.read_now(file, at, static_cast<std::size_t>(std::min<std::uint64_t>(left, step))));
+      if (auto written = disk_.write_now(file, at, bytes); !written) return written;
     }
     return {};
   }
 
   Result<void> read_notes() {
-    auto found = recover_notes(disk_, identity_, is_new_);
-    if (!found) return std::unexpected(std::move(found.error()));
-    log_.notes_file = std::move(found->file);
-    log_.notes = std::move(found->newest);
+    KEEL_ASSIGN(auto found, recover_notes(disk_, identity_, is_new_));
+    log_.notes_file = std::move(found.file);
+    log_.notes = std::move(found.newest);
     return {};
   }
 
@@ -501,9 +490,8 @@ class Recovery {
     contents.resize(vote_file_size);
     log_.vote_slot = 0;
     if (auto written = disk_.replace_now(vote_file_name, contents); !written) return written;
-    auto file = disk_.open(vote_file_name);
-    if (!file) return std::unexpected(std::move(file.error()));
-    log_.vote_file = std::move(*file);
+    KEEL_ASSIGN(auto file, disk_.open(vote_file_name));
+    log_.vote_file = std::move(file);
     return {};
   }
 
@@ -545,14 +533,13 @@ class Recovery {
 Result<RecoveredLog> recover_log(Disk& disk, const LogIdentity& identity) {
   auto log = Recovery(disk, identity).run();
   if (log || log.error().code == ErrorCode::io) return log;
-  if (auto known = check_log_format(disk); !known) return std::unexpected(std::move(known.error()));
+  KEEL_TRY(check_log_format(disk));
   return log;
 }
 
 Result<bool> has_log_files(Disk& disk) {
-  const auto names = disk.list();
-  if (!names) return std::unexpected(names.error());
-  return std::ranges::any_of(*names, [](const auto& name) { return name == vote_file_name || segment_sequence(name); });
+  KEEL_ASSIGN(const auto names, disk.list());
+  return std::ranges::any_of(names, [](const auto& name) { return name == vote_file_name || segment_sequence(name); });
 }
 
 }  // namespace keel

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "core/wire/bytes.hpp"
 #include "keel/wire/frame.hpp"
 #include "stores/storage/wal/wal_scan.hpp"
@@ -13,37 +14,34 @@
 namespace keel {
 
 Result<LogSalvage> LogSalvage::open(Disk& disk, const LogIdentity& identity) {
-  const auto names = disk.list();
-  if (!names) return std::unexpected(names.error());
+  KEEL_ASSIGN(const auto names, disk.list());
   std::map<std::uint64_t, std::string> segments;
-  for (const std::string& name : *names) {
+  for (const std::string& name : names) {
     if (const auto sequence = segment_sequence(name)) segments.emplace(*sequence, name);
   }
   LogSalvage salvage(disk);
   for (const auto& [sequence, name] : segments) {
-    auto file = disk.open(name);
-    if (!file) return std::unexpected(std::move(file.error()));
-    if (auto read = salvage.scan(std::move(*file), sequence, identity); !read) return std::unexpected(read.error());
+    KEEL_ASSIGN(auto file, disk.open(name));
+    KEEL_TRY(salvage.scan(std::move(file), sequence, identity));
   }
   return salvage;
 }
 
 // Records begin with the segment's salt, at multiples of 8.
 Result<void> LogSalvage::scan(std::unique_ptr<File> file, std::uint64_t sequence, const LogIdentity& identity) {
-  const auto size = disk_->size(*file);
-  if (!size) return std::unexpected(size.error());
-  FileReader reader(*disk_, *files_.emplace_back(std::move(file)), *size);
+  KEEL_ASSIGN(const auto size, disk_->size(*file));
+  FileReader reader(*disk_, *files_.emplace_back(std::move(file)), size);
   auto bytes = reader.at(0, segment_prefix);
   if (!bytes) return std::unexpected(bytes.error());
   const auto header = decode_segment_header(*bytes);
   if (!header || header->sequence != sequence || header->identity != identity) return {};
-  for (std::uint64_t at = segment_prefix; at + record_fixed <= *size;) {
+  for (std::uint64_t at = segment_prefix; at + record_fixed <= size;) {
     bytes = reader.at(at, record_fixed);
     if (!bytes) return std::unexpected(bytes.error());
     const bool has_salt = wire::load<std::uint64_t>(bytes->data()) == header->salt;
     const auto extent = has_salt ? record_extent(*bytes, header->salt) : std::nullopt;
     std::optional<RecordHead> head;
-    if (extent && extent->head_size <= *size - at) {
+    if (extent && extent->head_size <= size - at) {
       bytes = reader.at(at, extent->head_size);
       if (!bytes) return std::unexpected(bytes.error());
       head = decode_record_head(*bytes, header->salt);
@@ -96,12 +94,11 @@ Result<std::vector<Entry>> LogSalvage::read(IndexRange range, std::size_t max_by
   for (; place != places_.end() && place->entry.index == range.first + entries.size(); ++place) {
     total += place->size;
     if (place->entry.index > range.last || (total > max_bytes && !entries.empty())) break;
-    const auto bytes = disk_->read_now(*files_[place->file], place->offset, place->size);
-    if (!bytes) return std::unexpected(bytes.error());
-    if (bytes->size() != place->size) break;
-    const BlockPtr block(Block::make(bytes->size()));
-    std::ranges::copy(*bytes, block->data());
-    auto entry = wire::decode_frame(*block, 0, bytes->size());
+    KEEL_ASSIGN(const auto bytes, disk_->read_now(*files_[place->file], place->offset, place->size));
+    if (bytes.size() != place->size) break;
+    const BlockPtr block(Block::make(bytes.size()));
+    std::ranges::copy(bytes, block->data());
+    auto entry = wire::decode_frame(*block, 0, bytes.size());
     if (!entry && entry.error().code == ErrorCode::wrong_version) return std::unexpected(std::move(entry.error()));
     if (!entry || LogPosition{entry->term, entry->index} != place->entry) break;
     entries.push_back(std::move(*entry));

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/try.hpp"
 #include "core/wire/bytes.hpp"
 #include "keel/wire/frame.hpp"
 #include "stores/storage/fields.hpp"
@@ -19,18 +20,17 @@ class Scanner {
   Result<Scan> run(std::optional<std::uint64_t> chain) {
     Scan scan;
     while (true) {
-      auto head = head_at(scan.end);
-      if (!head) return std::unexpected(std::move(head.error()));
-      if (!*head || (chain && (*head)->chain != *chain)) break;
-      scan.synced = std::max<std::uint64_t>(scan.synced, (*head)->synced);
-      ScannedRecord record{std::move(**head), scan.end, {}};
-      if (auto checked = check_frames(record); !checked) return std::unexpected(std::move(checked.error()));
+      KEEL_ASSIGN(auto head, head_at(scan.end));
+      if (!head || (chain && head->chain != *chain)) break;
+      scan.synced = std::max<std::uint64_t>(scan.synced, head->synced);
+      ScannedRecord record{std::move(*head), scan.end, {}};
+      KEEL_TRY(check_frames(record));
       chain = record.head.checksum;
       scan.end += record.head.size();
       scan.records.push_back(std::move(record));
     }
-    if (auto looked = look_behind(scan); !looked) return std::unexpected(std::move(looked.error()));
-    if (auto judged = judge_end(scan); !judged) return std::unexpected(std::move(judged.error()));
+    KEEL_TRY(look_behind(scan));
+    KEEL_TRY(judge_end(scan));
     return scan;
   }
 
@@ -52,11 +52,10 @@ class Scanner {
     std::uint64_t at = record.offset + record.head.head_size;
     for (std::uint32_t i = 0; i < record.head.frames.size(); ++i) {
       const std::uint32_t size = record.head.frames[i].size;
-      const auto bytes = reader_.at(at, size);
-      if (!bytes) return std::unexpected(bytes.error());
-      const auto frame = wire::decode_header(*bytes);
+      KEEL_ASSIGN(const auto bytes, reader_.at(at, size));
+      const auto frame = wire::decode_header(bytes);
       if (!frame && frame.error().code == ErrorCode::wrong_version) return wrong(name_, frame.error());
-      if (!frame || !is_whole(*frame, *bytes, record.head, i)) record.damaged.push_back(i);
+      if (!frame || !is_whole(*frame, bytes, record.head, i)) record.damaged.push_back(i);
       at += size;
     }
     return {};
@@ -75,17 +74,14 @@ class Scanner {
   Result<void> look_behind(Scan& scan) {
     constexpr std::size_t step = 64u << 10;
     constexpr std::uint64_t block = 4096;  // no disk has larger sectors
-    const auto near = reader_.at(scan.end, static_cast<std::size_t>(2 * block - scan.end % block));
-    if (!near) return std::unexpected(near.error());
-    scan.torn_tail = !is_zero(*near);
+    KEEL_ASSIGN(const auto near, reader_.at(scan.end, static_cast<std::size_t>(2 * block - scan.end % block)));
+    scan.torn_tail = !is_zero(near);
     for (std::uint64_t at = scan.end; at < reader_.size(); at += step) {
-      auto bytes = reader_.at(at, step);
-      if (!bytes) return std::unexpected(std::move(bytes.error()));
-      const std::vector<std::uint64_t> found = look_through(*bytes, at, scan);
+      KEEL_ASSIGN(auto bytes, reader_.at(at, step));
+      const std::vector<std::uint64_t> found = look_through(bytes, at, scan);
       for (const std::uint64_t place : found) {
-        auto head = head_at(place);
-        if (!head) return std::unexpected(std::move(head.error()));
-        if (*head && (*head)->synced <= place) scan.synced = std::max<std::uint64_t>(scan.synced, (*head)->synced);
+        KEEL_ASSIGN(auto head, head_at(place));
+        if (head && head->synced <= place) scan.synced = std::max<std::uint64_t>(scan.synced, head->synced);
       }
     }
     return {};
@@ -121,21 +117,18 @@ class Scanner {
   Result<void> judge_end(Scan& scan) {
     if (header_.recycled) return note_torn_record(scan);
     if (!scan.records.empty() && !scan.records.back().damaged.empty()) {
-      const auto full = is_there_in_full(scan.records.back().offset);
-      if (!full) return std::unexpected(full.error());
-      if (*full) scan.synced = std::max(scan.synced, scan.end);
+      KEEL_ASSIGN(const auto full, is_there_in_full(scan.records.back().offset));
+      if (full) scan.synced = std::max(scan.synced, scan.end);
     }
-    const auto full = is_there_in_full(scan.end);
-    if (!full) return std::unexpected(full.error());
-    if (*full) scan.synced = std::max(scan.synced, scan.end + 1);
+    KEEL_ASSIGN(const auto full, is_there_in_full(scan.end));
+    if (full) scan.synced = std::max(scan.synced, scan.end + 1);
     return {};
   }
 
   // Notes a torn record whose salt is damaged, which `look_behind` cannot find.
   Result<void> note_torn_record(Scan& scan) {
-    const auto bytes = reader_.at(scan.end, record_fixed);
-    if (!bytes) return std::unexpected(bytes.error());
-    if (!record_extent(*bytes, header_.salt)) return {};
+    KEEL_ASSIGN(const auto bytes, reader_.at(scan.end, record_fixed));
+    if (!record_extent(bytes, header_.salt)) return {};
     scan.torn_begin = scan.end;
     scan.torn_end = std::max(scan.torn_end, scan.end + record_fixed);
     return {};
@@ -172,9 +165,8 @@ Result<ByteView> FileReader::at(std::uint64_t offset, std::size_t size) {
   size = static_cast<std::size_t>(std::min<std::uint64_t>(size, size_ - offset));
   if (offset < begin_ || offset + size > begin_ + held_.size()) {
     const std::uint64_t wanted = std::max<std::uint64_t>(size, window);
-    auto bytes = disk_.read_now(file_, offset, static_cast<std::size_t>(std::min(wanted, size_ - offset)));
-    if (!bytes) return std::unexpected(std::move(bytes.error()));
-    held_ = std::move(*bytes);
+    KEEL_ASSIGN(auto bytes, disk_.read_now(file_, offset, static_cast<std::size_t>(std::min(wanted, size_ - offset))));
+    held_ = std::move(bytes);
     begin_ = offset;
     if (held_.size() < size) {
       return fail(ErrorCode::corrupt, file_.name() + " is shorter than the size in its header");

@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "core/base/try.hpp"
 #include "stores/storage/other_formats.hpp"
 #include "stores/storage/wal/wal_errors.hpp"
 
@@ -12,13 +13,12 @@ Result<RecoveredVotes> recover_votes(Disk& disk, const LogIdentity& identity) {
   auto file = disk.open(vote_file_name);
   if (!file && file.error().code == ErrorCode::not_found) return votes;
   if (!file) return std::unexpected(std::move(file.error()));
-  if (auto synced = disk.sync_now(**file); !synced) return std::unexpected(std::move(synced.error()));
+  KEEL_TRY(disk.sync_now(**file));
   std::size_t intact = 0;
   std::array<std::vector<std::byte>, 2> slots;
   for (std::size_t slot = 0; slot < 2; ++slot) {
-    auto bytes = disk.read_now(**file, slot * vote_slot_distance, sector_bytes);
-    if (!bytes) return std::unexpected(std::move(bytes.error()));
-    slots.at(slot) = std::move(*bytes);
+    KEEL_ASSIGN(auto bytes, disk.read_now(**file, slot * vote_slot_distance, sector_bytes));
+    slots.at(slot) = std::move(bytes);
     const auto found = decode_vote_slot(slots.at(slot));
     if (!found && found.error().code != ErrorCode::corrupt) return wrong(vote_file_name, found.error());
     if (!found) continue;
@@ -32,10 +32,9 @@ Result<RecoveredVotes> recover_votes(Disk& disk, const LogIdentity& identity) {
   }
   if (auto known = check_claimed_format(slots[0], slots[1], vote_slot_magic); intact == 0 && !known)
     return wrong(vote_file_name, known.error());
-  auto size = disk.size(**file);
-  if (!size) return std::unexpected(std::move(size.error()));
+  KEEL_ASSIGN(auto size, disk.size(**file));
   votes.complete = intact == 2;
-  if (*size == vote_file_size) votes.file = std::move(*file);
+  if (size == vote_file_size) votes.file = std::move(*file);
   return votes;
 }
 

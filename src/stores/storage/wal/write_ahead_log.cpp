@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
 #include "keel/base/assert.hpp"
 #include "stores/storage/compat/peer_files.hpp"
 #include "stores/storage/fields.hpp"
@@ -46,7 +47,7 @@ std::uint32_t count_zero_sectors(const std::vector<Entry>& entries, std::uint64_
 Result<void> protect_segments(ParityDisk& disk, const RecoveredLog& log) {
   for (const Segment& segment : log.segments) {
     const bool is_open = &segment == &log.segments.back() && !segment.torn_tail;
-    if (auto done = disk.protect(segment, is_open); !done) return done;
+    KEEL_TRY(disk.protect(segment, is_open));
   }
   return log.next ? disk.protect(*log.next, true) : Result<void>();
 }
@@ -84,15 +85,14 @@ Result<void> WriteAheadLog::Log::check_options() const {
 }
 
 Result<Recovered> WriteAheadLog::Log::open() {
-  if (auto good = check_options(); !good) return std::unexpected(std::move(good.error()));
-  if (auto locked = disk_.lock(); !locked) return std::unexpected(std::move(locked.error()));
+  KEEL_TRY(check_options());
+  KEEL_TRY(disk_.lock());
   return start_with(recover_log(disk_, identity_));
 }
 
 Result<Recovered> WriteAheadLog::Log::open_corrected() {
-  const auto corrected = correct_flipped_bits(disk_);
-  if (!corrected) return std::unexpected(corrected.error());
-  if (*corrected == 0)
+  KEEL_ASSIGN(const auto corrected, correct_flipped_bits(disk_));
+  if (corrected == 0)
     return keel::fail(ErrorCode::corrupt, "the damage is not a single bit of a head or a configuration");
   return start_with(recover_log(disk_, identity_));
 }
@@ -101,8 +101,7 @@ Result<Recovered> WriteAheadLog::Log::open_damaged() { return start_with(recover
 
 Result<Recovered> WriteAheadLog::Log::start_with(Result<RecoveredLog> found) {
   if (!found) return std::unexpected(std::move(found.error()));
-  if (auto done = parity_ == nullptr ? Result<void>() : protect_segments(*parity_, *found); !done)
-    return std::unexpected(std::move(done.error()));
+  KEEL_TRY(parity_ == nullptr ? Result<void>() : protect_segments(*parity_, *found));
 
   state_ = std::move(found->state);
   segments_ = std::move(found->segments);
