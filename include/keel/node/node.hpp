@@ -341,8 +341,9 @@ class Node final : private TransportReceiver {
 
   // Takes a snapshot now, in addition to those that the node takes by itself. `done` gets the index of the last entry in
   // it once it is durable. It includes everything that this node had applied before the call. Errors: `unsupported` (no
-  // snapshot store, or the state machine has no snapshots), `no_leader` (the cluster is being founded, or the state
-  // machine hangs: see NodeOptions::max_machine_stall), those of SnapshotStore::save, `stopping`, `failed`.
+  // snapshot store, or the state machine has no snapshots), `no_leader` (the cluster is being founded, a restarted node
+  // hears of no commit, or the state machine hangs: see NodeOptions::max_machine_stall), those of
+  // SnapshotStore::save, `stopping`, `failed`.
   void take_snapshot(Completion<Index> done);
   // The snapshots that this node has, oldest first.
   [[nodiscard]] std::vector<SnapshotInfo> snapshots() const;
