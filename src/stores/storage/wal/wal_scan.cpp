@@ -20,7 +20,7 @@ class Scanner {
   Result<Scan> run(std::optional<std::uint64_t> chain) {
     Scan scan;
     while (true) {
-      KEEL_ASSIGN(auto head, head_at(scan.end));
+      KEEL_ASSIGN(auto&& head, head_at(scan.end));
       if (!head || (chain && head->chain != *chain)) break;
       scan.synced = std::max<std::uint64_t>(scan.synced, head->synced);
       ScannedRecord record{std::move(*head), scan.end, {}};
@@ -80,7 +80,7 @@ class Scanner {
       KEEL_ASSIGN(auto bytes, reader_.at(at, step));
       const std::vector<std::uint64_t> found = look_through(bytes, at, scan);
       for (const std::uint64_t place : found) {
-        KEEL_ASSIGN(auto head, head_at(place));
+        KEEL_ASSIGN(auto&& head, head_at(place));
         if (head && head->synced <= place) scan.synced = std::max<std::uint64_t>(scan.synced, head->synced);
       }
     }
