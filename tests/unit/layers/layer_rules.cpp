@@ -63,7 +63,7 @@ bool may_reach(const std::string& from, const std::string& to) {
   return from == to || std::ranges::any_of(built_on.at(from), [&](const auto& below) { return may_reach(below, to); });
 }
 
-// Relative to the root, with forward slashes: "src/raft/log.cpp".
+// Relative to the root, with forward slashes: "src/core/raft/log.cpp".
 using File = std::string;
 
 struct Include {
