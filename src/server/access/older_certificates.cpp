@@ -81,6 +81,11 @@ void OlderCertificates::review(const Trust& trust) {
   }
 }
 
+const net::Certificate* OlderCertificates::shown_to(NodeId peer) const {
+  const auto found = peers_.find(peer);
+  return found == peers_.end() ? nullptr : &*found->second.accepted->own();
+}
+
 std::size_t OlderCertificates::peers_behind() const {
   return static_cast<std::size_t>(
       std::ranges::count_if(peers_, [](const auto& each) { return each.second.is_behind; }));

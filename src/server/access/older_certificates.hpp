@@ -30,6 +30,8 @@ class OlderCertificates {
   // Call it often. It repeats the warnings, and forgets peers that are no members.
   void review(const Trust& trust);
   [[nodiscard]] std::size_t peers_behind() const;
+  // The certificate with which the last link to this peer came up, or null.
+  [[nodiscard]] const net::Certificate* shown_to(NodeId peer) const;
 
  private:
   struct Peer {

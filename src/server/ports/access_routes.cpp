@@ -112,6 +112,27 @@ void AccessRoutes::change_user(std::string_view body, Permit permit, Completion<
 }
 
 // A running member keeps its certificate: the cluster might lose the majority that could undo the revocation.
+// A peer that is down does not count, or a leaked key could not be revoked until that peer returns.
+Result<void> AccessRoutes::check_unused(const Revocation& revocation) const {
+  const bool is_own = revocation.node == self_ && guard_.has_tls();
+  const auto in_use = is_own ? guard_.context()->own()->issued : peers_.certificate_issued(revocation.node);
+  if (in_use && *in_use <= revocation.issued_until) {
+    return fail(ErrorCode::conflict,
+                fmt::format("member {} runs with this certificate: give it a new one first, or remove it",
+                            revocation.node.value()));
+  }
+  if (!is_own) return {};
+  for (const Member& peer : guard_.trust().configuration.members) {
+    const net::Certificate* const shown = guard_.older().shown_to(peer.id);
+    if (shown == nullptr || shown->issued > revocation.issued_until || !peers_.certificate_issued(peer.id)) continue;
+    return fail(ErrorCode::conflict,
+                fmt::format("member {0} still shows this certificate to node {1}, which has not accepted the new one: "
+                            "check ca.crt, identities and the clock on node {1}",
+                            self_.value(), peer.id.value()));
+  }
+  return {};
+}
+
 void AccessRoutes::revoke(std::string_view body, Permit permit, Completion<bool> done) {
   auto edit = revocation_in(body, guard_.seen());
   if (!edit) return done(std::unexpected(edit.error()));
@@ -119,13 +140,8 @@ void AccessRoutes::revoke(std::string_view body, Permit permit, Completion<bool>
     const std::vector<Revocation> before = access.revoked;
     if (auto made = edit(access, now); !made) return made;
     for (const Revocation& each : access.revoked) {
-      const auto in_use = each.node == self_ && guard_.has_tls() ? guard_.context()->own()->issued
-                                                                 : peers_.certificate_issued(each.node);
-      if (!in_use || *in_use > each.issued_until || std::ranges::count(before, each) > 0) continue;
-      if (guard_.trust().configuration.find(each.node) == nullptr) continue;
-      return fail(ErrorCode::conflict,
-                  fmt::format("member {} runs with this certificate: give it a new one first, or remove it",
-                              each.node.value()));
+      if (guard_.trust().configuration.find(each.node) == nullptr || std::ranges::count(before, each) > 0) continue;
+      KEEL_TRY(check_unused(each));
     }
     return {};
   };

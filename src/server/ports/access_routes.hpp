@@ -24,6 +24,7 @@ class AccessRoutes {
   void revoke_left_behind(std::vector<NodeId> nodes, Completion<bool> done);
 
  private:
+  [[nodiscard]] Result<void> check_unused(const Revocation& revocation) const;
   [[nodiscard]] Result<void> check_all_use_tls() const;
 
   Guard& guard_;

@@ -18,6 +18,8 @@ constexpr Duration first_backoff = std::chrono::milliseconds(10);
 // A link is renewed at most this often because the peer has connected with a newer certificate, or with one at all.
 constexpr Duration upgrade_interval = std::chrono::seconds(2);
 constexpr Duration trial_interval = std::chrono::seconds(2);
+// The pause after all certificates were refused, because each of them costs both nodes a handshake.
+constexpr Duration fallback_backoff = std::chrono::seconds(10);
 
 // The backoff doubles after each attempt, up to this limit. A member that comes back with an empty directory must be reached
 // before it founds a cluster (Start::automatic), whatever timeout this cluster has.
@@ -46,6 +48,7 @@ void TcpLink::redial() {
   if (queued_messages_ > 0) drop_queue();
   backoff_ = first_backoff;
   failures_ = 0;
+  next_fallback_ = {};
   choice_ = {};
   dial();
 }
@@ -108,6 +111,7 @@ void TcpLink::trial_failed(RefusedCertificate which, const std::string& why) {
              fmt::format("cannot use the newest certificates with {}: {}", peer_.name(), why));
   }
   if (trial_choice_.step_back(which, hub_.guard()->older_certificates())) return begin_trial(trial_choice_);
+  if (which != RefusedCertificate::none) next_trial_ = hub_.executor().now() + fallback_backoff;
   hub_.guard()->not_renewed(peer_.id());
 }
 
@@ -147,6 +151,7 @@ void TcpLink::flush() {
 
 void TcpLink::up() {
   up_ = true;
+  next_fallback_ = {};
   up_since_ = hub_.executor().now();
   if (uses_tls_ && generation_ == hub_.guard()->generation()) hub_.guard()->connected(peer_.id(), choice_);
   peer_.up();
@@ -191,11 +196,22 @@ void TcpLink::lost(const std::string& why) {
            fmt::format(fmt::runtime(what), peer_.name(), why));
 }
 
+// Only the older certificates wait, because the newest must keep to `longest_backoff`. New files end the pause: this node's
+// in `dial`, and the peer's when the peer gets through to this node.
+bool TcpLink::choose_older(RefusedCertificate which) {
+  const Instant now = hub_.executor().now();
+  const bool is_pausing = now < next_fallback_ && !hub_.certificate_issued(peer_.id());
+  if (which == RefusedCertificate::none || is_pausing) return false;
+  if (choice_.step_back(which, hub_.guard()->older_certificates())) return true;
+  next_fallback_ = now + fallback_backoff;
+  return false;
+}
+
 // A peer that accepts and then closes is treated like one that cannot be reached: the backoff starts again from its
 // minimum only after a connection has lasted longer than the longest wait.
 void TcpLink::down() {
   const RefusedCertificate which = std::exchange(refused_, RefusedCertificate::none);
-  const bool tries_older = uses_tls_ && choice_.step_back(which, hub_.guard()->older_certificates());
+  const bool tries_older = uses_tls_ && choose_older(which);
   if (tries_older) {
     tries_plain_ = false;
   } else {
@@ -217,7 +233,10 @@ void TcpLink::dial() {
   PeerGuard* const guard = hub_.guard();
   const bool tries_plain = std::exchange(tries_plain_, false);
   uses_tls_ = guard != nullptr && !tries_plain;
-  if (guard != nullptr) generation_ = guard->generation();
+  if (guard != nullptr && generation_ != guard->generation()) {
+    generation_ = guard->generation();
+    next_fallback_ = {};
+  }
   if (peer_.address().empty()) return;
   const std::vector<std::string> addresses = peer_.addresses();
   dialled_ = addresses[failures_ % addresses.size()];

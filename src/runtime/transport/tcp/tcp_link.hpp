@@ -68,6 +68,7 @@ class TcpLink {
   void begin_trial(CertificateChoice choice);
   void end_trial();
   void renew();
+  [[nodiscard]] bool choose_older(RefusedCertificate which);
   // To `dialled_`. Null while its name is being looked up.
   [[nodiscard]] Result<std::unique_ptr<net::Stream>> connect();
   void dial();
@@ -93,6 +94,7 @@ class TcpLink {
   CertificateChoice trial_choice_;
   std::uint64_t trial_generation_ = 0;  // of the guard, at the last trial
   Instant next_trial_{};                // unless the generation changes
+  Instant next_fallback_{};             // until then, a refused attempt is not repeated with older certificates
   bool writing_ = false;
   wire::Encoded queue_;
   std::size_t queued_messages_ = 0;

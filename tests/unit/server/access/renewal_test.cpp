@@ -42,6 +42,11 @@ class Renewals : public VirtualCluster {
     return peer.process->hub->certificate_issued(NodeId(server.options.id)) ==
            server.process->host.guard().context()->own()->issued;
   }
+  // The body of a request that revokes what node 1 has now.
+  std::string revocation_of_one() {
+    const WallTime issued = one().process->host.guard().context()->own()->issued;
+    return fmt::format(R"({{"node":1,"issued_until_ms":{}}})", issued.time_since_epoch().count());
+  }
 
   const Authority next_{"shop", now()};
 };
@@ -133,10 +138,61 @@ TEST_F(Renewals, WithoutAUsableOlderCertificateOnlyTheWorkingConnectionsStay) {
   EXPECT_FALSE(serves_after_restart_of(two())) << "node 1 has dropped the authority of its older certificate";
 }
 
+TEST_F(Renewals, AnOlderCertificateIsRevokedOnlyWhenNoPeerDependsOnIt) {
+  replace_file(tools_ / "ca.crt", authority_.certificate() + next_.certificate());
+  const std::string unused = revocation_of_one();
+  move_to(one(), authority_);
+  const std::string needed = revocation_of_one();
+  move_to(one(), next_);
+  ASSERT_THAT(ask(one(), with_token, "/revoke", needed), HasSubstr("still shows this certificate to node 2"));
+  EXPECT_THAT(ask(two(), with_token, "/revoke", needed), HasSubstr("runs with this certificate"));
+  command(one(), "/revoke", unused);
+  trust_also(two(), next_.certificate());
+  run_for(5s);
+  command(one(), "/revoke", needed);
+  EXPECT_TRUE(serves()) << logs();
+}
+
+TEST_F(Renewals, APeerThatIsDownPreventsNoRevocation) {
+  replace_file(tools_ / "ca.crt", authority_.certificate() + next_.certificate());
+  const std::string leaked = revocation_of_one();
+  move_to(one(), next_);
+  two().process.reset();
+  trust_also(servers_[2], next_.certificate());
+  start(servers_[2]);
+  run_for(8s);
+  command(one(), "/revoke", leaked);
+  EXPECT_TRUE(commits(one())) << logs();
+}
+
+TEST_F(Renewals, OlderCertificatesAreTriedSeldomAfterAllWereRefused) {
+  move_to(one(), next_);
+  next_.trust_in(certificates_of(one()));
+  run_for(3s);
+  const auto refusals = [&] { return one().process->hub->counters(NodeId(2)).refused; };
+  const auto before = refusals();
+  run_for(2s);
+  // Each of two links tries the newest certificates about five times per second.
+  ASSERT_THAT(refusals() - before, AllOf(testing::Gt(8u), testing::Lt(40u)));
+
+  // New files end the pause on both sides.
+  trust_also(one(), next_.certificate());
+  run_for(2s);
+  EXPECT_TRUE(one().process->hub->certificate_issued(NodeId(2)));
+  EXPECT_TRUE(two().process->hub->certificate_issued(NodeId(1)));
+}
+
 // Every node trusts the first authority throughout, and starts with a certificate from it.
 TEST_F(Renewals, TheClusterServesInRandomRuns) {
   const std::array others{next_, Authority("shop", now()), Authority("shop", now())};
   const std::string all = others[0].certificate() + others[1].certificate() + others[2].certificate();
+  replace_file(tools_ / "ca.crt", authority_.certificate() + all);
+  const auto revoke_shown = [&](Server& server, Server& peer) {
+    const WallTime issued = peer.process->hub->certificate_issued(NodeId(server.options.id)).value();
+    return ask(
+        server, with_token, "/revoke",
+        fmt::format(R"({{"node":{},"issued_until_ms":{}}})", server.options.id, issued.time_since_epoch().count()));
+  };
   Random random(1);
   for (std::uint64_t round = 0; round < seed_count(12); ++round) {
     Server& server = servers_[random.next() % 2];
@@ -148,6 +204,7 @@ TEST_F(Renewals, TheClusterServesInRandomRuns) {
     if (restarts) start(server);
     run_for(5s + random.below(Duration(1s)));
     ASSERT_TRUE(serves()) << round << logs();
+    ASSERT_THAT(revoke_shown(server, &server == &one() ? two() : one()), testing::StartsWith("409 ")) << round;
   }
   trust_also(one(), all);
   trust_also(two(), all);
