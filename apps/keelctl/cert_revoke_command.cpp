@@ -75,6 +75,24 @@ void warn_of_other_authority(const RevokeFlags& flags) {
              "if it is the wrong file, use --undo\n");
 }
 
+// Only a member itself knows whether some peer depends on its older certificate, so that member gets the request.
+std::optional<std::size_t> find_holder(const AdminNodes& nodes, const keel::NodeReport& known, keel::NodeId holder) {
+  const auto member = std::ranges::find(known.members, holder.value(), &keel::MemberReport::id);
+  if (member == known.members.end() || member->id == known.id) return std::nullopt;
+  const auto reports = nodes.reports();
+  const auto found = std::ranges::find_if(reports, [&](const auto& each) {
+    return each && each->id == member->id && each->cluster == known.cluster && each->ready;
+  });
+  if (found != reports.end()) return static_cast<std::size_t>(found - reports.begin());
+  if (member->connected.value_or(false)) {
+    fmt::print(stderr,
+               "keelctl: warning: node {} is not in --admin or not ready, so it cannot tell whether a peer still "
+               "depends on this certificate\n",
+               member->id);
+  }
+  return std::nullopt;
+}
+
 int revoke_certificates(const RevokeFlags& flags) {
   const auto revoked = revoked_by(flags);
   if (!revoked) return print_error(revoked.error());
@@ -97,7 +115,8 @@ int revoke_certificates(const RevokeFlags& flags) {
   }
   warn_of_other_authority(flags);
   if (revoked->issued_until) body.add("issued_until_ms", revoked->issued_until->time_since_epoch().count());
-  return say_done(nodes->ask(*member, "/revoke", body.text()), flags.admin,
+  const std::size_t asked = find_holder(*nodes, *report, holder.node).value_or(*member);
+  return say_done(nodes->ask(asked, "/revoke", body.text()), flags.admin,
                   fmt::format("revoked all certificates of {} that were issued until {}", holder.text(),
                               revoked->issued_until ? keel::tls::time_text(*revoked->issued_until) : "now"));
 }

@@ -97,7 +97,7 @@ void add_members_commands(CLI::App& app, Chosen& chosen) {
               [](const MembersFlags& of) { return fmt::format("{} none", of.id); })
       .app.footer(
           "This revokes all certificates issued for the id so far, even if it is no member.\n"
-          "After a mistyped id, use 'keelctl cert revoke --of-node ID --undo'.");
+          "After a mistyped id, issue a new certificate for that id.");
   const auto promote = add_command(app, chosen, "promote", "Make a learner or witness a voter",
                                    [](const MembersFlags& of) { return fmt::format("{} voter", of.id); });
   const auto demote = add_command(

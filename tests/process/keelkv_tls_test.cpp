@@ -180,6 +180,29 @@ class KeelkvTlsRotation : public KeelkvWithCertificates {
   int versions_ = 0;
 };
 
+TEST_F(KeelkvTlsRotation, KeelctlAsksTheHolderWhetherAPeerDependsOnACertificate) {
+  cluster_.found_with(3);
+  for (std::size_t node = 0; node < 3; ++node) {
+    issue(node, "100");
+    deliver(node);
+    ASSERT_TRUE(start(node, optional_tls(node)));
+  }
+  ASSERT_TRUE(ends_with(0, "requires TLS", as_root({"tls", "require"}, all())));
+  std::filesystem::copy(certs_ + "/node-1.crt", path("old.crt"));
+  made({"cert", "add-authority", certs_});
+  issue(0, "200");
+  deliver(1);
+  deliver(0);
+  ASSERT_TRUE(ends_with(0, "node 1 shows an older certificate", as_root({"tls", "status"}, all())));
+  ASSERT_TRUE(ends_with(0, "", as_root({"transfer", "--to", "2"}, all())));
+  ASSERT_TRUE(ends_with(0, R"("ready":true)", as_root({"status", "--json"}, admin(0))));
+  const Words revoke = as_root({"cert", "revoke", path("old.crt")}, all());
+  ASSERT_TRUE(ends_with(2, "still shows this certificate to node 3", revoke));
+  deliver(2);
+  EXPECT_TRUE(ends_with(0, "done", revoke));
+  EXPECT_TRUE(ends_with(0, "node 1 is not in --admin", as_root({"cert", "revoke", path("old.crt")}, admin(1))));
+}
+
 TEST_F(KeelkvTlsRotation, TurnsTlsOnRotatesEverythingAndReplacesANodeUnderWrites) {
   cluster_.found_with(3);
   for (std::size_t node = 0; node < 3; ++node)
