@@ -117,18 +117,28 @@ Result<void> Raft::check_new_voters(const Leader& leader, const Configuration& j
   }
   // A full node drops the commands that it lacks, and the change comes after them. Only `fit` says that a node has space.
   // If the majority needs such a node already, the change makes nothing worse, and may be the way out.
-  for (const Index needed : {commit_, log_.last().index}) {
-    const auto will_store = [&](NodeId id) {
-      if (id == options_.id || !is_alive(id)) return is_alive(id);
-      const Progress& peer = *peer_of(id);
-      return peer.match >= needed || (peer.is_fit && (peer.round > 0 || cluster().is_voter(id)));
-    };
-    if (cluster().is_quorum(will_store) && !after.is_quorum(will_store)) {
-      return fail(ErrorCode::no_quorum,
-                  "the new majority would need a voter that lags, and is full or otherwise unfit: free its disk space, "
-                  "let it catch up, or replace it first");
-    }
+  const auto loses_majority = [&](const auto& counts) {
+    return cluster().is_quorum(counts) && !after.is_quorum(counts);
+  };
+  const auto will_store = [&](NodeId id, Index needed) {
+    if (id == options_.id || !is_alive(id)) return is_alive(id);
+    const Progress& peer = *peer_of(id);
+    return peer.match >= needed || (peer.is_fit && (peer.round > 0 || cluster().is_voter(id)));
+  };
+  const auto stores_committed = [&](NodeId id) { return will_store(id, commit_); };
+  const auto stores_all = [&](NodeId id) { return will_store(id, log_.last().index); };
+  const auto stores_or_may_return = [&](NodeId id) { return stores_committed(id) || !is_alive(id); };
+  if (loses_majority(stores_committed) || loses_majority(stores_all) || loses_majority(stores_or_may_return)) {
+    return fail(ErrorCode::no_quorum,
+                "the new majority would need a voter that lags, and is full or otherwise unfit: free its disk space, "
+                "let it catch up, or replace it first");
   }
+  // A new leader counts every voter as alive and fit.
+  const auto is_known_to_store = [&](NodeId id) {
+    return stores_committed(id) && (id == options_.id || peer_of(id)->round > 0 || peer_of(id)->match >= commit_);
+  };
+  if (loses_majority(is_known_to_store))
+    return fail(ErrorCode::no_leader, "the leader does not know yet why a voter lags; try again");
   return {};
 }
 

@@ -103,6 +103,9 @@ bool LogSpace::admits(Message& message) {
   auto* append = std::get_if<AppendRequest>(&message.body);
   if (append == nullptr) return true;
   forget_outdated_refusal();
+  // Only Raft's refusal tells the leader to send a snapshot. If the leader still has the entries, its next probe goes unanswered.
+  if (append->entries.empty() && append->previous.index > raft.commit() && !raft.log().has(append->previous))
+    return true;
   std::uint64_t bytes = bytes_beyond_reserve(*append);
   for (const Entry& entry : append->entries)
     bytes += is_for_raft(entry.kind) ? 0 : wire::frame_size(entry);
@@ -122,7 +125,9 @@ bool LogSpace::admits(Message& message) {
 std::uint64_t LogSpace::free_bytes_for(const AppendRequest& append, std::uint64_t bytes) {
   const std::uint64_t least = (options.min_free_bytes / 2) + bytes;
   if (shared_ == nullptr) return least;
-  const std::uint64_t usual = SharedSpace::kept_by_followers(options.min_free_bytes) + shared_->cost_of(bytes);
+  const std::uint64_t usual =
+      std::min(SharedSpace::kept_by_followers(options.min_free_bytes) + shared_->cost_of(bytes),
+               SharedSpace::enough_to_follow(options.min_free_bytes, options.raft.max_entry_bytes));
   return free_bytes_for_commands() < usual && has_deletion(append) ? least : usual;
 }
 

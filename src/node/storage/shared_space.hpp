@@ -17,6 +17,10 @@ class SharedSpace {
   // commands must leave the space in which leaders accept deletions. Followers accept those until half is left.
   [[nodiscard]] static std::uint64_t kept_by_followers(std::uint64_t reserve) { return reserve / 16 * 11; }
   [[nodiscard]] static std::uint64_t kept_by_deletions(std::uint64_t reserve) { return reserve / 16 * 9; }
+  // With so many free bytes a follower accepts any entry, but has too few to lead.
+  [[nodiscard]] static std::uint64_t enough_to_follow(std::uint64_t reserve, std::uint64_t max_entry_bytes) {
+    return reserve + max_entry_bytes - 1;
+  }
 
   // As LogStats::free_bytes, but cheap enough for each command.
   [[nodiscard]] virtual std::uint64_t free_bytes() const = 0;

@@ -163,6 +163,8 @@ std::optional<Index> SnapshotSet::first_needed_by_receivers() const {
   std::optional<Index> first;
   for (const Progress& peer : leader->peers) {
     const bool is_alive = node.now() < peer.last_heard + raft.options().election_timeout;
+    // A full peer leaves probes unanswered. It may have space for a newer snapshot, but not for the entries.
+    if (peer.probing && !peer.is_fit) continue;
     if (is_alive && peer.match >= raft.log().base().index && peer.match < oldest_kept)
       first = std::min(peer.match.next(), first.value_or(peer.match.next()));
   }

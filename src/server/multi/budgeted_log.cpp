@@ -46,7 +46,7 @@ std::uint64_t BudgetedLog::free_bytes_of_majority() const {
   const std::uint64_t reserve = SpaceBudget::min_free_bytes(segment_bytes_);
   const Capacity capacity = raft_ == nullptr ? Capacity::all : peers_.capacity_of(raft_->cluster());
   if (capacity < Capacity::only_deletions) return ~std::uint64_t{0};
-  if (leader() == nullptr) return reserve + raft_->options().max_entry_bytes - 1;
+  if (leader() == nullptr) return enough_to_follow(reserve, raft_->options().max_entry_bytes);
   return (capacity == Capacity::only_deletions ? reserve : kept_by_deletions(reserve)) - 1;
 }
 

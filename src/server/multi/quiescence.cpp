@@ -108,14 +108,17 @@ bool Quiescence::has_quorum(const Raft& raft) const {
 }
 
 // The balancer goes by what the peers have reported last, so one that has just restarted must report that it is fit again.
-// A full peer is not waited for: it wakes the group when it has space.
+// A full peer is waited for only if it needs a snapshot that fits. Otherwise it wakes the group when it has space.
 bool Quiescence::may_sleep(const HostedGroup& group) const {
   const Raft& raft = *group.raft();
   const auto* leader = std::get_if<Leader>(&raft.role_state());
   const auto is_full = [&](const Progress& peer) {
     if (peer.is_fit) return false;
-    const std::map<NodeId, Fitness> reports = group.node()->status().peer_fitness;
-    return reports.contains(peer.id) && reports.at(peer.id) == Fitness::full;
+    const NodeStatus status = group.node()->status();
+    const PeerState& host = links_.peers().at(peer.id);
+    const bool has_space = host.capacity < Capacity::only_deletions && host.free_bytes > status.snapshot_bytes;
+    if (has_space && peer.match < raft.log().base().index) return false;
+    return status.peer_fitness.contains(peer.id) && status.peer_fitness.at(peer.id) == Fitness::full;
   };
   return leader != nullptr && has_quorum(raft) && std::ranges::all_of(leader->peers, [&](const Progress& peer) {
            const bool is_current = peer.match == raft.commit() && peer.commit_sent == raft.commit() && peer.is_fit;

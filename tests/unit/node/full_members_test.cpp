@@ -17,6 +17,34 @@ TEST(FullMembers, AVoterStaysWhileTheOthersWouldNeedAFullOne) {
   EXPECT_TRUE(removed->ok()) << removed->text();
 }
 
+TEST(FullMembers, ANewLeaderWaitsForTheReportOfAVoterThatLags) {
+  TestCluster cluster(3);
+  cluster.elect(2);
+  cluster.log(3).free_bytes = 100;
+  ASSERT_TRUE(commits(cluster, 2, "dropped"));
+  cluster.node(2).transfer_leadership(NodeId(1), [](const Result<void>&) {});
+  for (int step = 0; step < 1000 && cluster.node(1).raft().role() != RoleName::leader; ++step)
+    cluster.executor.advance(1ms);
+  const auto refused = cluster.change(1, {removal(2)});
+  cluster.executor.advance(2s);
+  EXPECT_TRUE(commits(cluster, 1, "x"));
+  EXPECT_EQ(refused->code(), ErrorCode::no_quorum);
+}
+
+TEST(FullMembers, AVoterThatIsDownStaysWhileOnlyItsReturnCanHelp) {
+  TestCluster cluster(3);
+  cluster.elect(1);
+  cluster.log(3).free_bytes = 100;
+  ASSERT_TRUE(commits(cluster, 1, "dropped"));
+  cluster.crash(2);
+  cluster.executor.advance(3s);
+  const auto refused = cluster.change(1, {removal(2)});
+  cluster.start(2);
+  cluster.executor.advance(3s);
+  EXPECT_TRUE(commits(cluster, 1, "x"));
+  EXPECT_EQ(refused->code(), ErrorCode::no_quorum);
+}
+
 TEST(FullMembers, ALearnerThatWouldBeNeededIsPromotedWhenItHasSpace) {
   TestCluster cluster(1);
   cluster.elect(1);

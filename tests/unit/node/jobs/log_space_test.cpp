@@ -65,6 +65,13 @@ TEST_F(LogSpaceTest, AFullFollowerDoesNotAnswerSmallCommandsThatFollowDroppedOne
   EXPECT_TRUE(admits({entry(7)}));
 }
 
+TEST_F(LogSpaceTest, AFullFollowerAnswersAProbeThatMayLeadToASnapshot) {
+  set_free(400);
+  EXPECT_FALSE(admits({entry(7)}));
+  EXPECT_TRUE(admits({}, 8));
+  EXPECT_FALSE(admits({}));
+}
+
 TEST_F(LogSpaceTest, OnlyCommandsCanFreeSpace) {
   set_free(900);
   EXPECT_FALSE(space().check_command(EntryKind::command, {}));

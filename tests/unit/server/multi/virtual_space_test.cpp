@@ -311,6 +311,15 @@ TEST_P(GroupSpace, AHostThatFilledUpAsAFollowerTakesADeletionAsALeader) {
   EXPECT_EQ(add(3, 2, "clear"), "done");
 }
 
+TEST_P(GroupSpace, AFollowerThatFilledUpCatchesUpAfterADeletion) {
+  begin(3, 1);
+  leave_free(3, 8 * segment);
+  grow(1, 250);
+  ASSERT_EQ(add(1, 1, "clear"), "done");
+  run_for(60s);
+  EXPECT_EQ(add(3, 1, "a"), "1");
+}
+
 TEST_P(GroupSpace, ALargeCommandLeavesTheSpaceThatDeletionsNeed) {
   begin(1, 1);
   grow(1, 50);

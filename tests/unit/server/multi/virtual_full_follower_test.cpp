@@ -1,0 +1,49 @@
+// A follower catches up as soon as it has the space for what its leader can send.
+#include "virtual_hosts.hpp"
+
+namespace keel::test {
+namespace {
+
+class FullFollower : public HostsTest {
+ protected:
+  static constexpr std::uint64_t segment = 256u << 10;
+
+  void begin(std::uint64_t hosts, std::uint64_t log_bytes) {
+    found(hosts, [=](HostOptions& options) {
+      options.log_bytes = log_bytes;
+      options.segment_bytes = segment;
+      options.memory_bytes = 128u << 20;
+    });
+    create_many(1);
+  }
+  void restart_with_free_bytes(std::uint64_t id, std::uint64_t bytes) {
+    sim::SimMedia& disk = server(id).computer.media;
+    disk.set_capacity(disk.used_bytes() + bytes);
+    start(id);
+  }
+};
+INSTANTIATE_TEST_SUITE_P(Threads, FullFollower, testing::Values(std::size_t{1}));
+
+TEST_P(FullFollower, GetsTheSnapshotThatHasReplacedADroppedCommand) {
+  begin(3, 0);
+  restart_with_free_bytes(3, 8 * segment);
+  run_for(5s);
+  ASSERT_EQ(add(3, 1, "a"), "1");
+  ASSERT_EQ(add(1, 1, "b" + std::string(6 * segment, ' ')), "1");
+  fill(1, 1);
+  run_for(10s);
+  EXPECT_EQ(add(3, 1, "a"), "2");
+}
+
+TEST_P(FullFollower, TheTargetOfAMoveTakesALargeCommandFromAFullMajority) {
+  constexpr std::size_t large = 5u << 20;
+  begin(4, 256u << 20);
+  ASSERT_EQ(add(1, 1, std::string(large, 'x')), "1");
+  for (std::uint64_t id = 1; id <= 3; ++id)
+    restart_with_free_bytes(id, large + (3 * segment));
+  run_for(5s);
+  EXPECT_TRUE(move(1, {3, 4}));
+}
+
+}  // namespace
+}  // namespace keel::test
