@@ -72,7 +72,7 @@ void warn_of_other_authority(const RevokeFlags& flags) {
   if (std::ranges::any_of(*trusted, vouches)) return;
   fmt::print(stderr,
              "keelctl: warning: this file is from no authority in ca.crt, but its name is revoked for all authorities; "
-             "if it is the wrong file, use --undo\n");
+             "if it is the wrong file, issue a new certificate\n");
 }
 
 // Only a member itself knows whether some peer depends on its older certificate, so that member gets the request.
@@ -86,7 +86,8 @@ std::optional<std::size_t> find_holder(const AdminNodes& nodes, const keel::Node
   if (found != reports.end()) return static_cast<std::size_t>(found - reports.begin());
   if (member->connected.value_or(false)) {
     fmt::print(stderr,
-               "keelctl: warning: node {} is not in --admin or not ready, so it cannot tell whether a peer still "
+               "keelctl: warning: node {} is not in --admin, not reachable or not ready, so it cannot tell whether a "
+               "peer still "
                "depends on this certificate\n",
                member->id);
   }
@@ -132,7 +133,8 @@ void add_cert_revoke_command(CLI::App& cert, Chosen& chosen) {
       ->check(keel::apps::whole_number(1))
       ->option_text("ID");
   command->add_option("--of-user", flags->user, "Instead of FILE: all that this user has now")->option_text("NAME");
-  command->add_flag("--undo", flags->undo, "Accept all certificates of that node or user again");
+  command->add_flag("--undo", flags->undo,
+                    "Accept all certificates of that node or user again, also those revoked earlier");
   add_admin_flags(*command, flags->admin);
   command->footer(
       "Certificates that are issued later are accepted. Removing a node or a user revokes its certificates too.\n"

@@ -47,8 +47,7 @@ Result<void> undo_revocations(AccessList& access, const Revocation& named) {
       std::ranges::find_if(access.revoked, [&](const Revocation& each) { return covers_user(each, named.user); });
   if (wider == access.revoked.end()) return {};
   return fail(ErrorCode::invalid,
-              fmt::format("this revocation was merged into that of {}: issue a new certificate, or undo that one",
-                          holder_of(*wider)));
+              fmt::format("this revocation was merged into that of {}: issue a new certificate", holder_of(*wider)));
 }
 
 // The revocation of a removal is extended, so that a member that is still leaving learns of its removal.

@@ -251,8 +251,10 @@ void ClientPort::Connection::handle(client::Request request) {
 // appends is never committed. A host has the list in its catalogue, which may lag behind a group.
 std::optional<ReadOptions> ClientPort::Connection::confirmation_for(const client::Request& request) const {
   using Kind = client::RequestKind;
-  if (!login_.is_revocable() || request.kind == Kind::ping) return std::nullopt;
   const Node& node = port_.parts_.node;
+  const Guard& guard = port_.parts_.guard;
+  const bool may_miss_required_tls = guard.has_tls() && !guard.requires_tls() && has_incomplete_list(node);
+  if ((!login_.is_revocable() && !may_miss_required_tls) || request.kind == Kind::ping) return std::nullopt;
   ReadOptions how{.timeout = request.timeout / 2};
   if (has_incomplete_list(node) || request.kind == Kind::hold) return how;
   if (client::is_of_consumer(request.kind)) return std::nullopt;

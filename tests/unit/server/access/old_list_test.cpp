@@ -105,6 +105,21 @@ TEST_F(OldList, ARemovedAdministratorChangesNothingThroughAFollowerOrADeposedLea
   }
 }
 
+TEST_F(OldList, ANodeThatHasMissedRequiredTlsChangesNothingForAPlainCaller) {
+  found(3, [](ReplicaOptions& options) { options.tls.mode = TlsMode::optional; });
+  Server& leader = with_role(RoleName::leader);
+  command(leader, "/tls", R"({"require":false})");
+  run_for(1s);
+  Server& stale = with_role(RoleName::follower);
+  deafen(stale);
+  command(leader, "/tls", R"({"require":true})");
+  heal_after(500ms);
+  const Who in_plain{.token = with_token.token, .is_plain = true};
+  EXPECT_THAT(ask(stale, in_plain, "/members", R"({"changes":"9 learner 10.0.0.9:7101"})"),
+              HasSubstr("plain text on a TLS port"));
+  EXPECT_EQ(status_of(leader).members->members.size(), 3u);
+}
+
 TEST_F(OldList, ALeaderThatIsCutOffConfirmsNothingButGivesALocalBackup) {
   found(3);
   const Who ann = certified("ann");
