@@ -126,9 +126,11 @@ Result<void> Raft::check_new_voters(const Leader& leader, const Configuration& j
     return peer.match >= needed || (peer.is_fit && (peer.round > 0 || cluster().is_voter(id)));
   };
   const auto stores_committed = [&](NodeId id) { return will_store(id, commit_); };
-  const auto stores_all = [&](NodeId id) { return will_store(id, log_.last().index); };
-  const auto stores_or_may_return = [&](NodeId id) { return stores_committed(id) || !is_alive(id); };
-  if (loses_majority(stores_committed) || loses_majority(stores_all) || loses_majority(stores_or_may_return)) {
+  const auto needs_full_voter = [&](Index needed) {
+    return loses_majority([&](NodeId id) { return will_store(id, needed); }) ||
+           loses_majority([&](NodeId id) { return will_store(id, needed) || !is_alive(id); });  // it may return
+  };
+  if (needs_full_voter(commit_) || needs_full_voter(log_.last().index)) {
     return fail(ErrorCode::no_quorum,
                 "the new majority would need a voter that lags, and is full or otherwise unfit: free its disk space, "
                 "let it catch up, or replace it first");

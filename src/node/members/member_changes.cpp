@@ -44,6 +44,22 @@ bool have_answered(const Raft& raft, const MembershipChange& change) {
   });
 }
 
+// Whether a removal would leave a majority that needs a lagging voter, whose last report may be from before its disk was full.
+bool awaits_report(const Raft& raft, const MembershipChange& change) {
+  const auto stays = [&](NodeId id) {
+    return raft.cluster().is_voter(id) && std::ranges::none_of(change.changes, [id](const MemberChange& one) {
+             return one.id == id && one.role && !is_voter(*one.role);
+           });
+  };
+  const auto doubtful = std::ranges::count_if(std::get<Leader>(raft.role_state()).peers, [&](const Progress& peer) {
+    const bool is_alive = raft.now() < peer.last_heard + raft.options().election_timeout;
+    return stays(peer.id) && is_alive && peer.match < raft.commit() && peer.last_heard < change.began;
+  });
+  const std::span<const NodeId> voters = raft.cluster().incoming();
+  const auto staying = std::ranges::count_if(voters, stays);
+  return staying < std::ssize(voters) && doubtful > 0 && 2 * doubtful >= staying + std::ssize(change.promoted);
+}
+
 // Followers confirm their access list before they forward, unless they know no users or run an earlier release. Only then must the
 // leader refuse those that lag, which also refuses callers whom the change does not concern.
 bool may_go_unnoticed(const Configuration& current, const AccessList& next) {
@@ -215,6 +231,7 @@ ChangeEnd MemberChanges::propose_step(MembershipChange& change) {
     change.waits_for_learners = true;
     return std::nullopt;
   }
+  if (learners.empty() && is_wanted && !is_changing(raft) && awaits_report(raft, change)) return std::nullopt;
   const bool is_needed_to_forward =
       change.cluster.access && may_go_unnoticed(*raft.configurations().current(), *change.cluster.access);
   const auto proposed =

@@ -99,7 +99,7 @@ void GroupLoop::tick(Tick tick) {
 Quiescence::Space GroupLoop::space() const {
   const std::uint64_t free_bytes = shared_.gauge.free_bytes();
   const std::uint64_t reserve = shared::SpaceBudget::min_free_bytes(options_.segment_bytes);
-  if (free_bytes < reserve - (reserve / 4)) return Quiescence::Space::none;
+  if (free_bytes < reserve) return Quiescence::Space::none;
   const std::uint64_t to_lead = reserve + std::max<std::uint64_t>(reserve, RaftOptions{.seed = 0}.max_entry_bytes);
   return free_bytes < to_lead ? Quiescence::Space::to_follow : Quiescence::Space::to_lead;
 }
@@ -145,6 +145,14 @@ void GroupLoop::on_group_message(PeerMessage&& message) {
 }
 
 bool GroupLoop::has_room_for(const SnapshotOffer& offer, GroupId id) {
+  // On a full disk a snapshot may only replace what its group has. Each attempt would keep the group awake.
+  if (space() == Quiescence::Space::none && offer.bytes > (4u << 10)) {
+    const Node& node = *groups_.at(id)->node();
+    std::uint64_t own_bytes = node.status().log.bytes;
+    for (const SnapshotInfo& each : node.snapshots())
+      own_bytes += each.bytes;
+    if (offer.bytes > own_bytes) return false;
+  }
   if (offer.bytes <= shared::SharedLog::max_carrier_bytes || receiving_.contains(id)) return true;
   for (auto each = receiving_.begin(); each != receiving_.end();)
     each = keeps_place(each->first, each->second) ? std::next(each) : receiving_.erase(each);

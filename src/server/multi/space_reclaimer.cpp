@@ -18,6 +18,16 @@ Duration time_to_write(std::uint64_t bytes) {
   return std::chrono::microseconds(static_cast<std::int64_t>(bytes) * 1'000'000 / SpaceReclaimer::bytes_per_second);
 }
 
+// A follower that has no space for some entries gets the snapshot in their place only when the leader has dropped them.
+bool keeps_entries_of_full_peer(const HostedGroup& group, Index snapshot) {
+  const auto* leader = std::get_if<Leader>(&group.raft()->role_state());
+  return leader != nullptr && std::ranges::any_of(leader->peers, [&](const Progress& peer) {
+           if (peer.is_fit || peer.match >= snapshot || peer.match < group.raft()->log().base().index) return false;
+           const std::map<NodeId, Fitness> reports = group.node()->status().peer_fitness;
+           return reports.contains(peer.id) && reports.at(peer.id) == Fitness::full;
+         });
+}
+
 }  // namespace
 
 // One snapshot per tick, because a state machine may block the loop while it saves.
@@ -34,7 +44,8 @@ bool SpaceReclaimer::is_due(const HostedGroup& group, std::uint64_t small_bytes,
   if (group.raft() == nullptr) return false;
   const std::vector<SnapshotInfo> stored = group.node()->snapshots();
   // A snapshot that was kept for a reader holds the log after it, and goes only when another is saved.
-  const bool has_extra = stored.size() > 2;
+  const bool has_extra =
+      stored.size() > 2 || (!stored.empty() && keeps_entries_of_full_peer(group, stored.back().base.position.index));
   if (largest_of(stored) <= small_bytes && !has_extra) {
     remove(group.id());
     return false;

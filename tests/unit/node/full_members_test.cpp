@@ -31,6 +31,35 @@ TEST(FullMembers, ANewLeaderWaitsForTheReportOfAVoterThatLags) {
   EXPECT_EQ(refused->code(), ErrorCode::no_quorum);
 }
 
+TEST(FullMembers, AVoterThatWentDownBeforeAnotherFilledUpStays) {
+  TestCluster cluster(3);
+  cluster.elect(1);
+  cluster.crash(2);
+  cluster.executor.advance(3s);
+  cluster.log(3).free_bytes = 100;
+  ASSERT_FALSE(commits(cluster, 1, "dropped"));
+  cluster.executor.advance(3s);
+  const auto refused = cluster.change(1, {removal(2)});
+  cluster.executor.advance(2s);
+  cluster.start(2);
+  cluster.executor.advance(3s);
+  EXPECT_TRUE(commits(cluster, 1, "x"));
+  EXPECT_EQ(refused->code(), ErrorCode::no_quorum);
+}
+
+TEST(FullMembers, ARemovalDoesNotGoByAReportFromBeforeADiskWasFull) {
+  TestCluster cluster(3);
+  cluster.elect(1);
+  ASSERT_TRUE(commits(cluster, 1, "a"));
+  cluster.log(3).free_bytes = 100;
+  cluster.submit(1, "dropped");
+  cluster.executor.advance(5ms);
+  const auto refused = cluster.change(1, {removal(2)});
+  cluster.executor.advance(2s);
+  EXPECT_TRUE(commits(cluster, 1, "x"));
+  EXPECT_EQ(refused->code(), ErrorCode::no_quorum);
+}
+
 TEST(FullMembers, AVoterThatIsDownStaysWhileOnlyItsReturnCanHelp) {
   TestCluster cluster(3);
   cluster.elect(1);

@@ -35,6 +35,16 @@ TEST_P(FullFollower, GetsTheSnapshotThatHasReplacedADroppedCommand) {
   EXPECT_EQ(add(3, 1, "a"), "2");
 }
 
+TEST_P(FullFollower, GetsTheOnlySnapshotOfAnIdleLeader) {
+  begin(3, 0);
+  restart_with_free_bytes(3, 8 * segment);
+  run_for(5s);
+  ASSERT_EQ(add(3, 1, "a"), "1");
+  ASSERT_EQ(add(1, 1, "b" + std::string(6 * segment, ' ')), "1");
+  run_for(30s);
+  EXPECT_EQ(add(3, 1, "a"), "2");
+}
+
 TEST_P(FullFollower, TheTargetOfAMoveTakesALargeCommandFromAFullMajority) {
   constexpr std::size_t large = 5u << 20;
   begin(4, 256u << 20);

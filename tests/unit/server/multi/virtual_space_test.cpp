@@ -202,6 +202,18 @@ TEST_P(GroupSpace, GroupsSleepBesideAFullHostWhichCatchesUpWhenItHasSpace) {
   EXPECT_GE(list(3).led_here, 2u);
 }
 
+TEST_P(GroupSpace, GroupsSleepBesideAHostThatTheyHaveFilled) {
+  begin(3, 12);
+  leave_free(3, 6 * segment);
+  for (std::uint64_t group = 1; group <= 12; ++group)
+    grow(group, 30);
+  run_for(90s);
+  EXPECT_TRUE(poll_until([this] { return is_quiet(); }, 5s));
+  disk(3).heal();
+  run_for(15s);
+  EXPECT_EQ(add(3, 12, key(29)), "2");
+}
+
 TEST_P(GroupSpace, DeletionsFreeADiskThatIsMuchSmallerThanTheLogMayBe) {
   log_bytes_ = HostOptions().log_bytes;
   begin(1, 3);
