@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "core/base/text.hpp"
+#include "server/ports/may_be_shut_out.hpp"
 
 namespace keel {
 namespace {
@@ -37,8 +38,7 @@ void AdminAuth::confirm_and_judge(const AdminRequest& request, Need need, const 
   if (!caller) return then(std::unexpected(std::move(caller).error()));
   Admitted admitted{std::move(*caller), permit_for(*login, need.role)};
   const bool must_confirm = need.needs_leader || (need.role == UserRole::admin && has_incomplete_list(node_));
-  const bool may_miss_required_tls = guard_.has_tls() && !guard_.requires_tls();
-  if (!must_confirm || (!login->is_revocable() && !may_miss_required_tls)) return then(std::move(admitted));
+  if (!must_confirm || !may_be_shut_out(*login, guard_)) return then(std::move(admitted));
   confirmer_.confirm(longest_confirmation,
                      [this, &request, need, login, version = guard_.list_version(), admitted = std::move(admitted),
                       then = std::move(then)](const Result<void>& confirmed) mutable {

@@ -14,6 +14,7 @@
 #include "core/base/try.hpp"
 #include "server/access/list_confirmer.hpp"
 #include "server/ports/guarded_address.hpp"
+#include "server/ports/may_be_shut_out.hpp"
 
 namespace keel {
 namespace {
@@ -251,10 +252,8 @@ void ClientPort::Connection::handle(client::Request request) {
 // appends is never committed. A host has the list in its catalogue, which may lag behind a group.
 std::optional<ReadOptions> ClientPort::Connection::confirmation_for(const client::Request& request) const {
   using Kind = client::RequestKind;
+  if (!may_be_shut_out(login_, port_.parts_.guard) || request.kind == Kind::ping) return std::nullopt;
   const Node& node = port_.parts_.node;
-  const Guard& guard = port_.parts_.guard;
-  const bool may_miss_required_tls = guard.has_tls() && !guard.requires_tls() && has_incomplete_list(node);
-  if ((!login_.is_revocable() && !may_miss_required_tls) || request.kind == Kind::ping) return std::nullopt;
   ReadOptions how{.timeout = request.timeout / 2};
   if (has_incomplete_list(node) || request.kind == Kind::hold) return how;
   if (client::is_of_consumer(request.kind)) return std::nullopt;
@@ -308,7 +307,7 @@ void ClientPort::Connection::serve(client::Request request, Pending pending) {
 
 // A consumer may have waited for its batch, so a host confirms its list afterwards.
 void ClientPort::Connection::served(Pending pending, client::Answer result) {
-  const bool must_confirm = pending.is_of_consumer && serves_groups() && login_.is_revocable();
+  const bool must_confirm = pending.is_of_consumer && serves_groups() && may_be_shut_out(login_, port_.parts_.guard);
   if (!must_confirm || result.error || is_closed()) return answer(pending, std::move(result));
   const std::uint64_t id = result.id;
   confirm_list({}, pending, id,

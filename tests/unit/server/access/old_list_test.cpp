@@ -120,6 +120,22 @@ TEST_F(OldList, ANodeThatHasMissedRequiredTlsChangesNothingForAPlainCaller) {
   EXPECT_EQ(status_of(leader).members->members.size(), 3u);
 }
 
+TEST_F(OldList, WhileTlsIsOptionalAFollowerAsksTheLeaderForAPlainCallerOnly) {
+  found(3, [](ReplicaOptions& options) { options.tls.mode = TlsMode::optional; });
+  Server& follower = with_role(RoleName::follower);
+  const auto in_plain = connect(follower, {.token = with_token.token, .is_plain = true});
+  const auto over_tls = connect(follower, with_token);
+  deafen(follower);
+  in_plain->connector.call({.kind = a_command, .body = "plain"}, 5s, [](auto) {});
+  over_tls->connector.call({.kind = a_command, .body = "encrypted"}, 5s, [](auto) {});
+  run_for(300ms);
+  EXPECT_TRUE(is_applied("encrypted"));
+  EXPECT_FALSE(is_applied("plain"));
+  heal_after(0s);
+  run_for(300ms);
+  EXPECT_TRUE(is_applied("plain"));
+}
+
 TEST_F(OldList, ALeaderThatIsCutOffConfirmsNothingButGivesALocalBackup) {
   found(3);
   const Who ann = certified("ann");
