@@ -89,7 +89,7 @@ void GroupLoop::tick(Tick tick) {
   backlog_.end_tick(shared_.executor.now());
   const bool is_nearly_full = space() != Quiescence::Space::to_lead || links_.has_full_peer();
   reclaimer_.tick(is_nearly_full ? 1u << 10 : std::max<std::uint64_t>(share_of_log() / 8, 16u << 10), is_nearly_full);
-  quiescence_.set_space(space());
+  quiescence_.set_space(space(), shared_.gauge.free_bytes());
   quiescence_.tick();
   if (tick.balances || tick.is_draining) balancer_.tick(tick.leads_on_other_loops, tick.is_draining);
   trim_caches();
@@ -136,7 +136,7 @@ void GroupLoop::on_group_message(PeerMessage&& message) {
   HostedGroup* const group = find_started(message.group);
   if (group == nullptr || group->node() == nullptr) return;
   const auto* offer = std::get_if<SnapshotOffer>(&message.body);
-  if (offer != nullptr && !has_room_for(*offer, message.group)) return;
+  if (offer != nullptr && (!has_disk_space_for(*offer, *group) || !has_room_for(*offer, message.group))) return;
   quiescence_.before_message(*group, message);
   group->node()->receive(std::move(message));
   quiescence_.after_message(*group);
@@ -144,15 +144,24 @@ void GroupLoop::on_group_message(PeerMessage&& message) {
     bridge_.to_host.send([&owner = owner_] { owner.on_room_for_starts(); });
 }
 
+// What a snapshot adds to its group must leave the reserve alone, and a free byte stands for 7/4 bytes of it: see
+// SpaceBudget::room_to_grow. Attempts that fail would keep the group awake.
+bool GroupLoop::has_disk_space_for(const SnapshotOffer& offer, const HostedGroup& group) {
+  quiescence_.stop_waiting_for_space(group.id());
+  const std::uint64_t reserve = shared::SpaceBudget::min_free_bytes(options_.segment_bytes);
+  const std::uint64_t free_bytes = shared_.gauge.free_bytes();
+  if (offer.bytes <= (4u << 10) || free_bytes >= reserve + offer.bytes) return true;
+  const NodeStatus status = group.node()->status();
+  std::uint64_t own_bytes = status.log.bytes;
+  for (const SnapshotInfo& each : group.node()->snapshots())
+    own_bytes += each.bytes;
+  if (offer.bytes <= own_bytes || status.snapshot_bytes_wanted != 0) return true;
+  const std::uint64_t needed = reserve + ((offer.bytes - own_bytes) / 7 * 4);
+  if (free_bytes < needed) quiescence_.wait_for_space(group.id(), needed);
+  return free_bytes >= needed;
+}
+
 bool GroupLoop::has_room_for(const SnapshotOffer& offer, GroupId id) {
-  // On a full disk a snapshot may only replace what its group has. Each attempt would keep the group awake.
-  if (space() == Quiescence::Space::none && offer.bytes > (4u << 10)) {
-    const Node& node = *groups_.at(id)->node();
-    std::uint64_t own_bytes = node.status().log.bytes;
-    for (const SnapshotInfo& each : node.snapshots())
-      own_bytes += each.bytes;
-    if (offer.bytes > own_bytes) return false;
-  }
   if (offer.bytes <= shared::SharedLog::max_carrier_bytes || receiving_.contains(id)) return true;
   for (auto each = receiving_.begin(); each != receiving_.end();)
     each = keeps_place(each->first, each->second) ? std::next(each) : receiving_.erase(each);

@@ -110,6 +110,7 @@ class GroupLoop final : private HostedGroup::Listener {
     Instant since;
   };
 
+  bool has_disk_space_for(const SnapshotOffer& offer, const HostedGroup& group);
   [[nodiscard]] bool has_room_for(const SnapshotOffer& offer, GroupId id);
   [[nodiscard]] bool keeps_place(GroupId id, Transfer& transfer) const;
   [[nodiscard]] Completion<SplitOutcome> hold(GroupId parent, Completion<SplitOutcome> done);
@@ -138,7 +139,7 @@ class GroupLoop final : private HostedGroup::Listener {
   PeerSpace peer_space_{links_, options_.threads, shared::SpaceBudget::min_free_bytes(options_.segment_bytes)};
   const HostedGroup::Shared shared_;
   HostedGroups groups_;
-  Quiescence quiescence_{groups_, links_};
+  Quiescence quiescence_{groups_, links_, shared::SpaceBudget::min_free_bytes(options_.segment_bytes)};
   Balancer balancer_{groups_, links_};
   SpaceReclaimer reclaimer_{groups_, shared_.executor};
   BacklogWatch backlog_{options_};

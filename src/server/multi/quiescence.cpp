@@ -116,7 +116,8 @@ bool Quiescence::may_sleep(const HostedGroup& group) const {
     if (peer.is_fit) return false;
     const NodeStatus status = group.node()->status();
     const PeerState& host = links_.peers().at(peer.id);
-    const bool has_space = host.capacity < Capacity::only_deletions && host.free_bytes > status.snapshot_bytes;
+    const bool has_space =
+        host.capacity < Capacity::only_deletions && host.free_bytes > reserve_ + status.snapshot_bytes;
     if (has_space && peer.match < raft.log().base().index) return false;
     return status.peer_fitness.contains(peer.id) && status.peer_fitness.at(peer.id) == Fitness::full;
   };
@@ -127,7 +128,11 @@ bool Quiescence::may_sleep(const HostedGroup& group) const {
 }
 
 // The leaders of groups that are awake now may still go to sleep on an old report, so more space counts only after a while.
-void Quiescence::set_space(Space space) {
+void Quiescence::set_space(Space space, std::uint64_t free_bytes) {
+  std::erase_if(wanted_space_, [&](const auto& each) {
+    if (each.second <= free_bytes) alarms_.try_emplace(each.first, Alarm::check);
+    return each.second <= free_bytes;
+  });
   ticks_with_more_space_ = space > space_ ? ticks_with_more_space_ + 1 : 0;
   if (space > space_ && ticks_with_more_space_ < ticks_to_trust_space) return;
   if (space <= std::exchange(space_, space)) return;
@@ -172,8 +177,10 @@ void Quiescence::on_notes(NodeId host, const Beat& beat) {
     HostedGroup* const group = find_in(groups_, id);
     const Raft* const raft = group == nullptr ? nullptr : group->raft();
     if (raft == nullptr) continue;
+    if (raft->log().last() == last) wanted_space_.erase(id);
+    const bool lacks_space = space_ == Space::none || wanted_space_.contains(id);
     const bool agrees =
-        raft->leader() == host && raft->term() == last.term && (raft->log().last() == last || space_ == Space::none);
+        raft->leader() == host && raft->term() == last.term && (raft->log().last() == last || lacks_space);
     if (space_ != Space::to_lead) short_of_space_[id] = space_;
     if (agrees && (raft->is_asleep() || sleep(*group))) {
       awake_.erase(id);

@@ -21,7 +21,8 @@ class Quiescence {
   // What the space on this host's disk is enough for.
   enum class Space : std::uint8_t { none, to_follow, to_lead };
 
-  Quiescence(const HostedGroups& groups, LoopLinks& links) : groups_(groups), links_(links) {}
+  Quiescence(const HostedGroups& groups, LoopLinks& links, std::uint64_t reserve)
+      : groups_(groups), links_(links), reserve_(reserve) {}
 
   // A replica that has just started.
   void add(GroupId group);
@@ -29,9 +30,13 @@ class Quiescence {
     awake_.erase(group);
     restarted_.erase(group);
     short_of_space_.erase(group);
+    wanted_space_.erase(group);
   }
   // Before each tick.
-  void set_space(Space space);
+  void set_space(Space space, std::uint64_t free_bytes);
+  // A follower that needs so many free bytes for its leader's snapshot may sleep until then, although it lags.
+  void wait_for_space(GroupId group, std::uint64_t free_bytes) { wanted_space_[group] = free_bytes; }
+  void stop_waiting_for_space(GroupId group) { wanted_space_.erase(group); }
   // With each heartbeat interval, before the beat.
   void tick();
   // Whether another group may begin to elect now.
@@ -70,6 +75,8 @@ class Quiescence {
 
   const HostedGroups& groups_;
   LoopLinks& links_;
+  const std::uint64_t reserve_;  // the `min_free_bytes` of each replica
+  std::map<GroupId, std::uint64_t> wanted_space_;
   std::map<GroupId, Awake> awake_;
   std::map<GroupId, Alarm> alarms_;
   std::map<GroupId, Space> short_of_space_;  // followers, with the space that there was when they went to sleep
