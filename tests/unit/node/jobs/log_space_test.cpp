@@ -72,6 +72,34 @@ TEST_F(LogSpaceTest, AFullFollowerAnswersAProbeThatMayLeadToASnapshot) {
   EXPECT_FALSE(admits({}));
 }
 
+struct LogInSharedSpace final : LogStore, SharedSpace {
+  Result<Recovered> open() override { return {}; }
+  void write(WriteBatch /*batch*/, Completion<void> /*done*/) override {}
+  void read(IndexRange /*range*/, std::size_t /*max_bytes*/, Completion<std::vector<Entry>> /*done*/) override {}
+  [[nodiscard]] LogStats stats() const override { return {}; }
+  void close() override {}
+  [[nodiscard]] std::uint64_t free_bytes() const override { return free; }
+  [[nodiscard]] std::uint64_t cost_of(std::uint64_t bytes) const override { return bytes; }
+  [[nodiscard]] std::optional<Error> check_command(std::uint64_t /*bytes*/, bool /*frees_space*/) const override {
+    return {};
+  }
+  void reserve(std::uint64_t bytes) override { free -= bytes; }
+  void end_turn() override {}
+
+  std::uint64_t free = 1000;
+};
+
+TEST_F(LogSpaceTest, AFollowerOnAHostLeavesTheSpaceInWhichLeadersAcceptDeletions) {
+  LogInSharedSpace shared;
+  LogSpace of_group({jobs().node, shared, jobs().pilot.machine, jobs().room});
+  for (int count = 0; count < 100; ++count) {
+    Message message{GroupId(), NodeId(2), NodeId(1), Term(2), AppendRequest{{Term(2), Index(6)}, Index(), {entry(7)}}};
+    (void)of_group.admits(message);
+  }
+  EXPECT_LT(shared.free, options.min_free_bytes);
+  EXPECT_GT(shared.free, SharedSpace::kept_by_deletions(options.min_free_bytes) + 100);
+}
+
 TEST_F(LogSpaceTest, OnlyCommandsCanFreeSpace) {
   set_free(900);
   EXPECT_FALSE(space().check_command(EntryKind::command, {}));
