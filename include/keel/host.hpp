@@ -158,7 +158,7 @@ class Host {
   // Errors: `exists` (another group has or had this id), `invalid` (id, voters or data), `overloaded` (HostOptions::max_groups).
   [[nodiscard]] std::future<Result<void>> create_group(NewGroup group, CallOptions options = management_call);
   // Creates a group with the state in a backup of a group or of a Replica: the machine's, and its timers and sessions. This host must be
-  // among the voters. The group continues at `fenced_position`. Done when all voters have it; until then this host alone is its majority.
+  // among the voters. The group continues at `fenced_position`. Done when all voters have it; commands wait until a majority has.
   // To repeat the call, use the same host. Errors, besides those of `create_group` and `fenced_position`: `not_found`, `corrupt`,
   // `wrong_version` and `io` (the file); `unsupported` (it has sessions, and the host has none); `invalid` (the machine cannot load it);
   // `overloaded` (no space).

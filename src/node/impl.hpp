@@ -17,7 +17,7 @@ struct Node::Impl final : Runtime {
   void wake() override;
   void begin();
   void stop();
-  [[nodiscard]] bool sleep(Task woken);
+  [[nodiscard]] bool sleep(Task woken, std::optional<Index> missing);
   [[nodiscard]] NodeStatus status();
 
  private:

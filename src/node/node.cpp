@@ -128,7 +128,12 @@ void Node::step_down() {
 
 bool Node::sleep(Task woken) {
   check_thread(impl_->executor());
-  return impl_->sleep(std::move(woken));
+  return impl_->sleep(std::move(woken), std::nullopt);
+}
+
+bool Node::sleep_while_lagging(Index leader_commit, Task woken) {
+  check_thread(impl_->executor());
+  return impl_->sleep(std::move(woken), leader_commit);
 }
 
 void Node::wake(bool leader_is_gone) {

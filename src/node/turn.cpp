@@ -27,18 +27,20 @@ void Node::Impl::pump() {
 }
 
 // The next turn replaces the timer with one for the jobs alone, if they need any.
-bool Node::Impl::sleep(Task woken) {
-  if (!runs() || in_turn_ || woken_ || !raft().is_idle() || !jobs_.are_idle()) return false;
-  guard([this] { raft().sleep(); });
-  if (raft().is_asleep()) woken_ = std::move(woken);
-  jobs_.catch_up.leader_committed(raft().commit(), true, now());  // a follower sleeps only with its leader's whole log
+bool Node::Impl::sleep(Task woken, std::optional<Index> missing) {
+  if (!runs() || in_turn_ || woken_ || !jobs_.are_idle()) return false;
+  guard([&] { missing ? raft().sleep_while_lagging() : raft().sleep(); });
+  if (!raft().is_asleep()) return false;
+  woken_ = std::move(woken);
+  if (missing) jobs_.catch_up = {};
+  jobs_.catch_up.leader_committed(missing.value_or(raft().commit()), true, now());
   jobs_.output.release_memory();
   jobs_.applier.release_memory();
   completions().release_memory();
   events().release_memory();
   cancel_timer();
   wake();
-  return raft().is_asleep();
+  return true;
 }
 
 void Node::Impl::run_turn() {

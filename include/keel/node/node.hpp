@@ -360,6 +360,8 @@ class Node final : private TransportReceiver {
   // For programs with many nodes; a keel::Host does this itself. Lets an idle node sleep, as Raft::sleep, whose rules the caller must
   // follow. False if the node has work to do. Otherwise `woken` runs once, when a call, a message or `wake` has ended the sleep.
   [[nodiscard]] bool sleep(Task woken);
+  // The same for a follower that cannot catch up for now. It is not ready until it has applied `leader_commit`.
+  [[nodiscard]] bool sleep_while_lagging(Index leader_commit, Task woken);
   // `leader_is_gone`: as TransportReceiver::on_stopped for a follower's leader, also if the node is awake.
   void wake(bool leader_is_gone = false);
   // For nodes that share a budget of memory: as Raft::trim_cache.

@@ -164,6 +164,8 @@ class Raft {
   // needs work wakes it again. The caller must `wake` a follower whose leader has failed or does not sleep in the same term, and a
   // leader that cannot reach a quorum; otherwise the group may stay without a leader. No mistake in that is unsafe.
   void sleep();
+  // The same for a follower that cannot catch up for now. It need not know that its entries are committed.
+  void sleep_while_lagging();
   void wake();
   // Drops applied entries from the cache until it has at most `bytes`.
   void trim_cache(std::size_t bytes) { log_.evict(applied_, bytes); }
@@ -304,6 +306,8 @@ class Raft {
   void campaign_in_haste();
 
   // sleep.cpp
+  [[nodiscard]] bool has_nothing_in_progress() const;
+  void fall_asleep();
   void sleep_until(Instant now);
   [[nodiscard]] bool is_woken_by(const Message& message) const;
 

@@ -404,7 +404,7 @@ void Raft::applied(Index index) {
 
 // Batching happens here: appends, reads and commit notices are sent once per turn.
 void Raft::finish_turn() {
-  if (is_asleep_ && !is_idle()) wake();
+  if (is_asleep_ && !has_nothing_in_progress()) wake();
   if (doubt_ && log_.last().term > doubt_.term) end_doubt();  // that term's leader had all committed entries
   // Deviation: Figure 2 applies everything that is committed. Here it must also be durable on this node, so that a
   // state machine with durable state is never ahead of its log.

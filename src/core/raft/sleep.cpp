@@ -7,9 +7,11 @@
 
 namespace keel {
 
-bool Raft::is_idle() const {
+bool Raft::is_idle() const { return commit_ == log_.last().index && has_nothing_in_progress(); }
+
+bool Raft::has_nothing_in_progress() const {
   const Index last = log_.last().index;
-  if (commit_ != last || writes_.has_pending() || writes_.current_since()) return false;
+  if (writes_.has_pending() || writes_.current_since()) return false;
   if (cluster().joint() || doubt_ || lacks_entries() || fallback_.is_on()) return false;
   if (const auto* leader = std::get_if<Leader>(&role_))
     return applied_ == last && leader->ready && !leader->transfer && leader->reads.empty() && !leader->is_cut_off;
@@ -18,7 +20,14 @@ bool Raft::is_idle() const {
 }
 
 void Raft::sleep() {
-  if (!is_idle()) return;
+  if (is_idle()) fall_asleep();
+}
+
+void Raft::sleep_while_lagging() {
+  if (has_nothing_in_progress()) fall_asleep();
+}
+
+void Raft::fall_asleep() {
   is_asleep_ = true;
   trim_cache(0);
   // It would follow the news of the sleep, and wake the followers again.

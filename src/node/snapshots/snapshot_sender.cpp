@@ -27,6 +27,7 @@ void SnapshotSender::offer_snapshots() {
   const auto* leader = std::get_if<Leader>(&raft.role_state());
   const Instant now = node.now();
   if (leader == nullptr || snapshot_set.stored().empty() || now < next_offer_ || state.differs()) return;
+  if (raft.is_asleep()) return;  // whoever has put it to sleep decides when to try again
   next_offer_ = now + raft.options().heartbeat_interval;
   for (const Progress& peer : leader->peers) {
     const bool is_alive = now < peer.last_heard + raft.options().election_timeout;

@@ -96,13 +96,12 @@ void LogSpace::appended(std::uint64_t bytes) {
 }
 
 // A follower whose disk is full drops commands as if the network had lost them, because a full disk must never become a
-// failed write. It also leaves later append requests without entries unanswered; otherwise its leader would resend the
+// failed write. It leaves most empty append requests after them unanswered too; otherwise its leader would resend the
 // commands again and again. Raft's own small entries are always accepted, or no leader could become ready. A leader
 // stops at twice this reserve, so with equal disks no follower gets here.
 bool LogSpace::admits(Message& message) {
   auto* append = std::get_if<AppendRequest>(&message.body);
   if (append == nullptr) return true;
-  forget_outdated_refusal();
   // Only Raft's refusal tells the leader to send a snapshot. If the leader still has the entries, its next probe goes unanswered.
   if (append->entries.empty() && append->previous.index > raft.commit() && !raft.log().has(append->previous))
     return true;
@@ -112,8 +111,8 @@ bool LogSpace::admits(Message& message) {
   if (bytes == 0 && !append->entries.empty()) return true;
   // Small commands after a dropped one may fit, but cannot be stored. An answer would bring the dropped one again at once.
   if (drops_entries() && append->previous.index > raft.log().last().index) bytes = 0;
+  if (bytes == 0 && !drops_entries()) return true;
   const std::uint64_t wanted = bytes == 0 ? free_bytes_wanted_ : free_bytes_for(*append, bytes);
-  if (wanted == 0) return true;
   const bool fits = free_bytes_for_commands() >= wanted;
   if (fits) appended(bytes);
   if (!fits) set_full(true);
@@ -137,8 +136,8 @@ bool LogSpace::has_deletion(const AppendRequest& append) {
 }
 
 // A snapshot may have replaced the dropped commands, or a new leader may lack them.
-void LogSpace::forget_outdated_refusal() {
-  if (drops_entries() && refused_at_ != std::pair(raft.term(), raft.log().last())) free_bytes_wanted_ = 0;
+bool LogSpace::drops_entries() const {
+  return free_bytes_wanted_ != 0 && refused_at_ == std::pair(raft.term(), raft.log().last());
 }
 
 // Only committed entries can be compacted, so the commit index must get through. Returns whether the request, which has no
@@ -171,7 +170,6 @@ bool LogSpace::has_space_to_lead() {
 
 // Reports a full disk before the first command is refused, and reports when there is space again.
 void LogSpace::check_free_bytes() {
-  forget_outdated_refusal();
   // What was refused may have been a duplicate, and then no append request follows.
   if (drops_entries() && free_bytes_for_commands() >= free_bytes_wanted_) free_bytes_wanted_ = 0;
   if (disk_full_) {

@@ -40,7 +40,7 @@ class LogSpace : private LogSpaceNeeds {
   // As last reported by StorageFull.
   [[nodiscard]] bool is_full() const { return disk_full_; }
   // Whether the last append request with commands did not fit.
-  [[nodiscard]] bool drops_entries() const { return free_bytes_wanted_ != 0; }
+  [[nodiscard]] bool drops_entries() const;
   bool has_space_to_lead();
   void check_free_bytes();
 
@@ -51,7 +51,6 @@ class LogSpace : private LogSpaceNeeds {
   bool refuse_entries(AppendRequest& append);
   [[nodiscard]] std::uint64_t free_bytes_for(const AppendRequest& append, std::uint64_t bytes);
   bool has_deletion(const AppendRequest& append);
-  void forget_outdated_refusal();
   bool frees_space(EntryKind kind, ByteView command);
   [[nodiscard]] std::uint64_t free_bytes_to_lead() const;
   void set_full(bool now_full);

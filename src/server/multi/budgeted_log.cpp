@@ -55,8 +55,14 @@ std::uint64_t BudgetedLog::cost_of(std::uint64_t bytes) const {
   return SpaceBudget::is_large(bytes, segment_bytes_) ? 2 * bytes : bytes;
 }
 
+std::optional<Error> BudgetedLog::check_voters() const {
+  if (leader() == nullptr || raft_->cluster().incoming().size() >= min_voters_) return std::nullopt;
+  return Error{ErrorCode::no_leader, "the import has not reached a majority of the group's hosts yet"};
+}
+
 std::optional<Error> BudgetedLog::check_command(std::uint64_t bytes, bool frees_space) const {
   if (leader() == nullptr) return std::nullopt;
+  if (auto refusal = check_voters()) return refusal;
   if (leader()->uncommitted_bytes >= max_backlog(segment_bytes_))
     return Error{ErrorCode::overloaded, "too many commands of this group are not committed yet; try again"};
   const std::uint64_t reserve = SpaceBudget::min_free_bytes(segment_bytes_);

@@ -24,6 +24,9 @@ class BudgetedLog final : public LogStore, public SharedSpace {
 
   // When the node has started.
   void serve(const Raft& raft);
+  // An imported group begins with one voter. Its leader takes no commands while it has fewer than this.
+  void set_min_voters(std::size_t count) { min_voters_ = count; }
+  [[nodiscard]] std::optional<Error> check_voters() const;
 
   Result<Recovered> open() override { return log_.open(); }
   void write(WriteBatch batch, Completion<void> done) override;
@@ -51,6 +54,7 @@ class BudgetedLog final : public LogStore, public SharedSpace {
   PeerSpace& peers_;
   const std::uint64_t segment_bytes_;
   const Raft* raft_ = nullptr;  // null before `serve` and after `close`
+  std::size_t min_voters_ = 1;
   std::uint64_t reserved_ = 0;
   Index written_until_;  // the last entry that was given to `log_`
 };

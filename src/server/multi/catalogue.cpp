@@ -219,8 +219,15 @@ Result<void> Catalogue::import_backup(const Request& request) {
     return fail(ErrorCode::invalid, fmt::format("host {} is not among the voters of group {}: import on one that is",
                                                 request.from.value(), request.group.value()));
   }
-  if (const Listing* same = find(request.group))  // a repetition, or an error
+  if (const Listing* same = find(request.group)) {  // a repetition, or an error
+    const bool has_same_voters =
+        same->moved_to == nobody ? same->voters == request.voters : same->voters.size() == request.voters.size();
+    if (!has_same_voters && level_ >= format_with_histories) {
+      return fail(ErrorCode::exists,
+                  fmt::format("group {} exists with other voters: choose a new id", request.group.value()));
+    }
     return create(request, same->is_unborn ? Hosts{request.from} : same->origin.founders);
+  }
   KEEL_TRY(create(request, {request.from}));
   Listing& listing = state_.groups.at(request.group);
   listing.voters = request.voters;

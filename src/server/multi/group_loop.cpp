@@ -88,8 +88,8 @@ void GroupLoop::tick(Tick tick) {
   }
   backlog_.end_tick(shared_.executor.now());
   const bool is_nearly_full = space() != Quiescence::Space::to_lead || links_.has_full_peer();
-  reclaimer_.tick(is_nearly_full ? 1u << 10 : std::max<std::uint64_t>(share_of_log() / 8, 16u << 10), is_nearly_full);
-  quiescence_.set_space(space(), shared_.gauge.free_bytes());
+  reclaimer_.tick(share_of_log(), is_nearly_full);
+  quiescence_.set_space(space());
   quiescence_.tick();
   if (tick.balances || tick.is_draining) balancer_.tick(tick.leads_on_other_loops, tick.is_draining);
   trim_caches();
@@ -144,10 +144,8 @@ void GroupLoop::on_group_message(PeerMessage&& message) {
     bridge_.to_host.send([&owner = owner_] { owner.on_room_for_starts(); });
 }
 
-// What a snapshot adds to its group must leave the reserve alone, and a free byte stands for 7/4 bytes of it: see
-// SpaceBudget::room_to_grow. Attempts that fail would keep the group awake.
-bool GroupLoop::has_disk_space_for(const SnapshotOffer& offer, const HostedGroup& group) {
-  quiescence_.stop_waiting_for_space(group.id());
+// What a snapshot adds to its group must leave the reserve alone. The store would find that out only by receiving it.
+bool GroupLoop::has_disk_space_for(const SnapshotOffer& offer, const HostedGroup& group) const {
   const std::uint64_t reserve = shared::SpaceBudget::min_free_bytes(options_.segment_bytes);
   const std::uint64_t free_bytes = shared_.gauge.free_bytes();
   if (offer.bytes <= (4u << 10) || free_bytes >= reserve + offer.bytes) return true;
@@ -156,9 +154,7 @@ bool GroupLoop::has_disk_space_for(const SnapshotOffer& offer, const HostedGroup
   for (const SnapshotInfo& each : group.node()->snapshots())
     own_bytes += each.bytes;
   if (offer.bytes <= own_bytes || status.snapshot_bytes_wanted != 0) return true;
-  const std::uint64_t needed = reserve + ((offer.bytes - own_bytes) / 7 * 4);
-  if (free_bytes < needed) quiescence_.wait_for_space(group.id(), needed);
-  return free_bytes >= needed;
+  return free_bytes >= reserve + shared::SpaceBudget::free_bytes_to_grow(offer.bytes - own_bytes);
 }
 
 bool GroupLoop::has_room_for(const SnapshotOffer& offer, GroupId id) {

@@ -102,6 +102,7 @@ Result<void> HostedGroup::start_node() {
     snapshots = (bridged_snapshots_ = std::make_unique<BridgedSnapshots>(shared_.bridge, stores_)).get();
   }
   BudgetedLog& budgeted = log_.emplace(*log, shared_.gauge, shared_.peer_space, shared_.options.segment_bytes);
+  budgeted.set_min_voters(min_voters_);
   const Pilot pilot{
       .transport = shared_.transport, .log = budgeted, .machine = *machine_, .snapshots = snapshots, .observer = this};
   const auto first_start = label_.is_founder() ? Node::bootstrap : Node::join;
@@ -168,6 +169,7 @@ void HostedGroup::release() {
 std::optional<Error> HostedGroup::problem() const {
   if (is_waiting()) return not_started();
   if (node() == nullptr) return why_stopped_;
+  if (auto too_few = log_ ? log_->check_voters() : std::nullopt) return too_few;
   const NodeStatus status = node_->status();
   // The node takes the pause of a split for a stall of its machine.
   if (status.not_ready && status.not_ready->message.contains("max_machine_stall") && shared_.listener.is_paused(id()))

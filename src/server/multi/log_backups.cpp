@@ -30,7 +30,8 @@ void LogBackups::save(GroupId group, Index last, Completion<BackupInfo> done) {
   const auto has_child = [this, since = reconciler_.find(group)->label().since](const Origin& child) {
     return since > child.created ? reconciler_.was_made(child) : reconciler_.has_had_state_of(child);
   };
-  copier_ = std::make_unique<LogCopier>(log_, LogCopier::Wish{NodeId(options_.id), group, last, has_child});
+  copier_ = std::make_unique<LogCopier>(
+      log_, LogCopier::Wish{NodeId(options_.id), group, last, has_child, reconciler_.first_split_without_child(group)});
   copier_->start([this, group](Result<LogCopy> copy) {
     copier_.reset();
     copy ? replay(group, std::move(*copy)) : end(std::unexpected(std::move(copy).error()));

@@ -24,6 +24,10 @@ Error loses_after(Index last, std::string_view why) {
                       last.value())};
 }
 
+bool has_genesis(const Recovered& log) {
+  return !log.configurations.empty() && log.configurations.front().index == Index(1);
+}
+
 Entry without_effect(const Entry& entry) {
   Entry empty{entry.index, entry.term, EntryKind::term_start, Payload::with_size(0)};
   wire::set_envelope(empty.payload, {.wall_time = wire::envelope_of(entry.payload).wall_time});
@@ -54,6 +58,10 @@ Result<void> LogCopier::inspect() {
   std::erase_if(candidates_, [&](const SnapshotInfo& each) {
     return each.base.position.index > last_ || !terms_.has(each.base.position);
   });
+  const auto is_too_new = [this](const SnapshotInfo& each) {
+    return wish_.omitted_split && each.base.position.index >= *wish_.omitted_split;
+  };
+  if (has_genesis(found_) || !std::ranges::all_of(candidates_, is_too_new)) std::erase_if(candidates_, is_too_new);
   return {};
 }
 
@@ -66,8 +74,8 @@ void LogCopier::try_next_snapshot() {
     return read_snapshot(snapshot);
   }
   LogBase first{.position = {Term(1), Index(1)}, .genesis = {}, .configuration = {}};
-  const bool has_genesis = !found_.configurations.empty() && found_.configurations.front().index == Index(1);
-  if (has_genesis && take_configuration(first, found_.configurations.front())) return begin_at(std::move(first));
+  if (has_genesis(found_) && take_configuration(first, found_.configurations.front()))
+    return begin_at(std::move(first));
   const auto stored = snapshots_.open().value_or(FoundSnapshots()).snapshots;
   if (!stored.empty() && stored.front().base.position.index > last_) {
     return give_up(

@@ -123,10 +123,13 @@ void Management::split(GroupId group, GroupSplit split, Duration timeout, Comple
                   .parent = group,
                   .data = std::move(split.data),
                   .number = needs_.options.max_groups};
+  if (is_stopped_) return done(host_is_closed());
+  asking_.emplace(++last_question_, Call{std::move(request), deadline_after(timeout), std::move(done)});
   needs_.loops.ask<void>(
       group, [](HostedGroup& parent, Completion<void> checked) { checked(parent.machine().check_splittable()); },
-      [this, call = Call{std::move(request), deadline_after(timeout), std::move(done)}](Result<void> able) mutable {
-        able ? check_and_submit(std::move(call)) : call.done(std::move(able));
+      [this, question = last_question_](Result<void> able) {
+        const auto call = asking_.extract(question);
+        if (call) able ? check_and_submit(std::move(call.mapped())) : call.mapped().done(std::move(able));
       });
 }
 
@@ -242,6 +245,12 @@ void Management::run() {
     if (result) answers.emplace_back(std::move(call.done), std::move(*result));
     return result.has_value();
   });
+  for (auto each = asking_.begin(); each != asking_.end();) {
+    const bool is_late = needs_.executor.now() >= each->second.deadline;
+    if (is_late)
+      answers.emplace_back(std::move(each->second.done), fail(ErrorCode::timed_out, Loops::stall_error().message));
+    each = is_late ? asking_.erase(each) : std::next(each);
+  }
   for (auto& [done, result] : answers)
     done(std::move(result));
 }
@@ -249,6 +258,8 @@ void Management::run() {
 void Management::stop() {
   is_stopped_ = true;
   waiting_.splice(waiting_.end(), postponed_);
+  for (auto& [question, call] : std::exchange(asking_, {}))
+    waiting_.push_back(std::move(call));
   for (Call& call : std::exchange(waiting_, {}))
     call.done(host_is_closed());
 }

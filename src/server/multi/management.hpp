@@ -1,6 +1,7 @@
 #pragma once
 
 #include <list>
+#include <map>
 
 #include "server/multi/replica_reconciler.hpp"
 
@@ -62,6 +63,8 @@ class Management {
   [[nodiscard]] std::optional<Result<void>> result_of(Call& call) const;
 
   const Needs needs_;
+  std::map<std::uint64_t, Call> asking_;  // splits that wait for their parent's loop, which may hang
+  std::uint64_t last_question_ = 0;
   std::list<Call> postponed_;  // not submitted yet: see `awaits_founders`
   std::list<Call> waiting_;
   bool is_draining_ = false;

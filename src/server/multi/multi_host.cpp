@@ -153,10 +153,32 @@ void MultiHost::tick() {
   const bool is_stalled = parts_->disk_watch.is_stalled();
   if (!std::exchange(was_disk_stalled_, is_stalled) && is_stalled)
     on_line(LogSubject::log, LogLevel::warn, "the disk is not responding: handing over all leaderships");
-  parts_->loops.tick(parts_->management.is_draining() || is_stalled);
+  watch_catalogue();
+  parts_->loops.tick(parts_->management.is_draining() || is_stalled || misses_catalogue());
   if (parts_->management.is_draining()) hand_over_catalogue();
   beat();
   follow_soon();
+}
+
+// Only a group's leader carries out its moves and splits, so a host that does not hear of them must not lead.
+bool MultiHost::misses_catalogue() const {
+  return lagging_ticks_ * options_.heartbeat_interval > 3 * options_.election_timeout;
+}
+
+void MultiHost::watch_catalogue() {
+  const Index index = catalogue_.state().index;
+  const auto is_ahead = [index](const auto& peer) { return peer.second.is_up && peer.second.last.followed > index; };
+  const Raft& raft = core_.group().node().raft();
+  const bool lacks_leader = raft.leader() == nobody && !catalogue_.changing().empty() &&
+                            raft.cluster().is_quorum([this](NodeId id) { return links_.is_up(id); });
+  const bool is_stuck =
+      std::exchange(watched_index_, index) == index && (lacks_leader || std::ranges::any_of(links_.peers(), is_ahead));
+  const bool has_missed = misses_catalogue();
+  lagging_ticks_ = is_stuck ? lagging_ticks_ + 1 : 0;
+  if (!has_missed && misses_catalogue()) {
+    on_line(LogSubject::membership, LogLevel::warn,
+            "this host cannot follow the catalogue: handing over all leaderships; check its network and its disk");
+  }
 }
 
 // Votes and Raft's own entries are never refused, and a write that finds no space stops the host. So its groups are cut off before

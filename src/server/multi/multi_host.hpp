@@ -62,7 +62,11 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   void follow_soon();
   void stop_if_catalogue_differs();
   void beat();
-  [[nodiscard]] bool is_draining() const { return parts_->management.is_draining() || parts_->stall(); }
+  [[nodiscard]] bool is_draining() const {
+    return parts_->management.is_draining() || parts_->stall() || misses_catalogue();
+  }
+  [[nodiscard]] bool misses_catalogue() const;
+  void watch_catalogue();
 
   void on_group_message(PeerMessage&& message) override;
   void on_notes(NodeId host, const Beat& beat) override;
@@ -110,6 +114,8 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   std::unique_ptr<HostParts> parts_;
   Completion<void> opened_;  // set while the shared log is read
   TimerId next_tick_;
+  Index watched_index_;             // of the catalogue, at the last tick
+  std::int64_t lagging_ticks_ = 0;  // for which it has stayed there, although other hosts can go on
   Index beaten_followed_;
   Capacity beaten_capacity_ = Capacity::all;
   bool is_nearly_full_ = false;  // at the last tick: the space may be gone before the next one

@@ -54,6 +54,8 @@ void Quiescence::recall_leaders() {
 
 void Quiescence::tick() {
   recall_leaders();
+  for (const GroupId id : retries_.tick(links_.peers()))
+    alarms_.try_emplace(id, Alarm::check);
   load_ = 0;
   for (auto each = awake_.begin(); each != awake_.end();) {
     HostedGroup& group = *groups_.at(each->first);
@@ -77,6 +79,7 @@ void Quiescence::tick() {
     for (const NodeId member : raft->cluster().members()) {
       if (member != links_.self() && links_.is_up(member)) links_.tell_to_sleep(member, {group.id(), last});
     }
+    schedule_retry(group);
     each = awake_.erase(each);
   }
   while (!alarms_.empty() && has_room()) {
@@ -107,32 +110,36 @@ bool Quiescence::has_quorum(const Raft& raft) const {
   return raft.cluster().is_quorum([this](NodeId id) { return links_.is_up(id); });
 }
 
+// A replica that reports a worse problem, such as a missing state, would refuse to sleep.
+bool Quiescence::is_short_of_space(const Progress& peer, const HostedGroup& group) const {
+  const bool needs_snapshot = peer.state == ReplicationState::snapshot;
+  if (peer.is_fit && !needs_snapshot) return false;
+  const NodeStatus status = group.node()->status();
+  if (peer.is_fit) return links_.peers().at(peer.id).free_bytes < reserve_ + status.snapshot_bytes;
+  return status.peer_fitness.contains(peer.id) && status.peer_fitness.at(peer.id) == Fitness::full;
+}
+
 // The balancer goes by what the peers have reported last, so one that has just restarted must report that it is fit again.
-// A full peer is waited for only if it needs a snapshot that fits. Otherwise it wakes the group when it has space.
 bool Quiescence::may_sleep(const HostedGroup& group) const {
   const Raft& raft = *group.raft();
   const auto* leader = std::get_if<Leader>(&raft.role_state());
-  const auto is_full = [&](const Progress& peer) {
-    if (peer.is_fit) return false;
-    const NodeStatus status = group.node()->status();
-    const PeerState& host = links_.peers().at(peer.id);
-    const bool has_space =
-        host.capacity < Capacity::only_deletions && host.free_bytes > reserve_ + status.snapshot_bytes;
-    if (has_space && peer.match < raft.log().base().index) return false;
-    return status.peer_fitness.contains(peer.id) && status.peer_fitness.at(peer.id) == Fitness::full;
-  };
   return leader != nullptr && has_quorum(raft) && std::ranges::all_of(leader->peers, [&](const Progress& peer) {
            const bool is_current = peer.match == raft.commit() && peer.commit_sent == raft.commit() && peer.is_fit;
-           return !peer.leaves && (is_current || !links_.is_up(peer.id) || is_full(peer));
+           return !peer.leaves && (is_current || !links_.is_up(peer.id) || is_short_of_space(peer, group));
          });
 }
 
+void Quiescence::schedule_retry(const HostedGroup& group) {
+  const Raft& raft = *group.raft();
+  for (const Progress& peer : std::get<Leader>(raft.role_state()).peers) {
+    if (peer.match < raft.commit() && links_.is_up(peer.id))
+      return retries_.schedule(group.id(), {peer.id, peer.match, raft.commit()}, links_.peers().at(peer.id).free_bytes);
+  }
+  retries_.forget(group.id());
+}
+
 // The leaders of groups that are awake now may still go to sleep on an old report, so more space counts only after a while.
-void Quiescence::set_space(Space space, std::uint64_t free_bytes) {
-  std::erase_if(wanted_space_, [&](const auto& each) {
-    if (each.second <= free_bytes) alarms_.try_emplace(each.first, Alarm::check);
-    return each.second <= free_bytes;
-  });
+void Quiescence::set_space(Space space) {
   ticks_with_more_space_ = space > space_ ? ticks_with_more_space_ + 1 : 0;
   if (space > space_ && ticks_with_more_space_ < ticks_to_trust_space) return;
   if (space <= std::exchange(space_, space)) return;
@@ -172,17 +179,20 @@ void Quiescence::before_message(HostedGroup& group, const PeerMessage& message) 
   if (const auto alarm = alarms_.extract(group.id())) ring(group.id(), alarm.mapped());
 }
 
+bool Quiescence::sleep_as_follower(HostedGroup& group, NodeId leader, LogPosition last) {
+  const Raft& raft = *group.raft();
+  if (raft.leader() != leader || raft.term() != last.term || last < raft.log().last()) return false;
+  if (raft.is_asleep()) return true;
+  if (raft.log().last() == last) return sleep(group);
+  return group.node()->sleep_while_lagging(last.index, [this, id = group.id()] { woken(id); });
+}
+
 void Quiescence::on_notes(NodeId host, const Beat& beat) {
   for (const auto& [id, last] : beat.sleep) {
     HostedGroup* const group = find_in(groups_, id);
-    const Raft* const raft = group == nullptr ? nullptr : group->raft();
-    if (raft == nullptr) continue;
-    if (raft->log().last() == last) wanted_space_.erase(id);
-    const bool lacks_space = space_ == Space::none || wanted_space_.contains(id);
-    const bool agrees =
-        raft->leader() == host && raft->term() == last.term && (raft->log().last() == last || lacks_space);
+    if (group == nullptr || group->raft() == nullptr) continue;
     if (space_ != Space::to_lead) short_of_space_[id] = space_;
-    if (agrees && (raft->is_asleep() || sleep(*group))) {
+    if (sleep_as_follower(*group, host, last)) {
       awake_.erase(id);
     } else {
       links_.tell_to_wake(host, id);
@@ -192,8 +202,10 @@ void Quiescence::on_notes(NodeId host, const Beat& beat) {
     const HostedGroup* const group = find_in(groups_, id);
     if (group == nullptr || !group->leads()) continue;
     group->node()->wake();
-    const auto is_unfit = [host](const Progress& peer) { return peer.id == host && !peer.is_fit; };
-    if (group->leads() && std::ranges::any_of(std::get<Leader>(group->raft()->role_state()).peers, is_unfit))
+    const auto is_in_doubt = [host](const Progress& peer) {
+      return peer.id == host && (!peer.is_fit || peer.state == ReplicationState::snapshot);
+    };
+    if (group->leads() && std::ranges::any_of(std::get<Leader>(group->raft()->role_state()).peers, is_in_doubt))
       group->node()->expire(Timer::heartbeat);  // for a new report
   }
 }

@@ -3,6 +3,7 @@
 #include <map>
 #include <ranges>
 
+#include "server/multi/catch_up_retries.hpp"
 #include "server/multi/hosted_group.hpp"
 #include "server/multi/loop_links.hpp"
 
@@ -30,13 +31,10 @@ class Quiescence {
     awake_.erase(group);
     restarted_.erase(group);
     short_of_space_.erase(group);
-    wanted_space_.erase(group);
+    retries_.forget(group);
   }
   // Before each tick.
-  void set_space(Space space, std::uint64_t free_bytes);
-  // A follower that needs so many free bytes for its leader's snapshot may sleep until then, although it lags.
-  void wait_for_space(GroupId group, std::uint64_t free_bytes) { wanted_space_[group] = free_bytes; }
-  void stop_waiting_for_space(GroupId group) { wanted_space_.erase(group); }
+  void set_space(Space space);
   // With each heartbeat interval, before the beat.
   void tick();
   // Whether another group may begin to elect now.
@@ -66,6 +64,9 @@ class Quiescence {
 
   [[nodiscard]] bool has_quorum(const Raft& raft) const;
   [[nodiscard]] bool may_sleep(const HostedGroup& group) const;
+  [[nodiscard]] bool is_short_of_space(const Progress& peer, const HostedGroup& group) const;
+  bool sleep_as_follower(HostedGroup& group, NodeId leader, LogPosition last);
+  void schedule_retry(const HostedGroup& group);
   void begin_settling(GroupId group);
   void recall_leaders();
   void break_tie(HostedGroup& group, Awake& seen);
@@ -76,7 +77,7 @@ class Quiescence {
   const HostedGroups& groups_;
   LoopLinks& links_;
   const std::uint64_t reserve_;  // the `min_free_bytes` of each replica
-  std::map<GroupId, std::uint64_t> wanted_space_;
+  CatchUpRetries retries_;
   std::map<GroupId, Awake> awake_;
   std::map<GroupId, Alarm> alarms_;
   std::map<GroupId, Space> short_of_space_;  // followers, with the space that there was when they went to sleep

@@ -50,6 +50,7 @@ struct Label {
   Birth birth = {};  // only of a child's first replicas
 
   [[nodiscard]] bool is_founder() const { return since == origin.created; }
+  [[nodiscard]] bool is_importer() const { return is_founder() && origin.parent == GroupId() && birth != Birth(); }
   bool operator==(const Label&) const = default;
 };
 

@@ -228,6 +228,8 @@ void ReplicaReconciler::follow(GroupId id) {
     if (is_salvaged(*label, log_, needs_.cluster)) return;
     remove(id, label->since);
   }
+  if (const auto group = find(id); group != nullptr && listing != nullptr && group->label().is_importer())
+    needs_.loops.tell(id, [group, count = listing->voters.size()](GroupLoop&) { group->set_listed_voters(count); });
   const bool is_new =
       !label || wanted > label->since || (wanted == label->since && label->state == Label::State::unborn);
   if (wanted == Index() || !is_new) return;
@@ -315,6 +317,16 @@ bool ReplicaReconciler::has_had_state_of(const Origin& child) const {
   if (runs_here(child)) return !log_.groups().at(child.group).snapshots().empty();
   const std::optional<Label> label = label_of(child.group);
   return was_made(child) && label && label->since >= child.created && label->state == Label::State::removed;
+}
+
+std::optional<Index> ReplicaReconciler::first_split_without_child(GroupId parent) const {
+  std::optional<Index> first;
+  for (const auto& [id, replica] : replicas_) {
+    const Label& child = replica.group->label();
+    if (child.origin.parent == parent && child.is_founder() && !has_had_state_of(child.origin))
+      first = std::min(child.birth.position.index, first.value_or(child.birth.position.index));
+  }
+  return first;
 }
 
 void ReplicaReconciler::bear(const Origin& origin, const Birth& birth, std::unique_ptr<SnapshotSource> state,

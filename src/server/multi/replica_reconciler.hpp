@@ -72,6 +72,8 @@ class ReplicaReconciler {
   [[nodiscard]] bool was_made(const Origin& child) const;
   // Whether this host stores the state of that child, or has removed its replica.
   [[nodiscard]] bool has_had_state_of(const Origin& child) const;
+  // The parent's first entry that has made a child whose replica here still waits for its state.
+  [[nodiscard]] std::optional<Index> first_split_without_child(GroupId parent) const;
   [[nodiscard]] const OpenSplits& splits() const { return splits_; }
   // Gives the first replica of a group its state, unless it has or had one. `done` may run at once.
   void bear(const Origin& origin, const Birth& birth, std::unique_ptr<SnapshotSource> state, Completion<void> done);

@@ -7,6 +7,8 @@
 namespace keel::multi {
 namespace {
 
+constexpr std::uint64_t least_log_bytes = 16u << 10;
+
 bool is_much_smaller(std::uint64_t bytes, std::uint64_t before) { return bytes <= before - (before / 4); }
 
 // A snapshot that somebody is reading stays beside the last two.
@@ -16,6 +18,12 @@ std::uint64_t largest_of(const std::vector<SnapshotInfo>& stored) {
 
 Duration time_to_write(std::uint64_t bytes) {
   return std::chrono::microseconds(static_cast<std::int64_t>(bytes) * 1'000'000 / SpaceReclaimer::bytes_per_second);
+}
+
+// The log before the newest snapshot goes only with the next one, however large its commands were.
+bool keeps_burst(const HostedGroup& group, const std::vector<SnapshotInfo>& stored, std::uint64_t share_of_log) {
+  if (stored.empty() || group.raft()->log().base().index >= stored.back().base.position.index) return false;
+  return group.node()->status().log.bytes > 4 * std::max({share_of_log, least_log_bytes, largest_of(stored)});
 }
 
 // A follower that has no space for some entries gets the snapshot in their place only when the leader has dropped them.
@@ -31,21 +39,22 @@ bool keeps_entries_of_full_peer(const HostedGroup& group, Index snapshot) {
 }  // namespace
 
 // One snapshot per tick, because a state machine may block the loop while it saves.
-void SpaceReclaimer::tick(std::uint64_t small_bytes, bool is_nearly_full) {
+void SpaceReclaimer::tick(std::uint64_t share_of_log, bool is_nearly_full) {
   for (std::size_t looks = std::min(groups_.size(), looks_per_tick); looks > 0; --looks) {
     auto next = groups_.upper_bound(looked_until_);
     if (next == groups_.end()) next = groups_.begin();
     looked_until_ = next->first;
-    if (is_due(*next->second, small_bytes, is_nearly_full)) return reclaim(*next->second);
+    if (is_due(*next->second, share_of_log, is_nearly_full)) return reclaim(*next->second);
   }
 }
 
-bool SpaceReclaimer::is_due(const HostedGroup& group, std::uint64_t small_bytes, bool is_nearly_full) {
+bool SpaceReclaimer::is_due(const HostedGroup& group, std::uint64_t share_of_log, bool is_nearly_full) {
   if (group.raft() == nullptr) return false;
+  const std::uint64_t small_bytes = is_nearly_full ? 1u << 10 : std::max(share_of_log / 8, least_log_bytes);
   const std::vector<SnapshotInfo> stored = group.node()->snapshots();
   // A snapshot that was kept for a reader holds the log after it, and goes only when another is saved.
-  const bool has_extra =
-      stored.size() > 2 || (!stored.empty() && keeps_entries_of_full_peer(group, stored.back().base.position.index));
+  const bool has_extra = stored.size() > 2 || keeps_burst(group, stored, share_of_log) ||
+                         (!stored.empty() && keeps_entries_of_full_peer(group, stored.back().base.position.index));
   if (largest_of(stored) <= small_bytes && !has_extra) {
     remove(group.id());
     return false;

@@ -24,8 +24,9 @@ class SpaceReclaimer {
 
   SpaceReclaimer(const HostedGroups& groups, const Executor& executor) : groups_(groups), executor_(executor) {}
 
-  // Snapshots of up to `small_bytes` are left alone. While this disk or a peer's is nearly full, each deletion gets its attempt soon.
-  void tick(std::uint64_t small_bytes, bool is_nearly_full);
+  // Snapshots far below a group's share of the log are left alone.
+  // While this disk or a peer's is nearly full, each deletion gets its attempt soon.
+  void tick(std::uint64_t share_of_log, bool is_nearly_full);
   void remove(GroupId group) { waits_.erase(group); }
 
  private:
@@ -37,7 +38,7 @@ class SpaceReclaimer {
     int doublings_after_change = 0;
   };
 
-  [[nodiscard]] bool is_due(const HostedGroup& group, std::uint64_t small_bytes, bool is_nearly_full);
+  [[nodiscard]] bool is_due(const HostedGroup& group, std::uint64_t share_of_log, bool is_nearly_full);
   void reclaim(const HostedGroup& group);
 
   const HostedGroups& groups_;

@@ -324,7 +324,6 @@ void Admin::members(const AdminRequest& request, Answer answer) {
   Result<std::vector<MemberChange>> changes;
   if (*text || !*settings) changes = parse_member_changes(text->value_or(""));
   if (!changes) return answer(answer_to(changes.error()));
-  if (const auto allowed = check_removals(*changes); !allowed) return answer(answer_to(allowed.error()));
   if (*settings) {
     const Configurations& known = node_.raft().configurations();
     auto changed = change_settings(known.current()->settings, **settings);
@@ -342,15 +341,24 @@ void Admin::members(const AdminRequest& request, Answer answer) {
     };
     access_routes_.revoke_left_behind(done->absent, std::move(report));
   };
-  change_unless_in_force(parts_.group, std::move(*changes), options, std::move(then));
+  check_removals(*changes,
+                 [this, changes = *changes, options, then = std::move(then)](const Result<void>& allowed) mutable {
+                   if (!allowed) return then(std::unexpected(allowed.error()));
+                   change_unless_in_force(parts_.group, std::move(changes), options, std::move(then));
+                 });
 }
 
-Result<void> Admin::check_removals(const std::vector<MemberChange>& changes) const {
-  for (const MemberChange& change : changes) {
-    if (parts_.groups == nullptr || change.role != MemberRole::none) continue;
-    KEEL_TRY(parts_.groups->check_removal(change.id));
-  }
-  return {};
+// A host that lags, or has just restarted, would overlook the replicas of the host that is removed.
+void Admin::check_removals(std::vector<MemberChange> changes, Completion<void> done) {
+  std::erase_if(changes, [](const MemberChange& each) { return each.role != MemberRole::none; });
+  if (parts_.groups == nullptr || changes.empty()) return done({});
+  parts_.group.calls().read({}, [this, changes, done = std::move(done)](const Result<ReadPoint>& fresh) mutable {
+    if (!fresh) return done(std::unexpected(fresh.error()));
+    for (const MemberChange& change : changes) {
+      if (auto allowed = parts_.groups->check_removal(change.id); !allowed) return done(std::move(allowed));
+    }
+    done({});
+  });
 }
 
 // {"timeout_ms": 60000}

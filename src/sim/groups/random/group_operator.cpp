@@ -11,7 +11,8 @@ using namespace std::chrono_literals;
 
 std::vector<KeyRange> GroupOperator::groups() {
   std::vector<KeyRange> all;
-  const std::vector<std::uint64_t> running = site_.running_hosts();
+  std::vector<std::uint64_t> running = site_.running_hosts();
+  std::erase_if(running, [this](std::uint64_t id) { return avoided_.contains(id); });
   if (running.empty()) return all;
   for (const auto& [id, listing] : site_.catalogue(random_.pick(running)).groups) {
     if (listing.is_unborn) continue;
@@ -35,13 +36,15 @@ std::optional<KeyRange> GroupOperator::any_group() {
   return all.empty() ? std::nullopt : std::optional(random_.pick(all));
 }
 
+bool GroupOperator::can_split(const KeyRange& group) {
+  return group.keys.size() >= 4 && !site_.is_threaded(group.info) &&
+         !site_.ledger().key(group.keys.back()).may_be_removed;
+}
+
 KeyRange GroupOperator::splittable_group() {
   for (;;) {
     std::vector<KeyRange> all = groups();
-    std::erase_if(all, [this](const KeyRange& each) {
-      return each.keys.size() < 4 || site_.is_threaded(each.info) ||
-             site_.ledger().key(each.keys.back()).may_be_removed;
-    });
+    std::erase_if(all, [this](const KeyRange& each) { return !can_split(each) || each.voters.size() != 3; });
     if (!all.empty()) return random_.pick(all);
     must_succeed("creating a group", create());
     settle();
@@ -57,7 +60,7 @@ std::uint64_t GroupOperator::host_outside(const KeyRange& group) {
 GroupOperator::Pending GroupOperator::begin(std::string_view kind, const std::string& details,
                                             std::vector<std::uint64_t> hosts, const Call& call) {
   Pending change = std::make_shared<Pending::element_type>();
-  std::erase_if(hosts, [this](std::uint64_t id) { return !site_.runs(id); });
+  std::erase_if(hosts, [this](std::uint64_t id) { return !site_.runs(id) || avoided_.contains(id); });
   if (hosts.empty()) {
     *change = fail(ErrorCode::stopping, "no host runs that could be asked");
     return change;
@@ -76,6 +79,7 @@ GroupOperator::Pending GroupOperator::begin(std::string_view kind, const std::st
 }
 
 GroupOperator::Pending GroupOperator::create() {
+  if (site_.size() == 5 && random_.chance(0.2)) return create_on(site_.all_hosts());
   const std::uint64_t first = site_.any_host();
   return create_on({first, first % site_.size() + 1, (first + 1) % site_.size() + 1});
 }

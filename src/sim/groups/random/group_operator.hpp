@@ -22,10 +22,14 @@ class GroupOperator {
 
   explicit GroupOperator(HostSite& site) : site_(site) {}
 
+  // Asks these hosts nothing, until the next call.
+  void avoid(std::set<std::uint64_t> hosts) { avoided_ = std::move(hosts); }
+
   // As a running host lists them, without the children that are not born yet.
   std::vector<KeyRange> groups();
   std::optional<KeyRange> any_group();
-  // A group that can be split; a new one if there is none. The hosts must have settled.
+  bool can_split(const KeyRange& group);
+  // A group of three voters that can be split; a new one if there is none. The hosts must have settled.
   KeyRange splittable_group();
   // 0 if every host is a voter.
   std::uint64_t host_outside(const KeyRange& group);
@@ -50,6 +54,7 @@ class GroupOperator {
 
   HostSite& site_;
   Random& random_ = site_.random();
+  std::set<std::uint64_t> avoided_;
   std::uint64_t last_id_ = 0;
   std::size_t unanswered_ = 0;
 };

@@ -39,7 +39,7 @@ void GroupUsers::call_soon() {
 void GroupUsers::call() {
   if (is_stopped_) return;
   const std::optional<KeyRange> group = admin_.any_group();
-  if (!group) return call_soon();
+  if (!group || is_paused_) return call_soon();
   const std::string key = random_.pick(group->keys);
   const std::uint64_t host = random_.chance(0.3) ? through_client : random_.pick(group->voters);
   ++unanswered_;

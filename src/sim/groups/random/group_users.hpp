@@ -11,6 +11,7 @@ class GroupUsers {
   GroupUsers(HostSite& site, GroupOperator& admin, ReadLevel reads);
 
   void start();
+  void set_paused(bool is_paused) { is_paused_ = is_paused; }
   // Begins no further call.
   void stop();
   // Also ends the calls of the client.
@@ -47,6 +48,7 @@ class GroupUsers {
   const ReadLevel reads_;
   Random random_ = site_.random().fork(100);
   bool is_stopped_ = false;
+  bool is_paused_ = false;
   std::size_t unanswered_ = 0;
   std::optional<GroupClient> client_;
   Reader reader_;

@@ -66,10 +66,7 @@ void cancel_move_to_broken_machine(HostsScene& scene, const KeyRange& group, std
 
 void cancel_move_to_filling_disk(HostsScene& scene, const KeyRange& group, std::uint64_t from, std::uint64_t to) {
   HostSite& site = scene.site;
-  const std::uint64_t free = scene.random.between(400'000, 600'000);
-  site.tell(to, fmt::format("restarts on a disk with {} bytes free", free));
-  site.disk(to).set_capacity(site.disk(to).used_bytes() + free);
-  site.require("recovery", "a start on a small disk", site.try_start(to));
+  restart_on_small_disk(site, to, scene.random.between(400'000, 600'000));
   site.pass(1s);
   const GroupOperator::Pending move = scene.admin.move(group, {from, to}, 2s);
   site.pass_up_to(300ms);
@@ -191,11 +188,7 @@ void burst_onto_small_disks(HostsScene& scene) {
     scene.admin.must_succeed("creating a group", scene.admin.create());
   const KeyRange emptied = scene.admin.splittable_group();
   for (const std::uint64_t id : site.all_hosts()) {
-    if (scene.random.chance(0.3)) continue;
-    const std::uint64_t free = scene.random.between(500'000, 900'000);
-    site.tell(id, fmt::format("restarts on a disk with {} bytes free", free));
-    site.disk(id).set_capacity(site.disk(id).used_bytes() + free);
-    site.require("recovery", "a start on a small disk", site.try_start(id));
+    if (!scene.random.chance(0.3)) restart_on_small_disk(site, id, scene.random.between(500'000, 900'000));
   }
   site.pass(2s);
   for (int count = 0; count < 40; ++count) {

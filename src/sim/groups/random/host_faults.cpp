@@ -23,10 +23,13 @@ void cut_host_power(HostsScene& scene, std::uint64_t id) {
   }
 }
 
+void cut_link_between(HostSite& site, std::uint64_t id, std::uint64_t other) {
+  site.tell(id, other == id ? "is cut off" : fmt::format("cannot reach host {}", other));
+  other == id ? site.set_isolated(id, true) : site.set_cut(id, other, true);
+}
+
 void cut_host_links(HostsScene& scene, std::uint64_t id) {
-  const std::uint64_t other = scene.random.chance(0.4) ? id : scene.site.any_host();
-  scene.site.tell(id, other == id ? "is cut off" : fmt::format("cannot reach host {}", other));
-  other == id ? scene.site.set_isolated(id, true) : scene.site.set_cut(id, other, true);
+  cut_link_between(scene.site, id, scene.random.chance(0.4) ? id : scene.site.any_host());
 }
 
 void pause_host(HostsScene& scene, std::uint64_t id) {
@@ -37,14 +40,19 @@ void pause_host(HostsScene& scene, std::uint64_t id) {
   process.on_each_thread(&SimExecutor::resume);
 }
 
-void hang_host_loop(HostsScene& scene, std::uint64_t id) {
+SimExecutor& any_thread_of(HostsScene& scene, std::uint64_t id) {
   HostFarm::Process& process = *scene.site.server(id).process;
   const std::size_t thread = scene.random.below(process.loops.size() + 1);
-  SimExecutor& hanging = thread == 0 ? process.platform.executor() : process.loops[thread - 1].timers();
+  scene.site.tell(id, fmt::format("the fault is in thread {}", thread));
+  return thread == 0 ? process.platform.executor() : process.loops[thread - 1].timers();
+}
+
+void hang_host_loop(HostsScene& scene, std::uint64_t id) {
+  SimExecutor& hanging = any_thread_of(scene, id);
   hanging.pause();
   scene.admin.begin_any_change();
   scene.site.pass_up_to(3s);
-  scene.site.tell(id, fmt::format("thread {} resumes", thread));
+  scene.site.tell(id, "the thread resumes");
   hanging.resume();
 }
 
@@ -70,6 +78,12 @@ void fill_host_disk(HostsScene& scene, std::uint64_t id) {
   SimMedia& disk = scene.site.disk(id);
   scene.site.expect_failure(id);
   disk.set_capacity(disk.used_bytes() + scene.random.below(200'000));
+}
+
+void restart_on_small_disk(HostSite& site, std::uint64_t id, std::uint64_t free_bytes) {
+  site.tell(id, fmt::format("restarts on a disk with {} bytes free", free_bytes));
+  site.disk(id).set_capacity(site.disk(id).used_bytes() + free_bytes);
+  site.require("recovery", "a start on a small disk", site.try_start(id));
 }
 
 void change_host_clock(HostsScene& scene, std::uint64_t id) {

@@ -14,6 +14,11 @@ struct HostsScene {
 };
 
 void join_with_empty_disk(HostSite& site, std::uint64_t id);
+void restart_on_small_disk(HostSite& site, std::uint64_t id, std::uint64_t free_bytes);
+// Cuts all links of the host if `other` is the same.
+void cut_link_between(HostSite& site, std::uint64_t id, std::uint64_t other);
+// The executor of a running host, or one of its loops.
+SimExecutor& any_thread_of(HostsScene& scene, std::uint64_t id);
 
 // These strike a running host at any moment, on top of each other. Most last until HostSite::heal.
 void crash_host(HostsScene& scene, std::uint64_t id);
@@ -45,6 +50,8 @@ void shrink_state(HostsScene& scene);
 void outgrow_disks(HostsScene& scene);
 void burst_onto_small_disks(HostsScene& scene);
 void move_beside_dead_rebuild(HostsScene& scene);
+void work_beside_faulty_host(HostsScene& scene);
+void work_beside_small_disk(HostsScene& scene);
 
 // The checks at the end, when the hosts have settled and nobody calls.
 void check_group_states(HostsScene& scene);

@@ -47,7 +47,9 @@ constexpr auto incidents = std::to_array<Incident>({{"flipped bits", flip_any_bi
                                                     {"state shrinks", shrink_state},
                                                     {"state outgrows the disks", outgrow_disks},
                                                     {"burst onto small disks", burst_onto_small_disks},
-                                                    {"move beside a dead rebuild", move_beside_dead_rebuild, 4}});
+                                                    {"move beside a dead rebuild", move_beside_dead_rebuild, 4},
+                                                    {"work beside a faulty host", work_beside_faulty_host},
+                                                    {"work beside a small disk", work_beside_small_disk}});
 
 // A seed has only a few kinds of faults, so that they meet each other often.
 struct HostsPlan {

@@ -33,6 +33,8 @@ class SpaceBudget {
   [[nodiscard]] std::uint64_t free_bytes(std::uint64_t left) const;
   [[nodiscard]] std::uint64_t room_for_snapshots(std::uint64_t left, std::uint64_t own_claim) const;
   [[nodiscard]] std::uint64_t room_to_grow(std::uint64_t left) const;
+  // The free bytes above the reserve with which there is so much room to grow.
+  [[nodiscard]] static std::uint64_t free_bytes_to_grow(std::uint64_t bytes) { return bytes / 7 * 4; }
   // When this is 0, the groups must not even vote. What is left then is for starts, removals and the cleaner.
   [[nodiscard]] std::uint64_t spare_bytes(std::uint64_t left) const;
 

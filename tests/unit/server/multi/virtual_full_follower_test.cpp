@@ -45,6 +45,36 @@ TEST_P(FullFollower, GetsTheOnlySnapshotOfAnIdleLeader) {
   EXPECT_EQ(add(3, 1, "a"), "2");
 }
 
+TEST_P(FullFollower, SleepsAndIsNotReadyUntilTheSnapshotFitsAlsoAfterARestart) {
+  begin(3, 0);
+  ASSERT_EQ(add(3, 1, "a"), "1");
+  restart_with_free_bytes(3, 8 * segment);
+  for (const char letter : {'b', 'c', 'd'})
+    ASSERT_EQ(add(1, 1, std::string(6 * segment, letter)), "1");
+  kill(3);
+  start(leader_of(1));
+  run_for(10s);
+  start(3);
+  run_for(1min);
+  int awake = 0;
+  for (int look = 0; look < 100; ++look) {
+    run_for(130ms);
+    awake += replica(3, 1)->raft()->is_asleep() ? 0 : 1;
+    ASSERT_TRUE(replica(3, 1)->problem());
+  }
+  EXPECT_LT(awake, 5);
+  server(3).computer.media.heal();
+  EXPECT_TRUE(poll_until([&] { return !replica(3, 1)->problem(); }, 15s));
+  EXPECT_EQ(add(3, 1, "a"), "2");
+}
+
+TEST_P(FullFollower, AnIdleGroupDropsALargeCommandBeforeAnyDiskIsFull) {
+  begin(3, 0);
+  ASSERT_EQ(add(1, 1, "b" + std::string(6 * segment, ' ')), "1");
+  run_for(30s);
+  EXPECT_LT(replica(1, 1)->node()->status().log.bytes, segment);
+}
+
 TEST_P(FullFollower, TheTargetOfAMoveTakesALargeCommandFromAFullMajority) {
   constexpr std::size_t large = 5u << 20;
   begin(4, 256u << 20);

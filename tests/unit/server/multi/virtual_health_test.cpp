@@ -24,6 +24,17 @@ class SlowCounters final : public ForwardingMachine {
   Executor* executor_ = nullptr;
 };
 
+TEST_P(HostHealth, ASplitTimesOutIfItsLoopHasJustHung) {
+  if (GetParam() == 1) GTEST_SKIP() << "the host has no loops of its own";
+  found(3);
+  create_many(1);
+  for (sim::LaggingLoop& loop : server(1).process->loops)
+    loop.timers().pause();
+  const sim::SimTime begin = now();
+  EXPECT_EQ(code_of(split(1, {2, "m"})), ErrorCode::timed_out);
+  EXPECT_LT(now(), begin + 1min);
+}
+
 TEST_P(HostHealth, AHostGetsNoLeadershipsWhileOneOfItsGroupsReplays) {
   found(3, [](HostOptions& options) {
     options.log_bytes = 1u << 30;

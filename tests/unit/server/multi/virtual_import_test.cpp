@@ -45,6 +45,20 @@ TEST_P(GroupImport, AGroupThatHasLostItsMajorityContinuesFromItsLastReplica) {
   EXPECT_EQ(add(5, 2, "a"), "2");
 }
 
+TEST_P(GroupImport, TakesNoCommandsUntilAMajorityHasTheState) {
+  found(5);
+  create_many(1);
+  ASSERT_TRUE(back_up(1, 1));
+  kill(4);
+  kill(5);
+  EXPECT_EQ(code_of(import_on(*this, 1, {2, {1, 4, 5}})), ErrorCode::timed_out);
+  EXPECT_THAT(add(1, 2, "a"), testing::HasSubstr("has not reached a majority"));
+  start(1);
+  EXPECT_THAT(add(1, 2, "a"), testing::HasSubstr("has not reached a majority"));
+  start(4);
+  EXPECT_EQ(add(1, 2, "a"), "1");
+}
+
 TEST_P(GroupImport, BadInputGetsANamedErrorAndChangesNothing) {
   struct Picky final : SimpleMachine {
     Reply execute(const Command& /*command*/) override { return {}; }
@@ -68,6 +82,7 @@ TEST_P(GroupImport, BadInputGetsANamedErrorAndChangesNothing) {
     EXPECT_EQ(code_of(import_on(*this, 1, bad)), ErrorCode::invalid) << bad.data;
   EXPECT_TRUE(poll_until([&] { return list(1).here == 1 && list(1).in_cluster == 1; }, 1s));
   EXPECT_TRUE(import_on(*this, 1, {2, {1}}));
+  EXPECT_EQ(code_of(import_on(*this, 1, {2, {1, 2, 3}})), ErrorCode::exists);
   EXPECT_EQ(code_of(create({2, {1}})), ErrorCode::exists);
 
   VirtualHosts without_sessions;

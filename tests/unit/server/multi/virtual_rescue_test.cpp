@@ -125,6 +125,23 @@ TEST_P(GroupRescue, AfterAPowerCutAtEachStepOfASplitTheParentOrTheChildHasEachKe
   EXPECT_EQ(was_split.size(), 2u);
 }
 
+TEST_P(GroupRescue, TheParentHasTheKeysOfAChildThatHasNotGotItsStateYet) {
+  found(5);
+  create_many(1);
+  EXPECT_EQ(add(3, 1, "z"), "1");
+  kill(3);
+  run_for(3s);
+  ASSERT_TRUE(split(1, {2, "m"}));
+  start(3);
+  ASSERT_TRUE(run_until([&] { return !host(3).parts().log.groups().at(GroupId(1)).snapshots().empty(); }));
+  kill(1);
+  kill(2);
+  run_for(20s);
+  ASSERT_NE(rescue(3, 2), "");
+  ASSERT_EQ(rescue(3, 1), "");
+  EXPECT_EQ(restored().get(1, 1, "z"), "1");
+}
+
 TEST_P(GroupRescue, AReplicaThatWasMovedHereHasEverything) {
   found(4);
   create_many(1);
