@@ -10,7 +10,8 @@
 namespace keel::multi {
 
 // Says when a sleeping leader tries again to catch up a follower whose host is short of space. Nobody can predict what will fit
-// there, so each wake-up is an attempt, and the pauses between failed attempts double.
+// there, so each wake-up is an attempt, and the pauses between failed attempts double. A snapshot may take several
+// attempts, because the follower first makes room. Entries that were refused twice more just need space.
 class CatchUpRetries {
  public:
   static constexpr int first_pause = 4;  // ticks
@@ -19,7 +20,8 @@ class CatchUpRetries {
   struct Gap {
     NodeId peer;
     Index match;
-    Index last;  // of the leader's log
+    Index base;  // of the leader's log
+    Index last;
 
     bool operator==(const Gap&) const = default;
   };
@@ -41,7 +43,8 @@ class CatchUpRetries {
       if (host != hosts.end() && host->second.free_bytes / 9 * 8 > lag.free_bytes) {
         lag = {lag.gap, host->second.free_bytes};
       } else if (--lag.ticks_left == 0) {
-        lag.pause = std::min(2 * lag.pause, longest_pause);
+        const bool needs_space = lag.gap.match >= lag.gap.base && lag.pause > first_pause;
+        lag.pause = needs_space ? longest_pause : std::min(2 * lag.pause, longest_pause);
       }
       if (lag.ticks_left == 0) due.push_back(group);
     }

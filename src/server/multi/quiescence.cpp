@@ -133,7 +133,8 @@ void Quiescence::schedule_retry(const HostedGroup& group) {
   const Raft& raft = *group.raft();
   for (const Progress& peer : std::get<Leader>(raft.role_state()).peers) {
     if (peer.match < raft.commit() && links_.is_up(peer.id))
-      return retries_.schedule(group.id(), {peer.id, peer.match, raft.commit()}, links_.peers().at(peer.id).free_bytes);
+      return retries_.schedule(group.id(), {peer.id, peer.match, raft.log().base().index, raft.commit()},
+                               links_.peers().at(peer.id).free_bytes);
   }
   retries_.forget(group.id());
 }
@@ -232,12 +233,13 @@ void Quiescence::on_host_gone(NodeId host) {
 // A follower that lags may not know that it is a voter, or who the others are, so it cannot wake the leader itself.
 void Quiescence::on_host_back(NodeId host) {
   for (const auto& [id, group] : groups_) {
-    if (!group->leads() || !group->raft()->is_asleep()) continue;
+    if (!group->leads()) continue;
     const auto lags = [&, commit = group->raft()->commit()](const Progress& peer) {
       return peer.id == host && peer.match < commit;
     };
-    if (std::ranges::any_of(std::get<Leader>(group->raft()->role_state()).peers, lags))
-      alarms_.try_emplace(id, Alarm::check);
+    if (std::ranges::none_of(std::get<Leader>(group->raft()->role_state()).peers, lags)) continue;
+    retries_.forget(id);
+    if (group->raft()->is_asleep()) alarms_.try_emplace(id, Alarm::check);
   }
 }
 

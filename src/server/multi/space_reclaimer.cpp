@@ -92,6 +92,7 @@ void SpaceReclaimer::reclaim(const HostedGroup& group) {
   const auto saved = [this, &group, expected, largest = largest_of(stored),
                       before = stored.back().base.position.index](const Result<Index>& index) {
     if (!index || *index == before || group.node() == nullptr) return;
+    if (group.leads()) group.node()->wake();  // a follower that is short of space may be able to store this one
     const std::uint64_t bytes = group.node()->status().snapshot_bytes;
     paid_at_ += time_to_write(bytes) - time_to_write(expected);
     if (is_much_smaller(bytes, expected) || is_much_smaller(largest_of(group.node()->snapshots()), largest))
