@@ -12,6 +12,7 @@ namespace {
 
 constexpr std::uint64_t marks_per_bound = 64;
 constexpr std::uint64_t least_bytes_per_mark = 4096;
+constexpr std::uint64_t least_bytes_for_machine = 1u << 20;
 constexpr std::size_t max_marks = 4096;
 
 // `part` of `whole` bytes, rounded down.
@@ -81,11 +82,13 @@ Index Retention::first_affordable(Index last, std::uint64_t max_bytes) const {
   return from.index + share_of(to.index - from.index, cut - from.bytes, to.bytes - from.bytes) + 1;
 }
 
-std::optional<Index> Retention::first_needed() const {
-  const std::optional<Index> by_name = holds.first_needed();
+// Every configuration that the log keeps is in memory too, so the machine holds less than a name. Two marks cover the error of
+// `first_affordable`.
+Retention::Need Retention::need_of_machine() const {
   const Index machine = applier.machine_index();
-  if (!stack.may_be_on_disk || machine == Index() || machine < raft.log().base().index) return by_name;
-  return std::min(machine.next(), by_name.value_or(machine.next()));
+  if (!stack.may_be_on_disk || machine == Index() || machine < raft.log().base().index) return {};
+  const std::uint64_t bound = options.max_held_log_bytes;
+  return {machine.next(), std::max(2 * (bound / marks_per_bound), std::min(bound, least_bytes_for_machine))};
 }
 
 Index Retention::base_for(const Need& need, Index wanted) const {
@@ -96,7 +99,8 @@ Index Retention::base_for(const Need& need, Index wanted) const {
 LogBase Retention::limit(const LogBase& wanted, const Need& of_peers) const {
   const Index last = wanted.position.index;
   if (last < marks_.front().index || last > last_.index) return wanted;
-  const Index index = std::min(base_for({first_needed(), options.max_held_log_bytes}, last), base_for(of_peers, last));
+  const Index index = std::min({base_for({holds.first_needed(), options.max_held_log_bytes}, last),
+                                base_for(need_of_machine(), last), base_for(of_peers, last)});
   if (index >= last) return wanted;
   LogBase base = wanted;
   base.position = raft.log().base();

@@ -21,7 +21,7 @@ struct RetentionNeeds {
 };
 
 // Decides how much of the log stays for named consumers although a snapshot could replace it: from the first entry that one needs,
-// but at most the last `max_held_log_bytes`. A machine on disk counts as one: if a snapshot ends in entries that the machine does
+// but at most the last `max_held_log_bytes`. A machine on disk holds some too: if a snapshot ends in entries that the machine does
 // not see, the log must still continue the machine's state, or the next start would have to replace it.
 //
 // The log can then begin between two snapshots. So this keeps what Raft forgets about applied entries: their configurations, and
@@ -53,7 +53,7 @@ class Retention : private RetentionNeeds {
 
   void begin_at(Index index, WallTime time);
   void forget_compacted();
-  [[nodiscard]] std::optional<Index> first_needed() const;
+  [[nodiscard]] Need need_of_machine() const;
   [[nodiscard]] Index first_affordable(Index last, std::uint64_t max_bytes) const;
   [[nodiscard]] Index base_for(const Need& need, Index wanted) const;
 

@@ -127,6 +127,21 @@ TEST_F(AppliedOnce, TheLogStillContinuesTheStateAfterSeveralSuchSnapshots) {
   EXPECT_EQ(node(3).log_time(), time);
 }
 
+TEST_F(AppliedOnce, TheLogKeepsFewLargeConfigurationsForTheMachine) {
+  restart([](NodeOptions& options) { options.max_held_log_bytes = 32u << 20; });
+  for (std::size_t edit = 0; edit < 40; ++edit) {
+    const AccessList access{.users = {{.name = "ann", .rules = std::string(100'000 + edit, 'x')}}};
+    node(1).change_members({}, {.cluster = {.access = access}}, [](const Result<Index>& made) { EXPECT_TRUE(made); });
+    wait(200ms);
+    node(3).take_snapshot({});
+  }
+  wait(1s);
+  EXPECT_LT(status(3).raft.last - status(3).raft.first, 20u);
+  restart();
+  ASSERT_TRUE(submit(1, "b")->ok());
+  EXPECT_EQ(files_.text, "ab");
+}
+
 TEST_F(AppliedOnce, AStateThatAPowerCutHasSetBackContinuesFromTheLog) {
   const TextFiles synced = files_;
   ASSERT_TRUE(submit(1, "b")->ok());
