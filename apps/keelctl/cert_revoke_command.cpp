@@ -24,6 +24,7 @@ struct RevokeFlags {
   std::uint64_t node = 0;
   std::string user;
   bool undo = false;
+  bool force = false;
 };
 
 struct Revoked {
@@ -116,6 +117,7 @@ int revoke_certificates(const RevokeFlags& flags) {
   }
   warn_of_other_authority(flags);
   if (revoked->issued_until) body.add("issued_until_ms", revoked->issued_until->time_since_epoch().count());
+  if (flags.force) body.add("force", true);
   const std::size_t asked = find_holder(*nodes, *report, holder.node).value_or(*member);
   return say_done(nodes->ask(asked, "/revoke", body.text()), flags.admin,
                   fmt::format("revoked all certificates of {} that were issued until {}", holder.text(),
@@ -135,6 +137,7 @@ void add_cert_revoke_command(CLI::App& cert, Chosen& chosen) {
   command->add_option("--of-user", flags->user, "Instead of FILE: all that this user has now")->option_text("NAME");
   command->add_flag("--undo", flags->undo,
                     "Accept all certificates of that node or user again, also those revoked earlier");
+  command->add_flag("--force", flags->force, "Also if a peer may not have accepted the member's new certificate");
   add_admin_flags(*command, flags->admin);
   command->footer(
       "Certificates that are issued later are accepted. Removing a node or a user revokes its certificates too.\n"

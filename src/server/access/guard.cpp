@@ -66,10 +66,12 @@ void Guard::stop() {
   }
 }
 
-bool Guard::requires_tls() const { return has_tls() && (mode_ == TlsMode::required || access().requires_tls); }
+bool Guard::requires_tls_by(const AccessList& list) const {
+  return has_tls() && (mode_ == TlsMode::required || list.requires_tls);
+}
 
-Trust Guard::trust() const {
-  return {has_tls() ? certificates_->context().get() : nullptr, cluster_, *configuration_, requires_tls(),
+Trust Guard::trust_by(const Configuration& members) const {
+  return {has_tls() ? certificates_->context().get() : nullptr, cluster_, members, requires_tls_by(members.access),
           executor_.wall_now()};
 }
 

@@ -38,13 +38,14 @@ class Guard final : public Observer {
   void stop();
 
   [[nodiscard]] bool has_tls() const { return certificates_ != nullptr; }
-  [[nodiscard]] bool requires_tls() const;
+  [[nodiscard]] bool requires_tls() const { return requires_tls_by(access()); }
   // Null without TLS.
   [[nodiscard]] std::shared_ptr<const tls::Context> context() const {
     return has_tls() ? certificates_->context() : nullptr;
   }
   // Valid until this task ends.
-  [[nodiscard]] Trust trust() const;
+  [[nodiscard]] Trust trust() const { return trust_by(*configuration_); }
+  [[nodiscard]] Trust trust_by(const Configuration& members) const;
   [[nodiscard]] const AccessList& access() const { return configuration_->access; }
   // Changes with the list. Subscribers are called later, so compare this before relying on an earlier judgement.
   [[nodiscard]] std::uint64_t list_version() const { return list_version_; }
@@ -91,6 +92,7 @@ class Guard final : public Observer {
   };
 
   Guard(const ReplicaOptions& options, Platform& platform, const EventLog& log);
+  [[nodiscard]] bool requires_tls_by(const AccessList& list) const;
   void watch_time();
   void notify_soon();
 

@@ -29,7 +29,11 @@ class OlderCertificates {
   void not_renewed(NodeId peer, const Trust& trust);
   // Call it often. It repeats the warnings, and forgets peers that are no members.
   void review(const Trust& trust);
+  void set_connected(NodeId peer, bool is_connected);
+  // Counts only connected peers.
   [[nodiscard]] std::size_t peers_behind() const;
+  // Whether a peer that is not connected may accept none of this node's certificates that were issued after `until`.
+  [[nodiscard]] bool may_depend_on(NodeId peer, WallTime until, const Trust& trust) const;
   // The certificate with which the last link to this peer came up, or null.
   [[nodiscard]] const net::Certificate* shown_to(NodeId peer) const;
 
@@ -37,6 +41,7 @@ class OlderCertificates {
   struct Peer {
     Keys accepted;
     bool is_behind = false;
+    bool is_connected = true;
     WallTime next_warning = {};
   };
 

@@ -25,13 +25,20 @@ void PeerAccess::stop() {
   executor_.cancel(std::exchange(timer_, TimerId()));
 }
 
+Trust PeerAccess::newest_trust() const {
+  const Configuration* const newer = newer_ ? newer_() : nullptr;
+  return newer == nullptr ? guard_.trust() : guard_.trust_by(*newer);
+}
+
 void PeerAccess::recheck() {
   const Instant now = executor_.now();
   executor_.cancel(std::exchange(timer_, executor_.at(now + recheck_interval, [this] { recheck(); })));
   if (std::exchange(context_, guard_.context()) != context_) ++generation_;
-  const Trust trust = guard_.trust();
-  for (const Member& member : trust.configuration.members)
+  const Trust trust = newest_trust();
+  for (const Member& member : trust.configuration.members) {
     member_until_[member.id] = now;
+    guard_.older().set_connected(member.id, hub_->certificate_of(member.id) != nullptr);
+  }
   const Duration farewell = recheck_interval + timeouts_to_leave * hub_->options().silence_timeout;
   std::erase_if(member_until_, [&](const auto& each) { return now > each.second + farewell; });
   hub_->recheck();
@@ -57,7 +64,7 @@ void PeerAccess::connected(NodeId peer, CertificateChoice choice) {
 }
 
 Result<void> PeerAccess::admit(const net::Proof& proof, NodeId claimed) {
-  auto good = check_peer(proof, claimed, guard_.trust());
+  auto good = check_peer(proof, claimed, newest_trust());
   if (good && proof.certificate && claimed != nobody) {
     if (newest_issued_.size() == max_noted_nodes) newest_issued_.erase(newest_issued_.begin());
     WallTime& newest = newest_issued_[claimed];
@@ -67,7 +74,7 @@ Result<void> PeerAccess::admit(const net::Proof& proof, NodeId claimed) {
 }
 
 Result<void> PeerAccess::keep(const net::Proof& proof, NodeId peer) const {
-  return check_peer(proof, peer, guard_.trust(), member_until_.contains(peer));
+  return check_peer(proof, peer, newest_trust(), member_until_.contains(peer));
 }
 
 void PeerAccess::refused(const net::Address& from, std::string_view why) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <map>
 
 #include "runtime/transport/tcp/peer_guard.hpp"
@@ -11,7 +12,12 @@ namespace keel {
 // A Guard with TLS, for the connections between members.
 class PeerAccess final : public PeerGuard {
  public:
-  PeerAccess(Guard& guard, Executor& executor) : guard_(guard), executor_(executor) {}
+  // A configuration that is newer than the node's own, or null. A joining node replays old lists, which may refuse its leader
+  // and admit revoked nodes.
+  using Newer = std::function<const Configuration*()>;
+
+  PeerAccess(Guard& guard, Executor& executor, Newer newer = {})
+      : guard_(guard), executor_(executor), newer_(std::move(newer)) {}
   ~PeerAccess() override { stop(); }
   PeerAccess(const PeerAccess&) = delete;
   PeerAccess& operator=(const PeerAccess&) = delete;
@@ -22,7 +28,7 @@ class PeerAccess final : public PeerGuard {
   // For NodeOptions::revoke_until. The authority's clock may be ahead of this one, so the member's own certificate counts too.
   [[nodiscard]] WallTime revoke_until(NodeId member) const;
 
-  [[nodiscard]] bool requires_tls() const override { return guard_.requires_tls(); }
+  [[nodiscard]] bool requires_tls() const override { return newest_trust().requires_tls; }
   [[nodiscard]] std::uint64_t generation() const override { return generation_; }
   net::Accepted accepting(std::size_t max_connections, net::Accepted accepted) override;
   std::unique_ptr<net::Stream> dial(std::unique_ptr<net::Stream> stream, CertificateChoice choice) override {
@@ -36,10 +42,12 @@ class PeerAccess final : public PeerGuard {
   void refused(const net::Address& from, std::string_view why) override;
 
  private:
+  [[nodiscard]] Trust newest_trust() const;
   void recheck();
 
   Guard& guard_;
   Executor& executor_;
+  const Newer newer_;
   TcpHub* hub_ = nullptr;
   Guard::Subscription subscription_;
   TimerId timer_;

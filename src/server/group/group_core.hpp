@@ -51,6 +51,8 @@ class GroupCore {
   [[nodiscard]] Node& node() { return *node_; }
   // The members that the cluster was created with, as "1=HOST:PORT,2=HOST:PORT"; empty while this node cannot be sure.
   [[nodiscard]] std::string first_members() const;
+  // As Joiner::newer_members.
+  [[nodiscard]] const Configuration* newer_members() const { return joiner_ ? joiner_->newer_members() : nullptr; }
 
   // The node's part of a backup, whether this process writes the file or a client of the admin port.
   void save_for_backup(const BackupOptions& options, Completion<BackupInfo> done);

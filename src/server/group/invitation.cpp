@@ -30,12 +30,17 @@ std::string Invitation::json() const {
   Configuration shown = members;
   shown.access = {};
   JsonObject json;
+  if (has_restrictions) {
+    shown.access = {.revoked = members.access.revoked, .requires_tls = members.access.requires_tls};
+    std::erase_if(shown.access.revoked, [](const Revocation& each) { return each.node == nobody; });
+    json.add("restrictions", true);
+  }
   json.add("genesis", hex_of(encode(genesis).bytes())).add("members", hex_of(encode(shown).bytes()));
   return json.add("leader", leader.value()).text();
 }
 
 Result<Invitation> Invitation::parse(std::string_view json) {
-  const auto body = CommandBody::parse(json, {"genesis", "members", "leader"});
+  const auto body = CommandBody::parse(json, {"genesis", "members", "leader", "restrictions"});
   if (!body) return fail(ErrorCode::corrupt, "unexpected reply: is this the admin port of a Keel node?");
   const auto field = [&](std::string_view name) {
     const auto hex = body->text(name).value_or(std::nullopt);
@@ -44,7 +49,8 @@ Result<Invitation> Invitation::parse(std::string_view json) {
   KEEL_ASSIGN(auto genesis, decode_genesis(field("genesis")));
   KEEL_ASSIGN(auto members, decode_configuration(field("members")));
   return Invitation{std::move(genesis), std::move(members),
-                    NodeId(body->number("leader").value_or(std::nullopt).value_or(0))};
+                    NodeId(body->number("leader").value_or(std::nullopt).value_or(0)),
+                    body->flag("restrictions").value_or(false)};
 }
 
 Result<std::vector<AdminTarget>> ports_to_join(Platform& platform, const ReplicaOptions& options,

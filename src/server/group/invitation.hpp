@@ -18,6 +18,8 @@ struct Invitation {
   Genesis genesis;        // the first entry of every log
   Configuration members;  // the present ones. The JSON leaves out their access list
   NodeId leader{};        // that the member knows; `nobody`: the cluster cannot change now
+  // The JSON keeps what the access list says about peers. Version 0.3 neither sends nor accepts that, so a node asks for it.
+  bool has_restrictions = false;
 
   [[nodiscard]] std::string json() const;
   // Accepts any text. Errors: `corrupt`, `wrong_version`.

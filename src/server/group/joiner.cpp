@@ -58,6 +58,14 @@ void Joiner::stop() {
   call_.reset();
 }
 
+// The invitation may show an entry that was never committed, so its index alone does not decide.
+const Configuration* Joiner::newer_members() const {
+  if (!invited_) return nullptr;
+  const Node& node = parts_.node;
+  const bool is_newer = node.raft().configurations().current_index() < invited_->changed_at && node.status().is_joining;
+  return is_newer ? &*invited_ : nullptr;
+}
+
 void Joiner::continue_soon() { continue_after(step_pause); }
 
 void Joiner::continue_after(Duration pause) {
@@ -89,10 +97,11 @@ void Joiner::take_step() {
 }
 
 void Joiner::request_invitation() {
-  ask("/join", {}, [this](const AdminReply& reply) {
+  ask("/join?restrictions=1", {}, [this](const AdminReply& reply) {
     const auto invitation = Invitation::parse(reply.body);
     if (!invitation) return tell(invitation.error().message), continue_soon();
     parts_.node.set_contacts(invitation->members.members);
+    invited_ = invitation->has_restrictions ? std::optional(invitation->members) : std::nullopt;
     election_timeout_ = std::max(invitation->members.settings.election_timeout.value_or(Duration()),
                                  parts_.node.raft().options().election_timeout);
     if (invitation->leader == nobody) return tell(std::string(waiting)), continue_soon();

@@ -33,6 +33,8 @@ class Joiner {
   void start();
   // May be called from inside `log`.
   void stop();
+  // The invitation's members and their restrictions on peers, while those in the log are older; otherwise null.
+  [[nodiscard]] const Configuration* newer_members() const;
 
  private:
   using Next = std::move_only_function<void(const AdminReply&)>;
@@ -69,6 +71,7 @@ class Joiner {
   std::optional<MemberChange> promotion_;  // what is left to do at format level 1
   bool has_earlier_role_ = false;          // `promotion_` is final
   const std::shared_ptr<bool> alive_ = std::make_shared<bool>();
+  std::optional<Configuration> invited_;  // from the last invitation, if that had the restrictions
   Instant told_at_{};
   std::string told_;
   TimerId timer_;

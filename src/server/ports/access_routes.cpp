@@ -59,8 +59,7 @@ void revoke_absent(AccessList& access, NodeId node, WallTime now) {
 }
 
 // {"node": 3} or {"user": "alice"}; with "issued_until_ms", or "undo": true
-Result<AccessEdit> revocation_in(std::string_view text, const SeenCertificates& seen) {
-  KEEL_ASSIGN(const auto body, CommandBody::parse(text, {"node", "user", "issued_until_ms", "undo"}));
+Result<AccessEdit> revocation_in(const CommandBody& body, const SeenCertificates& seen) {
   KEEL_ASSIGN(const auto node, body.node("node"));
   KEEL_ASSIGN(const auto user, body.text("user"));
   const auto until = body.number("issued_until_ms");
@@ -111,7 +110,6 @@ void AccessRoutes::change_user(std::string_view body, Permit permit, Completion<
 }
 
 // A running member keeps its certificate: the cluster might lose the majority that could undo the revocation.
-// A peer that is down does not count, or a leaked key could not be revoked until that peer returns.
 Result<void> AccessRoutes::check_unused(const Revocation& revocation) const {
   const bool is_own = revocation.node == self_ && guard_.has_tls();
   const auto in_use = is_own ? guard_.context()->own()->issued : peers_.certificate_issued(revocation.node);
@@ -120,27 +118,59 @@ Result<void> AccessRoutes::check_unused(const Revocation& revocation) const {
                 fmt::format("member {} runs with this certificate: give it a new one first, or remove it",
                             revocation.node.value()));
   }
-  if (!is_own) return {};
+  return {};
+}
+
+// Only the holder knows its fallbacks. Other nodes know that a peer trusts the authority of its own certificate.
+std::string AccessRoutes::risk_to(NodeId peer, const Revocation& revocation) const {
+  const auto of_peer = peers_.certificate_of(peer);
+  if (revocation.node != self_) {
+    const auto of_holder = peers_.certificate_of(revocation.node);
+    if (of_holder == nullptr || guard_.context()->authorities().size() == 1) return {};
+    if (of_peer != nullptr && of_peer->authority == of_holder->authority) return {};
+    return fmt::format("only member {0} knows whether node {1} has accepted its new certificate: ask member {0}",
+                       revocation.node.value(), peer.value());
+  }
+  if (of_peer == nullptr) {
+    if (!guard_.older().may_depend_on(peer, revocation.issued_until, guard_.trust())) return {};
+    return fmt::format("node {1} is down, and has not accepted the new certificate of member {0}: start node {1}",
+                       self_.value(), peer.value());
+  }
+  const net::Certificate* const shown = guard_.older().shown_to(peer);
+  if (shown == nullptr || shown->issued > revocation.issued_until) return {};
+  return fmt::format(
+      "member {0} still shows this certificate to node {1}, which has not accepted the new one: "
+      "check ca.crt, identities and the clock on node {1}",
+      self_.value(), peer.value());
+}
+
+Result<void> AccessRoutes::check_fallbacks(const Revocation& revocation) const {
+  if (!guard_.has_tls()) return {};
   for (const Member& peer : guard_.trust().configuration.members) {
-    const net::Certificate* const shown = guard_.older().shown_to(peer.id);
-    if (shown == nullptr || shown->issued > revocation.issued_until || !peers_.certificate_issued(peer.id)) continue;
+    const std::string risk = peer.id == self_ ? std::string() : risk_to(peer.id, revocation);
+    if (risk.empty()) continue;
     return fail(ErrorCode::conflict,
-                fmt::format("member {0} still shows this certificate to node {1}, which has not accepted the new one: "
-                            "check ca.crt, identities and the clock on node {1}",
-                            self_.value(), peer.id.value()));
+                fmt::format("{}. Or force the revocation, which may cut node {} off until its files are corrected",
+                            risk, peer.id.value()));
   }
   return {};
 }
 
 void AccessRoutes::revoke(std::string_view body, Permit permit, Completion<bool> done) {
-  auto edit = revocation_in(body, guard_.seen());
+  const auto fields = CommandBody::parse(body, {"node", "user", "issued_until_ms", "undo", "force"});
+  if (!fields) return done(std::unexpected(fields.error()));
+  const auto force = fields->flag("force");
+  if (!force) return done(std::unexpected(force.error()));
+  auto edit = revocation_in(*fields, guard_.seen());
   if (!edit) return done(std::unexpected(edit.error()));
-  const auto checked = [this, edit = std::move(*edit)](AccessList& access, WallTime now) -> Result<void> {
+  const auto checked = [this, force = *force, edit = std::move(*edit)](AccessList& access,
+                                                                       WallTime now) -> Result<void> {
     const std::vector<Revocation> before = access.revoked;
     if (auto made = edit(access, now); !made) return made;
     for (const Revocation& each : access.revoked) {
       if (guard_.trust().configuration.find(each.node) == nullptr || std::ranges::count(before, each) > 0) continue;
       KEEL_TRY(check_unused(each));
+      KEEL_TRY(force ? Result<void>() : check_fallbacks(each));
     }
     return {};
   };

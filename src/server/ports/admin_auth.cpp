@@ -38,7 +38,7 @@ void AdminAuth::confirm_and_judge(const AdminRequest& request, Need need, const 
   if (!caller) return then(std::unexpected(std::move(caller).error()));
   Admitted admitted{std::move(*caller), permit_for(*login, need.role)};
   const bool must_confirm = need.needs_leader || (need.role == UserRole::admin && has_incomplete_list(node_));
-  if (!must_confirm || !may_be_shut_out(*login, guard_)) return then(std::move(admitted));
+  if (!must_confirm || !may_be_shut_out(*login, rules_, guard_)) return then(std::move(admitted));
   confirmer_.confirm(longest_confirmation,
                      [this, &request, need, login, version = guard_.list_version(), admitted = std::move(admitted),
                       then = std::move(then)](const Result<void>& confirmed) mutable {

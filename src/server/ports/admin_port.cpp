@@ -275,7 +275,8 @@ AdminAnswer Admin::join(const AdminRequest& request) {
     return refuse(409, fmt::format("node {} is a member and runs at {}: give the new node another id, or stop that one",
                                    id.value(), known->address));
   }
-  return {.body = Invitation{*raft.genesis(), members, raft.leader()}.json() + "\n"};
+  return {.body =
+              Invitation{*raft.genesis(), members, raft.leader(), request.number("restrictions") != 0}.json() + "\n"};
 }
 
 AdminAnswer Admin::access(const AdminRequest&) { return {.body = access_routes_.json() + "\n"}; }

@@ -112,6 +112,7 @@ class ClientPort::Connection final : public client::FrameConnection {
     if (list_version_ != port_.parts_.guard.list_version()) recheck();
   }
   [[nodiscard]] bool serves_groups() const { return port_.parts_.responder != nullptr; }
+  [[nodiscard]] bool may_lose_access() const { return may_be_shut_out(login_, port_.rules_, port_.parts_.guard); }
   void announce_history();
   [[nodiscard]] const char* why_not_its_history() const;
   void answer(Pending request, client::Answer answer);
@@ -252,7 +253,7 @@ void ClientPort::Connection::handle(client::Request request) {
 // appends is never committed. A host has the list in its catalogue, which may lag behind a group.
 std::optional<ReadOptions> ClientPort::Connection::confirmation_for(const client::Request& request) const {
   using Kind = client::RequestKind;
-  if (!may_be_shut_out(login_, port_.parts_.guard) || request.kind == Kind::ping) return std::nullopt;
+  if (!may_lose_access() || request.kind == Kind::ping) return std::nullopt;
   const Node& node = port_.parts_.node;
   ReadOptions how{.timeout = request.timeout / 2};
   if (has_incomplete_list(node) || request.kind == Kind::hold) return how;
@@ -307,7 +308,7 @@ void ClientPort::Connection::serve(client::Request request, Pending pending) {
 
 // A consumer may have waited for its batch, so a host confirms its list afterwards.
 void ClientPort::Connection::served(Pending pending, client::Answer result) {
-  const bool must_confirm = pending.is_of_consumer && serves_groups() && may_be_shut_out(login_, port_.parts_.guard);
+  const bool must_confirm = pending.is_of_consumer && serves_groups() && may_lose_access();
   if (!must_confirm || result.error || is_closed()) return answer(pending, std::move(result));
   const std::uint64_t id = result.id;
   confirm_list({}, pending, id,

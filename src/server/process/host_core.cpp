@@ -40,6 +40,8 @@ Result<void> HostCore::open(ReplicaOptions options, StateMachine& machine) {
   prefer_changed_addresses(options.members);
   if (settings.tcp.silence_timeout == options.election_timeout)  // not if it was tuned
     node.add_observer(shared_timeout_.emplace(*peers_.hub, options.election_timeout, *node.status().members));
+  RefusedLeader& refused = refused_leader_.emplace(node, executor_, announcer_.log());
+  peers_.hub->on_shut_out([&refused](NodeId peer) { refused.refused_by(peer); });
   KEEL_TRY(open_ports(options, *machine_));
   KEEL_TRY(group_.run(options, settings, guard_->joining()));
   return listen(options.listen.empty() ? options.members.at(options.id) : options.listen);
@@ -50,7 +52,7 @@ Result<void> HostCore::open_guard(const ReplicaOptions& options) {
   KEEL_ASSIGN(auto guard, Guard::open(options, platform_, announcer_.log()));
   guard_ = std::move(guard);
   editor_.emplace(executor_, group_, *guard_);
-  if (guard_->has_tls()) peer_access_.emplace(*guard_, executor_);
+  if (guard_->has_tls()) peer_access_.emplace(*guard_, executor_, [this] { return group_.newer_members(); });
   return {};
 }
 

@@ -18,6 +18,7 @@
 #include "server/group/stall_watch.hpp"
 #include "server/ports/admin_port.hpp"
 #include "server/ports/client_port.hpp"
+#include "server/process/refused_leader.hpp"
 #include "server/process/shared_timeout.hpp"
 
 namespace keel {
@@ -83,6 +84,7 @@ class HostCore {
   Peers peers_;
   std::unique_ptr<EventRecord> events_;  // for the admin port, from the very start
   std::optional<SharedTimeout> shared_timeout_;
+  std::optional<RefusedLeader> refused_leader_;
   std::optional<StallWatch> stall_watch_;  // around the user's machine
   std::optional<MachineDrain> machine_;    // around that; the group gets this one
   LeaderWork leader_work_{executor_, announcer_.log()};

@@ -34,6 +34,12 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   void recheck();
   // When the certificate was issued with which this peer is connected to this node.
   [[nodiscard]] std::optional<WallTime> certificate_issued(NodeId peer) const;
+  // That certificate, or null.
+  [[nodiscard]] std::shared_ptr<const net::Certificate> certificate_of(NodeId peer) const;
+  // `tell` is called, in a later task, whenever a peer that this node accepts refuses this node's certificate or plain text.
+  void on_shut_out(std::function<void(NodeId)> tell) { tell_shut_out_ = std::move(tell); }
+  // Called by an outgoing connection.
+  void refused_by(NodeId peer, const net::Proof& proof, ErrorCode why);
 
   // As in TcpTransport.
   Result<void> listen(std::string_view address);
@@ -133,6 +139,7 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   const Duration first_silence_timeout_ = options_.silence_timeout;
   Result<void> fit_;  // result of `validate(options_)`; after an error nothing is opened
   LimitedLog log_;
+  std::function<void(NodeId)> tell_shut_out_;
   PeerGuard* guard_ = nullptr;
   std::map<GroupId, TransportReceiver*> receivers_;
   TransportReceiver* other_groups_ = nullptr;

@@ -30,6 +30,7 @@ void TcpOutbound::on_welcome(ByteView bytes) {
     if (welcome->refusal == ErrorCode::denied) link_.certificate_refused(RefusedCertificate::own);
     link_.refused(welcome->refusal, fmt::format("{} refuses this node: {}", link_.peer().name(), welcome->reason));
     if (const auto& tell = hub_.options().refused_by) tell(link_.peer().id(), {welcome->refusal, welcome->reason});
+    hub_.refused_by(link_.peer().id(), proof(), welcome->refusal);
     return end();
   }
   read_greeting([this](ByteView hello) { on_hello(hello); });

@@ -16,12 +16,25 @@ void TcpHub::recheck() {
     peer->recheck();
 }
 
+void TcpHub::refused_by(NodeId peer, const net::Proof& proof, ErrorCode why) {
+  const bool is_for_proof = why == (proof.is_encrypted ? ErrorCode::denied : ErrorCode::unsupported);
+  if (!tell_shut_out_ || !is_for_proof || !check_proof(proof, peer)) return;
+  executor_.post([weak = weak_from_this(), peer] {
+    if (const auto self = weak.lock(); self != nullptr && !self->stopped_) self->tell_shut_out_(peer);
+  });
+}
+
 std::optional<WallTime> TcpHub::certificate_issued(NodeId peer) const {
+  const auto certificate = certificate_of(peer);
+  return certificate == nullptr ? std::nullopt : std::optional(certificate->issued);
+}
+
+std::shared_ptr<const net::Certificate> TcpHub::certificate_of(NodeId peer) const {
   for (const auto& connection : inbound_) {
     if (peer == nobody || connection->peer() != peer || connection->is_closed()) continue;
-    if (const auto certificate = connection->proof().certificate) return certificate->issued;
+    if (auto certificate = connection->proof().certificate) return certificate;
   }
-  return std::nullopt;
+  return nullptr;
 }
 
 }  // namespace keel

@@ -22,6 +22,7 @@ class UsersOfHosts : public testing::Test, protected VirtualHosts {
   void certify(HostOptions& options, std::chrono::minutes ahead = {}) const {
     authority_.node(folder_.path(), options.id, {wall_now() + ahead, Authority::year}, {address_of(options.id)});
     options.tls.directory = folder_.path();
+    options.tls.mode = mode_;
     options.authorize = [](const AccessRequest& request) { return request.caller.role != UserRole::read; };
   }
   WallTime issued_for(std::uint64_t id) { return host(id).core().guard().context()->own()->issued; }
@@ -72,6 +73,7 @@ class UsersOfHosts : public testing::Test, protected VirtualHosts {
     return removed;
   }
 
+  TlsMode mode_ = TlsMode::required;
   std::optional<ErrorCode> last_refusal_;
   TemporaryDirectory folder_;
   sim::Computer office_{surroundings(), "10.1.0.1", sim::Random(1)};
@@ -214,6 +216,53 @@ TEST_F(UsersOfHosts, RemovalsDoNotStopAFollowerWhoseDiskIsFull) {
   const std::uint64_t follower = 1 + leader % 3;
   EXPECT_EQ(remove_users_with_full_disks({follower}, leader), 40);
   shut_out("ann", follower);
+}
+
+class HostsWithOptionalTls : public UsersOfHosts {
+ protected:
+  HostsWithOptionalTls() { mode_ = TlsMode::optional; }
+  void require_tls(bool wanted) {
+    const auto edit = [wanted](AccessList& access, WallTime) {
+      access.requires_tls = wanted;
+      return Result<void>();
+    };
+    ASSERT_TRUE(wait<bool>([&](auto done) { host(1).core().editor().edit(edit, 20s, std::move(done)); }));
+    run_for(1s);
+  }
+};
+
+TEST_F(HostsWithOptionalTls, AHostThatHasMissedRequiredTlsServesNoPlainClient) {
+  Remote& plain = add_client(false);
+  Remote& program = client_of("");
+  ASSERT_EQ(add(plain, 3, "a"), "1");
+  Consumer consumer = plain.follow(3, Index(), {});
+  const auto next = [&] { return wait<FollowedBatch>([&](auto done) { consumer.next(std::move(done)); }); };
+  ASSERT_TRUE(next());
+  set_isolated(3, true);
+  require_tls(true);
+  EXPECT_EQ(add(program, 3, "a"), "2");
+  EXPECT_FALSE(next());
+  EXPECT_NE(get(plain, 3, "a"), "2");
+  add(plain, 3, "a");
+  EXPECT_EQ(get(program, 3, "a"), "2");
+}
+
+TEST_F(HostsWithOptionalTls, AHostLearnsThatPlainTextIsAllowedAgainAlthoughItRefusesTheLeader) {
+  require_tls(true);
+  kill(3);
+  run_for(3s);
+  require_tls(false);
+  kill(1);
+  server(1).options.tls = {};
+  start(1);
+  run_for(8s);
+  Node& first = host(1).core().group().node();
+  (void)wait<void>([&](auto done) { first.transfer_leadership(NodeId(1), std::move(done)); });
+  ASSERT_EQ(first.raft().role(), RoleName::leader);
+  start(3);
+  run_for(10s);
+  EXPECT_FALSE(host(3).core().guard().requires_tls());
+  EXPECT_EQ(add(3, 4, "a"), "1");
 }
 
 }  // namespace

@@ -1,6 +1,7 @@
 // A node whose access list is old lets nobody through who has lost the right.
 #include "revoking_cluster.hpp"
 #include "server/admin/admin_call.hpp"
+#include "server/ports/may_be_shut_out.hpp"
 
 namespace keel::test {
 namespace {
@@ -134,6 +135,14 @@ TEST_F(OldList, WhileTlsIsOptionalAFollowerAsksTheLeaderForAPlainCallerOnly) {
   heal_after(0s);
   run_for(300ms);
   EXPECT_TRUE(is_applied("plain"));
+}
+
+TEST_F(OldList, ATokenSparesNoConfirmationOnAPortWithoutTokens) {
+  found(1, [](ReplicaOptions& options) { options.tls.mode = TlsMode::optional; });
+  const Guard& guard = servers_[0].process->host.guard();
+  const Login login{.proof = {true, nullptr}, .token = "any"};
+  EXPECT_TRUE(may_be_shut_out(login, {.is_local = true}, guard));
+  EXPECT_FALSE(may_be_shut_out(login, {.tokens = {"any"}}, guard));
 }
 
 TEST_F(OldList, ALeaderThatIsCutOffConfirmsNothingButGivesALocalBackup) {

@@ -47,6 +47,7 @@ class Renewals : public VirtualCluster {
     const WallTime issued = one().process->host.guard().context()->own()->issued;
     return fmt::format(R"({{"node":1,"issued_until_ms":{}}})", issued.time_since_epoch().count());
   }
+  static std::string forced(const std::string& body) { return R"({"force":true,)" + body.substr(1); }
 
   const Authority next_{"shop", now()};
 };
@@ -149,6 +150,10 @@ TEST_F(Renewals, AnOlderCertificateIsRevokedOnlyWhenNoPeerDependsOnIt) {
   command(one(), "/revoke", unused);
   trust_also(two(), next_.certificate());
   run_for(5s);
+  EXPECT_THAT(ask(one(), with_token, "/revoke", needed), HasSubstr("node 3 is down"));
+  trust_also(servers_[2], next_.certificate());
+  start(servers_[2]);
+  run_for(5s);
   command(one(), "/revoke", needed);
   EXPECT_TRUE(serves()) << logs();
 }
@@ -161,8 +166,35 @@ TEST_F(Renewals, APeerThatIsDownPreventsNoRevocation) {
   trust_also(servers_[2], next_.certificate());
   start(servers_[2]);
   run_for(8s);
-  command(one(), "/revoke", leaked);
+  EXPECT_EQ(peers_behind(one()), 0u);
+  EXPECT_THAT(ask(one(), with_token, "/revoke", leaked), HasSubstr("node 2 is down"));
+  command(one(), "/revoke", forced(leaked));
   EXPECT_TRUE(commits(one())) << logs();
+}
+
+TEST_F(Renewals, WithinOneAuthorityARevocationNeedsNoForce) {
+  for (const Server* through : {&one(), &two()}) {
+    const std::string leaked = revocation_of_one();
+    renew(one(), authority_);
+    run_for(5s);
+    command(*through, "/revoke", leaked);
+  }
+}
+
+TEST_F(Renewals, AThirdNodeEndsAFallbackOnlyByForceAndNewFilesHelpWithoutALeader) {
+  Server& third = servers_[2];
+  trust_also(third, next_.certificate());
+  start(third);
+  const std::string leaked = revocation_of_one();
+  move_to(one(), next_);
+  run_for(5s);
+  EXPECT_THAT(ask(third, with_token, "/revoke", leaked), HasSubstr("only member 1 knows whether node 2"));
+  command(third, "/revoke", forced(leaked));
+  third.process.reset();
+  ASSERT_FALSE(serves_after_restart_of(two()));
+  trust_also(two(), next_.certificate());
+  run_for(6s);
+  EXPECT_TRUE(serves()) << logs();
 }
 
 TEST_F(Renewals, OlderCertificatesAreTriedSeldomAfterAllWereRefused) {

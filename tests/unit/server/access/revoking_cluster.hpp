@@ -63,6 +63,23 @@ class RevokingCluster : public VirtualCluster {
   void remove(const Server& through, const std::string& user) {
     command(through, "/users", fmt::format(R"({{"name":"{}","remove":true}})", user));
   }
+  void revoke_stopped(Server& server, const Server& through) {
+    server.process.reset();
+    run_for(3s);
+    command(through, "/revoke", fmt::format(R"({{"node":{}}})", server.options.id));
+    run_for(1s);
+  }
+  void readmit(Server& server, const Server& through) {
+    run_for(3s);
+    command(through, "/revoke", fmt::format(R"({{"node":{},"undo":true}})", server.options.id));
+    start(server);
+    settle();
+  }
+  void make_leader(Server& server) {
+    Node& node = server.process->host.group().node();
+    if (node.raft().role() == RoleName::leader) return;
+    ASSERT_TRUE(await<void>([&](auto done) { node.transfer_leadership(NodeId(server.options.id), std::move(done)); }));
+  }
   // The server hears no other one, but is still heard.
   void deafen(const Server& server) {
     for (const Server& other : servers_)
