@@ -26,6 +26,7 @@ struct Node::Impl final : Runtime {
   void do_work();
   void arm_timer();
   void cancel_timer() { executor().cancel(std::exchange(timer_, TimerId())); }
+  [[nodiscard]] bool is_turn_due() const override { return pump_posted_ || in_turn_; }
   void end_work(const Error& why, ErrorCode waiting) override;
   void hand_over_at_once() override { jobs_.hand_over.hand_over_at_once(); }
 

@@ -44,6 +44,11 @@ void Inbox::receive(PeerMessage message, ReplyPath path) {
     });
   }
 
+  // A promise must not count from before the leader has asked for it.
+  const auto* protocol = std::get_if<Message>(&message.body);
+  const auto* heartbeat = protocol == nullptr ? nullptr : std::get_if<Heartbeat>(&protocol->body);
+  if (heartbeat != nullptr && heartbeat->promise > Duration()) node.forget_time();
+
   bool admitted = false;
   node.guard([&] {
     admitted = identity.admits(message, through);

@@ -82,6 +82,8 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
     guard(std::move(input));
     wake();
   }
+  // The inputs of a turn share one reading of the clock. After this call, the next input reads it again.
+  void forget_time() { is_time_known_ = false; }
   // A function that calls `call` only while the node runs, and keeps the node alive meanwhile.
   template <class Call>
   [[nodiscard]] auto while_running(Call call) {
@@ -109,11 +111,10 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
 
  protected:
   void set_state(NodeState state) { state_ = state; }
-  // The next input first tells Raft the time.
-  void forget_time() { is_time_known_ = false; }
   void update_time();
 
  private:
+  [[nodiscard]] virtual bool is_turn_due() const { return true; }
   virtual void end_work(const Error& why, ErrorCode waiting) = 0;
   virtual void hand_over_at_once() = 0;
 
@@ -134,9 +135,11 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
 template <class Input>
 void Runtime::guard(Input input) {
   if (!runs()) return;
+  const bool knew_time = is_time_known_;
   try {
     update_time();
     input();
+    if (!knew_time && !is_turn_due()) forget_time();  // the next input may come much later
   } catch (const std::exception& e) {
     fail_node({ErrorCode::failed, std::string("internal invariant violated: ") + e.what()}, ErrorCode::failed);
   } catch (...) {

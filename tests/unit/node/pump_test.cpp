@@ -260,6 +260,30 @@ TEST(Pump, ForwardReplyUsesTheReplyPath) {
   EXPECT_EQ(reply->position, cluster.node(1).raft().log().last());
 }
 
+PeerMessage heartbeat_for_two(TestCluster& cluster, Duration promise) {
+  const Heartbeat heartbeat{.commit = {}, .round = 1, .promise = promise};
+  return {{}, NodeId(1), NodeId(2), Message{{}, NodeId(1), NodeId(2), cluster.node(1).raft().term(), heartbeat}};
+}
+
+TEST(Pump, AnInputWithoutATurnLeavesNoOldTimeBehind) {
+  TestCluster cluster(3);
+  cluster.elect(1);
+  cluster.receive(2, {{}, NodeId(3), NodeId(2), Introduction{}});
+  cluster.executor.advance(1ms);
+  cluster.receive(2, heartbeat_for_two(cluster, {}));
+  EXPECT_GE(cluster.node(2).raft().now(), cluster.clock.now());
+}
+
+TEST(Pump, APromiseCountsFromTheArrivalOfItsHeartbeat) {
+  TestCluster cluster(3);
+  cluster.elect(1);
+  cluster.receive(2, heartbeat_for_two(cluster, {}));
+  cluster.receive(2, heartbeat_for_two(cluster, {}));
+  cluster.clock.ahead += 50ms;  // the process pauses before its turn
+  cluster.receive(2, heartbeat_for_two(cluster, 100ms));
+  EXPECT_GE(cluster.node(2).raft().now(), cluster.clock.now());
+}
+
 TEST(Pump, MisaddressedMessagesAreCountedAndReported) {  // scenario: X-08
   TestCluster cluster(3);
   cluster.elect(1);
