@@ -137,7 +137,7 @@ void add_cert_revoke_command(CLI::App& cert, Chosen& chosen) {
   command->add_option("--of-user", flags->user, "Instead of FILE: all that this user has now")->option_text("NAME");
   command->add_flag("--undo", flags->undo,
                     "Accept all certificates of that node or user again, also those revoked earlier");
-  command->add_flag("--force", flags->force, "Also if a peer may not have accepted the member's new certificate");
+  command->add_flag("--force", flags->force, "Also if a peer has refused the member's new certificate");
   add_admin_flags(*command, flags->admin);
   command->footer(
       "Certificates that are issued later are accepted. Removing a node or a user revokes its certificates too.\n"

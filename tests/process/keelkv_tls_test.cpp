@@ -198,7 +198,6 @@ TEST_F(KeelkvTlsRotation, KeelctlAsksTheHolderWhetherAPeerDependsOnACertificate)
   ASSERT_TRUE(ends_with(0, R"("ready":true)", as_root({"status", "--json"}, admin(0))));
   const Words revoke = as_root({"cert", "revoke", path("old.crt")}, all());
   ASSERT_TRUE(ends_with(2, "still shows this certificate to node 3", revoke));
-  ASSERT_TRUE(ends_with(2, "only member 1 knows", as_root({"cert", "revoke", path("old.crt")}, admin(1))));
   deliver(2);
   EXPECT_TRUE(ends_with(0, "done", revoke));
   EXPECT_TRUE(ends_with(0, "node 1 is not in --admin", as_root({"cert", "revoke", path("old.crt")}, admin(1))));

@@ -86,22 +86,6 @@ const net::Certificate* OlderCertificates::shown_to(NodeId peer) const {
   return found == peers_.end() ? nullptr : &*found->second.accepted->own();
 }
 
-// A peer that was down during a renewal has refused nothing yet, but may lack a new authority.
-bool OlderCertificates::may_depend_on(NodeId peer, WallTime until, const Trust& trust) const {
-  const net::Certificate* const shown = shown_to(peer);
-  if (shown != nullptr && shown->issued > until) return false;
-  const bool has_refused = shown != nullptr && peers_.at(peer).is_behind;
-  std::vector<Keys> left = usable(trust);
-  const std::vector<Keys> all = left;
-  std::erase_if(left, [&](const Keys& each) { return each->own()->issued <= until; });
-  const auto authority_of = [](const Keys& keys) { return keys->own()->authority; };
-  return std::ranges::any_of(all, [&](const Keys& each) {
-    const bool is_replaced = authority_of(each) == trust.context->own()->authority ||
-                             std::ranges::count(left, authority_of(each), authority_of) > 0;
-    return each->own()->issued <= until && (has_refused || !is_replaced);
-  });
-}
-
 void OlderCertificates::set_connected(NodeId peer, bool is_connected) {
   if (const auto found = peers_.find(peer); found != peers_.end()) found->second.is_connected = is_connected;
 }

@@ -32,8 +32,8 @@ class OlderCertificates {
   void set_connected(NodeId peer, bool is_connected);
   // Counts only connected peers.
   [[nodiscard]] std::size_t peers_behind() const;
-  // Whether a peer that is not connected may accept none of this node's certificates that were issued after `until`.
-  [[nodiscard]] bool may_depend_on(NodeId peer, WallTime until, const Trust& trust) const;
+  // Whether this peer, connected or not, has refused the newest certificate.
+  [[nodiscard]] bool has_refused(NodeId peer) const { return peers_.contains(peer) && peers_.at(peer).is_behind; }
   // The certificate with which the last link to this peer came up, or null.
   [[nodiscard]] const net::Certificate* shown_to(NodeId peer) const;
 

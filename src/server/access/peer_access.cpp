@@ -37,7 +37,7 @@ void PeerAccess::recheck() {
   const Trust trust = newest_trust();
   for (const Member& member : trust.configuration.members) {
     member_until_[member.id] = now;
-    guard_.older().set_connected(member.id, hub_->certificate_of(member.id) != nullptr);
+    guard_.older().set_connected(member.id, hub_->certificate_issued(member.id).has_value());
   }
   const Duration farewell = recheck_interval + timeouts_to_leave * hub_->options().silence_timeout;
   std::erase_if(member_until_, [&](const auto& each) { return now > each.second + farewell; });

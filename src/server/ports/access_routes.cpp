@@ -121,37 +121,18 @@ Result<void> AccessRoutes::check_unused(const Revocation& revocation) const {
   return {};
 }
 
-// Only the holder knows its fallbacks. Other nodes know that a peer trusts the authority of its own certificate.
-std::string AccessRoutes::risk_to(NodeId peer, const Revocation& revocation) const {
-  const auto of_peer = peers_.certificate_of(peer);
-  if (revocation.node != self_) {
-    const auto of_holder = peers_.certificate_of(revocation.node);
-    if (of_holder == nullptr || guard_.context()->authorities().size() == 1) return {};
-    if (of_peer != nullptr && of_peer->authority == of_holder->authority) return {};
-    return fmt::format("only member {0} knows whether node {1} has accepted its new certificate: ask member {0}",
-                       revocation.node.value(), peer.value());
-  }
-  if (of_peer == nullptr) {
-    if (!guard_.older().may_depend_on(peer, revocation.issued_until, guard_.trust())) return {};
-    return fmt::format("node {1} is down, and has not accepted the new certificate of member {0}: start node {1}",
-                       self_.value(), peer.value());
-  }
-  const net::Certificate* const shown = guard_.older().shown_to(peer);
-  if (shown == nullptr || shown->issued > revocation.issued_until) return {};
-  return fmt::format(
-      "member {0} still shows this certificate to node {1}, which has not accepted the new one: "
-      "check ca.crt, identities and the clock on node {1}",
-      self_.value(), peer.value());
-}
-
+// Only the holder knows its fallbacks. A suspicion is no reason to refuse, because the key may have leaked.
 Result<void> AccessRoutes::check_fallbacks(const Revocation& revocation) const {
-  if (!guard_.has_tls()) return {};
+  if (!guard_.has_tls() || revocation.node != self_) return {};
   for (const Member& peer : guard_.trust().configuration.members) {
-    const std::string risk = peer.id == self_ ? std::string() : risk_to(peer.id, revocation);
-    if (risk.empty()) continue;
+    const net::Certificate* const shown = guard_.older().shown_to(peer.id);
+    if (shown == nullptr || shown->issued > revocation.issued_until) continue;
+    if (!peers_.certificate_issued(peer.id) && !guard_.older().has_refused(peer.id)) continue;
     return fail(ErrorCode::conflict,
-                fmt::format("{}. Or force the revocation, which may cut node {} off until its files are corrected",
-                            risk, peer.id.value()));
+                fmt::format("member {0} still shows this certificate to node {1}, which has not accepted the new one: "
+                            "check ca.crt, identities and the clock on node {1}. Or force the revocation, which cuts "
+                            "node {1} off until then",
+                            self_.value(), peer.id.value()));
   }
   return {};
 }

@@ -25,8 +25,6 @@ class AccessRoutes {
 
  private:
   [[nodiscard]] Result<void> check_unused(const Revocation& revocation) const;
-  // Why the revocation may cut this peer off from the holder of the certificate; empty if nothing suggests that.
-  [[nodiscard]] std::string risk_to(NodeId peer, const Revocation& revocation) const;
   [[nodiscard]] Result<void> check_fallbacks(const Revocation& revocation) const;
   [[nodiscard]] Result<void> check_all_use_tls() const;
 

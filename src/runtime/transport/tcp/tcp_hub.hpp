@@ -34,8 +34,6 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   void recheck();
   // When the certificate was issued with which this peer is connected to this node.
   [[nodiscard]] std::optional<WallTime> certificate_issued(NodeId peer) const;
-  // That certificate, or null.
-  [[nodiscard]] std::shared_ptr<const net::Certificate> certificate_of(NodeId peer) const;
   // `tell` is called, in a later task, whenever a peer that this node accepts refuses this node's certificate or plain text.
   void on_shut_out(std::function<void(NodeId)> tell) { tell_shut_out_ = std::move(tell); }
   // Called by an outgoing connection.

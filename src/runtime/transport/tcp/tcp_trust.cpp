@@ -25,16 +25,11 @@ void TcpHub::refused_by(NodeId peer, const net::Proof& proof, ErrorCode why) {
 }
 
 std::optional<WallTime> TcpHub::certificate_issued(NodeId peer) const {
-  const auto certificate = certificate_of(peer);
-  return certificate == nullptr ? std::nullopt : std::optional(certificate->issued);
-}
-
-std::shared_ptr<const net::Certificate> TcpHub::certificate_of(NodeId peer) const {
   for (const auto& connection : inbound_) {
     if (peer == nobody || connection->peer() != peer || connection->is_closed()) continue;
-    if (auto certificate = connection->proof().certificate) return certificate;
+    if (const auto certificate = connection->proof().certificate) return certificate->issued;
   }
-  return nullptr;
+  return std::nullopt;
 }
 
 }  // namespace keel

@@ -150,10 +150,6 @@ TEST_F(Renewals, AnOlderCertificateIsRevokedOnlyWhenNoPeerDependsOnIt) {
   command(one(), "/revoke", unused);
   trust_also(two(), next_.certificate());
   run_for(5s);
-  EXPECT_THAT(ask(one(), with_token, "/revoke", needed), HasSubstr("node 3 is down"));
-  trust_also(servers_[2], next_.certificate());
-  start(servers_[2]);
-  run_for(5s);
   command(one(), "/revoke", needed);
   EXPECT_TRUE(serves()) << logs();
 }
@@ -167,7 +163,7 @@ TEST_F(Renewals, APeerThatIsDownPreventsNoRevocation) {
   start(servers_[2]);
   run_for(8s);
   EXPECT_EQ(peers_behind(one()), 0u);
-  EXPECT_THAT(ask(one(), with_token, "/revoke", leaked), HasSubstr("node 2 is down"));
+  EXPECT_THAT(ask(one(), with_token, "/revoke", leaked), HasSubstr("still shows this certificate to node 2"));
   command(one(), "/revoke", forced(leaked));
   EXPECT_TRUE(commits(one())) << logs();
 }
@@ -181,15 +177,14 @@ TEST_F(Renewals, WithinOneAuthorityARevocationNeedsNoForce) {
   }
 }
 
-TEST_F(Renewals, AThirdNodeEndsAFallbackOnlyByForceAndNewFilesHelpWithoutALeader) {
+TEST_F(Renewals, NewFilesHelpWithoutALeaderWhenARevocationHasEndedAFallback) {
   Server& third = servers_[2];
   trust_also(third, next_.certificate());
   start(third);
   const std::string leaked = revocation_of_one();
   move_to(one(), next_);
   run_for(5s);
-  EXPECT_THAT(ask(third, with_token, "/revoke", leaked), HasSubstr("only member 1 knows whether node 2"));
-  command(third, "/revoke", forced(leaked));
+  command(third, "/revoke", leaked);
   third.process.reset();
   ASSERT_FALSE(serves_after_restart_of(two()));
   trust_also(two(), next_.certificate());
