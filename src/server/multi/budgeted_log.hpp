@@ -24,8 +24,8 @@ class BudgetedLog final : public LogStore, public SharedSpace {
 
   // When the node has started.
   void serve(const Raft& raft);
-  // An imported group begins with one voter. Its leader takes no commands while it has fewer than this.
-  void set_min_voters(std::size_t count) { min_voters_ = count; }
+  // As Label::needs_other_voters.
+  void need_other_voters() { needs_other_voters_ = true; }
   [[nodiscard]] std::optional<Error> check_voters() const;
 
   Result<Recovered> open() override { return log_.open(); }
@@ -54,7 +54,7 @@ class BudgetedLog final : public LogStore, public SharedSpace {
   PeerSpace& peers_;
   const std::uint64_t segment_bytes_;
   const Raft* raft_ = nullptr;  // null before `serve` and after `close`
-  std::size_t min_voters_ = 1;
+  bool needs_other_voters_ = false;
   std::uint64_t reserved_ = 0;
   Index written_until_;  // the last entry that was given to `log_`
 };

@@ -115,6 +115,34 @@ bool Catalogue::has_refused(NodeId host, GroupId child) const {
   return found != state_.refused_on.end() && has_host(found->second, host);
 }
 
+Result<void> Catalogue::check_removal(const Hosts& hosts) const {
+  for (const NodeId host : hosts) {
+    const auto needs_host = [host](const auto& each) {
+      return each.second.holders.contains(host) || has_host(each.second.voters, host);
+    };
+    const auto first = std::ranges::find_if(state_.groups, needs_host);
+    if (first == state_.groups.end()) continue;
+    return fail(
+        ErrorCode::conflict,
+        fmt::format("host {} has replicas of {} groups, such as {}: move them away first, which also works while "
+                    "it is down. To replace its disk, just let it join again",
+                    host.value(), std::ranges::count_if(state_.groups, needs_host), first->first.value()));
+  }
+  return {};
+}
+
+Result<void> Catalogue::check_not_retired(const Request& request) const {
+  for (const NodeId host : request.targets()) {
+    const auto retired = state_.retired.find(host);
+    if (retired != state_.retired.end() && request.version < retired->second) {
+      return fail(
+          ErrorCode::conflict,
+          fmt::format("host {} is being removed: choose another, or try again in a minute if it stays", host.value()));
+    }
+  }
+  return {};
+}
+
 Error Catalogue::why_missing(GroupId group) const {
   return {ErrorCode::not_found, state_.removed.contains(group) ? fmt::format("group {} was removed", group.value())
                                                                : fmt::format("there is no group {}", group.value())};
@@ -133,6 +161,8 @@ Result<void> Catalogue::carry_out(const Request& request) {
   using enum Request::Kind;
   if (request.kind == enrol) return this->enrol(request.from, request.number), Result<void>();
   if (request.kind == declare) return this->declare(request), Result<void>();
+  if (request.kind == retire) return this->retire(request.voters);
+  KEEL_TRY(check_not_retired(request));
   if ((request.kind == create || request.kind == import_backup) && request.parent != GroupId())
     return fail(ErrorCode::invalid, "only a split has a parent");
   if (request.kind == create) return this->create(request, request.voters);
@@ -168,6 +198,15 @@ void Catalogue::enrol(NodeId host, std::uint64_t log) {
     }
     touch(listing);
   }
+}
+
+// The catalogue does not see the changes of its own members, so only this orders a removal with the new replicas of that host.
+Result<void> Catalogue::retire(const Hosts& hosts) {
+  KEEL_TRY(check_removal(hosts));
+  for (const NodeId host : hosts) {
+    if (level_ >= format_with_histories) state_.retired[host] = state_.index;
+  }
+  return {};
 }
 
 void Catalogue::declare(const Request& request) {

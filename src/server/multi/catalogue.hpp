@@ -33,6 +33,10 @@ class Catalogue final : public SimpleMachine {
   [[nodiscard]] const Listing* find(GroupId group) const;
   [[nodiscard]] SplitOutcome outcome_of(GroupId child, Index created) const;
   [[nodiscard]] bool has_refused(NodeId host, GroupId child) const;
+  // Error: `conflict` if a group needs one of these hosts.
+  [[nodiscard]] Result<void> check_removal(const Hosts& hosts) const;
+  // Error: `conflict` if the request would give a replica to a host that is being removed.
+  [[nodiscard]] Result<void> check_not_retired(const Request& request) const;
   [[nodiscard]] Error why_missing(GroupId group) const;
   [[nodiscard]] const std::set<GroupId>& changing() const { return changing_; }
   // The groups whose holders may have changed since the last call.
@@ -41,6 +45,7 @@ class Catalogue final : public SimpleMachine {
  private:
   Result<void> carry_out(const Request& request);
   void enrol(NodeId host, std::uint64_t log);
+  Result<void> retire(const Hosts& hosts);
   void declare(const Request& request);
   Result<void> create(const Request& request, Hosts founders);
   Result<void> import_backup(const Request& request);

@@ -72,6 +72,7 @@ struct MemberStep {
 // A member whose replica was lost goes first, because its successor has the same id. Then learners come and go, and last the voters.
 // A voter that leaves waits only for the target of its move, because a replica that is being rebuilt may never catch up.
 // The target needs a working state machine too, because the replica that it replaces is deleted.
+// The host that has imported a group stays its only voter, and so takes no commands, until a majority can vote.
 Result<MemberStep> next_step(const Listing& listing, const Hosts& unready, const Node& node) {
   const Raft& raft = node.raft();
   const Configurations& known = raft.configurations();
@@ -102,10 +103,13 @@ Result<MemberStep> next_step(const Listing& listing, const Hosts& unready, const
     if (std::ranges::binary_search(listing.voters, member.id) || (awaits_target && !is_learner)) continue;
     (is_learner ? learners : voters).push_back({.id = member.id, .role = MemberRole::none});
   }
+  const bool is_importing = raft.cluster().incoming().size() == 1 && 2 * awaited.size() >= listing.voters.size();
+  if (is_importing) voters.clear();
   for (const auto* changes : {&lost, &learners, &voters}) {
     if (!changes->empty()) return MemberStep{*changes};
   }
   if (awaited.empty()) return MemberStep{{}, Agreement::complete};
+  if (is_importing && !std::ranges::binary_search(listing.voters, raft.options().id)) return not_now();
   if (!listing.is_moving() || (awaits_target && !is_cancelled(listing, now))) return not_now();
   return MemberStep{{}, Agreement::move_is_done};
 }

@@ -103,18 +103,8 @@ std::string GroupRoutes::why_not_ready() const {
 }
 
 // Removing two such hosts could cost a group its majority.
-Result<void> GroupRoutes::check_removal(NodeId host) const {
-  if (host_ == nullptr) return not_running();
-  const auto needs_host = [host](const auto& each) {
-    return each.second.holders.contains(host) || std::ranges::binary_search(each.second.voters, host);
-  };
-  const auto& groups = host_->catalogue.state().groups;
-  const auto first = std::ranges::find_if(groups, needs_host);
-  if (first == groups.end()) return {};
-  return fail(ErrorCode::conflict,
-              fmt::format("host {} has replicas of {} groups, such as {}: move them away first, which also works while "
-                          "it is down. To replace its disk, just let it join again",
-                          host.value(), std::ranges::count_if(groups, needs_host), first->first.value()));
+void GroupRoutes::prepare_removal(std::vector<NodeId> hosts, Completion<void> done) {
+  host_ == nullptr ? done(not_running()) : host_->management.prepare_removal(std::move(hosts), std::move(done));
 }
 
 void GroupRoutes::change(const AdminRequest& request, Completion<void> done) {

@@ -41,8 +41,8 @@ struct HostParts {
                                 options, common.format, moved_on}};
   ChangeDriver driver{{executor, options, catalogue, catalogue_calls, reconciler, links, loops,
                        catalogue_replica.node().raft(), common.format}};
-  Management management{
-      {executor, options, catalogue, catalogue_calls, catalogue_replica.node().raft(), reconciler, links, loops}};
+  Management management{{executor, options, catalogue, catalogue_calls, catalogue_replica.node().raft(), reconciler,
+                         links, loops, common.format}};
   Imports imports{executor, platform.worker_kind(), options, catalogue_replica.node().raft(), management, reconciler};
   LogBackups log_backups{options, log, reconciler, loops};
   GroupStatusView status_view{catalogue, reconciler, links, loops};

@@ -102,7 +102,7 @@ Result<void> HostedGroup::start_node() {
     snapshots = (bridged_snapshots_ = std::make_unique<BridgedSnapshots>(shared_.bridge, stores_)).get();
   }
   BudgetedLog& budgeted = log_.emplace(*log, shared_.gauge, shared_.peer_space, shared_.options.segment_bytes);
-  budgeted.set_min_voters(min_voters_);
+  if (label_.needs_other_voters) budgeted.need_other_voters();
   const Pilot pilot{
       .transport = shared_.transport, .log = budgeted, .machine = *machine_, .snapshots = snapshots, .observer = this};
   const auto first_start = label_.is_founder() ? Node::bootstrap : Node::join;

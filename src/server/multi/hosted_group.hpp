@@ -101,11 +101,6 @@ class HostedGroup final : private Observer {
   bool publish();
   // Call this when the replica has woken.
   void unpublish();
-  // Tells the replica that has imported the group how many voters the catalogue lists. Until then it expects several.
-  void set_listed_voters(std::size_t count) {
-    min_voters_ = (count / 2) + 1;
-    if (log_) log_->set_min_voters(min_voters_);
-  }
   // Shortens the first election of a new group. Call it now and then while the replica is awake.
   void hurry_first_election();
   // A leader raises its group to this format level. Call it now and then while the replica is awake.
@@ -136,7 +131,6 @@ class HostedGroup final : private Observer {
   std::atomic<bool> seems_to_lead_ = false;
   bool has_failed_ = false;
   bool is_published_ = true;  // what `publish` has returned, unless the state has changed since
-  std::size_t min_voters_ = label_.is_importer() ? 2 : 1;
   Instant next_raise_{};
   Index proposed_split_;  // Origin::created, while the entry is on its way
   Index saved_split_;     // the last split that has caused a snapshot

@@ -4,8 +4,12 @@
 
 #include <fmt/format.h>
 
+#include "core/base/try.hpp"
+
 namespace keel::multi {
 namespace {
+
+constexpr Duration time_for_removal = std::chrono::seconds(25);
 
 std::unexpected<Error> host_is_closed() {
   return fail(ErrorCode::stopping, "this host is closed; a change that it has begun may still be completed");
@@ -144,13 +148,43 @@ void Management::drain(Duration timeout, Completion<void> done) {
   });
 }
 
+bool Management::is_host(NodeId id) const {
+  const Member* const member = needs_.catalogue_raft.configurations().current()->find(id);
+  return member != nullptr && member->role != MemberRole::none;
+}
+
+// A host that lags, or has just restarted, would overlook replicas.
+void Management::prepare_removal(Hosts hosts, Completion<void> done) {
+  needs_.catalogue_calls.read(
+      {}, [this, hosts = std::move(hosts), done = std::move(done)](const Result<ReadPoint>& fresh) mutable {
+        if (!fresh) return done(std::unexpected(fresh.error()));
+        const Result<void> allowed = needs_.catalogue.check_removal(hosts);
+        std::erase_if(hosts, [this](NodeId id) { return !is_host(id); });
+        if (!allowed || hosts.empty() || needs_.format.level() < format_with_histories) return done(allowed);
+        needs_.catalogue_calls.submit(
+            encode_record(Request{.kind = Request::Kind::retire, .voters = hosts}), CallOptions().timeout,
+            [done = std::move(done)](const Result<Applied>& applied) mutable {
+              done(applied ? Catalogue::result_in(applied->reply) : std::unexpected(applied.error()));
+            });
+      });
+}
+
+// A host that is still a member after the next change of members, or long after its retirement, was not removed or has returned.
+Result<void> Management::stamp_and_check(Call& call, bool is_fresh) const {
+  if (!call.request) return {};
+  call.request->version =
+      std::max(needs_.catalogue_raft.configurations().changed_at(), is_fresh ? old_index_ : Index());
+  return check(*call.request);
+}
+
 // A new group would replace a replica that the catalogue has lost. Only one that was created can be created again, and then stays.
 Result<void> Management::check(const Request& request) const {
   const bool is_move = request.kind == Request::Kind::move;
-  for (const NodeId host : is_move ? Hosts{request.to} : request.voters) {
-    if (!needs_.catalogue_raft.cluster().is_member(host))
+  for (const NodeId host : request.targets()) {
+    if (!is_host(host))
       return fail(ErrorCode::invalid, fmt::format("there is no host {}: let it join the cluster first", host.value()));
   }
+  KEEL_TRY(needs_.catalogue.check_not_retired(request));
   const Label* const unknown = is_move ? nullptr : needs_.reconciler.find_unknown(request.group);
   if (unknown == nullptr || (request.kind == Request::Kind::create && unknown->birth == Birth())) return {};
   return fail(
@@ -160,11 +194,11 @@ Result<void> Management::check(const Request& request) const {
 
 // This copy of the catalogue may lag, so only a fresh one refuses a call.
 void Management::check_and_submit(Call call) {
-  if (check(call.request.value_or(Request()))) return submit(std::move(call));
+  if (stamp_and_check(call, false)) return submit(std::move(call));
   const ReadOptions options{.timeout = call.deadline - needs_.executor.now()};
   needs_.catalogue_calls.read(options, [this, call = std::move(call)](const Result<ReadPoint>& fresh) mutable {
     if (!fresh) return call.done(std::unexpected(fresh.error()));
-    const Result<void> valid = check(call.request.value_or(Request()));
+    const Result<void> valid = stamp_and_check(call, true);
     valid ? submit(std::move(call)) : call.done(valid);
   });
 }
@@ -238,6 +272,10 @@ std::optional<Result<void>> Management::result_of(Call& call) const {
 }
 
 void Management::run() {
+  if (const Instant now = needs_.executor.now(); now >= next_sample_) {
+    old_index_ = std::exchange(sampled_index_, needs_.catalogue.state().index);
+    next_sample_ = now + time_for_removal;
+  }
   submit_postponed();
   std::vector<std::pair<Completion<void>, Result<void>>> answers;
   waiting_.remove_if([&](Call& call) {

@@ -21,6 +21,7 @@ class Management {
     const ReplicaReconciler& reconciler;
     const HostLinks& links;
     Loops& loops;
+    const HostsFormat& format;
   };
   explicit Management(const Needs& needs) : needs_(needs) {}
 
@@ -29,6 +30,8 @@ class Management {
   void split(GroupId group, GroupSplit split, Duration timeout, Completion<void> done);
   void remove(GroupId group, Duration timeout, Completion<void> done);
   void drain(Duration timeout, Completion<void> done);
+  // As in GroupAdmin.
+  void prepare_removal(Hosts hosts, Completion<void> done);
   [[nodiscard]] bool is_draining() const { return is_draining_; }
   // `listed` runs when the catalogue has the group, or before `done` gets an error. It gets null in that case.
   using Listed = std::move_only_function<void(const Listing*)>;
@@ -52,6 +55,8 @@ class Management {
 
   [[nodiscard]] Instant deadline_after(Duration timeout) const;
   [[nodiscard]] Request request_for(NewGroup group) const;
+  [[nodiscard]] bool is_host(NodeId id) const;
+  [[nodiscard]] Result<void> stamp_and_check(Call& call, bool is_fresh) const;
   [[nodiscard]] Result<void> check(const Request& request) const;
   [[nodiscard]] bool may_have_new_log(NodeId host, bool is_patient) const;
   [[nodiscard]] bool awaits_founders(const Call& call) const;
@@ -67,6 +72,9 @@ class Management {
   std::uint64_t last_question_ = 0;
   std::list<Call> postponed_;  // not submitted yet: see `awaits_founders`
   std::list<Call> waiting_;
+  Index old_index_;  // of the catalogue, at least `time_for_removal` ago
+  Index sampled_index_;
+  Instant next_sample_ = Instant::min();
   bool is_draining_ = false;
   bool is_stopped_ = false;
 };

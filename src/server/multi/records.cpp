@@ -41,12 +41,32 @@ struct RecordFormat {
   }
 
   static bool is_valid(Label::State value) { return value <= Label::State::removed; }
-  static bool is_valid(Request::Kind value) { return value <= Request::Kind::end_move; }
+  static bool is_valid(Request::Kind value) { return value <= Request::Kind::retire; }
   static bool is_valid(SessionChoice value) { return value <= SessionChoice::with; }
 };
 
+bool has_last_parts(const Listings& state) { return !state.declared.empty() || !state.retired.empty(); }
+
 bool has_later_parts(const Listings& state) {
-  return !state.refused_on.empty() || !state.removed_origins.empty() || !state.declared.empty();
+  return !state.refused_on.empty() || !state.removed_origins.empty() || has_last_parts(state);
+}
+
+// Each part is stored only if it or a later one has a value.
+void take_later_parts(ByteReader& in, Listings& state) {
+  const auto take = [&in](auto&... fields) {
+    if (!in.ok() || in.left() == 0) return false;
+    (wire::take_field<RecordFormat>(in, fields), ...);
+    return true;
+  };
+  if (!take(state.refused_on, state.removed_origins)) return;
+  if (!take(state.declared, state.sessions)) return void(in.require(has_later_parts(state)));
+  in.require(take(state.retired) ? !state.retired.empty() : !state.declared.empty());
+}
+
+void take_later_parts(ByteReader& in, Label& label) {
+  if (!in.ok() || in.left() == 0) return;
+  wire::take_field<RecordFormat>(in, label.needs_other_voters);
+  in.require(label.needs_other_voters);
 }
 
 }  // namespace
@@ -60,7 +80,10 @@ std::string encode_record(const Record& record) {
   if constexpr (std::same_as<Record, Listings>) {
     if (has_later_parts(record))
       wire::put_field<RecordFormat>(out, std::pair(record.refused_on, record.removed_origins));
-    if (!record.declared.empty()) wire::put_field<RecordFormat>(out, std::pair(record.declared, record.sessions));
+    if (has_last_parts(record)) wire::put_field<RecordFormat>(out, std::pair(record.declared, record.sessions));
+    if (!record.retired.empty()) wire::put_field<RecordFormat>(out, record.retired);
+  } else if constexpr (std::same_as<Record, Label>) {
+    if (record.needs_other_voters) wire::put_field<RecordFormat>(out, true);
   }
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
@@ -74,18 +97,7 @@ Result<Record> decode_record(ByteView bytes) {
   }
   Record record;
   wire::take_field<RecordFormat>(in, record);
-  if constexpr (std::same_as<Record, Listings>) {
-    if (in.ok() && in.left() > 0) {
-      wire::take_field<RecordFormat>(in, record.refused_on);
-      wire::take_field<RecordFormat>(in, record.removed_origins);
-      if (in.ok() && in.left() > 0) {
-        wire::take_field<RecordFormat>(in, record.declared);
-        wire::take_field<RecordFormat>(in, record.sessions);
-        in.require(!record.declared.empty());
-      }
-      in.require(has_later_parts(record));
-    }
-  }
+  if constexpr (requires { take_later_parts(in, record); }) take_later_parts(in, record);
   if (!in.ok() || in.left() != 0) return fail(ErrorCode::corrupt, "malformed record of a group");
   return record;
 }

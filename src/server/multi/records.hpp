@@ -48,9 +48,11 @@ struct Label {
   Index since;  // the entry of the catalogue that has put this replica here
   Origin origin = {};
   Birth birth = {};  // only of a child's first replicas
+  // This replica has imported a group of several voters, and takes no commands while it is the only one. From format level 3 on,
+  // and stored only if it is set.
+  bool needs_other_voters = false;
 
   [[nodiscard]] bool is_founder() const { return since == origin.created; }
-  [[nodiscard]] bool is_importer() const { return is_founder() && origin.parent == GroupId() && birth != Birth(); }
   bool operator==(const Label&) const = default;
 };
 
@@ -89,6 +91,9 @@ struct Request {
     import_backup,  // as `create`, but host `from` alone begins the group, at `birth`
     declare,  // from format level 3 on: host `from` has the SessionChoice `number`; `voters` are those of the catalogue
     end_move,  // from format level 3 on: as `settle`, but other replicas are still being rebuilt
+    // From format level 3 on: the hosts in `voters` are about to be removed. Only a creation, import or move whose `version` is at
+    // least this entry's index can give them a replica.
+    retire,
   };
 
   Kind kind = Kind::enrol;
@@ -102,6 +107,11 @@ struct Request {
   std::uint64_t number = 0;
   Birth birth = {};
 
+  // The hosts that would get a replica, other than by a split.
+  [[nodiscard]] Hosts targets() const {
+    if (kind == Kind::move) return {to};
+    return kind == Kind::create || kind == Kind::import_backup ? voters : Hosts();
+  }
   bool operator==(const Request&) const = default;
 };
 
@@ -142,6 +152,7 @@ struct Listings {
   // Likewise these two. The first choice that a majority of the hosts has declared is the cluster's, for good.
   std::map<NodeId, SessionChoice> declared = {};
   SessionChoice sessions = SessionChoice::unknown;
+  std::map<NodeId, Index> retired = {};  // likewise: the last Request::Kind::retire of each host
 
   bool operator==(const Listings&) const = default;
 };

@@ -228,8 +228,6 @@ void ReplicaReconciler::follow(GroupId id) {
     if (is_salvaged(*label, log_, needs_.cluster)) return;
     remove(id, label->since);
   }
-  if (const auto group = find(id); group != nullptr && listing != nullptr && group->label().is_importer())
-    needs_.loops.tell(id, [group, count = listing->voters.size()](GroupLoop&) { group->set_listed_voters(count); });
   const bool is_new =
       !label || wanted > label->since || (wanted == label->since && label->state == Label::State::unborn);
   if (wanted == Index() || !is_new) return;
@@ -341,7 +339,10 @@ void ReplicaReconciler::bear(const Origin& origin, const Birth& birth, std::uniq
 
   if (known && known->state == Label::State::live)
     remove(origin.group, known->since);  // of an attempt that was refused
-  const Label label{Label::State::unborn, origin.created, origin, birth};
+  const Listing* const imported = origin.parent == GroupId() ? catalogue_.find(origin.group) : nullptr;
+  const bool needs_other_voters =
+      imported != nullptr && imported->voters.size() > 1 && needs_.format.level() >= format_with_histories;
+  const Label label{Label::State::unborn, origin.created, origin, birth, needs_other_voters};
   log_.begin_group(origin.group, label_bytes(label));
   using IfFull = shared::GroupSnapshots::IfFull;
   const bool may_refuse = origin.parent == GroupId() || may_abandon_splits(needs_.format);

@@ -349,17 +349,12 @@ void Admin::members(const AdminRequest& request, Answer answer) {
                  });
 }
 
-// A host that lags, or has just restarted, would overlook the replicas of the host that is removed.
-void Admin::check_removals(std::vector<MemberChange> changes, Completion<void> done) {
-  std::erase_if(changes, [](const MemberChange& each) { return each.role != MemberRole::none; });
-  if (parts_.groups == nullptr || changes.empty()) return done({});
-  parts_.group.calls().read({}, [this, changes, done = std::move(done)](const Result<ReadPoint>& fresh) mutable {
-    if (!fresh) return done(std::unexpected(fresh.error()));
-    for (const MemberChange& change : changes) {
-      if (auto allowed = parts_.groups->check_removal(change.id); !allowed) return done(std::move(allowed));
-    }
-    done({});
-  });
+void Admin::check_removals(const std::vector<MemberChange>& changes, Completion<void> done) const {
+  std::vector<NodeId> hosts;
+  for (const MemberChange& change : changes) {
+    if (parts_.groups != nullptr && change.role == MemberRole::none) hosts.push_back(change.id);
+  }
+  hosts.empty() ? done({}) : parts_.groups->prepare_removal(std::move(hosts), std::move(done));
 }
 
 // {"timeout_ms": 60000}

@@ -1,4 +1,6 @@
 // Hosts whose copy of the catalogue is out of date.
+#include <set>
+
 #include "virtual_hosts.hpp"
 
 namespace keel::test {
@@ -15,6 +17,33 @@ TEST_P(CatalogueLag, ARestartedHostDoesNotRemoveAHostThatHasReplicas) {
   ASSERT_TRUE(create({2, {4}}));
   start(2);
   EXPECT_THAT(ask(2, "/members", R"({"changes":"4 none"})"), testing::HasSubstr("host 4 has replicas"));
+}
+
+TEST_P(CatalogueLag, AHostIsEitherRemovedOrGetsANewReplica) {
+  std::set<bool> outcomes;
+  for (int delay = 0; delay < 16; ++delay) {
+    VirtualHosts hosts(1, GetParam());
+    hosts.found(4);
+    hosts.create_many(1, {1});
+    hosts.later(delay * 200us, [&] { hosts.on(2).create({2, {4}}, 5s, [](const Result<void>&) {}); });
+    (void)hosts.ask(1, "/members", R"({"changes":"4 none"})");
+    hosts.run_for(2s);
+    const bool stays = hosts.host(1).core().group().node().raft().cluster().is_member(NodeId(4));
+    EXPECT_EQ(hosts.list(1).in_cluster, stays ? 2u : 1u) << delay;
+    outcomes.insert(stays);
+  }
+  EXPECT_EQ(outcomes.size(), 2u);
+}
+
+TEST_P(CatalogueLag, AHostWhoseRemovalHasFailedGetsReplicasAgainAfterAMinute) {
+  found(4);
+  create_many(1);
+  ASSERT_TRUE(wait<void>([&](Completion<void> done) { on(1).prepare_removal({NodeId(4)}, std::move(done)); }));
+  const multi::Listings& state = host(1).parts().catalogue.state();
+  EXPECT_EQ(multi::decode_record<multi::Listings>(multi::bytes_in(multi::encode_record(state))), state);
+  EXPECT_EQ(code_of(move(1, {3, 4})), ErrorCode::conflict);
+  run_for(1min);
+  EXPECT_TRUE(move(1, {3, 4}));
 }
 
 TEST_P(CatalogueLag, AGroupMovesAlthoughItsLeaderCannotReachTheLeaderOfTheCatalogue) {

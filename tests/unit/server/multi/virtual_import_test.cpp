@@ -55,7 +55,20 @@ TEST_P(GroupImport, TakesNoCommandsUntilAMajorityHasTheState) {
   EXPECT_THAT(add(1, 2, "a"), testing::HasSubstr("has not reached a majority"));
   start(1);
   EXPECT_THAT(add(1, 2, "a"), testing::HasSubstr("has not reached a majority"));
-  start(4);
+  EXPECT_EQ(code_of(move(2, {1, 2})), ErrorCode::timed_out);
+  EXPECT_NE(add(2, 2, "a"), "1");
+  EXPECT_TRUE(move(2, {2, 1}));
+  EXPECT_TRUE(move(2, {4, 3}));
+  EXPECT_EQ(add(1, 2, "a"), "1");
+}
+
+TEST_P(GroupImport, ASoleReplicaServesWithoutTheCatalogue) {
+  found(3);
+  create_many(1);
+  ASSERT_TRUE(back_up(1, 1));
+  ASSERT_TRUE(import_on(*this, 1, {2, {1}}));
+  kill_all();
+  start(1);
   EXPECT_EQ(add(1, 2, "a"), "1");
 }
 
