@@ -144,6 +144,9 @@ foreach(folder IN LISTS unit_folders)
       list(FILTER sources EXCLUDE REGEX "[/_]stores_test")
     endif()
   endif()
+  if(name STREQUAL "lite")  # a program of its own, so that no neighbour includes Asio
+    set(links keel_replica)
+  endif()
   if(name STREQUAL "c")  # the shared library; certificates come from the other
     set(links keel_c keel_client)
   endif()
@@ -384,6 +387,8 @@ if(TARGET keel_replica)  # for ./dev upgrade-check
 endif()
 
 if(NOT KEEL_SANITIZE)
+  add_test(NAME without_boost COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/install/without-boost" "${CMAKE_CXX_COMPILER}"
+                                      "${PROJECT_SOURCE_DIR}/include")
   add_test(NAME draw_order COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/sim/draw_order.py" "${PROJECT_SOURCE_DIR}")
   add_test(NAME c_abi COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/c/abi.py" "$<TARGET_FILE:keel_c>")
   add_test(NAME python COMMAND /usr/bin/python3 -B -X dev -m unittest discover -s "${CMAKE_CURRENT_SOURCE_DIR}/python"

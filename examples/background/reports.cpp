@@ -2,7 +2,7 @@
 #include <chrono>
 #include <condition_variable>
 #include <iostream>
-#include <keel/replica.hpp>
+#include <keel/replica/lite.hpp>
 #include <mutex>
 #include <sstream>
 #include <syncstream>

@@ -3,7 +3,7 @@
 #include <sqlite3.h>
 
 #include <iostream>
-#include <keel/replica.hpp>
+#include <keel/replica/lite.hpp>
 #include <keel/sqlite/sqlite_store.hpp>
 #include <sstream>
 

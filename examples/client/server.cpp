@@ -2,7 +2,7 @@
 #include <charconv>
 #include <iomanip>
 #include <iostream>
-#include <keel/replica.hpp>
+#include <keel/replica/lite.hpp>
 #include <sstream>
 
 struct Stock : keel::SimpleMachine {

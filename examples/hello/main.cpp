@@ -1,5 +1,5 @@
 #include <iostream>
-#include <keel/replica.hpp>
+#include <keel/replica/lite.hpp>
 #include <sstream>
 
 struct Counter : keel::SimpleMachine {  // gets the same commands in the same order on every replica

@@ -7,7 +7,7 @@
 #include <fstream>
 #include <iostream>
 #include <keel/port/snapshot_source.hpp>
-#include <keel/replica.hpp>
+#include <keel/replica/lite.hpp>
 
 using namespace keel;
 

@@ -3,7 +3,7 @@
 #include <array>
 #include <iostream>
 #include <keel/port/snapshot_source.hpp>
-#include <keel/replica.hpp>
+#include <keel/replica/lite.hpp>
 #include <map>
 
 class Store : public keel::SimpleMachine {

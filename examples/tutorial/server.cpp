@@ -1,7 +1,7 @@
 // One server of the lock service.
 #include <csignal>
 #include <iostream>
-#include <keel/replica.hpp>
+#include <keel/replica/lite.hpp>
 
 #include "locks.hpp"
 

@@ -7,12 +7,12 @@
 
 namespace keel {
 
-Result<Replica> Replica::open(ReplicaOptions options, StateMachine& machine) {
-  return open_on(nullptr, std::move(options), machine);
+Completion<Task> post_later(boost::asio::io_context& loop) {
+  return completion_of<Task>(loop.get_executor(), [](Result<Task> task) { (*task)(); });
 }
 
-Result<Replica> Replica::open(ReplicaOptions options, StateMachine& machine, boost::asio::io_context& loop) {
-  return open_on(&loop, std::move(options), machine);
+Result<Replica> Replica::open(ReplicaOptions options, StateMachine& machine) {
+  return open_on(nullptr, std::move(options), machine);
 }
 
 Result<Replica> Replica::open_on(boost::asio::io_context* loop, ReplicaOptions options, StateMachine& machine) {
@@ -76,8 +76,8 @@ void Replica::begin_session(Core& core, CallOptions options, Completion<Session>
       });
 }
 
-boost::asio::io_context::executor_type Replica::loop_of(const Core& core) { return core.loop().get_executor(); }
-boost::asio::io_context::executor_type Replica::loop_of(const OpenSession& session) { return loop_of(*session.core); }
+boost::asio::io_context& Replica::loop_of(const Core& core) { return core.loop(); }
+boost::asio::io_context& Replica::loop_of(const OpenSession& session) { return loop_of(*session.core); }
 
 std::future<Result<Index>> Replica::change_members(std::vector<MemberChange> changes, ChangeOptions options) {
   auto [done, future] = make_future<Index>();

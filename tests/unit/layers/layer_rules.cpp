@@ -88,7 +88,7 @@ std::vector<Include> includes_of(const fs::path& file) {
 // The layer a file lies in, by its path; empty if in none.
 std::string layer_of(const File& file) {
   // These public headers need no event loop, so that the layers below keel::Replica can use them.
-  static const std::regex types(R"(include/keel/replica/(?!re(store|cover)\.).+)");
+  static const std::regex types(R"(include/keel/replica/(?!(restore|recover|lite|callback)\.).+)");
   if (std::regex_match(file, types)) return "replica/types";
   if (file == "include/keel/client.hpp" || file == "src/client/client.cpp") return "client/thread";
   if (file == "include/keel/host.hpp" || file.starts_with("src/server/threads/")) return "replica";

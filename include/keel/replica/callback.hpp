@@ -1,0 +1,42 @@
+// How a Replica takes a plain callback without Asio's headers.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <type_traits>
+#include <utility>
+
+#include "keel/port/completion.hpp"
+
+namespace boost::asio {
+class io_context;
+}
+
+namespace keel {
+
+// Returns a function that posts one task to `loop`, which does not run out of work until then.
+[[nodiscard]] Completion<Task> post_later(boost::asio::io_context& loop);
+
+// Calls `begin` with a completion that posts the callback to `loop`. An empty function is not called.
+// keel/replica.hpp adds a better match for all of Asio's tokens. It must do the same for a plain callback, because one program
+// may use both headers.
+template <class T, class Loop, class Target, class Begin, class Token>
+void start_replica_call(Loop& loop, std::shared_ptr<Target> target, Begin begin, Token&& token) {
+  using Callback = std::decay_t<Token>;
+  // Argument-dependent lookup finds `get_associated_executor` only for Asio's own types.
+  constexpr bool needs_asio =
+      requires { typename Callback::executor_type; } || requires { get_associated_executor(token); };
+  static_assert(!needs_asio && std::is_invocable_v<Callback, Result<T>>,
+                "a callback must take the call's Result; for Asio's tokens and executors, include <keel/replica.hpp>");
+  Callback callback = std::forward<Token>(token);
+  if constexpr (std::is_constructible_v<Callback, std::nullptr_t> && std::is_constructible_v<bool, Callback>) {
+    if (!callback) return begin(*target, [](const Result<T>&) {});
+  }
+  begin(*target, [post = post_later(loop), callback = std::move(callback)](Result<T> result) mutable {
+    post(Task([callback = std::move(callback), result = std::move(result)]() mutable {
+      std::move(callback)(std::move(result));
+    }));
+  });
+}
+
+}  // namespace keel
