@@ -12,6 +12,13 @@ target_include_directories(app_common PUBLIC "${CMAKE_CURRENT_SOURCE_DIR}" "${PR
 target_link_libraries(app_common PUBLIC keel_base fmt::fmt CLI11::CLI11)
 target_compile_options(app_common PRIVATE ${KEEL_COLD_OPTIONS})
 
+# keelkv's protocol and flags, which keelctl and the demo use without the server.
+file(GLOB client_sources CONFIGURE_DEPENDS "keelkv/config/*.cpp" "keelkv/resp/*.cpp" "keelkv/data/numbers.cpp")
+add_library(keelkv_client STATIC ${client_sources})
+target_compile_definitions(keelkv_client PRIVATE KEEL_VERSION="${PROJECT_VERSION}")
+target_link_libraries(keelkv_client PUBLIC keel_client spdlog::spdlog app_common)
+keel_precompile(keelkv_client asio)
+
 file(GLOB mains CONFIGURE_DEPENDS "*/main.cpp")
 foreach(main IN LISTS mains)
   cmake_path(GET main PARENT_PATH folder)
@@ -21,7 +28,7 @@ foreach(main IN LISTS mains)
   endif()
 
   file(GLOB sources CONFIGURE_DEPENDS "${folder}/*.cpp" "${folder}/*/*.cpp")
-  list(REMOVE_ITEM sources "${main}")
+  list(REMOVE_ITEM sources "${main}" ${client_sources})
   list(FILTER sources EXCLUDE REGEX "/keel-bench/(etcd|preload)/")  # separate libraries
   set(links ${layers})
   if(NOT name MATCHES "^keel-(sim|bench)$")
@@ -29,6 +36,9 @@ foreach(main IN LISTS mains)
   endif()
   if(NOT name STREQUAL "keel-bench")
     list(REMOVE_ITEM links keel_sqlite keel_rocksdb keel_lmdb)
+  endif()
+  if(name MATCHES "^(keelkv|keel-demo)$" AND TARGET keel_one_group)
+    list(TRANSFORM links REPLACE keel_replica keel_one_group)
   endif()
   set(definitions)
   if(name STREQUAL "keel-sim" AND KEEL_WITH_SQLITE)  # its operator's runs draw the stores that were built
@@ -45,11 +55,11 @@ foreach(main IN LISTS mains)
   endif()
   if(name STREQUAL "keel-bench")
     add_subdirectory(keel-bench/etcd)
-    list(APPEND links bench_etcd app_keel-demo)  # it starts servers as the demo does
+    list(APPEND links bench_etcd app_keel-demo app_keelkv)  # it starts servers as the demo does
     list(APPEND links keel_c)
   endif()
-  if(name MATCHES "^(keelctl|keel-demo)$")
-    list(APPEND links app_keelkv)  # both are clients of keelkv; keelctl also reads its log and takes its flags
+  if(name MATCHES "^(keelkv|keelctl|keel-demo)$")
+    list(PREPEND links keelkv_client)
   endif()
   add_executable(${name} ${main})
   target_compile_definitions(${name} PRIVATE KEEL_VERSION="${PROJECT_VERSION}")
@@ -70,6 +80,12 @@ foreach(main IN LISTS mains)
   set_property(GLOBAL APPEND PROPERTY KEEL_APPS ${name})
 endforeach()
 
+# keelctl mostly waits for servers and disks, so it is not worth optimizing fully.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT KEEL_QUICK_BUILD)
+  target_compile_options(app_keelctl PRIVATE "$<$<CONFIG:Release>:-O1;${keel_light_options}>")
+endif()
+install(TARGETS keelctl COMPONENT keelctl EXCLUDE_FROM_ALL)  # the component apps has it too
+
 # What an operator finds beside the program: the unit, a file of settings to begin with, and what they mean.
 # The unit names the program by its whole path, and `cmake --install --prefix` may put it elsewhere than was configured.
 install(CODE "
@@ -85,20 +101,23 @@ install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs/" DESTINATION "${CMAKE_INSTALL_DOC
         FILES_MATCHING PATTERN "*.md" PATTERN "*.svg")
 
 # Manual pages and completion for shells, which the programs print themselves.
+function(keel_shell_support name)
+  set(text "${CMAKE_CURRENT_BINARY_DIR}/${name}")
+  install(CODE "
+    foreach(what man bash zsh)
+      execute_process(COMMAND \"$<TARGET_FILE:${name}>\" --generate \${what} OUTPUT_FILE \"${text}.\${what}\"
+                      COMMAND_ERROR_IS_FATAL ANY)
+    endforeach()" ${ARGN})
+  install(FILES "${text}.man" DESTINATION "${CMAKE_INSTALL_MANDIR}/man1" RENAME ${name}.1 ${ARGN})
+  install(FILES "${text}.bash" DESTINATION "${CMAKE_INSTALL_DATADIR}/bash-completion/completions" RENAME ${name}
+          ${ARGN})
+  install(FILES "${text}.zsh" DESTINATION "${CMAKE_INSTALL_DATADIR}/zsh/vendor-completions" RENAME _${name}
+          ${ARGN})
+endfunction()
 if(NOT CMAKE_CROSSCOMPILING)
-  foreach(name keelkv keelctl)
-    set(text "${CMAKE_CURRENT_BINARY_DIR}/${name}")
-    install(CODE "
-      foreach(what man bash zsh)
-        execute_process(COMMAND \"$<TARGET_FILE:${name}>\" --generate \${what} OUTPUT_FILE \"${text}.\${what}\"
-                        COMMAND_ERROR_IS_FATAL ANY)
-      endforeach()" COMPONENT apps)
-    install(FILES "${text}.man" DESTINATION "${CMAKE_INSTALL_MANDIR}/man1" RENAME ${name}.1 COMPONENT apps)
-    install(FILES "${text}.bash" DESTINATION "${CMAKE_INSTALL_DATADIR}/bash-completion/completions" RENAME ${name}
-            COMPONENT apps)
-    install(FILES "${text}.zsh" DESTINATION "${CMAKE_INSTALL_DATADIR}/zsh/vendor-completions" RENAME _${name}
-            COMPONENT apps)
-  endforeach()
+  keel_shell_support(keelkv COMPONENT apps)
+  keel_shell_support(keelctl COMPONENT apps)
+  keel_shell_support(keelctl COMPONENT keelctl EXCLUDE_FROM_ALL)
 endif()
 
 if(TARGET keel-bench AND NOT KEEL_SANITIZE)  # loaded into keelkv where its allocations are counted

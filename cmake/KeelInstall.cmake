@@ -51,6 +51,13 @@ if(TARGET keel_c)
           PATTERN __pycache__ EXCLUDE)
 endif()
 
+# Builds what the component dev installs.
+add_custom_target(libraries)
+add_dependencies(libraries ${layers})
+if(TARGET keel_c)
+  add_dependencies(libraries keel_c)
+endif()
+
 if(KEEL_BUILD_APPS)
   install(FILES packaging/prometheus/keel.rules.yml DESTINATION "${CMAKE_INSTALL_DATADIR}/keel" COMPONENT apps)
 endif()

@@ -80,15 +80,38 @@ function(keel_unit_of_hosts target folder)
   endif()
 endfunction()
 
+# Defines keel_one_group: keel::keel without hosts and offline tools, so that keelkv and the demo do not wait for those.
+# This library is not installed, because keel::keel contains the same objects.
+function(keel_one_group)
+  set(target keel_replica)
+  if(KEEL_BUILD_APPS AND NOT BUILD_SHARED_LIBS)
+    set(target keel_one_group)
+    get_target_property(sources keel_replica SOURCES)
+    set(rest ${sources})
+    list(FILTER rest INCLUDE REGEX "/src/server/(multi/|offline/|threads/(host|offline_tools|upgrade_directory|admin_client))")
+    list(FILTER rest EXCLUDE REGEX "/src/server/offline/backup[.]cpp$")  # a running replica writes backups too
+    list(REMOVE_ITEM sources ${rest})
+    add_library(keel_one_group STATIC ${sources})
+    target_include_directories(keel_one_group PRIVATE "${PROJECT_SOURCE_DIR}/src")
+    target_link_libraries(keel_one_group PUBLIC keel_client)
+    keel_precompile(keel_one_group asio)
+    set_target_properties(keel_replica PROPERTIES SOURCES "${rest};$<TARGET_OBJECTS:keel_one_group>" UNITY_BUILD_MODE GROUP)
+    set_source_files_properties(${rest} PROPERTIES UNITY_GROUP hosts)
+    add_dependencies(keel_replica keel_one_group)
+  else()
+    keel_unit_of_hosts(keel_replica server/multi)
+  endif()
+  keel_embed(${target} server/ports/page.hpp keel "${PROJECT_SOURCE_DIR}/src/server/ports/page" admin_page=admin.html)
+endfunction()
+
 # Private settings of single layers.
 function(keel_own_details)
   target_include_directories(keel_wire PUBLIC $<BUILD_INTERFACE:${KEEL_XXHASH_INCLUDE}>)  # for src/core/wire/checksum.hpp
   keel_unit_of_hosts(keel_storage stores/storage/shared)
   if(KEEL_WITH_ASIO)
-    keel_unit_of_hosts(keel_replica server/multi)
-    keel_embed(keel_replica server/ports/page.hpp keel "${PROJECT_SOURCE_DIR}/src/server/ports/page" admin_page=admin.html)
     set_source_files_properties("${PROJECT_SOURCE_DIR}/src/server/admin/json_value.cpp" PROPERTIES
                                 SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
+    keel_one_group()
     math(EXPR KEEL_BOOST_VERSION "${Boost_VERSION_MAJOR} * 100000 + ${Boost_VERSION_MINOR} * 100 + ${Boost_VERSION_PATCH}")
     set(generated "${PROJECT_BINARY_DIR}/generated/include")
     configure_file("${PROJECT_SOURCE_DIR}/cmake/boost_version.hpp.in" "${generated}/keel/asio/boost_version.hpp" @ONLY)

@@ -160,6 +160,9 @@ foreach(folder IN LISTS unit_folders)
     if(name STREQUAL "node")
       list(APPEND links keel_storage)  # for its stores in memory
     endif()
+    if(name STREQUAL "keelkv")
+      list(APPEND links keel_replica)  # keelkv itself links only a part of it
+    endif()
     if(name STREQUAL "jobs")  # of the node, one at a time
       list(APPEND links keel_node keel_storage)
     endif()
@@ -281,7 +284,7 @@ if(KEEL_FUZZ)
     set(lowest keel_base keel_raft keel_sim)
   endif()
   foreach(target ${lowest} keel_wire keel_port keel_storage keel_sqlite keel_node keel_transport keel_asio keel_client
-                 keel_replica app_common app_keelkv)
+                 keel_one_group keel_replica app_common keelkv_client app_keelkv)
     if(TARGET ${target})
       target_compile_options(${target} PRIVATE -fsanitize-coverage=inline-8bit-counters,pc-table
                              $<$<NOT:$<BOOL:${KEEL_QUICK_BUILD}>>:-fsanitize-coverage=trace-cmp>)

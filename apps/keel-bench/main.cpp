@@ -1,31 +1,4 @@
 // keel-bench: benchmarks for Keel and its peers. Results are recorded in docs/reference/performance.md.
-#include <cstdio>
-#include <exception>
+#include "keel-bench/program.hpp"
 
-#include <fmt/format.h>
-
-#include "common/command_line.hpp"
-#include "keel-bench/bench.hpp"
-
-int main(int argc, char** argv) {
-  CLI::App app{"Benchmarks Keel. Reports medians of several runs; a busy machine distorts them.", "keel-bench"};
-  app.require_subcommand(1);
-  add_core_bench(app);
-  add_node_bench(app);
-  add_catchup_bench(app);
-  add_check_bench(app);
-  add_c_bench(app);
-  add_groups_bench(app);
-  add_group_server(app);
-  add_sim_bench(app);
-  add_peer_benches(app);
-  try {
-    keel::apps::parse_command_line(app, argc, argv);
-    return 0;
-  } catch (const CLI::ParseError& error) {
-    return app.exit(error);
-  } catch (const std::exception& error) {
-    fmt::print(stderr, "keel-bench: {}\n", error.what());
-    return 1;
-  }
-}
+int main(int argc, char** argv) { return bench::run_program(argc, argv); }

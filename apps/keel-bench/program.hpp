@@ -1,0 +1,8 @@
+#pragma once
+
+namespace bench {
+
+// Does what the command line asks for, and returns the exit status.
+int run_program(int argc, char** argv);
+
+}  // namespace bench

@@ -1,0 +1,8 @@
+#pragma once
+
+namespace keelctl {
+
+// Does what the command line asks for, and returns the exit status.
+int run_program(int argc, char** argv);
+
+}  // namespace keelctl

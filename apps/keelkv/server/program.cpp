@@ -1,0 +1,70 @@
+#include "keelkv/server/program.hpp"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <csignal>
+#include <cstdio>
+#include <exception>
+
+#include <fmt/format.h>
+
+#include "common/option_names.hpp"
+#include "core/base/text.hpp"
+#include "keelkv/server/kv_process.hpp"
+
+namespace keelkv {
+
+namespace {
+
+// An opened file gets the lowest free descriptor. If the node was started with a standard descriptor closed, that file
+// could be the log, and a library's message would be written into it.
+void fill_standard_descriptors() {
+  for (int number = STDIN_FILENO; number <= STDERR_FILENO; ++number) {
+    if (::fcntl(number, F_GETFD) < 0) (void)::open("/dev/null", O_RDWR);
+  }
+}
+
+int run_process(KvSettings settings, keel::LineWriter& errors) {
+  KvProcess process(std::move(settings), errors);
+  if (const auto started = process.start(); !started) {
+    const keel::ErrorCode why = started.error().code;
+    if (why == keel::ErrorCode::stopping) return exit_status::stopped;
+    errors.write_always(
+        fmt::format("keelkv: {}", keel::escape_controls(keel::apps::with_keelkv_flags(started.error().message))));
+    const bool disk = why == keel::ErrorCode::storage_failed || why == keel::ErrorCode::corrupt;
+    return disk ? exit_status::disk_error : exit_status::cannot_start;
+  }
+  keel::LineWriter output(keel::copy_of_descriptor(STDOUT_FILENO));
+  output.write(process.ready_line());
+  return process.run();
+}
+
+}  // namespace
+
+int run_program(int argc, char** argv) {
+  fill_standard_descriptors();
+  std::signal(SIGPIPE, SIG_IGN);  // a closed output pipe must not end the process
+  std::signal(SIGHUP, SIG_IGN);   // nor must a closed terminal; settings are not reloaded
+  auto settings = parse_flags(argc, argv);
+  if (!settings && settings.error().status == 0) {
+    std::fputs(settings.error().text.c_str(), stdout);
+    return 0;
+  }
+  keel::LineWriter errors(keel::copy_of_descriptor(STDERR_FILENO), {.gap = [](std::uint64_t dropped) {
+                            return fmt::format("keelkv: {} log lines dropped here: standard error is read too slowly",
+                                               dropped);
+                          }});
+  if (!settings) {
+    errors.write(settings.error().text);
+    return settings.error().status;
+  }
+  try {
+    return run_process(std::move(*settings), errors);
+  } catch (const std::exception& error) {
+    errors.write_always(fmt::format("keelkv: {}", keel::escape_controls(error.what())));
+    return exit_status::broken;
+  }
+}
+
+}  // namespace keelkv
