@@ -78,7 +78,7 @@ std::vector<Include> includes_of(const fs::path& file) {
   std::ifstream in(file);
   std::string text;
   for (int line = 1; std::getline(in, text); ++line) {
-    if (std::smatch match; std::regex_search(text, match, directive)) {
+    if (std::smatch match; text.contains("include") && std::regex_search(text, match, directive)) {
       found.push_back({line, match[2], match[1] == "<"});
     }
   }
@@ -191,6 +191,11 @@ class Walk {
   }
 
  private:
+  struct Header {
+    std::string layer;
+    std::vector<File> included;
+  };
+
   void check(const File& file) {
     const std::string layer = layer_of(file);
     if (!built_on.contains(layer)) {
@@ -239,11 +244,11 @@ class Walk {
     std::ifstream in(root_ / file);
     std::smatch match;
     for (std::string text; std::getline(in, text);) {
-      if (std::regex_match(text, match, opens)) {
+      if (text.starts_with("namespace") && std::regex_match(text, match, opens)) {
         scopes.push_back(scopes.back() + (match.length(1) == 0 ? file : match.str(1)) + "::");
       } else if (text.starts_with("}  // namespace") && scopes.size() > 1) {
         scopes.pop_back();
-      } else if (std::regex_match(text, match, defines)) {
+      } else if (!text.starts_with(' ') && std::regex_match(text, match, defines)) {
         const auto& [name, first] = *types_.try_emplace(scopes.back() + match.str(1), file).first;
         if (first != file) broken_.push_back(file + ": " + name + " is also defined in " + first);
       }
@@ -273,18 +278,28 @@ class Walk {
     return known->second;
   }
 
-  void collect(const File& file, LayerNames& layers, std::set<File>& seen) const {
+  void collect(const File& file, LayerNames& layers, std::set<File>& seen) {
     if (!seen.insert(file).second) return;
-    layers.insert(layer_of(file));
+    const Header& header = header_of(file);
+    layers.insert(header.layer);
+    for (const File& included : header.included)
+      collect(included, layers, seen);
+  }
+
+  // Reads each header once, although hundreds of others may reach it.
+  const Header& header_of(const File& file) {
+    const auto [known, is_new] = headers_.try_emplace(file);
+    if (!is_new) return known->second;
+    known->second.layer = layer_of(file);
     for (const Include& include : includes_of(root_ / file)) {
-      if (const auto included = resolve(file, include)) {
-        collect(*included, layers, seen);
-      }
+      if (const auto included = resolve(file, include)) known->second.included.push_back(*included);
     }
+    return known->second;
   }
 
   fs::path root_;
   std::set<File> files_;
+  std::map<File, Header> headers_;
   std::map<File, LayerNames> reach_;
   std::map<std::string, File> types_;
   std::vector<std::string> broken_;
