@@ -49,7 +49,7 @@ function(keel_test target)
   keel_no_unity(${ARG_FROM})
   add_executable(${target} ${ARG_FROM})
   set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)  # also in the tree of the mutants
-  target_include_directories(${target} PRIVATE support "${PROJECT_SOURCE_DIR}/src")
+  target_include_directories(${target} PRIVATE support "${PROJECT_SOURCE_DIR}/src" "${PROJECT_SOURCE_DIR}/apps")
   target_compile_definitions(${target} PRIVATE KEEL_SOURCE_DIR="${PROJECT_SOURCE_DIR}" ${sanitized})
   target_link_libraries(${target} PRIVATE ${ARG_LINKS} GTest::gmock GTest::gtest_main fmt::fmt)
   keel_precompile(${target} test GTest::gmock fmt::fmt)

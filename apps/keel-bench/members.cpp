@@ -3,7 +3,6 @@
 
 #include <fcntl.h>
 #include <poll.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -15,6 +14,7 @@
 
 #include <fmt/format.h>
 
+#include "common/spawn.hpp"
 #include "keel-bench/certificates.hpp"
 #include "keel-bench/interrupt.hpp"
 #include "keel/raft/log.hpp"
@@ -35,20 +35,7 @@ class ThreeMembers::Process {
     int in[2];
     int out[2];
     if (pipe2(in, O_CLOEXEC) != 0 || pipe2(out, O_CLOEXEC) != 0) throw std::runtime_error("cannot create a pipe");
-    std::vector<char*> argv;
-    argv.reserve(words.size() + 1);
-    for (const std::string& word : words)
-      argv.push_back(const_cast<char*>(word.c_str()));
-    argv.push_back(nullptr);
-    pid_ = fork();
-    if (pid_ == 0) {
-      prctl(PR_SET_PDEATHSIG, SIGKILL);
-      setpgid(0, 0);  // the terminal must send Ctrl-C only to us
-      dup2(in[0], STDIN_FILENO);
-      dup2(out[1], STDOUT_FILENO);
-      execv(argv[0], argv.data());
-      _exit(127);
-    }
+    pid_ = keel::apps::spawn(words, {.in = in[0], .out = out[1], .has_own_group = true});
     close(in[0]);
     close(out[1]);
     to_ = in[1];

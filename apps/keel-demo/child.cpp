@@ -2,13 +2,14 @@
 
 #include <fcntl.h>
 #include <poll.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <csignal>
 #include <cstring>
+
+#include "common/spawn.hpp"
 
 namespace demo {
 
@@ -18,17 +19,10 @@ using Clock = std::chrono::steady_clock;
 namespace {
 
 // Runs in the child between fork and exec, so it may call only async-signal-safe functions.
-[[noreturn]] void become(char* const* words, int out, int log, pid_t parent) {
-  prctl(PR_SET_PDEATHSIG, SIGKILL);
-  if (getppid() != parent) _exit(127);
+void unblock_signals() {
   sigset_t none;  // exec keeps the signal mask, and ours blocks SIGTERM
   sigemptyset(&none);
   sigprocmask(SIG_SETMASK, &none, nullptr);
-  setpgid(0, 0);  // the terminal must send Ctrl-C only to us; we stop the children
-  dup2(out, STDOUT_FILENO);
-  dup2(log, STDERR_FILENO);
-  execv(words[0], words);
-  _exit(127);
 }
 
 keel::Result<int> open_log(const std::string& log) {
@@ -58,15 +52,7 @@ keel::Result<std::string> first_line(int fd, std::chrono::milliseconds patience)
 }  // namespace
 
 keel::Result<void> Child::spawn(const std::vector<std::string>& command, int out, int log) {
-  std::vector<char*> words;
-  words.reserve(command.size() + 1);
-  for (const std::string& word : command)
-    words.push_back(const_cast<char*>(word.c_str()));
-  words.push_back(nullptr);
-
-  const pid_t parent = getpid();
-  pid_ = fork();
-  if (pid_ == 0) become(words.data(), out, log, parent);
+  pid_ = keel::apps::spawn(command, {.out = out, .err = log, .has_own_group = true, .before_exec = unblock_signals});
   if (pid_ < 0) return keel::fail(ErrorCode::io, command[0] + ": " + std::strerror(errno));
   return {};
 }

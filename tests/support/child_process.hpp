@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <sys/prctl.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -20,6 +19,8 @@
 #include <string_view>
 #include <thread>
 #include <vector>
+
+#include "common/spawn.hpp"
 
 namespace keel::test {
 
@@ -64,20 +65,8 @@ class ChildProcess {
     std::array<int, 2> out{};
     std::array<int, 2> err{};
     if (::pipe2(out.data(), O_CLOEXEC) != 0 || ::pipe2(err.data(), O_CLOEXEC) != 0) throw std::runtime_error("pipe");
-    std::vector<char*> arguments;
-    for (std::string& argument : command)
-      arguments.push_back(argument.data());
-    arguments.push_back(nullptr);
-    pid_ = ::fork();
+    pid_ = apps::spawn(std::move(command), {.out = out[1], .err = err[1], .before_exec = before_exec});
     if (pid_ < 0) throw std::runtime_error("fork");
-    if (pid_ == 0) {
-      ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-      ::dup2(out[1], STDOUT_FILENO);
-      ::dup2(err[1], STDERR_FILENO);
-      before_exec();
-      ::execvp(arguments[0], arguments.data());
-      ::_exit(127);
-    }
     ::close(out[1]);
     ::close(err[1]);
     reader_ = std::thread([this, out = out[0], err = err[0]] { read(out, err); });
