@@ -7,8 +7,8 @@
 #include <spdlog/sinks/base_sink.h>
 
 #include "common/option_names.hpp"
+#include "core/base/repeat_limit.hpp"
 #include "core/base/text.hpp"
-#include "keelkv/server/repeat_limit.hpp"
 
 namespace keelkv {
 
@@ -24,7 +24,8 @@ class LineSink final : public spdlog::sinks::base_sink<spdlog::details::null_mut
     std::uint64_t omitted = 0;
     if (message.level >= spdlog::level::warn) {
       const std::string_view text(message.payload.data(), message.payload.size());
-      const auto passed = limit_.pass(text, Instant(std::chrono::steady_clock::now().time_since_epoch()));
+      const auto passed =
+          limit_.pass(without_numbers(text), Instant(std::chrono::steady_clock::now().time_since_epoch()));
       if (!passed) return;
       omitted = *passed;
     }
@@ -39,7 +40,7 @@ class LineSink final : public spdlog::sinks::base_sink<spdlog::details::null_mut
   void flush_() override {}
 
   LineWriter& writer_;
-  RepeatLimit limit_;
+  RepeatLimit limit_{5};
 };
 
 spdlog::level::level_enum level_of(LogLevel level) {

@@ -1,11 +1,10 @@
 #pragma once
 
-#include <cstdint>
 #include <functional>
-#include <map>
 #include <string>
 #include <string_view>
 
+#include "core/base/repeat_limit.hpp"
 #include "keel/base/time.hpp"
 #include "keel/transport/tcp_options.hpp"
 
@@ -22,13 +21,8 @@ class LimitedLog {
   void say(LogLevel level, const std::string& key, std::string line, Instant now);
 
  private:
-  struct Logged {
-    Instant last{};
-    std::uint64_t left_out = 0;
-  };
-
   Sink sink_;
-  std::map<std::string, Logged> logged_;
+  RepeatLimit limit_{1};
 };
 
 }  // namespace keel
