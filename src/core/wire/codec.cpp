@@ -6,6 +6,7 @@
 #include "core/wire/checksum.hpp"
 #include "core/wire/fields.hpp"
 #include "core/wire/headroom.hpp"
+#include "core/wire/message_fields.hpp"
 #include "keel/base/assert.hpp"
 #include "keel/wire/frame.hpp"
 
@@ -56,65 +57,33 @@ struct Head {
   Sender sender;
 };
 
-void fields(auto& io, Of<Run> auto& run) { io(run.count, run.drawn); }
-void fields(auto& io, Of<Sender> auto& sender) {
+// Passes the fields of a message's head to a Reader or Writer. Entries and bytes are left out, because they form the tail.
+template <class Io>
+struct FixedFields {
+  template <class T>
+  void operator()(const char* /*name*/, T& value) {
+    if constexpr (requires { name_fields(*this, value); }) {
+      name_fields(*this, value);
+    } else if constexpr (!Of<T, Payload> && !Of<T, decltype(AppendRequest::entries)>) {
+      io(value);
+    }
+  }
+  Io& io;
+};
+
+template <class Io>
+void fields(Io& io, auto& part) {
+  FixedFields<Io> each{io};
+  name_fields(each, part);
+}
+void head_fields(auto& io, Of<Head> auto& head) {
+  auto& sender = head.sender;
+  io(head.version, head.type, sender.newest_format, head.group, head.from, head.to, head.term);
   io(sender.cluster, sender.incarnation);
   fields(io, sender.run);
   io(sender.peer);
   fields(io, sender.peer_run);
   io(sender.added, sender.founding);
-}
-void fields(auto& io, Of<Head> auto& head) {
-  io(head.version, head.type, head.sender.newest_format, head.group, head.from, head.to, head.term);
-  fields(io, head.sender);
-}
-void fields(auto& io, Of<VoteRequest> auto& body) { io(body.pre_vote, body.for_transfer, body.last); }
-void fields(auto& io, Of<VoteReply> auto& body) {
-  io(body.pre_vote, body.granted, body.refusal, body.voted_for, body.clock, body.removed_at);
-}
-void fields(auto& io, Of<AppendRequest> auto& body) { io(body.previous, body.commit); }  // entries: the tail
-void fields(auto& io, Of<AppendReply> auto& body) { io(body.accepted, body.lost, body.index, body.hint); }
-void fields(auto& io, Of<Heartbeat> auto& body) { io(body.commit, body.round, body.promise, body.match); }
-void fields(auto& io, Of<HeartbeatReply> auto& body) { io(body.round, body.promise, body.clock, body.fitness); }
-void fields(auto& io, Of<TimeoutNow> auto& body) { io(body.last); }
-void fields(auto& io, Of<ReadIndexRequest> auto& body) { io(body.context); }
-void fields(auto& io, Of<ReadIndexReply> auto& body) { io(body.context, body.confirmed, body.index); }
-void fields(auto& io, Of<ForwardRequest> auto& body) {
-  io(body.tag, body.session, body.sequence, body.expected_term, body.kind);  // command: the tail
-}
-void fields(auto& io, Of<ForwardReply> auto& body) { io(body.tag, body.position, body.refusal, body.leader); }
-void fields(auto& io, Of<Introduction> auto& body) {
-  io(body.wants_answer);
-  fields(io, body.confirmed);
-}
-void fields(auto& io, Of<SnapshotId> auto& id) { io(id.position, id.checksum); }
-void fields(auto& io, Of<SnapshotOffer> auto& body) {
-  fields(io, body.id);
-  io(body.bytes, body.time, body.genesis_bytes);  // members: the tail
-}
-void fields(auto& io, Of<SnapshotRequest> auto& body) {
-  fields(io, body.id);
-  io(body.offset, body.max_bytes);
-}
-void fields(auto& io, Of<SnapshotPart> auto& body) {
-  fields(io, body.id);
-  io(body.offset, body.gone);  // bytes: the tail
-}
-void fields(auto& io, Of<ChangeRequest> auto& body) {
-  io(body.tag, body.term, body.expected, body.timeout, body.successor);  // changes: the tail
-}
-void fields(auto& io, Of<ChangeReply> auto& body) {
-  io(body.tag, body.members, body.refusal, body.leader);  // why: the tail
-}
-void fields(auto& io, Of<DataRequest> auto& body) { io(body.tag, body.offset, body.max_bytes); }  // name: the tail
-void fields(auto& io, Of<DataPart> auto& body) { io(body.tag, body.size, body.gone); }            // bytes: the tail
-void fields(auto& io, Of<MachineReport::Digest> auto& digest) { io(digest.index, digest.method, digest.value); }
-void fields(auto& io, Of<MachineReport> auto& body) {
-  auto& facts = body.facts;
-  io(body.number, body.confirmed, body.wants_answer, facts.version, facts.is_applying);
-  fields(io, facts.check);
-  fields(io, facts.snapshot);
-  io(facts.restored_at, facts.wants_check_after, facts.differs_at, facts.held_at);
 }
 
 Type type_of(const VoteRequest&) { return Type::vote_request; }
@@ -182,7 +151,7 @@ class Encoder {
     std::byte* const prefix = out_.reserve(max_head);
     std::byte* const start = prefix + length_prefix_bytes;
     Writer writer(start);
-    fields(writer, head);
+    head_fields(writer, head);
     fields(writer, body);
     if constexpr (has_tail<Body>) writer(static_cast<std::uint32_t>(tail_count(body)));
 
@@ -284,7 +253,7 @@ class Decoder {
 
 Result<PeerMessage> Decoder::message() {
   if (bytes_.size() > max_message_bytes) return corrupt("exceeds the maximum size");
-  fields(reader_, head_);
+  head_fields(reader_, head_);
   if (!reader_.ok()) return corrupt("truncated");
   if (head_.version != message_version) {
     return fail(ErrorCode::wrong_version,

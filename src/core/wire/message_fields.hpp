@@ -1,10 +1,11 @@
-// The names of messages and of their fields, for the printed forms.
+// The fields of messages, for the codec and for the printed forms. Their order here is their order on the wire.
 #pragma once
 
 #include <concepts>
 #include <string_view>
 #include <variant>
 
+#include "core/wire/fields.hpp"
 #include "keel/wire/envelope.hpp"
 #include "keel/wire/peer_message.hpp"
 
@@ -14,7 +15,7 @@ namespace keel::wire {
 
 // Each `name_fields` calls `out(name, value)` for every field of a struct.
 
-void name_fields(auto& out, const LogPosition& position) {
+void name_fields(auto& out, Of<LogPosition> auto& position) {
   out("term", position.term);
   out("index", position.index);
 }
@@ -32,30 +33,30 @@ void name_fields(auto& out, const Entry& entry) {
   out("envelope", envelope_of(entry.payload));
   out("payload", entry.payload);
 }
-void name_fields(auto& out, const Run& run) {
+void name_fields(auto& out, Of<Run> auto& run) {
   out("count", run.count);
   out("drawn", run.drawn);
 }
-void name_fields(auto& out, const Sender& sender) {
+void name_fields(auto& out, Of<Sender> auto& sender) {
   out("cluster", sender.cluster);
   out("incarnation", sender.incarnation);
   out("run", sender.run);
   out("peer", sender.peer);
   out("peer_run", sender.peer_run);
   out("added", sender.added);
-  out("newest_format", sender.newest_format);
+  out("newest_format", sender.newest_format);  // the codec sends this one earlier
   out("founding", sender.founding);
 }
-void name_fields(auto& out, const SnapshotId& id) {
+void name_fields(auto& out, Of<SnapshotId> auto& id) {
   out("position", id.position);
   out("checksum", id.checksum);
 }
-void name_fields(auto& out, const MachineReport::Digest& digest) {
+void name_fields(auto& out, Of<MachineReport::Digest> auto& digest) {
   out("index", digest.index);
   out("method", digest.method);
   out("value", digest.value);
 }
-void name_fields(auto& out, const MachineReport::Facts& facts) {
+void name_fields(auto& out, Of<MachineReport::Facts> auto& facts) {
   out("version", facts.version);
   out("is_applying", facts.is_applying);
   out("check", facts.check);
@@ -66,12 +67,12 @@ void name_fields(auto& out, const MachineReport::Facts& facts) {
   out("held_at", facts.held_at);
 }
 
-void name_fields(auto& out, const VoteRequest& body) {
+void name_fields(auto& out, Of<VoteRequest> auto& body) {
   out("pre_vote", body.pre_vote);
   out("for_transfer", body.for_transfer);
   out("last", body.last);
 }
-void name_fields(auto& out, const VoteReply& body) {
+void name_fields(auto& out, Of<VoteReply> auto& body) {
   out("pre_vote", body.pre_vote);
   out("granted", body.granted);
   out("refusal", body.refusal);
@@ -79,38 +80,38 @@ void name_fields(auto& out, const VoteReply& body) {
   out("clock", body.clock);
   out("removed_at", body.removed_at);
 }
-void name_fields(auto& out, const AppendRequest& body) {
+void name_fields(auto& out, Of<AppendRequest> auto& body) {
   out("previous", body.previous);
   out("commit", body.commit);
   out("entries", body.entries);
 }
-void name_fields(auto& out, const AppendReply& body) {
+void name_fields(auto& out, Of<AppendReply> auto& body) {
   out("accepted", body.accepted);
   out("lost", body.lost);
   out("index", body.index);
   out("hint", body.hint);
 }
-void name_fields(auto& out, const Heartbeat& body) {
+void name_fields(auto& out, Of<Heartbeat> auto& body) {
   out("commit", body.commit);
   out("round", body.round);
   out("promise", body.promise);
   out("match", body.match);
 }
-void name_fields(auto& out, const HeartbeatReply& body) {
+void name_fields(auto& out, Of<HeartbeatReply> auto& body) {
   out("round", body.round);
   out("promise", body.promise);
   out("clock", body.clock);
   out("fitness", body.fitness);
 }
-void name_fields(auto& out, const TimeoutNow& body) { out("last", body.last); }
-void name_fields(auto& out, const ReadIndexRequest& body) { out("context", body.context); }
-void name_fields(auto& out, const ReadIndexReply& body) {
+void name_fields(auto& out, Of<TimeoutNow> auto& body) { out("last", body.last); }
+void name_fields(auto& out, Of<ReadIndexRequest> auto& body) { out("context", body.context); }
+void name_fields(auto& out, Of<ReadIndexReply> auto& body) {
   out("context", body.context);
   out("confirmed", body.confirmed);
   out("index", body.index);
 }
 
-void name_fields(auto& out, const ForwardRequest& body) {
+void name_fields(auto& out, Of<ForwardRequest> auto& body) {
   out("tag", body.tag);
   out("session", body.session);
   out("sequence", body.sequence);
@@ -118,35 +119,35 @@ void name_fields(auto& out, const ForwardRequest& body) {
   out("command", body.command);
   out("kind", body.kind);
 }
-void name_fields(auto& out, const ForwardReply& body) {
+void name_fields(auto& out, Of<ForwardReply> auto& body) {
   out("tag", body.tag);
   out("position", body.position);
   out("refusal", body.refusal);
   out("leader", body.leader);
 }
-void name_fields(auto& out, const Introduction& body) {
+void name_fields(auto& out, Of<Introduction> auto& body) {
   out("wants_answer", body.wants_answer);
   out("confirmed", body.confirmed);
 }
-void name_fields(auto& out, const SnapshotOffer& body) {
+void name_fields(auto& out, Of<SnapshotOffer> auto& body) {
   out("id", body.id);
   out("bytes", body.bytes);
   out("time", body.time);
   out("genesis_bytes", body.genesis_bytes);
   out("members", body.members);
 }
-void name_fields(auto& out, const SnapshotRequest& body) {
+void name_fields(auto& out, Of<SnapshotRequest> auto& body) {
   out("id", body.id);
   out("offset", body.offset);
   out("max_bytes", body.max_bytes);
 }
-void name_fields(auto& out, const SnapshotPart& body) {
+void name_fields(auto& out, Of<SnapshotPart> auto& body) {
   out("id", body.id);
   out("offset", body.offset);
   out("gone", body.gone);
   out("bytes", body.bytes);
 }
-void name_fields(auto& out, const ChangeRequest& body) {
+void name_fields(auto& out, Of<ChangeRequest> auto& body) {
   out("tag", body.tag);
   out("term", body.term);
   out("expected", body.expected);
@@ -154,26 +155,26 @@ void name_fields(auto& out, const ChangeRequest& body) {
   out("successor", body.successor);
   out("changes", body.changes);
 }
-void name_fields(auto& out, const ChangeReply& body) {
+void name_fields(auto& out, Of<ChangeReply> auto& body) {
   out("tag", body.tag);
   out("members", body.members);
   out("refusal", body.refusal);
   out("leader", body.leader);
   out("why", body.why);
 }
-void name_fields(auto& out, const DataRequest& body) {
+void name_fields(auto& out, Of<DataRequest> auto& body) {
   out("tag", body.tag);
   out("offset", body.offset);
   out("max_bytes", body.max_bytes);
   out("name", body.name);
 }
-void name_fields(auto& out, const DataPart& body) {
+void name_fields(auto& out, Of<DataPart> auto& body) {
   out("tag", body.tag);
   out("size", body.size);
   out("gone", body.gone);
   out("bytes", body.bytes);
 }
-void name_fields(auto& out, const MachineReport& body) {
+void name_fields(auto& out, Of<MachineReport> auto& body) {
   out("number", body.number);
   out("confirmed", body.confirmed);
   out("wants_answer", body.wants_answer);
