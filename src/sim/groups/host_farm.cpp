@@ -108,18 +108,6 @@ void HostFarm::set_isolated(std::uint64_t id, bool is_cut) {
   }
 }
 
-bool HostFarm::run_until(const std::function<bool()>& ended, Duration longest) {
-  const SimTime end = now() + longest;
-  later(longest, [] {});
-  while (!ended() && now() < end && timeline_.step()) {
-  }
-  return ended();
-}
-
-void HostFarm::run_for(Duration time) {
-  run_until([] { return false; }, time);
-}
-
 bool HostFarm::poll_until(const std::function<bool()>& ended, Duration longest) {
   for (const SimTime end = now() + longest; !ended(); run_for(std::chrono::milliseconds(20))) {
     if (now() >= end) return false;

@@ -7,11 +7,12 @@
 
 #include "server/multi/multi_host.hpp"
 #include "sim/groups/lagging_loop.hpp"
+#include "sim/operator/sim_cluster.hpp"
 
 namespace keel::sim {
 
 // Whole hosts with their groups, on simulated computers. Ids begin at 1.
-class HostFarm {
+class HostFarm : public SimCluster {
  public:
   struct Process {
     Process(Computer& computer, const HostOptions& options);
@@ -35,7 +36,7 @@ class HostFarm {
 
   // `tune` completes the options of each new server.
   HostFarm(std::uint64_t seed, Tune tune, net::MemoryFabric::Options network = {})
-      : seed_(seed), tune_(std::move(tune)), fabric_(wires_, network) {}
+      : SimCluster(network), seed_(seed), tune_(std::move(tune)) {}
   ~HostFarm() { kill_all(); }
   HostFarm(const HostFarm&) = delete;
   HostFarm& operator=(const HostFarm&) = delete;
@@ -59,13 +60,11 @@ class HostFarm {
   [[nodiscard]] SimTime now() const { return timeline_.now(); }
   [[nodiscard]] std::uint64_t steps() const { return timeline_.steps(); }
   void later(Duration pause, Task task) { timeline_.post(0, now() + pause, std::move(task)); }
-  bool run_until(const std::function<bool()>& ended, Duration longest = std::chrono::minutes(1));
-  void run_for(Duration time);
   // For conditions that take long to check, or that let time pass themselves.
   bool poll_until(const std::function<bool()>& ended, Duration longest = std::chrono::minutes(1));
   template <class T, class Begin>
   Result<T> wait(Begin begin) {
-    return wait_for<T>(surroundings_.run, begin);
+    return await<T>(std::move(begin));
   }
 
   [[nodiscard]] std::uint64_t size() const { return servers_.size(); }
@@ -86,12 +85,6 @@ class HostFarm {
  private:
   const std::uint64_t seed_;
   const Tune tune_;
-  Timeline timeline_;
-  Clock wires_clock_{timeline_, Instant(), WallTime()};
-  SimExecutor wires_{timeline_, wires_clock_, 0};
-  net::MemoryFabric fabric_;
-  Surroundings surroundings_{
-      timeline_, fabric_, [this](const std::function<bool()>& ended) { run_until(ended, std::chrono::minutes(10)); }};
   std::deque<Server> servers_;
 };
 

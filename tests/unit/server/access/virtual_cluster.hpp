@@ -15,7 +15,7 @@
 #include "keel/port/simple_machine.hpp"
 #include "server/group/invitation.hpp"
 #include "server/process/host_core.hpp"
-#include "sim/operator/sim_platform.hpp"
+#include "sim/operator/sim_cluster.hpp"
 #include "temporary_directory.hpp"
 
 namespace keel::test {
@@ -50,7 +50,7 @@ struct Who {
 };
 inline const Who with_token{.token = std::string(sim::simulated_token)};
 
-class VirtualCluster : public testing::Test {
+class VirtualCluster : public testing::Test, public sim::SimCluster {
  protected:
   static constexpr Duration election_timeout = 1s;
 
@@ -80,9 +80,7 @@ class VirtualCluster : public testing::Test {
     bool has_sessions = false;
   };
 
-  explicit VirtualCluster(net::MemoryFabric::Options wires = {}) : fabric_(wires_, wires) {
-    authority_.trust_in(tools_);
-  }
+  explicit VirtualCluster(net::MemoryFabric::Options wires = {}) : SimCluster(wires) { authority_.trust_in(tools_); }
   ~VirtualCluster() override {
     for (Server& server : servers_)
       server.process.reset();
@@ -90,20 +88,6 @@ class VirtualCluster : public testing::Test {
 
   [[nodiscard]] WallTime now() const { return operator_.clock.wall_now(); }
   [[nodiscard]] tls::Validity for_a_year() const { return {now(), Authority::year}; }
-  bool run_until(const std::function<bool()>& ended, Duration longest = 1min) {
-    const sim::SimTime end = timeline_.now() + longest;
-    timeline_.post(0, end, [] {});
-    while (!ended() && timeline_.now() < end && timeline_.step()) {
-    }
-    return ended();
-  }
-  void run_for(Duration time) {
-    run_until([] { return false; }, time);
-  }
-  template <class T, class Begin>
-  Result<T> await(Begin begin) {
-    return wait_for<T>(surroundings_.run, begin);
-  }
 
   // A machine with an empty disk, and its own directory of certificates.
   Server& add_server(std::uint64_t id, std::size_t founders) {
@@ -230,12 +214,6 @@ class VirtualCluster : public testing::Test {
   bool have_sessions_ = false;  // the founders
   TemporaryDirectory folder_;
   const std::filesystem::path tools_ = folder_.path() / "tools";
-  sim::Timeline timeline_;
-  sim::Clock wires_clock_{timeline_, Instant(), WallTime()};
-  sim::SimExecutor wires_{timeline_, wires_clock_, 0};
-  net::MemoryFabric fabric_;
-  sim::Surroundings surroundings_{timeline_, fabric_,
-                                  [this](const std::function<bool()>& ended) { run_until(ended, 10min); }};
   sim::Computer operator_{surroundings_, "10.1.0.1", sim::Random(99)};
   const Authority authority_{"shop", now() - std::chrono::days(30)};
   std::deque<Server> servers_;

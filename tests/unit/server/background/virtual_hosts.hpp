@@ -10,7 +10,7 @@
 #include "keel/port/threaded_machine.hpp"
 #include "machines.hpp"
 #include "server/process/host_core.hpp"
-#include "sim/operator/sim_platform.hpp"
+#include "sim/operator/sim_cluster.hpp"
 
 namespace keel::test {
 
@@ -36,7 +36,7 @@ struct Puppet final : LeaderWork::Runner {
 
 enum class Layout : std::uint8_t { plain, sessions_inside, sessions_outside };
 
-class Hosts : public testing::Test {
+class Hosts : public testing::Test, public sim::SimCluster {
  protected:
   struct Process {
     Process(sim::Computer& computer, StateMachine& inner, Layout layout)
@@ -74,20 +74,7 @@ class Hosts : public testing::Test {
     [[nodiscard]] sim::SimExecutor& worker() const { return process->worker.executor(); }
   };
 
-  bool run_until(const std::function<bool()>& ended, Duration longest = 1min) {
-    const sim::SimTime end = timeline_.now() + longest;
-    timeline_.post(0, end, [] {});
-    while (!ended() && timeline_.now() < end && timeline_.step()) {
-    }
-    return ended();
-  }
-  void run_for(Duration time) {
-    run_until([] { return false; }, time);
-  }
-  template <class T, class Begin>
-  Result<T> await(Begin begin) {
-    return wait_for<T>(surroundings_.run, begin);
-  }
+  Hosts() : SimCluster({}, 1min) {}
 
   void found(std::uint64_t size) {
     for (std::uint64_t id = 1; id <= size; ++id) {
@@ -132,11 +119,6 @@ class Hosts : public testing::Test {
     return await<void>([&](auto done) { from.node().transfer_leadership(NodeId(to.options.id), std::move(done)); });
   }
 
-  sim::Timeline timeline_;
-  sim::Clock wires_clock_{timeline_, Instant(), WallTime()};
-  sim::SimExecutor wires_{timeline_, wires_clock_, 0};
-  net::MemoryFabric fabric_{wires_, {}};
-  sim::Surroundings surroundings_{timeline_, fabric_, [this](const std::function<bool()>& ended) { run_until(ended); }};
   Layout layout_ = Layout::plain;
   Duration max_machine_stall_ = ReplicaOptions().max_machine_stall;
   std::uint64_t snapshot_log_bytes_ = NodeOptions{.raft = {.seed = 0}}.snapshot_log_bytes;

@@ -20,7 +20,7 @@
 #include "server/offline/restore.hpp"
 #include "server/offline/survivor.hpp"
 #include "server/process/host_core.hpp"
-#include "sim/operator/sim_platform.hpp"
+#include "sim/operator/sim_cluster.hpp"
 
 namespace keel::test {
 
@@ -108,7 +108,7 @@ class DurableTape final : public DurableMachine {
 };
 
 // The parameter is the format level with which clusters are founded.
-class Histories : public testing::TestWithParam<std::uint16_t> {
+class Histories : public testing::TestWithParam<std::uint16_t>, public sim::SimCluster {
  protected:
   struct Process {
     Process(sim::Computer& computer, TapeFiles& files, TapeKind kind)
@@ -168,20 +168,8 @@ class Histories : public testing::TestWithParam<std::uint16_t> {
       server.stop();
   }
 
-  bool run_until(const std::function<bool()>& ended, Duration longest = 1min) {
-    const sim::SimTime end = timeline_.now() + longest;
-    timeline_.post(0, end, [] {});
-    while (!ended() && timeline_.now() < end && timeline_.step()) {
-    }
-    return ended();
-  }
-  void run_for(Duration time) {
-    run_until([] { return false; }, time);
-  }
-  template <class T, class Begin>
-  Result<T> await(Begin begin) {
-    return wait_for<T>(surroundings_.run, begin);
-  }
+  Histories() : SimCluster({.delay = 1ms}) {}
+
   // Throws, which ends the test.
   template <class T>
   T must(Result<T> result) const {
@@ -332,12 +320,6 @@ class Histories : public testing::TestWithParam<std::uint16_t> {
   sim::Random random_{49};
 
  private:
-  sim::Timeline timeline_;
-  sim::Clock wires_clock_{timeline_, Instant(), WallTime()};
-  sim::SimExecutor wires_{timeline_, wires_clock_, 0};
-  net::MemoryFabric fabric_{wires_, {.delay = 1ms}};
-  sim::Surroundings surroundings_{timeline_, fabric_,
-                                  [this](const std::function<bool()>& ended) { run_until(ended, 10min); }};
   sim::Computer users_computer_{surroundings_, "10.1.0.1", sim::Random(99)};
   std::deque<Server> servers_;
   std::deque<Caller> callers_;
