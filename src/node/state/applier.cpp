@@ -6,6 +6,7 @@
 
 #include "keel/base/assert.hpp"
 #include "keel/wire/envelope.hpp"
+#include "runtime/machine/catching.hpp"
 
 namespace keel {
 namespace {
@@ -188,10 +189,8 @@ void Applier::apply_batch(std::vector<Entry> entries, const std::weak_ptr<const 
       finish_batch(std::move(replies));
       if (!running_) sink_->wake();
     });
-  } catch (const std::exception& e) {
-    fail_machine({ErrorCode::failed, fmt::format("the state machine threw: {}", e.what())});
   } catch (...) {
-    fail_machine({ErrorCode::failed, "the state machine threw an unknown exception"});
+    fail_machine(machine_threw().error());
   }
 }
 

@@ -1,9 +1,7 @@
 #pragma once
 
-#include <exception>
-#include <string>
-
 #include "keel/base/error.hpp"
+#include "runtime/machine/catching.hpp"
 
 namespace keel {
 
@@ -12,10 +10,8 @@ template <class T, class Call>
 Result<T> call_machine(Call call) {
   try {
     return call();
-  } catch (const std::exception& e) {
-    return fail(ErrorCode::failed, std::string("the state machine threw: ") + e.what());
   } catch (...) {
-    return fail(ErrorCode::failed, "the state machine threw an unknown exception");
+    return machine_threw();
   }
 }
 

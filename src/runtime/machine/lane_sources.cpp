@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "runtime/machine/catching.hpp"
+
 namespace keel {
 namespace {
 

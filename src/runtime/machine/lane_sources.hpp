@@ -1,28 +1,13 @@
 // Snapshots that cross a Lane, in both directions.
 #pragma once
 
-#include <exception>
 #include <functional>
 #include <memory>
-#include <string>
 
 #include "keel/port/state_machine.hpp"
 #include "runtime/machine/lane.hpp"
 
 namespace keel {
-
-// Calls a machine on its own thread, where no node catches an exception: that becomes the error `failed`.
-template <class Call>
-Result<void> catching(Call&& call) {
-  try {
-    call();
-    return {};
-  } catch (const std::exception& thrown) {
-    return fail(ErrorCode::failed, std::string("the state machine threw: ") + thrown.what());
-  } catch (...) {
-    return fail(ErrorCode::failed, "the state machine threw an unknown exception");
-  }
-}
 
 // For the node: a source that `take` makes on the worker, after the calls before. It is read and destroyed there. If `take` fails,
 // the first read does.

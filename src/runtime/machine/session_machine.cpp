@@ -11,6 +11,7 @@
 #include "core/base/try.hpp"
 #include "core/raft/bytes.hpp"
 #include "core/wire/checksum.hpp"
+#include "runtime/machine/catching.hpp"
 #include "runtime/machine/session_snapshot.hpp"
 #include "runtime/machine/session_table.hpp"
 #include "runtime/machine/stack.hpp"
@@ -169,10 +170,8 @@ void SessionMachine::apply_collected() {
     durable_->apply_and_store(
         collected_, passed_,
         [this](Replies& replies) { return keep(replies) ? table_->take_changes() : DurableMachine::Values(); }, taken);
-  } catch (const std::exception& thrown) {
-    take(fail(ErrorCode::failed, std::string("the state machine threw: ") + thrown.what()));
   } catch (...) {
-    take(fail(ErrorCode::failed, "the state machine threw an unknown exception"));
+    take(machine_threw());
   }
 }
 

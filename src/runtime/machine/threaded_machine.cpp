@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "runtime/machine/catching.hpp"
 #include "runtime/machine/lane_sources.hpp"
 #include "runtime/machine/late_answers.hpp"
 #include "runtime/port/machine_thread.hpp"

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "runtime/machine/catching.hpp"
 #include "runtime/machine/has_sessions.hpp"
 #include "runtime/machine/session_table.hpp"
 #include "runtime/machine/timer_snapshot.hpp"
@@ -76,10 +77,8 @@ void TimerMachine::apply_parts() {
       if (left_.empty()) break;
       const std::span<Command> part = take_part();
       apply_part(part, left_.empty() ? up_to_ : left_.front().index.previous());
-    } catch (const std::exception& thrown) {
-      part_applied(0, fail(ErrorCode::failed, fmt::format("the state machine threw: {}", thrown.what())));
     } catch (...) {
-      part_applied(0, fail(ErrorCode::failed, "the state machine threw an unknown exception"));
+      part_applied(0, machine_threw());
     }
     is_asking_ = false;
     if (!was_answered_ || !done_) return;
