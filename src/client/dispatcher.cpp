@@ -51,7 +51,7 @@ void Dispatcher::proceed() {
   if (!numberless_.empty() && session_.begin_opening())
     start({.kind = RequestKind::session}, longest_timeout,
           [this](const Result<Answer>& opened) { on_session(opened); });
-  while (pause_ == TimerId()) {
+  while (!pause_.is_set()) {
     const bool may_number = session_.id() != 0 && !numberless_.empty();
     if (waiting_.empty() && !may_number) return;
     const auto server = router_.choose();
@@ -200,23 +200,20 @@ void Dispatcher::ask_another(Calls::Iterator found, std::size_t server, Error wh
 // Waits before anything is sent again.
 void Dispatcher::back_off(Error why) {
   last_failure_ = std::move(why);
-  if (pause_ != TimerId() || is_closed_) return;
+  if (pause_.is_set() || is_closed_) return;
   pause_for(pause_after(failures_, last_failure_.code, random_));
   if (++failures_ % failures_to_leave == 0 && last_failure_.code != ErrorCode::overloaded) router_.leave();
 }
 
 void Dispatcher::pause_for(Duration time) {
-  pause_ = executor_.at(executor_.now() + time, [this] {
-    pause_ = TimerId();
-    proceed();
-  });
+  pause_.after(time, [this] { proceed(); });
 }
 
 void Dispatcher::expire(std::uint64_t id) {
   const auto found = calls_.find(id);
   Call& call = found->second;
   // Others may have waited for this call. Those whose time is over too must end first, unsent.
-  if (pause_ == TimerId()) pause_for(Duration());
+  if (!pause_.is_set()) pause_for(Duration());
   if (const auto server = std::exchange(call.server, std::nullopt)) {
     router_.end_request(*server, call.request.body.size());
     if (is_for_consumer_ && call.request.kind == RequestKind::follow) router_.leave();  // its disk may hang
@@ -241,7 +238,7 @@ void Dispatcher::fail_all(const Error& why) {
 
 void Dispatcher::close() {
   if (std::exchange(is_closed_, true)) return;
-  executor_.cancel(std::exchange(pause_, TimerId()));
+  pause_.cancel();
   fail_all({ErrorCode::stopping, "this client was closed"});
   if (const auto server = router_.chosen(); server && session_.id() != 0)
     router_.send(*server, {.kind = RequestKind::session, .timeout = longest_attempt, .session = session_.id()});

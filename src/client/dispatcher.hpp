@@ -9,6 +9,7 @@
 #include "client/pending_calls.hpp"
 #include "client/router.hpp"
 #include "keel/raft/random.hpp"
+#include "runtime/port/scoped_timer.hpp"
 
 namespace keel::client {
 
@@ -93,7 +94,7 @@ class Dispatcher : private Router::Owner {
 
   int failures_ = 0;  // since the last success
   Error last_failure_{ErrorCode::no_leader, "no server has answered yet"};
-  TimerId pause_;  // nothing is sent before it fires
+  ScopedTimer pause_{executor_};  // nothing is sent before it fires
 };
 
 }  // namespace keel::client

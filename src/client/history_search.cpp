@@ -15,19 +15,17 @@ HistorySearch::~HistorySearch() { close(); }
 
 void HistorySearch::close() {
   known_->on_search({});
-  if (timer_ != TimerId()) executor_.cancel(std::exchange(timer_, TimerId()));
+  timer_.cancel();
   keep_probes(0);
 }
 
 void HistorySearch::ask_at(Instant when) {
-  executor_.cancel(timer_);
-  timer_ = executor_.at(when, [this] { ask_all(); });
+  timer_.at(when, [this] { ask_all(); });
 }
 
 // A server tells its history when a connection begins, so each round makes new ones. A slow one has until the search could end.
 void HistorySearch::ask_all() {
   constexpr auto rounds = static_cast<std::size_t>(KnownHistory::search_time / KnownHistory::search_interval);
-  timer_ = TimerId();
   if (!known_->continue_search()) return keep_probes(0);
   for (std::size_t server = 0; server < client_.servers(); ++server)
     probes_.emplace_back(client_.make_probe(server))->call({}, KnownHistory::search_time, [](const Result<Answer>&) {});

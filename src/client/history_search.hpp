@@ -5,6 +5,7 @@
 
 #include "client/known_history.hpp"
 #include "keel/port/executor.hpp"
+#include "runtime/port/scoped_timer.hpp"
 
 namespace keel::client {
 
@@ -31,7 +32,7 @@ class HistorySearch {
   const std::shared_ptr<KnownHistory> known_;
   Executor& executor_;
   std::deque<std::unique_ptr<Connector>> probes_;  // oldest first
-  TimerId timer_;
+  ScopedTimer timer_{executor_};
 };
 
 }  // namespace keel::client

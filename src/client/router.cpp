@@ -107,7 +107,7 @@ void Router::on_lost(std::size_t server, bool refused) {
 }
 
 void Router::close() {
-  executor_.cancel(std::exchange(timer_, TimerId()));
+  timer_.cancel();
   chosen_.reset();
   for (std::size_t i = 0; i < servers_.size(); ++i) {
     if (std::exchange(servers_[i].state, State::closed) != State::closed) connections_.close(i);
@@ -173,11 +173,10 @@ void Router::follow(NodeId leader) {
 }
 
 void Router::start_ticking() {
-  if (timer_ == TimerId()) timer_ = executor_.at(executor_.now() + tick_time, [this] { tick(); });
+  if (!timer_.is_set()) timer_.after(tick_time, [this] { tick(); });
 }
 
 void Router::tick() {
-  timer_ = TimerId();
   if (!is_any(State::connecting) && !is_any(State::connected)) return;
   start_ticking();
   for (std::size_t i = 0; i < servers_.size(); ++i) {

@@ -6,6 +6,7 @@
 
 #include "client/protocol.hpp"
 #include "keel/port/executor.hpp"
+#include "runtime/port/scoped_timer.hpp"
 
 namespace keel::client {
 
@@ -128,7 +129,7 @@ class Router {
   std::size_t last_;        // server that was tried or chosen
   NodeId leader_ = nobody;  // the last one that a chosen server has named
   Instant follow_at_;       // no hint is followed before this
-  TimerId timer_;
+  ScopedTimer timer_{executor_};
 };
 
 }  // namespace keel::client

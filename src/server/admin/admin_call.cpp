@@ -107,13 +107,11 @@ AdminCall::AdminCall(net::Network& network, const AdminTarget& port, std::string
       request_(request_text(port.address, target, change)),
       done_(std::move(done)) {
   connect_after(Duration());
-  Executor& executor = network_.executor();
-  deadline_ = executor.at(executor.now() + std::min(timeout, longest_call),
-                          [this] { finish(fail(ErrorCode::timed_out, "no reply in time")); });
+  deadline_.after(std::min(timeout, longest_call), [this] { finish(fail(ErrorCode::timed_out, "no reply in time")); });
 }
 
 void AdminCall::connect_after(Duration pause) {
-  next_lookup_ = network_.executor().at(network_.executor().now() + pause, [this] { connect(); });
+  next_lookup_.after(pause, [this] { connect(); });
 }
 
 void AdminCall::connect() {
@@ -131,8 +129,8 @@ void AdminCall::finish(Result<AdminReply> reply) {
 }
 
 void AdminCall::cancel() {
-  network_.executor().cancel(std::exchange(deadline_, TimerId()));
-  network_.executor().cancel(std::exchange(next_lookup_, TimerId()));
+  deadline_.cancel();
+  next_lookup_.cancel();
   if (exchange_) exchange_->close();
 }
 

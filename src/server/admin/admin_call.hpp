@@ -8,6 +8,7 @@
 #include "keel/port/completion.hpp"
 #include "keel/replica/admin_client.hpp"
 #include "runtime/net/network.hpp"
+#include "runtime/port/scoped_timer.hpp"
 
 namespace keel {
 
@@ -43,8 +44,8 @@ class AdminCall {
   const net::Protect protect_;
   const std::string request_;
   Completion<AdminReply> done_;
-  TimerId deadline_;
-  TimerId next_lookup_;
+  ScopedTimer deadline_{network_.executor()};
+  ScopedTimer next_lookup_{network_.executor()};
   std::shared_ptr<Exchange> exchange_;  // null until the host's addresses are known
 };
 

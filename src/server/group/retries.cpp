@@ -16,14 +16,11 @@ void Retries::add(std::unique_ptr<Retry> call, bool overloaded) {
 }
 
 void Retries::arm() {
-  if (timer_ != TimerId() || waiting_.empty()) return;
+  if (timer_.is_set() || waiting_.empty()) return;
   const Instant now = executor_.now();
   pause_ = now < due_ + interval ? std::min(2 * pause_, interval) : first_pause;
   due_ = now + pause_;
-  timer_ = executor_.at(due_, [this] {
-    timer_ = TimerId();
-    round();
-  });
+  timer_.at(due_, [this] { round(); });
 }
 
 void Retries::round() {
@@ -45,7 +42,7 @@ void Retries::round() {
 
 void Retries::end() {
   ended_ = true;
-  executor_.cancel(std::exchange(timer_, TimerId()));
+  timer_.cancel();
   for (std::unique_ptr<Retry>& call : std::exchange(waiting_, {})) {
     Retry& each = *call;
     each.give_up(std::move(call));

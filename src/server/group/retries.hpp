@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "keel/port/executor.hpp"
+#include "runtime/port/scoped_timer.hpp"
 
 namespace keel {
 
@@ -31,7 +32,6 @@ class Retries {
   static constexpr std::size_t few = 16;
 
   explicit Retries(Executor& executor) : executor_(executor) {}
-  ~Retries() { executor_.cancel(timer_); }
   Retries(const Retries&) = delete;
   Retries& operator=(const Retries&) = delete;
 
@@ -44,7 +44,7 @@ class Retries {
   void round();
 
   Executor& executor_;
-  TimerId timer_;
+  ScopedTimer timer_{executor_};
   Instant due_ = Instant::min();                 // of the last round
   Duration pause_ = first_pause;                 // before it
   std::vector<std::unique_ptr<Retry>> waiting_;  // in the order in which they were refused

@@ -30,7 +30,7 @@ SocketStream::SocketStream(Loop loop, Result<Addresses> addresses)
 }
 
 SocketStream::~SocketStream() {
-  if (failure_timer_ != TimerId()) loop_.executor.cancel(failure_timer_);
+  failure_timer_.cancel();
   close_socket();
 }
 
@@ -133,9 +133,8 @@ void SocketStream::give_up(Error why) {
 
 // Runs the waiting tasks one by one, because each may destroy the stream.
 void SocketStream::report_failure() {
-  if (failure_timer_ != TimerId() || !(readable_ || writable_)) return;
-  failure_timer_ = loop_.executor.at(loop_.executor.now(), [this] {
-    failure_timer_ = TimerId();
+  if (failure_timer_.is_set() || !(readable_ || writable_)) return;
+  failure_timer_.at(loop_.executor.now(), [this] {
     Task task = std::exchange(readable_ ? readable_ : writable_, nullptr);
     report_failure();
     task();

@@ -7,6 +7,7 @@
 #include "runtime/net/system/send_limit.hpp"
 #include "runtime/net/system/socket.hpp"
 #include "runtime/net/system/socket_poller.hpp"
+#include "runtime/port/scoped_timer.hpp"
 
 namespace keel::net {
 
@@ -64,7 +65,7 @@ class SocketStream final : public Stream, SocketPoller::Owner {
   Addresses untried_;
   bool is_connecting_ = false;
   Error failure_{};  // why there is no socket
-  TimerId failure_timer_;
+  ScopedTimer failure_timer_{loop_.executor};
   Task readable_;
   Task writable_;
   std::unique_ptr<SendLimit> limit_;  // null: none

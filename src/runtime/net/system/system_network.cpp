@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "core/base/try.hpp"
+#include "runtime/port/scoped_timer.hpp"
 
 namespace keel::net {
 namespace {
@@ -17,7 +18,6 @@ class SocketListener final : public Listener {
         callbacks_(std::make_shared<Callbacks>(std::move(callbacks))) {
     await();
   }
-  ~SocketListener() override { loop_.executor.cancel(pause_); }
   SocketListener(const SocketListener&) = delete;
   SocketListener& operator=(const SocketListener&) = delete;
 
@@ -35,7 +35,7 @@ class SocketListener final : public Listener {
     const auto callbacks = callbacks_;  // they may destroy this object
     auto socket = socket_.accept();
     if (!socket) {  // the connection is still waiting, so trying again at once would use all the CPU
-      pause_ = loop_.executor.at(loop_.executor.now() + pause_after_failure, [this] { await(); });
+      pause_.after(pause_after_failure, [this] { await(); });
       if (callbacks->failed) callbacks->failed(socket.error());
       return;
     }
@@ -47,7 +47,7 @@ class SocketListener final : public Listener {
   Socket socket_;
   const std::unique_ptr<DescriptorWatch> watch_;
   const std::shared_ptr<const Callbacks> callbacks_;
-  TimerId pause_;
+  ScopedTimer pause_{loop_.executor};
 };
 
 }  // namespace
