@@ -2,6 +2,7 @@
 
 #include <span>
 
+#include "core/base/byte_text.hpp"
 #include "core/wire/fields.hpp"
 
 namespace keel::client {
@@ -12,7 +13,7 @@ constexpr std::size_t command_head_size = 8 + 8 + 8 + 1 + 2 + 4;
 constexpr std::size_t snapshot_head_size = 24 + 1;
 
 wire::Writer writer_of(std::string& body) { return wire::Writer(std::as_writable_bytes(std::span(body)).data()); }
-wire::Reader reader_of(std::string_view body) { return wire::Reader(std::as_bytes(std::span(body))); }
+wire::Reader reader_of(std::string_view body) { return wire::Reader(as_bytes(body)); }
 
 void put_bytes(wire::Writer& writer, ByteView bytes) {
   wire::copy_bytes(writer.at(), bytes);
@@ -52,14 +53,14 @@ std::string encode_body(const LogPart& part) {
   for (const FollowedCommand& command : part.commands) {
     writer(command.index, command.term, command.time, command.kind, static_cast<std::uint16_t>(command.timer_id.size()),
            static_cast<std::uint32_t>(command.bytes.size()));
-    put_bytes(writer, std::as_bytes(std::span(command.timer_id)));
+    put_bytes(writer, as_bytes(command.timer_id));
     put_bytes(writer, command.bytes);
   }
   return body;
 }
 
 Result<LogPart> decode_log_part(std::string_view body) {
-  const Payload memory = Payload::copy_of(std::as_bytes(std::span(body)));
+  const Payload memory = Payload::copy_of(as_bytes(body));
   wire::Reader reader(memory.bytes());
   LogPart part;
   reader(part.next);

@@ -4,6 +4,7 @@
 #include <span>
 #include <utility>
 
+#include "core/base/byte_text.hpp"
 #include "core/wire/fields.hpp"
 #include "node/identity/history_rank.hpp"
 
@@ -35,7 +36,7 @@ Request history_request(std::uint64_t number) {
 std::optional<std::uint64_t> history_in(const Request& request) {
   if (request.kind != RequestKind::ping || request.id != 0) return std::nullopt;
   std::uint64_t number = 0;
-  wire::Reader reader(std::as_bytes(std::span(request.body)));
+  wire::Reader reader(as_bytes(request.body));
   reader(number);
   return reader.ok() ? std::optional(number) : std::nullopt;
 }
@@ -50,7 +51,7 @@ Answer history_answer(const HistoryRecord& history, NodeId leader) {
 std::optional<HistoryRecord> history_in(const Answer& answer) {
   if (answer.id != 0 || answer.error) return std::nullopt;
   HistoryRecord history;
-  wire::Reader reader(std::as_bytes(std::span(answer.body)));
+  wire::Reader reader(as_bytes(answer.body));
   reader(history.id.number, history.id.rank, history.parent, history.shared_until);
   if (answer.body.size() >= history_record_size) reader(history.taken_until);
   return reader.ok() ? std::optional(history) : std::nullopt;

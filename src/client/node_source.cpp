@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "core/base/byte_text.hpp"
 #include "keel/wire/envelope.hpp"
 #include "runtime/machine/session_snapshot.hpp"
 #include "runtime/machine/timer_entry.hpp"
@@ -26,7 +27,7 @@ LogPart part_of(AppliedEntries applied) {
     if (!command.is_timer()) continue;
     const TimerEntry timer = decode_timer_entry(command.bytes).value_or(TimerEntry());
     command.timer_id = timer.id;
-    command.bytes = std::as_bytes(std::span(timer.data));
+    command.bytes = as_bytes(timer.data);
   }
   return part;
 }
@@ -101,8 +102,7 @@ class NodeSource::SnapshotRead : public std::enable_shared_from_this<SnapshotRea
     if (place_.offset > own) return done_(fail(ErrorCode::invalid, "the offset is after the end of the snapshot"));
     if (place_.offset == own) return done_(SnapshotBytes{place_, true});
     read(begin_ + place_.offset, max_bytes_, [this, own](const Bytes& bytes) {
-      done_(SnapshotBytes{place_, place_.offset + bytes.size() >= own,
-                          std::string(reinterpret_cast<const char*>(bytes.data()), bytes.size())});
+      done_(SnapshotBytes{place_, place_.offset + bytes.size() >= own, std::string(as_text(bytes))});
     });
   }
 

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "core/wire/checksum.hpp"
 #include "core/wire/fields.hpp"
@@ -84,7 +85,7 @@ std::vector<std::byte> encode(const Message& message) {
   fields(writer, message);
   std::size_t size = static_cast<std::size_t>(writer.at() - bytes.data());
   if constexpr (requires { message.body; }) {
-    wire::copy_bytes(writer.at(), std::as_bytes(std::span(message.body)));
+    wire::copy_bytes(writer.at(), as_bytes(message.body));
     size += message.body.size();
   }
   wire::store(bytes.data(), static_cast<Size>(size + checksum_size - sizeof(Size)));

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/byte_text.hpp"
 #include "keel/port/session_machine.hpp"
 #include "runtime/machine/has_sessions.hpp"
 
@@ -58,7 +59,7 @@ void Service::submit(const Request& request, Reply reply) {
                         .sequence = request.sequence};
   // A leader's port has judged the command by its own access list, so the command must not reach a later leader.
   if (node_.raft().role() == RoleName::leader) options.expected_term = node_.raft().term();
-  node_.submit(std::as_bytes(std::span(request.body)), std::move(options),
+  node_.submit(as_bytes(request.body), std::move(options),
                [this, id = request.id, has_session, reply = std::move(reply)](Result<Applied> done) mutable {
                  if (!done) return reply(refusal(id, done.error()));
                  auto text = has_session ? session_reply(std::move(done->reply)) : std::move(done->reply);

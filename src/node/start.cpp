@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "keel/wire/frame.hpp"
 #include "node/impl.hpp"
@@ -286,7 +287,7 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   if (first.joins) acknowledged = unknown_end;
   if (raft->lacks_entries()) notes->acknowledged = acknowledged;
   const Payload first_entry = encode(*raft->genesis());
-  notes->genesis.assign(reinterpret_cast<const char*>(first_entry.bytes().data()), first_entry.size());
+  notes->genesis.assign(as_text(first_entry.bytes()));
   notes->recovery_state = recovery_state_of(*raft, notes->recovery_state, !notes->peers.empty());
   raft->limit_promises(
       notes->recovery_state.longest_promise.value_or(Duration()));  // nothing is sent before the notes are durable

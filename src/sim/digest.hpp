@@ -4,6 +4,7 @@
 #include <cstring>
 #include <string_view>
 
+#include "core/base/byte_text.hpp"
 #include "keel/base/payload.hpp"
 
 namespace keel::sim {
@@ -26,8 +27,6 @@ namespace keel::sim {
   return mix(digest, tail);
 }
 
-[[nodiscard]] inline std::uint64_t digest_of(std::string_view text) {
-  return digest_of(std::as_bytes(std::span(text)));
-}
+[[nodiscard]] inline std::uint64_t digest_of(std::string_view text) { return digest_of(as_bytes(text)); }
 
 }  // namespace keel::sim

@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "keel/sim/register_machine.hpp"
 #include "keel/sim/world.hpp"
 #include "sim/host.hpp"
@@ -125,7 +126,7 @@ SubmittedCommand World::post_command(NodeArg node, std::string_view command, Sub
     commands_[id - 1].position = position;
     if (also) also(position);
   };
-  const std::vector<std::byte> bytes = mark(id, std::as_bytes(std::span(command)));
+  const std::vector<std::byte> bytes = mark(id, as_bytes(command));
   this->node(node).submit(bytes, std::move(options),
                           [this, id](Result<Applied> result) { answer(id, std::move(result)); });
   touch(node.id);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/byte_text.hpp"
 #include "keel/base/assert.hpp"
 
 namespace keel::sim {
@@ -83,7 +84,7 @@ bool MachineImage::load_into(WatchedMachine& machine) const {
   for (const Batch& batch : batches_) {
     for (const Stored& stored : batch.commands) {
       commands.push_back(stored.command);
-      commands.back().bytes = std::as_bytes(std::span(stored.bytes));
+      commands.back().bytes = as_bytes(stored.bytes);
     }
   }
   return commands.empty() || machine.load(commands, applied());

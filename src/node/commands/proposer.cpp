@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "core/base/byte_text.hpp"
 #include "core/wire/arena.hpp"
 #include "keel/wire/envelope.hpp"
 #include "keel/wire/frame.hpp"
@@ -23,9 +24,8 @@ Result<LogPosition> Proposer::propose(EntryKind kind, Payload payload, Envelope 
   if (kind == EntryKind::session && envelope.session == 0 && has_level_two(raft)) {
     const auto terms = call_machine<std::string>([this] { return machine.session_terms(); });
     if (terms && !terms->empty()) {
-      const std::string both =
-          std::string(reinterpret_cast<const char*>(payload.bytes().data()), payload.size()) + *terms;
-      payload = wire::copy_command(std::as_bytes(std::span(both)));
+      const std::string both = std::string(as_text(payload.bytes())) + *terms;
+      payload = wire::copy_command(as_bytes(both));
     }
   }
   Result<HoldTable> table;

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "core/raft/bytes.hpp"
 
 namespace keel {
@@ -26,7 +27,7 @@ std::vector<std::byte> encode_hold_table(const HoldTable& table) {
   out.put(static_cast<std::uint8_t>(table.size()));
   for (const auto& [name, from] : table) {
     out.put(static_cast<std::uint8_t>(name.size()));
-    out.bytes(std::as_bytes(std::span(name)));
+    out.bytes(as_bytes(name));
     out.put(from);
   }
   return bytes;
@@ -39,7 +40,7 @@ std::optional<HoldTable> decode_hold_table(ByteView bytes) {
   in.require(count <= max_consumer_names);
   while (in.ok() && table.size() < count) {
     const ByteView text = in.bytes(in.take<std::uint8_t>());
-    const std::string_view name(reinterpret_cast<const char*>(text.data()), text.size());
+    const std::string_view name = as_text(text);
     in.require(validate_consumer_name(name) && (table.empty() || table.rbegin()->first < name));
     table.emplace(name, in.id<Index>());
   }

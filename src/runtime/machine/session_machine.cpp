@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "core/raft/bytes.hpp"
 #include "core/wire/checksum.hpp"
@@ -67,7 +68,7 @@ Result<Head> read_head(ByteView bytes) {
 void read_table(const std::shared_ptr<SnapshotSource>& source, Completion<Bytes> done) {
   const auto bytes = std::make_shared<Bytes>();  // a snapshot without sessions may be shorter than the head
   const auto take = [bytes](std::string_view piece) -> Result<void> {
-    ByteWriter(*bytes).bytes(std::as_bytes(std::span(piece)));
+    ByteWriter(*bytes).bytes(as_bytes(piece));
     return {};
   };
   read_up_to(source, head_size, take, [source, bytes, done = std::move(done)](Result<void> read) mutable {

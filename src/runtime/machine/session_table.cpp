@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "core/raft/bytes.hpp"
 #include "core/wire/checksum.hpp"
 #include "keel/base/assert.hpp"
@@ -136,7 +137,7 @@ std::string SessionTable::terms() const {
   ByteWriter out(bytes);
   out.put(terms_magic);
   put(out, own_limits_);
-  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+  return std::string(as_text(bytes));
 }
 
 bool SessionTable::has_terms(ByteView payload) {
@@ -254,7 +255,7 @@ void SessionTable::put_sessions(ByteWriter& out) const {
     for (const auto& [number, reply] : session.replies) {
       out.put(number);
       out.put(static_cast<std::uint32_t>(reply.size()));
-      out.bytes(std::as_bytes(std::span(reply)));
+      out.bytes(as_bytes(reply));
     }
   }
 }
@@ -309,8 +310,7 @@ bool SessionTable::load_session(ByteReader& in) {
     const ByteView reply = in.bytes(in.take<std::uint32_t>());
     if (reply.empty() || number < next || number == UINT64_MAX) return false;
     next = number + 1;
-    session->replies.emplace_hint(session->replies.end(), number,
-                                  Reply(reinterpret_cast<const char*>(reply.data()), reply.size()));
+    session->replies.emplace_hint(session->replies.end(), number, Reply(as_text(reply)));
     reply_bytes_ += reply.size() + reply_overhead;
   }
   return in.ok();
@@ -355,7 +355,7 @@ std::string SessionTable::value_of(const Key& key) const {
     out.put(session->second->oldest);
     out.put(session->second->turn);
   }
-  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+  return std::string(as_text(bytes));
 }
 
 Result<void> SessionTable::load(const DurableMachine::Values& values) {
@@ -395,7 +395,7 @@ bool SessionTable::load_value(const Key& key, std::string_view value) {
     reply_bytes_ += value.size() + reply_overhead;
     return true;
   }
-  ByteReader in(std::as_bytes(std::span(value)));
+  ByteReader in(as_bytes(value));
   const WallTime used(WallTime::duration(static_cast<std::int64_t>(in.take<std::uint64_t>())));
   const auto oldest = in.take<std::uint64_t>();
   const auto turn = in.take<std::uint64_t>();

@@ -4,6 +4,7 @@
 #include <bit>
 #include <cstring>
 
+#include "core/base/byte_text.hpp"
 #include "keel/port/snapshot_source.hpp"
 #include "runtime/port/snapshot_beginning.hpp"
 
@@ -57,7 +58,7 @@ void SimpleMachine::restore(std::unique_ptr<SnapshotSource> source, Index, Compl
       },
       [this, state, done = std::move(done)](Result<void> read) mutable {
         // A lenient `load` would take the table for its state, and later snapshots would replace the good ones.
-        if (read && begins_with_sessions(std::as_bytes(std::span(*state)))) {
+        if (read && begins_with_sessions(as_bytes(*state))) {
           read = fail(ErrorCode::wrong_version,
                       "the snapshot was saved with a SessionMachine, and this state machine runs without one");
         }

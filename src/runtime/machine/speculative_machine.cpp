@@ -4,13 +4,14 @@
 #include <ranges>
 #include <utility>
 
+#include "core/base/byte_text.hpp"
 #include "keel/base/assert.hpp"
 
 namespace keel {
 
 Command SpeculativeMachine::Early::whole() const {
   Command all = command;
-  all.bytes = std::as_bytes(std::span(bytes));
+  all.bytes = as_bytes(bytes);
   return all;
 }
 

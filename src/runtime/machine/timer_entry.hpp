@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "core/base/byte_text.hpp"
 #include "core/raft/bytes.hpp"
 
 namespace keel {
@@ -23,21 +24,18 @@ struct TimerEntry {
   ByteWriter out(bytes);
   out.put(entry.serial);
   out.put(static_cast<std::uint16_t>(entry.id.size()));
-  out.bytes(std::as_bytes(std::span(entry.id)));
-  out.bytes(std::as_bytes(std::span(entry.data)));
+  out.bytes(as_bytes(entry.id));
+  out.bytes(as_bytes(entry.data));
   return bytes;
 }
 
 // The result refers to `payload`.
 [[nodiscard]] inline std::optional<TimerEntry> decode_timer_entry(ByteView payload) {
-  const auto text = [](ByteView bytes) {
-    return std::string_view(reinterpret_cast<const char*>(bytes.data()), bytes.size());
-  };
   ByteReader in(payload);
   const auto serial = in.take<std::uint64_t>();
-  const std::string_view id = text(in.bytes(in.take<std::uint16_t>()));
+  const std::string_view id = as_text(in.bytes(in.take<std::uint16_t>()));
   if (!in.ok()) return std::nullopt;
-  return TimerEntry{serial, id, text(in.bytes(in.left()))};
+  return TimerEntry{serial, id, as_text(in.bytes(in.left()))};
 }
 
 }  // namespace keel

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "runtime/machine/catching.hpp"
 #include "runtime/machine/has_sessions.hpp"
 #include "runtime/machine/session_table.hpp"
@@ -96,7 +97,7 @@ bool TimerMachine::fires(Command& entry) {
     return false;
   }
   entry.timer_id = fired_->id;
-  entry.bytes = std::as_bytes(std::span(fired_->data));
+  entry.bytes = as_bytes(fired_->data);
   return true;
 }
 

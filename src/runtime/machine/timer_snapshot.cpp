@@ -9,6 +9,7 @@
 #include <string>
 #include <utility>
 
+#include "core/base/byte_text.hpp"
 #include "core/wire/checksum.hpp"
 #include "keel/port/snapshot_source.hpp"
 #include "runtime/machine/timer_table.hpp"
@@ -59,8 +60,8 @@ class TimersAndState final : public SnapshotSource {
       out.put(timer->set_by);
       out.put(static_cast<std::uint16_t>(timer->id.size()));
       out.put(static_cast<std::uint32_t>(timer->data.size()));
-      out.bytes(std::as_bytes(std::span(timer->id)));
-      out.bytes(std::as_bytes(std::span(timer->data)));
+      out.bytes(as_bytes(timer->id));
+      out.bytes(as_bytes(timer->data));
     }
   }
 
@@ -78,7 +79,7 @@ class TimersParser {
   Result<void> take(std::string_view piece) {
     left_ -= piece.size();
     buffer_ += piece;
-    ByteView unread = std::as_bytes(std::span(buffer_));
+    ByteView unread = as_bytes(buffer_);
     for (ByteReader in(unread); is_valid_ && (has_passed_over_ ? take_timer(in) : take_passed_over(in));)
       unread = unread.last(in.left());
     buffer_.erase(0, buffer_.size() - unread.size());
@@ -98,10 +99,7 @@ class TimersParser {
     return has_passed_over_ = true;
   }
   bool take_timer(ByteReader& in) {
-    const auto text = [&](std::size_t size) {
-      const ByteView bytes = in.bytes(size);
-      return std::string_view(reinterpret_cast<const char*>(bytes.data()), bytes.size());
-    };
+    const auto text = [&](std::size_t size) { return as_text(in.bytes(size)); };
     const WallTime when(WallTime::duration(static_cast<std::int64_t>(in.take<std::uint64_t>())));
     const auto set_by = in.id<Index>();
     const auto id_size = in.take<std::uint16_t>();
@@ -155,7 +153,7 @@ void load_timers(std::shared_ptr<TimerTable> table, std::unique_ptr<SnapshotSour
   const std::shared_ptr<SnapshotSource> source = std::move(snapshot);
   const auto head = std::make_shared<Piece>();
   const auto take = [head](std::string_view piece) -> Result<void> {
-    ByteWriter(*head).bytes(std::as_bytes(std::span(piece)));
+    ByteWriter(*head).bytes(as_bytes(piece));
     return {};
   };
   read_up_to(source, timers_head_size, take,

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "core/wire/checksum.hpp"
 #include "keel/raft/random.hpp"
 
@@ -27,7 +28,7 @@ std::uint64_t text_bytes_of(const PendingTimer& timer) { return timer.id.size() 
 std::uint64_t hash_of(const PendingTimer& timer) {
   std::uint64_t hash = Random(ticks_of(timer.when)).next() + timer.set_by.value();
   for (const std::string* text : {&timer.id, &timer.data})
-    hash = Random(hash).next() + wire::checksum_of(std::as_bytes(std::span(*text)));
+    hash = Random(hash).next() + wire::checksum_of(as_bytes(*text));
   return hash;
 }
 
@@ -40,7 +41,7 @@ std::pair<std::string, std::string> timer_value(std::string_view id, const Pendi
   ByteWriter out(head);
   out.put(ticks_of(timer->when));
   out.put(timer->set_by);
-  return {std::move(name), std::string(reinterpret_cast<const char*>(head.data()), head.size()) + timer->data};
+  return {std::move(name), std::string(as_text(head)) + timer->data};
 }
 
 }  // namespace
@@ -169,7 +170,7 @@ bool TimerTable::offer(Command& entry) {
   const auto named = decode_timer_entry(entry.bytes);
   if (!named) return false;
   entry.timer_id = named->id;
-  entry.bytes = std::as_bytes(std::span(named->data));
+  entry.bytes = as_bytes(named->data);
   const std::scoped_lock lock(mutex_);
   offers_.push_back({entry.index, *named});
   return true;
@@ -202,7 +203,7 @@ bool TimerTable::recall(Command& command) {
 // Returns whether the timer has fired, and adds its data if the entry has none.
 bool TimerTable::complete(Command& command, const Offer& offer) {
   const TimerRef timer = offer.fired.value_or(nullptr);
-  if (timer != nullptr && offer.named.data.empty()) command.bytes = std::as_bytes(std::span(timer->data));
+  if (timer != nullptr && offer.named.data.empty()) command.bytes = as_bytes(timer->data);
   return timer != nullptr;
 }
 
@@ -392,7 +393,7 @@ bool TimerTable::load_value(std::string_view name, std::string_view value) {
     if (std::from_chars(name.data(), name.data() + 2, byte, 16).ptr != name.data() + 2) return false;
     timer.id.push_back(static_cast<char>(byte));
   }
-  ByteReader in(std::as_bytes(std::span(value)));
+  ByteReader in(as_bytes(value));
   timer.when = WallTime(WallTime::duration(static_cast<std::int64_t>(in.take<std::uint64_t>())));
   timer.set_by = in.id<Index>();
   timer.data = value.substr(value.size() - in.left());

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "core/base/byte_text.hpp"
 #include "runtime/port/snapshot_beginning.hpp"
 
 namespace keel {
@@ -21,7 +22,7 @@ class PieceSource final : public SnapshotSource {
       piece_ = std::move(*next);
       given_ = 0;
     }
-    const auto left = std::as_bytes(std::span(piece_)).subspan(given_);
+    const auto left = as_bytes(piece_).subspan(given_);
     const auto bytes = left.first(std::min(left.size(), max_bytes));
     given_ += bytes.size();
     done(std::vector<std::byte>(bytes.begin(), bytes.end()));
@@ -58,7 +59,7 @@ class Reading : public std::enable_shared_from_this<Reading> {
     if (!piece) return done_(std::unexpected(std::move(piece).error()));
     if (piece->empty()) return done_({});
     left_ -= piece->size();
-    if (auto taken = take_({reinterpret_cast<const char*>(piece->data()), piece->size()}); !taken) {
+    if (auto taken = take_(as_text(*piece)); !taken) {
       return done_(std::move(taken));
     }
     was_answered_ = is_asking_;
@@ -128,7 +129,7 @@ void read_beginning(std::shared_ptr<SnapshotSource> source, std::uint64_t size,
                     Completion<std::vector<std::byte>> done) {
   const auto bytes = std::make_shared<std::vector<std::byte>>();
   const auto take = [bytes](std::string_view piece) -> Result<void> {
-    const ByteView more = std::as_bytes(std::span(piece));
+    const ByteView more = as_bytes(piece);
     bytes->insert(bytes->end(), more.begin(), more.end());
     return {};
   };

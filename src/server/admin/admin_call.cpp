@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "core/base/words.hpp"
 #include "runtime/net/connection.hpp"
 #include "server/admin/http_reader.hpp"
@@ -59,7 +60,7 @@ class AdminCall::Exchange final : public net::Connection {
   }
 
   void start() {
-    write_all(std::as_bytes(std::span(call_.request_)), [this] {
+    write_all(as_bytes(call_.request_), [this] {
       is_sent_ = true;
       receive();
     });

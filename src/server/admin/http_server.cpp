@@ -10,6 +10,7 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "runtime/net/connection.hpp"
 #include "server/admin/http_request_reader.hpp"
@@ -91,7 +92,7 @@ void HttpServer::Connection::parse() {
   if (auto* request = std::get_if<AdminRequest>(&step)) return handle(std::move(*request));
   if (auto* refusal = std::get_if<AdminAnswer>(&step)) return respond(std::move(*refusal));
   if (!std::get<RequestReader::Incomplete>(step).wants_continue) return read_more();
-  write_all(std::as_bytes(std::span(continue_line)), [this] { read_more(); });
+  write_all(as_bytes(continue_line), [this] { read_more(); });
 }
 
 void HttpServer::Connection::read_more() {
@@ -115,7 +116,7 @@ void HttpServer::Connection::respond(AdminAnswer answer) {
   wait_for_client();
   header_ = header_of(answer, *reader_, server_.network_.executor().wall_now());
   body_ = reader_->is_head() ? std::string() : std::move(answer.body);
-  response_ = {std::as_bytes(std::span(header_)), std::as_bytes(std::span(body_))};
+  response_ = {as_bytes(header_), as_bytes(body_)};
   write_all(response_, [this] {
     if (reader_->keeps_alive()) return await_request();
     stream().end_writing();

@@ -4,6 +4,7 @@
 
 #include <fmt/ranges.h>
 
+#include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "keel/replica/report.hpp"
 #include "server/admin/directory_text.hpp"
@@ -164,7 +165,7 @@ PlainMember plain_of(const Member& member, bool joint) {
   if (member.wanted_role != MemberRole::none) plain.wanted_role = name_of(member.wanted_role);
   if (member.replaced) plain.replaced = true;
   if (!member.data.empty()) (is_json_text(member.data) ? plain.data : plain.data_hex).emplace(member.data);
-  if (plain.data_hex) plain.data_hex = hex_of(std::as_bytes(std::span(member.data)));
+  if (plain.data_hex) plain.data_hex = hex_of(as_bytes(member.data));
   return plain;
 }
 
@@ -179,7 +180,7 @@ Result<Member> member_of(const PlainMember& plain) {
     return fail(ErrorCode::invalid,
                 fmt::format("member {}: a role is one of {}", plain.id, fmt::join(role_names, ", ")));
   if (!data) return fail(ErrorCode::invalid, fmt::format("member {}: 'data_hex' is not hexadecimal", plain.id));
-  const std::string_view bytes(reinterpret_cast<const char*>(data->data()), data->size());
+  const std::string_view bytes = as_text(*data);
   return Member{.id = NodeId(plain.id),
                 .role = *role,
                 .old_role = *old_role,

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "keel/port/call_options.hpp"
 #include "keel/port/session_machine.hpp"
@@ -86,7 +87,7 @@ class CallQueue::CommandCall final : public Call {
   ~CommandCall() override { answer<Applied>(done_, dropped()); }
 
   void again(std::unique_ptr<Retry> self) override {
-    const ByteView bytes = std::as_bytes(std::span(command_));
+    const ByteView bytes = as_bytes(command_);
     node().submit(bytes, {.deadline = deadline()}, [this, self = std::move(self)](Result<Applied> result) mutable {
       if (!result && (is_retryable(result.error().code) || has_expired(result.error().code))) {
         return refused(std::move(self), result.error());
@@ -144,7 +145,7 @@ class CallQueue::SessionCall final : public Call {
       options.session = session_->id();
       options.sequence = session_->numbers.sequence_of(*number_);
     }
-    node().submit(std::as_bytes(std::span(command_)), std::move(options),
+    node().submit(as_bytes(command_), std::move(options),
                   [this, self = std::move(self)](Result<Applied> result) mutable {
                     if (result) return finish(reply_in(std::move(*result)));
                     const ErrorCode code = result.error().code;

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "core/base/byte_text.hpp"
 #include "core/raft/sole_voter.hpp"
 
 namespace keel {
@@ -39,7 +40,7 @@ SoleVoterMark::State SoleVoterMark::read() {
   const auto origin = platform_.origin_of(path_);
   if (!file || !origin) return State::invalid;
   const auto bytes = disk_.read_now(**file, 0, origin->size());
-  if (!bytes || !std::ranges::equal(*bytes, std::as_bytes(std::span(*origin)))) return State::invalid;
+  if (!bytes || !std::ranges::equal(*bytes, as_bytes(*origin))) return State::invalid;
   blank_ = std::move(*file);
   return State::valid;
 }
@@ -72,7 +73,7 @@ void SoleVoterMark::create() {
 void SoleVoterMark::fill() {
   state_ = State::changing;
   const std::string origin = platform_.origin_of(path_).value_or("unknown");
-  const Payload bytes = Payload::copy_of(std::as_bytes(std::span(origin)));
+  const Payload bytes = Payload::copy_of(as_bytes(origin));
   disk_.write_sync(*blank_, 0, {{bytes.bytes(), bytes}}, [this](const Result<void>& written) {
     blank_.reset();
     changed(written.has_value(), State::valid);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "keel/storage/read_only_disk.hpp"
 #include "node/identity/peers.hpp"
@@ -101,7 +102,7 @@ bool has_same_ids(Disk& disk, const UnusedLog& log, const Genesis& corrected) {
   const auto file = disk.open(first_ids_file);
   if (!file) return false;
   const auto recorded = disk.read_now(**file, 0, ids.size() + 1);
-  return recorded && std::ranges::equal(*recorded, std::as_bytes(std::span(ids)));
+  return recorded && std::ranges::equal(*recorded, as_bytes(ids));
 }
 
 // A node that waits to be added belongs to a cluster that exists, unless it has met nobody and was only told to wait.
@@ -171,7 +172,7 @@ Result<void> finish_interrupted(Platform& waiting, const ReplicaOptions& options
 
 Result<void> record_first_ids(Disk& disk, const Genesis& genesis) {
   const std::string ids = ids_of(genesis);
-  return disk.replace_now(first_ids_file, std::as_bytes(std::span(ids)));
+  return disk.replace_now(first_ids_file, as_bytes(ids));
 }
 
 Result<void> correct_first_members(Platform& platform, const ReplicaOptions& options, GroupId group,

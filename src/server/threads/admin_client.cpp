@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "client/credentials.hpp"
+#include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "keel/base/json.hpp"
 #include "server/admin/backup_offer.hpp"
@@ -37,7 +38,7 @@ class AdminBackupSource final : public BackupSource {
   Result<std::vector<std::byte>> read(Index index, std::uint64_t offset) override {
     KEEL_ASSIGN(const auto body,
                 post("/backup/part", for_group().add("index", index.value()).add("offset", offset), longest_piece));
-    const ByteView bytes = std::as_bytes(std::span(body));
+    const ByteView bytes = as_bytes(body);
     return std::vector(bytes.begin(), bytes.end());
   }
 

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "sim/watched.hpp"
 
 namespace keel::sim {
@@ -37,9 +38,8 @@ class Load::Callers : public std::enable_shared_from_this<Callers> {
     Server& server = *members_[number % members_.size()];
     if (!server.runs()) return call_after(shortest_cycle);
     const std::string text = fmt::format("load{}+={:x<{}}", number % 8, "", command_bytes);
-    const std::vector<std::byte> marked = mark(number, std::as_bytes(std::span(text)));
-    server.submit({reinterpret_cast<const char*>(marked.data()), marked.size()},
-                  number % 7 < 3 && server.has_sessions(), timeout,
+    const std::vector<std::byte> marked = mark(number, as_bytes(text));
+    server.submit(std::string(as_text(marked)), number % 7 < 3 && server.has_sessions(), timeout,
                   [self = shared_from_this(), &ledger = server.ledger(), number,
                    begun = site_.now()](const Result<Applied>& result) {
                     self->record(ledger, number, result);

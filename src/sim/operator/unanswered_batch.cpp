@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/byte_text.hpp"
 #include "sim/watched.hpp"
 
 namespace keel::sim {
@@ -33,7 +34,7 @@ bool UnansweredBatch::report(Index applied, Ledger& ledger) {
     return kept.command.index > applied || has_not_fired;
   });
   for (Kept& kept : committed) {
-    kept.command.bytes = std::as_bytes(std::span(kept.mark));
+    kept.command.bytes = as_bytes(kept.mark);
     ledger.applied_without_reply(kept.command, kept.is_executed);
   }
   return !committed.empty();

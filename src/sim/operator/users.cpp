@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "sim/watched.hpp"
 
 namespace keel::sim {
@@ -84,8 +85,8 @@ void Users::connect(User& user, bool has_session) {
 // An append shows in its reply whether it was applied twice.
 std::string Users::next_command() {
   const std::string command = make_command_ ? make_command_(random_) : fmt::format("k{}+=x", random_.below(8));
-  const std::vector<std::byte> marked = mark(++commands_, std::as_bytes(std::span(command)));
-  return {reinterpret_cast<const char*>(marked.data()), marked.size()};
+  const std::vector<std::byte> marked = mark(++commands_, as_bytes(command));
+  return std::string(as_text(marked));
 }
 
 Completion<Applied> Users::recorded(Ledger& ledger, bool in_session, Completion<Applied> then) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/byte_text.hpp"
 #include "core/wire/message_fields.hpp"
 
 namespace keel::sim {
@@ -174,7 +175,7 @@ Messages Messages::containing(std::string_view bytes) const {
   return and_also(
       [wanted = std::string(bytes)](const PeerMessage& m) {
         const auto has = [&](ByteView command) {
-          return !std::ranges::search(command, std::as_bytes(std::span(wanted))).empty() || wanted.empty();
+          return !std::ranges::search(command, as_bytes(wanted)).empty() || wanted.empty();
         };
         if (const auto* forward = body_of<ForwardRequest>(m)) return has(forward->command.bytes());
         const auto* request = body_of<AppendRequest>(m);

@@ -5,13 +5,15 @@
 #include <tuple>
 #include <utility>
 
+#include "core/base/byte_text.hpp"
+
 namespace keel {
 namespace {
 
 constexpr std::uint64_t reserved_bytes = 512u << 10;
 
 MDB_val value_of(ByteView bytes) { return {bytes.size(), const_cast<std::byte*>(bytes.data())}; }
-MDB_val value_of(std::string_view text) { return value_of(std::as_bytes(std::span(text))); }
+MDB_val value_of(std::string_view text) { return value_of(as_bytes(text)); }
 ByteView bytes_of(const MDB_val& value) { return {static_cast<const std::byte*>(value.mv_data), value.mv_size}; }
 
 std::uint64_t size_of(const MDB_stat& stat) {

@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "runtime/machine/timer_table.hpp"
 #include "stores/rocksdb/keys.hpp"
@@ -18,7 +19,6 @@ constexpr std::uint64_t memtable_bytes_per_key = 48;
 // More entries than this are removed as a range. Many ranges would slow reads; many single keys need memory.
 constexpr std::uint64_t max_single_removals = 20'000;
 
-std::string_view text(ByteView bytes) { return {reinterpret_cast<const char*>(bytes.data()), bytes.size()}; }
 ByteView bytes(const rocksdb::Slice& slice) { return std::as_bytes(std::span(slice.data(), slice.size())); }
 
 }  // namespace
@@ -70,7 +70,7 @@ bool RocksdbDatabase::write_pending(bool sync) {
 }
 
 void RocksdbDatabase::append(Index index, ByteView frame) {
-  if (!error_) check(pending_.Put(open_->raft, entry_key(index), text(frame)));
+  if (!error_) check(pending_.Put(open_->raft, entry_key(index), as_text(frame)));
 }
 
 std::uint64_t RocksdbDatabase::remove(IndexRange range) {
@@ -104,7 +104,7 @@ void RocksdbDatabase::scan(IndexRange range, const Take& take) {
 }
 
 void RocksdbDatabase::save(std::string_view name, ByteView value) {
-  if (!error_) check(pending_.Put(open_->raft, value_key(name), text(value)));
+  if (!error_) check(pending_.Put(open_->raft, value_key(name), as_text(value)));
 }
 
 std::vector<std::byte> RocksdbDatabase::load(std::string_view name) {

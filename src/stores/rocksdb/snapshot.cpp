@@ -1,5 +1,6 @@
 #include "stores/rocksdb/snapshot.hpp"
 
+#include "core/base/byte_text.hpp"
 #include "core/wire/checksum.hpp"
 #include "stores/rocksdb/database.hpp"
 
@@ -8,12 +9,12 @@ namespace {
 
 void put_text(FieldWriter& out, std::string_view text) {
   out.put(static_cast<std::uint32_t>(text.size()));
-  out.bytes(std::as_bytes(std::span(text)));
+  out.bytes(as_bytes(text));
 }
 
 std::string_view take_text(FieldReader& in, std::size_t size) {
   const ByteView bytes = in.bytes(size);
-  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+  return as_text(bytes);
 }
 
 // The key of a first record without a family. It tells the receiver that it may store families that it does not list.
@@ -36,7 +37,7 @@ bool RocksdbDump::write_more() {
     add_record([&](FieldWriter& out) {
       put_text(out, is_first ? family : std::string_view());
       put_text(out, key);
-      out.bytes(std::as_bytes(std::span(value)));
+      out.bytes(as_bytes(value));
     });
   });
 }
@@ -75,7 +76,7 @@ Result<void> RocksdbLoad::run(ByteView record) {
 Result<std::optional<StateDigest>> RocksdbDigester::step() {
   const bool has_more = walk_.step([this](std::string_view family, std::string_view key, std::string_view value) {
     for (const std::string_view part : {family, key, value})
-      digest_.value = wire::checksum_of(std::as_bytes(std::span(part)), digest_.value + part.size());
+      digest_.value = wire::checksum_of(as_bytes(part), digest_.value + part.size());
   });
   if (!walk_.status()) return std::unexpected(walk_.status().error());
   return has_more ? std::nullopt : std::optional(digest_);

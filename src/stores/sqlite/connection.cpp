@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
+
 namespace keel {
 namespace {
 
@@ -183,7 +185,7 @@ ByteView Statement::bytes(int column) const {
 
 std::string Statement::text(int column) const {
   const ByteView found = bytes(column);
-  return {reinterpret_cast<const char*>(found.data()), found.size()};
+  return std::string(as_text(found));
 }
 
 // A null pointer would be SQL's NULL.

@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "core/raft/bytes.hpp"
 
@@ -154,7 +155,7 @@ void SqliteDigester::add(ByteView bytes) {
 
 void SqliteDigester::add_text(std::string_view text) {
   add(std::uint64_t{text.size()});
-  add(std::as_bytes(std::span(text)));
+  add(as_bytes(text));
 }
 
 void SqliteDigester::end_item() {

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "stores/sqlite/catalog.hpp"
 #include "stores/storage/fields.hpp"
 
@@ -160,7 +161,7 @@ bool SqlDump::write_more() {
 void SqlDump::write_record(const std::string& sql, sqlite3_stmt* row) {
   add_record([&](FieldWriter& out) {
     out.put(static_cast<std::uint32_t>(sql.size()));
-    out.bytes(std::as_bytes(std::span(sql)));
+    out.bytes(as_bytes(sql));
     for (int column = 0; row != nullptr && column < sqlite3_column_count(row); ++column)
       put_value(out, row, column);
   });
@@ -189,7 +190,7 @@ Result<void> SqlLoad::status() {
 Result<void> SqlLoad::run(ByteView record) {
   FieldReader in(record);
   const ByteView bytes = in.bytes(in.take<std::uint32_t>());
-  const std::string_view sql(reinterpret_cast<const char*>(bytes.data()), bytes.size());
+  const std::string_view sql = as_text(bytes);
   if (sql == ignore_checks || sql == enforce_checks) {
     ignores_checks_ = sql == ignore_checks;
     return {};

@@ -4,6 +4,8 @@
 #include <bit>
 #include <utility>
 
+#include "core/base/byte_text.hpp"
+
 namespace keel {
 namespace {
 
@@ -14,12 +16,12 @@ enum class RecordKind : std::uint8_t { object = 1, page = 2, end = 3 };
 
 void put_text(FieldWriter& out, std::string_view text) {
   out.put(static_cast<std::uint32_t>(text.size()));
-  out.bytes(std::as_bytes(std::span(text)));
+  out.bytes(as_bytes(text));
 }
 
 std::string take_text(FieldReader& in) {
   const ByteView bytes = in.bytes(in.take<std::uint32_t>());
-  return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
+  return std::string(as_text(bytes));
 }
 
 }  // namespace

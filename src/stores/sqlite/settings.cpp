@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "stores/sqlite/catalog.hpp"
 #include "stores/storage/fields.hpp"
 
@@ -35,7 +36,7 @@ std::string pragma_statement(std::uint32_t values, std::size_t bit) {
   return fmt::format("PRAGMA {} = {:d}", replicated_pragmas.at(bit), has_bit(values, bit));
 }
 
-std::uint64_t pragmas_seed() { return wire::checksum_of(std::as_bytes(std::span(pragmas_name))); }
+std::uint64_t pragmas_seed() { return wire::checksum_of(as_bytes(pragmas_name)); }
 
 }  // namespace
 

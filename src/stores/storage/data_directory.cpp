@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "core/base/text.hpp"
 #include "core/base/try.hpp"
 #include "keel/base/assert.hpp"
@@ -31,7 +32,7 @@ std::vector<std::byte> encode(const DirectoryIdentity& identity) {
   out.put(identity.cluster);
   out.put(identity.group);
   out.put(identity.node);
-  out.bytes(std::as_bytes(std::span(identity.cluster_name)));
+  out.bytes(as_bytes(identity.cluster_name));
   out.put(identity.incarnation);
   bytes.resize(copy_bytes - 8);
   out.checksum(identity_magic);
@@ -58,7 +59,7 @@ Result<std::optional<DirectoryIdentity>> decode_copy(ByteView bytes) {
   const ByteView name = in.bytes(name_size);
   identity.incarnation = in.id<Incarnation>();
   if (!in.ok()) return std::nullopt;
-  identity.cluster_name.assign(reinterpret_cast<const char*>(name.data()), name.size());
+  identity.cluster_name.assign(as_text(name));
   return identity;
 }
 

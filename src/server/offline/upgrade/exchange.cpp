@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "server/offline/upgrade/staged_disk.hpp"
 #include "server/offline/v01/formats.hpp"
@@ -26,7 +27,7 @@ Result<void> record_exchange(Disk& disk, const FileExchange& exchange) {
     out.put(exchange.owner.group);
     out.put(exchange.owner.node);
     out.put(exchange.owner.incarnation);
-    out.bytes(std::as_bytes(std::span(exchange.owner.cluster_name)));
+    out.bytes(as_bytes(exchange.owner.cluster_name));
     out.pad_to(sector_bytes - wire::checksum_size, from);
     out.checksum(vote_slot_magic, from);
     out.pad_to(vote_slot_distance);
@@ -49,7 +50,7 @@ std::optional<FileExchange> decode_exchange(ByteView slot) {
   exchange.owner.incarnation = in.id<Incarnation>();
   const ByteView name = in.bytes(name_size);
   if (!in.ok()) return std::nullopt;
-  exchange.owner.cluster_name.assign(reinterpret_cast<const char*>(name.data()), name.size());
+  exchange.owner.cluster_name.assign(as_text(name));
   return exchange;
 }
 

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "core/wire/checksum.hpp"
 #include "keel/wire/frame.hpp"
@@ -76,7 +77,7 @@ WriteBatch LogCopy::first_write() const {
   if (batch.reset_to) batch.reset_to->genesis = std::make_shared<const Genesis>(*old_.genesis);
   Notes notes = old_.notes;
   const Payload genesis = encode(*old_.genesis);
-  notes.genesis.assign(reinterpret_cast<const char*>(genesis.bytes().data()), genesis.size());
+  notes.genesis.assign(as_text(genesis.bytes()));
   batch.notes = encode(notes);
   return batch;
 }

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "core/wire/checksum.hpp"
 #include "keel/storage/posix_disk.hpp"
@@ -125,7 +126,7 @@ void ContentStore::put(ByteView bytes, Completion<ContentId> done) {
 
 std::future<Result<ContentId>> ContentStore::put(std::string_view bytes) {
   auto [done, future] = make_future<ContentId>();
-  put(std::as_bytes(std::span(bytes)), std::move(done));
+  put(as_bytes(bytes), std::move(done));
   return std::move(future);
 }
 
@@ -194,7 +195,7 @@ std::future<Result<std::string>> ContentStore::get(ContentId id) {
   get(id, [done = std::move(done)](Result<Payload> content) mutable {
     if (!content) return done(std::unexpected(std::move(content).error()));
     const ByteView bytes = content->bytes();
-    done(std::string(reinterpret_cast<const char*>(bytes.data()), bytes.size()));
+    done(std::string(as_text(bytes)));
   });
   return std::move(future);
 }
@@ -280,7 +281,7 @@ bool ContentStore::has(const Entry& entry) {
 
 std::vector<ContentId> ContentStore::references_of(const Entry& entry) const {
   const ByteView command = entry.payload.bytes();
-  return options_.references({reinterpret_cast<const char*>(command.data()), command.size()});
+  return options_.references(as_text(command));
 }
 
 // For another member.

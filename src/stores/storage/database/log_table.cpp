@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "keel/port/disk.hpp"
 #include "keel/wire/frame.hpp"
@@ -19,7 +20,7 @@ constexpr Index end_of_time{std::uint64_t(INT64_MAX)};
 // How many compacted entries a write removes, so that none takes long.
 constexpr std::uint64_t removed_at_once = 1000;
 
-std::uint64_t seed_of(std::string_view name) { return wire::checksum_of(std::as_bytes(std::span(name))); }
+std::uint64_t seed_of(std::string_view name) { return wire::checksum_of(as_bytes(name)); }
 
 Result<Entry> decode(ByteView frame) {
   const BlockPtr block(Block::make(frame.size()));

@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "runtime/machine/timer_table.hpp"
 #include "runtime/port/machine_thread.hpp"
@@ -246,8 +247,7 @@ Result<DurableMachine::Values> StateRounds::values_at_open() {
   DurableMachine::Values values;
   for (const std::string& name : state_->names(machine_prefix)) {
     KEEL_ASSIGN(const auto value, log().load(name));
-    values.emplace_back(name.substr(machine_prefix.size()),
-                        std::string(reinterpret_cast<const char*>(value.data()), value.size()));
+    values.emplace_back(name.substr(machine_prefix.size()), std::string(as_text(value)));
   }
   KEEL_TRY(state_->status());
   return values;
@@ -256,7 +256,7 @@ Result<DurableMachine::Values> StateRounds::values_at_open() {
 void StateRounds::store(const DurableMachine::Values& values) {
   for (const auto& [name, value] : values) {
     const std::string key = std::string(machine_prefix) + name;
-    const auto bytes = std::as_bytes(std::span(value));
+    const auto bytes = as_bytes(value);
     value.empty() ? state_->erase(key) : log().save(key, {bytes.begin(), bytes.end()});
   }
 }

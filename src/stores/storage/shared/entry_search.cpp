@@ -4,6 +4,7 @@
 #include <array>
 #include <string_view>
 
+#include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "core/wire/bytes.hpp"
 #include "keel/wire/frame.hpp"
@@ -18,10 +19,7 @@ constexpr std::size_t cluster_in_frame = 8;
 std::size_t find_word(ByteView bytes, std::size_t from, std::uint64_t word) {
   std::array<std::byte, sizeof word> sought{};
   wire::store(sought.data(), word);
-  const auto text = [](ByteView view) {
-    return std::string_view(reinterpret_cast<const char*>(view.data()), view.size());
-  };
-  return std::min(text(bytes).find(text(sought), from), bytes.size());
+  return std::min(as_text(bytes).find(as_text(sought), from), bytes.size());
 }
 
 }  // namespace
