@@ -1,16 +1,70 @@
 #include "runtime/transport/tcp/tcp_link.hpp"
 
 #include <algorithm>
+#include <memory>
+#include <string>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "runtime/transport/tcp/tcp_connection.hpp"
 #include "runtime/transport/tcp/tcp_hub.hpp"
 #include "runtime/transport/tcp/tcp_outbound.hpp"
 #include "runtime/transport/tcp/tcp_peer.hpp"
-#include "runtime/transport/tcp/tcp_trial.hpp"
 
 namespace keel {
+
+class TcpLink;
+
+// Finds out whether this node and a peer accept each other's certificates, while the link keeps its working connection.
+// The Hello of a trial expects its own sender. Every version judges the certificate first and then refuses such a Hello, so
+// any answer but `denied` means that the certificate is good.
+class TcpTrial final : public TcpConnection {
+ public:
+  TcpTrial(TcpHub& hub, TcpLink& link, std::unique_ptr<net::Stream> dialled);
+
+  void start();
+
+ private:
+  void on_lost(const Error& why) override;
+  void lost(const std::string& why) override { finish(RefusedCertificate::none, why); }
+  void unreadable(const Error& error) override { lost(error.message); }
+  void end() override { lost("the connection has ended"); }
+  void keep_alive() override {}
+  void on_welcome(ByteView bytes);
+  void finish(RefusedCertificate refused, const std::string& why);
+
+  TcpLink& link_;
+  bool has_written_ = false;  // its Hello
+};
+
+TcpTrial::TcpTrial(TcpHub& hub, TcpLink& link, std::unique_ptr<net::Stream> dialled)
+    : TcpConnection(hub, std::move(dialled)), link_(link) {}
+
+void TcpTrial::start() {
+  set_deadline();
+  write_greeting(wire::encode(hub_.hello_to(hub_.options().self.node, link_.bulk())), [this] {
+    has_written_ = true;
+    read_greeting([this](ByteView bytes) { on_welcome(bytes); });
+  });
+}
+
+void TcpTrial::on_welcome(ByteView bytes) {
+  const auto welcome = wire::decode_welcome(bytes);
+  if (!welcome) return unreadable(welcome.error());
+  if (const auto proved = hub_.check_proof(proof(), link_.peer().id()); !proved)
+    return finish(RefusedCertificate::theirs, proved.error().message);
+  if (welcome->refusal == ErrorCode::denied) return finish(RefusedCertificate::own, welcome->reason);
+  const auto self = shared_from_this();  // the link drops its reference
+  link_.trial_passed();
+}
+
+void TcpTrial::on_lost(const Error& why) { finish(refused_in_handshake(why, has_written_), why.message); }
+
+void TcpTrial::finish(RefusedCertificate refused, const std::string& why) {
+  const auto self = shared_from_this();  // the link drops its reference
+  link_.trial_failed(refused, why);
+}
 
 namespace {
 
