@@ -35,7 +35,7 @@ class NodeCertificates {
   [[nodiscard]] const std::shared_ptr<const tls::Context>& context() const { return context_; }
   [[nodiscard]] OlderCertificates& older() { return older_; }
   // Whether the files are bad or a peer refuses them, so that older ones are in use.
-  [[nodiscard]] bool is_stale() const { return files_.is_failing() || older_.peers_behind() > 0; }
+  [[nodiscard]] bool is_stale() const { return files_.is_failing() || older_.has_any_refused(); }
   // Call it often. It warns at most once per hour for the same files.
   void warn_if_due(bool requires_tls);
   void add_metrics(MetricsText& out) const;

@@ -90,6 +90,10 @@ void OlderCertificates::set_connected(NodeId peer, bool is_connected) {
   if (const auto found = peers_.find(peer); found != peers_.end()) found->second.is_connected = is_connected;
 }
 
+bool OlderCertificates::has_any_refused() const {
+  return std::ranges::any_of(peers_, [](const auto& each) { return each.second.is_behind; });
+}
+
 std::size_t OlderCertificates::peers_behind() const {
   return static_cast<std::size_t>(std::ranges::count_if(
       peers_, [](const auto& each) { return each.second.is_behind && each.second.is_connected; }));

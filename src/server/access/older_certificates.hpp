@@ -30,6 +30,7 @@ class OlderCertificates {
   // Call it often. It repeats the warnings, and forgets peers that are no members.
   void review(const Trust& trust);
   void set_connected(NodeId peer, bool is_connected);
+  [[nodiscard]] bool has_any_refused() const;
   // Counts only connected peers.
   [[nodiscard]] std::size_t peers_behind() const;
   // Whether this peer, connected or not, has refused the newest certificate.

@@ -115,8 +115,8 @@ Result<void> AccessRoutes::check_unused(const Revocation& revocation) const {
   const auto in_use = is_own ? guard_.context()->own()->issued : peers_.certificate_issued(revocation.node);
   if (in_use && *in_use <= revocation.issued_until) {
     return fail(ErrorCode::conflict,
-                fmt::format("member {} runs with this certificate: give it a new one first, or remove it",
-                            revocation.node.value()));
+                fmt::format("member {} runs with this certificate: give it a new one first, or remove it{}",
+                            revocation.node.value(), is_own ? "" : ". If it has a new one, ask that member"));
   }
   return {};
 }

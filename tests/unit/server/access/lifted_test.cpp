@@ -102,7 +102,7 @@ TEST_F(Lifted, ANodeJoinsALeaderWhoseRevocationWasUndone) {
   revoke_stopped(node(3), node(1));
   start(node(3));
   run_for(2s);
-  EXPECT_EQ(node(4).process->hub->certificate_of(NodeId(3)), nullptr);
+  EXPECT_FALSE(node(4).process->hub->certificate_issued(NodeId(3)));
 }
 
 TEST_F(Lifted, ANodeJoinsAnOnlyVoterThatHasGivenUpTls) {

@@ -162,7 +162,8 @@ TEST_F(Renewals, APeerThatIsDownPreventsNoRevocation) {
   trust_also(servers_[2], next_.certificate());
   start(servers_[2]);
   run_for(8s);
-  EXPECT_EQ(peers_behind(one()), 0u);
+  EXPECT_THAT(ask(one(), with_token, "/metrics"),
+              AllOf(HasSubstr("keel_tls_fallback_peers 0\n"), HasSubstr("keel_credentials_stale 1\n")));
   EXPECT_THAT(ask(one(), with_token, "/revoke", leaked), HasSubstr("still shows this certificate to node 2"));
   command(one(), "/revoke", forced(leaked));
   EXPECT_TRUE(commits(one())) << logs();
