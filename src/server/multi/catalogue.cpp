@@ -135,9 +135,9 @@ Result<void> Catalogue::check_not_retired(const Request& request) const {
   for (const NodeId host : request.targets()) {
     const auto retired = state_.retired.find(host);
     if (retired != state_.retired.end() && request.version < retired->second) {
-      return fail(
-          ErrorCode::conflict,
-          fmt::format("host {} is being removed: choose another, or try again in a minute if it stays", host.value()));
+      return fail(ErrorCode::conflict,
+                  fmt::format("host {} is being removed: choose another, or try again in three minutes if it stays",
+                              host.value()));
     }
   }
   return {};
@@ -163,6 +163,8 @@ Result<void> Catalogue::carry_out(const Request& request) {
   if (request.kind == declare) return this->declare(request), Result<void>();
   if (request.kind == retire) return this->retire(request.voters);
   KEEL_TRY(check_not_retired(request));
+  for (const NodeId host : request.targets())
+    state_.retired.erase(host);
   if ((request.kind == create || request.kind == import_backup) && request.parent != GroupId())
     return fail(ErrorCode::invalid, "only a split has a parent");
   if (request.kind == create) return this->create(request, request.voters);

@@ -136,6 +136,7 @@ void GroupLoop::on_group_message(PeerMessage&& message) {
   HostedGroup* const group = find_started(message.group);
   if (group == nullptr || group->node() == nullptr) return;
   const auto* offer = std::get_if<SnapshotOffer>(&message.body);
+  if (offer != nullptr) quiescence_.note_snapshot_offer(message.group);
   if (offer != nullptr && (!has_disk_space_for(*offer, *group) || !has_room_for(*offer, message.group))) return;
   quiescence_.before_message(*group, message);
   group->node()->receive(std::move(message));

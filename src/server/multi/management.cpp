@@ -9,7 +9,8 @@
 namespace keel::multi {
 namespace {
 
-constexpr Duration time_for_removal = std::chrono::seconds(25);
+// A removal may be part of a change that waits for a new voter.
+Duration time_for_removal() { return ChangeOptions().timeout + 2 * CallOptions().timeout; }
 
 std::unexpected<Error> host_is_closed() {
   return fail(ErrorCode::stopping, "this host is closed; a change that it has begun may still be completed");
@@ -169,11 +170,16 @@ void Management::prepare_removal(Hosts hosts, Completion<void> done) {
       });
 }
 
-// A host that is still a member after the next change of members, or long after its retirement, was not removed or has returned.
+// A host that was added after its retirement has returned, and one that is still a member long after it was not removed.
 Result<void> Management::stamp_and_check(Call& call, bool is_fresh) const {
   if (!call.request) return {};
-  call.request->version =
-      std::max(needs_.catalogue_raft.configurations().changed_at(), is_fresh ? old_index_ : Index());
+  const Listings& state = needs_.catalogue.state();
+  const auto may_be_leaving = [&](NodeId host) {
+    const Member* const member = needs_.catalogue_raft.configurations().current()->find(host);
+    if (member == nullptr || !state.retired.contains(host)) return false;
+    return state.retired.at(host) > std::max(member->added, is_fresh ? old_index_ : Index());
+  };
+  call.request->version = std::ranges::any_of(call.request->targets(), may_be_leaving) ? Index() : state.index;
   return check(*call.request);
 }
 
@@ -274,7 +280,7 @@ std::optional<Result<void>> Management::result_of(Call& call) const {
 void Management::run() {
   if (const Instant now = needs_.executor.now(); now >= next_sample_) {
     old_index_ = std::exchange(sampled_index_, needs_.catalogue.state().index);
-    next_sample_ = now + time_for_removal;
+    next_sample_ = now + time_for_removal();
   }
   submit_postponed();
   std::vector<std::pair<Completion<void>, Result<void>>> answers;

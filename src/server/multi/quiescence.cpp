@@ -183,8 +183,13 @@ void Quiescence::before_message(HostedGroup& group, const PeerMessage& message) 
 bool Quiescence::sleep_as_follower(HostedGroup& group, NodeId leader, LogPosition last) {
   const Raft& raft = *group.raft();
   if (raft.leader() != leader || raft.term() != last.term || last < raft.log().last()) return false;
+  if (raft.log().last() == last) {
+    offered_.erase(group.id());
+    return raft.is_asleep() || sleep(group);
+  }
+  // Otherwise this replica has lost entries, and its leader does not know yet.
+  if (space_ == Space::to_lead && !offered_.contains(group.id())) return false;
   if (raft.is_asleep()) return true;
-  if (raft.log().last() == last) return sleep(group);
   return group.node()->sleep_while_lagging(last.index, [this, id = group.id()] { woken(id); });
 }
 

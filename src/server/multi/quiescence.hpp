@@ -2,6 +2,7 @@
 
 #include <map>
 #include <ranges>
+#include <set>
 
 #include "server/multi/catch_up_retries.hpp"
 #include "server/multi/hosted_group.hpp"
@@ -32,7 +33,9 @@ class Quiescence {
     restarted_.erase(group);
     short_of_space_.erase(group);
     retries_.forget(group);
+    offered_.erase(group);
   }
+  void note_snapshot_offer(GroupId group) { offered_.insert(group); }
   // Before each tick.
   void set_space(Space space);
   // With each heartbeat interval, before the beat.
@@ -78,6 +81,7 @@ class Quiescence {
   LoopLinks& links_;
   const std::uint64_t reserve_;  // the `min_free_bytes` of each replica
   CatchUpRetries retries_;
+  std::set<GroupId> offered_;  // followers that were offered a snapshot since they last slept with the whole log
   std::map<GroupId, Awake> awake_;
   std::map<GroupId, Alarm> alarms_;
   std::map<GroupId, Space> short_of_space_;  // followers, with the space that there was when they went to sleep

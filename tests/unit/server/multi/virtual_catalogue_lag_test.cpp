@@ -35,15 +35,30 @@ TEST_P(CatalogueLag, AHostIsEitherRemovedOrGetsANewReplica) {
   EXPECT_EQ(outcomes.size(), 2u);
 }
 
-TEST_P(CatalogueLag, AHostWhoseRemovalHasFailedGetsReplicasAgainAfterAMinute) {
+TEST_P(CatalogueLag, AHostWhoseRemovalHasFailedGetsReplicasAgainLater) {
   found(4);
   create_many(1);
   ASSERT_TRUE(wait<void>([&](Completion<void> done) { on(1).prepare_removal({NodeId(4)}, std::move(done)); }));
   const multi::Listings& state = host(1).parts().catalogue.state();
   EXPECT_EQ(multi::decode_record<multi::Listings>(multi::bytes_in(multi::encode_record(state))), state);
   EXPECT_EQ(code_of(move(1, {3, 4})), ErrorCode::conflict);
-  run_for(1min);
+  run_for(3min);
   EXPECT_TRUE(move(1, {3, 4}));
+  EXPECT_TRUE(state.retired.empty());
+}
+
+TEST_P(CatalogueLag, AHostGetsNoReplicasWhileItsRemovalWaitsForANewVoter) {
+  found(4);
+  create_many(1);
+  std::vector<std::optional<ErrorCode>> results;
+  for (const Duration pause : {2s, 58s}) {
+    later(pause, [&] {
+      on(2).move(GroupId(1), {3, 4}, 1s, [&](const Result<void>& moved) { results.push_back(code_of(moved)); });
+    });
+  }
+  (void)ask(1, "/members", R"({"changes":"5 voter 10.0.0.5:7101, 4 none"})");
+  ASSERT_TRUE(run_until([&] { return results.size() == 2; }));
+  EXPECT_THAT(results, testing::Each(ErrorCode::conflict));
 }
 
 TEST_P(CatalogueLag, AGroupMovesAlthoughItsLeaderCannotReachTheLeaderOfTheCatalogue) {

@@ -75,6 +75,20 @@ TEST_P(FullFollower, AnIdleGroupDropsALargeCommandBeforeAnyDiskIsFull) {
   EXPECT_LT(replica(1, 1)->node()->status().log.bytes, segment);
 }
 
+TEST_P(FullFollower, OneWithSpaceDoesNotSleepWithoutEntriesThatItsLeaderExpects) {
+  begin(3, 0);
+  const std::uint64_t leader = leader_of(1);
+  const std::uint64_t other = (leader % 3) + 1;
+  const auto follower = replica(other, 1);
+  follower->node()->wake();
+  run_for(1ms);
+  const LogPosition last = follower->raft()->log().last();
+  multi::Beat beat{};
+  beat.sleep.push_back({GroupId(1), {last.term, last.index.next()}});
+  host(other).parts().loops.deliver_notes(NodeId(leader), beat);
+  EXPECT_FALSE(follower->raft()->is_asleep());
+}
+
 TEST_P(FullFollower, TheTargetOfAMoveTakesALargeCommandFromAFullMajority) {
   constexpr std::size_t large = 5u << 20;
   begin(4, 256u << 20);
