@@ -25,7 +25,16 @@ NodeId source_of(const Request& move, const Listing* listing) {
   return std::ranges::min_element(listing->holders, {}, order)->first;
 }
 
-std::string why_unfinished(const Request& request, const Catalogue& catalogue) {
+// A retirement ends with time, or when the host joins again, and level 2 has none. So a late removal can still take a replica along.
+std::string why_unfinished(const Request& request, const Catalogue& catalogue, const Cluster& hosts) {
+  if (const Listing* const listing = catalogue.find(request.group)) {
+    for (const auto& [host, since] : listing->holders) {
+      if (hosts.is_member(host)) continue;
+      return fmt::format(
+          "the change goes on, but the removed host {} has a replica: add that host again, with its directory",
+          host.value());
+    }
+  }
   const std::string_view needs =
       "the change goes on: it needs a majority of all hosts, and one of the group with working state machines";
   if (request.kind == Request::Kind::import_backup) return fmt::format("{}. An import needs all its voters too", needs);
@@ -273,8 +282,9 @@ std::optional<Result<void>> Management::result_of(Call& call) const {
     if (now >= call.patience_ends || std::ranges::none_of(needs_.links.peers(), lags)) return Result<void>();
   }
   if (now < call.deadline) return std::nullopt;
-  return fail(ErrorCode::timed_out, call.request ? why_unfinished(*call.request, needs_.catalogue)
-                                                 : "some groups have no other voter that can lead now");
+  return fail(ErrorCode::timed_out,
+              call.request ? why_unfinished(*call.request, needs_.catalogue, needs_.catalogue_raft.cluster())
+                           : "some groups have no other voter that can lead now");
 }
 
 void Management::run() {

@@ -342,11 +342,14 @@ void Admin::members(const AdminRequest& request, Answer answer) {
     };
     access_routes_.revoke_left_behind(done->absent, std::move(report));
   };
-  check_removals(*changes,
-                 [this, changes = *changes, options, then = std::move(then)](const Result<void>& allowed) mutable {
-                   if (!allowed) return then(std::unexpected(allowed.error()));
-                   change_unless_in_force(parts_.group, std::move(changes), options, std::move(then));
-                 });
+  const Instant deadline =
+      parts_.platform.executor().now() + options.timeout;  // a retirement lasts only a little longer
+  check_removals(*changes, [this, changes = *changes, options, deadline,
+                            then = std::move(then)](const Result<void>& allowed) mutable {
+    if (!allowed) return then(std::unexpected(allowed.error()));
+    options.timeout = std::chrono::ceil<std::chrono::seconds>(deadline - parts_.platform.executor().now());
+    change_unless_in_force(parts_.group, std::move(changes), options, std::move(then));
+  });
 }
 
 void Admin::check_removals(const std::vector<MemberChange>& changes, Completion<void> done) const {

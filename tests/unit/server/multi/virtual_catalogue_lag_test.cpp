@@ -61,6 +61,20 @@ TEST_P(CatalogueLag, AHostGetsNoReplicasWhileItsRemovalWaitsForANewVoter) {
   EXPECT_THAT(results, testing::Each(ErrorCode::conflict));
 }
 
+TEST_P(CatalogueLag, AReplicaOnARemovedHostMovesWhenThatHostIsAddedAgain) {
+  found(4);
+  create_many(1, {4});
+  ASSERT_EQ(add(4, 1, "a"), "1");
+  ASSERT_TRUE(wait<Index>([&](Completion<Index> done) {
+    host(1).core().group().calls().change_members({{.id = NodeId(4), .role = MemberRole::none}}, {}, std::move(done));
+  }));
+  run_for(30s);
+  EXPECT_THAT(move(1, {4, 1}).error().message, testing::HasSubstr("add that host again"));
+  (void)ask(1, "/members", R"({"changes":"4 voter 10.0.0.4:7101"})");
+  EXPECT_TRUE(move(1, {4, 1}));
+  EXPECT_EQ(add(1, 1, "a"), "2");
+}
+
 TEST_P(CatalogueLag, AGroupMovesAlthoughItsLeaderCannotReachTheLeaderOfTheCatalogue) {
   found(5);
   run_for(5s);
