@@ -134,7 +134,7 @@ Result<void> Catalogue::check_removal(const Hosts& hosts) const {
 Result<void> Catalogue::check_not_retired(const Request& request) const {
   for (const NodeId host : request.targets()) {
     const auto retired = state_.retired.find(host);
-    if (retired != state_.retired.end() && request.version < retired->second) {
+    if (retired != state_.retired.end() && request.version < retired->second.since) {
       return fail(ErrorCode::conflict,
                   fmt::format("host {} is being removed: choose another, or try again in three minutes if it stays",
                               host.value()));
@@ -162,6 +162,7 @@ Result<void> Catalogue::carry_out(const Request& request) {
   if (request.kind == enrol) return this->enrol(request.from, request.number), Result<void>();
   if (request.kind == declare) return this->declare(request), Result<void>();
   if (request.kind == retire) return this->retire(request.voters);
+  if (request.kind == confirm_removal) return this->confirm_removal(request), Result<void>();
   KEEL_TRY(check_not_retired(request));
   for (const NodeId host : request.targets())
     state_.retired.erase(host);
@@ -206,9 +207,14 @@ void Catalogue::enrol(NodeId host, std::uint64_t log) {
 Result<void> Catalogue::retire(const Hosts& hosts) {
   KEEL_TRY(check_removal(hosts));
   for (const NodeId host : hosts) {
-    if (level_ >= format_with_histories) state_.retired[host] = state_.index;
+    if (level_ >= format_with_histories) state_.retired[host] = {state_.index};
   }
   return {};
+}
+
+void Catalogue::confirm_removal(const Request& request) {
+  const auto found = state_.retired.find(request.from);
+  if (found != state_.retired.end() && found->second.since == request.version) found->second.is_removed = true;
 }
 
 void Catalogue::declare(const Request& request) {

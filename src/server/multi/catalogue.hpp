@@ -46,6 +46,7 @@ class Catalogue final : public SimpleMachine {
   Result<void> carry_out(const Request& request);
   void enrol(NodeId host, std::uint64_t log);
   Result<void> retire(const Hosts& hosts);
+  void confirm_removal(const Request& request);
   void declare(const Request& request);
   Result<void> create(const Request& request, Hosts founders);
   Result<void> import_backup(const Request& request);

@@ -147,6 +147,7 @@ void ChangeDriver::run() {
     return;
   }
   declare_sessions();
+  confirm_removals();
   // The groups take turns, so that those which cannot go on keep no step from the others.
   const std::set<GroupId>& changing = needs_.catalogue.changing();
   std::erase_if(pauses_, [&](const auto& each) { return !changing.contains(each.first); });
@@ -174,6 +175,17 @@ void ChangeDriver::declare_sessions() {
     end(goal, false);
     busy_until_[goal] += needs_.options.election_timeout;  // a survey visits every replica
   });
+}
+
+// The members alone do not tell a host that has returned from one that got a new disk while its removal was waiting.
+void ChangeDriver::confirm_removals() {
+  const Raft& raft = needs_.catalogue_raft;
+  if (!raft.is_member() || raft.commit() < raft.configurations().current_index()) return;
+  for (const auto& [host, retirement] : needs_.catalogue.state().retired) {
+    const Goal goal{GroupId(), Request::Kind::confirm_removal, retirement.since};
+    if (!retirement.is_removed && !raft.cluster().is_member(host) && begin(goal))
+      return report(goal, {.kind = goal.kind, .from = host, .version = goal.version});
+  }
 }
 
 void ChangeDriver::drive(const Listing& listing) {

@@ -46,6 +46,7 @@ class ChangeDriver {
   };
 
   void declare_sessions();
+  void confirm_removals();
   void drive(const Listing& listing);
   [[nodiscard]] bool begin(const Goal& goal);
   void end(const Goal& goal, bool has_worked);

@@ -12,13 +12,12 @@ ReplicaState GroupStatusView::state_of(const HostedGroup& group) const {
 }
 
 NodeId GroupStatusView::absentee_in(const Listing& listing) const {
-  const auto found = std::ranges::find_if(listing.voters, [this](NodeId host) { return !links_.is_up(host); });
+  const auto found = std::ranges::find_if(listing.voters, [this](NodeId host) { return !is_up(host); });
   return found == listing.voters.end() ? nobody : *found;
 }
 
 std::size_t GroupStatusView::voters_up(const Listing& listing) const {
-  return static_cast<std::size_t>(
-      std::ranges::count_if(listing.voters, [this](NodeId host) { return links_.is_up(host); }));
+  return static_cast<std::size_t>(std::ranges::count_if(listing.voters, [this](NodeId host) { return is_up(host); }));
 }
 
 // A host with a new disk is up before the catalogue knows of its loss. Until then it follows nothing.
@@ -35,7 +34,12 @@ GroupStatus GroupStatusView::status_of(const Listing& listing, const std::option
       .info = listing.origin.info(), .voters = {}, .is_changing = listing.is_changing(), .is_here = here.has_value()};
   for (const NodeId host : listing.voters)
     status.voters.push_back(host.value());
-  if (!here && is_deserted(listing)) status.problem = Error{ErrorCode::no_leader, "all of its hosts are down"};
+  if (!here && is_deserted(listing)) {
+    status.problem = Error{ErrorCode::no_leader,
+                           is_removed(listing.voters.front())
+                               ? "its host was removed: keep the directory, and add that host again with POST /members"
+                               : "all of its hosts are down"};
+  }
   if (!here) return status;
   status.leader = here->leader.value();
   status.is_asleep = here->is_asleep;

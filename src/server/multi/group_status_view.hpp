@@ -20,8 +20,8 @@ class GroupStatusView {
   };
 
   GroupStatusView(const Catalogue& catalogue, const ReplicaReconciler& reconciler, const HostLinks& links,
-                  const Loops& loops)
-      : catalogue_(catalogue), reconciler_(reconciler), links_(links), loops_(loops) {}
+                  const Loops& loops, const Raft& catalogue_raft)
+      : catalogue_(catalogue), reconciler_(reconciler), links_(links), loops_(loops), catalogue_raft_(catalogue_raft) {}
 
   [[nodiscard]] std::vector<GroupStatus> page(const GroupQuery& query) const;
   [[nodiscard]] Troubles troubles(std::size_t limit) const;
@@ -32,6 +32,8 @@ class GroupStatusView {
   // Calls `visit(listing, here)` by ascending id while it returns true.
   template <class Visit>
   void for_each_after(GroupId after, Visit visit) const;
+  [[nodiscard]] bool is_removed(NodeId host) const { return !catalogue_raft_.cluster().is_member(host); }
+  [[nodiscard]] bool is_up(NodeId host) const { return links_.is_up(host) && !is_removed(host); }
   [[nodiscard]] std::size_t voters_up(const Listing& listing) const;
   [[nodiscard]] std::size_t voters_with_replica(const Listing& listing) const;
   [[nodiscard]] bool is_deserted(const Listing& listing) const { return voters_up(listing) == 0; }
@@ -44,6 +46,7 @@ class GroupStatusView {
   const ReplicaReconciler& reconciler_;
   const HostLinks& links_;
   const Loops& loops_;
+  const Raft& catalogue_raft_;
 };
 
 }  // namespace keel::multi

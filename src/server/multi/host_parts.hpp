@@ -45,7 +45,7 @@ struct HostParts {
                          links, loops, common.format}};
   Imports imports{executor, platform.worker_kind(), options, catalogue_replica.node().raft(), management, reconciler};
   LogBackups log_backups{options, log, reconciler, loops};
-  GroupStatusView status_view{catalogue, reconciler, links, loops};
+  GroupStatusView status_view{catalogue, reconciler, links, loops, catalogue_replica.node().raft()};
 };
 
 }  // namespace keel::multi

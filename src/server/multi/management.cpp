@@ -25,16 +25,19 @@ NodeId source_of(const Request& move, const Listing* listing) {
   return std::ranges::min_element(listing->holders, {}, order)->first;
 }
 
-// A retirement ends with time, or when the host joins again, and level 2 has none. So a late removal can still take a replica along.
-std::string why_unfinished(const Request& request, const Catalogue& catalogue, const Cluster& hosts) {
-  if (const Listing* const listing = catalogue.find(request.group)) {
-    for (const auto& [host, since] : listing->holders) {
-      if (hosts.is_member(host)) continue;
-      return fmt::format(
-          "the change goes on, but the removed host {} has a replica: add that host again, with its directory",
-          host.value());
-    }
+// Below format level 3, a removal can overtake a move or a creation.
+std::string about_removed_holder(const Listing* listing, const Cluster& hosts) {
+  if (listing == nullptr) return {};
+  for (const auto& [host, since] : listing->holders) {
+    if (hosts.is_member(host)) continue;
+    return fmt::format(
+        ". The removed host {} has a replica: keep its directory, and add that host again with POST /members",
+        host.value());
   }
+  return {};
+}
+
+std::string why_unfinished(const Request& request, const Catalogue& catalogue) {
   const std::string_view needs =
       "the change goes on: it needs a majority of all hosts, and one of the group with working state machines";
   if (request.kind == Request::Kind::import_backup) return fmt::format("{}. An import needs all its voters too", needs);
@@ -179,14 +182,14 @@ void Management::prepare_removal(Hosts hosts, Completion<void> done) {
       });
 }
 
-// A host that was added after its retirement has returned, and one that is still a member long after it was not removed.
+// A retirement ends with the removal, after which the host may return, or when the removal must have failed.
 Result<void> Management::stamp_and_check(Call& call, bool is_fresh) const {
   if (!call.request) return {};
   const Listings& state = needs_.catalogue.state();
   const auto may_be_leaving = [&](NodeId host) {
-    const Member* const member = needs_.catalogue_raft.configurations().current()->find(host);
-    if (member == nullptr || !state.retired.contains(host)) return false;
-    return state.retired.at(host) > std::max(member->added, is_fresh ? old_index_ : Index());
+    const auto found = state.retired.find(host);
+    if (found == state.retired.end() || found->second.is_removed) return false;
+    return !is_fresh || found->second.since > old_index_;
   };
   call.request->version = std::ranges::any_of(call.request->targets(), may_be_leaving) ? Index() : state.index;
   return check(*call.request);
@@ -282,9 +285,10 @@ std::optional<Result<void>> Management::result_of(Call& call) const {
     if (now >= call.patience_ends || std::ranges::none_of(needs_.links.peers(), lags)) return Result<void>();
   }
   if (now < call.deadline) return std::nullopt;
-  return fail(ErrorCode::timed_out,
-              call.request ? why_unfinished(*call.request, needs_.catalogue, needs_.catalogue_raft.cluster())
-                           : "some groups have no other voter that can lead now");
+  if (!call.request) return fail(ErrorCode::timed_out, "some groups have no other voter that can lead now");
+  const std::string hint =
+      about_removed_holder(needs_.catalogue.find(call.request->group), needs_.catalogue_raft.cluster());
+  return fail(ErrorCode::timed_out, why_unfinished(*call.request, needs_.catalogue) + hint);
 }
 
 void Management::run() {

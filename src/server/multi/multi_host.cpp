@@ -305,7 +305,7 @@ Result<std::shared_ptr<HostedGroup>> MultiHost::group(GroupId id) const {
 
 void MultiHost::CatalogueWatch::on_event(const Event& event) {
   const auto* failed = std::get_if<NodeFailed>(&event.what);
-  if (failed == nullptr) return;
+  if (failed == nullptr) return host_.follow_soon();
   if (host_.opened_) std::exchange(host_.opened_, nullptr)(std::unexpected(failed->error));
   host_.stop();
 }

@@ -86,7 +86,7 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   class CatalogueWatch final : public Observer {
    public:
     explicit CatalogueWatch(MultiHost& host) : host_(host) {}
-    [[nodiscard]] EventMask wants() const override { return 0; }
+    [[nodiscard]] EventMask wants() const override { return bit_of<ConfigurationInForce>(); }
     void on_event(const Event& event) override;
 
    private:

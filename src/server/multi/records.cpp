@@ -24,6 +24,7 @@ struct RecordFormat {
   }
   static auto parts(Of<Label> auto& each) { return std::tie(each.state, each.since, each.origin, each.birth); }
   static auto parts(Of<Refusal> auto& each) { return std::tie(each.created, each.error); }
+  static auto parts(Of<Retirement> auto& each) { return std::tie(each.since, each.is_removed); }
   static auto parts(Of<Listing> auto& each) {
     return std::tie(each.origin, each.voters, each.holders, each.changed_at, each.moved_from, each.moved_to, each.child,
                     each.is_unborn, each.born_on, each.birth);
@@ -41,7 +42,7 @@ struct RecordFormat {
   }
 
   static bool is_valid(Label::State value) { return value <= Label::State::removed; }
-  static bool is_valid(Request::Kind value) { return value <= Request::Kind::retire; }
+  static bool is_valid(Request::Kind value) { return value <= Request::Kind::confirm_removal; }
   static bool is_valid(SessionChoice value) { return value <= SessionChoice::with; }
 };
 

@@ -94,6 +94,7 @@ struct Request {
     // From format level 3 on: the hosts in `voters` are about to be removed. Only a creation, import or move whose `version` is at
     // least this entry's index can give them a replica.
     retire,
+    confirm_removal,  // likewise: host `from`, which was retired at `version`, is no member any more
   };
 
   Kind kind = Kind::enrol;
@@ -139,6 +140,14 @@ enum class SessionChoice : std::uint8_t { unknown, without, with };
 // Error: `invalid` if the cluster's choice is known, and is not this host's.
 [[nodiscard]] Result<void> check_sessions(SessionChoice of_cluster, const HostOptions& options);
 
+// The last Request::Kind::retire of a host.
+struct Retirement {
+  Index since;
+  bool is_removed = false;
+
+  bool operator==(const Retirement&) const = default;
+};
+
 // The state of the catalogue.
 struct Listings {
   Index index;                           // of the last request
@@ -152,7 +161,7 @@ struct Listings {
   // Likewise these two. The first choice that a majority of the hosts has declared is the cluster's, for good.
   std::map<NodeId, SessionChoice> declared = {};
   SessionChoice sessions = SessionChoice::unknown;
-  std::map<NodeId, Index> retired = {};  // likewise: the last Request::Kind::retire of each host
+  std::map<NodeId, Retirement> retired = {};  // likewise
 
   bool operator==(const Listings&) const = default;
 };

@@ -8,6 +8,7 @@
 #include "keel/port/executor.hpp"
 #include "keel/transport/tcp_options.hpp"
 #include "keel/wire/codec.hpp"
+#include "runtime/net/stream.hpp"
 #include "runtime/transport/tcp/certificate_choice.hpp"
 
 namespace keel {

@@ -61,6 +61,19 @@ TEST_P(CatalogueLag, AHostGetsNoReplicasWhileItsRemovalWaitsForANewVoter) {
   EXPECT_THAT(results, testing::Each(ErrorCode::conflict));
 }
 
+TEST_P(CatalogueLag, ARetirementEndsWithTheRemovalButNotWithANewDisk) {
+  found(4);
+  create_many(1);
+  ASSERT_TRUE(wait<void>([&](Completion<void> done) { on(1).prepare_removal({NodeId(4)}, std::move(done)); }));
+  join(4);
+  run_for(10s);
+  EXPECT_EQ(code_of(move(1, {3, 4})), ErrorCode::conflict);
+  (void)ask(1, "/members", R"({"changes":"4 none"})");
+  join(4);
+  run_for(10s);
+  EXPECT_TRUE(move(1, {3, 4}, 20s, 4));
+}
+
 TEST_P(CatalogueLag, AReplicaOnARemovedHostMovesWhenThatHostIsAddedAgain) {
   found(4);
   create_many(1, {4});
@@ -69,6 +82,7 @@ TEST_P(CatalogueLag, AReplicaOnARemovedHostMovesWhenThatHostIsAddedAgain) {
     host(1).core().group().calls().change_members({{.id = NodeId(4), .role = MemberRole::none}}, {}, std::move(done));
   }));
   run_for(30s);
+  EXPECT_THAT(ask(1, "/groups"), testing::HasSubstr("its host was removed"));
   EXPECT_THAT(move(1, {4, 1}).error().message, testing::HasSubstr("add that host again"));
   (void)ask(1, "/members", R"({"changes":"4 voter 10.0.0.4:7101"})");
   EXPECT_TRUE(move(1, {4, 1}));
