@@ -48,7 +48,11 @@ void Joiner::start() {
   is_added_ = true;
   if (is_learner && self->wanted_role != MemberRole::none) return continue_soon();
   if (parts_.node.raft().lacks_entries()) return;  // damage has cut its log back, so the members there may be old ones
-  if (self == nullptr) tell("this node was removed from the cluster; to join again, start it with an empty directory");
+  if (self == nullptr) {
+    tell(
+        "this node was removed from the cluster; to join again, start it with an empty directory. A host that still "
+        "has groups must keep its directory: add it with POST /members");
+  }
   if (is_learner)
     tell(fmt::format("this node is a learner and has no vote: 'keelctl promote {}' gives it one", id_.value()));
 }
@@ -67,6 +71,12 @@ const Configuration* Joiner::newer_members() const {
 }
 
 void Joiner::continue_soon() { continue_after(step_pause); }
+
+// A node that answers may still be of no use, because it is cut off or was removed.
+void Joiner::try_next_port() {
+  port_ = (port_ + 1) % ports_.size();
+  continue_soon();
+}
 
 void Joiner::continue_after(Duration pause) {
   timer_ = executor_.at(executor_.now() + pause, [this] {
@@ -99,12 +109,12 @@ void Joiner::take_step() {
 void Joiner::request_invitation() {
   ask("/join?restrictions=1", {}, [this](const AdminReply& reply) {
     const auto invitation = Invitation::parse(reply.body);
-    if (!invitation) return tell(invitation.error().message), continue_soon();
+    if (!invitation) return tell(invitation.error().message), try_next_port();
     parts_.node.set_contacts(invitation->members.members);
     invited_ = invitation->has_restrictions ? std::optional(invitation->members) : std::nullopt;
     election_timeout_ = std::max(invitation->members.settings.election_timeout.value_or(Duration()),
                                  parts_.node.raft().options().election_timeout);
-    if (invitation->leader == nobody) return tell(std::string(waiting)), continue_soon();
+    if (invitation->leader == nobody) return tell(std::string(waiting)), try_next_port();
     const Index changed_at = invitation->members.changed_at;
     are_members_new_ = changed_at > std::exchange(members_index_, changed_at);
     if (invitation->members.format_level >= format_with_directories) return request_join();
@@ -200,8 +210,7 @@ void Joiner::ask(const std::string& target, std::optional<std::string> changes, 
     tell(fmt::format("cannot join yet: {}: {}; trying again{}", name,
                      reply ? refusal_in(*reply) : reply.error().message,
                      is_conflict ? ". If this lasts, that member lags: join through another one" : ""));
-    port_ = (port_ + 1) % ports_.size();
-    continue_soon();
+    try_next_port();
   };
   if (changes) tell_if_slow();
   call_.emplace(parts_.network, port, target, body, changes ? longest_change : longest_query, std::move(answered));

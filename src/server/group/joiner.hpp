@@ -42,6 +42,7 @@ class Joiner {
   [[nodiscard]] bool runs() const { return parts_.node.status().state == NodeState::running; }
   void take_step();
   void continue_soon();
+  void try_next_port();
   void continue_after(Duration pause);
   void request_invitation();
   void request_join();

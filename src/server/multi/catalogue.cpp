@@ -207,7 +207,8 @@ void Catalogue::enrol(NodeId host, std::uint64_t log) {
 Result<void> Catalogue::retire(const Hosts& hosts) {
   KEEL_TRY(check_removal(hosts));
   for (const NodeId host : hosts) {
-    if (level_ >= format_with_histories) state_.retired[host] = {state_.index};
+    const bool is_repeated = state_.retired.contains(host) && !state_.retired.at(host).has_ended();
+    if (level_ >= format_with_histories) state_.retired[host] = {state_.index, is_repeated};
   }
   return {};
 }

@@ -188,7 +188,7 @@ Result<void> Management::stamp_and_check(Call& call, bool is_fresh) const {
   const Listings& state = needs_.catalogue.state();
   const auto may_be_leaving = [&](NodeId host) {
     const auto found = state.retired.find(host);
-    if (found == state.retired.end() || found->second.is_removed) return false;
+    if (found == state.retired.end() || found->second.has_ended()) return false;
     return !is_fresh || found->second.since > old_index_;
   };
   call.request->version = std::ranges::any_of(call.request->targets(), may_be_leaving) ? Index() : state.index;

@@ -24,7 +24,7 @@ struct RecordFormat {
   }
   static auto parts(Of<Label> auto& each) { return std::tie(each.state, each.since, each.origin, each.birth); }
   static auto parts(Of<Refusal> auto& each) { return std::tie(each.created, each.error); }
-  static auto parts(Of<Retirement> auto& each) { return std::tie(each.since, each.is_removed); }
+  static auto parts(Of<Retirement> auto& each) { return std::tie(each.since, each.is_repeated, each.is_removed); }
   static auto parts(Of<Listing> auto& each) {
     return std::tie(each.origin, each.voters, each.holders, each.changed_at, each.moved_from, each.moved_to, each.child,
                     each.is_unborn, each.born_on, each.birth);

@@ -143,8 +143,10 @@ enum class SessionChoice : std::uint8_t { unknown, without, with };
 // The last Request::Kind::retire of a host.
 struct Retirement {
   Index since;
+  bool is_repeated = false;  // an earlier attempt may still remove the host, also after its return
   bool is_removed = false;
 
+  [[nodiscard]] bool has_ended() const { return is_removed && !is_repeated; }
   bool operator==(const Retirement&) const = default;
 };
 

@@ -348,7 +348,7 @@ void Admin::members(const AdminRequest& request, Answer answer) {
                             then = std::move(then)](const Result<void>& allowed) mutable {
     if (!allowed) return then(std::unexpected(allowed.error()));
     options.timeout = std::chrono::ceil<std::chrono::seconds>(deadline - parts_.platform.executor().now());
-    change_unless_in_force(parts_.group, std::move(changes), options, std::move(then));
+    change_unless_in_force(parts_.group, parts_.platform.executor(), std::move(changes), options, std::move(then));
   });
 }
 

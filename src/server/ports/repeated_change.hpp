@@ -14,7 +14,7 @@ struct ChangeDone {
 
 // Like CallQueue::change_members, but what is already in force counts as done. So an operator or a script can repeat a change
 // whose reply was lost. On the executor.
-void change_unless_in_force(GroupCore& group, std::vector<MemberChange> changes, const ChangeOptions& options,
-                            Completion<ChangeDone> done);
+void change_unless_in_force(GroupCore& group, const Executor& clock, std::vector<MemberChange> changes,
+                            const ChangeOptions& options, Completion<ChangeDone> done);
 
 }  // namespace keel

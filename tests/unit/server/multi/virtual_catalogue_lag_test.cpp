@@ -61,13 +61,33 @@ TEST_P(CatalogueLag, AHostGetsNoReplicasWhileItsRemovalWaitsForANewVoter) {
   EXPECT_THAT(results, testing::Each(ErrorCode::conflict));
 }
 
-TEST_P(CatalogueLag, ARetirementEndsWithTheRemovalButNotWithANewDisk) {
+TEST_P(CatalogueLag, NeitherANewDiskNorAnotherRemovalEndsARetirement) {
   found(4);
   create_many(1);
   ASSERT_TRUE(wait<void>([&](Completion<void> done) { on(1).prepare_removal({NodeId(4)}, std::move(done)); }));
   join(4);
   run_for(10s);
   EXPECT_EQ(code_of(move(1, {3, 4})), ErrorCode::conflict);
+  (void)ask(1, "/members", R"({"changes":"4 none"})");
+  join(4);
+  run_for(10s);
+  EXPECT_EQ(code_of(move(1, {3, 4})), ErrorCode::conflict);
+}
+
+TEST_P(CatalogueLag, AHostJoinsAlthoughItFirstAsksARemovedHost) {
+  found(5);
+  create_many(1, {2, 3, 4});
+  (void)ask(2, "/members", R"({"changes":"1 none"})");
+  kill(3);
+  run_for(30s);
+  join(3);
+  run_for(20s);
+  EXPECT_EQ(add(3, 1, "a"), "1");
+}
+
+TEST_P(CatalogueLag, ARemovedHostGetsReplicasAsSoonAsItHasReturned) {
+  found(4);
+  create_many(1);
   (void)ask(1, "/members", R"({"changes":"4 none"})");
   join(4);
   run_for(10s);
