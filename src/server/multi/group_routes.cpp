@@ -103,7 +103,7 @@ std::string GroupRoutes::why_not_ready() const {
 }
 
 // Removing two such hosts could cost a group its majority.
-void GroupRoutes::prepare_removal(std::vector<NodeId> hosts, Completion<void> done) {
+void GroupRoutes::prepare_removal(std::vector<NodeId> hosts, Completion<std::vector<NodeId>> done) {
   host_ == nullptr ? done(not_running()) : host_->management.prepare_removal(std::move(hosts), std::move(done));
 }
 

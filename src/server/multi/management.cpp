@@ -167,19 +167,30 @@ bool Management::is_host(NodeId id) const {
 }
 
 // A host that lags, or has just restarted, would overlook replicas.
-void Management::prepare_removal(Hosts hosts, Completion<void> done) {
+void Management::prepare_removal(Hosts hosts, Completion<Hosts> done) {
   needs_.catalogue_calls.read(
       {}, [this, hosts = std::move(hosts), done = std::move(done)](const Result<ReadPoint>& fresh) mutable {
-        if (!fresh) return done(std::unexpected(fresh.error()));
-        const Result<void> allowed = needs_.catalogue.check_removal(hosts);
-        std::erase_if(hosts, [this](NodeId id) { return !is_host(id); });
-        if (!allowed || hosts.empty() || needs_.format.level() < format_with_histories) return done(allowed);
-        needs_.catalogue_calls.submit(
-            encode_record(Request{.kind = Request::Kind::retire, .voters = hosts}), CallOptions().timeout,
-            [done = std::move(done)](const Result<Applied>& applied) mutable {
-              done(applied ? Catalogue::result_in(applied->reply) : std::unexpected(applied.error()));
-            });
+        const Result<void> allowed = fresh ? needs_.catalogue.check_removal(hosts) : std::unexpected(fresh.error());
+        allowed ? retire(hosts, std::move(done)) : done(std::unexpected(allowed.error()));
       });
+}
+
+void Management::retire(const Hosts& hosts, Completion<Hosts> done) {
+  const Raft& raft = needs_.catalogue_raft;
+  Request request{.kind = Request::Kind::retire};
+  Hosts absent;
+  for (const NodeId host : hosts) {
+    const bool is_member =
+        raft.cluster().is_member(host) || raft.configurations().at(raft.commit())->find(host) != nullptr;
+    (is_member ? request.voters : absent).push_back(host);
+  }
+  if (request.voters.empty() || needs_.format.level() < format_with_histories) return done(absent);
+  needs_.catalogue_calls.submit(encode_record(request), CallOptions().timeout,
+                                [absent, done = std::move(done)](const Result<Applied>& applied) mutable {
+                                  const Result<void> retired =
+                                      applied ? Catalogue::result_in(applied->reply) : std::unexpected(applied.error());
+                                  done(retired ? Result<Hosts>(absent) : std::unexpected(retired.error()));
+                                });
 }
 
 // A retirement ends with the removal, after which the host may return, or when the removal must have failed.

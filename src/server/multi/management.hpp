@@ -31,7 +31,7 @@ class Management {
   void remove(GroupId group, Duration timeout, Completion<void> done);
   void drain(Duration timeout, Completion<void> done);
   // As in GroupAdmin.
-  void prepare_removal(Hosts hosts, Completion<void> done);
+  void prepare_removal(Hosts hosts, Completion<Hosts> done);
   [[nodiscard]] bool is_draining() const { return is_draining_; }
   // `listed` runs when the catalogue has the group, or before `done` gets an error. It gets null in that case.
   using Listed = std::move_only_function<void(const Listing*)>;
@@ -60,6 +60,7 @@ class Management {
   [[nodiscard]] Result<void> check(const Request& request) const;
   [[nodiscard]] bool may_have_new_log(NodeId host, bool is_patient) const;
   [[nodiscard]] bool awaits_founders(const Call& call) const;
+  void retire(const Hosts& hosts, Completion<Hosts> done);
   void submit_postponed();
   void check_and_submit(Call call);
   void submit(Call call);

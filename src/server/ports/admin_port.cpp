@@ -342,22 +342,10 @@ void Admin::members(const AdminRequest& request, Answer answer) {
     };
     access_routes_.revoke_left_behind(done->absent, std::move(report));
   };
-  const Instant deadline =
-      parts_.platform.executor().now() + options.timeout;  // a retirement lasts only a little longer
-  check_removals(*changes, [this, changes = *changes, options, deadline,
-                            then = std::move(then)](const Result<void>& allowed) mutable {
-    if (!allowed) return then(std::unexpected(allowed.error()));
-    options.timeout = std::chrono::ceil<std::chrono::seconds>(deadline - parts_.platform.executor().now());
-    change_unless_in_force(parts_.group, parts_.platform.executor(), std::move(changes), options, std::move(then));
-  });
-}
-
-void Admin::check_removals(const std::vector<MemberChange>& changes, Completion<void> done) const {
-  std::vector<NodeId> hosts;
-  for (const MemberChange& change : changes) {
-    if (parts_.groups != nullptr && change.role == MemberRole::none) hosts.push_back(change.id);
-  }
-  hosts.empty() ? done({}) : parts_.groups->prepare_removal(std::move(hosts), std::move(done));
+  const Executor& clock = parts_.platform.executor();
+  if (parts_.groups == nullptr)
+    return change_unless_in_force(parts_.group, clock, std::move(*changes), options, std::move(then));
+  change_hosts(*parts_.groups, parts_.group, clock, std::move(*changes), options, std::move(then));
 }
 
 // {"timeout_ms": 60000}

@@ -71,7 +71,6 @@ class Admin {
   void backup(const AdminRequest& request, Answer answer);
   void backup_part(const AdminRequest& request, Answer answer);
 
-  void check_removals(const std::vector<MemberChange>& changes, Completion<void> done) const;
   [[nodiscard]] std::string why_not_ready(const NodeStatus& status) const;
   [[nodiscard]] NodeView view();
 

@@ -27,8 +27,8 @@ class GroupAdmin {
   virtual void limit(Redundancy& redundancy) const = 0;
   // Empty if the groups give no reason.
   [[nodiscard]] virtual std::string why_not_ready() const = 0;
-  // Keeps new replicas off these hosts for a while. Error: `conflict` if groups need one.
-  virtual void prepare_removal(std::vector<NodeId> hosts, Completion<void> done) = 0;
+  // Keeps new replicas off these hosts for a while, and returns those that are no members. Error: `conflict` if groups need one.
+  virtual void prepare_removal(std::vector<NodeId> hosts, Completion<std::vector<NodeId>> done) = 0;
 
   // A POST to a path below /groups/.
   virtual void change(const AdminRequest& request, Completion<void> done) = 0;

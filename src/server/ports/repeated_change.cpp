@@ -1,11 +1,19 @@
 #include "server/ports/repeated_change.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "server/admin/member_changes.hpp"
 
 namespace keel {
 namespace {
+
+Completion<ChangeDone> with_absent(std::vector<NodeId> absent, Completion<ChangeDone> done) {
+  return [absent = std::move(absent), done = std::move(done)](Result<ChangeDone> rest) mutable {
+    if (rest) rest->absent.insert(rest->absent.end(), absent.begin(), absent.end());
+    done(std::move(rest));
+  };
+}
 
 // Some of the changes may be in force, and the others still wanted.
 void drop_what_is_in_force(GroupCore& group, const Executor& clock, std::vector<MemberChange> changes,
@@ -22,11 +30,7 @@ void drop_what_is_in_force(GroupCore& group, const Executor& clock, std::vector<
   if (changes.empty() && is_in_force(options.cluster, current))
     return done(ChangeDone{.members_index = known.changed_at(), .was_in_force = true, .absent = std::move(absent)});
   if (dropped == 0) return done(std::unexpected(refusal));
-  change_unless_in_force(group, clock, std::move(changes), options,
-                         [absent = std::move(absent), done = std::move(done)](Result<ChangeDone> rest) mutable {
-                           if (rest) rest->absent.insert(rest->absent.end(), absent.begin(), absent.end());
-                           done(std::move(rest));
-                         });
+  change_unless_in_force(group, clock, std::move(changes), options, with_absent(std::move(absent), std::move(done)));
 }
 
 }  // namespace
@@ -47,6 +51,33 @@ void change_unless_in_force(GroupCore& group, const Executor& clock, std::vector
     });
   };
   group.calls().change_members(std::move(changes), options, std::move(then));
+}
+
+// A removal must reach the leader only while its host is retired. So its time counts from before the retirement, and that of an
+// absent host is not sent: it could arrive after the host has joined.
+void change_hosts(GroupAdmin& groups, GroupCore& catalogue, const Executor& clock, std::vector<MemberChange> changes,
+                  ChangeOptions options, Completion<ChangeDone> done) {
+  std::vector<NodeId> leaving;
+  for (const MemberChange& each : changes) {
+    if (each.role == MemberRole::none) leaving.push_back(each.id);
+  }
+  if (leaving.empty()) return change_unless_in_force(catalogue, clock, std::move(changes), options, std::move(done));
+  auto then = [&catalogue, &clock, changes, options, began = clock.now(),
+               done = std::move(done)](const Result<std::vector<NodeId>>& absent) mutable {
+    if (!absent) return done(std::unexpected(absent.error()));
+    options.timeout -= clock.now() - began;
+    if (!options.expected) {
+      std::erase_if(changes, [&](const MemberChange& each) {
+        return each.role == MemberRole::none && std::ranges::count(*absent, each.id) > 0;
+      });
+      done = with_absent(*absent, std::move(done));
+    }
+    if (changes.empty() && options.cluster == ClusterChange{})
+      return done(
+          ChangeDone{.members_index = catalogue.node().raft().configurations().changed_at(), .was_in_force = true});
+    change_unless_in_force(catalogue, clock, std::move(changes), options, std::move(done));
+  };
+  groups.prepare_removal(std::move(leaving), std::move(then));
 }
 
 }  // namespace keel

@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "server/group/group_core.hpp"
+#include "server/ports/group_admin.hpp"
 
 namespace keel {
 
@@ -16,5 +17,9 @@ struct ChangeDone {
 // whose reply was lost. On the executor.
 void change_unless_in_force(GroupCore& group, const Executor& clock, std::vector<MemberChange> changes,
                             const ChangeOptions& options, Completion<ChangeDone> done);
+
+// The same for the members of a catalogue. Error: `conflict` if a host that is to be removed has replicas.
+void change_hosts(GroupAdmin& groups, GroupCore& catalogue, const Executor& clock, std::vector<MemberChange> changes,
+                  ChangeOptions options, Completion<ChangeDone> done);
 
 }  // namespace keel

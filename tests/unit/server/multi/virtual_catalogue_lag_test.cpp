@@ -38,7 +38,8 @@ TEST_P(CatalogueLag, AHostIsEitherRemovedOrGetsANewReplica) {
 TEST_P(CatalogueLag, AHostWhoseRemovalHasFailedGetsReplicasAgainLater) {
   found(4);
   create_many(1);
-  ASSERT_TRUE(wait<void>([&](Completion<void> done) { on(1).prepare_removal({NodeId(4)}, std::move(done)); }));
+  ASSERT_TRUE(
+      wait<multi::Hosts>([&](Completion<multi::Hosts> done) { on(1).prepare_removal({NodeId(4)}, std::move(done)); }));
   const multi::Listings& state = host(1).parts().catalogue.state();
   EXPECT_EQ(multi::decode_record<multi::Listings>(multi::bytes_in(multi::encode_record(state))), state);
   EXPECT_EQ(code_of(move(1, {3, 4})), ErrorCode::conflict);
@@ -64,7 +65,8 @@ TEST_P(CatalogueLag, AHostGetsNoReplicasWhileItsRemovalWaitsForANewVoter) {
 TEST_P(CatalogueLag, NeitherANewDiskNorAnotherRemovalEndsARetirement) {
   found(4);
   create_many(1);
-  ASSERT_TRUE(wait<void>([&](Completion<void> done) { on(1).prepare_removal({NodeId(4)}, std::move(done)); }));
+  ASSERT_TRUE(
+      wait<multi::Hosts>([&](Completion<multi::Hosts> done) { on(1).prepare_removal({NodeId(4)}, std::move(done)); }));
   join(4);
   run_for(10s);
   EXPECT_EQ(code_of(move(1, {3, 4})), ErrorCode::conflict);
@@ -72,6 +74,28 @@ TEST_P(CatalogueLag, NeitherANewDiskNorAnotherRemovalEndsARetirement) {
   join(4);
   run_for(10s);
   EXPECT_EQ(code_of(move(1, {3, 4})), ErrorCode::conflict);
+}
+
+TEST_P(CatalogueLag, ARepeatedRemovalDoesNotHitAHostThatReturnsMeanwhile) {
+  for (int delay = 0; delay < 12; ++delay) {
+    VirtualHosts hosts(1, GetParam());
+    hosts.found(4);
+    hosts.create_many(1);
+    (void)hosts.ask(1, "/members", R"({"changes":"4 none"})");
+    hosts.run_for(5s);
+    const std::uint64_t head = hosts.host(1).core().group().node().raft().leader().value();
+    GroupCore& catalogue = hosts.host(head).core().group();
+    const std::uint64_t asked = (head % 3) + 1;
+    hosts.later(delay * 100us, [&] { hosts.set_isolated(asked, true); });
+    hosts.later(12s, [&] {
+      const MemberChange again{.id = NodeId(4), .role = MemberRole::learner, .address = "10.0.0.4:7101"};
+      catalogue.calls().change_members({again}, {}, [](const Result<Index>&) {});
+    });
+    hosts.later(14s, [&] { hosts.set_isolated(asked, false); });
+    (void)hosts.ask(asked, "/members", R"({"changes":"4 none"})");
+    hosts.run_for(20s);
+    EXPECT_TRUE(catalogue.node().raft().cluster().is_member(NodeId(4))) << delay;
+  }
 }
 
 TEST_P(CatalogueLag, AHostJoinsAlthoughItFirstAsksARemovedHost) {
