@@ -94,7 +94,8 @@ TEST_P(GroupRest, MovesToAHostThatHasDiedHoldUpNoOtherChangeAndCanBeCancelled) {
 
 TEST_P(GroupRest, LeadershipsComeToRestOnSlowDisks) {
   constexpr std::uint64_t groups = 200;
-  found(5);
+  // With tiny segments, the votes of a restarted host can take so long that transfers time out and are repeated.
+  found(5, [](HostOptions& options) { options.segment_bytes = 16u << 20; });
   std::uint64_t created = 0;
   for (std::uint64_t group = 1; group <= groups; ++group) {
     const std::uint64_t step = 1 + (group / 5 % 2);
