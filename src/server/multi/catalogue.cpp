@@ -207,7 +207,7 @@ void Catalogue::enrol(NodeId host, std::uint64_t log) {
 Result<void> Catalogue::retire(const Hosts& hosts) {
   KEEL_TRY(check_removal(hosts));
   for (const NodeId host : hosts) {
-    const bool is_repeated = state_.retired.contains(host) && !state_.retired.at(host).has_ended();
+    const bool is_repeated = state_.retired.contains(host);  // even one that has ended may have overtaken this request
     if (level_ >= format_with_histories) state_.retired[host] = {state_.index, is_repeated};
   }
   return {};

@@ -59,6 +59,8 @@ void change_hosts(GroupAdmin& groups, GroupCore& catalogue, const Executor& cloc
                   ChangeOptions options, Completion<ChangeDone> done) {
   std::vector<NodeId> leaving;
   for (const MemberChange& each : changes) {
+    if (std::ranges::count(changes, each.id, &MemberChange::id) > 1)
+      return done(fail(ErrorCode::invalid, "member " + std::to_string(each.id.value()) + " is changed twice"));
     if (each.role == MemberRole::none) leaving.push_back(each.id);
   }
   if (leaving.empty()) return change_unless_in_force(catalogue, clock, std::move(changes), options, std::move(done));

@@ -98,6 +98,20 @@ TEST_P(CatalogueLag, ARepeatedRemovalDoesNotHitAHostThatReturnsMeanwhile) {
   }
 }
 
+TEST_P(CatalogueLag, ARetirementThatAnotherRemovalHasOvertakenLasts) {
+  found(4);
+  create_many(1);
+  (void)ask(1, "/members", R"({"changes":"4 none"})");
+  run_for(5s);
+  EXPECT_THAT(ask(1, "/members", R"({"changes":"4 none, 4 learner 10.0.0.4:7101"})"), testing::HasSubstr("twice"));
+  const multi::Request late{.kind = multi::Request::Kind::retire, .voters = {NodeId(4)}};
+  host(1).core().group().calls().submit(multi::encode_record(late), 5s, [](const Result<Applied>&) {});
+  run_for(1s);
+  join(4);
+  run_for(10s);
+  EXPECT_EQ(code_of(move(1, {3, 4})), ErrorCode::conflict);
+}
+
 TEST_P(CatalogueLag, AHostJoinsAlthoughItFirstAsksARemovedHost) {
   found(5);
   create_many(1, {2, 3, 4});
