@@ -14,7 +14,8 @@ bool Progress::needs_reminder() const {
   switch (state) {
     case ReplicationState::probe: return probing;
     // Asks for the last entry sent. If everything in flight was lost (H10), the peer refuses at once.
-    case ReplicationState::pipeline: return !inflight.empty() && !acked_since_heartbeat;
+    // After a late reply that has ended a probe or a snapshot, entries may be missing although none is in flight.
+    case ReplicationState::pipeline: return match.next() < next && !acked_since_heartbeat;
     // Asks whether the peer's log reaches ours by now. This detects an installed snapshot however it was sent (H48).
     case ReplicationState::snapshot: return true;
   }

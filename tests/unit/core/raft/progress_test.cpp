@@ -68,6 +68,17 @@ TEST(Progress, ProbesOneAppendAtATime) {
   EXPECT_TRUE(peer.can_send(options));
 }
 
+TEST(Progress, RemindsAPeerWhoseLateReplyHasEndedTheSnapshotState) {
+  Progress peer;
+  peer.become_snapshot(Index(7));
+  ASSERT_TRUE(peer.on_accepted(Index(5)));
+  peer.acked_since_heartbeat = false;
+  EXPECT_TRUE(peer.needs_reminder());
+  ASSERT_TRUE(peer.on_accepted(Index(6)));
+  peer.acked_since_heartbeat = false;
+  EXPECT_FALSE(peer.needs_reminder());
+}
+
 TEST(Progress, PipelineIsLimitedByWindow) {
   RaftOptions options{.seed = 0};
   options.max_inflight_messages = 2;
