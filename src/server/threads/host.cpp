@@ -2,10 +2,107 @@
 
 #include "core/base/try.hpp"
 #include "keel/base/assert.hpp"
-#include "runtime/port/machine_thread.hpp"
-#include "server/threads/host_thread.hpp"
+#include "keel/port/future.hpp"
+#include "server/multi/multi_host.hpp"
+#include "server/threads/default_log.hpp"
+#include "server/threads/server_threads.hpp"
 
 namespace keel {
+namespace {
+
+std::unexpected<Error> host_is_closed() { return fail(ErrorCode::stopping, "this host is closed"); }
+
+// Holds the completion of a posted call, and answers it if the task is destroyed without having run.
+template <class T>
+class PostedCall {
+ public:
+  explicit PostedCall(Completion<T> done) : done_(std::move(done)) {}
+  PostedCall(PostedCall&& other) noexcept : done_(other.take()) {}
+  PostedCall& operator=(PostedCall&&) = delete;
+  ~PostedCall() {
+    if (done_) done_(host_is_closed());
+  }
+  Completion<T> take() { return std::exchange(done_, nullptr); }
+
+ private:
+  Completion<T> done_;
+};
+
+// Runs `call(done)` on the executor. If the executor has ended, `done` gets `stopping`.
+template <class T, class Call>
+void post_call(Executor& executor, Completion<T> done, Call call) {
+  executor.post([call = std::move(call), posted = PostedCall<T>(std::move(done))]() mutable { call(posted.take()); });
+}
+
+}  // namespace
+
+// The server of many groups, on real threads. After `open`, its functions are safe from any thread.
+class HostThread final : public ServerThreads {
+ public:
+  // The options must have passed MultiHost::check. With one thread, the main loop runs the groups too.
+  explicit HostThread(HostOptions options)
+      : ServerThreads(nullptr, options.threads > 1 ? options.threads : 0),
+        host_(platform(), with_log(std::move(options)), group_executors(), [this] { on_stopped(); }) {}
+  ~HostThread() override { abandon_tasks(); }
+  HostThread(const HostThread&) = delete;
+  HostThread& operator=(const HostThread&) = delete;
+
+  Result<void> open();
+
+  [[nodiscard]] multi::MultiHost& host() { return host_; }
+  // Runs `call(parts, done)` on the main loop. If the host is not running, `done` gets `stopping`.
+  template <class T, class Call>
+  void with_parts(Completion<T> done, Call call) {
+    post_call(platform().executor(), std::move(done), [this, call = std::move(call)](Completion<T> answer) mutable {
+      host_.is_running() ? call(host_.parts(), std::move(answer)) : answer(host_is_closed());
+    });
+  }
+  void backup(GroupId group, std::filesystem::path path, const BackupOptions& options, Completion<BackupInfo> done);
+
+ private:
+  HostOptions with_log(HostOptions options);
+  void begin_closing() override {
+    platform().executor().post([this] { host_.close(); });
+  }
+  void stop_server() override { host_.stop(); }
+  void release_server(Task then) override {
+    platform().executor().post([this, then = std::move(then)]() mutable { host_.release(std::move(then)); });
+  }
+  EventLog& log() override { return host_.log(); }
+
+  multi::MultiHost host_;
+};
+
+HostOptions HostThread::with_log(HostOptions options) {
+  if (!options.log)
+    options.log =
+        default_log("keel: host " + std::to_string(options.id) + ": ", options.log_levels, platform().executor());
+  return options;
+}
+
+Result<void> HostThread::open() {
+  auto [done, opened] = make_future<void>();
+  host_.open(std::move(done));
+  if (opened.wait_for(Duration()) == std::future_status::ready) {
+    KEEL_TRY(opened.get());
+  }
+  start_threads();
+  Result<void> result = opened.valid() ? opened.get() : Result<void>();
+  if (!result) end();
+  return result;
+}
+
+void HostThread::backup(GroupId group, std::filesystem::path path, const BackupOptions& options,
+                        Completion<BackupInfo> done) {
+  with_parts(std::move(done),
+             [this, group, path = std::move(path), options](multi::HostParts& parts, Completion<BackupInfo> answer) {
+               backups().start(path,
+                               {std::bind_front(&multi::HostParts::save_for_backup, &parts, group, options),
+                                std::bind_front(&multi::HostParts::read_backup, &parts, group)},
+                               std::move(answer));
+             });
+}
+
 namespace {
 
 template <class T, class Begin>
@@ -33,14 +130,14 @@ void with_calls(multi::HostedGroup& group, Completion<T> done, Call call) {
   if (!done) done = [](const Result<T>&) {};
   const auto calls = group.calls();
   if (calls) return call(**calls, std::move(done));
-  HostThread::post(group.executor(), std::move(done),
-                   [why = calls.error()](Completion<T> answer) { answer(std::unexpected(why)); });
+  post_call(group.executor(), std::move(done),
+            [why = calls.error()](Completion<T> answer) { answer(std::unexpected(why)); });
 }
 
 template <class T, class Call>
 std::future<Result<T>> with_node(const std::shared_ptr<multi::HostedGroup>& group, Call call) {
   return future_of<T>([&](Completion<T> done) {
-    HostThread::post(group->executor(), std::move(done), [group, call](Completion<T> answer) {
+    post_call(group->executor(), std::move(done), [group, call](Completion<T> answer) {
       group->start();
       const auto calls = group->calls();
       calls ? call(*group->node(), std::move(answer)) : answer(std::unexpected(calls.error()));
@@ -50,7 +147,7 @@ std::future<Result<T>> with_node(const std::shared_ptr<multi::HostedGroup>& grou
 
 }  // namespace
 
-// What the copies of a Session share. Each member refers to the one before.
+// What the copies of a Session share. `client` refers to the group, and is destroyed first.
 struct Group::OpenSession {
   Group group;
   std::shared_ptr<CallQueue::Session> client;
@@ -114,7 +211,8 @@ std::future<Result<NodeStatus>> Group::status() const {
 
 LeaderTask Group::while_leading(LeaderFunction task) const {
   KEEL_ASSERT(task, "the task of `while_leading` must not be empty");
-  return LeaderTask(host_->while_leading(*group_, std::move(task)));
+  const std::shared_ptr<LeaderWork> work = group_->leader_work();
+  return LeaderTask(host_->leader_threads().add(std::move(task), group_->executor(), *work, work));
 }
 
 std::future<Result<BackupInfo>> Group::backup(std::filesystem::path path, BackupOptions options) const {
@@ -210,8 +308,7 @@ std::future<Result<void>> Host::change_user(UserChange change, CallOptions optio
   });
 }
 
-// A group waits for its machine's call when it stops, so that call cannot wait for the host.
-void Host::close() { MachineThread::is_here() ? thread_->close() : thread_->close_and_wait(); }
+void Host::close() { thread_->close(); }
 
 std::string Host::admin_address() const { return thread_->host().core().admin_address(); }
 std::string Host::client_address() const { return thread_->host().core().client_address(); }

@@ -10,25 +10,23 @@
 
 namespace keel {
 
-std::shared_ptr<LeaderThread> LeaderThreads::add(LeaderFunction function) {
-  auto thread = std::make_shared<LeaderThread>(shared_from_this(), std::move(function));
+std::shared_ptr<LeaderThread> LeaderThreads::add(LeaderFunction function, Executor& executor, LeaderWork& work,
+                                                 std::shared_ptr<void> lifetime) {
+  auto thread =
+      std::make_shared<LeaderThread>(shared_from_this(), std::move(function), executor, work, std::move(lifetime));
   {
     const std::scoped_lock lock(mutex_);
-    std::erase_if(threads_, [](const auto& each) { return each.expired(); });
+    if (threads_.size() == threads_.capacity())
+      std::erase_if(threads_, [](const auto& each) { return each.expired(); });
     threads_.push_back(thread);
   }
-  post([&work = work_, thread] { work.add(thread); });
+  post(&executor, [&work, thread] { work.add(thread); });
   return thread;
 }
 
-void LeaderThreads::remove(const std::shared_ptr<LeaderThread>& thread) {
-  thread->retire();
-  post([&work = work_, thread] { work.remove(*thread); });
-}
-
-void LeaderThreads::post(Task task) {
+void LeaderThreads::post(Executor* executor, Task task) {
   const std::scoped_lock lock(mutex_);
-  if (executor_ != nullptr) executor_->post(std::move(task));
+  if (is_connected_) executor->post(std::move(task));
 }
 
 bool LeaderThreads::was_used() const {
@@ -52,12 +50,14 @@ void LeaderThreads::wait() {
 
 void LeaderThreads::disconnect() {
   const std::scoped_lock lock(mutex_);
-  executor_ = nullptr;
+  is_connected_ = false;
 }
 
-void LeaderThreads::forget_loop() {
+void LeaderThreads::forget_server() {
+  disconnect();
+  for (const auto& thread : all())
+    thread->release_work();
   const std::scoped_lock lock(mutex_);
-  executor_ = nullptr;
   is_on_loop_ = nullptr;
 }
 
@@ -70,7 +70,7 @@ std::vector<std::shared_ptr<LeaderThread>> LeaderThreads::all() const {
   return found;
 }
 
-// The thread shares ownership, so it has nothing left to do.
+// A running thread shares ownership of this object, so the thread has finished its work by now.
 LeaderThread::~LeaderThread() {
   if (thread_.joinable()) thread_.detach();
 }
@@ -118,10 +118,11 @@ void LeaderThread::release(std::unique_lock<std::mutex>& lock) {
 }
 
 void LeaderThread::report(Completion<void> ended, Result<void> result) {
-  owner_->post([ended = std::move(ended), result = std::move(result)]() mutable { ended(std::move(result)); });
+  owner_->post(executor_,
+               [ended = std::move(ended), result = std::move(result)]() mutable { ended(std::move(result)); });
 }
 
-// Unlocked, because the task's stop callbacks run here.
+// The request is made without the lock, because it runs the task's stop callbacks.
 void LeaderThread::ask_to_stop() {
   std::unique_lock lock(mutex_);
   std::stop_source stop = stop_;
@@ -135,6 +136,11 @@ void LeaderThread::retire() {
     if (!std::exchange(is_retired_, true) && user_ == std::thread::id()) release(lock);
   }
   ask_to_stop();
+}
+
+void LeaderThread::remove() {
+  retire();
+  owner_->post(executor_, [self = shared_from_this()] { self->work_.remove(*self); });
 }
 
 bool LeaderThread::is_here() const {
@@ -162,13 +168,13 @@ LeaderTask& LeaderTask::operator=(LeaderTask&& other) noexcept {
 LeaderTask::~LeaderTask() { stop(); }
 
 void LeaderTask::request_stop() {
-  if (const auto thread = thread_) thread->owner().remove(thread);
+  if (const auto thread = thread_) thread->remove();
 }
 
 void LeaderTask::stop() {
   const auto thread = thread_;  // the function may own this handle
   if (thread == nullptr) return;
-  thread->owner().remove(thread);
+  thread->remove();
   if (thread->owner().may_wait()) thread->wait();
 }
 

@@ -1,11 +1,138 @@
 #include "keel/replica.hpp"
 
+#include <unistd.h>
+
+#include <cstdlib>
+#include <string>
+#include <string_view>
+
+#include <boost/asio/post.hpp>
+#include <fmt/format.h>
+
+#include "core/base/text.hpp"
 #include "core/base/try.hpp"
+#include "core/base/units.hpp"
+#include "core/base/words.hpp"
 #include "keel/base/assert.hpp"
-#include "runtime/port/machine_thread.hpp"
-#include "server/threads/core.hpp"
+#include "server/process/host_core.hpp"
+#include "server/threads/default_log.hpp"
+#include "server/threads/server_threads.hpp"
 
 namespace keel {
+namespace {
+
+// The line bypasses all buffers, because the process may crash in the next instruction.
+void announce_entry(Index index) {
+  const std::string line = fmt::format("keel: applying entry {}\n", index.value());
+  [[maybe_unused]] const auto written = ::write(STDERR_FILENO, line.data(), line.size());
+}
+
+// Lets an operator find and skip a command that crashes every replica, whatever the program. Sets `skip_entry` or
+// NodeOptions::before_command from the environment variable KEEL_SKIP_ENTRY, unless that is absent or empty. Error: `invalid`.
+Result<void> read_skip_variable(ReplicaOptions& options) {
+  const char* const set = std::getenv("KEEL_SKIP_ENTRY");
+  const std::string_view text = typed::trimmed(set == nullptr ? "" : set);
+  if (text.empty()) return {};
+  if (typed::same_name(text, "find")) {
+    options.tune = [own = std::move(options.tune)](ReplicaSettings& settings) {
+      settings.node.before_command = announce_entry;
+      if (own) own(settings);
+    };
+    return {};
+  }
+  const auto index = units::parse_number(text);
+  if (!index) {
+    return fail(
+        ErrorCode::invalid,
+        fmt::format("invalid environment variable KEEL_SKIP_ENTRY '{}': expected the index of an entry, or 'find'",
+                    excerpt(text)));
+  }
+  options.skip_entry = Index(*index);
+  return {};
+}
+
+}  // namespace
+
+// The server of one group, on real threads.
+class Replica::Core final : public ServerThreads {
+ public:
+  // Runs on `loop`, or on its own loop and thread if that is null.
+  explicit Core(boost::asio::io_context* loop)
+      : ServerThreads(loop, 0),
+        host_({.platform = platform(),
+               .open_peers = [this](TcpOptions options) { return open_peers(std::move(options)); },
+               .stopped = [this] { on_stopped(); }}) {}
+  ~Core() override { abandon_tasks(); }
+  Core(const Core&) = delete;
+  Core& operator=(const Core&) = delete;
+
+  // With a caller's loop, call this on the thread that runs the loop.
+  Result<void> open(ReplicaOptions options, StateMachine& machine);
+
+  // These functions are safe from any thread.
+  [[nodiscard]] CallQueue& calls() { return host_.group().calls(); }
+  void post(Task task) { calls().post(std::move(task)); }
+  [[nodiscard]] std::shared_ptr<LeaderThread> while_leading(LeaderFunction task) {
+    return leader_threads().add(std::move(task), platform().executor(), host_.leader_work());
+  }
+  void backup(std::filesystem::path path, const BackupOptions& options, Completion<BackupInfo> done);
+  void close_later(Completion<void> done) {
+    post([this, done = std::move(done)]() mutable { host_.close(std::move(done)); });
+  }
+
+  // Use the results of these functions on the replica's thread.
+  [[nodiscard]] HostCore& host() { return host_; }
+  [[nodiscard]] TcpTransport& transport() { return *transport_; }
+
+ private:
+  HostCore::Peers open_peers(TcpOptions options);
+  void begin_closing() override { close_later({}); }
+  void stop_server() override { host_.stop(); }
+  void release_server(Task then) override;
+  EventLog& log() override { return host_.log(); }
+
+  TcpTransport* transport_ = nullptr;  // owned by `host_`
+  HostCore host_;
+};
+
+// What the copies of a Session share. `client` refers to the core, and is destroyed first.
+struct Replica::OpenSession {
+  std::shared_ptr<Core> core;
+  std::shared_ptr<CallQueue::Session> client;
+};
+
+Result<void> Replica::Core::open(ReplicaOptions options, StateMachine& machine) {
+  KEEL_TRY(read_skip_variable(options));
+  if (!options.log)
+    options.log =
+        default_log("keel: node " + std::to_string(options.id) + ": ", options.log_levels, platform().executor());
+  KEEL_TRY(host_.open(std::move(options), machine));
+  start_threads();
+  return {};
+}
+
+HostCore::Peers Replica::Core::open_peers(TcpOptions options) {
+  auto transport = std::make_shared<TcpTransport>(platform().executor(), std::move(options));
+  transport_ = transport.get();
+  return {std::move(transport), &hub_of(*transport_)};
+}
+
+void Replica::Core::backup(std::filesystem::path path, const BackupOptions& options, Completion<BackupInfo> done) {
+  post([this, path = std::move(path), options, done = std::move(done)]() mutable {
+    GroupCore& group = host_.group();
+    backups().start(
+        std::move(path),
+        {[&group, options](Completion<BackupInfo> saved) { group.save_for_backup(options, std::move(saved)); },
+         std::bind_front(&GroupCore::read_backup, &group)},
+        std::move(done));
+  });
+}
+
+// The task shares ownership, because a caller's loop may run it after the Replica is destroyed.
+void Replica::Core::release_server(Task then) {
+  if (auto self = weak_from_this().lock())
+    boost::asio::post(loop(), [self = std::move(self), then = std::move(then)]() mutable { then(); });
+}
 
 Completion<Task> post_later(boost::asio::io_context& loop) {
   return completion_of<Task>(loop.get_executor(), [](Result<Task> task) { (*task)(); });
@@ -57,7 +184,11 @@ void Replica::begin_read(Core& core, const ReadOptions& options, std::move_only_
 
 LeaderTask Replica::while_leading(LeaderFunction task) {
   KEEL_ASSERT(task, "the task of `while_leading` must not be empty");
-  return LeaderTask(core_->leader_threads().add(std::move(task)));
+  return LeaderTask(core_->while_leading(std::move(task)));
+}
+
+Consumer Replica::follow(Index from, FollowOptions options) {
+  return core_->host().consumers().follow(from, std::move(options));
 }
 
 void Replica::begin_backup(Core& core, std::filesystem::path path, BackupOptions options, Completion<BackupInfo> done) {
@@ -72,7 +203,8 @@ void Replica::begin_session(Core& core, CallOptions options, Completion<Session>
   core.calls().open_session(
       options.timeout, [&core, done = std::move(done)](Result<std::shared_ptr<CallQueue::Session>> opened) mutable {
         if (!opened) return done(std::unexpected(std::move(opened).error()));
-        done(Session(std::make_shared<OpenSession>(core.shared_from_this(), std::move(*opened))));
+        auto owner = std::static_pointer_cast<Core>(core.shared_from_this());
+        done(Session(std::make_shared<OpenSession>(std::move(owner), std::move(*opened))));
       });
 }
 
@@ -110,9 +242,8 @@ std::future<Result<NodeStatus>> Replica::status() const {
   return std::move(future);
 }
 
-// The node waits for the machine's call when it stops, so that call cannot wait for the node.
-void Replica::close() { MachineThread::is_here() ? core_->close({}) : core_->close_and_wait(); }
-void Replica::close(Completion<void> done) { core_->close(std::move(done)); }
+void Replica::close() { core_->close(); }
+void Replica::close(Completion<void> done) { core_->close_later(std::move(done)); }
 void Replica::post(Task task) { core_->post(std::move(task)); }
 Node& Replica::node() const { return core_->host().group().node(); }
 TcpTransport& Replica::transport() const { return core_->transport(); }

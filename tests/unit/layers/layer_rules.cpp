@@ -133,7 +133,7 @@ bool is_asio(const Include& include) {
 bool may_include_asio(const File& file) {
   static const std::regex with_loop(
       R"((include/keel|src/runtime|src/node)/asio/.+|include/keel/(client|replica)\.hpp|src/client/client\.cpp|)"
-      R"(src/server/threads/(core|host_thread|system_platform)\.[ch]pp|apps/keel-bench/.+|apps/keelctl/stopped_node\.hpp|)"
+      R"(src/server/threads/(replica|server_threads|system_platform)\.[ch]pp|apps/keel-bench/.+|apps/keelctl/stopped_node\.hpp|)"
       R"(apps/keelkv/server/kv_process\.hpp)");
   return std::regex_match(file, with_loop);
 }
