@@ -9,7 +9,7 @@
 #include "node/storage/repair.hpp"
 #include "runtime/machine/timer_table.hpp"
 #include "server/group/first_start.hpp"
-#include "server/group/no_peers.hpp"
+#include "server/group/replay_node.hpp"
 #include "stores/storage/fields.hpp"
 #include "stores/storage/wal/wal_recovery.hpp"
 
@@ -70,8 +70,8 @@ class Replay {
     log_.write(LogSubject::log, LogLevel::info,
                fmt::format("applying the recovered log; the new cluster continues after entry {}", next.value()));
     const auto timers = std::make_shared<TimerTable>(machine.durable_part() != nullptr);
-    timers->set_paused(
-        true);  // an entry after the replay's snapshot would be applied, and then dropped with the old log
+    // An entry after the replay's snapshot would be applied, and then dropped with the old log.
+    timers->set_paused(true);
     const auto replayed = apply_all(machine, timers);
     timers->set_paused(false);
     if (!replayed) return std::unexpected(replayed.error());
@@ -121,10 +121,7 @@ class Replay {
   }
 
   Result<Replayed> apply_all(StateMachine& machine, const std::shared_ptr<TimerTable>& timers) {
-    NodeOptions options = settings_.node;
-    options.snapshot_policy = [](const SnapshotSituation&) { return false; };
-    options.check_interval = Duration();
-    options.max_machine_stall = Duration();  // no other node could do this work
+    const NodeOptions options = options_for_replay(settings_.node);
     NoPeers transport;
     MissingData missing;
     const auto store = make_log();

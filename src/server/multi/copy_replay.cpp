@@ -31,14 +31,12 @@ void CopyReplay::start(const HostOptions& host, GroupInfo info, NodeOptions opti
   if (!machine) return done(std::unexpected(std::move(machine).error()));
   machine_ = std::move(*machine);
 
+  options = options_for_replay(std::move(options));
   options.raft.group = GroupId(info.id);
   options.start = Start::automatic;
-  options.snapshot_policy = [](const SnapshotSituation&) { return false; };
-  options.check_interval = Duration();
-  options.max_apply_entries = 1;           // so that a failure names its entry
-  options.max_machine_stall = Duration();  // no other node could do this work
+  options.max_apply_entries = 1;  // so that a failure names its entry
   const auto timers = std::make_shared<TimerTable>(false);
-  timers->set_paused(true);  // they fire in the group that imports the backup
+  timers->set_paused(true);  // The timers fire in the group that imports the backup.
   auto node = Node::start(
       options, {.transport = transport_, .log = log_, .machine = *machine_, .snapshots = &snapshots_, .timers = timers},
       executor_);

@@ -5,7 +5,7 @@
 #include "keel/node/node.hpp"
 #include "keel/replica/backup.hpp"
 #include "keel/storage/memory_log_store.hpp"
-#include "server/group/no_peers.hpp"
+#include "server/group/replay_node.hpp"
 #include "server/multi/log_copier.hpp"
 #include "server/multi/split_machine.hpp"
 
