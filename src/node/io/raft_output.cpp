@@ -58,6 +58,7 @@ void RaftOutput::handle(Output& out, const Route* route) {
   if (!node.runs()) return;
   if (out.members != nullptr) {
     membership.changed(out.members);
+    hand_over.members_changed(*out.members);
     follow_settings();
   }
   for (const Fetch& wanted : out.fetch)

@@ -7,6 +7,11 @@ namespace {
 
 class GroupRest : public HostsTest {
  protected:
+  struct Faulty final : SimpleMachine {
+    Reply execute(const Command& /*command*/) override { throw std::runtime_error("wrong program"); }
+    bool load(std::string_view /*state*/) override { return false; }
+  };
+
   std::uint64_t leads(std::uint64_t id) { return list(id, {.limit = 0}).led_here; }
   std::uint64_t sum_of_terms(std::uint64_t groups) {
     std::uint64_t sum = 0;
@@ -180,10 +185,6 @@ TEST_P(GroupRest, ManyGroupsWithoutAMajorityLeaveRoomToo) {
 }
 
 TEST_P(GroupRest, AMoveKeepsItsSourceUntilTheTargetsMachineWorks) {
-  struct Faulty final : SimpleMachine {
-    Reply execute(const Command& /*command*/) override { throw std::runtime_error("wrong program"); }
-    bool load(std::string_view /*state*/) override { return false; }
-  };
   found(4, [](HostOptions& options) {
     if (options.id == 4) options.make_machine = [](const GroupInfo&) { return std::make_unique<Faulty>(); };
   });
@@ -205,6 +206,26 @@ TEST_P(GroupRest, AMoveKeepsItsSourceUntilTheTargetsMachineWorks) {
     EXPECT_TRUE(move(group, {1, 4}));
     EXPECT_EQ(add(4, group, "a"), "3");
   }
+}
+
+TEST_P(GroupRest, AMoveBackToAFormerHostWaitsForItsNewMachine) {
+  const auto is_broken = std::make_shared<bool>(false);
+  found(4, [&](HostOptions& options) {
+    options.make_machine = [is_broken, make = options.make_machine](const GroupInfo& group) {
+      return *is_broken ? std::make_unique<Faulty>() : make(group);
+    };
+  });
+  constexpr std::uint64_t groups = 6;  // so that some keep their leader
+  create_many(groups);
+  for (std::uint64_t group = 1; group <= groups; ++group) {
+    ASSERT_EQ(add(1, group, "a"), "1");
+    run_for(1s);
+    ASSERT_TRUE(move(group, {3, 4}));
+  }
+  run_for(5s);
+  *is_broken = true;
+  for (std::uint64_t group = 1; group <= groups; ++group)
+    EXPECT_EQ(code_of(move(group, {4, 3}, 5s)), ErrorCode::timed_out) << "group " << group;
 }
 
 TEST_P(GroupRest, AMoveWaitsForAMachineThatIsStillApplying) {
