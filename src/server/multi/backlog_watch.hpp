@@ -14,7 +14,7 @@ class BacklogWatch {
  public:
   explicit BacklogWatch(const HostOptions& options) : options_(options) {}
 
-  // With each tick: `look` for each group that is awake, and then `end_tick`.
+  // On each tick, call `look` for each group that is awake, and then `end_tick`.
   void look(const HostedGroup& group) {
     const Raft* const raft = group.raft();
     if (raft == nullptr) return;

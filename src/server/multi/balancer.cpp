@@ -17,7 +17,7 @@ bool Balancer::is_drained() const {
   });
 }
 
-// All other hosts see the same numbers, and may be handing over as many at this moment.
+// All other hosts see the same counts, and each may be transferring as many leaderships to this peer right now.
 std::uint64_t Balancer::expected_leads(const PeerState& peer) const {
   return peer.leads + (peer.arriving * links_.peers().size());
 }
@@ -29,7 +29,7 @@ bool Balancer::takes_more(const PeerState& peer, std::uint64_t own) const {
   return peer.rank > 0 || (peer.rank == 0 && expected_leads(peer) + std::max(tolerance, own / 20) < own);
 }
 
-// A peer that has every committed entry takes over at once. A busy group's peers often have not, and a later tick finds it again.
+// Only a peer that has every committed entry is chosen, because it can take over at once. A busy group often has no such peer, and is tried again on a later tick.
 NodeId Balancer::successor_in(const Raft& raft, std::uint64_t own) const {
   const auto& leader = std::get<Leader>(raft.role_state());
   if (!leader.ready || leader.transfer || raft.cluster().joint()) return nobody;

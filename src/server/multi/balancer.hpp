@@ -8,11 +8,10 @@
 
 namespace keel::multi {
 
-// Hands the leaderships of one loop to hosts that have a higher priority, or the same and fewer leaderships. It does so a few at a time,
-// and for all of them if this host is draining.
+// Transfers the leaderships of one loop, a few per tick, to hosts that have a higher priority, or the same priority and fewer leaderships. A draining host transfers all its leaderships.
 class Balancer {
  public:
-  // A host may lead so many more groups than another, or a twentieth more. Less would pass a leadership back and forth.
+  // A host may lead this many more groups than another host, or 5% more. A lower tolerance would pass a leadership back and forth.
   static constexpr std::uint64_t tolerance = 2;
   static constexpr std::size_t transfers_per_tick = 32;
   static constexpr std::size_t transfers_per_tick_of_drain = 512;
@@ -20,11 +19,11 @@ class Balancer {
   Balancer(const HostedGroups& groups, LoopLinks& links) : groups_(groups), links_(links) {}
 
   void set_leading(GroupId group, bool leads);
-  // From any thread. Other hosts would hand over too many if they heard an old number.
+  // Any thread may read the count, because other hosts would transfer too many leaderships if a beat had a stale one.
   [[nodiscard]] std::size_t leads() const { return leads_; }
-  // Whether it leads only groups that have no other voter.
+  // Whether this loop leads only groups that have no other voter.
   [[nodiscard]] bool is_drained() const;
-  // With each heartbeat interval. `on_other_loops`: the groups that this host leads there.
+  // Call once per heartbeat interval. `on_other_loops` is the number of groups that this host leads on its other loops.
   void tick(std::uint64_t on_other_loops, bool is_draining);
 
  private:
@@ -35,7 +34,7 @@ class Balancer {
   const HostedGroups& groups_;
   LoopLinks& links_;
   std::set<GroupId> led_;
-  std::set<GroupId> leaving_;  // those of them that are being handed over
+  std::set<GroupId> leaving_;  // the groups in `led_` whose leadership is being transferred
   std::atomic<std::size_t> leads_ = 0;
   GroupId looked_until_;
   bool is_draining_ = false;

@@ -29,13 +29,13 @@ bool lacks_catalogue(const std::vector<std::string>& names) {
   return std::ranges::any_of(names, is_of_groups) && std::ranges::none_of(names, is_of_catalogue);
 }
 
-// A repair would count the end of this log as lost, also after the file is back. With two such hosts the catalogue has no leader.
+// Returns the name of the newest segment of the catalogue's log if that file is missing. A repair would count the end of the log as lost, even after the file is back. With two such hosts the catalogue has no leader.
 std::optional<std::string> missing_segment_of_catalogue(Disk& disk, const LogIdentity& owner,
                                                         const std::vector<std::string>& names) {
   const auto votes = recover_votes(disk, owner);
   if (!votes || votes->newest.segment == 0) return std::nullopt;
   std::string newest = segment_name(votes->newest.segment);
-  // A repair that has begun has given the name a prefix.
+  // A repair in progress has added a prefix to the segment's name.
   if (std::ranges::any_of(names, [&](const std::string& name) {
         return name == newest || (is_set_aside(name) && name.ends_with(newest));
       }))
@@ -108,7 +108,7 @@ Result<void> MarkKeeper::check_log_id() const {
   return std::unexpected(from_another_directory());
 }
 
-// In place if possible, so that a host can restart on a full disk.
+// Overwrites the mark in place if possible, so that a host can restart on a full disk.
 Result<void> MarkKeeper::write_first() {
   const bool is_new = mark_.reached == Index();
   mark_ = log_.mark(mark_.log_id, incarnation_);

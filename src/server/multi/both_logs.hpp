@@ -13,10 +13,10 @@
 
 namespace keel::multi {
 
-// Before anything is opened; it writes nothing. Errors: `corrupt`, and those of `of_shared_log`.
+// Checks that both logs are present, without writing. Call before either is opened. Errors: `corrupt`, and those of `of_shared_log`.
 [[nodiscard]] Result<void> check_both_logs(Platform& platform, const std::filesystem::path& directory);
 [[nodiscard]] Error from_another_directory();
-// Adds the files' names to an error that keeps the shared log from opening, and the way out.
+// Adds the file names, and advice on recovery, to an error that keeps the shared log from opening.
 [[nodiscard]] Error of_shared_log(Error error, const std::filesystem::path& directory);
 
 // Opens the shared log, and keeps its mark up to date. No completion of the disk may run after this object is destroyed.
@@ -30,7 +30,7 @@ class MarkKeeper {
 
   // As SharedLog::open. Afterwards, every earlier copy of the log ends before the mark. `incarnation` is the catalogue's.
   void open_log(Incarnation incarnation, Completion<void> done);
-  // `log_id`: 0 until it is durable. No write of a group waits for the mark.
+  // `log_id` is 0 until the shared log's id is durable. No write of a group waits for the mark.
   void tick(std::uint64_t log_id);
 
  private:
@@ -43,7 +43,7 @@ class MarkKeeper {
   const std::function<void(const Error&)> failed_;
   Incarnation incarnation_;
   shared::LogMark mark_;
-  std::unique_ptr<File> file_;  // null if the disk had no space for it
+  std::unique_ptr<File> file_;  // the mark's file; null if the disk had no space for it
   Instant next_write_;
   bool is_writing_ = false;
 };

@@ -14,7 +14,7 @@ using shared::LogGauge;
 
 // A replica's part of the shared log. Lives on the host's executor; once it is closed there, any thread may destroy it.
 struct GroupStores {
-  // What the stores had when they were made. Only the replica writes to them, so that holds until its start.
+  // What the stores contained when they were created. Only the replica writes to them, so this is accurate until the replica starts.
   struct Contents {
     Result<Recovered> log;
     Result<FoundSnapshots> snapshots;
@@ -27,7 +27,7 @@ struct GroupStores {
   shared::GroupLog log;
   shared::GroupSnapshots snapshots;
   const bool is_new;                   // the log has no entry
-  std::unique_ptr<Contents> contents;  // only for bridged stores, whose thread takes it
+  std::unique_ptr<Contents> contents;  // set only for bridged stores; the loop's thread consumes it
 };
 
 // Keeps completions on their loop while the host works. They hold objects that no other thread may destroy.
@@ -56,10 +56,10 @@ class HeldCompletions {
   std::list<std::shared_ptr<void>> held_;
 };
 
-// A source for the host's executor, which reads `source` on the loop. Whoever owns that there can end the reading by destroying it.
+// Returns a source for the host's executor that reads `source` on the loop. The owner of `source` can end the reading by destroying it.
 [[nodiscard]] std::unique_ptr<SnapshotSource> source_across(Bridge& bridge, std::weak_ptr<SnapshotSource> source);
 
-// Lives on the loop.
+// Forwards a replica's log calls to its GroupStores on the host's executor. Lives on the loop.
 class BridgedLog final : public LogStore {
  public:
   BridgedLog(Bridge& bridge, LogGauge& gauge, std::shared_ptr<GroupStores> stores);
@@ -84,7 +84,7 @@ class BridgedLog final : public LogStore {
   LogStats stats_;
 };
 
-// Lives on the loop.
+// Forwards a replica's snapshot calls to its GroupStores on the host's executor. Lives on the loop.
 class BridgedSnapshots final : public SnapshotStore {
  public:
   BridgedSnapshots(Bridge& bridge, std::shared_ptr<GroupStores> stores) : bridge_(bridge), stores_(std::move(stores)) {}

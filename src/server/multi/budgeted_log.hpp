@@ -14,7 +14,7 @@ namespace keel::multi {
 // A command that no majority can store would stay in the leader's log, and hold up the deletion or the move after it.
 class BudgetedLog final : public LogStore, public SharedSpace {
  public:
-  // A leader accepts a command of any size while it has fewer uncommitted bytes, so a large one needs no quiet moment.
+  // A leader accepts a command of any size while its uncommitted bytes are below this limit, so a large command need not wait until the group is idle.
   [[nodiscard]] static std::size_t max_backlog(std::uint64_t segment_bytes) {
     return std::min<std::size_t>(8u << 20, segment_bytes / 2);
   }
@@ -22,9 +22,9 @@ class BudgetedLog final : public LogStore, public SharedSpace {
   BudgetedLog(LogStore& log, LogGauge& gauge, PeerSpace& peers, std::uint64_t segment_bytes)
       : log_(log), gauge_(gauge), peers_(peers), segment_bytes_(segment_bytes) {}
 
-  // When the node has started.
+  // Call when the node has started.
   void serve(const Raft& raft);
-  // As Label::needs_other_voters.
+  // Makes a leader refuse commands while it is the only voter: see Label::needs_other_voters.
   void need_other_voters() { needs_other_voters_ = true; }
   [[nodiscard]] std::optional<Error> check_voters() const;
 

@@ -47,7 +47,7 @@ Result<void> check_new(const Request& request, const Hosts& founders) {
 
 }  // namespace
 
-// An empty reply, or the number of an error's code and its message.
+// The reply is empty on success. Otherwise it is one byte for the error's code, followed by the message.
 Reply Catalogue::execute(const Command& command) {
   state_.index = command.index;
   level_ = command.format_level;
@@ -58,7 +58,7 @@ Reply Catalogue::execute(const Command& command) {
   return result ? Reply() : static_cast<char>(wire::number_of(result.error().code)) + result.error().message;
 }
 
-// All that ends a change, or takes a replica off a host, must work on a full disk.
+// Every request that ends a change, or takes a replica off a host, must work on a full disk.
 bool Catalogue::frees_space(ByteView command) const {
   const auto request = decode_record<Request>(command);
   return request && request->kind != Request::Kind::create && request->kind != Request::Kind::split &&
@@ -188,7 +188,7 @@ Result<void> Catalogue::carry_out(const Request& request) {
   return {};
 }
 
-// A host with another log has lost its replicas. Their successors join like new members, so none votes a second time.
+// A host that enrols a different log has lost its replicas. Their replacements join like new members, so none votes a second time.
 void Catalogue::enrol(NodeId host, std::uint64_t log) {
   const auto [known, is_first] = state_.logs.try_emplace(host, log);
   const bool has_lost = std::exchange(known->second, log) != log;
@@ -203,11 +203,12 @@ void Catalogue::enrol(NodeId host, std::uint64_t log) {
   }
 }
 
-// The catalogue does not see the changes of its own members, so only this orders a removal with the new replicas of that host.
+// The catalogue's state machine does not see changes of its own members. So only this request orders a host's removal relative to the requests that give the host new replicas.
 Result<void> Catalogue::retire(const Hosts& hosts) {
   KEEL_TRY(check_removal(hosts));
   for (const NodeId host : hosts) {
-    const bool is_repeated = state_.retired.contains(host);  // even one that has ended may have overtaken this request
+    // Even a retirement that has ended counts, because its removal may have overtaken this request.
+    const bool is_repeated = state_.retired.contains(host);
     if (level_ >= format_with_histories) state_.retired[host] = {state_.index, is_repeated};
   }
   return {};
@@ -260,7 +261,7 @@ Result<void> Catalogue::create(const Request& request, Hosts founders) {
   return {};
 }
 
-// The other voters join when the first has the state.
+// The importing host is the only founder. The other voters join when it has the state.
 Result<void> Catalogue::import_backup(const Request& request) {
   KEEL_TRY(check_new(request, request.voters));
   if (!has_host(request.voters, request.from) || request.birth == Birth()) {
@@ -300,8 +301,7 @@ Result<void> Catalogue::split(const Request& request) {
 Result<void> Catalogue::move(Listing& listing, NodeId from, NodeId to) {
   const std::uint64_t id = listing.origin.group.value();
   if (from != nobody && listing.moved_from == from && listing.moved_to == to) return {};
-  // Another move replaces the one in progress if it takes away that one's target. Without a move in progress, a replica that was
-  // lost may be moved instead of being replaced.
+  // A new move replaces the move in progress if it moves the group away from the current target. Without a move in progress, a replica that was lost may be moved instead of being rebuilt.
   if (listing.child != GroupId() || listing.is_unborn || (listing.is_moving() && from != listing.moved_to))
     return busy(listing);
   if (!has_host(listing.voters, from))
@@ -318,7 +318,7 @@ Result<void> Catalogue::move(Listing& listing, NodeId from, NodeId to) {
   return {};
 }
 
-// An open split is given up with its parent. The child has never run, so a backup of the parent has its keys.
+// Removing a parent aborts its open split. The child has never run, so a backup of the parent has the child's keys.
 Result<void> Catalogue::remove(const Listing& listing) {
   const GroupId id = listing.origin.group;
   const GroupId child = listing.child;
@@ -370,7 +370,7 @@ void Catalogue::end_split(GroupId parent) {
   touch(listing);
 }
 
-// One founder's refusal takes a split back only when no majority can make the child any more.
+// One founder's refusal aborts a split only when no majority can create the child any more.
 void Catalogue::refuse(const Listing& child, const Request& request) {
   const GroupId id = child.origin.group;
   if (request.from != nobody && level_ >= format_with_histories) {

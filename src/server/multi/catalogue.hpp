@@ -12,7 +12,7 @@ namespace keel::multi {
 class Catalogue final : public SimpleMachine {
  public:
   static constexpr std::size_t max_data_bytes = 1u << 10;
-  static constexpr std::size_t max_ids = 1'000'000;  // of groups, with the removed ones
+  static constexpr std::size_t max_ids = 1'000'000;  // limit on group ids, including those of removed groups
   static constexpr std::size_t max_refusals = 64;
 
   // `changed` is called from `execute` and `load`.
@@ -23,10 +23,10 @@ class Catalogue final : public SimpleMachine {
   bool load(std::string_view state) override;
   [[nodiscard]] bool frees_space(ByteView command) const override;
 
-  // What `execute` has replied.
+  // Decodes a reply of `execute`.
   [[nodiscard]] static Result<void> result_in(const Reply& reply);
 
-  // Takes back the split or the import that has created this group.
+  // Returns the request that aborts the split or the import that has created this group.
   [[nodiscard]] static Request refusal(const Origin& origin, const Error& why);
 
   [[nodiscard]] const Listings& state() const { return state_; }
@@ -64,8 +64,8 @@ class Catalogue final : public SimpleMachine {
   const std::function<void()> changed_;
   Listings state_;
   std::uint32_t level_ = 0;  // the format level of the command that is being executed
-  std::map<GroupId, Index>
-      unsaved_origins_;  // Listings::removed_origins below format level 3, whose snapshots have no place for them
+  // Replaces Listings::removed_origins below format level 3, whose snapshots have no such field.
+  std::map<GroupId, Index> unsaved_origins_;
   std::set<GroupId> changing_;
   std::set<GroupId> touched_;
 };

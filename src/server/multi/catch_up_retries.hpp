@@ -26,7 +26,7 @@ class CatchUpRetries {
     bool operator==(const Gap&) const = default;
   };
 
-  // The group has gone to sleep with this gap.
+  // Call when the group has gone to sleep while a follower lags by `gap`.
   void schedule(GroupId group, const Gap& gap, std::uint64_t free_bytes) {
     Lag& lag = lags_[group];
     if (lag.gap != gap) lag = {gap, free_bytes};
@@ -34,7 +34,7 @@ class CatchUpRetries {
   }
   void forget(GroupId group) { lags_.erase(group); }
 
-  // Returns the groups to wake. More space than at the earlier attempts ends a pause.
+  // Returns the groups to wake. A pause ends early if the follower's host has gained space since the earlier attempts.
   [[nodiscard]] std::vector<GroupId> tick(const PeerStates& hosts) {
     std::vector<GroupId> due;
     for (auto& [group, lag] : lags_) {

@@ -28,8 +28,7 @@ bool has_working_machine(NodeId host, const Node& leader) {
   return reports.contains(host) && reports.at(host) > Fitness::loading;
 }
 
-// A full learner may drop the commands that it lacks, and a report that is missing or names a worse problem says nothing about
-// space. Under load a slow learner always lacks some. Keeping up is enough if its vote replaces none, and enlarges no majority.
+// Whether a learner might fail to store the entry that promotes it. A learner with a full disk may drop the commands that it lacks, and a fitness report that is missing or names a worse problem says nothing about space. Under load a slow learner always lacks some entries. Keeping up is enough if the learner replaces no voter, and does not enlarge the majority.
 bool may_miss_promotion(NodeId host, bool is_target, const Node& leader) {
   const std::map<NodeId, Fitness> reports = leader.status().peer_fitness;
   if (reports.contains(host) && reports.at(host) > Fitness::full) return false;
@@ -69,7 +68,7 @@ struct MemberStep {
 // The next short step towards the listed voters, for a leader. It is an error while the leader must wait, so that nothing is held
 // while a learner catches up. `unready`: hosts that cannot be added yet.
 //
-// A member whose replica was lost goes first, because its successor has the same id. Then learners come and go, and last the voters.
+// A member whose replica was lost is removed first, because its replacement has the same id. Then learners are added and removed, and last the voters.
 // A voter that leaves waits only for the target of its move, because a replica that is being rebuilt may never catch up.
 // The target needs a working state machine too, because the replica that it replaces is deleted.
 // The host that has imported a group stays its only voter, and so takes no commands, until a majority can vote.
@@ -114,7 +113,7 @@ Result<MemberStep> next_step(const Listing& listing, const Hosts& unready, const
   return MemberStep{{}, Agreement::move_is_done};
 }
 
-// Only the reply to a heartbeat has a report, and the group may have gone to sleep before the target got one.
+// Only the reply to a heartbeat carries a fitness report, and the group may have gone to sleep before the move's target got a heartbeat.
 void ask_target_for_report(const Listing& listing, const Hosts& unready, Node& node) {
   const NodeId target = listing.moved_to;
   if (!listing.is_moving() || std::ranges::binary_search(unready, target)) return;
@@ -123,7 +122,7 @@ void ask_target_for_report(const Listing& listing, const Hosts& unready, Node& n
   node.expire(Timer::heartbeat);
 }
 
-// On the leader's loop.
+// Carries out the result of `next_step`. Runs on the leader's loop.
 void approach(const Listing& listing, const Hosts& unready, Node& node, Completion<Agreement> done) {
   auto step = next_step(listing, unready, node);
   if (!step || step->changes.empty()) return done(step ? Result<Agreement>(step->reached) : not_now());
@@ -148,7 +147,7 @@ void ChangeDriver::run() {
   }
   declare_sessions();
   confirm_removals();
-  // The groups take turns, so that those which cannot go on keep no step from the others.
+  // The groups take turns, so that blocked groups cannot use up all `max_steps`.
   const std::set<GroupId>& changing = needs_.catalogue.changing();
   std::erase_if(pauses_, [&](const auto& each) { return !changing.contains(each.first); });
   for (std::size_t left = changing.size(); left > 0 && steps_ < max_steps; --left) {
@@ -158,7 +157,7 @@ void ChangeDriver::run() {
   }
 }
 
-// The choice is final. After an upgrade or a salvage it must fit the replicas that exist, so those must serve first.
+// The cluster's SessionChoice is final. After an upgrade or a salvage it must fit the existing replicas, so this host declares its choice only when all its replicas serve.
 void ChangeDriver::declare_sessions() {
   const Listings& state = needs_.catalogue.state();
   if (needs_.format.level() < format_with_histories || state.sessions != SessionChoice::unknown) return;
@@ -177,7 +176,7 @@ void ChangeDriver::declare_sessions() {
   });
 }
 
-// The members alone do not tell a host that has returned from one that got a new disk while its removal was waiting.
+// Records in the catalogue that a retired host is no longer a member. The configuration alone cannot distinguish a host that has returned from a host that got a new disk while its removal was waiting.
 void ChangeDriver::confirm_removals() {
   const Raft& raft = needs_.catalogue_raft;
   if (!raft.is_member() || raft.commit() < raft.configurations().current_index()) return;
@@ -323,7 +322,7 @@ void ChangeDriver::report_birth(const Listing& child) {
   origin.parent == GroupId() ? report_import(goal, born, origin) : report(goal, born);
 }
 
-// Only the machine can tell whether a backup is one of its own. If it is not, the import is taken back.
+// Only the state machine can tell whether it can load a backup. If it cannot, the import is aborted.
 void ChangeDriver::report_import(const Goal& goal, const Request& born, const Origin& origin) {
   needs_.loops.ask<NodeStatus>(
       goal.group, [](HostedGroup& group, Completion<NodeStatus> done) { done(group.node()->status()); },

@@ -6,11 +6,10 @@
 
 namespace keel::multi {
 
-// Carries on what the catalogue lists as unfinished, as far as that is this host's part: as a group's leader, or as a founder of a child.
-// It keeps nothing that another host would need to take over. Lives on the host's executor.
+// Drives the changes that the catalogue lists as unfinished, where this host has a part in them: as a group's leader, or as a founder of a child. The driver keeps no state that another host would need to take over. Lives on the host's executor.
 class ChangeDriver {
  public:
-  static constexpr std::size_t max_steps = 64;  // in progress
+  static constexpr std::size_t max_steps = 64;  // limit on steps in progress
 
   struct Needs {
     Executor& executor;
@@ -28,7 +27,7 @@ class ChangeDriver {
   void run();
 
  private:
-  // At most one step is in progress for each, and after one that has failed there is a pause.
+  // At most one step is in progress for each goal. A failed step is retried after a pause.
   struct Goal {
     GroupId group;
     Request::Kind kind;
@@ -37,11 +36,11 @@ class ChangeDriver {
     auto operator<=>(const Goal&) const = default;
   };
 
-  // Of a split that is open.
+  // The times from which the deadline of an open split is computed.
   struct Pause {
     Index created;
     Instant listed;
-    Instant began;          // with the first report of a founder
+    Instant began;          // when the first report of a founder was seen
     Instant last_possible;  // when a majority of the founders last seemed able to make the child
   };
 

@@ -9,7 +9,7 @@ void Channel::add(Task task) {
   batch_.push_back(std::move(task));
 }
 
-// A user's callback that throws must not cost the tasks after it.
+// If a user's callback throws, the remaining tasks of the batch must still run.
 void Channel::flush() {
   if (batch_.empty()) return;
   to_.post([tasks = std::exchange(batch_, {})]() mutable {

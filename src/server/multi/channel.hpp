@@ -13,7 +13,7 @@ class Channel {
  public:
   Channel(Executor& from, Executor& to) : from_(from), to_(to) {}
 
-  // Both ends are the same executor, and tasks run inside `send`.
+  // Whether both ends are the same executor. Tasks then run inside `send`.
   [[nodiscard]] bool is_direct() const { return &from_ == &to_; }
 
   template <class Call>
@@ -21,7 +21,7 @@ class Channel {
     if (is_direct()) return task();
     add(std::forward<Call>(task));
   }
-  // Without waiting for the end of the round.
+  // Sends the batched tasks now, without waiting for the end of the round.
   void flush();
 
  private:
@@ -32,7 +32,7 @@ class Channel {
   std::vector<Task> batch_;
 };
 
-// Between a host's own executor and that of some of its groups.
+// The two channels between a host's own executor and the executor of one loop of groups.
 struct Bridge {
   Bridge(Executor& host, Executor& loop) : to_loop(host, loop), to_host(loop, host) {}
 

@@ -16,7 +16,7 @@ class CheckpointMachine final : public ForwardingMachine {
 
   // Call this between two commands, and apply nothing until `then`. If the machine gives no snapshot, only `roll_back` says so.
   void take_checkpoint(Task then);
-  // Both use the checkpoint up. `index`: of the last entry before it.
+  // `roll_back` and `drop_checkpoint` both consume the checkpoint. `index` is the last entry before the checkpoint.
   void roll_back(Index index, Completion<void> done);
   void drop_checkpoint() { checkpoint_.reset(); }
 
@@ -28,7 +28,7 @@ class CheckpointMachine final : public ForwardingMachine {
  private:
   struct Checkpoint {
     Task then;
-    std::unique_ptr<SnapshotSource> source = {};  // until it has been read
+    std::unique_ptr<SnapshotSource> source = {};  // null once the snapshot has been read
     Result<std::deque<std::string>> pieces = {};
   };
 

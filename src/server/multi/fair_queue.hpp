@@ -8,7 +8,7 @@
 
 namespace keel::multi {
 
-// About what a message takes, on the wire and in memory.
+// The approximate size of a message in bytes, on the wire and in memory.
 [[nodiscard]] std::size_t weight_of(const PeerMessage& message);
 
 // The messages that wait for one connection, in a queue for each group. The groups take turns by bytes (deficit round robin), so a
@@ -18,7 +18,7 @@ class FairQueue {
   static constexpr std::size_t bytes_per_turn = 16u << 10;
 
   void push(PeerMessage message);
-  // It must not be empty, for these two.
+  // `pop` and `drop_largest` require that the queue is not empty.
   [[nodiscard]] PeerMessage pop();
   // Drops the messages of the group that has the most bytes, and returns that group.
   GroupId drop_largest();

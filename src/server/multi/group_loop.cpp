@@ -59,7 +59,7 @@ HostedGroup* GroupLoop::find_started(GroupId id) {
 
 void GroupLoop::replay(GroupId id, LogCopy copy, Completion<BackupInMemory> done) {
   auto answer = [this, done = std::move(done)](Result<BackupInMemory> result) mutable {
-    shared_.executor.post([ended = std::move(replay_)] {});  // its node is in the middle of a turn
+    shared_.executor.post([ended = std::move(replay_)] {});  // destroyed later: the replay's node is in a turn
     bridge_.to_host.send([done = std::move(done), result = std::move(result)]() mutable { done(std::move(result)); });
   };
   const HostedGroup* const group = find_started(id);
@@ -104,7 +104,7 @@ Quiescence::Space GroupLoop::space() const {
   return free_bytes < to_lead ? Quiescence::Space::to_follow : Quiescence::Space::to_lead;
 }
 
-// Sleeping groups have no cache. Those below an equal share keep theirs.
+// Sleeping groups have no cache. A group whose cache is below an equal share of the budget keeps all of it.
 void GroupLoop::trim_caches() {
   const std::size_t budget = Budget(options_.memory_bytes).caches / options_.threads;
   std::vector<Node*> nodes;
@@ -145,7 +145,7 @@ void GroupLoop::on_group_message(PeerMessage&& message) {
     bridge_.to_host.send([&owner = owner_] { owner.on_room_for_starts(); });
 }
 
-// What a snapshot adds to its group must leave the reserve alone. The store would find that out only by receiving it.
+// The bytes that a snapshot adds to its group must not come out of the reserve. The store would detect the shortage only while receiving the snapshot.
 bool GroupLoop::has_disk_space_for(const SnapshotOffer& offer, const HostedGroup& group) const {
   const std::uint64_t reserve = shared::SpaceBudget::min_free_bytes(options_.segment_bytes);
   const std::uint64_t free_bytes = shared_.gauge.free_bytes();
@@ -165,7 +165,7 @@ bool GroupLoop::has_room_for(const SnapshotOffer& offer, GroupId id) {
   return receiving_.size() < max_receiving && receiving_.emplace(id, Transfer{0, shared_.executor.now()}).second;
 }
 
-// The sender of a transfer may be dead, and its group without a leader that would end it.
+// A transfer without progress loses its slot: the sender may be dead, and the group may have no leader to end the transfer.
 bool GroupLoop::keeps_place(GroupId id, Transfer& transfer) const {
   const HostedGroup* const group = find_in(groups_, id);
   if (group == nullptr || group->raft() == nullptr) return false;
@@ -185,7 +185,7 @@ void GroupLoop::on_host_back(NodeId host) {
   quiescence_.on_host_back(host);
 }
 
-// Returns a completion for the host's executor. `done` stays here, and ends with the parent.
+// Returns a completion for the host's executor. `done` stays on this loop, and is destroyed if the parent is removed.
 Completion<SplitOutcome> GroupLoop::hold(GroupId parent, Completion<SplitOutcome> done) {
   const auto delivery = deliveries_[parent] = std::make_shared<Delivery>(Delivery{{}, std::move(done)});
   return [this, parent, weak = std::weak_ptr(delivery)](Result<SplitOutcome> result) {
@@ -204,7 +204,7 @@ void GroupLoop::ask_to_split(GroupId parent, const Origin& child, Completion<Spl
   });
 }
 
-// The state stays here too.
+// The child's state stays on this loop, and the host reads it across the bridge.
 void GroupLoop::deliver(GroupId parent, const Origin& child, const Birth& birth,
                         Result<std::unique_ptr<SnapshotSource>> state, Completion<SplitOutcome> done) {
   Completion<SplitOutcome> resume = hold(parent, std::move(done));
@@ -223,7 +223,7 @@ void GroupLoop::on_event(HostedGroup& group, const NodeEvent& event) {
   if (repair != nullptr && repair->error.code == ErrorCode::compacted && group.label().birth != Birth()) return;
   const bool is_warning = std::holds_alternative<OptionsWarning>(event);
   if ((!is_error(event) && !is_warning) || ++lines_ > max_lines_per_tick) return;
-  // The node takes the pause of a split for a stall of its machine.
+  // The node mistakes the pause of a split for a stall of its machine.
   const std::string what = describe_what(event);
   if (is_warning && is_paused(group.id()) && what.contains("max_machine_stall"))
     return warn(fmt::format("group {} {}", group.id().value(), HostedGroup::pause_of_split));
@@ -236,7 +236,7 @@ NodeOptions GroupLoop::node_options() {
                             .seed = random_.next(),
                             .election_timeout = options_.election_timeout,
                             .heartbeat_interval = heartbeat_interval_of_groups(options_)}};
-  // What is on its way when a follower becomes full must fit into that follower's reserve: see SpaceBudget.
+  // The entries in flight when a follower's disk becomes full must fit into that follower's reserve: see SpaceBudget.
   node.raft.max_append_bytes = std::min<std::size_t>(256u << 10, options_.segment_bytes / 8);
   node.raft.max_uncommitted_bytes = BudgetedLog::max_backlog(options_.segment_bytes) + node.raft.max_entry_bytes;
   node.raft.max_inflight_bytes = 2u << 20;

@@ -20,21 +20,20 @@ namespace keel::multi {
 
 // A split that a replica on this host has applied.
 struct AppliedSplit {
-  Index parent_since;  // of that replica's label
+  Index parent_since;  // Label::since of the parent's replica
   Origin child;
   Birth birth;
   Result<std::unique_ptr<SnapshotSource>> state;  // or the machine's refusal
 };
 
-// The replicas that run on one executor, with their sleep and their leaderships. Lives there, and knows the rest of its host only
-// through a bridge.
+// The replicas that run on one executor, with their sleep and their leaderships. Lives on that executor, and reaches the rest of its host only through a bridge.
 class GroupLoop final : private HostedGroup::Listener {
  public:
   static constexpr std::size_t max_lines_per_tick = 4;
-  // So many groups receive a snapshot of more than one piece at a time. Leaders repeat their offers.
+  // At most this many groups at a time receive a snapshot of more than one piece. Leaders repeat the offers that are ignored.
   static constexpr std::size_t max_receiving = 4;
 
-  // Called on the host's executor.
+  // What a loop tells its host. All calls run on the host's executor.
   class Owner {
    public:
     virtual ~Owner() = default;
@@ -54,7 +53,7 @@ class GroupLoop final : private HostedGroup::Listener {
     LogGauge& gauge;
     const HostsFormat& format;
   };
-  // From the host, with each heartbeat interval.
+  // What the host sends to each loop once per heartbeat interval.
   struct Tick {
     PeerStates peers;
     std::uint64_t leads_on_other_loops = 0;
@@ -69,27 +68,27 @@ class GroupLoop final : private HostedGroup::Listener {
 
   GroupLoop(const Common& common, Executor& executor, Bridge& bridge, std::uint64_t seed);
 
-  // From any thread.
+  // Any thread may call `shared` and `leads`.
   [[nodiscard]] const HostedGroup::Shared& shared() const { return shared_; }
   [[nodiscard]] std::size_t leads() const { return balancer_.leads(); }
 
   void add(std::shared_ptr<HostedGroup> group);
-  // Not from a callback of that replica.
+  // Must not be called from a callback of the replica that is removed.
   void remove(GroupId id);
-  // Starts up to so many replicas, as far as there is room for their elections.
+  // Starts up to `most` replicas, as far as there is room for their elections.
   void start_waiting(std::size_t most);
-  // Starts it first, if its turn has not come yet. Null if there is none.
+  // Returns the group's replica, and starts it if it is still waiting. Null if this loop has no such replica.
   [[nodiscard]] HostedGroup* find_started(GroupId id);
-  // One at a time. `done` runs on the host's executor.
+  // Replays a log copy to make a backup. Only one replay may run at a time. `done` runs on the host's executor.
   void replay(GroupId id, LogCopy copy, Completion<BackupInMemory> done);
   void tick(Tick tick);
   void publish();
   [[nodiscard]] Totals totals() const;
-  // As for a HostedGroup.
+  // `stop` and `release` apply to every replica, with the rules of HostedGroup::stop and HostedGroup::release.
   void stop();
   void release();
 
-  // As in HostLinks::Listener.
+  // The host forwards the events of HostLinks::Listener to these functions.
   void on_group_message(PeerMessage&& message);
   void on_notes(NodeId host, const Beat& beat) { quiescence_.on_notes(host, beat); }
   void on_lost_messages(NodeId host) { quiescence_.on_lost_messages(host); }
@@ -106,7 +105,7 @@ class GroupLoop final : private HostedGroup::Listener {
   };
 
   struct Transfer {
-    std::uint64_t bytes = 0;  // that were received
+    std::uint64_t bytes = 0;  // received so far
     Instant since;
   };
 
@@ -145,11 +144,12 @@ class GroupLoop final : private HostedGroup::Listener {
   BacklogWatch backlog_{options_};
   std::deque<GroupId> unstarted_;
   std::set<GroupId> unpublished_;                            // replicas whose published state may be out of date
-  std::map<GroupId, Transfer> receiving_;                    // a large snapshot, perhaps not any more
+  // The groups that have begun to receive a large snapshot; some may have finished.
+  std::map<GroupId, Transfer> receiving_;
   std::map<GroupId, std::shared_ptr<Delivery>> deliveries_;  // by parent
   std::unique_ptr<CopyReplay> replay_;
-  bool starts_between_ticks_ = false;  // only while the disk has space and time for many
-  std::size_t lines_ = 0;              // since the last tick
+  bool starts_between_ticks_ = false;  // set only while the disk has space and time for many starts
+  std::size_t lines_ = 0;              // log lines since the last tick
 };
 
 }  // namespace keel::multi

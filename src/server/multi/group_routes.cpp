@@ -13,13 +13,13 @@
 namespace keel::multi {
 namespace {
 
-// In the order of GroupFilter, and then one that is not paged.
+// The names are in the order of GroupFilter. The last, "worst", has no enumerator and is not paged.
 constexpr std::array<std::string_view, 5> filter_names{"all", "here", "led-here", "unhealthy", "worst"};
 constexpr std::size_t usual_page = 20;
 
 std::unexpected<Error> not_running() { return fail(ErrorCode::stopping, "this host is starting or closing"); }
 
-// Ids are texts, because JSON readers round large numbers.
+// Ids are strings, because JSON readers round large numbers.
 JsonObject json_of(const GroupStatus& group) {
   JsonObject json;
   json.add("id", std::to_string(group.info.id)).add("data", group.info.data);
@@ -102,7 +102,7 @@ std::string GroupRoutes::why_not_ready() const {
   return host_->management.is_draining() ? "this host is drained" : "";
 }
 
-// Removing two such hosts could cost a group its majority.
+// A host that still has replicas is refused: removing two such hosts could cost a group its majority.
 void GroupRoutes::prepare_removal(std::vector<NodeId> hosts, Completion<std::vector<NodeId>> done) {
   host_ == nullptr ? done(not_running()) : host_->management.prepare_removal(std::move(hosts), std::move(done));
 }

@@ -8,7 +8,7 @@ namespace keel::multi {
 // A host's groups on its admin port: docs/reference/admin.md.
 class GroupRoutes final : public GroupAdmin {
  public:
-  // Null while the host does not run.
+  // `host` is null while the host does not run.
   void serve(HostParts* host) { host_ = host; }
 
   void survey(Task then) override;

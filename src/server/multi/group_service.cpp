@@ -36,7 +36,7 @@ void GroupService::handle(client::Request request, Reply reply) {
       });
 }
 
-// This copy of the catalogue may lag, so it proves only that a group was removed.
+// This copy of the catalogue may lag, so a group that it has never listed is reported as missing only after a linearizable read.
 void GroupService::send_elsewhere(std::uint64_t id, GroupId group, Duration timeout, Reply reply) {
   if (host_ == nullptr) return reply(host_is_away(id));
   if (host_->catalogue.find(group) != nullptr || host_->catalogue.state().removed.contains(group))
@@ -52,7 +52,7 @@ void GroupService::send_elsewhere(std::uint64_t id, GroupId group, Duration time
       });
 }
 
-// Requests get different voters, because the client may not reach all of them.
+// Different requests are redirected to different voters, because the client may not reach all of them.
 client::Answer GroupService::hint_for(std::uint64_t id, GroupId group) const {
   const Listing* const listing = host_->catalogue.find(group);
   if (listing == nullptr) return refusal_for(id, host_->catalogue.why_missing(group));

@@ -9,7 +9,7 @@ namespace keel::multi {
 // executor.
 class GroupService final : public client::Responder {
  public:
-  // Null while the host does not run.
+  // `host` is null while the host does not run.
   void serve(HostParts* host) { host_ = host; }
 
   void handle(client::Request request, Reply reply) override;

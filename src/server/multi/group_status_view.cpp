@@ -20,7 +20,7 @@ std::size_t GroupStatusView::voters_up(const Listing& listing) const {
   return static_cast<std::size_t>(std::ranges::count_if(listing.voters, [this](NodeId host) { return is_up(host); }));
 }
 
-// A host with a new disk is up before the catalogue knows of its loss. Until then it follows nothing.
+// A host with a new disk is up before the catalogue knows of its loss. Until then its Beat::followed is 0.
 std::size_t GroupStatusView::voters_with_replica(const Listing& listing) const {
   return static_cast<std::size_t>(std::ranges::count_if(listing.voters, [&](NodeId host) {
     if (!links_.is_up(host)) return false;
@@ -51,7 +51,7 @@ GroupStatus GroupStatusView::status_of(const Listing& listing, const std::option
   return status;
 }
 
-// A catalogue that lags lacks some of the replicas here, and so does one that has forgotten why a split was refused.
+// Also visits local replicas that the catalogue does not list, because it lags or has forgotten why a split was refused.
 template <class Visit>
 void GroupStatusView::for_each_after(GroupId after, Visit visit) const {
   const Listings& listed = catalogue_.state();

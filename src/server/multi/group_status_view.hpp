@@ -12,11 +12,11 @@ class GroupStatusView {
  public:
   static constexpr std::size_t max_listed = 10'000;
 
-  // Of this host's replicas, and of groups without any host that could report them.
+  // The problems of this host's replicas, and of groups that have no host left to report them.
   struct Troubles {
-    std::uint64_t unavailable = 0;   // they cannot serve
-    std::uint64_t degraded = 0;      // they serve, but a voter's host is down
-    std::vector<GroupStatus> worst;  // in that order, and then those that are being changed
+    std::uint64_t unavailable = 0;   // groups that cannot serve
+    std::uint64_t degraded = 0;      // groups that serve although a voter's host is down
+    std::vector<GroupStatus> worst;  // unavailable groups first, then degraded ones, then those being changed
   };
 
   GroupStatusView(const Catalogue& catalogue, const ReplicaReconciler& reconciler, const HostLinks& links,
@@ -25,7 +25,7 @@ class GroupStatusView {
 
   [[nodiscard]] std::vector<GroupStatus> page(const GroupQuery& query) const;
   [[nodiscard]] Troubles troubles(std::size_t limit) const;
-  // Lowers it to what every group can do without, going by the hosts that are up.
+  // Lowers `redundancy` to the failures that every group tolerates, given the hosts that are up.
   void limit(Redundancy& redundancy) const;
 
  private:

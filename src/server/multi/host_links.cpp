@@ -33,7 +33,7 @@ bool HostLinks::is_up(NodeId host) const {
   return host == self_ || (peer != peers_.end() && peer->second.is_up);
 }
 
-// While this host's own loop was held up, it could not hear anybody.
+// A long pause of this host's own loop does not count as silence of the peers, because no beat could be received.
 void HostLinks::tick(std::span<const Member> hosts, Duration timeout) {
   const Instant now = executor_.now();
   const Duration pause = now - std::exchange(ticked_at_, now);
@@ -148,7 +148,7 @@ void HostLinks::take_beat(NodeId host, Beat beat) {
   peer.last = std::move(beat);
 }
 
-// What was lost may have been the last sign of a leader that has stepped down since.
+// A lost message may have been the last sign of a leader that has stepped down since, so the loss counts as a lapse.
 void HostLinks::on_unreachable(NodeId peer) {
   queues_.erase(peer);
   const auto found = peers_.find(peer);

@@ -12,16 +12,16 @@ namespace keel::multi {
 
 // What a host knows of another one, from its beats.
 struct PeerHost {
-  Beat last = {};  // without its notes
-  std::uint64_t free_bytes =
-      ~std::uint64_t{0};  // of its shared log; version 0.3 reports none, which counts as unlimited
+  Beat last = {};  // the peer's last beat, without `sleep` and `wake`
+  // The free space of the peer's shared log. Version 0.3 reports none, which counts as unlimited.
+  std::uint64_t free_bytes = ~std::uint64_t{0};
   Instant heard_at{};
   bool is_up = false;
-  int rank = 0;    // its priority, less that of this host
-  Beat next = {};  // the notes for it, and the lapses so far
+  int rank = 0;    // the peer's priority minus this host's
+  Beat next = {};  // `sleep`, `wake` and `lapses` for the next beat to the peer
   Probation probation = {};
-  std::deque<Instant> handed_at =
-      {};  // for each leadership that was handed to it lately, and that its beats may not count yet
+  // The times of recent leadership transfers to the peer, which its beats may not count yet.
+  std::deque<Instant> handed_at = {};
 };
 
 // Carries the messages of all groups of a host over the connections of its catalogue, and the beats between the hosts. The beats stand in
@@ -38,7 +38,7 @@ class HostLinks final : public TransportReceiver {
     virtual void on_notes(NodeId host, const Beat& beat) = 0;
     virtual void on_lost_messages(NodeId host) = 0;
     virtual void on_dropped_queue(NodeId host, GroupId group) = 0;
-    // It is silent, or has restarted.
+    // The host has fallen silent, or has restarted.
     virtual void on_host_gone(NodeId host) = 0;
     virtual void on_host_back(NodeId host) = 0;
     virtual void on_lapse(NodeId host) = 0;
@@ -48,34 +48,34 @@ class HostLinks final : public TransportReceiver {
   HostLinks(Executor& executor, Listener& listener, std::size_t max_queued_bytes)
       : executor_(executor), listener_(listener), max_queued_bytes_(max_queued_bytes) {}
 
-  // Until then, nothing is delivered. `cluster` and `directory` are those of the catalogue, and `run` is a new random number.
+  // Nothing is delivered before `start`. `cluster` and `directory` are those of the catalogue, and `run` is a new random number.
   void start(TcpHub& connections, NodeId self, ClusterId cluster, Incarnation directory, std::uint64_t run);
   void stop() { connections_ = nullptr; }
 
-  // While it is cut off, no message of a group and no beat is sent or delivered.
+  // While this host is cut off, no message of a group and no beat is sent or delivered.
   void set_cut_off(bool is_cut_off);
   [[nodiscard]] bool is_cut_off() const { return is_cut_off_; }
 
-  // With each heartbeat interval. `hosts`: all that there are.
+  // Call once per heartbeat interval. `hosts` are all hosts of the cluster.
   void tick(std::span<const Member> hosts, Duration timeout);
   // Sends a beat to every host. The run, the lapses and the notes of `own` are ignored.
   void beat(const Beat& own, std::uint64_t free_bytes);
   void tell_to_sleep(NodeId host, const Beat::Sleeper& group) { peers_[host].next.sleep.push_back(group); }
   void tell_to_wake(NodeId host, GroupId group) { peers_[host].next.wake.push_back(group); }
-  // A group that this host may have led has stopped.
+  // Makes the other hosts wake the sleeping groups that this host leads. Call when a group that this host may have led has stopped.
   void lapse();
 
   [[nodiscard]] NodeId self() const { return self_; }
   [[nodiscard]] bool is_up(NodeId host) const;
   [[nodiscard]] const std::map<NodeId, PeerHost>& peers() const { return peers_; }
-  // A leadership is on its way there.
+  // Records that a leadership transfer to `host` has begun.
   void count_transfer(NodeId host) { peers_[host].handed_at.push_back(executor_.now()); }
   [[nodiscard]] bool is_on_probation(const PeerHost& peer) const { return !peer.probation.is_over(executor_.now()); }
 
   void send(PeerMessage message);
-  // After the turns of all groups that are ready now.
+  // Sends the queued messages, after the turns of all groups that are ready now.
   void flush();
-  // To other hosts since the start, with the beats.
+  // The number of messages sent to other hosts since the start, including beats.
   [[nodiscard]] std::uint64_t sent_messages() const { return sent_messages_; }
   [[nodiscard]] std::uint64_t dropped_queues() const { return dropped_queues_; }
 
@@ -93,7 +93,8 @@ class HostLinks final : public TransportReceiver {
   const std::size_t max_queued_bytes_;
   TcpHub* connections_ = nullptr;
   NodeId self_;
-  Sender sender_;  // of the beats. Two followers of the catalogue exchange nothing else that names their directories
+  // Identifies this host in its beats. Two followers of the catalogue exchange nothing else that names their directories.
+  Sender sender_;
   std::uint64_t run_ = 0;
   std::map<NodeId, PeerHost> peers_;
   std::map<NodeId, FairQueue> queues_;  // none is empty

@@ -13,9 +13,9 @@ namespace keel::multi {
 struct HostParts {
   // As Host::groups, without a survey of the loops.
   [[nodiscard]] GroupList list(const GroupQuery& query) const;
-  // Why this host as a whole should get neither leaderships nor clients; empty if it is well.
+  // Why this host as a whole should get neither leaderships nor clients; empty if it is healthy.
   [[nodiscard]] std::optional<Error> stall() const;
-  // Whether its leaders refuse commands for lack of space, or its followers drop them.
+  // Whether this host's leaders refuse commands for lack of space, or its followers drop them.
   [[nodiscard]] bool is_full() const;
   [[nodiscard]] static Error no_space_error();
   // A replica's part of a backup.

@@ -14,7 +14,7 @@ Error not_started() { return {ErrorCode::no_leader, "this replica has not starte
 
 }  // namespace
 
-// Twice, because the tasks that were posted before may post others.
+// The deleter posts twice, because tasks that were posted earlier may post further tasks that use the replica.
 std::shared_ptr<HostedGroup> HostedGroup::make(const Shared& shared, Label label, std::shared_ptr<GroupStores> stores) {
   return {new HostedGroup(shared, std::move(label), std::move(stores)),
           [&executor = shared.executor](HostedGroup* group) {
@@ -119,7 +119,7 @@ Result<void> HostedGroup::start_node() {
 void HostedGroup::repair(const shared::SharedLog::Loss& loss) const {
   if (node() == nullptr) return;
   if (loss.snapshot != Index()) return node_->read_snapshot(loss.snapshot, loss.position, 1, {});
-  node_->trim_cache(0);  // or it would answer in place of the disk
+  node_->trim_cache(0);  // otherwise the cache would answer in place of the disk
   node_->read_applied(Index(loss.position), 1, Duration(), {});
 }
 
@@ -129,7 +129,7 @@ bool HostedGroup::is_worth_a_snapshot(const SnapshotSituation& now) {
   const std::uint64_t enough =
       is_short_of_space ? now.snapshot_bytes / 2 : std::max(now.snapshot_bytes, shared_.listener.share_of_log());
   if (now.log_bytes >= std::max(least_bytes, enough)) return true;
-  // A snapshot spares a restart the split, which could need the catalogue, and begins to free the space of the child's keys.
+  // After a split, a snapshot saves a restart from replaying the split, which could need the catalogue. It also begins to free the space of the child's keys.
   return std::exchange(saved_split_, machine_->split_at()) != machine_->split_at();
 }
 
@@ -171,7 +171,7 @@ std::optional<Error> HostedGroup::problem() const {
   if (node() == nullptr) return why_stopped_;
   if (auto too_few = log_ ? log_->check_voters() : std::nullopt) return too_few;
   const NodeStatus status = node_->status();
-  // The node takes the pause of a split for a stall of its machine.
+  // The node mistakes the pause of a split for a stall of its machine.
   if (status.not_ready && status.not_ready->message.contains("max_machine_stall") && shared_.listener.is_paused(id()))
     return Error{status.not_ready->code, fmt::format("the group {}", pause_of_split)};
   if (status.not_ready || !status.check || status.check->outcome != CheckOutcome::differ) return status.not_ready;
@@ -198,7 +198,7 @@ ReplicaState HostedGroup::published() const {
   return published_ ? *published_ : ReplicaState{.problem = not_started()};
 }
 
-// One founder campaigns as soon as it has met a majority. Groups take turns, which spreads the leaders.
+// One founder campaigns as soon as it has met a majority. The group's id selects that founder, which spreads the leaders over the hosts.
 void HostedGroup::hurry_first_election() {
   const Raft* const raft = this->raft();
   if (raft == nullptr || !label_.is_founder() || raft->leader() != nobody) return;
@@ -210,8 +210,7 @@ void HostedGroup::hurry_first_election() {
     node_->expire(Timer::election);
 }
 
-// A new group is left to record the level that it was founded with. The node refuses while it has not heard from a member which
-// formats that one reads. The pause after each attempt lets such a group sleep.
+// A new group is left to record the level that it was founded with. The node refuses to raise the level until every member has reported which formats it reads. The pause after each attempt lets such a group sleep.
 void HostedGroup::raise_format(std::uint32_t level) {
   if (!leads()) return;
   const Configurations& known = raft()->configurations();

@@ -56,9 +56,9 @@ class HostedGroup final : private Observer {
     const EventLog& log;
   };
 
-  // From any thread.
+  // Any thread may call the functions from here to `machine`.
 
-  // Tasks refer to the result, so its last owner destroys it on the executor.
+  // Posted tasks refer to the replica, so it is destroyed on its executor when its last owner releases it.
   static std::shared_ptr<HostedGroup> make(const Shared& shared, Label label, std::shared_ptr<GroupStores> stores);
   ~HostedGroup() override = default;
   HostedGroup(const HostedGroup&) = delete;
@@ -71,27 +71,27 @@ class HostedGroup final : private Observer {
   // Starts the replica first, if its turn has not come yet. Errors: why it has not started, or has stopped.
   [[nodiscard]] Result<CallQueue*> calls();
   [[nodiscard]] Consumer follow(Index from, FollowOptions options);
-  // Use it on the executor, in tasks that are posted after this call. It is closed with the replica.
+  // Use the result on the executor, in tasks that are posted after this call. It is closed with the replica.
   [[nodiscard]] std::shared_ptr<LeaderWork> leader_work();
-  // As of the last `publish`.
+  // The replica's state as of the last `publish`.
   [[nodiscard]] ReplicaState published() const;
-  // As of its last event.
+  // Whether the replica was the leader at its last event.
   [[nodiscard]] bool seems_to_lead() const { return seems_to_lead_; }
-  // Where a query may run.
+  // Use the machine only where a query may run.
   [[nodiscard]] SplitMachine& machine() const { return *machine_; }
 
-  // On the executor.
+  // Call the remaining functions only on the executor.
 
   // Only the first call counts.
   void start();
   // Answers all calls. May be called from any callback, because it destroys nothing.
   void stop(Error why);
-  // Afterwards, and not from a callback of this replica.
+  // Destroys the node and the machine. Call after `stop`, and not from a callback of this replica.
   void release();
   [[nodiscard]] bool is_waiting() const { return state_ == State::waiting; }
-  // Null unless it has started, and has not been stopped.
+  // Null unless the replica has started, and has not been stopped.
   [[nodiscard]] Node* node() const { return state_ == State::running ? node_.get() : nullptr; }
-  // Null also if the node has failed.
+  // Null if the replica is not running, or its node has failed.
   [[nodiscard]] const Raft* raft() const { return node() == nullptr || has_failed_ ? nullptr : raft_; }
   [[nodiscard]] bool leads() const { return raft() != nullptr && raft()->role() == RoleName::leader; }
   [[nodiscard]] std::optional<Error> problem() const;
@@ -109,7 +109,7 @@ class HostedGroup final : private Observer {
   void repair(const shared::SharedLog::Loss& loss) const;
   // A leader appends the entry for this split, unless it has done so. Errors: as NodeStatus::not_ready.
   [[nodiscard]] Result<void> propose_split(const Origin& child);
-  // Only with a node.
+  // Requires that `node()` is not null.
   [[nodiscard]] client::Service& service();
 
  private:
@@ -132,29 +132,29 @@ class HostedGroup final : private Observer {
   bool has_failed_ = false;
   bool is_published_ = true;  // what `publish` has returned, unless the state has changed since
   Instant next_raise_{};
-  Index proposed_split_;  // Origin::created, while the entry is on its way
+  Index proposed_split_;  // Origin::created of the split whose entry is submitted and not yet applied
   Index saved_split_;     // the last split that has caused a snapshot
-  Error why_stopped_{};   // set before the state says so
+  Error why_stopped_{};   // set before `state_` becomes `stopped`
 
-  mutable std::mutex mutex_;  // guards this group
+  mutable std::mutex mutex_;  // guards `published_` and `leader_work_`
   std::optional<ReplicaState> published_;
   std::shared_ptr<LeaderWork> leader_work_;  // null until it is needed
 
-  CallQueue calls_{shared_.executor, &shared_.admission};  // before the node, which holds calls
+  CallQueue calls_{shared_.executor, &shared_.admission};  // declared before the node, which holds calls
   const std::shared_ptr<client::ConsumerHub> consumers_ = make_consumers();
   std::unique_ptr<SplitMachine> machine_;
   std::shared_ptr<GroupStores> stores_;
-  std::unique_ptr<BridgedLog> bridged_log_;  // both null if the stores are on this executor
+  std::unique_ptr<BridgedLog> bridged_log_;  // both bridged stores are null if `stores_` is on this executor
   std::unique_ptr<BridgedSnapshots> bridged_snapshots_;
   std::optional<BudgetedLog> log_;
   std::unique_ptr<client::Service> service_;  // null until a client comes
   std::unique_ptr<Node> node_;
-  const Raft* raft_ = nullptr;  // the node's
+  const Raft* raft_ = nullptr;  // owned by `node_`
 };
 
 using HostedGroups = std::map<GroupId, std::shared_ptr<HostedGroup>>;
 
-// Null if there is none.
+// Null if `groups` has no such group.
 [[nodiscard]] inline HostedGroup* find_in(const HostedGroups& groups, GroupId id) {
   const auto found = groups.find(id);
   return found == groups.end() ? nullptr : found->second.get();

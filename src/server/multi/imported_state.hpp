@@ -38,7 +38,7 @@ class ImportedState {
 
   const SnapshotFile file_;
   const std::unique_ptr<SnapshotSource> source_ = file_.source();
-  std::uint64_t timers_left_ = 0;  // bytes before those that are replaced
+  std::uint64_t timers_left_ = 0;  // unread bytes of the timers, which precede the replaced part
   std::size_t to_drop_ = 0;
   Bytes to_insert_;
 };

@@ -13,7 +13,7 @@ namespace keel::multi {
 // host saves its state, and the ChangeDriver does the rest. Lives on the host's executor.
 class Imports {
  public:
-  static constexpr std::size_t max_active = 8;  // each has a file open
+  static constexpr std::size_t max_active = 8;  // each active import has a file open
 
   Imports(Executor& executor, net::Worker::Kind kind, const HostOptions& options, const Raft& catalogue,
           Management& management, ReplicaReconciler& reconciler)
@@ -26,7 +26,7 @@ class Imports {
 
   void add(NewGroup group, std::filesystem::path path, const FencingOptions& fencing, Duration timeout,
            Completion<void> done);
-  // When the catalogue has changed, or time has passed.
+  // Call when the catalogue has changed, or time has passed.
   void run();
   void stop();
 
@@ -36,7 +36,7 @@ class Imports {
     std::filesystem::path path;
     FencingOptions fencing;
     Instant deadline;
-    Completion<void> done;  // empty once Management has it
+    Completion<void> done;  // empty once passed to Management
     net::Worker::Ticket checking = {};
   };
   using Jobs = std::list<Job>;
@@ -52,7 +52,7 @@ class Imports {
   const Raft& catalogue_;
   Management& management_;
   ReplicaReconciler& reconciler_;
-  std::atomic<bool> is_stopped_ = false;  // before the worker, which reads it
+  std::atomic<bool> is_stopped_ = false;  // declared before the worker, which reads it
   net::Worker worker_;
   Jobs waiting_;
   Jobs active_;

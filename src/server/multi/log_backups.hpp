@@ -11,7 +11,7 @@ namespace keel::multi {
 // not be among the replica's snapshots. It stays in memory until it was read. Lives on the host's executor.
 class LogBackups {
  public:
-  // For a reader that has gone.
+  // A backup is dropped after this long without a read, because its reader may have gone.
   static constexpr Duration patience = std::chrono::seconds(30);
 
   LogBackups(const HostOptions& options, shared::SharedLog& log, const ReplicaReconciler& reconciler, Loops& loops)
@@ -20,7 +20,7 @@ class LogBackups {
   // `done` may run at once.
   void save(GroupId group, Index last, Completion<BackupInfo> done);
   [[nodiscard]] bool has(GroupId group, Index index) const;
-  // Of the backup that it has.
+  // Returns a piece of the backup in memory. Check with `has` first.
   [[nodiscard]] std::vector<std::byte> read(std::uint64_t offset);
   void stop();
 
@@ -37,7 +37,7 @@ class LogBackups {
   Loops& loops_;
   Completion<BackupInfo> done_;  // of the backup that is being made
   std::unique_ptr<LogCopier> copier_;
-  BackupInMemory made_;  // without a state if there is none
+  BackupInMemory made_;  // its `state` is empty if no backup is held
   TimerId expiry_;
 };
 

@@ -29,8 +29,8 @@ class LogCopier {
     Index last;  // as BackupOptions::last_index
     // Whether the child's state may leave the copy. Otherwise the split is left out.
     std::function<bool(const Origin& child)> has_child;
-    std::optional<Index>
-        omitted_split;  // the copy begins before this entry, if the replica still has a state from then
+    // The copy begins before this entry, if the replica still has a state that old.
+    std::optional<Index> omitted_split;
   };
 
   // `log` must have the group.

@@ -13,15 +13,15 @@ struct PeerState {
   bool is_up = false;
   bool is_draining = false;
   std::uint64_t leads = 0;
-  int rank = 0;                // its priority in the catalogue, less that of this host
-  std::uint64_t arriving = 0;  // leaderships from this host, which `leads` may lack
+  int rank = 0;                // the peer's priority in the catalogue minus this host's
+  std::uint64_t arriving = 0;  // leadership transfers from this host that `leads` may not count yet
   bool is_on_probation = false;
   Capacity capacity = Capacity::all;
   std::uint64_t free_bytes = ~std::uint64_t{0};  // as in PeerHost
 };
 using PeerStates = std::map<NodeId, PeerState>;
 
-// The transport of the groups of one loop, and their way to the host's links. Lives on that loop.
+// The transport of the groups of one loop, and their proxy for HostLinks. Lives on that loop.
 class LoopLinks final : public Transport {
  public:
   LoopLinks(NodeId self, Channel& to_host, HostLinks& links) : self_(self), to_host_(to_host), links_(links) {}
@@ -31,17 +31,17 @@ class LoopLinks final : public Transport {
   [[nodiscard]] bool is_up(NodeId host) const;
   void set_peers(PeerStates peers);
   void set_capacity(NodeId host, Capacity capacity);
-  // It may stay true until the next `set_peers`.
+  // After a peer has regained space, the result may stay true until the next `set_peers`.
   [[nodiscard]] bool has_full_peer() const { return has_full_peer_; }
   void set_up(NodeId host, bool is_up) { peers_[host].is_up = is_up; }
 
-  // As in HostLinks.
+  // These calls are forwarded to the functions of the same names in HostLinks.
   void tell_to_sleep(NodeId host, const Beat::Sleeper& group);
   void tell_to_wake(NodeId host, GroupId group);
   void lapse();
   void count_transfer(NodeId host);
 
-  // Passes that hint on to one group, if it runs.
+  // Tells the group's node, if it runs, that messages to `host` may have been lost.
   void report_unreachable(GroupId group, NodeId host) const;
 
   // The loop delivers the messages, and the catalogue names the peers.

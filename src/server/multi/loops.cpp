@@ -18,7 +18,7 @@ Loops::Loops(const GroupLoop::Common& common, Executor& host, std::span<Executor
     lanes_.emplace_back(common, host, *executor, seeds.next());
 }
 
-// Ids often have a pattern, such as all being even.
+// The id is hashed, because ids often have a pattern, such as all being even.
 std::size_t Loops::place_of(GroupId group) const {
   return lanes_.size() == 1 ? 0 : Random(group.value()).next() % lanes_.size();
 }

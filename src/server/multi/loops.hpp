@@ -7,15 +7,14 @@
 
 namespace keel::multi {
 
-// A host's way to the loops that run its groups. It brings them their messages and ticks, and notices one that has stopped turning.
-// Lives on the host's executor. If that is the only loop, every call runs at once.
+// A host's interface to the loops that run its groups. It delivers their messages and ticks, and detects a stalled loop. Lives on the host's executor. If that executor is the only loop, every call runs at once.
 class Loops {
  public:
   // `executors` must outlive this object.
   Loops(const GroupLoop::Common& common, Executor& host, std::span<Executor* const> executors, std::uint64_t seed);
 
   [[nodiscard]] bool are_bridged() const { return !lanes_.front().bridge.to_loop.is_direct(); }
-  // A replica on its loop, which does not start it yet. Any thread may use the result.
+  // Creates a replica on its loop, without starting it. Any thread may use the result.
   [[nodiscard]] std::shared_ptr<HostedGroup> add(Label label, std::shared_ptr<GroupStores> stores);
 
   // Runs `call(GroupLoop&)` on the loop of this group, or on each loop.
@@ -35,7 +34,7 @@ class Loops {
 
   void deliver(PeerMessage&& message);
   void deliver_notes(NodeId host, const Beat& beat);
-  // With each heartbeat interval.
+  // Call once per heartbeat interval.
   void tick(bool is_draining);
   // Brings `totals` up to date, and with `publishes` the replicas' states too. Then runs `then`, perhaps at once. It does not wait for a
   // stalled loop.
@@ -49,7 +48,7 @@ class Loops {
   [[nodiscard]] static Error stall_error();
   [[nodiscard]] static Error missing_error(GroupId group);
 
-  // As for a HostedGroup. `then` runs when all loops have let go of their replicas.
+  // `stop` and `release` follow the rules of HostedGroup::stop and HostedGroup::release. `then` runs when all loops have released their replicas.
   void stop();
   void release(Task then);
 
@@ -59,11 +58,11 @@ class Loops {
         : bridge(host, own), loop(common, own, bridge, seed) {}
 
     Bridge bridge;
-    GroupLoop loop;  // most of it only for tasks on the bridge
+    GroupLoop loop;  // apart from `shared` and `leads`, only for tasks on the bridge
     GroupLoop::Totals totals = {};
-    std::uint64_t surveyed = 0;     // the number of the last survey that it has answered
-    std::int64_t open_ticks = 0;    // since the one that it has not answered, with that one
-    std::size_t waiting_bytes = 0;  // of the messages that were sent after that tick
+    std::uint64_t surveyed = 0;     // the number of the last survey that the loop has answered
+    std::int64_t open_ticks = 0;    // ticks since the loop's unanswered tick, including that tick
+    std::size_t waiting_bytes = 0;  // of the messages sent after the unanswered tick
   };
 
   template <class Call>

@@ -16,7 +16,7 @@ std::unexpected<Error> host_is_closed() {
   return fail(ErrorCode::stopping, "this host is closed; a change that it has begun may still be completed");
 }
 
-// A move that has replaced another has that one's source: the oldest replica that is leaving.
+// A move that has replaced an earlier move inherits its source: the oldest replica that is leaving.
 NodeId source_of(const Request& move, const Listing* listing) {
   if (listing == nullptr || !listing->is_moving()) return move.from;
   const auto order = [&](const auto& holder) {
@@ -59,7 +59,8 @@ Request Management::request_for(NewGroup group) const {
   for (const std::uint64_t host : group.voters)
     voters.emplace_back(host);
   std::ranges::sort(voters);
-  group.data.resize(std::min(group.data.size(), 2 * Catalogue::max_data_bytes));  // the catalogue refuses it
+  // Data that is too long stays too long, so the catalogue still refuses it.
+  group.data.resize(std::min(group.data.size(), 2 * Catalogue::max_data_bytes));
   return {.kind = Request::Kind::create,
           .group = GroupId(group.id),
           .voters = voters,
@@ -76,7 +77,7 @@ void Management::create(NewGroup group, Duration timeout, Completion<void> done)
   postponed_.push_back(std::move(call));
 }
 
-// A host follows nothing until the catalogue has its log. One that seems down may just have been opened, and be about to join.
+// A host's Beat::followed is 0 until it has enrolled its log. A host that seems down may just have been opened, and be about to join.
 bool Management::may_have_new_log(NodeId host, bool is_patient) const {
   const Member* const member = needs_.catalogue_raft.configurations().current()->find(host);
   if (member == nullptr || host == needs_.links.self() || !needs_.catalogue.state().logs.contains(host)) return false;
@@ -166,7 +167,7 @@ bool Management::is_host(NodeId id) const {
   return member != nullptr && member->role != MemberRole::none;
 }
 
-// A host that lags, or has just restarted, would overlook replicas.
+// Begins with a linearizable read of the catalogue, because a host that lags, or has just restarted, would overlook replicas.
 void Management::prepare_removal(Hosts hosts, Completion<Hosts> done) {
   needs_.catalogue_calls.read(
       {}, [this, hosts = std::move(hosts), done = std::move(done)](const Result<ReadPoint>& fresh) mutable {
@@ -206,7 +207,7 @@ Result<void> Management::stamp_and_check(Call& call, bool is_fresh) const {
   return check(*call.request);
 }
 
-// A new group would replace a replica that the catalogue has lost. Only one that was created can be created again, and then stays.
+// A new group with the same id would replace a replica that the catalogue has lost. Only a group that came from `create` can be created again, and its replica then stays.
 Result<void> Management::check(const Request& request) const {
   const bool is_move = request.kind == Request::Kind::move;
   for (const NodeId host : request.targets()) {
@@ -221,7 +222,7 @@ Result<void> Management::check(const Request& request) const {
       fmt::format("this host has a group {} that the catalogue does not know: choose a new id", request.group.value()));
 }
 
-// This copy of the catalogue may lag, so only a fresh one refuses a call.
+// This copy of the catalogue may lag, so a call is refused only after a linearizable read.
 void Management::check_and_submit(Call call) {
   if (stamp_and_check(call, false)) return submit(std::move(call));
   const ReadOptions options{.timeout = call.deadline - needs_.executor.now()};
@@ -260,7 +261,7 @@ void Management::wait(Call call) {
   waiting_.push_back(std::move(call));
 }
 
-// Empty while the change goes on.
+// Returns nothing while the change is in progress.
 std::optional<Result<void>> Management::outcome_of(const Request& request) const {
   const Listing* const listing = needs_.catalogue.find(request.group);
   if (request.kind == Request::Kind::create || request.kind == Request::Kind::remove) return Result<void>();
@@ -278,7 +279,7 @@ std::optional<Result<void>> Management::outcome_of(const Request& request) const
   return listing->is_unborn || listing->changed_at != Index() ? std::nullopt : std::optional(Result<void>());
 }
 
-// The caller's next step may be on another host. But one that is up and does not follow must not hold up every call.
+// A finished change also waits until the other hosts have followed it, because the caller's next step may be on one of them. The wait is limited, so that a host that is up but lags does not hold up every call.
 std::optional<Result<void>> Management::result_of(Call& call) const {
   const Instant now = needs_.executor.now();
   if (!call.request) {

@@ -30,26 +30,26 @@ class Management {
   void split(GroupId group, GroupSplit split, Duration timeout, Completion<void> done);
   void remove(GroupId group, Duration timeout, Completion<void> done);
   void drain(Duration timeout, Completion<void> done);
-  // As in GroupAdmin.
+  // Implements GroupAdmin::prepare_removal.
   void prepare_removal(Hosts hosts, Completion<Hosts> done);
   [[nodiscard]] bool is_draining() const { return is_draining_; }
-  // `listed` runs when the catalogue has the group, or before `done` gets an error. It gets null in that case.
+  // `listed` gets the group's listing when the catalogue has it. If the call fails earlier, `listed` gets null before `done` gets the error.
   using Listed = std::move_only_function<void(const Listing*)>;
   void import_backup(NewGroup group, const Birth& birth, Duration timeout, Listed listed, Completion<void> done);
-  // Takes an import back, so that its caller gets this error.
+  // Aborts an import, so that its caller gets this error.
   void refuse(const Origin& origin, const Error& why);
 
-  // When the catalogue has changed, a beat has come, or time has passed.
+  // Call when the catalogue has changed, a beat has arrived, or time has passed.
   void run();
   void stop();
 
  private:
   struct Call {
-    std::optional<Request> request;  // none: a drain
+    std::optional<Request> request;  // empty for a drain
     Instant deadline;
     Completion<void> done;
     Listed listed = {};
-    Index finished_at = {};  // the catalogue's index when it first said so
+    Index finished_at = {};  // the catalogue's index when the change was first seen finished
     Instant patience_ends{};
   };
 
@@ -73,7 +73,7 @@ class Management {
   std::uint64_t last_question_ = 0;
   std::list<Call> postponed_;  // not submitted yet: see `awaits_founders`
   std::list<Call> waiting_;
-  Index old_index_;  // of the catalogue, at least `time_for_removal` ago
+  Index old_index_;  // the catalogue's index at least `time_for_removal` ago
   Index sampled_index_;
   Instant next_sample_ = Instant::min();
   bool is_draining_ = false;

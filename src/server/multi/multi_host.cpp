@@ -202,7 +202,7 @@ void MultiHost::report_damage() {
   }
 }
 
-// A host with a lower priority would hand it back.
+// Hosts with a lower priority are skipped, because they would hand the leadership back.
 void MultiHost::hand_over_catalogue() {
   Node& node = core_.group().node();
   const auto* leader = std::get_if<Leader>(&node.raft().role_state());
@@ -232,7 +232,7 @@ void MultiHost::beat() {
               log_->gauge().free_bytes());
 }
 
-// Not from inside a callback of a node, which the reconciler may destroy.
+// The work is posted, because the caller may be a callback of a node that the reconciler destroys.
 void MultiHost::follow_soon() {
   if (!is_running_ || std::exchange(is_posted_, true)) return;
   executor_.post([this] {
@@ -256,7 +256,7 @@ void MultiHost::stop_if_catalogue_differs() {
   stop();
 }
 
-// For its leader, a dropped append is lost on the way.
+// Large appends are dropped while too much waits for the disk. The leader treats them as lost in the network.
 void MultiHost::on_group_message(PeerMessage&& message) {
   if (is_nearly_full_) {
     watch_space();
@@ -310,7 +310,7 @@ void MultiHost::CatalogueWatch::on_event(const Event& event) {
   host_.stop();
 }
 
-// With no other host up, nobody could take over.
+// The drain is skipped if no other host could take over the leaderships.
 void MultiHost::close() {
   if (std::exchange(is_closing_, true)) return;
   const auto takes_over = [](const auto& peer) { return peer.second.is_up && !peer.second.last.is_draining; };

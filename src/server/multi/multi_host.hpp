@@ -19,7 +19,7 @@ namespace keel::multi {
 class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
  public:
   static constexpr std::size_t max_threads = 256;
-  // Of all groups together.
+  // The limit on calls in progress, for all groups together.
   static constexpr std::size_t max_calls = 4 * Admission::max_calls;
 
   // Error: `invalid`.
@@ -37,13 +37,13 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   void open(Completion<void> done);
   // Hands over the leaderships, and stops.
   void close();
-  // At once, though groups on other loops hear of it later. May be called from any callback, because it destroys nothing.
+  // Stops the host at once, though groups on other loops stop later. May be called from any callback, because it destroys nothing.
   void stop();
-  // Destroys the machines, and then runs `then`, perhaps at once. After `stop`, and not from a callback.
+  // Destroys the machines, and then runs `then`, perhaps at once. Call after `stop`, and not from a callback.
   void release(Task then = {});
 
   [[nodiscard]] bool is_running() const { return is_running_; }
-  // Only once it has run.
+  // The parts exist only after `open` has succeeded.
   [[nodiscard]] HostParts& parts() { return *parts_; }
   [[nodiscard]] const EventLog& log() { return core_.log(); }
   [[nodiscard]] HostCore& core() { return core_; }
@@ -114,8 +114,8 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   std::unique_ptr<HostParts> parts_;
   Completion<void> opened_;  // set while the shared log is read
   TimerId next_tick_;
-  Index watched_index_;             // of the catalogue, at the last tick
-  std::int64_t lagging_ticks_ = 0;  // for which it has stayed there, although other hosts can go on
+  Index watched_index_;             // the catalogue's index at the last tick
+  std::int64_t lagging_ticks_ = 0;  // ticks for which the catalogue was stuck here, but not on other hosts
   Index beaten_followed_;
   Capacity beaten_capacity_ = Capacity::all;
   bool is_nearly_full_ = false;  // at the last tick: the space may be gone before the next one

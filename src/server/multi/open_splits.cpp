@@ -20,7 +20,7 @@ const Error* OpenSplits::refusal_of(const Origin& child) const {
   return refusal ? &*refusal : nullptr;
 }
 
-// A completion lets its parent go on, perhaps at once to the next split. So the answers are listed first.
+// A completion resumes its parent, which may at once add its next split to `waiting_`. So the answers are collected first.
 void OpenSplits::run() {
   read_catalogue();
   std::vector<std::pair<Completion<SplitOutcome>, SplitOutcome>> answers;

@@ -8,22 +8,22 @@
 
 namespace keel::multi {
 
-// The replicas of this host that wait for the catalogue's word on a split: see SplitMachine. Lives on the host's executor.
+// The replicas of this host that wait for the catalogue's decision on a split: see SplitMachine. Lives on the host's executor.
 class OpenSplits {
  public:
   OpenSplits(const Catalogue& catalogue, CallQueue& catalogue_calls)
       : catalogue_(catalogue), catalogue_calls_(catalogue_calls) {}
 
-  // `run` calls `done` when the catalogue has come to this split, or when it has decided it.
+  // `run` calls `done` when this copy of the catalogue has reached the split (`when_reached`), or has decided it (`when_decided`).
   void when_reached(const Origin& child, Completion<SplitOutcome> done);
   void when_decided(const Origin& child, std::optional<Error> refusal, Completion<SplitOutcome> done);
-  // Null unless this host could not make that child.
+  // Why this host could not create `child`; null if it has not refused.
   [[nodiscard]] const Error* refusal_of(const Origin& child) const;
 
   void run();
-  // Whether this copy of the catalogue has been up to date since the start.
+  // Whether this copy of the catalogue has been up to date at least once since the start.
   [[nodiscard]] bool has_caught_up() const { return has_caught_up_; }
-  // No completion is called any more.
+  // No completion is called after `stop`.
   void stop() { is_stopped_ = true; }
   void release() { waiting_.clear(); }
 

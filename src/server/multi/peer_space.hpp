@@ -21,15 +21,14 @@ class PeerSpace {
   [[nodiscard]] bool majority_has(const Raft& leader, std::uint64_t free_bytes) const;
 
   void count_proposed(const Leader& leader, std::uint64_t bytes);
-  // With each tick: `begin_tick`, and then `count_backlog` for each group that is awake.
+  // On each tick, call `begin_tick`, and then `count_backlog` for each group that is awake.
   void begin_tick();
   void count_backlog(const Raft& raft);
-  // With each tick too. The estimate can be wrong, and then a leader has entries that no follower can store, which hold up the
-  // deletion or the move after them. Returns whether the leader should step down, so that its successor drops those entries.
+  // Call on each tick. The estimate of space can be wrong, and then a leader has entries that no follower can store, which hold up the deletion or the move after them. Returns whether the leader should step down, so that its successor drops those entries.
   [[nodiscard]] bool is_blocked(GroupId group, const Raft& leader, Instant now);
 
  private:
-  // A report is up to a tick old when the loop gets it, with its own tick.
+  // The bytes sent to a peer that its reported space may not reflect. The loop gets a report with its own tick, when the report is up to a tick old.
   struct Unreported {
     std::uint64_t since_last_tick = 0;
     std::uint64_t since_tick_before = 0;

@@ -10,13 +10,13 @@ namespace keel::multi {
 // election timeout of 1 s that time is 1 s, 4 s, 16 s and then 64 s. A host that has stayed well for 128 s begins again at 1 s.
 class Probation {
  public:
-  // It has been silent for an election timeout, or has restarted.
+  // Call when the host has been silent for an election timeout, or has restarted.
   void fail(Instant now) {
     const bool was_long_well = now >= unwell_at_ + 2 * longest * timeout_;
     timeouts_ = was_long_well ? 1 : std::clamp(4 * timeouts_, 1, longest);
     unwell_at_ = now;
   }
-  // Its beat has arrived, `silence` after the one before. A host whose beats come late is too busy to lead.
+  // Call when the host's beat has arrived, `silence` after its previous beat. A host whose beats come late is too busy to lead.
   void hear(Instant now, Duration silence) {
     if (silence > timeout_ / 2 && timeouts_ > 0 && !is_over(now - silence)) unwell_at_ = now;
   }

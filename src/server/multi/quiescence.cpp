@@ -8,7 +8,7 @@ namespace {
 // A group that is busy, or stuck, must not keep the others waiting forever. But one that is only slow shows that some host is overloaded,
 // and more groups would make that worse.
 constexpr int longest_settling_ticks = 200;
-constexpr int ticks_without_hope = 10;  // a tick with new entries, or without a quorum, counts as so many
+constexpr int ticks_without_hope = 10;  // a tick with new entries, or without a quorum, counts as this many ticks
 constexpr int ticks_to_trust_space = 10;
 constexpr int ticks_to_find_leader = 10;
 constexpr std::uint64_t short_replay = 256;  // entries
@@ -119,7 +119,7 @@ bool Quiescence::is_short_of_space(const Progress& peer, const HostedGroup& grou
   return status.peer_fitness.contains(peer.id) && status.peer_fitness.at(peer.id) == Fitness::full;
 }
 
-// The balancer goes by what the peers have reported last, so one that has just restarted must report that it is fit again.
+// The balancer relies on the peers' last fitness reports, so a group stays awake until a restarted peer has reported that it is fit again.
 bool Quiescence::may_sleep(const HostedGroup& group) const {
   const Raft& raft = *group.raft();
   const auto* leader = std::get_if<Leader>(&raft.role_state());
@@ -154,7 +154,7 @@ bool Quiescence::sleep(HostedGroup& group) {
   return group.node()->sleep([this, id = group.id()] { woken(id); });
 }
 
-// Whoever has woken it waits, so its alarm need not.
+// A pending alarm rings at once, regardless of `max_settling`, because whoever has woken the group is waiting for it.
 void Quiescence::woken(GroupId id) {
   HostedGroup* const group = find_in(groups_, id);
   if (group == nullptr) return;
@@ -173,8 +173,7 @@ void Quiescence::ring(GroupId id, Alarm alarm) {
   if (alarm == Alarm::check && leader != links_.self() && leader != nobody) links_.tell_to_wake(leader, id);
 }
 
-// Another follower may have come to this group first, and needs this one's vote. Any other message may be of a new leader, which an
-// alarm must not be held against.
+// A pending alarm rings before a Raft message is delivered. Another follower may have woken first, and need this replica's vote. Any other message may be from a new leader, to which the alarm must not apply.
 void Quiescence::before_message(HostedGroup& group, const PeerMessage& message) {
   if (alarms_.empty() || !std::holds_alternative<Message>(message.body)) return;
   if (const auto alarm = alarms_.extract(group.id())) ring(group.id(), alarm.mapped());
@@ -187,7 +186,7 @@ bool Quiescence::sleep_as_follower(HostedGroup& group, NodeId leader, LogPositio
     offered_.erase(group.id());
     return raft.is_asleep() || sleep(group);
   }
-  // Otherwise this replica has lost entries, and its leader does not know yet.
+  // A replica that lags although it has space and was offered no snapshot has lost entries, and its leader does not know yet.
   if (space_ == Space::to_lead && !offered_.contains(group.id())) return false;
   if (raft.is_asleep()) return true;
   return group.node()->sleep_while_lagging(last.index, [this, id = group.id()] { woken(id); });
@@ -211,8 +210,9 @@ void Quiescence::on_notes(NodeId host, const Beat& beat) {
     const auto is_in_doubt = [host](const Progress& peer) {
       return peer.id == host && (!peer.is_fit || peer.state == ReplicationState::snapshot);
     };
+    // The reply to a heartbeat carries a new fitness report.
     if (group->leads() && std::ranges::any_of(std::get<Leader>(group->raft()->role_state()).peers, is_in_doubt))
-      group->node()->expire(Timer::heartbeat);  // for a new report
+      group->node()->expire(Timer::heartbeat);
   }
 }
 

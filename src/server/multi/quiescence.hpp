@@ -12,11 +12,10 @@ namespace keel::multi {
 
 // Puts idle groups to sleep, and wakes those that Raft::sleep asks to be woken.
 //
-// A leader sleeps at once, and only tells its followers. One that misses the note, or cannot sleep, wakes the leader again, at the
-// latest by its pre-vote. So a lost note costs a few messages, and none needs an answer.
+// A leader sleeps at once, and only notifies its followers. A follower that misses the note, or cannot sleep, wakes the leader again, at the latest by its pre-vote. So a lost note costs a few messages, and no note needs an answer.
 class Quiescence {
  public:
-  // No more groups are started or woken for an election while so many have not gone back to sleep. Otherwise their messages would
+  // No more groups are started or woken for an election while this many have not gone back to sleep. Otherwise their messages would
   // delay the heartbeats of the others, and cause more elections.
   static constexpr std::size_t max_settling = 512;
 
@@ -26,7 +25,7 @@ class Quiescence {
   Quiescence(const HostedGroups& groups, LoopLinks& links, std::uint64_t reserve)
       : groups_(groups), links_(links), reserve_(reserve) {}
 
-  // A replica that has just started.
+  // Call when the group's replica has just started.
   void add(GroupId group);
   void remove(GroupId group) {
     awake_.erase(group);
@@ -36,15 +35,15 @@ class Quiescence {
     offered_.erase(group);
   }
   void note_snapshot_offer(GroupId group) { offered_.insert(group); }
-  // Before each tick.
+  // Call before each `tick`.
   void set_space(Space space);
-  // With each heartbeat interval, before the beat.
+  // Call once per heartbeat interval, before the beat.
   void tick();
   // Whether another group may begin to elect now.
   [[nodiscard]] bool has_room() const { return load_ < max_settling * load_of_election; }
   [[nodiscard]] auto awake() const { return std::views::keys(awake_); }
 
-  // As in HostLinks::Listener.
+  // The loop calls these functions for the events of HostLinks::Listener.
   void before_message(HostedGroup& group, const PeerMessage& message);
   void after_message(const HostedGroup& group);
   void on_notes(NodeId host, const Beat& beat);
@@ -57,9 +56,9 @@ class Quiescence {
   static constexpr std::size_t load_of_election = 4;  // relative to a replica that only catches up with its leader
 
   struct Awake {
-    Index last;               // of its log at the last tick
-    int tied_ticks = 0;       // since its election has ended without a winner
-    int ticks_to_settle = 0;  // it counts towards `max_settling` for so long
+    Index last;               // the replica's last log index at the previous tick
+    int tied_ticks = 0;       // ticks since the group's election has ended without a winner
+    int ticks_to_settle = 0;  // remaining ticks for which the group counts towards `max_settling`
     std::size_t load = load_of_election;
   };
   // Why a sleeping group waits to be woken.

@@ -121,7 +121,7 @@ Result<void> check_sessions(SessionChoice of_cluster, const HostOptions& options
                                       : "the groups of this cluster have sessions: set HostOptions::sessions");
 }
 
-// The hosts have the addresses. These only have to differ.
+// Only the hosts have real addresses. The addresses of a group's members just have to differ.
 Member member_on(NodeId host, Index since) {
   return {.id = host, .address = std::to_string(host.value()), .data = std::to_string(since.value())};
 }

@@ -23,14 +23,14 @@ struct Origin {
   std::string data = {};
   GroupId parent = {};
   Hosts founders = {};
-  Index created = {};  // by this entry of the catalogue
+  Index created = {};  // the catalogue entry that has created the group
 
   [[nodiscard]] GroupInfo info() const { return {group.value(), data, parent.value()}; }
   bool operator==(const Origin&) const = default;
 };
 
 // The entry of the parent's log that has made a child. The child's log continues after it, so the ids of its sessions stay unique.
-// An imported group has one too.
+// An imported group has a Birth too.
 struct Birth {
   LogPosition position;
   WallTime time{};
@@ -39,8 +39,7 @@ struct Birth {
   bool operator==(const Birth&) const = default;
 };
 
-// A replica's label in the shared log. It stays when the replica is removed, so that nothing can create the same one again, with a
-// fresh vote.
+// A replica's label in the shared log. The label stays when the replica is removed, so that the same replica cannot be created again without its vote.
 struct Label {
   enum class State : std::uint8_t { unborn, live, removed };  // unborn: the child's state is being saved
 
@@ -59,14 +58,14 @@ struct Label {
 // A group in the catalogue.
 struct Listing {
   Origin origin;
-  Hosts voters = {};  // that it should have
-  std::map<NodeId, Index> holders =
-      {};                  // Label::since of each host that must keep a replica: the voters, and those that are leaving
-  Index changed_at = {};   // of `voters` or `holders`; 0 once the group's own members agree
+  Hosts voters = {};  // the voters that the group should have
+  // Label::since of each host that must keep a replica: the voters, and the hosts that are leaving.
+  std::map<NodeId, Index> holders = {};
+  Index changed_at = {};   // the last change of `voters` or `holders`; 0 once the group's own members agree
   NodeId moved_from = {};  // the last move, to recognize its repetition
   NodeId moved_to = {};
-  GroupId child = {};  // that is being split off
-  // Of a child or an imported group, until a majority of its founders has its state.
+  GroupId child = {};  // the group that is being split off
+  // Set for a child or an imported group, until a majority of its founders has its state.
   bool is_unborn = false;
   Hosts born_on = {};
   Birth birth = {};
@@ -76,7 +75,7 @@ struct Listing {
   bool operator==(const Listing&) const = default;
 };
 
-// A command for the catalogue. Each can be repeated.
+// A command for the catalogue. Every request is safe to repeat.
 struct Request {
   enum class Kind : std::uint8_t {
     enrol,   // host `from` has the shared log with the id `number`
@@ -85,8 +84,8 @@ struct Request {
     settle,  // the members are those of `version`
     split,   // `group` is the child; `number` as for `create`
     born,    // host `from` has the child that was created at `version`
-    refuse,  // a machine has refused to give or take that group's state: `number` is the error's code, and `data` its message
-             // `from` names the host if the others may have another result
+    // A state machine has refused to give or take the state of `group`. `number` is the error's code, and `data` its message. `from` names the host if other hosts may have another result.
+    refuse,
     remove,
     import_backup,  // as `create`, but host `from` alone begins the group, at `birth`
     declare,  // from format level 3 on: host `from` has the SessionChoice `number`; `voters` are those of the catalogue
@@ -94,7 +93,7 @@ struct Request {
     // From format level 3 on: the hosts in `voters` are about to be removed. Only a creation, import or move whose `version` is at
     // least this entry's index can give them a replica.
     retire,
-    confirm_removal,  // likewise: host `from`, which was retired at `version`, is no member any more
+    confirm_removal,  // from format level 3 on: host `from`, which was retired at `version`, is no longer a member
   };
 
   Kind kind = Kind::enrol;
@@ -157,13 +156,13 @@ struct Listings {
   std::map<GroupId, Listing> groups;
   std::set<GroupId> removed;
   std::map<GroupId, Refusal> refusals;  // the last few, by child
-  // These two are used from format level 3 on, and stored only if one of them has an element.
+  // `refused_on` and `removed_origins` are used from format level 3 on, and stored only if they or a later field have an element.
   std::map<GroupId, Hosts> refused_on = {};       // for an unborn child, the founders that have refused it
   std::map<GroupId, Index> removed_origins = {};  // Origin::created of each group that was removed
-  // Likewise these two. The first choice that a majority of the hosts has declared is the cluster's, for good.
+  // `declared` and `sessions` are used from format level 3 on, and stored only if `declared` or `retired` has an element. The first choice that a majority of the hosts has declared is the cluster's, permanently.
   std::map<NodeId, SessionChoice> declared = {};
   SessionChoice sessions = SessionChoice::unknown;
-  std::map<NodeId, Retirement> retired = {};  // likewise
+  std::map<NodeId, Retirement> retired = {};  // used from format level 3 on, and stored only if not empty
 
   bool operator==(const Listings&) const = default;
 };
@@ -187,10 +186,10 @@ struct Beat {
   }
   [[nodiscard]] Capacity capacity() const { return static_cast<Capacity>((leads >> capacity_shift) % 4); }
 
-  std::uint64_t run = 0;     // drawn at each start
+  std::uint64_t run = 0;     // a random number, drawn at each start
   std::uint64_t lapses = 0;  // rises when the receiver may have missed that a sleeping group has lost its leader
-  std::uint64_t leads = 0;   // so many groups
-  Index followed;            // its replicas are as this entry of the catalogue says
+  std::uint64_t leads = 0;   // the number of groups that the sender leads
+  Index followed;            // the sender's replicas agree with the catalogue up to this entry
   bool is_draining = false;
   std::vector<Sleeper> sleep = {};  // groups that the sender leads, and has put to sleep
   std::vector<GroupId> wake = {};   // groups that the receiver leads, and in which the sender is awake
@@ -198,7 +197,7 @@ struct Beat {
   bool operator==(const Beat&) const = default;
 };
 
-// For Origin, Label, Request, Listings and Beat.
+// `Record` is Origin, Label, Request, Listings or Beat.
 template <class Record>
 [[nodiscard]] std::string encode_record(const Record& record);
 // Errors: `corrupt`, `wrong_version`.
@@ -209,7 +208,7 @@ template <class Record>
 
 // The first entry of the group's log. `cluster` is the catalogue's.
 [[nodiscard]] Genesis genesis_of_group(const Origin& origin, ClusterId cluster);
-// Member::data is Label::since, so a leader knows a replica that was lost from its successor on the same host.
+// Member::data is Label::since, so a leader can distinguish a lost replica from its replacement on the same host.
 [[nodiscard]] Member member_on(NodeId host, Index since);
 
 }  // namespace keel::multi

@@ -137,7 +137,7 @@ void ReplicaReconciler::cancel_birth(GroupId id) {
   due_.insert(id);
 }
 
-// A birth holds up the parent and `followed`. Once a majority has the child, this host can get the state from them instead.
+// Saving a child's first state holds up the parent and `followed`. Once a majority has the child, this host can get the state from its peers instead.
 void ReplicaReconciler::cancel_stalled_births() {
   const Instant now = log_.executor().now();
   for (auto each = births_.begin(); each != births_.end();) {
@@ -149,7 +149,7 @@ void ReplicaReconciler::cancel_stalled_births() {
   }
 }
 
-// The parent of a child that has never run has all its keys, unless the catalogue is of another history and knows neither.
+// A refused child can be deleted: it has never run, so its parent has all its keys. The child is kept if the catalogue is of another history and knows neither group.
 void ReplicaReconciler::start_decided() {
   for (auto each = undecided_.begin(); each != undecided_.end() && !is_stopped_;) {
     const GroupId id = *each++;
@@ -168,7 +168,7 @@ void ReplicaReconciler::start_decided() {
   }
 }
 
-// So that the next start can refuse other options before it has the catalogue.
+// Stores the cluster's SessionChoice in the shared log, so that the next start can refuse other options before it has the catalogue.
 void ReplicaReconciler::record_sessions() {
   const SessionChoice choice = catalogue_.state().sessions;
   if (choice == SessionChoice::unknown || is_stopped_ || std::exchange(recorded_sessions_, choice) == choice) return;
@@ -178,7 +178,7 @@ void ReplicaReconciler::record_sessions() {
   log_.relabel(catalogue_group, std::move(label));
 }
 
-// A removed replica serves until the news has reached its loop.
+// A removed replica serves until the removal has reached its loop, so `followed_` then waits for the loops too.
 void ReplicaReconciler::confirm(Index index) {
   if (std::exchange(following_, index) == index || is_stopped_) return;
   const auto when_durable = [this, index] {
@@ -234,8 +234,7 @@ void ReplicaReconciler::follow(GroupId id) {
   log_.room_for_snapshots() > 0 ? create(*listing, wanted) : void(postponed_.insert(id));
 }
 
-// A child's founder normally gets the state from its own replica of the parent. If a majority was faster, it gets it from them. Its log
-// then begins at the same position, so it never takes the child for an empty group.
+// A child's founder normally gets the state from its own replica of the parent. If a majority was faster, the founder gets the state from its peers. Its log still begins at the position of the birth, so it never mistakes the child for an empty group.
 void ReplicaReconciler::create(const Listing& listing, Index since) {
   const Label label{.since = since, .origin = listing.origin};
   if ((!listing.is_unborn && listing.birth == Birth()) || !label.is_founder()) {
@@ -269,7 +268,7 @@ void ReplicaReconciler::add(Label label) {
   replicas_.emplace(id, std::move(replica));
 }
 
-// If so, the split was made, and its replay needs no catalogue.
+// If the child runs on this host, its split was made, and replaying the split needs no catalogue.
 bool ReplicaReconciler::runs_here(const Origin& child) const {
   const auto found = replicas_.find(child.group);
   return found != replicas_.end() && found->second.group->label().origin.created == child.created;
@@ -287,7 +286,7 @@ void ReplicaReconciler::deliver(AppliedSplit split, Completion<SplitOutcome> don
   if (runs_here(child)) return done(SplitOutcome::made);
   auto await = [this, child, has_split = split.state.has_value(),
                 done = std::move(done)](const Result<void>& made) mutable {
-    // At a lower level one refusal would delete the child, which hosts of version 0.3 may be serving.
+    // Below format level 3, one refusal would delete the child, which hosts of version 0.3 may be serving.
     if (!made && has_split && !may_abandon_splits(needs_.format)) return done(std::unexpected(made.error()));
     splits_.when_decided(child, made ? std::nullopt : std::optional(made.error()), std::move(done));
     needs_.moved_on();
@@ -310,7 +309,7 @@ bool ReplicaReconciler::was_made(const Origin& child) const {
   return runs_here(child) || outcome == SplitOutcome::made || outcome == SplitOutcome::forgotten;
 }
 
-// A replica that was to get the state from its peers has no snapshot until then. A removed one may be of a split that was refused.
+// A replica that gets the state from its peers has no snapshot until the state arrives. A removed replica may belong to a split that was refused.
 bool ReplicaReconciler::has_had_state_of(const Origin& child) const {
   if (runs_here(child)) return !log_.groups().at(child.group).snapshots().empty();
   const std::optional<Label> label = label_of(child.group);
@@ -337,8 +336,8 @@ void ReplicaReconciler::bear(const Origin& origin, const Birth& birth, std::uniq
                                   (known->since == origin.created && known->state != Label::State::unborn));
   if (was_born || births_.contains(origin.group)) return done({});
 
-  if (known && known->state == Label::State::live)
-    remove(origin.group, known->since);  // of an attempt that was refused
+  // A live replica with this id is left over from an attempt that was refused.
+  if (known && known->state == Label::State::live) remove(origin.group, known->since);
   const Listing* const imported = origin.parent == GroupId() ? catalogue_.find(origin.group) : nullptr;
   const bool needs_other_voters =
       imported != nullptr && imported->voters.size() > 1 && needs_.format.level() >= format_with_histories;

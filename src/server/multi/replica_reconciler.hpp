@@ -35,25 +35,25 @@ class ReplicaReconciler {
   [[nodiscard]] Result<void> open();
   // Starts, creates and removes as many replicas as there is room for.
   void run();
-  // No replica writes any more. May be called from any callback.
+  // No replica writes after `stop`. May be called from any callback.
   void stop();
-  // Afterwards. Lets go of all replicas.
+  // Releases all replicas. Call after `stop`.
   void release();
 
-  // From any thread; null if there is none.
+  // Any thread may call this. Null if this host has no replica of the group.
   [[nodiscard]] std::shared_ptr<HostedGroup> find(GroupId group) const;
   // On the executor: the replica with the next higher id; null after the last.
   [[nodiscard]] const HostedGroup* next_after(GroupId group) const;
-  // What the log of a replica here says.
+  // `last_entry_of` and `voters_of` read the stored log of a replica on this host.
   [[nodiscard]] LogPosition last_entry_of(GroupId group) const { return log_.groups().at(group).last_position(); }
   [[nodiscard]] Hosts voters_of(const HostedGroup& replica) const;
   [[nodiscard]] std::size_t replicas() const { return replicas_.size(); }
-  // Of the shared log; 0 until that is durable. The catalogue must have it before this host creates any replica.
+  // The id of the shared log; 0 until the id is durable. The catalogue must have it before this host creates any replica.
   [[nodiscard]] std::uint64_t log_id() const { return log_id_; }
   [[nodiscard]] bool is_enrolled() const;
-  // Enrolling in place of another log has the listed replicas here deleted, so only a log without any may do that.
+  // Enrolling in place of another log deletes this host's listed replicas, so only a log without listed replicas may do that.
   [[nodiscard]] bool may_enrol() const;
-  // Whether the catalogue is known to name another log for this host, although this one has replicas of its groups.
+  // Whether the catalogue is known to name another log for this host, although the open log has replicas of listed groups.
   [[nodiscard]] bool is_log_replaced() const;
   // The label of a replica here that the catalogue does not know, as after a salvage; null if there is none.
   [[nodiscard]] const Label* find_unknown(GroupId group) const;
@@ -61,14 +61,13 @@ class ReplicaReconciler {
   [[nodiscard]] bool has_old_replicas() const { return has_old_replicas_; }
   // Empty until the first state of this child or imported group is durable here.
   [[nodiscard]] std::optional<Birth> birth_of(const Origin& origin) const;
-  // The replicas are as this entry of the catalogue says, also after a crash. Those that it removes have ended, unless their loop is
-  // stalled.
+  // The catalogue entry up to which this host's replicas agree with the catalogue, even after a crash. The replicas removed up to that entry have stopped, unless their loop is stalled.
   [[nodiscard]] Index followed() const { return followed_; }
 
-  // As in SplitMachine::SplitListener.
+  // `ask_to_split` and `deliver` are the host's side of SplitMachine::SplitListener.
   void ask_to_split(const Origin& child, Completion<SplitOutcome> done);
   void deliver(AppliedSplit split, Completion<SplitOutcome> done);
-  // False also if this host cannot tell yet.
+  // Whether the split that creates `child` was made. False if this host cannot tell yet.
   [[nodiscard]] bool was_made(const Origin& child) const;
   // Whether this host stores the state of that child, or has removed its replica.
   [[nodiscard]] bool has_had_state_of(const Origin& child) const;
@@ -115,12 +114,12 @@ class ReplicaReconciler {
   OpenSplits splits_{catalogue_, needs_.catalogue_calls};
   std::map<GroupId, Saving> births_;  // groups whose first state is being saved
   std::set<GroupId> unwritten_;
-  std::set<GroupId>
-      undecided_;  // children that have their state, and do not run until the catalogue says that their split was made
+  // Children that have their state, and do not run until the catalogue says that their split was made.
+  std::set<GroupId> undecided_;
   SessionChoice recorded_sessions_ = SessionChoice::unknown;
   std::uint64_t log_id_ = 0;
   Index followed_;
-  Index following_;     // the same, without waiting for the loops and the disk
+  Index following_;     // what `followed_` becomes once the loops and the disk have caught up
   Index last_removal_;  // how far the catalogue was when a replica last left this host
   bool has_old_replicas_ = false;
   bool is_stopped_ = false;

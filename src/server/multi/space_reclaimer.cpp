@@ -20,7 +20,7 @@ Duration time_to_write(std::uint64_t bytes) {
   return std::chrono::microseconds(static_cast<std::int64_t>(bytes) * 1'000'000 / SpaceReclaimer::bytes_per_second);
 }
 
-// The log before the newest snapshot goes only with the next one, however large its commands were.
+// The log before the newest snapshot is dropped only with the next snapshot, however large its commands were.
 bool keeps_burst(const HostedGroup& group, const std::vector<SnapshotInfo>& stored, std::uint64_t share_of_log) {
   if (stored.empty() || group.raft()->log().base().index >= stored.back().base.position.index) return false;
   return group.node()->status().log.bytes > 4 * std::max({share_of_log, least_log_bytes, largest_of(stored)});
@@ -52,7 +52,7 @@ bool SpaceReclaimer::is_due(const HostedGroup& group, std::uint64_t share_of_log
   if (group.raft() == nullptr) return false;
   const std::uint64_t small_bytes = is_nearly_full ? 1u << 10 : std::max(share_of_log / 8, least_log_bytes);
   const std::vector<SnapshotInfo> stored = group.node()->snapshots();
-  // A snapshot that was kept for a reader holds the log after it, and goes only when another is saved.
+  // A snapshot that was kept for a reader pins the log after it, and is dropped only when another snapshot is saved.
   const bool has_extra = stored.size() > 2 || keeps_burst(group, stored, share_of_log) ||
                          (!stored.empty() && keeps_entries_of_full_peer(group, stored.back().base.position.index));
   if (largest_of(stored) <= small_bytes && !has_extra) {
@@ -82,8 +82,7 @@ bool SpaceReclaimer::is_due(const HostedGroup& group, std::uint64_t share_of_log
   return true;
 }
 
-// A node keeps its last two snapshots, so a large one goes only with the second small one. That needs a further entry, which an idle
-// group gets from a check of its states.
+// A node keeps its last two snapshots, so a large snapshot is dropped only with the second small one. Each snapshot needs a new entry, which an idle group gets from Node::verify.
 void SpaceReclaimer::reclaim(const HostedGroup& group) {
   Node& node = *group.node();
   const std::vector<SnapshotInfo> stored = node.snapshots();
@@ -92,7 +91,7 @@ void SpaceReclaimer::reclaim(const HostedGroup& group) {
   const auto saved = [this, &group, expected, largest = largest_of(stored),
                       before = stored.back().base.position.index](const Result<Index>& index) {
     if (!index || *index == before || group.node() == nullptr) return;
-    if (group.leads()) group.node()->wake();  // a follower that is short of space may be able to store this one
+    if (group.leads()) group.node()->wake();  // a follower that is short of space may fit the new snapshot
     const std::uint64_t bytes = group.node()->status().snapshot_bytes;
     paid_at_ += time_to_write(bytes) - time_to_write(expected);
     if (is_much_smaller(bytes, expected) || is_much_smaller(largest_of(group.node()->snapshots()), largest))

@@ -14,12 +14,13 @@ namespace keel::multi {
 // write at a bounded rate.
 class SpaceReclaimer {
  public:
-  // After a command for which StateMachine::frees_space holds, and after any other.
+  // The first wait before a snapshot. A deletion is a command for which StateMachine::frees_space holds; a change is any other command.
   static constexpr Duration wait_after_deletion = std::chrono::seconds(2);
   static constexpr Duration wait_after_change = std::chrono::minutes(1);
   static constexpr int max_doublings = 9;
   static constexpr std::int64_t bytes_per_second = 1u << 20;
-  static constexpr Duration burst = std::chrono::seconds(256);  // of that rate
+  // How far the snapshots may run ahead of `bytes_per_second`.
+  static constexpr Duration burst = std::chrono::seconds(256);
   static constexpr std::size_t looks_per_tick = 32;
 
   SpaceReclaimer(const HostedGroups& groups, const Executor& executor) : groups_(groups), executor_(executor) {}
@@ -31,8 +32,8 @@ class SpaceReclaimer {
 
  private:
   struct Wait {
-    Instant since;         // the group has had a reason for a snapshot
-    Index newest;          // snapshot at the last look
+    Instant since;         // since when the group has had a reason for a snapshot
+    Index newest;          // the group's newest snapshot at the last check
     Index tried_deletion;  // SplitMachine::shrunk_at at the last attempt
     int doublings_after_deletion = 0;
     int doublings_after_change = 0;

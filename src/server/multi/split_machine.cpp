@@ -25,7 +25,7 @@ std::unique_ptr<SnapshotSource> with_split_head(Index last_split, std::unique_pt
 
 }  // namespace
 
-// Below the sessions, it passes the child's state off as a snapshot. So the child gets their table too.
+// Presents the child's state as a snapshot to the SessionMachine above, so that the child gets the session table too.
 class ChildOrSelf final : public ForwardingMachine {
  public:
   using ForwardingMachine::ForwardingMachine;
@@ -212,7 +212,7 @@ void SplitMachine::end_split(const std::shared_ptr<Batch>& batch, const Attempt&
   resume_after(batch, own.index);
 }
 
-// A query may stop the node.
+// Any held query may stop the node, so `is_stopped_` is checked before each step.
 void SplitMachine::resume_after(const std::shared_ptr<Batch>& batch, Index split) {
   split_at_ = split;
   is_splitting_ = false;

@@ -30,9 +30,9 @@ class SplitMachine final : public ForwardingMachine {
   class SplitListener {
    public:
     virtual ~SplitListener() = default;
-    // Whether a refusal is only one vote. That goes by the format level of the hosts: a group's own may be lower.
+    // Whether a refusal is only one vote. This depends on the format level of the hosts: a group's own level may be lower.
     [[nodiscard]] virtual bool counts_refusals() const = 0;
-    // Before the machine is called: what is known of the split. `done` may run at once.
+    // Asks what is known of the split, before the machine is called. `done` may run at once.
     virtual void ask_to_split(GroupId parent, const Origin& child, Completion<SplitOutcome> done) = 0;
     // Gives this host's replica of the child its state, unless it has or had one. An error in place of the state is the machine's
     // refusal. `done` runs when the split is decided, perhaps at once.
@@ -40,7 +40,7 @@ class SplitMachine final : public ForwardingMachine {
                          Result<std::unique_ptr<SnapshotSource>> state, Completion<SplitOutcome> done) = 0;
   };
 
-  // Around what HostOptions::make_machine returns. Errors: `failed`, `invalid`, `unsupported`.
+  // Wraps the machine that HostOptions::make_machine returns. Errors: `failed`, `invalid`, `unsupported`.
   static Result<std::unique_ptr<SplitMachine>> make(const HostOptions& options, const GroupInfo& info,
                                                     SplitListener& split_listener, const Executor& executor,
                                                     const EventLog& log);
@@ -53,8 +53,7 @@ class SplitMachine final : public ForwardingMachine {
   [[nodiscard]] Result<void> check_splittable() const;
   // Origin::created of the last child.
   [[nodiscard]] Index last_split() const { return last_split_; }
-  // The last entries since the start that may have changed the state, that may have made it smaller, and that were a split,
-  // made or refused.
+  // The last entry since the start that may have changed the state (`changed_at`), that may have made the state smaller (`shrunk_at`), and that was a split, made or refused (`split_at`).
   [[nodiscard]] Index changed_at() const { return changed_at_; }
   [[nodiscard]] Index shrunk_at() const { return shrunk_at_; }
   [[nodiscard]] Index split_at() const { return split_at_; }
@@ -69,11 +68,11 @@ class SplitMachine final : public ForwardingMachine {
  private:
   struct Stack;
   struct Batch;
-  // What this replica's machine has made of a split.
+  // The result of a split on this replica's machine.
   struct Attempt {
     Index index;
     Result<void> result = {};
-    bool is_unchanged = false;  // it has returned an error
+    bool is_unchanged = false;  // Splittable::split has returned an error
   };
   struct HeldQuery {
     ReadPoint point;
