@@ -11,10 +11,10 @@
 
 namespace keel {
 
-// Makes the list that is wanted of the current one. It may be called again with a newer list. `now` is the same each time.
+// Edits the current access list into the wanted one. An edit may be called again with a newer list; `now` is the same each time.
 using AccessEdit = std::function<Result<void>(AccessList& access, WallTime now)>;
 
-// Whether whoever has asked for an edit may still make it, by the list in force. Empty: the program itself has asked.
+// Checks against the list in force that the caller who has asked for an edit may still make it. A Permit is empty if the program itself has asked.
 using Permit = std::function<Result<void>()>;
 // For a program that gives User::rules a meaning: completes or refuses what a change has made of the list.
 using UserPolicy = std::function<Result<void>(const UserChange& change, const AccessList& before, AccessList& after)>;
@@ -22,10 +22,9 @@ using UserPolicy = std::function<Result<void>(const UserChange& change, const Ac
 [[nodiscard]] bool has_administrator(const AccessList& access);
 // Inserts a user in order, or replaces the one with its name.
 void put_user(AccessList& access, User user);
-// Also revokes the certificates that were issued until then, or the role in them would count again. A node without TLS does so
-// too, because other nodes may have TLS before it.
+// Also revokes the user's certificates that were issued until `issued_until`, or the role in them would count again. A node without TLS revokes them too, because other nodes may get TLS first.
 void remove_user(AccessList& access, const std::string& name, WallTime issued_until);
-// `hash`: of the change's password, if it has one that is not empty. Error: `invalid`.
+// `hash` is the hash of the change's password, if the change has a password that is not empty. Error: `invalid`.
 [[nodiscard]] Result<void> apply(AccessList& access, const UserChange& change, const std::string& hash, bool has_tls,
                                  WallTime issued_until);
 
@@ -44,7 +43,7 @@ class AccessEditor {
   AccessEditor(const AccessEditor&) = delete;
   AccessEditor& operator=(const AccessEditor&) = delete;
 
-  // In the order of the calls. `done` learns whether anything has changed, when this node has the change; it may be called at once.
+  // Edits run in the order of the calls. `done` learns whether anything has changed, when this node has the change; it may be called at once.
   // Errors: those of the edit, and of Replica::change_user.
   void edit(AccessEdit edit, Duration timeout, Completion<bool> done, Permit permit = {});
   void change_user(UserChange change, Duration timeout, Completion<bool> done, Permit permit = {});

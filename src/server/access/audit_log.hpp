@@ -13,12 +13,11 @@
 
 namespace keel {
 
-// The lines with the subject `audit`. Changes and refusals have a budget each, so that strangers cannot hide a change. What is
-// left out is counted in a line at the end of the window.
+// Writes the log lines with the subject `audit`. Changes and refusals have separate rate limits, so that unauthenticated callers cannot hide a change. Suppressed lines are counted in a line at the end of the window.
 class AuditLog {
  public:
   static constexpr Duration window = std::chrono::seconds(10);
-  static constexpr std::size_t max_refusals = 10;  // in a window; each host, port and reason once
+  static constexpr std::size_t max_refusals = 10;  // per window; each host, port and reason is logged once
   static constexpr std::size_t max_changes = 1000;
 
   AuditLog(Executor& executor, const EventLog& log) : executor_(executor), log_(log) {}
@@ -26,12 +25,12 @@ class AuditLog {
   AuditLog(const AuditLog&) = delete;
   AuditLog& operator=(const AuditLog&) = delete;
 
-  // No text may hold a secret. `port`: "the admin port".
+  // No text may hold a secret. `port` is a name such as "the admin port".
   void refusal(std::string_view port, const net::Address& from, std::string_view why);
   void change(std::string_view line);
-  // A change for each difference.
+  // Logs a change for each difference between the two lists.
   void changes(const AccessList& before, const AccessList& after);
-  // Without a budget: for what only this node's own files and clock cause.
+  // Warnings have no rate limit. Use them only for what this node's own files and clock cause.
   void warn(std::string_view line) const;
 
   [[nodiscard]] std::uint64_t refusals() const { return refusals_; }

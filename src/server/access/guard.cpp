@@ -170,7 +170,7 @@ Result<void> Guard::authorize(const AccessRequest& request, UserRole needed) con
   if (auto enough = check_role(request.caller, needed); !enough || !authorize_) return enough;
   try {
     if (authorize_(request)) return {};
-  } catch (...) {  // its text may quote the request, which the audit log must not
+  } catch (...) {  // the exception's text may quote the request, which must stay out of the audit log
     return fail(ErrorCode::denied, "ReplicaOptions::authorize threw an exception");
   }
   return fail(ErrorCode::denied, "the option `authorize` does not allow this");

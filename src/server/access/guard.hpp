@@ -23,7 +23,7 @@ namespace keel {
 // Lives on the platform's executor, and must outlive the ports.
 class Guard final : public Observer {
  public:
-  // Calls end when it is dropped.
+  // The subscriber's callback is no longer called once its Subscription is dropped.
   using Subscription = std::shared_ptr<std::function<void()>>;
 
   // Errors: `invalid`, `unsupported`, for the person who chose the options. Reads the files, so it blocks.
@@ -32,8 +32,7 @@ class Guard final : public Observer {
   Guard(const Guard&) = delete;
   Guard& operator=(const Guard&) = delete;
 
-  // From now on the node's configuration counts; add this object to its observers. Error: `invalid` if that requires TLS, and
-  // there is none.
+  // Starts to use the node's configuration; add this object to the node's observers. Error: `invalid` if the configuration requires TLS, and this node has none.
   Result<void> follow(std::shared_ptr<const Configuration> configuration, std::string cluster);
   void stop();
 
@@ -43,32 +42,32 @@ class Guard final : public Observer {
   [[nodiscard]] std::shared_ptr<const tls::Context> context() const {
     return has_tls() ? certificates_->context() : nullptr;
   }
-  // Valid until this task ends.
+  // The result is valid until the current task ends.
   [[nodiscard]] Trust trust() const { return trust_by(*configuration_); }
   [[nodiscard]] Trust trust_by(const Configuration& members) const;
   [[nodiscard]] const AccessList& access() const { return configuration_->access; }
-  // Changes with the list. Subscribers are called later, so compare this before relying on an earlier judgement.
+  // A counter that changes with the access list. Subscribers are called later, so compare it before relying on an earlier access decision.
   [[nodiscard]] std::uint64_t list_version() const { return list_version_; }
   [[nodiscard]] const SeenCertificates& seen() const { return seen_; }
 
   struct Port {
     std::string name;             // for the audit log: "the admin port"
-    std::size_t max_connections;  // that wait for their handshake
+    std::size_t max_connections;  // limit on connections that wait for their handshake
     bool is_for_peers = false;
   };
   // The callback for a listener. With TLS, `accepted` gets a connection only after its handshake, or its first bytes of plain text.
   [[nodiscard]] net::Accepted accepting(Port port, net::Accepted accepted);
-  // For a connection to a peer, whose certificate is judged with its Hello.
+  // Adds TLS to an outgoing connection to a peer. The peer's certificate is checked with its Hello.
   [[nodiscard]] std::unique_ptr<net::Stream> dial_peer(std::unique_ptr<net::Stream> stream,
                                                        CertificateChoice choice = {});
-  // Only with TLS.
+  // Requires `has_tls()`.
   [[nodiscard]] OlderCertificates& older() { return certificates_->older(); }
-  // For the admin port of a member; empty without TLS.
+  // How a joining node encrypts its connection to a member's admin port; empty without TLS.
   [[nodiscard]] net::Protect joining();
 
-  // Keeps a port's tokens as the file has them; none without a file. The result lives as long as this object. Error: `invalid`.
+  // Returns a port's rules, whose tokens are reloaded from `token_file`; there are no tokens without a file. The result lives as long as this object. Error: `invalid`.
   [[nodiscard]] Result<const PortRules*> rules_for(const std::string& token_file, UserRole token_role, bool is_local);
-  // As `caller_of`. Subscribers are called when the certificate expires.
+  // Identifies the caller with `caller_of`. Subscribers are called when the caller's certificate expires.
   [[nodiscard]] Result<Caller> identify(const Login& login, const PortRules& rules);
   // Checks a password, and returns `login` with its user. Error: `denied`, the same for an unknown user. `done` runs later.
   [[nodiscard]] net::Worker::Ticket sign_in(Login login, std::string user, std::string_view password,
@@ -111,8 +110,8 @@ class Guard final : public Observer {
   std::unique_ptr<NodeCertificates> certificates_;  // null without TLS
   std::list<TokenFile> token_files_;
   std::vector<std::weak_ptr<std::function<void()>>> subscribers_;
-  WallTime first_expiry_ =
-      WallTime::max();  // of the certificates that were identified since the subscribers were called
+  // The earliest expiry among the certificates that were identified since the subscribers were last called.
+  WallTime first_expiry_ = WallTime::max();
   TimerId clock_timer_;
   TimerId notify_timer_;
   bool is_stopped_ = false;

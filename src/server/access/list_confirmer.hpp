@@ -34,7 +34,7 @@ class ListConfirmer {
     bool is_reading = false;
     std::string why_not = "the leader does not answer, or this node lags";
     Term led_term = {};
-    std::uint64_t round = 0;  // the last that had begun in that term when this call first looked
+    std::uint64_t round = 0;  // the last heartbeat round that had begun in `led_term` when this call first checked
   };
 
   void attempt(const std::shared_ptr<Call>& call);

@@ -22,7 +22,7 @@ Result<std::unique_ptr<NodeCertificates>> NodeCertificates::open(const ReplicaOp
   if (options.tls.directory.empty() || options.tls.mode == TlsMode::off) return nullptr;
   tls::Holder holder{.directory = options.tls.directory, .cluster = options.cluster, .node = NodeId(options.id)};
   KEEL_ASSIGN(auto first, tls::load(holder, parts.executor.wall_now()));
-  // A node that joins may not know its cluster's name yet. Its certificate must keep the one that it has.
+  // A node that joins may not know its cluster's name yet. Renewed certificates must then name the same cluster as the first.
   if (holder.cluster.empty()) holder.cluster = first->identities().of(*first->own()).cluster;
   return std::unique_ptr<NodeCertificates>(new NodeCertificates(std::move(parts), holder, std::move(first)));
 }
@@ -39,7 +39,7 @@ NodeCertificates::NodeCertificates(Parts parts, const tls::Holder& holder, std::
           {context_, context_}) {}
 
 Result<void> NodeCertificates::take(tls::Renewal& renewal) {
-  // A node that is shut out already has nothing to lose.
+  // If peers would refuse the current certificate anyway, the new certificate is not checked: there is nothing to lose.
   auto admitted =
       renewal.context != context_ && check_as_peer(*context_) ? check_as_peer(*renewal.context) : Result<void>();
   renewal.in_use = admitted ? renewal.context : renewal.fallback;
@@ -64,7 +64,7 @@ Result<void> NodeCertificates::check_as_peer(const tls::Context& context) const 
   return fail(ErrorCode::invalid, fmt::format("{}: {}", context.files().certificate.path, admitted.error().message));
 }
 
-// This may be intended, so it does not stop the renewal.
+// Dropping a host from the certificate may be intended, so it does not stop the renewal.
 void NodeCertificates::warn_of_lost_hosts(const tls::Context& before) const {
   std::vector<std::string_view> lost;
   for (const std::string& name : before.own()->names) {

@@ -21,14 +21,14 @@ class NodeCertificates {
     Executor& executor;
     net::Worker& worker;
     AuditLog& audit;
-    std::function<void()> changed;      // `context` returns a new one
-    std::function<Trust()> trust = {};  // by which peers would judge a new certificate
+    std::function<void()> changed;      // called when `context()` returns a new context
+    std::function<Trust()> trust = {};  // the rules by which peers would check a new certificate
   };
 
   // Null if the options ask for no TLS. Errors: `invalid`, `unsupported`. Reads the files, so it blocks.
   static Result<std::unique_ptr<NodeCertificates>> open(const ReplicaOptions& options, Parts parts);
 
-  // Call it when the cluster's name is known. Error: `invalid`, if the certificate is for another cluster.
+  // Call when the cluster's name is known. Error: `invalid`, if the certificate is for another cluster.
   Result<void> start(std::string_view cluster);
   void stop() { files_.stop(); }
 
@@ -36,7 +36,7 @@ class NodeCertificates {
   [[nodiscard]] OlderCertificates& older() { return older_; }
   // Whether the files are bad or a peer refuses them, so that older ones are in use.
   [[nodiscard]] bool is_stale() const { return files_.is_failing() || older_.has_any_refused(); }
-  // Call it often. It warns at most once per hour for the same files.
+  // Call periodically. Warns at most once per hour for the same files.
   void warn_if_due(bool requires_tls);
   void add_metrics(MetricsText& out) const;
 

@@ -20,18 +20,18 @@ class OlderCertificates {
 
   // In every call, `trust` has the newest files.
   void replaced(const Keys& before, const Trust& trust);
-  // Those that this node would accept from a peer, the newest first.
+  // The older certificates that this node would itself accept from a peer, the newest first.
   [[nodiscard]] std::vector<Keys> usable(const Trust& trust) const;
 
   // A link to the peer has come up with `shown`.
   void accepted(NodeId peer, Keys shown, const Trust& trust);
   // The peer stays with the certificate that it accepted last. Warns if that is not the newest.
   void not_renewed(NodeId peer, const Trust& trust);
-  // Call it often. It repeats the warnings, and forgets peers that are no members.
+  // Call periodically. Repeats the warnings, and forgets peers that are not members.
   void review(const Trust& trust);
   void set_connected(NodeId peer, bool is_connected);
   [[nodiscard]] bool has_any_refused() const;
-  // Counts only connected peers.
+  // The number of connected peers that have refused the newest certificate.
   [[nodiscard]] std::size_t peers_behind() const;
   // Whether this peer, connected or not, has refused the newest certificate.
   [[nodiscard]] bool has_refused(NodeId peer) const { return peers_.contains(peer) && peers_.at(peer).is_behind; }

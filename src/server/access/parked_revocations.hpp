@@ -8,10 +8,9 @@
 namespace keel {
 
 [[nodiscard]] bool is_parked(const User& user);
-// The list as an edit should see it, perhaps with too many revocations.
+// Turns parked users back into revocations, as an edit should see them. The result may exceed the limit on revocations.
 [[nodiscard]] AccessList unpark_revocations(AccessList access);
-// Parks those that are too many. A parked one also refuses new certificates, so users who have shown one are spared if possible.
-// `stored`: the list in force. Error: `wrong_version`, if the users have no space left either.
+// Parks the revocations that exceed the limit. A parked revocation also refuses new certificates, so users who have presented a new certificate are spared if possible. `stored` is the list in force. Error: `wrong_version`, if the list of users is full too.
 [[nodiscard]] Result<void> park_revocations(AccessList& access, const AccessList& stored, const SeenCertificates& seen);
 
 }  // namespace keel

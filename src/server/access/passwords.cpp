@@ -17,7 +17,7 @@ class Passwords::Memory {
     }
     return {};
   }
-  // When it is full, any one goes: the keys are as good as random.
+  // A full cache evicts its first key. The keys are digests, so the choice is effectively random.
   void add(const std::string& hash, const std::string& digest) {
     std::string key = key_of(hash, digest);
     const std::scoped_lock lock(mutex_);

@@ -8,8 +8,7 @@
 
 namespace keel {
 
-// Computes password hashes on a worker. Each host has a lane there, so one that guesses holds up the others by one hash. Passwords
-// that were right are remembered as salted digests, so a pool of connections costs one hash.
+// Computes password hashes on a worker. Each remote host has its own lane there, so a host that guesses passwords delays the others by only one hash. Correct passwords are cached as salted digests, so a pool of connections costs one hash.
 //
 // A password is given as its `tls::digest_of`. Dropping a ticket cancels the call.
 class Passwords {
@@ -26,7 +25,7 @@ class Passwords {
                                                std::move_only_function<void(std::string)> done);
   // A new hash, with a new salt. Error: `unsupported` without OpenSSL.
   [[nodiscard]] net::Worker::Ticket hash(std::string digest, Completion<std::string> done);
-  // The hash that has matched lately, or an empty text. Quick.
+  // Returns the hash that has matched `digest` recently, or an empty string. This only searches the cache, and is fast.
   [[nodiscard]] std::string remembered_match(const std::vector<std::string>& hashes, const std::string& digest) const;
 
  private:

@@ -8,7 +8,7 @@ namespace {
 
 constexpr std::string_view peer_port_name = "the port for peers";
 constexpr Duration recheck_interval = std::chrono::seconds(1);
-// A leader goes on telling a removed member for two election timeouts, so that it learns of its removal (H26).
+// A leader keeps sending to a removed member for two election timeouts, so that the member learns of its removal (H26).
 constexpr int timeouts_to_leave = 3;
 constexpr std::size_t max_noted_nodes = 1024;
 

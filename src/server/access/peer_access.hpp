@@ -51,10 +51,10 @@ class PeerAccess final : public PeerGuard {
   TcpHub* hub_ = nullptr;
   Guard::Subscription subscription_;
   TimerId timer_;
-  std::shared_ptr<const tls::Context> context_ = guard_.context();  // at the last check
+  std::shared_ptr<const tls::Context> context_ = guard_.context();  // the TLS context at the last `recheck`
   std::uint64_t generation_ = 0;
-  std::map<NodeId, Instant>
-      member_until_;  // the last check that found each in the configuration; those that left lately too
+  // For each current or recently removed member, the last time that `recheck` found it in the configuration.
+  std::map<NodeId, Instant> member_until_;
   std::map<NodeId, WallTime> newest_issued_;
 };
 

@@ -25,7 +25,7 @@ class Reloaded {
     std::function<Result<Value>(const Value& known, WallTime now)> read;
     std::function<void()> changed = [] {};
     std::function<void(const Error&)> failed;  // the old value stays
-    // Gets the value whenever two reads agree, and may amend it for the next one. Its error counts as one of `read`.
+    // Called with the value whenever two reads agree, and may amend the value for the next read. An error of `offer` counts as an error of `read`.
     std::function<Result<void>(Value&)> offer = [](Value&) { return Result<void>(); };
   };
 
@@ -76,8 +76,8 @@ class Reloaded {
 
   const Parts parts_;
   Value value_;
-  Result<Value> seen_;            // by the last read
-  std::optional<Error> failure_;  // the last that was reported, while the files are bad
+  Result<Value> seen_;            // the result of the last read
+  std::optional<Error> failure_;  // the last reported error, while the files are bad
   Instant complained_at_;
   TimerId timer_;
   net::Worker::Ticket ticket_;

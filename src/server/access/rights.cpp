@@ -77,7 +77,7 @@ Result<Caller> as_user(Caller caller, const std::string& name, UserRole in_certi
   return caller;
 }
 
-// All are compared, so that the time taken does not tell which one fits.
+// All tokens are compared, so that the time taken does not reveal which one matches.
 bool is_among(const std::vector<std::string>& tokens, std::string_view given) {
   return std::ranges::count_if(tokens, [&](const std::string& token) { return is_secret(token, given); }) > 0;
 }

@@ -15,10 +15,10 @@
 
 namespace keel {
 
-// The whole message for that, so that each port can add its advice.
+// The whole error message for a wrong token. Each port recognizes it, and adds its own advice.
 inline constexpr std::string_view wrong_token = "wrong token";
 
-// What a node goes by at one moment.
+// The inputs of a node's access decisions at one moment.
 struct Trust {
   const tls::Context* context;  // null without TLS
   std::string_view cluster;
@@ -32,14 +32,14 @@ struct Login {
   net::Proof proof = {};
   net::Address from = {};
   std::string token = {};
-  std::string user = {};           // whose password it has given,
-  std::string password_hash = {};  // and the hash that this has matched
+  std::string user = {};           // the user whose password the caller has given
+  std::string password_hash = {};  // the stored hash that the password has matched
 
   // Whether a change of users or revocations can take rights away from this caller.
   [[nodiscard]] bool is_revocable() const { return proof.certificate != nullptr || !user.empty(); }
 };
 
-// No password matches this hash. It keeps a user closed whom a program would let in without a password, in every release.
+// No password matches this hash. In every release, it locks a user whom a program would otherwise admit without a password.
 inline constexpr std::string_view locked_hash = "!";
 // How many passwords the access list has for the user.
 [[nodiscard]] std::size_t stored_passwords(const User& user);
@@ -51,12 +51,11 @@ struct PortRules {
   bool is_local = false;
 };
 
-// Whether this is the member `claimed`; with `nobody`, any member. `is_leaving`: it was removed just now, and is still told so.
+// Checks that `proof` belongs to the member `claimed`; with `nobody`, to any member. `is_leaving` means that the member was just removed, and is still being told so.
 [[nodiscard]] Result<void> check_peer(const net::Proof& proof, NodeId claimed, const Trust& trust,
                                       bool is_leaving = false);
 
-// A password counts before a token, and that before a certificate. But a certificate that is refused shuts out all of them, and
-// one of a node allows only joining. Without any of them the caller is anonymous, and may have the role `none`.
+// A password takes precedence over a token, and a token over a certificate. But a refused certificate overrides all credentials, and a node's certificate allows only joining. Without credentials the caller is anonymous, and may have the role `none`.
 [[nodiscard]] Result<Caller> caller_of(const Login& login, const PortRules& rules, const Trust& trust);
 
 // Whether the caller's role is enough.
@@ -68,7 +67,7 @@ struct PortRules {
 // Why a caller with this certificate is anonymous.
 [[nodiscard]] std::string names_nobody(const net::Certificate& certificate);
 
-// "user alice"
+// A name for messages, such as "user alice".
 [[nodiscard]] std::string holder_of(const Revocation& revocation);
 [[nodiscard]] std::string who_is(const Caller& caller);
 

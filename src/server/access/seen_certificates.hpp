@@ -30,7 +30,7 @@ class SeenCertificates {
  private:
   struct Seen {
     WallTime issued;
-    WallTime at;  // for the first time
+    WallTime at;  // when this node first saw the certificate
   };
 
   std::map<std::string, Seen> newest_;
