@@ -93,7 +93,8 @@ std::string AccessRoutes::json() const {
     const auto is_later = [&](const Revocation& other) {
       return other.node == each.node && other.user == each.user && other.issued_until > each.issued_until;
     };
-    if (each.node != nobody && std::ranges::any_of(access.revoked, is_later)) continue;  // a node may have two
+    // A node may have two revocations; only the later one is listed.
+    if (each.node != nobody && std::ranges::any_of(access.revoked, is_later)) continue;
     JsonObject& json = revoked.emplace_back();
     each.node != nobody ? json.add("node", each.node.value()) : json.add("user", each.user);
     json.add("issued_until_ms", each.issued_until.time_since_epoch().count())
@@ -121,7 +122,7 @@ Result<void> AccessRoutes::check_unused(const Revocation& revocation) const {
   return {};
 }
 
-// Only the holder knows its fallbacks. A suspicion is no reason to refuse, because the key may have leaked.
+// Only a certificate's holder knows which peers still depend on it. Other nodes do not refuse the revocation on suspicion, because the key may have leaked.
 Result<void> AccessRoutes::check_fallbacks(const Revocation& revocation) const {
   if (!guard_.has_tls() || revocation.node != self_) return {};
   for (const Member& peer : guard_.trust().configuration.members) {

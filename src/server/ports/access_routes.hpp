@@ -12,15 +12,14 @@ class AccessRoutes {
   AccessRoutes(Guard& guard, AccessEditor& editor, const TcpHub& peers, NodeId self)
       : guard_(guard), editor_(editor), peers_(peers), self_(self) {}
 
-  // GET /access. Without password hashes.
+  // The body for GET /access. It contains no password hashes.
   [[nodiscard]] std::string json() const;
-  // Each takes the body of a request. `done` learns whether anything has changed.
+  // Each command takes the body of a request. `done` learns whether anything has changed.
   void change_user(std::string_view body, Permit permit, Completion<bool> done);
   void revoke(std::string_view body, Permit permit, Completion<bool> done);
   void require_tls(std::string_view body, Permit permit, Completion<bool> done);
 
-  // For nodes that were to be removed, and were no members. A restore, a recovery or a failed addition leaves such nodes
-  // behind, with certificates that let them join.
+  // Revokes the certificates of nodes that were to be removed, but were not members. A restore, a recovery or a failed addition leaves such nodes behind, with certificates that let them join.
   void revoke_left_behind(std::vector<NodeId> nodes, Completion<bool> done);
 
  private:

@@ -38,7 +38,7 @@ class AdminAuth {
 
   // `then` runs at once, unless there is a password to check or a list to confirm. The request must stay valid until then.
   void admit(const AdminRequest& request, Need need, Then then);
-  // Logs it, and returns the answer.
+  // Writes the refusal to the audit log, and returns the answer with status 403.
   [[nodiscard]] AdminAnswer deny(const AdminRequest& request, const Caller& caller, const Error& why);
   void stop() {
     signing_in_.clear();

@@ -26,7 +26,7 @@ constexpr PortNames admin_port{.users = "admin requests",
 
 Error has_no_groups() { return {ErrorCode::invalid, "this node is no keel::Host, and has no groups"}; }
 
-// Anyone may ask for this, so it names nothing.
+// Health checks need no credentials, so this message reveals no details.
 constexpr std::string_view has_failed = "this node has failed; its log and its status say why";
 
 constexpr std::size_t max_admin_handshakes = 128;
@@ -73,7 +73,7 @@ Completion<bool> telling_change(HttpServer::Answer answer) {
   };
 }
 
-// Without the password.
+// The request's details for the audit log, without any password.
 std::string audit_text_of(const AdminRequest& request) {
   if (request.path() != "/users") {
     const auto body = CommandBody::parse(
@@ -97,7 +97,7 @@ bool is_local_backup(const AdminRequest& request) {
   return body && (body->flag("local").value_or(false) || body->flag("whole_log").value_or(false));
 }
 
-// A digest is a text, because JSON readers round large numbers.
+// A digest is a string, because JSON readers round large numbers.
 std::string json_of(const StateCheck& check) {
   std::vector<JsonObject> members;
   for (const MemberCheck& member : check.members) {
@@ -119,8 +119,7 @@ std::string json_of(const ChangeDone& done, bool names_revoked) {
   return json.text();
 }
 
-// A request that waits keeps its connection. So commands leave some for changes of access, these for requests that need no
-// leader, and all of them for health checks.
+// A request that waits keeps its connection, so there are limits in tiers. Commands leave some connections for changes of access, changes of access leave some for requests that need no leader, and all leave some for health checks.
 std::size_t connections_for(const AdminAuth::Need& need, bool changes_access) {
   constexpr std::size_t reserve = 2;
   if (need.role == UserRole::none) return HttpServer::max_connections;
@@ -263,7 +262,7 @@ AdminAnswer Admin::events(const AdminRequest& request) {
   return {.body = parts_.events.json(request.number("run"), request.number("after")) + "\n"};
 }
 
-// What a new node needs to join. With its id, also whether another one that runs has it.
+// Returns what a new node needs to join. If the request names the id of a running member, it is refused.
 AdminAnswer Admin::join(const AdminRequest& request) {
   const Raft& raft = node_.raft();
   if (raft.commit() <= Index(1) && raft.log().last().index <= Index(2))
@@ -293,7 +292,7 @@ void Admin::change_groups(const AdminRequest& request, Answer answer) {
   });
 }
 
-// {"to": 3}; without it, the best successor.
+// The body is {"to": 3}. Without "to", the best successor is chosen.
 void Admin::transfer(const AdminRequest& request, Answer answer) {
   const auto body = CommandBody::parse(request.body, {"to"});
   if (!body) return answer(answer_to(body.error()));
@@ -415,7 +414,7 @@ void Admin::backup_part(const AdminRequest& request, Answer answer) {
          : parts_.group.read_backup(Index(**index), offset->value_or(0), std::move(send));
 }
 
-// Whether to send clients here.
+// Why clients should not be sent to this node; empty if the node is ready.
 std::string Admin::why_not_ready(const NodeStatus& status) const {
   if (status.failure) return std::string(has_failed);
   if (is_closing_ || status.state != NodeState::running) return "this node is stopping";

@@ -22,7 +22,7 @@ namespace keel {
 // Answers the requests to a replica's admin port. Lives on the replica's thread.
 class Admin {
  public:
-  // The replica's parts, which must outlive it.
+  // The replica's parts, which must outlive this object.
   struct Parts {
     std::string cluster;
     GroupCore& group;

@@ -56,11 +56,11 @@ class ClientPort::Connection final : public client::FrameConnection {
   Connection(ClientPort& port, std::unique_ptr<net::Stream> stream)
       : FrameConnection(port.parts_.platform.executor(), std::move(stream)), port_(port) {}
   void start() { receive(); }
-  // Judges the client again. One that is refused now gets the answers that it is due, and is then disconnected.
+  // Checks the client's credentials again. A client that is refused now gets its pending answers, and is then disconnected.
   void recheck();
 
   [[nodiscard]] bool is_known() const { return is_known_; }
-  // Whether it has not used its connection since the last few calls.
+  // Call once per sweep. Returns whether the client has been silent for too many sweeps.
   [[nodiscard]] bool is_silent() {
     ++quiet_sweeps_;
     return is_known_ ? pending_ == 0 && quiet_sweeps_ > sweeps_of_silence : quiet_sweeps_ > sweeps_to_greet;
@@ -71,7 +71,7 @@ class ClientPort::Connection final : public client::FrameConnection {
     std::size_t bytes;
     bool is_of_consumer;
     bool is_query;
-    UserRole role = UserRole::none;  // with which it was allowed
+    UserRole role = UserRole::none;  // the caller's role when the request was authorized
     bool closes_session = false;
   };
 
@@ -118,14 +118,14 @@ class ClientPort::Connection final : public client::FrameConnection {
   void answer(Pending request, client::Answer answer);
 
   ClientPort& port_;
-  bool is_known_ = false;  // it was accepted
+  bool is_known_ = false;  // the client's Hello was accepted
   bool is_expelled_ = false;
   Login login_;
   Caller caller_;
-  std::uint64_t list_version_ = 0;  // by which `caller_` was judged
+  std::uint64_t list_version_ = 0;  // the Guard::list_version at which `caller_` was checked
   std::size_t confirming_ = 0;      // requests that wait in `confirm_list`
   net::Worker::Ticket signing_in_;
-  std::uint64_t wanted_history_ = 0;        // that the client's requests are meant for; 0: any
+  std::uint64_t wanted_history_ = 0;        // the history that the client's requests are meant for; 0: any
   std::optional<HistoryRecord> announced_;  // empty unless the client has asked
   int quiet_sweeps_ = 0;
   std::size_t pending_ = 0;
@@ -153,7 +153,7 @@ void ClientPort::Connection::greet(ByteView frame) {
                                            });
 }
 
-// Clients of every release know the code `invalid`.
+// Refused credentials are reported as `invalid`, because clients of every release know that code.
 void ClientPort::Connection::welcome(const client::Hello& hello, const Result<Login>& login) {
   auto caller = login ? port_.identify(*login) : std::unexpected(login.error());
   if (!caller) {
@@ -181,7 +181,7 @@ void ClientPort::Connection::recheck() {
   leave_if_expelled();
 }
 
-// In a later turn, so that the last answer has left.
+// The connection is closed in a later turn, so that the last answer is sent first.
 void ClientPort::Connection::leave_if_expelled() {
   if (!is_expelled_ || pending_ > 0) return;
   after(Duration(), [this] {
@@ -247,7 +247,7 @@ void ClientPort::Connection::handle(client::Request request) {
                [this, pending, request = std::move(request)]() mutable { serve(std::move(request), pending); });
 }
 
-// The read after which this node's access list is new enough to judge the request; none if it is already.
+// The options for the read after which this node's access list is new enough to authorize the request; empty if the list is new enough already.
 //
 // A replica has the list in the same log as the commands. So its list is as new as any state that it shows, and what a deposed leader
 // appends is never committed. A host has the list in its catalogue, which may lag behind a group.
@@ -324,7 +324,7 @@ void ClientPort::Connection::answer(Pending request, client::Answer answer) {
     answer = {.id = answer.id, .leader = answer.leader, .error = code, .body = std::move(why)};
   };
   const std::size_t size = answer.body.size();
-  if (request.is_of_consumer && is_expelled_) {  // it would get commands from after its revocation
+  if (request.is_of_consumer && is_expelled_) {  // a consumer must not get commands from after its revocation
     replace(ErrorCode::denied, std::string(client::expelled_text));
   } else if ((request.is_query || request.is_of_consumer) && (is_expelled_ || caller_.role < request.role)) {
     replace(ErrorCode::no_leader, rights_changed);
@@ -378,7 +378,7 @@ void ClientPort::stop() {
   }
 }
 
-// Strangers cannot keep others out: the oldest of them makes room for the next.
+// Unauthenticated connections cannot keep others out: the oldest of them is closed to make room.
 void ClientPort::add(std::unique_ptr<net::Stream> stream) {
   const auto is_stranger = [](const auto& connection) { return !connection->is_known(); };
   if (std::ranges::count_if(connections_, is_stranger) >= static_cast<std::ptrdiff_t>(max_strangers)) {

@@ -16,7 +16,7 @@ class ClientPort {
  public:
   static constexpr std::size_t max_strangers = 64;  // connections that have not introduced themselves yet
 
-  // The replica's parts, which must outlive it.
+  // The replica's parts, which must outlive this object.
   struct Parts {
     std::string cluster;
     Node& node;

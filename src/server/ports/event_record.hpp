@@ -25,8 +25,8 @@ class EventRecord final : public Observer {
   // restarted since, its numbers begin again, and all events are returned.
   [[nodiscard]] std::string json(std::uint64_t run, std::uint64_t after) const;
 
-  [[nodiscard]] std::uint64_t elections() const { return elections_; }            // that this node has started
-  [[nodiscard]] std::uint64_t leader_changes() const { return leader_changes_; }  // that this node has seen
+  [[nodiscard]] std::uint64_t elections() const { return elections_; }            // started by this node
+  [[nodiscard]] std::uint64_t leader_changes() const { return leader_changes_; }  // seen by this node
 
  private:
   struct Line {

@@ -21,13 +21,13 @@ class GroupAdmin {
   // The JSON for GET /groups.
   [[nodiscard]] virtual Result<std::string> list(const AdminRequest& request) const = 0;
   virtual void add_metrics(MetricsText& out) const = 0;
-  // In the cluster.
+  // The number of groups in the cluster.
   [[nodiscard]] virtual std::uint64_t count() const = 0;
-  // Lowers what the catalogue can do without to what all groups can.
+  // Lowers the catalogue's `redundancy` to the failures that every group tolerates.
   virtual void limit(Redundancy& redundancy) const = 0;
-  // Empty if the groups give no reason.
+  // Why the groups make this host unready; empty if they do not.
   [[nodiscard]] virtual std::string why_not_ready() const = 0;
-  // Keeps new replicas off these hosts for a while, and returns those that are no members. Error: `conflict` if groups need one.
+  // Keeps new replicas off these hosts for a while, and returns the hosts that are not members. Error: `conflict` if a group needs one of the hosts.
   virtual void prepare_removal(std::vector<NodeId> hosts, Completion<std::vector<NodeId>> done) = 0;
 
   // A POST to a path below /groups/.

@@ -10,7 +10,7 @@ namespace keel {
 // Where a port for operators or clients listens, and whom it lets in.
 struct GuardedAddress {
   net::Address numeric;
-  const PortRules* rules;  // the guard's
+  const PortRules* rules;  // owned by the Guard
 };
 
 // What the messages call the port and its option.

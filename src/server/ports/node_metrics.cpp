@@ -24,7 +24,7 @@ void add_raft(const NodeView& view, MetricsText& out) {
   out.gauge("keel_last_index", "The last entry in the log.", number(raft.last.value()));
 }
 
-// Grouped by metric, as the format demands.
+// The samples are grouped by metric, as the Prometheus text format requires.
 void add_peers(const NodeView& view, MetricsText& out) {
   const RaftStatus& raft = view.status.raft;
   const auto id = [](NodeId peer) { return fmt::format("{}", peer.value()); };

@@ -13,7 +13,7 @@ std::uint64_t milliseconds(Duration duration) {
   return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(duration).count());
 }
 
-// Counts only: the bounds are always the same.
+// The report omits the buckets' bounds, which are always the same.
 TimesReport report_of(const LatencyHistogram& times) {
   const auto sum = std::chrono::duration_cast<std::chrono::microseconds>(times.sum()).count();
   return {static_cast<std::uint64_t>(sum), {times.counts().begin(), times.counts().end()}};

@@ -16,7 +16,7 @@ struct NodeView {
   NodeStatus status;
   RaftOptions options;  // in force
   TcpStats connections;
-  std::string not_ready;  // why not; empty: it is ready
+  std::string not_ready;  // why the node is not ready; empty if it is ready
   Instant now;
   Instant started;
   WallTime wall_now;

@@ -4,7 +4,7 @@
 
 namespace keel {
 
-// page/admin.html, as it was when this was built.
+// The contents of page/admin.html, embedded at build time.
 extern const std::string_view admin_page;
 
 }  // namespace keel
