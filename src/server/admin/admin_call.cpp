@@ -33,7 +33,7 @@ std::string request_text(const AdminAddress& admin, std::string_view target, std
   return text + (change ? fmt::format("Content-Length: {}\r\n\r\n{}", change->size(), *change) : "\r\n");
 }
 
-// A line end in any of these would begin another header.
+// A line end in the address, the path or the token would begin another HTTP header.
 Result<net::Address> checked_address(const AdminAddress& admin, std::string_view target) {
   const std::string texts = fmt::format("{} {} {}", host_and_port(admin), target, typed::trimmed(admin.token));
   if (texts.find_first_of("\r\n") == std::string::npos) return address_of(admin);

@@ -21,7 +21,7 @@ namespace keel {
   return number;
 }
 
-// The same for a data directory's identity.
+// A data directory's identity as 16 hexadecimal digits.
 [[nodiscard]] inline std::string directory_text(Incarnation directory) { return hex_number(directory.value()); }
 
 [[nodiscard]] inline std::optional<Incarnation> parse_directory(std::string_view text) {

@@ -11,7 +11,7 @@
 namespace keel {
 namespace {
 
-// Keeps the first error, and returns an empty value for each field that has one.
+// Reads the fields of a command's body. An invalid field yields an empty value, and `finish` returns the first error.
 class GroupFields {
  public:
   GroupFields(std::string_view text, std::initializer_list<std::string_view> known)
@@ -20,7 +20,7 @@ class GroupFields {
   std::uint64_t number(std::string_view name) { return take(body_.number(name)).value_or(0); }
   std::string text(std::string_view name) { return take(body_.text(name)).value_or(""); }
   bool flag(std::string_view name) { return take(body_.flag(name)); }
-  // Returns the name.
+  // Records an error if the field is missing. Returns `name`, so that calls can be nested.
   std::string_view required(std::string_view name) {
     if (!body_.has(name)) take<bool>(fail(ErrorCode::invalid, fmt::format("'{}' is required", name)));
     return name;

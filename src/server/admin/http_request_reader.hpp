@@ -20,7 +20,7 @@ class RequestReader {
   };
   // More bytes are needed.
   struct Incomplete {
-    bool wants_continue = false;  // the client waits for "100 Continue" before it sends them. Set once
+    bool wants_continue = false;  // the client waits for "100 Continue" before it sends the body; set only once
   };
   // An AdminAnswer is a refusal: where the next request begins is then unknown.
   using Step = std::variant<Incomplete, AdminRequest, AdminAnswer>;
@@ -49,7 +49,7 @@ class RequestReader {
 
   const Limits limits_;
   std::size_t header_bytes_ = 0;
-  std::string line_;    // that is not complete yet
+  std::string line_;    // the header line that is not complete yet
   std::string header_;  // the complete lines, each ending in CRLF
   std::string method_;
   std::unique_ptr<Parser> parser_;  // null until the header is complete

@@ -20,7 +20,8 @@ class HttpServer {
   static constexpr std::size_t max_connections = 32;
   static constexpr std::size_t max_header_bytes = 8192;
   static constexpr std::size_t max_body_bytes = 16384;
-  static constexpr Duration longest_request = std::chrono::seconds(10);  // to arrive; and its answer, to be taken
+  // The time limit for a request to arrive, and again for the client to read the answer.
+  static constexpr Duration longest_request = std::chrono::seconds(10);
 
   HttpServer(net::Network& network, Handle handle) : network_(network), handle_(std::move(handle)) {}
   ~HttpServer() { stop(); }
@@ -30,7 +31,7 @@ class HttpServer {
   // Returns the address with the actual port. Error: `io`. `guard` may stand between the listener and this server.
   Result<net::Address> listen(const net::Address& address,
                               const std::function<net::Accepted(net::Accepted)>& guard = {});
-  // Closes all connections; `handle` is not called again. May be called from inside it.
+  // Closes all connections; `handle` is not called again. May be called from inside `handle`.
   void stop();
   // Requests that `handle` has got and not answered yet.
   [[nodiscard]] std::size_t unanswered() const;

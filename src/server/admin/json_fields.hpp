@@ -77,7 +77,7 @@ JsonObject object_of(const T& value) {
   return object;
 }
 
-// Each returns whether `json` is of that kind.
+// Each `read_json` returns whether `json` has the type of its output argument.
 inline bool read_json(const JsonValue& json, bool& value) {
   if (json.is_bool()) value = json.get_bool();
   return json.is_bool();
@@ -116,7 +116,7 @@ bool read_json(const JsonValue& json, std::optional<T>& value) {
 
 struct JsonFieldReader {
   const JsonValue::Object& object;
-  std::string& wrong;  // the first field that has another kind
+  std::string& wrong;  // the name of the first field with an unexpected type
 
   template <class T>
   void operator()(std::string_view name, T& value) const {

@@ -12,7 +12,7 @@ namespace keel {
 
 class JsonField;
 
-// A JSON text that was read. A `get` requires its `is`.
+// A parsed JSON value. Each `get_` function requires that the matching `is_` function returns true.
 class JsonValue {
  public:
   using Array = std::vector<JsonValue>;
@@ -23,7 +23,7 @@ class JsonValue {
 
   [[nodiscard]] bool is_bool() const { return std::holds_alternative<bool>(value_); }
   [[nodiscard]] bool is_unsigned() const { return std::holds_alternative<std::uint64_t>(value_); }
-  // Also a negative integer.
+  // A negative integer counts as a double too.
   [[nodiscard]] bool is_double() const { return std::holds_alternative<double>(value_); }
   [[nodiscard]] bool is_string() const { return std::holds_alternative<std::string>(value_); }
   [[nodiscard]] bool is_array() const { return std::holds_alternative<Array>(value_); }

@@ -16,7 +16,7 @@
 namespace keel {
 namespace {
 
-// The 5 of "name=5".
+// Returns "5" for the word "name=5"; nothing if the word has another name.
 std::optional<std::string_view> value_named(std::string_view name, std::string_view word) {
   return typed::same_name(take_item(word, '='), name) ? std::optional(typed::trimmed(word)) : std::nullopt;
 }
@@ -76,7 +76,7 @@ Result<MemberChange> parse_one(std::string_view text) {
 
 Result<std::vector<MemberChange>> parse_member_changes(std::string_view text) {
   std::vector<std::string_view> items = typed::items_of(text);
-  if (items.empty()) items.emplace_back();  // refused, with the form of a change
+  if (items.empty()) items.emplace_back();  // an empty item is refused with a message that shows the syntax
   std::vector<MemberChange> changes;
   for (const std::string_view item : items) {
     KEEL_ASSIGN(auto change, parse_one(item));

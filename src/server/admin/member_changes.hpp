@@ -12,7 +12,7 @@ namespace keel {
 // address, a priority, or several of them: "4 voter 10.0.0.4:7101, 3 none, 2 priority=150". Errors are `invalid` and say what was expected.
 [[nodiscard]] Result<std::vector<MemberChange>> parse_member_changes(std::string_view text);
 
-// Whether the configuration is already as the change would make it. Never for a join, whose repetition the leader handles.
+// Whether the configuration is already as the change would make it. Always false for a join, because the leader handles repeated joins.
 [[nodiscard]] bool is_in_force(const MemberChange& change, const Configuration& configuration);
 [[nodiscard]] bool is_in_force(const ClusterChange& change, const Configuration& configuration);
 

@@ -21,7 +21,7 @@ std::string number_text(double value) {
 
 bool is_name_digit(char c) { return c >= '0' && c <= '9'; }
 
-// Letters, digits, `_` and the characters in `also`, without a digit at the start.
+// A valid name has only letters, digits, `_` and the characters in `also`, and does not start with a digit.
 std::string valid_name(std::string_view given, std::string_view also) {
   std::string name = given.empty() || is_name_digit(given.front()) ? "_" : "";
   for (const char c : given)
@@ -31,7 +31,7 @@ std::string valid_name(std::string_view given, std::string_view also) {
 
 std::string metric_name(std::string_view given) { return valid_name(given, ":"); }
 
-// Prometheus reserves those that begin with two underscores.
+// Prometheus reserves label names that begin with two underscores.
 std::string label_name(std::string_view given) {
   std::string name = valid_name(given, "");
   while (name.starts_with("__"))
@@ -65,7 +65,7 @@ std::string labels_text(MetricsText::Labels labels) {
   return text.empty() ? text : text + '}';
 }
 
-// To Prometheus the order of labels means nothing, and an empty one is absent. Nothing if a label comes twice.
+// Returns a key that identifies the series, or nothing if a label is repeated. Prometheus ignores the order of labels, and treats an empty label as absent.
 std::optional<std::string> series_of(MetricsText::Labels labels) {
   std::map<std::string, std::string_view> sorted;
   for (const auto& [name, value] : labels)

@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::size_t longest_refusal = 2048;
 
-// Empty if the body is no JSON object with such a text.
+// Empty unless the body is a JSON object with a string field `name`.
 std::string refusal_field(const AdminReply& reply, std::string_view name) {
   std::string text;
   const auto object = parse_object(reply.body);
@@ -24,7 +24,7 @@ bool is_refused_with(const AdminReply& reply, ErrorCode code) {
   return refusal_field(reply, "code") == to_string(code);
 }
 
-// Releases before 0.3.0 know no other reason for this status, and name no code.
+// Releases before 0.3.0 use status 401 only for the token, and send no error code.
 bool is_about_token(const AdminReply& reply) {
   const std::string why = refusal_field(reply, "error");
   return reply.status == 401 && (!is_refused_with(reply, ErrorCode::denied) || why.starts_with("a token is required") ||

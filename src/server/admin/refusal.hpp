@@ -8,7 +8,7 @@ namespace keel {
 
 // Whether an admin port refused a request with this code.
 [[nodiscard]] bool is_refused_with(const AdminReply& reply, ErrorCode code);
-// Whether it wants its token. Only for choosing the advice to a person.
+// Whether an admin port refused a request for a missing or wrong token. Use this only to choose the advice to a person.
 [[nodiscard]] bool is_about_token(const AdminReply& reply);
 // Why an admin port refused a request, in words for a person.
 [[nodiscard]] std::string refusal_in(const AdminReply& reply);

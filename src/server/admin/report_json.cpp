@@ -92,7 +92,7 @@ struct PlainMember {
   std::optional<std::string> old_role;  // while joint
   std::string address;
   std::optional<std::string> data;
-  std::optional<std::string> data_hex;  // if it is not text
+  std::optional<std::string> data_hex;  // replaces `data` if the bytes are not valid JSON text
   std::uint8_t priority = default_priority;
   std::uint64_t added = 0;
   std::optional<std::string> directory;  // hexadecimal

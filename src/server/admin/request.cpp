@@ -29,7 +29,7 @@ bool ends_with_port(std::string_view host) {
   return rest.empty() || (rest.front() == ':' && rest.find_first_not_of("0123456789", 1) == std::string_view::npos);
 }
 
-// A page can give its own name any address, but it cannot be called by an address or by a name that it does not own.
+// Guards against DNS rebinding: a web page can point its own host name at any address, but cannot make Host a numeric address or a name that it does not own.
 bool names_this_server(std::string_view host, const std::vector<std::string>& names) {
   const bool is_printable = std::ranges::all_of(host, [](char c) { return c > ' ' && c < '\x7f'; });
   if (!is_printable || !ends_with_port(host)) return false;
@@ -45,7 +45,7 @@ bool is_from_this_server(const AdminRequest& request) {
 
 constexpr std::string_view base64_digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-// Empty if it is malformed. Not OpenSSL's, which a build may lack.
+// Returns an empty string if `text` is malformed. OpenSSL's decoder is not used, because a build may lack OpenSSL.
 std::string from_base64(std::string_view text) {
   std::string bytes;
   unsigned bits = 0;

@@ -27,12 +27,12 @@ struct AdminRequest {
   net::Proof proof = {};  // of its connection
   net::Address from = {};
 
-  // "/events"
+  // The target without its query, such as "/events".
   [[nodiscard]] std::string_view path() const { return std::string_view(target).substr(0, target.find('?')); }
   [[nodiscard]] bool is_health_check() const { return path() == "/health" || path() == "/ready"; }
   // The value of `after` in "/events?after=5&run=7"; empty if it is absent.
   [[nodiscard]] std::string_view parameter(std::string_view name) const;
-  // The same; 0 if it is absent or not a number.
+  // A query parameter as a number; 0 if it is absent or not a number.
   [[nodiscard]] std::uint64_t number(std::string_view name) const;
 };
 
@@ -43,7 +43,7 @@ struct AdminAnswer {
   std::string_view allow = {};                 // the methods of this path, for OPTIONS and status 405
   std::string_view challenge = {};             // WWW-Authenticate, for status 401
 };
-// {"error":"...","code":"..."}
+// Returns an answer with the body {"error":"...","code":"..."}.
 [[nodiscard]] AdminAnswer refuse(unsigned status, std::string_view why, std::optional<ErrorCode> code = {});
 
 // What the header Authorization has: a token (Bearer), or a user and a password (Basic).
@@ -53,11 +53,11 @@ struct Presented {
   std::string password = {};
 };
 [[nodiscard]] Presented presented_in(const AdminRequest& request);
-// The value of that header.
+// The value of the Authorization header for a user and a password.
 [[nodiscard]] std::string basic_authorization(std::string_view user, std::string_view password);
 
 struct AdminPolicy {
-  // The sender has a token or a password, or has checked this server's certificate. A page that was directed here does neither.
+  // The sender has a token or a password, or has checked this server's certificate. A web page that was directed here by DNS rebinding does neither.
   bool is_known = false;
   std::vector<std::string> host_names = {};  // see AdminOptions
 };
@@ -66,7 +66,7 @@ struct AdminPolicy {
 //   * its name is not one of this server's (Host, unless it is known), or it comes from elsewhere (Origin);
 //   * a change must be JSON and have a header of our own, which browsers send for no other site without asking it first.
 [[nodiscard]] std::optional<AdminAnswer> refusal_of(const AdminRequest& request, const AdminPolicy& policy);
-// The same without the rule for changes: for a request that no command will get.
+// Like `refusal_of`, but without the rule for changes. Use it for a request that reaches no command.
 [[nodiscard]] std::optional<AdminAnswer> refusal_of_sender(const AdminRequest& request, const AdminPolicy& policy);
 
 }  // namespace keel

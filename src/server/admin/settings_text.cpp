@@ -14,7 +14,7 @@
 namespace keel {
 namespace {
 
-// Of nanoseconds or bytes. Sums of a few such values do not overflow.
+// The limit is in nanoseconds or bytes. Sums of a few such values do not overflow.
 constexpr std::int64_t largest_setting = 1'000'000'000'000'000'000;
 
 bool parse(std::string_view text, std::optional<bool>& value) {
@@ -80,7 +80,7 @@ Result<void> change_one(ClusterChange& change, std::string_view text) {
 Result<ClusterChange> change_settings(const ClusterSettings& current, std::string_view text) {
   ClusterChange next{.settings = current};
   std::vector<std::string_view> items = typed::items_of(text);
-  if (items.empty()) items.emplace_back();  // refused, with the names of all settings
+  if (items.empty()) items.emplace_back();  // an empty item is refused with a message that lists all settings
   for (const std::string_view item : items) {
     KEEL_TRY(change_one(next, item));
   }

@@ -16,7 +16,7 @@ namespace keel {
 
 // The value of each setting that is set, by name, as `change_settings` takes it.
 [[nodiscard]] std::map<std::string, std::string> texts_of(const ClusterSettings& settings);
-// The same for the values that a node uses.
+// The value that a node uses for each setting, by name, as `change_settings` takes it.
 [[nodiscard]] std::map<std::string, std::string> texts_of(const RaftOptions& options);
 
 }  // namespace keel
