@@ -72,7 +72,7 @@ bool has_no_groups(StartingDirectory& directory) {
   return survey.run() && survey.can_start() && survey.groups().empty();
 }
 
-// The same for what an interrupted correction has left: files may have been put back since.
+// Checks that an interrupted correction has left no data of groups: files may have been put back since.
 Result<void> check_no_groups_are_left(Disk& disk) {
   PrefixedDisk files(disk, std::string(prefix_of_shared_log));
   KEEL_ASSIGN(const auto names, files.list());
@@ -138,7 +138,7 @@ EarlierList ask_members(Platform& waiting, Guard& guard, const TcpOptions& tcp, 
   }
 }
 
-// Without an identity, no version starts on what is left of the log.
+// The identity is removed first, because without it no version starts on what is left of the log.
 Result<void> begin_again(Disk& disk, const RunUntil& run, const DirectoryIdentity& identity) {
   const auto remove = [&](std::string_view name) {
     return wait_for<void>(run, [&](Completion<void> done) { disk.remove(std::string(name), std::move(done)); });
@@ -157,7 +157,7 @@ Result<void> begin_again(Disk& disk, const RunUntil& run, const DirectoryIdentit
   return remove(correcting_file);
 }
 
-// A directory that has an identity has not begun to be removed, or is done.
+// If the directory has an identity, the correction has either removed nothing yet, or is complete.
 Result<void> finish_interrupted(Platform& waiting, const ReplicaOptions& options, const DirectoryIdentity& identity) {
   KEEL_ASSIGN(const auto disk, waiting.open_directory(options.directory));
   const auto found = read_data_directory(*disk);

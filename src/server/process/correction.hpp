@@ -15,20 +15,20 @@
 
 namespace keel {
 
-// Exists while the directory begins again. With it and without an identity, the log is being removed.
+// Names the file that exists while a correction resets the directory. If the directory has it but no identity, the log is being removed.
 inline constexpr std::string_view correcting_file = "correcting";
 
-// Has the ids of the first members, because a first start may end before its genesis is written.
+// Names the file with the ids of the first members, because a first start may end before its genesis is written.
 inline constexpr std::string_view first_ids_file = "member-ids";
 
 // What is known of the cluster with the earlier list.
 struct EarlierList {
-  std::size_t members = 0;    // with this node
-  std::size_t accepting = 0;  // this node under that list, now
+  std::size_t members = 0;    // including this node
+  std::size_t accepting = 0;  // the peers that now accept this node under the earlier list
   std::size_t refusing = 0;
   bool has_met_peer = false;  // in an earlier run
 
-  // Whether that cluster may have committed something without this node.
+  // Whether the cluster with the earlier list may have committed something without this node.
   [[nodiscard]] bool may_be_in_use() const {
     return (accepting > 0 || has_met_peer) && members - 1 - refusing > members / 2;
   }
@@ -37,8 +37,7 @@ struct EarlierList {
 // Call this at a founder's first start with a write-ahead log, before the log is created.
 Result<void> record_first_ids(Disk& disk, const Genesis& genesis);
 
-// Lets such a directory begin again if `options` has the same ids at other addresses; does nothing for all others. Blocks, for
-// at most a second if it asks. After a crash at any point, the next call completes it.
+// Resets a directory that has promised nothing, if `options` has the same ids at other addresses; leaves every other directory alone. Blocks, and waits at most a second for the other members. After a crash at any point, the next call completes the correction.
 Result<void> correct_first_members(Platform& platform, const ReplicaOptions& options, GroupId group,
                                    const TcpOptions& tcp, const EventLog& log);
 

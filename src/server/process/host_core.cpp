@@ -100,7 +100,8 @@ Result<void> HostCore::start_group(ReplicaOptions& options, ReplicaSettings& set
     return in_directory(options, corrected.error());
   KEEL_TRY(group_.prepare(options, settings, machine));
   auto disk = platform_.open_directory(options.directory);
-  if (!disk) return fail(ErrorCode::invalid, disk.error().message);  // the directory, not the disk
+  // The error is `invalid` because the directory is at fault, not the disk.
+  if (!disk) return fail(ErrorCode::invalid, disk.error().message);
   disk_ = std::move(*disk);
   KEEL_ASSIGN(auto genesis, find_genesis(platform_, *disk_, options));
   const auto identity = open_data_directory(*disk_, {.cluster = genesis ? genesis->cluster_id() : ClusterId(),
@@ -171,7 +172,7 @@ void HostCore::close(Completion<void> done) {
   if (clients_) clients_->begin_closing();
   group_.calls().close();
   leader_work_.close();
-  if (is_stopped_) return;  // by a task's stop callback
+  if (is_stopped_) return;  // a task's stop callback may have called `stop`
   group_.hand_over([this] {
     if (!is_stopped_ && machine_) machine_->drain([this] { stop(); });
   });

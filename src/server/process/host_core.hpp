@@ -37,7 +37,7 @@ class HostCore {
     Platform& platform;
     std::function<Peers(TcpOptions)> open_peers;
     std::function<void()> stopped = {};  // called once, before the callers of `close` are answered
-    // The rest only for a keel::Host, whose catalogue this is.
+    // The remaining fields are set only for the catalogue of a keel::Host.
     GroupId group = {};
     client::Responder* responder = nullptr;
     GroupAdmin* groups = nullptr;
@@ -49,13 +49,13 @@ class HostCore {
   Result<void> open(ReplicaOptions options, StateMachine& machine);
   // Hands over leadership, and stops. `done` may be empty; it also waits for the runs of `leader_work`.
   void close(Completion<void> done);
-  // At once. May be called from any callback, because it destroys nothing.
+  // Stops at once. May be called from any callback, because it destroys nothing.
   void stop();
 
   [[nodiscard]] GroupCore& group() { return group_; }
   [[nodiscard]] client::ConsumerHub& consumers() { return *consumers_; }
   [[nodiscard]] LeaderWork& leader_work() { return leader_work_; }
-  // These three after `open`.
+  // `disk`, `guard` and `editor` are available only after `open`.
   [[nodiscard]] Disk& disk() { return *disk_; }
   [[nodiscard]] Guard& guard() { return *guard_; }
   [[nodiscard]] AccessEditor& editor() { return *editor_; }
@@ -79,14 +79,14 @@ class HostCore {
   Announcer announcer_;
   std::unique_ptr<Guard> guard_;
   std::optional<PeerAccess> peer_access_;  // none without TLS
-  std::optional<AccessEditor> editor_;     // before the group, which holds its calls
+  std::optional<AccessEditor> editor_;     // declared before `group_`, which holds the editor's calls
   std::unique_ptr<Disk> disk_;
   Peers peers_;
   std::unique_ptr<EventRecord> events_;  // for the admin port, from the very start
   std::optional<SharedTimeout> shared_timeout_;
   std::optional<RefusedLeader> refused_leader_;
-  std::optional<StallWatch> stall_watch_;  // around the user's machine
-  std::optional<MachineDrain> machine_;    // around that; the group gets this one
+  std::optional<StallWatch> stall_watch_;  // wraps the user's machine
+  std::optional<MachineDrain> machine_;    // wraps `stall_watch_`, and is the machine that the group gets
   LeaderWork leader_work_{executor_, announcer_.log()};
   GroupCore group_{platform_, announcer_};
   const std::shared_ptr<client::ConsumerHub> consumers_ = std::make_shared<client::ConsumerHub>(

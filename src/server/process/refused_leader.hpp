@@ -5,15 +5,14 @@
 
 namespace keel {
 
-// Hands the leadership over while a member keeps refusing this node. That member may go by a revocation or a requirement of TLS that
-// was lifted since, and must not take the word of the refused node for that. Any leader that it accepts brings it the newer list.
+// Transfers the leadership while a member keeps refusing this node. That member may still enforce a revocation or a requirement of TLS that has been lifted, and must not trust the refused node to tell it so. Any leader that the member accepts brings it the newer access list.
 //
 // The other voters get their turns in the order of their ids. The member may refuse them all, so each attempt doubles the wait.
 class RefusedLeader {
  public:
   RefusedLeader(Node& node, Executor& executor, const EventLog& log) : node_(node), executor_(executor), log_(log) {}
 
-  // Call it for each connection that the peer refuses.
+  // Call for each connection that the peer refuses.
   void refused_by(NodeId peer);
 
  private:
@@ -23,7 +22,7 @@ class RefusedLeader {
   Executor& executor_;
   const EventLog& log_;
   Instant last_refusal_ = Instant::min();
-  Instant waiting_since_;  // this node has led, and was refused, ever since
+  Instant waiting_since_;  // since when this node has been the leader, and has been refused
   int attempts_ = 0;
   NodeId last_tried_ = node_.raft().options().id;
 };
