@@ -37,7 +37,7 @@ struct Node::Impl final : Runtime {
   Instant timer_at_{};
   Task woken_;  // set while the node sleeps
   LogStats stats_at_stop_;
-  std::uint64_t caught_at_stop_ = 0;  // exceptions thrown while it stopped
+  std::uint64_t caught_at_stop_ = 0;  // exceptions that the pilot's parts threw during `stop`
 };
 
 }  // namespace keel

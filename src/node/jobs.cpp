@@ -62,7 +62,7 @@ void Jobs::halt() {
   outbox.close();
   applier.stop();
   digester.stop();
-  proposer.release_all();  // each command is refused now
+  proposer.release_all();  // the node no longer runs, so each released command is refused
   messenger.drop_queued();
 }
 

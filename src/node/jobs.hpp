@@ -19,11 +19,11 @@ namespace keel {
 // What a node has found in its stores and its state machine when it starts.
 struct FoundAtStart {
   Notes notes;
-  std::vector<SnapshotInfo> snapshots;  // that fit the log, oldest first
+  std::vector<SnapshotInfo> snapshots;  // the snapshots that fit the log, oldest first
   Index applied;                        // the state machine's last entry
   WallTime log_time;                    // at the log's base
   std::uint32_t machine_version = 1;
-  std::shared_ptr<TimerMachine> timed = {};  // around the user's machine; the pilot refers to it
+  std::shared_ptr<TimerMachine> timed = {};  // wraps the user's state machine; the pilot refers to this wrapper
   // The last entry that the node's own state has, or gets from the snapshot that is restored first.
   std::optional<Index> known = {};
 
@@ -32,8 +32,9 @@ struct FoundAtStart {
   }
 };
 
-// The jobs of one node, and how they are connected. Each is a class with private state. Its `Needs` name all that it uses, and
-// that is declared above it here. The four callbacks and the applier's sink are the only calls in the other direction.
+// The jobs of one node, and how they are connected. Each job is a class with private state. Its `Needs` name everything
+// that it uses, and a job uses only members declared before it. The four callbacks and the applier's sink are the only
+// calls in the other direction.
 struct Jobs {
   Jobs(Runtime& runtime, Pilot parts, FoundAtStart at_start)
       : node(runtime), pilot(parts), found(std::make_unique<FoundAtStart>(std::move(at_start))) {
@@ -42,17 +43,18 @@ struct Jobs {
 
   // Lets each job do its work for this turn, after Raft's output was carried out.
   void run();
-  // Before a batch begins: runs the jobs that have waited for the state machine, which is never idle for longer under load.
+  // Runs the jobs that need an idle state machine. Call this before a batch begins: under load, the machine is idle
+  // only between two batches.
   void run_between_batches();
   // When the next job needs a turn, if nothing else causes one.
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   // Whether the next turn could do something at once.
   [[nodiscard]] bool have_more() const;
-  // Whether none waits for a peer, or has to tell the leader of a problem.
+  // Whether no job waits for a peer, or has to tell the leader of a problem.
   [[nodiscard]] bool are_idle() const;
   void end_turn();
 
-  // Nothing is sent or applied any more.
+  // Stops all sending and applying, permanently.
   void halt();
   // Ends all calls but commands. `change`: the error for changes of the members, which may still be completed.
   void end_other_calls(const Error& why, const Error& change);

@@ -16,7 +16,7 @@ void answer_stopped(Executor& executor, Completion<T> done) {
     try {
       done(fail(ErrorCode::stopping, "this node has stopped"));
     } catch (...) {
-      return;  // the node that would count it is gone
+      return;  // the node that would count the exception is gone
     }
   });
 }
@@ -35,7 +35,7 @@ void check_thread(const Executor& executor) {
               "Executor::post, or use keel::Replica, which may be called from any thread");
 }
 
-// Whether a call with this completion goes on to its job. If not, it is answered.
+// Returns whether the node still accepts calls. If the node is stopping or stopped, `done` gets an error.
 template <class T>
 bool accepts_call(const Runtime& node, Completion<T>& done) {
   check_thread(node.executor());

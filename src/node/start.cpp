@@ -51,7 +51,8 @@ Result<void> validate(const NodeOptions& options) {
   return {};
 }
 
-// A joiner writes its notes before its first entry, and notes how far it must catch up before it answers a leader.
+// Whether the notes are from a join that was interrupted. A joining node writes its notes before its first entry, and
+// records how far it must catch up before it answers a leader.
 bool is_of_interrupted_join(ByteView stored_notes) {
   const auto notes = decode_notes(stored_notes);
   return notes && notes->joining && notes->acknowledged == unknown_end && notes->founding == 0;
@@ -150,7 +151,8 @@ Result<FoundSnapshots> open_snapshots(SnapshotStore* store) {
   return call_part<FoundSnapshots>("the snapshot store", "when opened", [&] { return store->open(); });
 }
 
-// Removes those that this log does not continue from: they belong to a log that was replaced, or were never installed.
+// Removes from the list the snapshots that this log does not continue from, and returns their indexes. They belong to a
+// log that was replaced, or were never installed.
 std::vector<Index> take_useless(std::vector<SnapshotInfo>& snapshots, const Log& log) {
   std::vector<Index> useless;
   std::erase_if(snapshots, [&](const SnapshotInfo& each) {
@@ -170,12 +172,12 @@ std::optional<Error> check_restorable(Index applied, Index base, const FoundSnap
                            found.damaged.empty() ? "" : found.damaged.back())};
 }
 
-// Whether the machine keeps the state that it has. A snapshot that is further on is no reason to replace it: the snapshot may be
-// damaged, and what it has more is in the log, and often not even a command.
+// Whether the state machine keeps its state and continues from the log. A newer snapshot is no reason to replace the
+// state: the snapshot may be damaged, and the entries in between are in the log, and are often not even commands.
 bool log_continues(Index applied, Index base) { return applied > Index(0) && applied >= base; }
 
-// For a machine that keeps its state: the snapshot from which the node rebuilds its own. Null: from the log's base. Release 0.3 has
-// saved some without a time.
+// For a machine that keeps its state: the snapshot from which the node rebuilds its own state. Null: from the log's
+// base. Release 0.3 has saved some snapshots without a time.
 const SnapshotInfo* snapshot_before(Index applied, const std::vector<SnapshotInfo>& snapshots) {
   const auto found = std::find_if(snapshots.rbegin(), snapshots.rend(), [applied](const SnapshotInfo& each) {
     return each.base.position.index <= applied && each.base.time != WallTime();
@@ -201,7 +203,8 @@ void choose_state(Jobs& jobs, Index applied) {
   if (is_behind) jobs.restorer.keep_in_reserve(jobs.snapshot_set.newest());
 }
 
-// A sole member never removes the snapshot that it has failed to load, so there the operator has, and knows the machine's files.
+// Returns an error if the loading of a snapshot did not finish, and that snapshot is gone. A sole member is exempt: it
+// never removes a snapshot that it has failed to load, so the operator has removed it, and knows the machine's files.
 std::optional<Error> check_reload_ended(Notes& notes, Index applied, const FoundSnapshots& found, bool has_help) {
   const bool was_removed = !has_help && found.snapshots.empty() && found.damaged.empty();
   if (applied > Index(0) || was_removed) notes.stack.is_reloading = false;
@@ -295,7 +298,8 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
     if (auto good = check_applied(*applied, found->recovered); !good) return refuse(good.error());
   }
   const std::vector<Index> useless = take_useless(snapshots->snapshots, raft->log());
-  if (pilot.timers == nullptr) {  // otherwise this is a replay or follows one, and the record is of the same machine
+  // If the pilot brings timers, this start is a replay or follows one, and the record is of the same machine.
+  if (pilot.timers == nullptr) {
     if (auto good = check_stack(notes->stack, timed->stack(), !snapshots->snapshots.empty()); !good)
       return refuse(good.error());
   }
@@ -362,7 +366,8 @@ void Node::Impl::begin() {
   jobs_.eligibility.start();
   jobs_.membership.start();
   jobs_.clock.start(jobs_.pilot.log, {log.first(), log.stable()}, jobs_.state.log_time(), alive());
-  // Otherwise a power cut could leave the first entry alone, which is what a founder begins with.
+  // A joining node writes its notes first. Otherwise a power cut could leave only the first entry, and the node would
+  // look like a founder.
   if (log.stable() == Index(0) && jobs_.metadata.notes().joining) jobs_.metadata.write();
   // Start writing a new log's first entry before any message can ask this node for a vote or an acknowledgement.
   if (log.stable() == Index(0)) guard([this] { do_work(); });

@@ -5,7 +5,7 @@
 namespace keel {
 namespace {
 
-// Begins with the test that every command passes.
+// Why the node is not ready to serve. The checks that every command must pass come first.
 std::optional<Error> why_not_ready(Jobs& jobs) {
   auto refused = jobs.submitter.check({}, {});
   return refused && refused->code != ErrorCode::overloaded ? refused : jobs.health.why_not_ready();

@@ -26,7 +26,7 @@ void Node::Impl::pump() {
   if (woken_ && !raft().is_asleep()) std::exchange(woken_, nullptr)();
 }
 
-// The next turn replaces the timer with one for the jobs alone, if they need any.
+// Sleeping cancels the timer. The next turn arms a new one only if a job has a deadline.
 bool Node::Impl::sleep(Task woken, std::optional<Index> missing) {
   if (!runs() || in_turn_ || woken_ || !jobs_.are_idle()) return false;
   guard([&] { missing ? raft().sleep_while_lagging() : raft().sleep(); });
@@ -55,7 +55,7 @@ void Node::Impl::run_turn() {
 
 void Node::Impl::do_work() {
   forget_time();
-  update_time();  // again: time may have passed since the first input
+  update_time();  // time may have passed since the turn's first input
   jobs_.outbox.release();
   jobs_.messenger.send_queued();
   if (!runs()) return;
@@ -68,10 +68,11 @@ void Node::Impl::do_work() {
     if (runs()) jobs_.machine_feed.apply();
   } while (runs() && raft().has_output());
   jobs_.run();
-  if (runs() && raft().is_asleep() && jobs_.progress.is_hung()) raft().wake();  // the others must hear of it
+  if (runs() && raft().is_asleep() && jobs_.progress.is_hung()) raft().wake();  // the peers must learn of the hang
 }
 
-// One timer for the earliest deadline. One that is armed too early is kept: it finds nothing to do and arms the next.
+// Arms a single timer for the earliest deadline. A timer that is already armed for an earlier time is kept: its turn
+// finds nothing to do, and arms the next timer.
 void Node::Impl::arm_timer() {
   if (!runs()) return;
   const std::optional<Instant> next = earliest(raft().next_deadline(), jobs_.next_deadline());

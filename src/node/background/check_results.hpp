@@ -12,8 +12,8 @@
 
 namespace keel {
 
-// The digests that members have reported for the latest checks, and what follows from them. Every member judges for itself,
-// so a verdict needs no leader and can go against one.
+// The digests that members have reported for the latest checks, and what follows from them. Every member judges for
+// itself, so a verdict needs no leader and can go against the leader.
 class CheckResults {
  public:
   // What a verdict depends on, besides the digests.
@@ -26,7 +26,7 @@ class CheckResults {
   void add(NodeId member, Incarnation directory, const DigestAt& digest);
   // The latest check of which a digest is known; 0: none.
   [[nodiscard]] Index newest() const { return checks_.empty() ? Index() : checks_.rbegin()->first; }
-  // The first one after `index`; 0: none.
+  // The first check after `index`; 0: none.
   [[nodiscard]] Index first_after(Index index) const;
 
   [[nodiscard]] StateCheck judge(Index index, const Members& members) const;
@@ -44,7 +44,8 @@ class CheckResults {
   };
   struct Check {
     std::map<NodeId, Reported> reported;
-    std::vector<NodeId> named;  // by `take_differences`; `nobody` for a difference without a majority
+    // Members that `take_differences` has returned; `nobody` for a difference without a majority.
+    std::vector<NodeId> named;
   };
   [[nodiscard]] const DigestAt* find(Index index, const Member& member) const;
 

@@ -7,7 +7,7 @@
 
 namespace keel {
 
-// When a leader appends the next check.
+// Decides when a leader appends the next check.
 class CheckSchedule {
  public:
   CheckSchedule(Duration interval, Instant now) : interval_(interval), regular_(after(now, interval)) {}

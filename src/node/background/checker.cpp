@@ -7,12 +7,13 @@ namespace keel {
 namespace {
 
 constexpr int check_patience = 10;  // election timeouts for which the next check waits for slow members
-constexpr int campaign_delay = 3;   // election timeouts that a member which differs leaves to the others
+constexpr int campaign_delay = 3;   // election timeouts by which a member whose state differs delays its campaign
 
 }  // namespace
 
 void Checker::run() {
-  // Only while a leader is heard: without one, this member's log may be the only one that can win.
+  // A member whose state differs delays its campaign only while it hears a leader. Without a leader, this member's log
+  // may be the only one that can win an election.
   if (std::exchange(has_heard_leader_, false) && state.differs() && raft.role() == RoleName::follower)
     raft.delay_campaign(node.now() + campaign_delay * raft.options().election_timeout);
   if (has_level_two(raft)) exchange_reports();
@@ -21,13 +22,13 @@ void Checker::run() {
   const auto position = proposer.propose(EntryKind::check, Payload::with_size(0), {}, std::nullopt);
   if (position) return schedule_.appended(*position, node.now());
   if (position.error().code == ErrorCode::overloaded)
-    return;  // the turn after a commit has room, before the next commands
+    return;  // retried in the turn after a commit, which has room before the next commands take it
   schedule_.pause_until(node.now() + raft.options().heartbeat_interval);
 }
 
 std::optional<Instant> Checker::next_deadline() const {
   if (!has_level_two(raft)) return verifiers_.next_deadline();
-  // Reports to a member that is down would be repeated forever.
+  // A sleeping node sets no deadline for reports, because reports to a member that is down would be repeated forever.
   std::optional<Instant> next =
       raft.is_asleep() ? std::nullopt : earliest(reports.next_deadline(), verifiers_.next_deadline());
   if (waits_until_) next = earliest(next, node.if_ahead(*waits_until_));
@@ -112,8 +113,8 @@ bool Checker::needs_check() {
          results_.is_settled(last, checked_members()) || node.now() >= patience_ends_at();
 }
 
-// A machine without a digest is checked through a snapshot, and has only one at a time. Under load the node may nearly always be
-// saving one. Commands wait meanwhile, so a large snapshot is not waited for to its end.
+// A machine without a digest is checked through a snapshot, and has only one snapshot at a time. Under load the node
+// may nearly always be saving one. Commands wait meanwhile, so the check waits for at most half an election timeout.
 bool Checker::waits_for_snapshot() {
   if (!snapshot_set.is_saving() || digester.has_own_digest() || !has_level_two(raft)) return false;
   if (!waits_until_) {
@@ -128,11 +129,12 @@ void Checker::resume_applying() {
   if (waits_until_ && !waits_for_snapshot()) applier.data_arrived();
 }
 
-// Only the latest check is of interest. One from before this start is repeated if the others still have their digests.
+// Only the latest check is of interest. A check from before this start is repeated if the other members still have
+// their digests.
 void Checker::check_state(Index index, std::uint32_t format_level) {
   waits_until_.reset();
   const Index newest = results_.newest();
-  // A later leader may have replaced the end of the log since.
+  // The term is compared too, because a later leader may have replaced the end of the log since this node started.
   const bool is_from_before = index <= node.last_index_at_start() && raft.log().term_at(index) <= last_term_at_start_;
   if (index < newest || (is_from_before && index != newest)) return state.passed_check(index);
   if (digester.is_busy()) return digest_finished({.index = index});

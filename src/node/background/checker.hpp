@@ -54,7 +54,8 @@ class Checker : private CheckerNeeds {
   void run();
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   void handle_report(NodeId from, const Sender& sender, const MachineReport& report);
-  // A member drops reports until it has met this start, and the group may be asleep before the next one is due.
+  // Sends this node's report again if the member has not confirmed it. A member drops reports until it has met this
+  // start, and the group may be asleep before the next report is due.
   void repeat_report(NodeId member);
   void heard_leader() { has_heard_leader_ = true; }
   // For Node::verify.
@@ -70,7 +71,7 @@ class Checker : private CheckerNeeds {
   // The machine is idle, and has the state at this check entry.
   void check_state(Index index, std::uint32_t format_level);
   void digest_finished(const DigestAt& digest);
-  // A check follows, in case that some member has applied the command.
+  // Requests a check after a skipped command, in case some member has applied that command.
   void command_skipped(Index index) { last_skipped_ = index; }
 
  private:
@@ -85,11 +86,11 @@ class Checker : private CheckerNeeds {
   CheckSchedule schedule_{options.check_interval, node.now()};
   CheckResults results_;
   Verifiers verifiers_;
-  std::shared_ptr<const Configuration> reported_to_;  // whose members `reports` informs
+  std::shared_ptr<const Configuration> reported_to_;  // the configuration whose members get this node's reports
   DigestAt own_digest_;                               // at the latest check that this node has digested
   Index last_skipped_;
   std::optional<Instant> waits_until_;  // set while a check entry waits
-  Index waits_after_;                   // the entry before that one
+  Index waits_after_;                   // the entry before the waiting check entry
   bool has_heard_leader_ = false;       // in this turn
   const Term last_term_at_start_ = raft.log().last().term;
 };

@@ -4,7 +4,7 @@
 
 namespace keel {
 
-// A restart does not begin at the same place: a node that is restarted often would never read the rest.
+// Each start begins at a random entry. Otherwise a node that is restarted often would never read the rest of its log.
 void Scrubber::start() {
   if (options.scrub_interval == Duration::zero()) return;
   const std::uint64_t entries = raft.log().last().index - raft.log().base().index;
@@ -53,7 +53,7 @@ void Scrubber::scrub_log() {
   }));
 }
 
-// After the last one the next pass begins.
+// After the last snapshot, the next pass begins with the log.
 void Scrubber::begin_next_snapshot() {
   const auto next = std::ranges::find_if(
       snapshot_set.stored(), [this](const SnapshotInfo& each) { return each.base.position.index > snapshot_; });

@@ -40,11 +40,11 @@ class Scrubber : private ScrubberNeeds {
   void begin_next_snapshot();
   void scrub_snapshot();
 
-  Instant due_{};  // of the next piece
+  Instant due_{};  // when to read the next piece
   bool reading_ = false;
-  Index next_entry_;          // in the log; after its end come the snapshots
-  Index snapshot_;            // that is being read; 0: the log
-  std::uint64_t offset_ = 0;  // in that snapshot
+  Index next_entry_;          // the next log entry to read; the snapshots follow after the end of the log
+  Index snapshot_;            // the snapshot that is being read; 0: the log is being read
+  std::uint64_t offset_ = 0;  // the next byte to read in `snapshot_`
 };
 
 }  // namespace keel

@@ -43,8 +43,9 @@ class TimerChains {
   static constexpr Span longest_round = std::chrono::seconds(1);
 
   WallTime reached_ = WallTime::min();  // the latest time of a round's first timer
-  Index reached_after_;                 // timers of later entries were set after that time was reached
-  int standing_rounds_ = 0;             // that began with such a timer, and not with a later time
+  Index reached_after_;                 // timers of entries after this one were set after `reached_` was reached
+  // Rounds whose first timer was set after `reached_after_`, for no later than `reached_`.
+  int standing_rounds_ = 0;
   Span lost_{};                         // how much further the chain is behind the clock than at its best
   WallTime last_round_at_;
 };

@@ -28,7 +28,7 @@ void TimerTrigger::run() {
   if (!next) max_round_ = unlimited;
   if (!next || timed.table().is_paused()) return;
   const WallTime now = clock.stamp(raft.cluster());
-  // The wall clock may be set, so no wait is long.
+  // The wall clock may be adjusted at any time, so waits are kept short.
   constexpr WallTime::duration longest_wait = std::chrono::seconds(1);
   if (*next > now) {
     max_round_ = unlimited;
@@ -36,7 +36,7 @@ void TimerTrigger::run() {
     return;
   }
   begin_round(now);
-  // The disk is full, or leadership is moving.
+  // Retry later if nothing was appended: the disk is full, or leadership is moving.
   if (round_end_.index <= applier.position()) look_at_ = node.now() + raft.options().heartbeat_interval;
 }
 

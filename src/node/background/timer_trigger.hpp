@@ -27,8 +27,8 @@ struct TimerTriggerNeeds {
   const Raft& raft = node.raft();
 };
 
-// On a leader: appends an entry for each of the state machine's timers that is due. It does so in rounds, and begins one when the
-// last is applied, so it need not remember which timers are on their way.
+// On a leader: appends an entry for each of the state machine's timers that is due. The entries are appended in rounds.
+// A round begins when the previous one is applied, so the trigger need not remember which timers are in flight.
 //
 // An entry does not fire if an earlier timer was set meanwhile (TimerTable::is_overtaken). Then the rounds change until no timer is
 // due any more. They shrink to what has fired and grow again from there, so that few entries are in vain. And only timers that the
@@ -47,10 +47,12 @@ class TimerTrigger : private TimerTriggerNeeds {
   void begin_round(WallTime now);
   Result<LogPosition> append(const PendingTimer& timer, Index first_overtaker);
 
-  LogPosition round_end_;  // at the start of a term, the end of the log: it may have entries for the same timers
-  TimerChains chains_;     // of the rounds since `max_round_` has a limit
+  // The last entry of the current round. At the start of a term this is the end of the log, which may have entries for
+  // the same timers.
+  LogPosition round_end_;
+  TimerChains chains_;     // follows the rounds while `max_round_` is limited
   std::vector<TimerRef> round_;
-  std::size_t max_round_ = unlimited;  // has a limit since a round was overtaken
+  std::size_t max_round_ = unlimited;  // timers per round; limited once a round was overtaken
   std::optional<Instant> look_at_;
 };
 

@@ -31,7 +31,7 @@ class Backlog {
   static constexpr std::uint64_t bytes_per_run = 1u << 20;
 
   Term term_;
-  std::vector<Run> runs_;  // of entries, the oldest first
+  std::vector<Run> runs_;  // runs of consecutive entries, oldest first
   std::uint64_t bytes_ = 0;
 };
 

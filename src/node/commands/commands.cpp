@@ -36,7 +36,7 @@ void Commands::add(Waiting command) {
 
 Commands::Waiting* Commands::find(LogPosition position) {
   if (!waiting_.empty() && position.index >= waiting_.front().position.index) {
-    // Where it is if all entries in between are this node's commands too.
+    // Fast path: the command is at this offset if all entries in between are this node's commands too.
     const std::uint64_t guess = position.index - waiting_.front().position.index;
     if (guess < waiting_.size() && waiting_[guess].position == position) return &waiting_[guess];
   }

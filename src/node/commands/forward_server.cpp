@@ -42,7 +42,7 @@ void ForwardServer::append(NodeId from, const ForwardRequest& request, const Res
       return std::unexpected(std::move(*refused));
     const std::optional<Term> term =
         request.expected_term == Term() ? std::nullopt : std::optional(request.expected_term);
-    // Copied, because a duplicate of the message that is delivered elsewhere may share its bytes.
+    // The command is copied, because a duplicate of the message that is delivered elsewhere may share its bytes.
     return proposer.propose(
         request.kind, wire::copy_command(request.command.bytes()),
         {.session = request.session, .sequence = request.sequence, .origin = from, .origin_tag = request.tag}, term);
@@ -50,7 +50,8 @@ void ForwardServer::append(NodeId from, const ForwardRequest& request, const Res
   const auto position = attempt();
   ForwardReply reply{.tag = request.tag, .position = position.value_or(LogPosition{})};
   if (!position) {
-    // Before a restart this node may have led that term and appended the command. Then it cannot tell.
+    // Before a restart this node may have led the expected term and appended the command. Then it cannot tell the
+    // outcome.
     const bool certain = request.expected_term > node.term_at_start();
     reply.refusal = certain ? position.error().code : ErrorCode::leadership_lost;
     reply.leader = NodeId(position.error().leader);

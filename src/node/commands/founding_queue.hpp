@@ -19,7 +19,7 @@ class FoundingQueue {
     return empty() ? std::nullopt : std::optional(deadline_);
   }
 
-  // `resume` submits the command again. The first deadline counts for all.
+  // `resume` submits the command again. The deadline of the first command applies to the whole queue.
   void add(Instant deadline, std::size_t bytes, Task resume) {
     if (waiting_.empty()) deadline_ = deadline;
     bytes_ += bytes;

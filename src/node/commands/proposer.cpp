@@ -48,8 +48,8 @@ Result<LogPosition> Proposer::propose(EntryKind kind, Payload payload, Envelope 
   return position;
 }
 
-// Only applied entries can be compacted. The limits on waiting commands do not bound the others: callers give up, or wait on a
-// follower.
+// Limits the unapplied entries, because only applied entries can be compacted. The limits on waiting commands are not
+// enough: callers give up, or wait on a follower.
 bool Proposer::is_far_ahead_of_machine() {
   constexpr std::uint64_t most_committed_bytes = 128u << 20;
   const std::uint64_t bytes = backlog_.bytes_after(raft.term(), applier.position());
@@ -65,7 +65,7 @@ void Proposer::await_founding(std::size_t bytes, Task resume) {
   founding_queue_.add(node.now() + raft.options().election_timeout, bytes, std::move(resume));
 }
 
-// What has waited for too long is then refused.
+// Releases the commands that wait for the founding. If they have waited too long, `propose` refuses them.
 void Proposer::run() {
   if (founding_queue_.empty()) return;
   if (raft.role() != RoleName::leader || !founding.is_in_progress() || founding_queue_.is_late(node.now()))

@@ -24,7 +24,7 @@ struct ReaderNeeds {
   const NodeOptions& options = node.options();
 };
 
-// Answers each read when the state machine has what its level asks for.
+// Answers each read once the state machine has applied the entries that the read's ReadLevel requires.
 class Reader : private ReaderNeeds {
  public:
   explicit Reader(const ReaderNeeds& needs) : ReaderNeeds(needs) {}

@@ -10,9 +10,9 @@
 
 namespace keel {
 
-// Each read needs an index, and waits until the state machine has reached it. Linearizable ones get it from Raft: all reads of
-// one turn form a batch, for which Raft is asked once, after the turn's other inputs. The answer also serves later reads that
-// may be a little old.
+// Each read needs an index, and waits until the state machine has reached it. Linearizable reads get the index from
+// Raft: all reads of one turn form a batch, for which Raft is asked once, after the turn's other inputs. The answer
+// also serves later reads that may be a little old.
 class Reads {
  public:
   void add(Completion<Index> done, std::optional<Instant> deadline);
@@ -20,9 +20,9 @@ class Reads {
 
   // Whether there are reads for which Raft has not been asked yet.
   [[nodiscard]] bool has_new() const { return !new_.waiting.empty(); }
-  // Makes them a batch. Its id is the number of its first read.
+  // Groups the new reads into a batch. The batch's id is the number of its first read.
   [[nodiscard]] ReadId start_batch(Instant now);
-  // A read whose index is known. There must be no new ones.
+  // Adds a read whose index is already known. Requires that `has_new` is false.
   void add_confirmed(Index index, Completion<Index> done, std::optional<Instant> deadline);
   // An index that has every write that was acknowledged before `oldest`, if one is known.
   [[nodiscard]] std::optional<Index> known_since(Instant oldest) const;
@@ -51,7 +51,8 @@ class Reads {
     std::vector<Waiting> waiting;
     std::size_t live = 0;  // reads that still wait; a batch without any is removed
   };
-  using Batches = std::map<std::uint64_t, Batch>;  // by the number of their first read; the others follow it
+  // By the number of a batch's first read; its reads are numbered consecutively.
+  using Batches = std::map<std::uint64_t, Batch>;
   struct Place {
     Batches* batches;  // null: in `new_`
     Batches::iterator at;
@@ -69,7 +70,7 @@ class Reads {
     Index index;
     Instant asked{};
   };
-  std::optional<Known> newest_;  // of Raft's answers
+  std::optional<Known> newest_;  // the newest of Raft's answers
   Deadlines<std::uint64_t> deadlines_;
   std::size_t live_ = 0;
 };

@@ -73,7 +73,7 @@ void Submitter::submit_own(ByteView bytes, SubmitOptions submitted, Completion<A
   commands_.add({*position, std::move(done), std::move(submitted.context), submitted.deadline});
 }
 
-// The command is submitted again when its data is here. Until then others may overtake it.
+// The command is submitted again when its data is here. Until then other commands may overtake it.
 void Submitter::submit_with_data(ByteView bytes, SubmitOptions submitted, Completion<Applied> done) {
   const Instant deadline = submitted.deadline.value_or(default_deadline());
   const Entry entry = gate.next_entry(submitted.kind, bytes);
@@ -149,7 +149,8 @@ void Submitter::forward(ByteView bytes, SubmitOptions submitted, Completion<Appl
 void Submitter::handle_reply(NodeId from, Incarnation directory, const ForwardReply& reply) {
   if (!forwards_.may_answer(reply, directory)) return;
   if (reply.position.index != Index()) return forwards_.appended(from, reply.tag, reply.position, node.completions());
-  if (outcome_of(reply.refusal) != Outcome::not_appended) return;  // the leader cannot tell either; the log will
+  // The leader does not know the outcome either; the log will show it.
+  if (outcome_of(reply.refusal) != Outcome::not_appended) return;
   Error why{reply.refusal, fmt::format("node {} refused the command: {}", from.value(), to_string(reply.refusal)),
             reply.leader.value()};
   forwards_.refused(from, reply.tag, std::move(why), node.completions());
@@ -162,7 +163,8 @@ void Submitter::run() {
   commands_.expire(now, node.completions());
   forwards_.expire(now, node.completions());
   for (Forwards::Resend& again : forwards_.unconfirmed(now)) {
-    // The leader would now believe that the new list has judged the command. The first request may have arrived, so the outcome stays open.
+    // Do not resend if the access list has become stricter: the leader would assume that the command was checked
+    // against the new list. The first request may have arrived, so the outcome stays unknown.
     if (restrictions_in(raft).exceed(again.judged_under)) continue;
     messenger.send_next_turn(again.leader, std::move(again.request));
   }

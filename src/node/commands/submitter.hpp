@@ -36,7 +36,7 @@ class Submitter : private SubmitterNeeds {
   explicit Submitter(const SubmitterNeeds& needs) : SubmitterNeeds(needs) {}
 
   void submit(ByteView bytes, SubmitOptions submitted, Completion<Applied> done);
-  // Also takes entries of the kind `hold`, which callers may not submit.
+  // Like `submit`, but also accepts entries of the kind `hold`, which callers may not submit.
   void submit_own(ByteView bytes, SubmitOptions submitted, Completion<Applied> done);
   [[nodiscard]] std::optional<Error> check(ByteView bytes, const SubmitOptions& submitted) const;
   void handle_reply(NodeId from, Incarnation directory, const ForwardReply& reply);
@@ -44,7 +44,7 @@ class Submitter : private SubmitterNeeds {
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   void follow_settings() { forwards_.set_patience(raft.options().election_timeout); }
   [[nodiscard]] std::size_t waiting() const { return commands_.size() + forwards_.size() + gate.waiting(); }
-  // When a command without a deadline is given up, if it has to wait for another node from now on.
+  // The deadline for a command that has none of its own, and now begins to wait for another node.
   [[nodiscard]] Instant default_deadline() const;
 
   // The entries up to here are handed to the log store or to peers, so they may be in some log.

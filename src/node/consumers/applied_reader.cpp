@@ -127,7 +127,8 @@ Result<void> AppliedReader::check_read(Index from, const Result<std::vector<Entr
   return fail(ErrorCode::io, "the log store returned other entries than the log has");
 }
 
-// Stops before an entry whose fate is forgotten, so that the consumer gets all that it can.
+// Selects the executed entries. Stops before the first entry whose verdict is `forgotten`, so that the consumer still
+// gets all entries before it.
 Result<AppliedEntries> AppliedReader::select(std::span<const Entry> entries) {
   const Executed judge = executed();
   AppliedEntries part{{}, entries.front().index};

@@ -53,8 +53,8 @@ class AppliedReader : private AppliedReaderNeeds {
     std::size_t max_bytes;
     Instant deadline;
     Completion<AppliedEntries> done;
-    std::uint64_t store_read = 0;                      // the number of the one in progress; 0: none
-    std::optional<Result<std::vector<Entry>>> read{};  // its result
+    std::uint64_t store_read = 0;                      // the number of the store read in progress; 0: none
+    std::optional<Result<std::vector<Entry>>> read{};  // the result of the finished store read
   };
   using Answer = std::optional<Result<AppliedEntries>>;  // empty: the call waits
 

@@ -8,7 +8,7 @@
 namespace keel {
 namespace {
 
-// In this order, because a machine on another thread may forget entries meanwhile.
+// `contains` is called before `forgotten`, because a machine on another thread may forget entries meanwhile.
 Executed::Verdict verdict_of(const PassedOver* passed_over, Index index) {
   if (passed_over == nullptr) return Executed::Verdict::yes;
   if (passed_over->contains(index)) return Executed::Verdict::no;
@@ -35,7 +35,7 @@ Index Executed::first_certain() const {
   return first;
 }
 
-// A full list has dropped its oldest entries.
+// A list of skipped entries that is full may have dropped its oldest items.
 Index Executed::first_with_known_skips() const {
   return skipped_.size() < max_skipped_entries ? Index(1) : skipped_.front();
 }

@@ -11,13 +11,13 @@ namespace keel {
 // Tells which applied entries the state machine has executed. The log alone does not show that.
 class Executed {
  public:
-  // Each may be null. `skipped`: Configuration::skipped. All must outlive this object.
+  // `commands` and `timers` may be null. `skipped`: Configuration::skipped. All three must outlive this object.
   Executed(const PassedOver* commands, const PassedOver* timers, const std::vector<Index>& skipped)
       : commands_(commands), timers_(timers), skipped_(skipped) {}
 
   enum class Verdict : std::uint8_t { yes, no, forgotten };
   [[nodiscard]] Verdict judge(const Entry& entry) const;
-  // No verdict on this entry or a later one is `forgotten`.
+  // The first entry from which on `judge` never returns `forgotten`.
   [[nodiscard]] Index first_certain() const;
 
  private:

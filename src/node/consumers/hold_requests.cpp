@@ -8,7 +8,8 @@
 namespace keel {
 namespace {
 
-// Only the leader is sure of the format level, and it sends only a code. One of 0.2.0 calls the entry's kind invalid.
+// Only the leader is sure of the format level, and it sends only an error code. A leader of version 0.2.0 refuses the
+// entry's kind as `invalid`.
 Error explain_refused_hold(const Error& why) {
   if (why.code == ErrorCode::wrong_version || why.code == ErrorCode::invalid) {
     return {ErrorCode::wrong_version,
@@ -35,14 +36,16 @@ void HoldRequests::hold(std::string consumer, Index from, Duration timeout, Comp
       std::move(answer));
 }
 
-// From format level 3 on, the offer of a snapshot has the table.
+// Appends the table again after a snapshot was sent. From format level 3 on this is not needed, because the snapshot's
+// offer carries the table.
 void HoldRequests::run() {
   const Index latest = holds.latest_entry();
   if (latest == Index() || latest > snapshot_set.newest_sent() || raft.role() != RoleName::leader) return;
   if (raft.configurations().current()->format_level >= format_with_histories) return;
   const std::vector<std::byte> no_change = encode_hold_table({});
   if (space.check_command(EntryKind::hold, no_change)) return;
-  (void)proposer.propose(EntryKind::hold, Payload::copy_of(no_change), {}, std::nullopt);  // or in a later turn
+  // If the proposal is refused, a later turn retries.
+  (void)proposer.propose(EntryKind::hold, Payload::copy_of(no_change), {}, std::nullopt);
 }
 
 }  // namespace keel

@@ -21,7 +21,8 @@ struct HoldRequestsNeeds {
   const Raft& raft = node.raft();
 };
 
-// Gets the table of named consumers into the log: for callers, and again for peers whose snapshot replaces the entry with it.
+// Appends the table of named consumers to the log: when a caller changes it, and again when a peer gets a snapshot that
+// replaces the entry with the table.
 class HoldRequests : private HoldRequestsNeeds {
  public:
   explicit HoldRequests(const HoldRequestsNeeds& needs) : HoldRequestsNeeds(needs) {}

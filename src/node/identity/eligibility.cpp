@@ -8,8 +8,8 @@
 //   has founded a cluster                 the leader of another one with the same genesis     fails; waits after a restart
 //   any other, unless it waits to join    so many voters that the rest is no majority         fails
 //
-// No single machine that was left behind can stop a member: it is no leader, unless it is the sole voter of its cluster. That
-// takes a genesis with one member, and stops only that one.
+// No single machine that was left behind can stop a member: it is no leader, unless it is the sole voter of its
+// cluster. That case requires a genesis with one member, and stops only that member.
 #include "node/identity/eligibility.hpp"
 
 #include <algorithm>
@@ -70,9 +70,10 @@ void Eligibility::joined_log(const JoinedLog& event) {
   metadata.write();
 }
 
-// A member of an earlier cluster that has no leader is silent for up to two election timeouts, and must connect first.
+// With Start::automatic, a new node listens for an earlier cluster before it campaigns. A member of such a cluster that
+// has no leader is silent for up to two election timeouts, and must connect first.
 void Eligibility::choose_start() {
-  const bool has_lost_data = raft.lacks_entries() || raft.doubt();  // it is a member, which is being repaired
+  const bool has_lost_data = raft.lacks_entries() || raft.doubt();  // this node is a member that is being repaired
   if (!has_no_data(raft) || has_lost_data || metadata.notes().joining) return;
   if (options.start == Start::existing) return wait_to_be_added();
   if (options.start != Start::automatic) return;
@@ -121,16 +122,17 @@ void Eligibility::refused_by(Peers::Verdict verdict, const PeerMessage& message)
                      "(docs/guide/troubleshooting.md), or start it with Start::new_cluster if that cluster is gone",
                      from.value())});
   }
-  // They expect the directory that this id had before, until they hear that it was replaced.
+  // Peers expect the directory that this id had before, until they hear that it was replaced.
   const bool may_be_new = expects_it || (began_joining_ && !metadata.notes().joining) || peers.added() > Index();
   if (!may_be_new && !raft.cluster().is_quorum([&](NodeId id) { return !refusing_.contains(id); }))
     fail_when_noted(why);
   node.wake();
 }
 
-// The message is from a cluster with the same genesis and another founding. If that one works, and had another directory as this
-// member, then this one was founded by mistake, and its clients write into nothing. A restore or recovery is no such mistake: the
-// other cluster is then the one that the operator has given up.
+// The message is from a cluster with the same genesis and another founding. If that cluster has a leader, and had
+// another directory as this member, then this node's cluster was founded by mistake, and its clients' writes never
+// reach the real cluster. A restore or recovery is no such mistake: the other cluster is then the one that the operator
+// has given up.
 void Eligibility::yield_to_earlier_cluster(const PeerMessage& message) {
   if (raft.term().value() >= terms_per_rank || raft.configurations().current()->history.shared_until != Index()) return;
   const Member* self = raft.configurations().current()->find(options.raft.id);

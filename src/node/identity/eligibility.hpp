@@ -10,7 +10,8 @@
 
 namespace keel {
 
-// What the sender has committed at least, if only a leader sends such a message.
+// A lower bound of the sender's commit index. Empty unless the message is an append request or a heartbeat, which only
+// a leader sends.
 [[nodiscard]] std::optional<Index> commit_of_leader(const PeerMessage& message);
 
 struct EligibilityNeeds {
@@ -23,7 +24,7 @@ struct EligibilityNeeds {
   Peers& peers = metadata.peers();
 };
 
-// Decides whether this directory may take part in its cluster, and keeps what it owes the cluster in the notes.
+// Decides whether this directory may take part in its cluster, and keeps the node's RecoveryState in the notes.
 class Eligibility : private EligibilityNeeds {
  public:
   explicit Eligibility(const EligibilityNeeds& needs) : EligibilityNeeds(needs) {}
@@ -38,7 +39,7 @@ class Eligibility : private EligibilityNeeds {
   void refused_by(Peers::Verdict verdict, const PeerMessage& message);
   void accepted_by(NodeId peer) { refusing_.erase(peer); }
   void yield_to_earlier_cluster(const PeerMessage& message);
-  // The node takes no part any more, and fails when the notes are written.
+  // Whether the node has stopped participating, and will fail as soon as the notes are written.
   [[nodiscard]] bool is_failing() const { return is_failing_; }
 
  private:

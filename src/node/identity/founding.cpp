@@ -9,13 +9,15 @@
 
 namespace keel {
 
-// The level that all members read, as far as they were heard. One that starts later must be as new.
+// The founding gets the highest format level that all members heard so far can read, up to `founding_format`. A member
+// that starts later must read that level too.
 std::uint64_t Founding::draw() const {
   return make_founding(options.raft.seed.drawn,
                        static_cast<std::uint8_t>(std::min(formats.common(), options.founding_format)));
 }
 
-// 0.3 refuses a peer whose founding is not exactly its own. A cluster that has begun with it keeps its provisional one.
+// Version 0.3 refuses a peer whose founding is not exactly its own. So a cluster that has begun with that version keeps
+// its provisional founding.
 std::uint64_t Founding::tag_of_entry(Index index) const {
   const std::uint64_t own = metadata.notes().founding;
   if (!is_provisional(own)) return index == founding_index ? draw() : 0;
@@ -53,8 +55,9 @@ void Founding::learn(std::uint64_t founding) {
   metadata.write();
 }
 
-// A proposal must not be taken for the founding. A node that has entries and no founding is not of a restored cluster, where it
-// would have begun with a snapshot. One with a proposal of its own waits until that is committed or replaced.
+// A proposed founding must not be mistaken for the committed one. A node that has entries and no founding does not
+// belong to a restored cluster, where it would have begun with a snapshot. A node with a proposal of its own waits
+// until the proposal is committed or replaced.
 void Founding::learn_from_leader(const PeerMessage& message) {
   const std::uint64_t own = metadata.notes().founding;
   if (own != 0 && (!is_provisional(own) || is_provisional(message.sender.founding))) return;
@@ -73,7 +76,7 @@ void Founding::recall(Index snapshot) {
   const bool is_in_log = raft.log().first() <= founding_index && founding_index <= raft.log().stable();
   if (metadata.notes().founding != 0 || !is_passed || !is_in_log) return;
   log.read({founding_index, founding_index}, 1, node.completion([this](Result<std::vector<Entry>> found) {
-    if (!found || found->empty()) return;  // a leader tells it too
+    if (!found || found->empty()) return;  // a leader's messages carry the founding too
     node.feed([&] { learn(wire::envelope_of(found->front().payload).origin_tag); });
   }));
 }
@@ -92,7 +95,7 @@ void Founding::recall_proposal() {
   }));
 }
 
-// Once a cluster has level 2, only an operator raises it.
+// Once a cluster has format level 2, only an operator raises the level.
 std::uint32_t Founding::level_to_record() const {
   if (has_level_two(raft)) return 0;
   const std::uint32_t founded = founded_level();
@@ -129,8 +132,8 @@ HistoryRecord Founding::history() const {
   return history;
 }
 
-// A cluster that was raised to this level does not know when it began. The time of raising would make it newer than one that was
-// recovered from it before.
+// A cluster that was raised to format level 3 does not know when it began. The time of raising would make it newer than
+// a cluster that was recovered from it before.
 HistoryId Founding::history_to_record(std::uint32_t level) const {
   const HistoryRecord& recorded = raft.configurations().current()->history;
   if (level < format_with_histories || recorded.id.number == metadata.notes().founding) return {};

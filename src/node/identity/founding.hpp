@@ -20,17 +20,19 @@ struct FoundingNeeds {
   const NodeOptions& options = node.options();
 };
 
-// Draws and learns the cluster's founding, which is the number of its history, and knows the format level that it asks for.
+// Draws and learns the cluster's founding: the random number that identifies its history. Also knows the format level
+// that this number asks for.
 class Founding : private FoundingNeeds {
  public:
   explicit Founding(const FoundingNeeds& needs) : FoundingNeeds(needs) {}
 
-  // The Envelope::origin_tag of an entry that Raft has made at this index: a founding if that is its place, otherwise 0.
+  // The Envelope::origin_tag of an entry that Raft has made at this index: a founding if the entry is to carry one,
+  // otherwise 0.
   [[nodiscard]] std::uint64_t tag_of_entry(Index index) const;
   // Call this with all entries that enter the log, and `confirm` after each output of Raft.
   void observe(const std::vector<Entry>& entries);
   void confirm();
-  // `founding` is committed. 0 is ignored, and so is everything after the first complete one.
+  // Records a founding that is known to be committed. Ignores 0, and every founding after the first complete one.
   void learn(std::uint64_t founding);
   // A node that begins with a snapshot never applies the entry that has the founding.
   void learn_from_leader(const PeerMessage& message);
@@ -39,7 +41,8 @@ class Founding : private FoundingNeeds {
   // The level that the cluster was founded with, if the configuration does not have it yet; otherwise 0.
   [[nodiscard]] std::uint32_t level_to_record() const;
   [[nodiscard]] bool is_in_progress() const;
-  // Whether the state that the machine has now is from before the cluster had that level.
+  // Whether the state that the machine has now is from before the cluster had the format level that it was founded
+  // with.
   [[nodiscard]] bool is_ahead_of_machine() const;
 
   // See Node::history.
@@ -53,8 +56,9 @@ class Founding : private FoundingNeeds {
   void recall_proposal();
   [[nodiscard]] bool has_committed_in_this_term() const { return raft.log().has({raft.term(), raft.commit()}); }
 
-  std::uint64_t leaders_founding_ = 0;  // as it was last heard
-  bool stays_provisional_ = false;      // the first leader has drawn nothing, because 0.3 ran on it or on a member
+  std::uint64_t leaders_founding_ = 0;  // the founding that the leader sent last
+  // The first leader did not complete the founding, because it or another member ran version 0.3.
+  bool stays_provisional_ = false;
 };
 
 }  // namespace keel

@@ -19,7 +19,8 @@ namespace keel {
 
 inline constexpr std::uint64_t founding_mark = 0x4b4c;
 inline constexpr unsigned founding_random_bits = 40;
-inline constexpr std::uint64_t drawn_after_restore = 0xff'ffff;  // the mask of those bits
+// Mask of the bits that a restored cluster's first leader draws.
+inline constexpr std::uint64_t drawn_after_restore = 0xff'ffff;
 
 [[nodiscard]] constexpr std::uint64_t make_founding(std::uint64_t drawn, std::uint8_t level) {
   if (level < format_with_directories) return drawn;
@@ -46,7 +47,7 @@ inline constexpr std::uint64_t drawn_after_restore = 0xff'ffff;  // the mask of 
   return provisional | (1 + (drawn % drawn_after_restore));
 }
 
-// Whether both were restored from one backup, with the same options.
+// Whether the clusters with these foundings were restored from one backup, with the same options.
 [[nodiscard]] constexpr bool have_same_source(std::uint64_t one, std::uint64_t other) {
   return ((one ^ other) & ~drawn_after_restore) == 0;
 }

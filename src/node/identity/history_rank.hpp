@@ -17,7 +17,7 @@ namespace keel {
 
 inline constexpr std::uint64_t terms_per_rank = 60'000'000;  // `fencing_term_step`
 inline constexpr std::uint64_t highest_counted_rank =
-    (std::uint64_t{1} << 32) / terms_per_rank;  // higher ones are times
+    (std::uint64_t{1} << 32) / terms_per_rank;  // higher ranks are times
 
 [[nodiscard]] constexpr std::uint64_t rank_of(HistoryId recorded, Term term) {
   return std::max(recorded.rank, term.value() / terms_per_rank);
@@ -38,13 +38,13 @@ inline constexpr std::uint64_t highest_counted_rank =
 
 [[nodiscard]] constexpr bool is_counted(std::uint64_t rank) { return rank > 0 && rank <= highest_counted_rank; }
 
-// Whether it is known to come from a restore or recovery. Otherwise its cluster may have been founded empty.
+// Whether the history is known to come from a restore or recovery. Otherwise its cluster may have been founded empty.
 [[nodiscard]] constexpr bool has_source(const HistoryRecord& history) {
   return history.shared_until != Index() || is_counted(history.id.rank);
 }
 
-// How `other` compares to `known`, whose number is another. A time cannot be compared with a count of restores: an old backup may
-// have been restored after a cluster of level 3 was founded.
+// Compares the age of two histories with different numbers. A time cannot be compared with a count of restores: an old
+// backup may have been restored after a cluster of level 3 was founded.
 [[nodiscard]] constexpr std::partial_ordering compare_age(HistoryId other, const HistoryRecord& known) {
   if (other.number == known.parent) return std::partial_ordering::less;
   if (other.rank == known.id.rank || (is_counted(other.rank) && known.id.rank > highest_counted_rank))

@@ -32,17 +32,18 @@ void Identity::introduce() {
   });
 }
 
-// At the start, and when the members change.
+// Called at the start, and when the members change.
 void Identity::begin_introductions() {
   if (outbox.is_paused()) return;
-  std::erase_if(knows_us_, [this](NodeId peer) { return !metadata.notes().peers.contains(peer); });  // it was replaced
+  // A peer that is missing from the notes was replaced.
+  std::erase_if(knows_us_, [this](NodeId peer) { return !metadata.notes().peers.contains(peer); });
   introduction_due_ = node.now();
   introduction_pause_ = raft.options().heartbeat_interval;
 }
 
 // A transport may lose an introduction, and followers send each other nothing else until an election, which is too late
-// to learn which peers to refuse. So it is repeated until each member has shown that it knows this start: soon at first,
-// because members that start together may not be connected yet.
+// to learn which peers to refuse. So the introduction is repeated until each member has shown that it knows this start:
+// soon at first, because members that start together may not be connected yet.
 void Identity::run() {
   const Instant now = node.now();
   if (!introduction_due_ || now < *introduction_due_) return;
@@ -67,7 +68,8 @@ bool Identity::admits(const PeerMessage& message, const Route* route) {
   }
   metadata.follow_directories();
   if (peers.forget_replaced(message)) metadata.write();
-  // Until a leader knows this start, it may still count acknowledgements of the last one: see Raft::doubt.
+  // Until a leader knows this start, it may still count acknowledgements of this node's previous start: see
+  // Raft::doubt.
   const auto* protocol = std::get_if<Message>(&message.body);
   const bool is_early = raft.doubt() && protocol != nullptr && std::holds_alternative<Heartbeat>(protocol->body) &&
                         !peers.knows_us(message.sender);
@@ -83,7 +85,8 @@ bool Identity::admits(const PeerMessage& message, const Route* route) {
     verdict = peers.judge(message);
   }
   if (verdict == Peers::Verdict::lost_disk && knows_later_members(message)) {
-    // Like a non-member: it may lead and ask for votes, but its own votes and acknowledgements count for nothing here.
+    // The sender is treated like a non-member: it may lead and ask for votes, but its own votes and acknowledgements
+    // count for nothing here.
     peers.accept_successor(message);
     if (asks) answer(message, route);
     return !is_raft_reply(message) && !is_early;
@@ -171,8 +174,8 @@ void Identity::meet(const PeerMessage& message, const Route* route) {
   });
 }
 
-// Sent through the transport, not over the connection the message came from: the answer must come from the address that
-// this node sends to.
+// The question is sent through the transport, not over the connection the message came from: the answer must come from
+// the address that this node sends to.
 void Identity::ask_who(NodeId peer, Run run) {
   Question& last = asked_[peer];
   const Instant now = node.now();

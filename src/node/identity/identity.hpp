@@ -50,7 +50,7 @@ class Identity : private IdentityNeeds {
 
  private:
   struct Question {
-    Run run;  // that the peer has shown
+    Run run;  // the start that the peer has claimed
     Instant at;
   };
 
@@ -63,7 +63,7 @@ class Identity : private IdentityNeeds {
 
   const Instant started_at_ = node.now();
   std::optional<Instant> introduction_due_;  // when to introduce this start again; unset once all members know it
-  Duration introduction_pause_{};            // until the next one
+  Duration introduction_pause_{};            // the wait before the next introduction
   std::set<NodeId> knows_us_;                // members that know this start
   std::map<NodeId, Instant> met_;            // when each peer's current run was first seen, since this start
   std::set<NodeId> meeting_;                 // peers whose current run is not recorded on disk yet

@@ -24,9 +24,9 @@ class Messenger : private MessengerNeeds {
   using Body = decltype(PeerMessage::body);
 
   void send(NodeId to, Body body, const Route* route = nullptr);
-  // Sends it once the write `after` is durable.
+  // Sends the message once the write `after` is durable.
   void send_after(WriteId after, NodeId to, Body body, const Route* route);
-  // For what a caller's own call causes: the transport is never called from inside that.
+  // Queues a message that a user's call has caused, because the transport is never called from inside such a call.
   void send_next_turn(NodeId to, Body body);
   // Call this at the start of a turn.
   void send_queued();

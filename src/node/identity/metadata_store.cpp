@@ -10,7 +10,7 @@ MetadataStore::MetadataStore(const MetadataStoreNeeds& needs, Notes notes)
     : MetadataStoreNeeds(needs), peers_(node.cluster(), std::move(notes), options.raft.seed.drawn, options.forget) {}
 
 void MetadataStore::write(Task then) {
-  if (!node.runs()) return;  // a part that the caller has called may have stopped the node
+  if (!node.runs()) return;  // the calling job may have called user code that stopped the node
   WriteBatch batch;
   batch.notes = encode(peers_.notes());
   log.write(std::move(batch), node.completion([this, then = std::move(then)](Result<void> result) mutable {
@@ -26,12 +26,12 @@ void MetadataStore::follow_directories() {
   if (raft.role() == RoleName::leader) peers_.forget_successors();
 }
 
-// Called before the first entry of that level is written.
+// Called before the first entry of this format level is written.
 void MetadataStore::note_format_level(std::uint32_t level) {
   if (level >= format_with_directories && !std::exchange(peers_.notes().has_level_two, true)) write();
 }
 
-// The entry may have been replaced since it was noted.
+// The entry that proposes the founding may have been replaced since `set_proposal`.
 std::optional<MetadataStore::Proposal> MetadataStore::proposal() const {
   if (proposal_.founding == 0 || !is_provisional(notes().founding) || !raft.log().has(proposal_.entry))
     return std::nullopt;

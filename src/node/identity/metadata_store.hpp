@@ -33,14 +33,15 @@ class MetadataStore : private MetadataStoreNeeds {
   void follow_directories();
   void note_format_level(std::uint32_t level);
 
-  // While the founding is provisional: the complete one that an entry of the log proposes. The log keeps it, not the notes.
+  // While the founding is provisional: the complete founding that an entry of the log proposes. The log keeps it, not
+  // the notes.
   struct Proposal {
     LogPosition entry;
     std::uint64_t founding = 0;
   };
   [[nodiscard]] std::optional<Proposal> proposal() const;
   void set_proposal(Proposal proposal) { proposal_ = proposal; }
-  // True at the start, until the log was read for such an entry.
+  // True at the start, until the log was read for an entry that proposes a founding.
   [[nodiscard]] bool awaits_proposal() const { return awaits_proposal_; }
   void set_awaits_proposal(bool awaits) { awaits_proposal_ = awaits; }
 

@@ -20,7 +20,7 @@ class PeerFormats : private PeerFormatsNeeds {
 
   void heard(NodeId member, std::uint16_t newest) { formats_[member] = newest; }
   [[nodiscard]] const std::map<NodeId, std::uint16_t>& by_member() const { return formats_; }
-  // The highest level that this node and all that it has heard can read.
+  // The highest format level that this node and all members heard so far can read.
   [[nodiscard]] std::uint16_t common() const;
   // Error: `wrong_version`.
   [[nodiscard]] Result<void> check(std::uint32_t level) const;

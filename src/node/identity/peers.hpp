@@ -24,7 +24,7 @@ struct Notes {
   struct Peer {
     Incarnation incarnation;
     Run run;      // the peer's last start that this node accepted
-    Index added;  // Member::added when it was accepted
+    Index added;  // the peer's Member::added when `run` was accepted
     bool operator==(const Peer&) const = default;
   };
 
@@ -32,9 +32,10 @@ struct Notes {
   std::uint32_t starts = 0;  // how often the node has started
   bool outdated = false;     // a peer knows a start that is missing here: this log store is an older copy
   LogPosition acknowledged;  // the disk has lost entries up to here: no vote until they are back
-  bool joining = false;      // the same, but they are missing because this node has joined later
-  // See Sender. Set when the entry that contains it is applied, here or by the leader, so it can never be that of an entry
-  // which another leader replaces. 0: not known, every founding is accepted. In a restored cluster it is provisional at first.
+  bool joining = false;      // the entries up to `acknowledged` are missing because this node joined later
+  // The cluster's founding (see Sender). Set when the entry that contains it is applied, here or by the leader, so it
+  // can never be that of an entry which another leader replaces. 0: not known, every founding is accepted. In a
+  // restored cluster it is provisional at first.
   std::uint64_t founding = 0;
   // The payload of the log's first entry, in case that the log is damaged. Empty: not known.
   std::string genesis;
@@ -46,9 +47,10 @@ struct Notes {
   // The log may have entries of format level 2. The notes then have a version that 0.2 refuses before it touches the log,
   // where it would take those entries for damage.
   bool has_level_two = false;
-  // The rest is stored only with `has_level_two`.
+  // The following fields are stored only with `has_level_two`.
   Index differs_at = {};  // the check that has found this node's state to differ from the majority's
-  std::vector<MachineReport::Digest> snapshot_digests = {};  // that the state had when they were saved; oldest first
+  // The state's digest when each snapshot was saved; oldest first.
+  std::vector<MachineReport::Digest> snapshot_digests = {};
   static constexpr std::size_t max_snapshot_digests = 8;
   HoldTable holds = {};
   Index holds_at = {};     // the entry that `holds` is from; 0: there was none
@@ -73,7 +75,7 @@ struct Notes {
 // A peer accepts a new start only when the node has confirmed the start that the peer remembers
 // (Introduction::confirmed).
 //
-// Where the configuration names a member's directory, that decides, whichever directory this node has met.
+// Where the configuration names a member's directory, the configuration decides, whichever directory this node has met.
 class Peers {
  public:
   // `drawn`: a new random number for each start.
@@ -125,13 +127,14 @@ class Peers {
   }
   // Whether the message is an answer to this node and confirms the start of the sender that this node remembers.
   [[nodiscard]] bool is_confirmed(const PeerMessage& message) const;
-  // Stores the incarnation and run of the sender, a member of `configuration`, in the notes. At the limit, those that are no
-  // longer members are forgotten.
+  // Stores the incarnation and run of the sender, a member of `configuration`, in the notes. At `max_peers`, peers that
+  // are no longer members are forgotten.
   void remember(const PeerMessage& message, const Configuration& configuration);
   // Forgets peers that were removed and added again since they were remembered: they may have another directory. Returns
   // whether there were any.
   bool forget_replaced(const Configuration& configuration);
-  // The same for the sender of a message, which may have heard of that before this node.
+  // Forgets the sender if its message shows that it was removed and added again, which the sender may learn before this
+  // node. Returns whether the sender was forgotten.
   bool forget_replaced(const PeerMessage& message);
   // The caller must write the notes to the log store after each change.
   [[nodiscard]] Notes& notes() { return notes_; }

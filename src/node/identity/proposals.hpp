@@ -15,8 +15,8 @@
 
 namespace keel {
 
-// Whether Sender::founding of such a message may be a mere proposal. Other messages have the founding of the sender's notes, so that
-// a member can answer its leader while it still has the proposal of an earlier one.
+// Whether Sender::founding of a message with this body may be a mere proposal. Other messages have the founding of the
+// sender's notes, so that a member can answer its leader while it still has the proposal of an earlier leader.
 [[nodiscard]] bool may_carry_proposal(const decltype(PeerMessage::body)& body);
 
 // Whether the message shows that its sender is of another history than the log with this proposal.

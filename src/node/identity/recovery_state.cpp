@@ -12,15 +12,15 @@ constexpr std::uint32_t has_promise_bit = 1u << 16;
 constexpr std::uint32_t alone_bit = 1u << 17;
 constexpr std::uint32_t torn_bit = 1u << 18;
 constexpr std::uint32_t lost_bit = 1u << 19;
-constexpr std::uint32_t distrust_bit = 1u << 20;  // 0.2 and 0.3 ignore these two
+constexpr std::uint32_t distrust_bit = 1u << 20;  // versions 0.2 and 0.3 ignore both distrust bits
 constexpr std::uint32_t distrusted_index_bit = 1u << 21;
 
 Duration as_recorded(Duration promise) {
   return std::min(std::chrono::ceil<std::chrono::milliseconds>(promise), std::chrono::milliseconds(promise_mask));
 }
 
-// The record grows at once. It shrinks when the longer promises have run out, but not while a longer one is being written:
-// the end of that write raises Raft's limit.
+// The recorded promise grows at once. It shrinks when the longer promises have run out, but not while a longer one is
+// being written: the end of that write raises Raft's limit.
 std::optional<Duration> promise_to_record(const Raft& raft, std::optional<Duration> recorded) {
   const Duration needed = as_recorded(raft.longest_promise());
   const Duration before = recorded.value_or(Duration());

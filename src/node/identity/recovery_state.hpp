@@ -7,20 +7,22 @@
 
 namespace keel {
 
-// What a node owes its cluster, and must not infer from its log: damage can cut the log back. Part of the Notes.
+// A node's obligations to its cluster, which it must not infer from its log: damage can cut the log back. Part of the
+// Notes.
 struct RecoveryState {
   Doubt doubt;
   std::optional<Duration>
-      longest_promise;             // see Raft::limit_promises. Unset: it has never had leases, or has no record
-  bool is_alone = false;           // it is a majority by itself, although it has met other nodes
+      longest_promise;             // see Raft::limit_promises. Unset: the node has never had leases, or has no record
+  bool is_alone = false;           // the node is a majority by itself, although it has met other nodes
   bool distrusts_machine = false;  // the state machine's files are older than the directory: see machine_history.hpp
-  // The index that those files reported. A power cut may bring them back, if the machine has not synced their replacement.
+  // The index that the state machine's distrusted files reported. A power cut may bring them back, if the machine has
+  // not synced their replacement.
   Index distrusted_index = {};
   bool operator==(const RecoveryState&) const = default;
 };
 
-// The stored form. The notes have no field for it, and version 0.2 reads no others. So it takes the place of
-// a peer with the id 0, which that version keeps and never uses.
+// The stored form of a RecoveryState. The notes have no field for it, and version 0.2 reads no other layout of the
+// notes. So it takes the place of a peer with the id 0, which that version keeps and never uses.
 struct StoredRecoveryState {
   std::uint64_t doubted_term = 0;
   std::uint32_t starts =
@@ -32,7 +34,7 @@ struct StoredRecoveryState {
   Index acknowledged;
 };
 
-// `acknowledged` goes in as the notes have it and comes out as it is stored; in `unpack` the other way round.
+// `pack` converts `acknowledged` in place from its value in the Notes to its stored value. `unpack` converts it back.
 [[nodiscard]] StoredRecoveryState pack(const RecoveryState& recovery_state, std::uint32_t starts,
                                        LogPosition& acknowledged);
 [[nodiscard]] RecoveryState unpack(const StoredRecoveryState& stored, std::uint32_t starts, LogPosition& acknowledged);
@@ -41,7 +43,8 @@ struct StoredRecoveryState {
 // was cut back say nothing about that.
 [[nodiscard]] bool is_alone(const Raft& raft);
 
-// What must be on record for this Raft now, given what is. `has_met_others`: the notes name a peer.
+// The RecoveryState that must be stored for this Raft now, given the `recorded` one. `has_met_others`: the notes name a
+// peer.
 [[nodiscard]] RecoveryState recovery_state_of(const Raft& raft, const RecoveryState& recorded, bool has_met_others);
 
 }  // namespace keel

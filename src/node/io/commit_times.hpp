@@ -14,7 +14,7 @@ class CommitTimes {
   // This leader adds the entries `first` to `last` to its log.
   void appended(Index first, Index last, Instant now) {
     if (marks_.empty()) counted_ = first.previous();
-    if (marks_.size() == max_marks) {  // the newest mark stands for these too, which makes them seem a little older
+    if (marks_.size() == max_marks) {  // the newest mark covers these entries too, so they seem a little older
       marks_.back().last = last;
     } else {
       marks_.push_back({last, now});
@@ -30,7 +30,7 @@ class CommitTimes {
       marks_.pop_front();
     }
   }
-  // This node does not lead any more: what becomes of its entries is for others to decide.
+  // Drops the marks when this node stops leading: another leader decides whether those entries commit.
   void forget() { marks_.clear(); }
 
   [[nodiscard]] const LatencyHistogram& times() const { return times_; }

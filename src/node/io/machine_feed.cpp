@@ -28,7 +28,8 @@ void MachineFeed::apply() {
   if (node.runs()) record_stack();
 }
 
-// A machine that has failed without sessions may have failed for their lack, so that is not held against the next start.
+// A state machine without sessions may have failed because it lacks them. So after a failure `lacks_sessions` is
+// cleared, and the next start may add sessions.
 void MachineFeed::record_stack() {
   if (raft.configurations().current()->format_level < format_with_histories) return;
   StackRecord record = metadata.notes().stack;
@@ -87,7 +88,8 @@ bool MachineFeed::is_ready(const Entry& entry) {
   return false;
 }
 
-// The commands before the entry are still applied.
+// Whether applying must stop at this entry because the state machine lacks sessions. The commands before the entry are
+// still applied.
 bool MachineFeed::stops_for_sessions(const Entry& entry) {
   if (entry.kind != EntryKind::session || !machine.stack().lacks_sessions) return false;
   if (!SessionTable::has_terms(entry.payload.bytes())) return false;
@@ -105,7 +107,8 @@ Context MachineFeed::context_of(const Entry& entry, const Envelope& envelope) {
   return submitter.context_of(entry, envelope);
 }
 
-// All that the node itself keeps of an entry. It happens here, so that it is the same for applied and recalled ones.
+// Updates the node's own state from an entry. Applied and recalled entries both pass through here, so they have the
+// same effect.
 void MachineFeed::learn(const Entry& entry, const Envelope* envelope) {
   state.applied(entry, envelope);
   if (const SnapshotInfo* snapshot = snapshot_set.find({entry.term, entry.index})) state.reached(snapshot->base);
@@ -135,7 +138,8 @@ void MachineFeed::applied(const Entry& entry, const Envelope* envelope, Reply* r
   submitter.applied({entry.term, entry.index}, &origin, &none);
 }
 
-// Only a warning: a program may have sessions of its own, or a wrapper that hides its SessionMachine.
+// Missing sessions cause only a warning: a program may have sessions of its own, or a wrapper that hides its
+// SessionMachine.
 void MachineFeed::warn_of_missing_sessions() {
   if (std::exchange(has_checked_sessions_, true)) return;
   if (call_machine<bool>([this] { return has_sessions(machine); }).value_or(true)) return;
@@ -156,7 +160,8 @@ void MachineFeed::check_state(Index index, std::uint32_t format_level) { checker
 
 void MachineFeed::machine_failed(Index first, Error error) { state.stop_as_failed(first, std::move(error)); }
 
-// The machine does not need an entry that it has, and a sole member has nobody to get it from.
+// A damaged entry that the state machine has already applied may be passed over: the machine does not need it, and a
+// sole member has no peer to get it from.
 void MachineFeed::log_unreadable(Index first, Error error) {
   if (error.code == ErrorCode::corrupt && first <= applier.applied() &&
       (first <= snapshot_set.newest() || is_alone(raft))) {

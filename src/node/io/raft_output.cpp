@@ -52,7 +52,7 @@ void RaftOutput::handle(Output& out, const Route* route) {
     add_own_report(held.message);
     messenger.send_after(held.after, to, std::move(held.message), route);
   }
-  if (out.write) outbox.flush_transport();  // first: a peer takes longer to answer than the disk
+  if (out.write) outbox.flush_transport();  // send before writing: a peer takes longer to answer than the disk
   if (!node.runs()) return;                 // the transport may have stopped the node, which closes its log
   if (out.write) start_write(*out.write);
   if (!node.runs()) return;
@@ -69,9 +69,10 @@ void RaftOutput::handle(Output& out, const Route* route) {
   if (!out.apply.empty()) applier.extend(out.apply);
 }
 
-// A joiner that has heard from a leader asks no more, so that a restart cannot undo a cancelled join. So it must hear nothing while
-// its join can still be lost. A learner is in no majority, and the leader probes it again with each heartbeat. A voter that is
-// being demoted still counts, and may look like a joiner to a leader that has restarted, whose commit index is low.
+// A joiner that has heard from a leader stops asking to join, so that a restart cannot undo a cancelled join. So it
+// must hear nothing while its join can still be lost. A learner is in no majority, and the leader probes it again with
+// each heartbeat. A voter that is being demoted still counts, and may look like a joiner to a leader that has
+// restarted, whose commit index is low.
 bool RaftOutput::has_uncommitted_join(NodeId peer) const {
   const Configuration& members = *raft.configurations().current();
   if (!members.joint || raft.role() != RoleName::leader || raft.cluster().is_voter(peer)) return false;
@@ -131,7 +132,8 @@ void RaftOutput::prepare_entries(std::vector<Entry>& entries) {
   const bool leads = raft.role() == RoleName::leader;  // a leader knows the time of its own entries
   if (leads) commit_times_.appended(entries.front().index, last.index, node.now());
   for (const Entry& entry : entries) {
-    if (!leads || entry.term != raft.term()) clock.observe(entry);  // each one: the last may have no time
+    // Every entry is observed, because the last one may have no time.
+    if (!leads || entry.term != raft.term()) clock.observe(entry);
   }
 }
 

@@ -67,7 +67,7 @@ class RaftOutput : private RaftOutputNeeds {
   void receive_through(const Route& route, Message message);
   // Passes the cluster's shared settings on, which replace this node's options.
   void follow_settings();
-  // Not from inside `carry_out`.
+  // Must not be called from inside `carry_out`.
   void release_memory() { output_ = {}; }
   void run() { commit_times_.committed(raft.commit(), node.now()); }
   [[nodiscard]] const LatencyHistogram& commit_times() const { return commit_times_.times(); }

@@ -21,7 +21,7 @@ void ChangeServer::handle_request(NodeId from, const ChangeRequest& request) {
   auto reply = node.while_running(
       [this, from, tag = request.tag](Result<Index> result) { send_reply(from, tag, std::move(result)); });
   if (raft.role() != RoleName::leader || raft.term() != request.term) {
-    // Before a restart this node may have led that term and made the change. Then it cannot tell.
+    // Before a restart this node may have led the request's term and made the change. Then it cannot tell the outcome.
     if (request.term > node.term_at_start()) return reply(std::unexpected(node.not_leader_error()));
     return reply(fail(ErrorCode::timed_out,
                       "the leader was restarted: the change may have been made; look at the cluster again"));

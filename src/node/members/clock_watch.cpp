@@ -4,7 +4,8 @@ namespace keel {
 
 void ClockWatch::became_leader() { next_comparison_ = node.now() + raft.options().election_timeout; }
 
-// Compares once per election timeout. The first time, all reachable nodes have reported their clocks to this leader.
+// Compares the clocks once per election timeout. By the first comparison, all reachable nodes have reported their
+// clocks to this leader.
 void ClockWatch::run() {
   if (raft.role() != RoleName::leader || node.now() < next_comparison_) return;
   next_comparison_ = node.now() + raft.options().election_timeout;

@@ -34,7 +34,8 @@ std::optional<std::string> read_text(wire::Reader& in) {
 
 }  // namespace
 
-// Texts that no configuration could hold are cut: the leader refuses them all the same.
+// Texts that are too long for any configuration are truncated to one byte over the limit, so the leader still refuses
+// them.
 Payload encode(const RequestedChange& change) {
   std::vector<std::byte> bytes;
   ByteWriter head(bytes);

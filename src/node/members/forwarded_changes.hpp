@@ -32,7 +32,8 @@ class ForwardedChanges {
     ChangeRequest request;
   };
 
-  // `drawn`: see Forwards. `patience`: until the first repetition, and for replies from a leader whose term is over.
+  // `drawn`: see Forwards. `patience`: how long to wait before the first repetition, and for replies from a leader
+  // whose term is over.
   ForwardedChanges(std::uint64_t drawn, Duration patience);
   void set_patience(Duration patience) { patience_ = patience; }
 
@@ -43,7 +44,7 @@ class ForwardedChanges {
   void answered(NodeId from, Incarnation directory, const ChangeReply& reply, CompletionQueue& completions);
   // Called once a turn: a transfer ends when the new leader is heard.
   void leader_is(NodeId leader, Term term, Instant now, CompletionQueue& completions);
-  // Ends what has waited for too long, and returns the requests that are to be sent again now.
+  // Ends the changes that have waited for too long, and returns the requests that are to be sent again now.
   [[nodiscard]] std::vector<Repeated> due(Instant now, CompletionQueue& completions);
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   void end_all(const Error& why, CompletionQueue& completions);

@@ -79,7 +79,7 @@ void MemberChanges::change(std::vector<MemberChange> changes, ChangeOptions chan
   if (changes.empty() && change.cluster == ClusterChange{}) {
     return refuse({ErrorCode::invalid, "there is nothing to change"});
   }
-  // A leader of the version before could not read the request.
+  // The format level is checked before forwarding, because a leader of an older release could not read the request.
   const std::uint32_t level =
       std::max(raft.configurations().current()->format_level, membership.records().format_level);
   if (std::ranges::any_of(changes, is_join) && level < format_with_directories && raft.leader() != nobody) {
@@ -121,7 +121,7 @@ void MemberChanges::change(std::vector<MemberChange> changes, ChangeOptions chan
   });
 }
 
-// The whole change as it will be, but new voters are learners. Empty if they are all members already.
+// The changes that add the new voters as learners first. Empty if the new voters are all members already.
 std::vector<MemberChange> MemberChanges::new_learners(const MembershipChange& change) const {
   std::vector<MemberChange> learners;
   for (MemberChange one : change.changes) {
@@ -212,7 +212,8 @@ ChangeEnd MemberChanges::follow_step(MembershipChange& change) {
 ChangeEnd MemberChanges::propose_step(MembershipChange& change) {
   const bool joins = std::ranges::any_of(change.changes, is_join);
   if (is_changing(raft) && (joins || change.waits_for_learners)) return std::nullopt;
-  // An explicit level must not be refused as the one that the cluster has.
+  // An explicit format level is proposed without the pending records. Otherwise it could be refused as the level that
+  // the cluster already has.
   const Records known = change.cluster.format_level ? Records() : membership.records();
   if (joins && change.cluster == ClusterChange{}) {
     const Configuration& current = *raft.configurations().current();
@@ -248,7 +249,7 @@ ChangeEnd MemberChanges::propose_step(MembershipChange& change) {
   const ErrorCode why = proposed.error().code;
   const bool catches_up = why == ErrorCode::no_quorum && !change.promoted.empty();
   change.waits_for_learners = change.waits_for_learners || (catches_up && learners.empty());
-  if (catches_up || why == ErrorCode::no_leader) return std::nullopt;  // for now
+  if (catches_up || why == ErrorCode::no_leader) return std::nullopt;  // retried in a later turn
   return std::unexpected(proposed.error());
 }
 
@@ -265,8 +266,8 @@ Error MemberChanges::timeout_error(const MembershipChange& change) const {
           "too few of the new voters answer, or they did not catch up in time: nothing has changed" + lag};
 }
 
-// A change that fails leaves nothing behind, unless another one has taken its learners over. If even this fails, the learners
-// stay; they have no vote.
+// A change that fails leaves nothing behind, unless another change has taken its learners over. If the removal fails,
+// the learners stay; they have no vote.
 void MemberChanges::remove_added_learners(const MembershipChange& change) {
   std::vector<MemberChange> gone;
   for (const NodeId id : change.added) {

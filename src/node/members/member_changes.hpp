@@ -20,15 +20,15 @@ struct MembershipChange {
   std::optional<Index> expected;  // the configuration that must be in force when the next step is proposed
   Instant deadline;
   Completion<Index> done;
-  Instant began;  // a learner is promoted only if it has answered since
+  Instant began;  // a learner is promoted only if it has answered since this time
 
   std::vector<NodeId> promoted = {};     // learners that will be voters
-  std::vector<NodeId> added = {};        // those of them that this change has added, and removes again if it fails
+  std::vector<NodeId> added = {};        // learners that this change has added, and removes again if it fails
   std::optional<LogPosition> step = {};  // the configuration appended last
-  bool is_last_step = false;             // that is the whole change
-  bool waits_for_learners = false;       // meanwhile other changes are made, and it waits for those too
+  bool is_last_step = false;             // `step` completes the change
+  bool waits_for_learners = false;       // while set, other changes may be made, and this change waits for them too
 };
-// The result of such a change; empty while it goes on.
+// The result of a MembershipChange; empty while the change is in progress.
 using ChangeEnd = std::optional<Result<Index>>;
 
 struct MemberChangesNeeds {
@@ -40,8 +40,8 @@ struct MemberChangesNeeds {
   Raft& raft = node.raft();
 };
 
-// Carries out the changes of the members that callers wait for. Raft takes one at a time, but one that only waits for a learner holds
-// up no other: the learner may be dead, and the next change its removal.
+// Carries out the changes of the members that callers wait for. Raft takes one change at a time, but a change that only
+// waits for a learner holds up no other: the learner may be dead, and the next change its removal.
 class MemberChanges : private MemberChangesNeeds {
  public:
   explicit MemberChanges(const MemberChangesNeeds& needs) : MemberChangesNeeds(needs) {}
@@ -50,7 +50,8 @@ class MemberChanges : private MemberChangesNeeds {
   void run();
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   void end_all(const Error& why);
-  // Whether this leader has completed a change of the access list that the peer must have before it forwards, and lacks.
+  // Whether the peer lacks a change of the access list that this leader has completed, and that a peer must have before
+  // it forwards commands.
   [[nodiscard]] bool lacks_access_list(NodeId peer) const;
 
  private:
@@ -63,8 +64,8 @@ class MemberChanges : private MemberChangesNeeds {
   void remove_added_learners(const MembershipChange& change);
 
   std::list<MembershipChange> changes_;  // oldest first
-  LogPosition last_access_change_;       // the last such change that this node has proposed
-  LogPosition completed_access_change_;  // the same, or the one before
+  LogPosition last_access_change_;       // this node's last proposed access change that peers need before they forward
+  LogPosition completed_access_change_;  // the latest value of `last_access_change_` that is complete
 };
 
 }  // namespace keel

@@ -47,7 +47,7 @@ void Membership::run() {
     connect_members();
   }
   write_records();
-  // On its way to the present, a log passes through removals of this id that were followed by additions.
+  // A node that is catching up may see old removals of its id that were followed by additions. Those are not reported.
   if (is_joining || (raft.lacks_entries() && !raft.was_removed())) return;
   const bool is_member = raft.is_member();
   const Index current = raft.configurations().current_index();

@@ -46,7 +46,7 @@ class Membership : private MembershipNeeds {
     return in_force_ == nullptr ? std::span<const Member>() : in_force_->members;
   }
 
-  // Members that have left are still connected for a while, so that they learn of it.
+  // Members that have left are still connected for a while, so that they learn of their removal.
   struct FormerMember {
     Member member;
     Instant until;
@@ -56,7 +56,7 @@ class Membership : private MembershipNeeds {
   void warn_of_options();
   void connect_members();
 
-  std::shared_ptr<const Configuration> in_force_;  // null until Raft has named one
+  std::shared_ptr<const Configuration> in_force_;  // null until Raft has reported a configuration
   std::vector<FormerMember> former_members_;
   std::vector<Member> contacts_ = options.contacts;
   bool was_joining_ = false;  // in the last turn

@@ -6,8 +6,8 @@
 
 namespace keel {
 
-// How much more the cluster can lose. Only for a leader.
-// `fitness`: what its peers have reported. `is_fit`: whether it can store entries itself.
+// How many more members the cluster can lose. Only for a leader. `fitness`: what its peers have reported. `is_fit`:
+// whether it can store entries itself.
 [[nodiscard]] Redundancy redundancy_of(const Raft& leader, const std::map<NodeId, Fitness>& fitness, bool is_fit);
 
 }  // namespace keel

@@ -1,5 +1,6 @@
-// The contents of SnapshotOffer::members. From format level 3 on they may begin with the named consumers, which are in no snapshot:
-// a member that had installed one without them could lead next, and would then replace the table on all members.
+// The contents of SnapshotOffer::members. From format level 3 on they may begin with the named consumers, which are in
+// no snapshot: a member that had installed a snapshot without them could lead next, and would then replace the table on
+// all members.
 //
 //   if bit 31 of `genesis_bytes` is set   u64 index of the table's entry, u32 size, the table
 //   always                                the genesis, the configuration
@@ -12,7 +13,7 @@
 namespace keel {
 
 struct OfferedNames {
-  Index entry;  // 0: the offer has none
+  Index entry;  // the entry that `table` is from; 0: the offer has no table
   HoldTable table = {};
 };
 

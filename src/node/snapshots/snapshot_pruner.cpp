@@ -21,7 +21,8 @@ bool SnapshotPruner::may_make_room() const {
   return !snapshot_set.is_saving() && !snapshot_set.is_receiving() && !restorer.is_installing() && !state.is_broken();
 }
 
-// The older snapshot and the log after it are the only other copy of the newest one's state on this disk.
+// Reads the whole newest snapshot before dropping anything. The older snapshot and the log after it are the only other
+// copy of the newest one's state on this disk.
 void SnapshotPruner::make_room() {
   if (snapshot_set.stored().empty()) return end_making_room(false);
   const LogBase newest = snapshot_set.stored().back().base;
@@ -52,7 +53,8 @@ void SnapshotPruner::end_making_room(bool has_freed) {
 
 Instant SnapshotPruner::space_settles_at() const { return node.now() + raft.options().election_timeout / 2; }
 
-// A log that refuses commands needs the snapshot more than the reserve.
+// Limits the space that the snapshot store reserves for the log. A log that already refuses commands needs the snapshot
+// more than it needs the reserve.
 void SnapshotPruner::prepare_save() {
   room.save_begins(node.now(), space.free_bytes());
   std::uint64_t reserve = std::numeric_limits<std::uint64_t>::max();
@@ -63,8 +65,9 @@ void SnapshotPruner::prepare_save() {
   store->limit_reserve(reserve);
 }
 
-// The state has grown by about the applied entries at most. Older snapshots can make way. If the snapshot is too large in
-// any case, the log keeps its allowance: it may serve for long, while the operator adds space.
+// Keeps disk space for the next snapshot. The state has grown by about the applied entries at most. Older snapshots can
+// be removed. If the snapshot is too large in any case, the log keeps its allowance: it may serve for long, while the
+// operator adds space.
 void SnapshotPruner::set_space_aside() {
   const LogStats stats = log.stats();
   if (!stats.disk_limits || options.shares_space) return;

@@ -10,7 +10,7 @@ namespace {
 
 constexpr std::uint64_t max_window_bytes = 32u << 20;
 
-// Gives the store what it waits for, if that is there.
+// Completes the store's pending read, if its bytes have arrived or the transfer was given up.
 void feed_store(SnapshotTransfer& transfer) {
   if (!transfer.waiting) return;
   if (transfer.given_up) return std::exchange(transfer.waiting, nullptr)(std::unexpected(*transfer.given_up));
@@ -32,7 +32,8 @@ std::optional<Instant> SnapshotReceiver::next_deadline() const {
   return arriving_->given_up ? std::nullopt : arriving_->window.next_deadline();
 }
 
-// The log after the snapshot must be here.
+// A node that has lost its state asks the leader for an offer. The request names the log's base, because this log must
+// have the entries after the snapshot.
 void SnapshotReceiver::ask_for_snapshot() {
   const NodeId leader = raft.leader();
   const Instant now = node.now();
@@ -55,10 +56,10 @@ void SnapshotReceiver::handle_offer(NodeId from, const SnapshotOffer& offer) {
   if (store == nullptr || !is_needed || waits_for_restore(index) || state.is_broken()) return;
   auto offered = base_of(offer);
   if (offered && raft.is_possible(offered->names.entry)) holds.take(offered->names.entry, offered->names.table);
-  // Its own one at this position has the same state, even if the bytes differ.
+  // This node's own snapshot at this position has the same state, even if the bytes differ.
   if (const SnapshotInfo* known = snapshot_set.find(offer.id.position)) return snapshot_arrived(*known);
   if (SnapshotTransfer* const current = arriving_.get()) {
-    // A former leader may finish its transfer. If it has died, the election alone has taken longer than this.
+    // A former leader may finish its transfer. If it has died, the election alone has taken longer than `patience`.
     const Duration timeout = raft.options().election_timeout;
     const Duration patience = from == current->from ? 4 * timeout : timeout / 2;
     if (current->offer.id == offer.id) {
@@ -93,7 +94,8 @@ void SnapshotReceiver::receive_snapshot(NodeId from, const SnapshotOffer& offer,
     node.wake();
     feed_store(*std::shared_ptr(transfer));  // the store may destroy this source
   });
-  if (restorer.is_installing()) snapshot_set.remove_obsolete(offer.id.position.index);  // they would pile up
+  // Obsolete snapshots would pile up while a restore hangs.
+  if (restorer.is_installing()) snapshot_set.remove_obsolete(offer.id.position.index);
   pruner.prepare_save();
   snapshot_set.save(
       SnapshotSet::Origin::peer, std::move(base), std::move(read), [this, transfer](Result<SnapshotInfo> saved) {
@@ -104,7 +106,7 @@ void SnapshotReceiver::receive_snapshot(NodeId from, const SnapshotOffer& offer,
 
 void SnapshotReceiver::snapshot_received(const SnapshotTransfer& transfer, const SnapshotInfo& saved) {
   if (saved.checksum != transfer.offer.id.checksum) {
-    snapshot_set.remove_from_store(saved.base.position.index);  // it is a copy of nothing
+    snapshot_set.remove_from_store(saved.base.position.index);  // the saved bytes are not a copy of any state
     return receipt_failed(transfer, {ErrorCode::corrupt, "a snapshot was changed on its way from the leader"});
   }
   snapshot_set.add(saved);
@@ -128,14 +130,14 @@ void SnapshotReceiver::receipt_failed(const SnapshotTransfer& transfer, const Er
 }
 
 // The snapshot is durable here. It replaces a log that ends before it, or the state that this node has lost. Otherwise
-// the log has come that far by itself meanwhile, and it is a snapshot like any other.
+// the log has come that far by itself meanwhile, and the snapshot is only kept.
 void SnapshotReceiver::snapshot_arrived(const SnapshotInfo& info) {
   const bool replaces_log = raft.install(info.base);
   const bool replaces_state = state.is_lost() && raft.log().has(info.base.position);
   if (!replaces_log && !replaces_state) return;
   const Error unknown{ErrorCode::leadership_lost,
                       "this node took over a snapshot from the leader; the command may have been applied"};
-  submitter.end_all(unknown, unknown);  // the snapshot may contain them
+  submitter.end_all(unknown, unknown);  // the snapshot may contain the waiting commands
   member_changes.end_all(
       {ErrorCode::timed_out,
        "this node took over a snapshot from the leader; the change may have been completed: look at the "
@@ -172,7 +174,7 @@ void SnapshotReceiver::continue_transfer() {
   }
 }
 
-// The store then gives up what it has, and reports the error.
+// Fails the store's next read. The store then discards the partial snapshot, and reports the error.
 void SnapshotReceiver::end_transfer(Error why) {
   const std::shared_ptr<SnapshotTransfer> transfer = arriving_;
   if (!transfer->given_up) transfer->given_up = std::move(why);

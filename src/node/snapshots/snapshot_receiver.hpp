@@ -33,9 +33,9 @@ struct SnapshotTransfer {
   SnapshotWindow window;
   std::uint64_t offset = 0;             // of the next byte for the store
   std::size_t wanted_bytes = 0;         // the most that the store takes
-  Completion<Bytes> waiting = nullptr;  // empty while the store works on the piece before
+  Completion<Bytes> waiting = nullptr;  // the store's pending read; empty while it writes the previous piece
   std::optional<Error> given_up = {};   // the store's next read gets this error
-  bool overtaken = false;               // the log has come further meanwhile
+  bool overtaken = false;               // the commit index has reached the snapshot during the transfer
 };
 
 struct SnapshotReceiverNeeds {
@@ -69,7 +69,7 @@ class SnapshotReceiver : private SnapshotReceiverNeeds {
   void handle_part(NodeId from, const SnapshotPart& part);
   void run();
   [[nodiscard]] std::optional<Instant> next_deadline() const;
-  // Null while none arrives.
+  // The transfer in progress; null if no snapshot is being received.
   [[nodiscard]] const SnapshotTransfer* transfer() const { return arriving_.get(); }
 
  private:
@@ -83,8 +83,8 @@ class SnapshotReceiver : private SnapshotReceiverNeeds {
   void end_transfer(Error why);
 
   std::shared_ptr<SnapshotTransfer> arriving_;
-  Instant next_question_{};  // for an offer
-  Instant next_receipt_{};   // after a failure
+  Instant next_question_{};  // the earliest time to ask the leader for an offer again
+  Instant next_receipt_{};   // the earliest time to accept an offer after a failed transfer
 };
 
 }  // namespace keel

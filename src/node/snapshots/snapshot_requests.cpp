@@ -24,7 +24,7 @@ std::optional<SnapshotRequests::Due> SnapshotRequests::take(Instant now, std::ui
   last_served_ = *peer;
   std::uint64_t bytes = std::min(due.request.max_bytes, SnapshotWindow::most_piece);
   if (bytes_per_second > 0) {
-    // In small steps, so that no peer waits for long.
+    // Under a rate limit the pieces are small, so that no peer waits for long.
     bytes = std::min(bytes, std::max<std::uint64_t>(bytes_per_second / 8, SnapshotWindow::least_piece));
     next_answer_ = now + Duration(std::chrono::seconds(1)) * bytes / bytes_per_second;
   }
@@ -36,7 +36,7 @@ std::optional<Instant> SnapshotRequests::next_deadline() const {
   return next_peer() ? std::optional(next_answer_) : std::nullopt;
 }
 
-// The first after the one that was served last, so that each gets its share.
+// Serves the peers round-robin, so that each gets its share.
 std::optional<NodeId> SnapshotRequests::next_peer() const {
   std::optional<NodeId> first;
   for (const auto& [peer, queue] : waiting_) {

@@ -20,11 +20,12 @@ class SnapshotRequests {
     NodeId peer;
     SnapshotRequest request;  // `max_bytes` is what to send
   };
-  static constexpr std::size_t max_per_peer = 256;  // further ones are dropped
+  static constexpr std::size_t max_per_peer = 256;  // further requests are dropped
 
-  // A repeated request replaces the waiting one. A request for another snapshot replaces all of that peer.
+  // A repeated request replaces the waiting one. A request for another snapshot replaces all requests of that peer.
   void add(NodeId peer, const SnapshotRequest& request);
-  // The next request to answer, if the limit allows it; 0: no limit. Its peer gets no other turn before `answered`.
+  // The next request to answer, if the limit allows it; a limit of 0 means none. Its peer gets no other turn before
+  // `answered`.
   [[nodiscard]] std::optional<Due> take(Instant now, std::uint64_t bytes_per_second);
   void answered(NodeId peer) { reading_.erase(peer); }
   // When `take` has another request. Empty if none waits, or all wait for the store.

@@ -27,13 +27,13 @@ void SnapshotSender::offer_snapshots() {
   const auto* leader = std::get_if<Leader>(&raft.role_state());
   const Instant now = node.now();
   if (leader == nullptr || snapshot_set.stored().empty() || now < next_offer_ || state.differs()) return;
-  if (raft.is_asleep()) return;  // whoever has put it to sleep decides when to try again
+  if (raft.is_asleep()) return;  // whoever has put the node to sleep decides when to try again
   next_offer_ = now + raft.options().heartbeat_interval;
   for (const Progress& peer : leader->peers) {
     const bool is_alive = now < peer.last_heard + raft.options().election_timeout;
     if (peer.state != ReplicationState::snapshot || !is_alive) continue;
     const auto report = has_level_two(raft) ? reports.unconfirmed_by(peer.id) : std::nullopt;
-    if (report) messenger.send(peer.id, *report);  // it has the snapshot's digest
+    if (report) messenger.send(peer.id, *report);  // the report has the snapshot's digest
     messenger.send(peer.id, offer_of(snapshot_set.best_to_send(), names_to_offer()));
   }
 }

@@ -30,7 +30,8 @@ std::vector<SnapshotWindow::Request> SnapshotWindow::take_requests(Instant now) 
     }
     Piece& piece = at->second;
     if (piece.state != State::wanted) continue;
-    if (pieces_.size() >= max_pieces && at != pieces_.begin()) break;  // the first one lets the store continue
+    // The first piece is exempt from the limit, because the store needs it to continue.
+    if (pieces_.size() >= max_pieces && at != pieces_.begin()) break;
     split(at, piece_bytes());
     set_state(piece, State::requested);
     piece.is_repeated = piece.number != 0;

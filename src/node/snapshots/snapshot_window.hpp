@@ -56,7 +56,7 @@ class SnapshotWindow {
   struct Piece {
     std::uint32_t size = 0;
     State state = State::wanted;
-    std::uint64_t number = 0;  // of its latest request, in the order of sending; 0: never requested
+    std::uint64_t number = 0;  // the sequence number of the piece's latest request; 0: never requested
     bool is_repeated = false;
     Instant requested_at{};
     std::vector<std::byte> bytes = {};
@@ -74,7 +74,7 @@ class SnapshotWindow {
   std::uint64_t snapshot_bytes_;
   Limits limits_;
   Pieces pieces_;                // by offset, without gaps, up to `end_`
-  std::uint64_t end_ = 0;        // nothing after it was requested
+  std::uint64_t end_ = 0;        // no bytes from this offset on have been requested
   std::size_t front_taken_ = 0;  // bytes of the first piece that `take_bytes` has returned
   std::uint64_t window_;
   std::uint64_t window_before_break_ = 0;  // 0: the sender answers

@@ -15,9 +15,9 @@ namespace {
 constexpr int more_stalls_for_a_save = 5;
 constexpr int timeouts_for_a_leader = 4;
 
-// A snapshot is worth its cost when the log has grown by as much as the state is large: then snapshots at most double
-// what is written. Long before the log is full, one is taken in any case. A second one is taken before the log can use
-// up the space for it: from then on, the older one holds the place of the next.
+// A snapshot is worth its cost when the log has grown by the size of the state: then snapshots at most double what is
+// written. Long before the log is full, a snapshot is taken in any case. A second snapshot is taken before the log can
+// use up the space for it: from then on, the older one holds the place of the next.
 bool is_worth_a_snapshot(const SnapshotSituation& now, std::size_t stored, const NodeOptions& options) {
   if (now.log_bytes >= std::max(options.snapshot_log_bytes, now.snapshot_bytes)) return true;
   if (options.snapshot_interval > Duration() && now.age >= options.snapshot_interval) return true;
@@ -58,7 +58,7 @@ std::optional<Instant> Snapshotter::next_deadline() const {
   return earliest(earliest(pruner.next_deadline(), snapshot_set.next_removal()), own);
 }
 
-// A peer's copy may repair the entry in a moment.
+// A damaged entry that a named consumer needs is not compacted yet, because a peer's copy may soon repair it.
 bool Snapshotter::keeps_for_consumers(Index damaged) const {
   return repair.seeks_copies() && snapshot_set.is_needed(damaged);
 }
@@ -73,7 +73,7 @@ void Snapshotter::commit_applied() {
   (void)raft.install(proof);
 }
 
-// First when a snapshot would have been due, and then whenever the log has doubled.
+// Warns first when a snapshot would have been due, and then whenever the log has doubled.
 void Snapshotter::warn_of_growth() {
   const LogStats stats = stats_of(log);
   const bool is_due = state.log_bytes() >= options.snapshot_log_bytes || is_half_full(stats);
@@ -92,7 +92,7 @@ bool Snapshotter::needs_snapshot() {
   if (digester.holds_snapshot() || node.now() < leader_first_until_) return false;
   if (applier.is_applying() || applier.position() != applier.applied() || applier.position() <= snapshot_set.newest())
     return false;
-  if (applier.position() < state.reported()) return false;  // it was restored from an older snapshot
+  if (applier.position() < state.reported()) return false;  // the machine was restored from an older snapshot
   if (snapshot_set.is_being_removed(applier.position()) || room.delays_saving(node.now())) return false;
   if (!callers_.empty()) return true;
   if (node.now() < next_try_) return false;
@@ -160,14 +160,14 @@ void Snapshotter::save_snapshot() {
                     });
 }
 
-// Empty if no read waits.
+// Takes the store's pending read; empty if no read is pending.
 Completion<Bytes> Snapshotter::take_waiting(const std::weak_ptr<Reading>& weak) {
   const auto reading = weak.lock();
   return reading == nullptr ? nullptr : std::exchange(reading->waiting, nullptr);
 }
 
-// The snapshot is still due afterwards. If it began again at once, every offer of the leader would find the store busy. A read in
-// progress is not waited for, because the machine may hang.
+// The abandoned snapshot is still due afterwards. If it began again at once, every offer of the leader would find the
+// store busy. A read in progress is not waited for, because the machine may hang.
 void Snapshotter::abandon_save() {
   if (!snapshot_set.is_saving()) return;
   *abandoned_ = true;
@@ -234,7 +234,8 @@ void Snapshotter::answer_callers() {
   });
 }
 
-// Callers have no deadline. A save that began before the machine failed may still end well, and so may one that makes it seem to hang.
+// Callers have no deadline, so calls that cannot succeed are ended here. A save in progress is waited for: it may still
+// succeed if it began before the machine failed, or if it only makes the machine seem hung.
 void Snapshotter::end_hopeless_calls() {
   // After a restart without a snapshot there is nothing to save until a leader says what is committed.
   if (!callers_.empty() && applier.position() == Index() && raft.leader() == nobody && !state.is_broken()) {

@@ -46,7 +46,7 @@ class Snapshotter : private SnapshotterNeeds {
 
   void run();
   [[nodiscard]] std::optional<Instant> next_deadline() const;
-  // Whether the last `run` found the machine at a batch, which has ended since.
+  // Whether the last `run` found the machine applying a batch, which has ended since.
   [[nodiscard]] bool has_missed_turn() const { return found_busy_ && !applier.is_applying(); }
 
   // For Node::take_snapshot.
@@ -56,7 +56,7 @@ class Snapshotter : private SnapshotterNeeds {
   void want(Index index) { wanted_ = index; }
   // A skipped command is dropped from the log as soon as possible: a member that got it before the decision to skip it would crash.
   void command_skipped(Index index) { skipped_in_log_ = index; }
-  // The store is needed for a snapshot from the leader.
+  // Abandons the node's own snapshot, because the store is needed for a snapshot from the leader.
   void abandon_save();
   [[nodiscard]] Instant did_not_fit(const Error& why, bool is_own);
   // The store still has a snapshot at this index, so no other can be saved there. Returns whether that fails any callers.
@@ -87,11 +87,11 @@ class Snapshotter : private SnapshotterNeeds {
   std::vector<Caller> callers_;
   std::shared_ptr<bool> abandoned_;  // shared with the source of the latest save
   std::weak_ptr<Reading> reading_;
-  std::optional<Instant> patience_ends_;  // of the callers, with a machine that counts as hung during a save
+  std::optional<Instant> patience_ends_;  // when callers stop waiting for a leader, or for the save of a hung machine
   Index wanted_;
   std::optional<Index> skipped_in_log_;  // the latest skipped command, until a snapshot has replaced it
-  Instant next_try_{};                   // after a failure
-  Instant leader_first_until_{};         // the store is left to a snapshot from the leader
+  Instant next_try_{};                   // the earliest retry after a failure
+  Instant leader_first_until_{};         // until then the store is reserved for a snapshot from the leader
   bool found_busy_ = false;
   Instant next_space_report_{};
   std::optional<std::uint64_t> warned_at_bytes_;

@@ -19,11 +19,12 @@ class ApplySink {
   [[nodiscard]] virtual bool is_ready(const Entry& entry) = 0;
   // Called once per entry, in order. `envelope` and `reply` are null for entries that the state machine does not see.
   virtual void applied(const Entry& entry, const Envelope* envelope, Reply* reply) = 0;
-  // In place of all other calls, for an entry that the machine had at the start, and the node's own state had not.
+  // Called instead of all other callbacks for an entry that the state machine had applied before this start, but that
+  // the node's own state lacks.
   virtual void recalled(const Entry& /*entry*/) {}
   // Whether the cluster skips this command, which `is_ready` has let pass.
   [[nodiscard]] virtual bool skips(Index index) const = 0;
-  virtual void skipped(const Entry& entry) = 0;  // that command, or an entry of an unknown kind
+  virtual void skipped(const Entry& entry) = 0;  // called for a skipped command, or an entry of an unknown kind
   // The machine is idle, and has the state at this check entry.
   virtual void check_state(Index index, std::uint32_t format_level) = 0;
   virtual void machine_failed(Index first, Error error) = 0;
@@ -40,8 +41,8 @@ class Applier {
     std::size_t bytes;
     std::size_t entries;
   };
-  // The node learns from entries too: the names of consumers, the log's time, what was skipped. A machine on disk may be ahead of
-  // that, so each has its own index.
+  // The node learns from entries too: the names of consumers, the log's time, what was skipped. A machine on disk may
+  // be ahead of the node's own state, so each has its own index.
   //
   //   base 0, node 70, machine 111     1 to 70 are passed over, 71 to 111 are recalled, and 112 is applied
   struct AtStart {
@@ -61,18 +62,19 @@ class Applier {
   // Whether the next turn could continue at once.
   [[nodiscard]] bool has_more() const { return !stopped_ && !held_ && !busy_ && !lacks_data_ && position_ < target_; }
 
-  // The last entry that went through here.
+  // The last entry that the applier has processed.
   [[nodiscard]] Index position() const { return position_; }
   // The last entry that the machine's state contains. After a start it can be higher than `position`, because a durable
   // machine may have entries that are not yet known to be committed.
   [[nodiscard]] Index applied() const { return std::max(position_, machine_start_); }
-  // Whether committed entries wait that the machine has, and the node has not learned from.
+  // Whether committed entries wait to be recalled: the state machine has them, but the node's own state does not.
   [[nodiscard]] bool is_recalling() const {
     return std::max(position_, node_start_) < std::min(target_, machine_start_);
   }
-  // What a machine on disk reports after a restart. It hears nothing of the entries after its last batch.
+  // The index that a state machine on disk reports after a restart. The machine is not told of the entries after its
+  // last batch.
   [[nodiscard]] Index machine_index() const { return machine_index_; }
-  // The next entry, which was to be recalled, cannot be read.
+  // Passes over the next entry, which was to be recalled but cannot be read.
   void pass_unreadable();
   void stop() { stopped_ = true; }
   void release_memory() {
@@ -117,10 +119,11 @@ class Applier {
   ApplySink* sink_ = nullptr;
   Index position_;
   Index target_;
-  Index machine_start_;  // its last entry when this node started
-  Index node_start_;     // likewise of the node's own state; at most `machine_start_`
+  Index machine_start_;  // the state machine's last entry when this node started
+  Index node_start_;     // the last entry of the node's own state at the start; at most `machine_start_`
   Index machine_index_;
-  // Of the configuration at the last entry that was given to the machine; 0: to be looked up.
+  // The machine version and format level of the configuration at the last entry that was given to the machine; 0: to be
+  // looked up.
   std::uint32_t version_ = 0;
   std::uint32_t format_level_ = 0;
   bool busy_ = false;      // a batch or a read is outstanding
@@ -132,7 +135,7 @@ class Applier {
   std::uint64_t last_call_ = 0;      // number of the latest call; a second completion of an earlier one is ignored
   std::vector<Entry> entries_read_;  // read from the store, to be applied next
   std::vector<Entry> batch_;         // being applied; keeps the entries' bytes alive
-  std::vector<Command> commands_;    // those of `batch_` that the machine sees
+  std::vector<Command> commands_;    // the entries of `batch_` that the machine sees
 };
 
 }  // namespace keel

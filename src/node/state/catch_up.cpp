@@ -17,7 +17,7 @@ void CatchUp::update(const Raft& raft) {
   }
   const Instant now = raft.now();
   const Duration patience = raft.options().election_timeout;
-  // A leader that has more than this follower would have sent it by now.
+  // A leader that has more entries than this follower would have sent them by now.
   is_exact_ = is_exact_ || (first_heard_ && now >= *first_heard_ + patience / 2);
   if (!is_exact_) return;
   const auto has_reached = [&](Index index) { return (is_caught_up_ ? raft.commit() : raft.last_applied()) >= index; };

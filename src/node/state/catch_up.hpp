@@ -12,7 +12,8 @@ namespace keel {
 // up: under load all state machines may lag alike, and clients must not lose all nodes at once.
 class CatchUp {
  public:
-  // A message of the leader has arrived. A heartbeat names no more than the follower has, so it is not `exact`.
+  // A message of the leader has arrived. A heartbeat's commit index is capped at the entries that the follower has, so
+  // it is not `exact`.
   void leader_committed(Index commit, bool exact, Instant now);
   // Call this once a turn.
   void update(const Raft& raft);
@@ -24,7 +25,7 @@ class CatchUp {
     Instant since;
   };
   Index leader_commit_;
-  std::optional<Instant> first_heard_;  // of the present leader
+  std::optional<Instant> first_heard_;  // when the current leader was first heard
   bool is_exact_ = false;               // `leader_commit_` can be trusted
   std::optional<Goal> goal_;
   bool is_caught_up_ = false;

@@ -8,7 +8,7 @@ namespace {
 
 constexpr std::size_t digest_piece_bytes = 256u << 10;  // per task
 
-// A machine cannot claim the methods that have a meaning of their own.
+// A state machine's own digest must not use a method number that MachineReport reserves.
 std::uint32_t method_of(const StateDigest& digest) {
   return digest.method == MachineReport::hash_of_snapshot ? MachineReport::no_digest : digest.method;
 }
@@ -19,7 +19,7 @@ struct MachineDigester::Job {
   Index index;
   Instant begun;
   bool is_asking = false;     // inside `compute_digest`
-  bool has_none = false;      // the machine has said so there
+  bool has_none = false;      // the machine has answered `unsupported` from inside `compute_digest`
   bool is_abandoned = false;  // the machine's result is of no use
   std::unique_ptr<SnapshotSource> source;
   wire::RunningChecksum hash;

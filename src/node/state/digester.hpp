@@ -17,7 +17,7 @@ class MachineDigester {
   // What the last digest has cost.
   struct Cost {
     Duration total{};
-    Duration blocking{};  // of the first call, during which the node did nothing else
+    Duration blocking{};  // the time spent in `begin`, during which the node did nothing else
   };
   // `done` gets each result, perhaps inside `begin`. A machine that fails or throws gives `no_digest`.
   MachineDigester(StateMachine& machine, Executor& executor, std::function<void(const DigestAt&)> done)
@@ -27,12 +27,12 @@ class MachineDigester {
   void begin(Index index, std::uint32_t format_level, bool may_snapshot);
   // The state is about to be replaced: the result is `no_digest`.
   void abandon();
-  // No result follows.
+  // Drops the digest in progress without calling `done`.
   void stop() { job_.reset(); }
 
   [[nodiscard]] bool is_busy() const { return job_ != nullptr; }
   [[nodiscard]] bool holds_snapshot() const;
-  // Whether the machine has computed a digest itself, so that none needs a snapshot.
+  // Whether the machine has computed a digest itself, so that no digest needs a snapshot.
   [[nodiscard]] bool has_own_digest() const { return has_own_digest_; }
   [[nodiscard]] const Cost& cost() const { return cost_; }
 
@@ -50,7 +50,7 @@ class MachineDigester {
   bool has_own_digest_ = false;
 };
 
-// The machine's quick digest as that of `index`; `no_digest` if it has none, or throws.
+// The machine's quick digest labelled with `index`; `no_digest` if it has none, or throws.
 [[nodiscard]] DigestAt quick_digest_of(const StateMachine& machine, Index index);
 
 }  // namespace keel

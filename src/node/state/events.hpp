@@ -40,7 +40,7 @@ class Events {
   struct Subscriber {
     Observer* observer;  // null: removed during a delivery
     EventMask mask;
-    std::uint64_t since;  // the last event before it was added; it gets only later ones
+    std::uint64_t since;  // the last event before the observer was added; it gets only later events
   };
   void notify(const Event& event);
 

@@ -24,7 +24,8 @@ inline constexpr unsigned forward_count_bits = 64 - forward_run_bits;
 // (SeenForwards).
 class Forwards {
  public:
-  // The parts of the access list whose arrival shuts out callers for whom a follower does not confirm its list.
+  // The parts of the access list that lock out callers once they are set. A follower that lacks them does not confirm
+  // its list before it forwards those callers' commands.
   struct Restrictions {
     bool has_users = false;
     bool requires_tls = false;
@@ -43,7 +44,7 @@ class Forwards {
     ForwardRequest request;  // its command is dropped when the leader has confirmed it
     std::size_t bytes = 0;   // size of the command
     bool confirmed = false;
-    Incarnation directory = {};  // the leader's when the command was first sent
+    Incarnation directory = {};  // the leader's directory when the command was first sent
     Restrictions judged_under = {};
   };
   struct Resend {
@@ -66,8 +67,8 @@ class Forwards {
   // The context of the command with this tag, if `term` is the term that the command is pinned to; otherwise null.
   [[nodiscard]] Context context_of(std::uint64_t tag, Term term) const;
 
-  // Whether to believe a reply from this directory. One that has replaced the leader's gets the repeated request too, and
-  // refuses it, but cannot know what became of the first.
+  // Whether to believe a reply from this directory. A directory that has replaced the leader's gets the repeated
+  // request too, and refuses it, but cannot know what became of the first request.
   [[nodiscard]] bool may_answer(const ForwardReply& reply, Incarnation directory) const;
   // The leader's reply. It is ignored unless it comes from the node that the command was sent to.
   void appended(NodeId from, std::uint64_t tag, LogPosition position, CompletionQueue& completions);
@@ -111,7 +112,7 @@ class SeenForwards {
   // Returns whether the tag is new, and remembers it.
   bool first_time(NodeId origin, std::uint64_t tag);
 
-  static constexpr std::size_t window = 1u << 16;  // a request is repeated a second later
+  static constexpr std::size_t window = 1u << 16;  // must cover a request that is repeated a second later
   static constexpr std::size_t max_runs = 64;
 
  private:
@@ -119,7 +120,7 @@ class SeenForwards {
     NodeId origin;
     std::uint64_t run = 0;
     std::uint64_t highest = 0;
-    std::vector<bool> seen;  // by number, modulo the window; it grows up to that
+    std::vector<bool> seen;  // indexed by the tag's count modulo `window`; grows up to that size
     std::uint64_t last_used = 0;
   };
   Run& run_of(NodeId origin, std::uint64_t run);

@@ -27,7 +27,7 @@ void LogClock::find_last_time(LogStore& log, IndexRange entries, int tries, cons
   }
   const auto done = [this, &log, entries, tries, alive](Result<std::vector<Entry>> found) {
     if (alive.expired()) return;
-    if (found && last_ == WallTime{}) {  // otherwise a newer entry has provided it meanwhile
+    if (found && last_ == WallTime{}) {  // otherwise a newer entry has provided the time meanwhile
       for (const Entry& entry : *found)
         observe(entry);
     }

@@ -17,10 +17,10 @@ namespace keel {
 // The log's own time, which the leader stamps on its entries. It never goes back, unless `may_go_back` is set for a
 // repair.
 //
-// It is the leader's wall clock, but never more than `tolerance` away from what most voters' clocks show. Otherwise one
-// wrong clock could move it years ahead, and there it would stay. Voters report their clocks with their votes and
-// heartbeat replies, so a leader knows those of a majority from the start. Time that has really passed, even a year in
-// which all nodes were off, shows on all clocks. A single node uses its own clock.
+// The log's time is the leader's wall clock, but never more than `tolerance` away from what most voters' clocks show.
+// Otherwise one wrong clock could move it years ahead, and there it would stay. Voters report their clocks with their
+// votes and heartbeat replies, so a leader knows those of a majority from the start. Time that has really passed, even
+// a year in which all nodes were off, shows on all clocks. A single node uses its own clock.
 //
 // "What most clocks show" is the median, or the earlier of the two middle values. If the clocks show 12:00, 12:00 and
 // ten years later, it is 12:00. If there are only two clocks and they differ, nobody knows which one is right; the
@@ -32,8 +32,8 @@ class LogClock {
   LogClock(const Executor& executor, NodeId self, bool may_go_back)
       : executor_(executor), self_(self), may_go_back_(may_go_back) {}
 
-  // Reads the time of the log's last entry. If no entry has one, it is that of the log's base. Nothing may be stamped
-  // before it is known. `alive` guards the store's completion.
+  // Reads the time of the log's last entry. If no entry has a time, the time of the log's base is used. Nothing may be
+  // stamped before the time is known. `alive` guards the store's completion.
   void start(LogStore& log, IndexRange entries, WallTime base, const std::weak_ptr<const void>& alive);
   [[nodiscard]] bool known() const { return known_; }
 
@@ -58,7 +58,7 @@ class LogClock {
   const NodeId self_;
   const bool may_go_back_;
   WallTime base_{};
-  WallTime last_{};              // of the last entry that has one
+  WallTime last_{};              // the time of the last entry that has a time
   std::optional<WallTime> now_;  // this turn's stamp
   bool known_ = false;
   std::map<NodeId, WallTime>

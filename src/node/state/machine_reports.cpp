@@ -6,7 +6,7 @@ namespace keel {
 namespace {
 
 constexpr unsigned repetitions_until_silent = 4;
-constexpr unsigned longest_pause = 16;  // in multiples of the first
+constexpr unsigned longest_pause = 16;  // in multiples of the first pause
 
 }  // namespace
 

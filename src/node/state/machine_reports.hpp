@@ -12,8 +12,9 @@ namespace keel {
 
 using MachineFacts = MachineReport::Facts;
 
-// Keeps every member informed of the facts about every other member's state machine, with or without a leader. Facts are sent
-// when they change, and repeated to a member until that has confirmed them. While nothing changes, nothing is sent.
+// Keeps every member informed of the facts about every other member's state machine, with or without a leader. Facts
+// are sent when they change, and repeated to a member until it has confirmed them. While nothing changes, nothing is
+// sent.
 class MachineReports {
  public:
   // `drawn` differs for each start, so that a confirmation of an earlier start's facts does not count.
@@ -32,22 +33,22 @@ class MachineReports {
   [[nodiscard]] std::optional<Instant> next_deadline() const { return next_; }
 
   [[nodiscard]] const MachineFacts& own() const { return own_; }
-  // What the directory that is this member has reported last; null if nothing.
+  // The facts that this member's current directory has reported last; null if there are none.
   [[nodiscard]] const MachineFacts* of(const Member& member) const;
   // Whether the member has left several repetitions unanswered.
   [[nodiscard]] bool is_silent(NodeId member) const;
 
  private:
   struct Peer {
-    Incarnation directory;     // that has sent `facts`; 0: none has
-    std::uint32_t start = 0;   // Run::count of that report
-    std::uint64_t number = 0;  // of that report
+    Incarnation directory;     // the directory that sent `facts`; 0: no report has arrived
+    std::uint32_t start = 0;   // the peer's Run::count when it sent `facts`
+    std::uint64_t number = 0;  // the number of the report with `facts`
     MachineFacts facts;
     bool is_member = false;
     bool has_ours = false;
     bool wants_answer = false;
-    unsigned repetitions = 0;  // since its last report
-    Instant due{};             // of the next one
+    unsigned repetitions = 0;  // reports sent to the peer since its own last report
+    Instant due{};             // when the next repetition is due
   };
 
   NodeId self_;

@@ -15,10 +15,11 @@ inline LogStats stats_of(const LogStore& store) {
   return stats;
 }
 
-// The directory of a node that has found its log, but no notes. It says only that: all such nodes have the same.
+// The directory id of a node that has found its log, but no notes. All such nodes share this id, so it identifies no
+// directory.
 inline constexpr Incarnation directory_without_notes{~std::uint64_t{0}};
 
-// Only those set `room` alone. Any other store without notes has lost them.
+// Only stores written for version 0.1 set `room` alone. Any other store without notes has lost them.
 inline bool is_store_of_first_release(const LogStore& store) {
   const LogStats stats = store.stats();
   return stats.room > 0 && stats.free_bytes == 0 && stats.room_from_keel == 0;

@@ -30,9 +30,9 @@ class Outbox {
   void set_durable(WriteId id);
   // Sends the messages that may leave now.
   void release();
-  // Likewise, and sends what goes through reply paths; then flushes the transport.
+  // Sends the messages that may leave now, including those for reply paths, and then flushes the transport.
   void flush();
-  void flush_transport();  // only the transport
+  void flush_transport();  // flushes the transport without releasing any message
   // Keeps all messages here until `resume`.
   void pause() { paused_ = true; }
   void resume();
@@ -43,8 +43,8 @@ class Outbox {
   void close();
   void set_members(GroupId group, std::span<const Member> members);
 
-  // While a disk hangs, each heartbeat may add a reply that has to wait. Above this number the oldest is dropped. It is
-  // more than a leader's window and all candidates' requests together.
+  // While a disk hangs, each heartbeat may add a reply that has to wait. Above this number the oldest is dropped. The
+  // limit is more than a leader's window and all candidates' requests together.
   static constexpr std::size_t max_held = 1024;
   // Exceptions thrown by the transport or by reply paths. For Raft, their messages are lost.
   [[nodiscard]] std::uint64_t caught() const { return caught_; }

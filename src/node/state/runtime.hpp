@@ -39,7 +39,7 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
   [[nodiscard]] const NodeOptions& options() const { return options_; }
   [[nodiscard]] Executor& executor() const { return executor_; }
   [[nodiscard]] Instant now() const { return executor_.now(); }
-  // As a deadline: a moment that had passed when this turn began needs no other turn.
+  // Returns `when` as a deadline, or nothing if it had passed when this turn began: then no further turn is needed.
   [[nodiscard]] std::optional<Instant> if_ahead(Instant when) const {
     return when > raft_.now() ? std::optional(when) : std::nullopt;
   }
@@ -64,7 +64,7 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
   [[nodiscard]] Error failed_error() const;
   // Adds what is known of the cause, if this is a `no_leader` error and no leader is known.
   [[nodiscard]] Error with_cause(Error error) const;
-  // The latest refusal of or by a peer is such a cause, until that peer is accepted.
+  // Records the latest refusal of or by a peer. `with_cause` reports it until that peer is accepted.
   void note_refusal(NodeId peer, const Error& why) { refusal_ = {peer, why.message}; }
   void forget_refusal(NodeId peer) {
     if (refusal_.first == peer) refusal_ = {};
@@ -92,7 +92,7 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
       if (self != nullptr && self->runs()) call(std::forward<Arguments>(arguments)...);
     };
   }
-  // The same as a completion for the pilot's parts: only the first call counts.
+  // Wraps `call` as a completion for the pilot's parts: it runs at most once, and only while the node runs.
   template <class Call>
   [[nodiscard]] auto completion(Call call) {
     return while_running(once(std::move(call)));
@@ -104,7 +104,7 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
   [[nodiscard]] const std::optional<Error>& failure() const { return failure_; }
   // Stops all work permanently. Commands that may be in a log end with the code `waiting`.
   void fail_node(const Error& why, ErrorCode waiting);
-  // The same when the log cannot be used any more. A leader first names a successor.
+  // Fails the node because the log cannot be used any more. A leader first names a successor.
   void fail_storage(const Error& why);
   // Every error of a write, even a full disk, has the same result: the node fails.
   void store_failed(const Error& error);

@@ -55,7 +55,7 @@ class SnapshotSpace {
   // Making room.
   void want_room() { wants_room_ = true; }
   [[nodiscard]] bool wants_room() const { return wants_room_; }
-  // The next read of the check of this snapshot. Empty while one is in progress.
+  // The next read that verifies this snapshot. Empty while a read is in progress.
   [[nodiscard]] std::optional<Check> next_read(Index snapshot);
   void read_ended(std::uint64_t bytes);
   // No snapshot is saved before `resume`, and refusals of the log count again from `settled` on.

@@ -24,7 +24,7 @@ StackRecord stack_record_in(std::uint32_t bits) {
           .is_reloading = (bits & reloading_bit) != 0};
 }
 
-// Without a snapshot, new sessions do no harm: the log is applied again, and has no commands of theirs.
+// Without a snapshot, adding sessions does no harm: the log is applied again, and has no commands that use sessions.
 Result<void> check_stack(const StackRecord& record, const MachineStack& stack, bool has_snapshot) {
   if (record.has_sessions && !stack.has_sessions) return std::unexpected(missing_sessions_error());
   if (record.lacks_sessions && stack.has_sessions && has_snapshot) return std::unexpected(added_sessions_error());

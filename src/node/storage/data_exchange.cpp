@@ -79,7 +79,7 @@ void DataExchange::end_read(std::uint64_t tag, Result<DataPiece> piece) {
   if (!found.empty()) found.mapped().done(std::move(piece));
 }
 
-// Above the limit there is no answer: the member asks again.
+// A request beyond `max_data_served` is dropped, and the member asks again.
 void DataExchange::handle_request(NodeId from, const DataRequest& request) {
   if (served_ >= max_data_served) return;
   const auto answer = [this, from, tag = request.tag](const Result<DataPiece>& piece) {

@@ -46,7 +46,7 @@ class DataExchange final : private DataExchangeNeeds, public GateHost {
   void end_read(std::uint64_t tag, Result<DataPiece> piece);
 
   std::map<std::uint64_t, Read> reads_;  // by tag
-  std::uint64_t last_tag_;               // begins at a random one
+  std::uint64_t last_tag_;               // starts at a random value
   std::size_t served_ = 0;               // reads for other members that are in progress
 };
 

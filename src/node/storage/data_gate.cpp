@@ -52,12 +52,14 @@ bool DataGate::has_data(const Entry& entry) const {
   return user_gate == nullptr || !can_have_data(entry.kind) || user_gate->has(entry);
 }
 
-// Whether the entry may be given to Raft. What the log has, or a snapshot covers, was there with its data.
+// Whether the entry may be given to Raft. An entry that is in the log, or that a snapshot covers, had its data when it
+// was stored.
 bool DataGate::may_enter(const Entry& entry) const {
   return entry.index <= raft.log().base().index || raft.log().has(position_of(entry)) || has_data(entry);
 }
 
-// What a fetch has achieved. Without this check, a gate that reports data too early would be asked again at once.
+// Checks that the gate has the data after a successful fetch. Without this check, a gate that reports data too early
+// would be asked again at once.
 Result<void> DataGate::confirm(const Entry& entry, Result<void> fetched) const {
   if (!fetched || has_data(entry)) return fetched;
   return fail(ErrorCode::not_found, "the gate has reported the data but does not have it");
@@ -68,7 +70,7 @@ void DataGate::want_data(const Entry& entry, NodeId from) {
   node.wake();
 }
 
-// An entry whose data a crash has taken waits for it, with all that follow.
+// If a crash has lost an entry's data, that entry and all later ones wait until the data is fetched.
 bool DataGate::may_apply(const Entry& entry) {
   if (has_data(entry)) return true;
   want_data(entry, raft.leader());
@@ -128,7 +130,7 @@ void DataGate::run() {
   const Instant now = node.now();
   announce_gate();
   check_log_for_data();
-  // The data may have come in another way, or a snapshot with the entry.
+  // The data may have arrived in another way, or a snapshot may now cover the entry.
   if (!held_.empty() && may_enter(held_.first_entry())) release_held();
   std::erase_if(missing_, [this, now](const auto& each) {
     const LogPosition position = each.first;
@@ -160,7 +162,7 @@ std::optional<Instant> DataGate::next_deadline() const {
   return next;
 }
 
-// Often enough for a member that has just started to know of the gate before it can be elected.
+// The gate is announced often enough for a member that has just started to know of the gate before it can be elected.
 void DataGate::announce_gate() {
   if (!census_.take_announcement(node.now(), raft.options().election_timeout / 2)) return;
   for (const Member& member : raft.configurations().current()->members) {
@@ -219,7 +221,8 @@ void DataGate::data_fetched(LogPosition position, Result<void> fetched) {
   node.wake();
 }
 
-// The log that this node started with may end with entries whose data a crash has taken. Looked at in pieces.
+// The log that this node started with may end with entries whose data was lost in a crash. Each call checks one piece
+// of that log.
 void DataGate::check_log_for_data() {
   const IndexRange rest{std::max(next_to_check_, raft.log().first()),
                         std::min(node.last_index_at_start(), raft.log().last().index)};
@@ -231,7 +234,8 @@ void DataGate::check_log_for_data() {
   checking_ = true;
   log.read(rest, background_piece, node.completion([this](Result<std::vector<Entry>> found) {
     checking_ = false;
-    if (!found || found->empty()) next_to_check_ = node.last_index_at_start().next();  // others report what is damaged
+    // Other jobs report damaged entries.
+    if (!found || found->empty()) next_to_check_ = node.last_index_at_start().next();
     node.feed([&] {
       for (const Entry& entry : found ? *found : std::vector<Entry>()) {
         if (missing_.size() >= max_missing) return;
@@ -248,8 +252,8 @@ bool DataGate::lacks_data(Index after) const {
                              [&](const auto& each) { return each.first.index > after && raft.log().has(each.first); });
 }
 
-// A leader whose log has an uncommitted entry without data, which no other member has either, could never commit anything:
-// its followers would wait for that data. Another one removes the entry.
+// A leader whose log has an uncommitted entry without data, which no other member has either, could never commit
+// anything: its followers would wait for that data. Another leader removes the entry.
 bool DataGate::blocks_the_others() const { return lacks_data(raft.commit()) && !is_alone(raft); }
 
 // A command that is about to be appended, as an entry.

@@ -40,11 +40,11 @@ class DataGate : private DataGateNeeds {
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   void end_all(const Error& why);
 
-  // For every message of a peer.
+  // Call this for every message of a peer.
   void observe(const PeerMessage& message) { census_.observe(message); }
   bool pass(Message& message);
   void leader_changed() { held_.drop_before(raft.term()); }
-  // If not, the data is fetched, and `Applier::data_arrived` follows.
+  // Whether the entry's data is here. If not, the data is fetched, and `Applier::data_arrived` follows.
   bool may_apply(const Entry& entry);
   // This entry was damaged, and can be read again.
   void entry_replaced(Index index) { next_to_check_ = std::min(next_to_check_, index); }
@@ -64,8 +64,8 @@ class DataGate : private DataGateNeeds {
   // An entry without its data, in the log or held back.
   struct Missing {
     Entry entry;
-    NodeId from;         // probably has the data
-    bool asked = false;  // the gate is getting it
+    NodeId from;         // a node that probably has the data
+    bool asked = false;  // the gate is fetching the data
     int failures = 0;
     Instant next_try{};
   };
@@ -92,8 +92,8 @@ class DataGate : private DataGateNeeds {
   HeldAppends held_;
   std::map<LogPosition, Missing> missing_;
   std::map<std::uint64_t, Proposal> proposals_;
-  std::uint64_t last_number_ = 0;  // of a proposal
-  Index next_to_check_;            // in the log that this node started with
+  std::uint64_t last_number_ = 0;  // the number of the latest proposal
+  Index next_to_check_;            // the next entry to check for data, in the log that this node started with
   bool checking_ = false;
   Index log_start_;  // as last told to the gate
 };

@@ -17,7 +17,7 @@ class GateCensus {
  public:
   [[nodiscard]] static DataPart announcement() { return {.tag = 0, .size = 0, .gone = true, .bytes = {}}; }
 
-  // For every message of a peer. An announcement holds until the peer restarts.
+  // Call this for every message of a peer. An announcement holds until the peer restarts.
   void observe(const PeerMessage& message) {
     const auto* part = std::get_if<DataPart>(&message.body);
     if (part != nullptr && *part == announcement()) {
@@ -44,7 +44,7 @@ class GateCensus {
   void announce_soon() { next_announcement_ = {}; }
 
  private:
-  std::map<NodeId, Run> gated_;  // the start in which each has announced its gate
+  std::map<NodeId, Run> gated_;  // the start in which each peer has announced its gate
   Instant next_announcement_{};
 };
 

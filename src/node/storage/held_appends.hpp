@@ -7,8 +7,8 @@
 
 namespace keel {
 
-// The append requests, or the rests of them, whose first entry has no data here or follows such an entry. What does not fit is
-// dropped, and the leader sends it again.
+// The append requests, or their remainders, whose first entry has no data here or follows such an entry. A request
+// beyond the limits is dropped, and the leader sends it again.
 class HeldAppends {
  public:
   struct Held {
@@ -17,22 +17,22 @@ class HeldAppends {
     [[nodiscard]] const Entries& entries() const { return std::get<AppendRequest>(message.body).entries; }
   };
 
-  // A repeated request replaces the one before, unless it has less.
+  // Holds a request. A repeated request replaces the earlier one only if it is larger.
   void hold(Message message);
-  // Drops those whose sender does not lead any more.
+  // Drops the requests whose sender does not lead any more.
   void drop_before(Term term);
   void clear();
   [[nodiscard]] bool holds(LogPosition position) const;
   [[nodiscard]] bool empty() const { return held_.empty(); }
-  // By the index before their first entry.
+  // The held requests, by the index before their first entry.
   [[nodiscard]] const std::map<Index, Held>& all() const { return held_; }
 
-  // These require a request.
+  // The next three functions require that a request is held.
   [[nodiscard]] Index first_previous() const { return held_.begin()->first; }
   [[nodiscard]] const Entry& first_entry() const { return held_.begin()->second.entries().front(); }
   [[nodiscard]] Message take_first() { return take(held_.begin()); }
 
-  // As much as a leader sends ahead.
+  // The limits match how much a leader sends without an acknowledgement.
   static constexpr std::size_t max_held = 64;
   static constexpr std::size_t max_held_bytes = 32u << 20;
 

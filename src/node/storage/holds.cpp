@@ -33,12 +33,12 @@ void Holds::proposed(LogPosition position, HoldTable table) {
   proposed_ = std::move(table);
 }
 
-// After a restart, entries are applied again that the notes are ahead of.
+// After a restart, entries older than the table in the notes are applied again. `note` ignores them.
 void Holds::applied(const Entry& entry) {
   if (auto table = decode_hold_table(entry.payload.bytes())) note(entry.index, std::move(*table));
 }
 
-// The write comes before that of the snapshot's new log.
+// Writes the notes at once, so that they precede the write that resets the log to the snapshot.
 void Holds::take(Index entry, HoldTable table) {
   note(entry, std::move(table));
   run();

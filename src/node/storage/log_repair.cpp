@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::size_t max_entries_served = 8;  // reads for peers at a time
 
-// The tags of a gate's reads count up from a number that was drawn with the same seed.
+// The seed is inverted because the tags of a gate's reads count up from a number that was drawn with the same seed.
 std::uint64_t tag_of_entry(const NodeOptions& options, Index index) { return ~options.raft.seed.drawn ^ index.value(); }
 
 std::optional<Entry> entry_in(const DataPart& part, ClusterId cluster) {
@@ -116,7 +116,7 @@ void LogRepair::replace_entries() {
   raft.suspend_campaigns(damaged_.has_uncommitted(raft));
 }
 
-// Version 0.2 would pass the request to its gate.
+// Peers of version 0.2 are not asked, because they would pass the request to its gate.
 void LogRepair::ask_for_entry(Index index) {
   for (const auto& [peer, newest] : formats.by_member()) {
     if (newest < format_with_directories) {
@@ -144,7 +144,8 @@ bool LogRepair::handle_request(NodeId from, const DataRequest& request) {
     ++entries_served_;
     log.read({index, index}, 1, node.completion([this, answer](const Result<std::vector<Entry>>& found) {
       --entries_served_;
-      if (found || found.error().code != ErrorCode::corrupt) answer(found);  // it may soon be repaired here
+      // An entry that is damaged here too gets no answer, because it may soon be repaired.
+      if (found || found.error().code != ErrorCode::corrupt) answer(found);
     }));
   }
   return true;
@@ -173,7 +174,7 @@ bool LogRepair::handle_part(NodeId from, const DataPart& part) {
   return true;
 }
 
-// The leader sends them again.
+// Drops the entries from `first` on. The leader sends them again.
 void LogRepair::give_up_entries(Index first, const Error& why) {
   outbox.drop_waiting();
   raft.lose_from(first);

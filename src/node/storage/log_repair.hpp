@@ -57,7 +57,7 @@ class LogRepair : private LogRepairNeeds {
   // While an entry that may not be committed is damaged, the node acknowledges nothing.
   [[nodiscard]] bool refuses_appends() const { return damaged_.has_uncommitted(raft); }
 
-  // These return whether the message was for them.
+  // Both handlers return whether the message belongs to the repair of an entry.
   bool handle_request(NodeId from, const DataRequest& request);
   bool handle_part(NodeId from, const DataPart& part);
 

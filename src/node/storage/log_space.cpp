@@ -64,13 +64,14 @@ std::optional<Error> LogSpace::check_own_space(EntryKind kind, ByteView command)
                                                   free_bytes(), options.min_free_bytes)};
 }
 
-// Access must be taken away on a full disk too, so this counts the reserves.
+// Counts the reserves as available, because revoking access must work on a full disk too.
 bool LogSpace::has_left(std::uint64_t bytes) const {
   const LogStats stats = stats_of(log);
   return std::max(stats.left, stats.free_bytes) >= bytes + bytes_for_elections;
 }
 
-// A change may take two entries, and the end of a file may be too short for one. A leader stops before its followers.
+// A change may take two entries, and the end of a file may be too short for one. A leader requires more space than its
+// followers, so it refuses first.
 std::optional<Error> LogSpace::check_configuration(const AccessList& access) const {
   Configuration next = *raft.configurations().current();
   next.access = access;
@@ -135,7 +136,8 @@ bool LogSpace::has_deletion(const AppendRequest& append) {
                              [this](const Entry& each) { return frees_space(each.kind, each.payload.bytes()); });
 }
 
-// A snapshot may have replaced the dropped commands, or a new leader may lack them.
+// A refusal holds only while the term and the last entry stay the same. A snapshot may have replaced the dropped
+// commands, or a new leader may lack them.
 bool LogSpace::drops_entries() const {
   return free_bytes_wanted_ != 0 && refused_at_ == std::pair(raft.term(), raft.log().last());
 }
@@ -159,7 +161,7 @@ std::uint64_t LogSpace::free_bytes_to_lead() const {
   return options.min_free_bytes + std::min(spare, std::numeric_limits<std::uint64_t>::max() - options.min_free_bytes);
 }
 
-// A log whose own limit is too low for that margin has space while it is less than half full.
+// A log whose own limit is too low for `free_bytes_to_lead` has space while it is less than half full.
 bool LogSpace::has_space_to_lead() {
   const std::uint64_t free = free_bytes_for_commands();
   if (free >= free_bytes_to_lead()) return true;
@@ -170,7 +172,7 @@ bool LogSpace::has_space_to_lead() {
 
 // Reports a full disk before the first command is refused, and reports when there is space again.
 void LogSpace::check_free_bytes() {
-  // What was refused may have been a duplicate, and then no append request follows.
+  // The refused request may have been a duplicate, and then no append request follows.
   if (drops_entries() && free_bytes_for_commands() >= free_bytes_wanted_) free_bytes_wanted_ = 0;
   if (disk_full_) {
     if (has_space_to_lead()) set_full(false);

@@ -25,7 +25,7 @@ class LogSpace : private LogSpaceNeeds {
   explicit LogSpace(const LogSpaceNeeds& needs) : LogSpaceNeeds(needs) {}
 
   [[nodiscard]] std::uint64_t free_bytes();
-  // Without the space that is kept for a snapshot.
+  // The free bytes without the space that is kept for a snapshot.
   [[nodiscard]] std::uint64_t free_bytes_for_commands() { return room.allowed(free_bytes()); }
   void end_turn();
 
@@ -34,10 +34,10 @@ class LogSpace : private LogSpaceNeeds {
   // Why a leader must not append a configuration with this access list.
   [[nodiscard]] std::optional<Error> check_configuration(const AccessList& access) const;
   void appended(std::uint64_t bytes);
-  // Whether Raft gets this message. It may lose its entries.
+  // Whether Raft gets this message. An append request that does not fit is stripped of its entries.
   bool admits(Message& message);
 
-  // As last reported by StorageFull.
+  // Whether the log store is full, as last reported by StorageFull.
   [[nodiscard]] bool is_full() const { return disk_full_; }
   // Whether the last append request with commands did not fit.
   [[nodiscard]] bool drops_entries() const;
@@ -57,8 +57,9 @@ class LogSpace : private LogSpaceNeeds {
 
   SharedSpace* const shared_ = dynamic_cast<SharedSpace*>(&log);
   std::optional<std::uint64_t> free_bytes_left_;  // in this turn
-  std::uint64_t free_bytes_wanted_ = 0;           // needed by the last dropped append request; none is answered before
-  std::pair<Term, LogPosition> refused_at_;       // this node's term and last entry at that request
+  // The free bytes that the last dropped append request needs; no request is answered before they are free.
+  std::uint64_t free_bytes_wanted_ = 0;
+  std::pair<Term, LogPosition> refused_at_;       // this node's term and last entry when it dropped a request
   bool disk_full_ = false;
 };
 

@@ -23,14 +23,14 @@ struct MachineAtStart {
   StateMachine& machine;
   Index applied;
   const Configuration& configuration;
-  Index snapshot;  // the newest that the node has; 0: none
+  Index snapshot;  // the node's newest snapshot; 0: none
   bool has_snapshot_store = false;
   bool joins = false;
 };
 
 // Sets RecoveryState::distrusts_machine if a snapshot must replace the machine's state. Error: `wrong_cluster`. The machine may throw.
 [[nodiscard]] Result<void> judge_machine_history(const MachineAtStart& found, Notes& notes);
-// For Restorer::lose_state, if the node has no such snapshot.
+// The error for Restorer::lose_state if the node has no snapshot to replace a distrusted machine's state.
 [[nodiscard]] Error distrusted_machine_error();
 
 struct MachineHistoryNeeds {
@@ -52,7 +52,7 @@ class MachineHistory : private MachineHistoryNeeds {
 
  private:
   std::uint64_t told_ = 0;
-  bool awaited_snapshot_ = false;  // a new node has a turn before it is told to wait for one
+  bool awaited_snapshot_ = false;  // needed because a new node runs a turn before it is told to wait for a snapshot
 };
 
 }  // namespace keel

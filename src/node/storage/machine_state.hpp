@@ -32,13 +32,13 @@ class MachineState : private MachineStateNeeds {
   // Call this before the first turn: a difference that was found before the restart still holds.
   void start();
 
-  // It has failed, or differs: nothing is applied any more.
+  // Whether the state machine has failed, or its state differs from the majority's. Then nothing is applied any more.
   [[nodiscard]] bool is_broken() const { return is_broken_; }
   [[nodiscard]] bool differs() const { return metadata.notes().differs_at != Index(); }
   [[nodiscard]] const std::optional<Error>& failure() const { return failure_; }
   // Requires `is_broken`.
   [[nodiscard]] Error why_stopped() const;
-  // `first`: the first entry that it has not applied.
+  // `first`: the first entry that the state machine has not applied.
   void stop_as_failed(Index first, Error error);
   // `index`: the check that has shown the difference.
   void stop_as_different(Index index);
@@ -50,7 +50,7 @@ class MachineState : private MachineStateNeeds {
   [[nodiscard]] bool is_lost() const { return is_lost_; }
   void lose() { is_lost_ = true; }
   void restored(const LogBase& base);
-  // The state came up to here without digests: from disk, a snapshot or a replay.
+  // The entry up to which the state was built without computing digests: from disk, from a snapshot or by a replay.
   [[nodiscard]] Index restored_at() const { return restored_at_; }
   void passed_check(Index index) { restored_at_ = index; }
 
@@ -58,9 +58,9 @@ class MachineState : private MachineStateNeeds {
   void applied(const Entry& entry, const Envelope* envelope);
   // The node's own state has reached a stored snapshot, without a restore.
   void reached(const LogBase& snapshot);
-  // Of the last applied command.
+  // The time of the last applied command.
   [[nodiscard]] WallTime log_time() const { return log_time_; }
-  // Applied since the newest snapshot was taken.
+  // The bytes of the entries applied since the newest snapshot was taken.
   [[nodiscard]] std::uint64_t log_bytes() const { return log_bytes_; }
   void snapshot_covers(std::uint64_t bytes) { log_bytes_ -= std::min(log_bytes_, bytes); }
   // The last entry that Raft knows to be applied.

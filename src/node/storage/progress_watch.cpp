@@ -55,7 +55,7 @@ void ProgressWatch::query_may_follow() {
   if (bound_ > Duration() && !answers_at_once_ && !probe_at_) probe_at_ = node.now() + interval();
 }
 
-// A probe that is on its way says nothing about the queries after it, so the next one waits for it.
+// A probe that is pending says nothing about the queries after it, so the next probe waits for it.
 void ProgressWatch::probe() {
   if (is_probing_) {
     probe_at_ = node.now() + interval();
@@ -78,7 +78,7 @@ void ProgressWatch::probe() {
   if (!asked) is_probing_ = false;
 }
 
-// Queries may go on beside a batch that hangs.
+// Probes do not count as progress during a batch, because queries may continue while the batch hangs.
 ProgressWatch::Mark ProgressWatch::mark() const {
   const auto steps = call_machine<std::uint64_t>([this] { return machine.steps_finished(); });
   return {steps.value_or(0), restorer.pieces_read(), applier.is_applying() ? 0 : late_probes_};

@@ -36,9 +36,9 @@ class ProgressWatch : private ProgressWatchNeeds {
   void query_may_follow();
 
   [[nodiscard]] bool is_hung() const { return bound_ > Duration() && stalled_for_ >= bound_; }
-  // Whether a query would wait too.
+  // Whether the state machine is hung in a way that blocks queries too.
   [[nodiscard]] bool blocks_queries() const { return is_hung() && is_probing_; }
-  // It is halfway to being hung, or was so a moment ago.
+  // Whether the state machine is halfway to being hung, or was so a moment ago.
   [[nodiscard]] bool is_faltering() const { return node.now() < faltering_until_; }
 
  private:
@@ -58,7 +58,7 @@ class ProgressWatch : private ProgressWatchNeeds {
 
   const Duration bound_ = node.options().max_machine_stall;
   Mark seen_;
-  std::optional<Index> batch_after_;  // the position, if the machine was at a batch at the last look
+  std::optional<Index> batch_after_;  // the applier's position, if a batch was in progress at the last `measure`
   Duration stalled_for_{};
   Instant looked_at_{};
   std::optional<Instant> look_at_;  // set while the machine has work

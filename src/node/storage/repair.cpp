@@ -23,8 +23,9 @@ void ignore_covered(Recovered& log, const std::vector<SnapshotInfo>& snapshots) 
   std::erase_if(log.untrusted, [](const IndexRange& range) { return range.empty(); });
 }
 
-// By the whole log as far as it can be read; its configuration entries are intact. What replaces a damaged log has old
-// members, and so has a log without its end: then it counts only if the node has never met another.
+// Whether the node was a majority by itself, judged by the whole log as far as it can be read; its configuration
+// entries are intact. The base that replaces a damaged log may name old members, and so may a log that has lost its
+// end. Those members count only if the node has never met another node.
 bool was_alone(const FoundLog& found, const Notes& notes, NodeId self) {
   const bool may_be_cut_back = found.new_base || found.recovered.doubt;
   if (may_be_cut_back && !notes.peers.empty()) return notes.recovery_state.is_alone;
@@ -95,9 +96,9 @@ Result<void> apply_recovery_state(FoundLog& found, const Notes& notes, NodeId se
   if (found.new_base && !log.longest_promise) log.longest_promise = found.new_base->configuration->settings.lease;
   if (was_alone(found, notes, self)) {
     if (found.damage) return std::unexpected(lost_for_good(*found.damage));
-    log.doubt = {};  // nobody could resolve it
+    log.doubt = {};  // no other node could resolve the doubt
   }
-  if (log.last == Index() && !found.damage) log.doubt = {};  // its very first write was interrupted
+  if (log.last == Index() && !found.damage) log.doubt = {};  // the node's very first write was interrupted
   if (log.doubt && applied > std::max(log.last, log.acknowledged.index)) log.doubt.end = LogEnd::lost;
   return {};
 }

@@ -8,8 +8,8 @@
 #include "keel/raft/raft.hpp"
 #include "node/identity/peers.hpp"
 
-// Starting with a damaged log. What cannot be replaced entry by entry is given up, with everything after it, until the leader has
-// sent it again. Meanwhile the node does not lead, and votes for nobody who lacks the same.
+// Starting with a damaged log. What cannot be replaced entry by entry is given up, with everything after it, until the
+// leader has sent it again. Meanwhile the node does not lead, and votes for no candidate that lacks the same entries.
 //
 //   found at the start                                     what the node starts with
 //   -----------------------------------------------------  ----------------------------------------------------------

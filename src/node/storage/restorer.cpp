@@ -28,7 +28,8 @@ bool Restorer::install_instead_of(Index entry) {
   return true;
 }
 
-// With a log that lacks its beginning, every start knows that the machine needs a snapshot.
+// A reload is recorded only while the log is complete. With a compacted log, every start knows that the machine needs a
+// snapshot.
 bool Restorer::must_record_reload() const {
   return stack.may_be_on_disk && !stack.has_database && raft.log().base().index <= Index(1) &&
          raft.configurations().current()->format_level >= format_with_histories && !metadata.notes().stack.is_reloading;
@@ -105,8 +106,8 @@ void Restorer::succeeded(const SnapshotInfo& info) {
   node.record(SnapshotRestored{info.base.position.index, info.bytes});
 }
 
-// The state machine's state is undefined now, so only another snapshot can help. One that is not damaged is always kept:
-// another release of the program, or a repaired disk, may be able to load it.
+// The state machine's state is undefined now, so only another snapshot can help. A snapshot that is not damaged is
+// always kept: another release of the program, or a repaired disk, may be able to load it.
 void Restorer::restore_failed(const Attempt& attempt, const Error& why) {
   const Index index = attempt.info.base.position.index;
   node.record(SnapshotFailed{why});

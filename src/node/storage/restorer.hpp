@@ -38,16 +38,17 @@ class Restorer : private RestorerNeeds {
   void install(const SnapshotInfo& info);
   // At the start: the machine is behind this snapshot, and continues from the log.
   void keep_in_reserve(Index snapshot) { reserve_ = snapshot; }
-  // An entry cannot be applied. Returns whether the snapshot in reserve has it, which is then installed.
+  // Call this when an entry cannot be applied. Installs the snapshot in reserve if it contains the entry, and returns
+  // whether it does.
   bool install_instead_of(Index entry);
   void lose_state(const Error& why);
   // Whether the state machine has a state that commands can be applied to.
   [[nodiscard]] bool has_state() const { return !installing_ && !state.is_lost(); }
   [[nodiscard]] bool is_installing() const { return installing_.has_value(); }
-  // By the state machine, in all restores.
+  // The number of pieces that the state machine has read, over all restores.
   [[nodiscard]] std::uint64_t pieces_read() const { return pieces_read_; }
 
-  // This write replaces the log. The state machine is restored only when it is durable.
+  // This write replaces the log. The state machine is restored only when the write is durable.
   void log_reset_begins(WriteId write) { reset_ = write; }
   void written(WriteId write);
   void restore_if_due();
@@ -55,7 +56,8 @@ class Restorer : private RestorerNeeds {
  private:
   struct Attempt {
     SnapshotInfo info;
-    bool is_damaged = false;  // the store has said so; an error of the state machine proves nothing about the bytes
+    // The store has reported damage; an error of the state machine proves nothing about the bytes.
+    bool is_damaged = false;
   };
 
   [[nodiscard]] std::unique_ptr<SnapshotSource> source_for(const std::shared_ptr<Attempt>& attempt);
@@ -64,12 +66,12 @@ class Restorer : private RestorerNeeds {
   void succeeded(const SnapshotInfo& info);
   void restore_failed(const Attempt& attempt, const Error& why);
 
-  std::optional<SnapshotInfo> installing_;  // the state machine will be restored from it
-  std::optional<WriteId> reset_;            // the write that replaces the log, which comes first
-  std::shared_ptr<Attempt> restoring_;      // the state machine is reading it
+  std::optional<SnapshotInfo> installing_;  // the snapshot that the state machine will be restored from
+  std::optional<WriteId> reset_;            // the write that replaces the log; the restore waits for it
+  std::shared_ptr<Attempt> restoring_;      // the restore that the state machine is working on
   std::uint64_t pieces_read_ = 0;
   Index reserve_;
-  bool is_recording_ = false;  // the notes are being written, which comes first too
+  bool is_recording_ = false;  // the notes are being written; the restore waits for them
 };
 
 }  // namespace keel

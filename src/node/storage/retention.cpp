@@ -15,7 +15,7 @@ constexpr std::uint64_t least_bytes_per_mark = 4096;
 constexpr std::uint64_t least_bytes_for_machine = 1u << 20;
 constexpr std::size_t max_marks = 4096;
 
-// `part` of `whole` bytes, rounded down.
+// Returns `amount` * `part` / `whole`, rounded down, and at most `amount`.
 std::uint64_t share_of(std::uint64_t amount, std::uint64_t part, std::uint64_t whole) {
   if (part >= whole) return amount;
   return static_cast<std::uint64_t>(static_cast<double>(amount) * static_cast<double>(part) /
@@ -46,7 +46,7 @@ void Retention::applied(const Entry& entry) {
   if (entry.index <= last_.index) return;
   if (entry.index != last_.index.next()) begin_at(entry.index.previous(), marks_.back().time);  // after a snapshot
   if (entry.kind == EntryKind::genesis || entry.kind == EntryKind::configuration) {
-    // Raft has decoded it before, and still has it unless a snapshot has replaced the log meanwhile.
+    // Raft has decoded the configuration before, and still has it unless a snapshot has replaced the log meanwhile.
     const bool is_known = entry.index > std::max(raft.log().base().index, raft.status().applied) &&
                           raft.log().has({entry.term, entry.index});
     is_known ? configurations_.append_from(raft.configurations(), entry.index) : void(configurations_.append(entry));
@@ -82,8 +82,8 @@ Index Retention::first_affordable(Index last, std::uint64_t max_bytes) const {
   return from.index + share_of(to.index - from.index, cut - from.bytes, to.bytes - from.bytes) + 1;
 }
 
-// Every configuration that the log keeps is in memory too, so the machine holds less than a name. Two marks cover the error of
-// `first_affordable`.
+// Every configuration that the log keeps is in memory too, so less of the log is held for the machine than for a named
+// consumer. Two marks cover the error of `first_affordable`.
 Retention::Need Retention::need_of_machine() const {
   const Index machine = applier.machine_index();
   if (!stack.may_be_on_disk || machine == Index() || machine < raft.log().base().index) return {};

@@ -20,12 +20,13 @@ struct RetentionNeeds {
   const NodeOptions& options = node.options();
 };
 
-// Decides how much of the log stays for named consumers although a snapshot could replace it: from the first entry that one needs,
-// but at most the last `max_held_log_bytes`. A machine on disk holds some too: if a snapshot ends in entries that the machine does
-// not see, the log must still continue the machine's state, or the next start would have to replace it.
+// Decides how much of the log stays for named consumers although a snapshot could replace it: from the first entry that
+// a consumer needs, but at most the last `max_held_log_bytes`. A machine on disk holds some entries too: if a snapshot
+// ends in entries that the machine does not see, the log must still continue the machine's state, or the next start
+// would have to replace it.
 //
-// The log can then begin between two snapshots. So this keeps what Raft forgets about applied entries: their configurations, and
-// at marks between them the bytes and the time.
+// The log can then begin between two snapshots. So this class keeps what Raft forgets about applied entries: their
+// configurations, and at marks between them the bytes and the time.
 class Retention : private RetentionNeeds {
  public:
   // The node applies no entry up to `covered`, which its own state has. `time`: at the log's base.
@@ -34,20 +35,21 @@ class Retention : private RetentionNeeds {
   // Call this for each applied entry, before Raft hears of it.
   void applied(const Entry& entry);
   [[nodiscard]] bool has_ever_held() const { return holds.latest_entry() != Index(); }
-  // By a named consumer.
+  // Whether a named consumer needs the entry.
   [[nodiscard]] bool is_needed(Index entry) const { return holds.first_needed().value_or(entry.next()) <= entry; }
-  // A wish to keep the entries from `first` on, but only the last `max_bytes` of them.
+  // A request to keep the entries from `first` on, but only the last `max_bytes` of them.
   struct Need {
     std::optional<Index> first;
     std::uint64_t max_bytes = 0;
   };
-  // The base up to which the log may be compacted, if a snapshot allows it up to `wanted`. May be the present one.
+  // The base up to which the log may be compacted, if a snapshot allows it up to `wanted`. The result may be the log's
+  // current base.
   [[nodiscard]] LogBase limit(const LogBase& wanted, const Need& of_peers) const;
 
  private:
   struct Mark {
     Index index;
-    std::uint64_t bytes = 0;  // of the entries up to here, from any beginning
+    std::uint64_t bytes = 0;  // the running total of entry sizes up to `index`; only differences matter
     WallTime time;
   };
 

@@ -13,8 +13,9 @@ class SharedSpace {
  public:
   virtual ~SharedSpace() = default;
 
-  // The parts of NodeOptions::min_free_bytes that must stay free. A host follows in some groups and leads in others, so followers'
-  // commands must leave the space in which leaders accept deletions. Followers accept those until half is left.
+  // The parts of NodeOptions::min_free_bytes that must stay free. A host follows in some groups and leads in others, so
+  // followers' commands must leave the space in which leaders accept deletions. Followers accept deletions until half
+  // of the reserve is left.
   [[nodiscard]] static std::uint64_t kept_by_followers(std::uint64_t reserve) { return reserve / 16 * 11; }
   [[nodiscard]] static std::uint64_t kept_by_deletions(std::uint64_t reserve) { return reserve / 16 * 9; }
   // With so many free bytes a follower accepts any entry, but has too few to lead.

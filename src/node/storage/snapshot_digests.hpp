@@ -23,7 +23,7 @@ class SnapshotDigests : private SnapshotDigestsNeeds {
   // Call this when the machine's snapshot has been taken.
   void note_own(Index index);
   void note_received(NodeId sender, Index index);
-  // Of the newest snapshot; empty if there is none.
+  // The digest of the newest snapshot; empty if there is none.
   [[nodiscard]] DigestAt newest() const;
   // Error: `invalid`.
   [[nodiscard]] Result<void> check_restored(Index index) const;

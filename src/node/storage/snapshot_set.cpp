@@ -9,7 +9,7 @@
 namespace keel {
 namespace {
 
-// If the newest is damaged, the one before and the log give the same state.
+// If the newest snapshot is damaged, the one before and the log give the same state.
 constexpr std::size_t kept_snapshots = 2;
 
 }  // namespace
@@ -113,12 +113,12 @@ void SnapshotSet::drop(Index index) {
   if (!dropping_.contains(index)) obsolete_.insert(index);
 }
 
-// Keeps the newest two, and those that are in use unless space is short. The log keeps everything after the oldest
-// that stays, so a peer that receives any of them can continue from the log.
+// Keeps the newest two snapshots, and those that are in use unless space is short. The log keeps everything after the
+// oldest that stays, so a peer that receives any of them can continue from the log.
 void SnapshotSet::drop_old() {
   const bool is_short = is_half_full(stats_of(log));
   while (!is_short && stored_.size() > kept_snapshots && !unreadable_.empty())
-    drop(*unreadable_.begin());  // rather than an older one that can be read
+    drop(*unreadable_.begin());  // drop an unreadable snapshot rather than an older one that can be read
   follow_receivers();
   std::vector<Index> useless;
   for (std::size_t i = 0; i + kept_snapshots < stored_.size(); ++i) {
@@ -163,7 +163,8 @@ std::optional<Index> SnapshotSet::first_needed_by_receivers() const {
   std::optional<Index> first;
   for (const Progress& peer : leader->peers) {
     const bool is_alive = node.now() < peer.last_heard + raft.options().election_timeout;
-    // A full peer leaves probes unanswered. It may have space for a newer snapshot, but not for the entries.
+    // A peer whose disk is full leaves probes unanswered. It may have space for a newer snapshot, but not for the
+    // entries.
     if (peer.probing && !peer.is_fit) continue;
     if (is_alive && peer.match >= raft.log().base().index && peer.match < oldest_kept)
       first = std::min(peer.match.next(), first.value_or(peer.match.next()));
@@ -171,8 +172,8 @@ std::optional<Index> SnapshotSet::first_needed_by_receivers() const {
   return first;
 }
 
-// How far a receiver lags after its transfer depends on how long that took, so no fixed bound would let each one catch up. One that
-// lags twice as far as it did then is not catching up, and gets only what a named consumer would.
+// How far a receiver lags after its transfer depends on how long that took, so no fixed bound would let each one catch
+// up. A receiver that lags twice as far as it did then is not catching up, and gets only what a named consumer would.
 void SnapshotSet::follow_receivers() {
   const std::optional<Index> first = first_needed_by_receivers();
   const std::uint64_t lag = first ? newest() - *first : 0;

@@ -43,7 +43,7 @@ struct SnapshotSetNeeds {
 // The snapshots in this node's store: which ones can be read, which are in use, and when one may be removed.
 class SnapshotSet : private SnapshotSetNeeds {
  public:
-  // Returns whether it has reported the error.
+  // Called when the store cannot remove a snapshot. Returns whether the callback has reported the error.
   using RemovalFailed = std::function<bool(Index index, const Error& why)>;
   SnapshotSet(const SnapshotSetNeeds& needs, std::vector<SnapshotInfo> found, RemovalFailed removal_failed);
 
@@ -53,11 +53,12 @@ class SnapshotSet : private SnapshotSetNeeds {
 
   // Oldest first.
   [[nodiscard]] const std::vector<SnapshotInfo>& stored() const { return stored_; }
-  // 0: there is none.
+  // The index of the newest snapshot; 0: there is none.
   [[nodiscard]] Index newest() const { return stored_.empty() ? Index() : stored_.back().base.position.index; }
   [[nodiscard]] bool has(Index index) const;
   [[nodiscard]] const SnapshotInfo* find(LogPosition position) const;
-  // The newest readable one. Without one, the newest is worth another try. Requires one at `first_useful` or later.
+  // The newest readable snapshot. If none is readable, the newest is worth another try. Requires a snapshot at
+  // `first_useful` or later.
   [[nodiscard]] const SnapshotInfo& best_to_send(Index first_useful = {}) const;
 
   // A snapshot is unreadable after a read or a restore has failed, and unloadable after a restore has.
@@ -86,7 +87,8 @@ class SnapshotSet : private SnapshotSetNeeds {
 
   void drop(Index index);
   void drop_old();
-  // Drops the entries that stayed for named consumers, as far as these have moved on, or all if space is short.
+  // Compacts the entries that were kept for named consumers and are no longer needed. If space is short, the needed
+  // ones are compacted too.
   void compact_held();
   [[nodiscard]] bool is_needed(Index entry) const { return retention.is_needed(entry); }
   void compact_to(const LogBase& base);
@@ -109,10 +111,10 @@ class SnapshotSet : private SnapshotSetNeeds {
 
   RemovalFailed removal_failed_;
   std::vector<SnapshotInfo> stored_;
-  std::map<Index, Instant> served_;  // when each of them was last read, by a peer or a caller
+  std::map<Index, Instant> served_;  // when each snapshot was last read, by a peer or a caller
   Index newest_sent_;
   Retention::Need need_of_receivers_;  // as it was when the last snapshot was saved
-  std::uint64_t first_lag_ = 0;        // in entries, when that need began
+  std::uint64_t first_lag_ = 0;        // the receivers' lag in entries when `need_of_receivers_` began
   bool has_held_entries_ =
       retention.has_ever_held();  // the log may begin before the oldest snapshot, for named consumers
   std::set<Index> unreadable_;
@@ -120,7 +122,7 @@ class SnapshotSet : private SnapshotSetNeeds {
   std::set<Index> obsolete_;           // given up, and kept in the store until the state machine has their state
   std::map<Index, Instant> dropping_;  // being removed from the store: when to try again; max() during a try
   std::optional<Origin> saving_;
-  std::map<std::uint64_t, Completion<Bytes>> readers_;  // of `read_for_caller`, by number
+  std::map<std::uint64_t, Completion<Bytes>> readers_;  // the pending calls of `read_for_caller`, by number
   std::uint64_t last_reader_ = 0;
   bool is_unsupported_ = false;
 };

@@ -34,7 +34,7 @@ const Configuration& Versions::committed_configuration() const {
   return *raft.configurations().at(std::max({raft.commit(), state.reported(), raft.log().base().index, Index(1)}));
 }
 
-// The lowest of all members, once each has reported.
+// The cluster can rise to the lowest version of all members, once each has reported its version.
 std::uint32_t Versions::version_to_record() const {
   const Configuration& current = *raft.configurations().current();
   if (own_ <= current.machine_version) return 0;

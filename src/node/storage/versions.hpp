@@ -43,7 +43,7 @@ class Versions : private VersionsNeeds {
   [[nodiscard]] std::uint32_t version_to_record() const;
   [[nodiscard]] Index entry_to_skip() const;
 
-  // If not, applying waits before this entry.
+  // Whether the entry may be applied now. If not, applying waits before it.
   bool may_apply(const Entry& entry);
   [[nodiscard]] bool skips(Index index) const;
   // The command before which applying waits until the cluster skips it; 0: none.
