@@ -18,7 +18,8 @@ bool is_plain(char c) { return c >= 0x20 && c < 0x7f && c != '"' && c != '\\' &&
 std::size_t add_special(std::string& out, std::string_view text) {
   const std::size_t length = utf8_length(text);
   const char c = text.front();
-  if (length == 0 || text.starts_with("\ufffd")) {  // alike, so that what is read can be written unchanged
+  // Invalid UTF-8 and U+FFFD get the same escape, so that text which is read back is written unchanged.
+  if (length == 0 || text.starts_with("\ufffd")) {
     out += "\\ufffd";
   } else if (length > 1) {
     out += text.substr(0, length);

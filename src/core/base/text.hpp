@@ -12,13 +12,14 @@ namespace keel {
 // Bytes of the UTF-8 character that `text` begins with; 0 if it begins with something else. `text` is not empty.
 [[nodiscard]] std::size_t utf8_length(std::string_view text);
 
-// One line that a terminal only shows. Control characters, those that end a line or turn its direction, and bytes that are
-// not UTF-8 become \n, \x1b, \u202e and so on. A backslash stays, so escaping twice changes nothing, and JSON keeps its meaning.
+// Escapes text into one line that a terminal displays without interpreting it. Control characters, line separators,
+// bidirectional controls, and bytes that are not UTF-8 become \n, \x1b, \u202e and so on. A backslash stays, so
+// escaping twice changes nothing, and JSON keeps its meaning.
 [[nodiscard]] std::string escape_controls(std::string_view text);
-// The same for a value in a message: one of more than 300 bytes is cut.
+// Like `escape_controls`, for a value in a message. A value of more than 300 bytes is truncated.
 [[nodiscard]] std::string excerpt(std::string_view text);
 
-// The first bytes of a file, which may be endless. Error: `io`, with only the system's words.
+// The first bytes of a file, which may be endless. Error: `io`, with only the system's error message.
 [[nodiscard]] Result<std::string> read_beginning(const std::string& file, std::size_t most_bytes);
 // The contents of a text file in UTF-8: without a byte order mark, and converted if that mark says UTF-16.
 [[nodiscard]] std::string decode_text(std::string_view bytes);

@@ -23,10 +23,11 @@ struct SecretLine {
 
 // The secret in the contents of a file. Nothing if its line does not end within the limit.
 [[nodiscard]] std::optional<SecretLine> secret_in(std::string_view bytes);
-// The same from a file; `what` is "token" or "password". Error: `invalid`: it cannot be read, or is too large.
+// Reads the secret from a file; `what` is "token" or "password". Error: `invalid` if the file cannot be read, or is too
+// large.
 [[nodiscard]] Result<SecretLine> read_secret(const std::string& file, std::string_view what);
 
-// As `read_token`, but each line may have one. There is at least one.
+// Like `read_token`, but the file may have one token per line. The result has at least one token.
 [[nodiscard]] Result<std::vector<std::string>> read_tokens(const std::string& file);
 
 // A token to present. Unlike `read_token` it takes any line of text, because the server judges it.

@@ -18,7 +18,7 @@ struct Unit {
   std::string_view names;  // separated by spaces
   std::uint64_t factor;
 };
-// The first of each has the factor 1.
+// The first unit of each table has the factor 1.
 constexpr Unit times[] = {{"ns nsec nanosecond nanoseconds", 1},
                           {"us \u00b5s \u03bcs usec microsecond microseconds", 1'000},
                           {"ms msec msecs millis millisecond milliseconds", 1'000'000},
@@ -38,7 +38,7 @@ const Unit* find_unit(std::string_view name, std::span<const Unit> known) {
   return found == known.end() ? nullptr : &*found;
 }
 
-// Trimmed and without a plus sign; empty if it is too long.
+// The text, trimmed and without a plus sign; empty if it is too long.
 std::string_view unsigned_text(std::string_view text) {
   text = typed::trimmed(text);
   return text.size() > longest_text ? "" : text.substr(text.starts_with('+') ? 1 : 0);

@@ -38,7 +38,8 @@ std::string letters_of(std::string_view name) {
   return letters;
 }
 
-// Lower is nearer: a slip of the finger, then the beginning of a name, then any part, then a name with something added.
+// Ranks a name as a suggestion for `word`; lower is better. The order is: a typo, then the beginning of a name, then
+// any part, then a name with something added.
 std::optional<std::size_t> remoteness(std::string_view word, std::string_view name) {
   const std::size_t edits = edit_distance(word, name);
   if (edits <= (word.size() + 1) / 3 && edits <= 3) return edits;

@@ -23,17 +23,17 @@ namespace typed {
 
 inline constexpr std::string_view blanks = " \t\r\n\v\f";
 
-// Without the blanks around it. No-break spaces count, because text that is copied from a page has them.
+// The text without the blanks around it. No-break spaces count, because text that is copied from a page has them.
 [[nodiscard]] std::string_view trimmed(std::string_view text);
 
 // The items of a list, trimmed, without empty ones.
 [[nodiscard]] std::vector<std::string_view> items_of(std::string_view list, std::string_view separators = ",\n");
 
-// Trimmed, in lower case, and with '-' for '_': " Election_Timeout" becomes "election-timeout".
+// The name, trimmed, in lower case, and with '-' for '_': " Election_Timeout" becomes "election-timeout".
 [[nodiscard]] std::string plain_name(std::string_view name);
 // Whether the plain names are equal.
 [[nodiscard]] bool same_name(std::string_view one, std::string_view other);
-// The position of the same name.
+// The position in `names` of the name that matches `word` (see `same_name`).
 [[nodiscard]] std::optional<std::size_t> find_name(std::string_view word, std::span<const std::string_view> names);
 // The end of a message about a word that is none of these names: "; did you mean 'status'?". Empty if none is near.
 [[nodiscard]] std::string suggestion(std::string_view word, std::span<const std::string_view> names);

@@ -47,7 +47,7 @@ Result<void> validate_users(const std::vector<User>& users) {
   return bad_access("the names of users must be ascending and unique");
 }
 
-// What the names of all users that it covers begin with.
+// The common prefix of the names of all users that the revocation covers.
 std::string_view stem_of(const Revocation& revocation) {
   return std::string_view(revocation.user).substr(0, revocation.user.size() - (is_merged(revocation) ? 1 : 0));
 }

@@ -16,7 +16,7 @@ void write(ByteWriter& out, const AccessList& access);
 // Accepts any bytes. The caller must check the reader's state and `validate` the result.
 [[nodiscard]] AccessList read_access(ByteReader& in);
 
-// Revokes at once. An earlier revocation of the same node or user only grows.
+// Revokes at once. An earlier revocation of the same node or user is only ever extended.
 void revoke(AccessList& access, Revocation revocation);
 // Revokes the certificates of a member that the entry at `index` begins to remove.
 void revoke_leaving(AccessList& access, const Member& member, WallTime issued_until, Index index);

@@ -14,8 +14,8 @@ bool holds(const std::vector<NodeId>& ids, NodeId id) { return std::ranges::find
 Cluster::Cluster(const Configuration& configuration) {
   for (const Member& member : configuration.members) {
     if (counts(member.role)) incoming_.push_back(member.id);
-    // A directory that is being replaced keeps its seat in the old half, but the new one must not take it: that one has none
-    // of its entries and votes.
+    // A directory that is being replaced keeps its seat in the old half, but the new directory must not take that seat:
+    // it has none of the old directory's entries and votes.
     if (configuration.joint && counts(member.old_role)) outgoing_.push_back(member.replaced ? nobody : member.id);
     // While joint, voters of either half may lead (thesis 4.3). A leader that is only in the old half hands over or steps
     // down: see membership.cpp.

@@ -18,9 +18,10 @@ namespace keel {
 namespace {
 
 constexpr std::uint8_t codec_version = 4;
-constexpr std::uint8_t codec_version_with_directories = 5;  // the same, followed by the fields of format level 2
-constexpr std::uint8_t codec_version_with_access = 6;       // and by an access list that is not empty
-constexpr std::uint8_t codec_version_with_history = 7;      // version 5, the history, a flag, and the list if it is set
+constexpr std::uint8_t codec_version_with_directories = 5;  // version 4, followed by the fields of format level 2
+constexpr std::uint8_t codec_version_with_access = 6;       // version 5, followed by a non-empty access list
+// Version 5, the history, a flag, and the access list if the flag is set.
+constexpr std::uint8_t codec_version_with_history = 7;
 
 bool has_access(const Configuration& configuration) { return configuration.access != AccessList(); }
 bool has_history(const Configuration& configuration) { return configuration.history != HistoryRecord(); }
@@ -127,7 +128,8 @@ HistoryRecord read_history(ByteReader& in) {
 }
 
 std::uint8_t version_for(const Configuration& configuration) {
-  // Also before the history is recorded: 0.3 then refuses a log of level 3 before it writes anything.
+  // Level 3 uses this codec version even before the history is recorded, so that release 0.3 refuses a log of level 3
+  // before it writes anything.
   if (configuration.format_level >= format_with_histories) return codec_version_with_history;
   if (has_access(configuration)) return codec_version_with_access;
   return needs_level_two(configuration) ? codec_version_with_directories : codec_version;
@@ -163,7 +165,7 @@ Result<void> validate(const Member& member) {
   return {};
 }
 
-// The member becomes this directory, as a learner. `index`: of the joint configuration.
+// Gives the member the change's directory, and makes it a learner. `index` is the entry of the joint configuration.
 void join(Member& member, const MemberChange& change, Index index) {
   if (member.directory == *change.directory) return;
   const MemberRole before = member.wanted_role == MemberRole::none ? member.role : member.wanted_role;

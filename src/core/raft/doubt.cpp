@@ -13,8 +13,9 @@
 //     node 2   1 … 133, then damage    votes under reservation
 //     node 3   1 … 133                 has two votes but no proof: nodes 1 and 2 are a quorum, and may have committed more
 //
-// A torn log is nearly always just that, so its node drops the reservation after RaftOptions::absent_member_wait. A node
-// whose log is known to be damaged never does. Both are sure again as soon as a leader has told them what they acknowledged.
+// A torn log is nearly always just an interrupted write, so its node drops the reservation after
+// RaftOptions::absent_member_wait. A node whose log is known to be damaged never does. Both are sure again as soon as a
+// leader has told them what they acknowledged.
 #include <algorithm>
 #include <array>
 
@@ -63,8 +64,8 @@ void Raft::resolve_doubt(const Heartbeat& heartbeat) {
   if (std::max(log_.last(), vote_floor_) >= counted_on) end_doubt();
 }
 
-// The wait begins when an election could succeed, not at the start: a node may be up long before any other. A sender that is
-// no voter here may know of newer members, of which this node cannot count a quorum.
+// The wait for absent members begins when an election could succeed, not at the start: a node may be up long before any
+// other. A sender that is no voter here may know of newer members, of which this node cannot count a quorum.
 void Raft::note_voter_present(NodeId id) {
   if (doubt_.end != LogEnd::torn || waits_until_) return;
   const auto is_present = [this](NodeId each) { return each == options_.id || std::ranges::count(present_, each) > 0; };

@@ -119,7 +119,8 @@ void Raft::send_vote_requests(const Candidate& candidate, Term term) {
   for (const NodeId peer : cluster().members()) {
     if (peer == options_.id) continue;
     if (!cluster().is_voter(peer)) {
-      // It has no vote here. But if all voters were removed, and this node with them, only it can tell.
+      // This peer has no vote in our configuration. But if all voters were removed, and this node with them, only such
+      // a peer can report the removal.
       if (!candidate.for_transfer)
         post(writes_.hard_state_gate(), peer, VoteRequest{.pre_vote = true, .last = log_.last()}).term = term;
       continue;
@@ -182,15 +183,15 @@ void Raft::refuse_vote(const Message& request, Refusal why) {
           .pre_vote = asked->pre_vote, .refusal = why, .voted_for = chosen, .removed_at = removal_of(request.from)});
 }
 
-// A committed entry after which the node is no member; empty if it is one, or a change is still in progress.
+// A committed entry after which node `id` is not a member; empty if it is a member, or a change is still in progress.
 LogPosition Raft::removal_of(NodeId id) const {
   const bool is_committed = configurations_.has_any() && configurations_.current_index() <= commit_;
   if (!is_committed || cluster().is_member(id)) return {};
   return {log_.term_at(commit_).value(), commit_};
 }
 
-// A node without a committed entry cannot win, whoever its members are. If the node has the entry, this is old news: it may
-// have been added again since.
+// A node that lacks the committed entry `at` cannot win, whoever its members are. If the node has the entry, the report
+// is out of date: the node may have been added again since.
 void Raft::learn_removal(LogPosition at) {
   removed_at_ = std::max(removed_at_, at);
   if (was_removed() && role() == RoleName::candidate) become_follower(hard_state_.term, nobody);
@@ -333,7 +334,8 @@ void Raft::step_down() {
 void Raft::hand_over_and_step_down(StepDownReason reason) {
   auto& leader = std::get<Leader>(role_);
   if (Progress* best = leader.find(best_successor())) {
-    // It may need this node's vote, and so the gathered entries. Newer ones may be truncated before they are ever written.
+    // The successor may need this node's vote, and so the gathered entries. Newer entries may be truncated before they
+    // are ever written.
     leader.gathered.reset();
     if (!writes_.has_pending() && best->next >= log_.cache_first()) replicate_to(leader, *best);
     send_now(best->id, TimeoutNow{match_position(*best)});

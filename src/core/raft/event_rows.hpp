@@ -163,7 +163,7 @@ inline constexpr EventRow<FetchFailed> row<FetchFailed>{
     .is_error = always,
 };
 
-// The warning is that of RepairStarted.
+// EntriesLost is logged at debug level, because RepairStarted gives the warning.
 template <>
 inline constexpr EventRow<EntriesLost> row<EntriesLost>{
     .kind = {"EntriesLost", LogSubject::log, LogLevel::debug},

@@ -10,7 +10,7 @@ constexpr int timeouts_until_fallback = 8;  // an ordinary election takes one or
 // In the node's own election timeouts:
 constexpr int pause_that_ends_a_series = 10;
 constexpr int fallback_time = 600;
-// Otherwise heartbeats stay as frequent as the settings say: peers that have not fallen back need them.
+// Apart from this minimum, heartbeats stay as frequent as the settings say: peers that have not fallen back need them.
 constexpr Duration shortest_heartbeat_in_fallback = std::chrono::milliseconds(3);
 
 RaftOptions with_longer_timeouts(RaftOptions shared, const RaftOptions& own) {

@@ -131,7 +131,7 @@ void Raft::lose_from(Index first) {
   if (role() == RoleName::leader) hand_over_and_step_down(StepDownReason::entries_lost);
   if (role() == RoleName::candidate) become_follower(hard_state_.term, nobody);
   vote_floor_ = std::max(vote_floor_, log_.last());
-  out_.send_after_write.clear();  // some may acknowledge what is now lost
+  out_.send_after_write.clear();  // held replies may acknowledge entries that are now lost
   commit_ = std::min(commit_, first.previous());
   apply_until_ = std::min(apply_until_, first.previous());
   truncate_from(first);

@@ -50,8 +50,8 @@ bool Raft::must_give_way(Leader& leader) {
   return !cluster().is_quorum(helps) && cluster().is_quorum(could_serve) && best_successor() != nobody;
 }
 
-// Its log is now the longest, so it would win the next election. For a while it campaigns only after the others have had
-// their chance, and its priority does not count.
+// This leader's log is now the longest, so it would win the next election. For a while it campaigns only after the
+// others have had their chance, and its priority does not count.
 void Raft::give_way() {
   gave_way_until_ = now_ + time_in_the_background * options_.election_timeout;
   warn(

@@ -10,7 +10,7 @@
 namespace keel {
 namespace {
 
-// A voter that has not noticed yet refuses, so one attempt is not enough.
+// A voter that has not yet noticed that the leader is gone refuses, so one attempt is not enough.
 constexpr int hasty_attempts = 3;
 
 }  // namespace
@@ -20,7 +20,7 @@ Duration Raft::haste_step() const {
   return std::min<Duration>(options_.election_timeout / 40, std::chrono::milliseconds(100));
 }
 
-// How many voters campaign before this one: those with a higher priority, or with the same and a lower id.
+// How many voters campaign before this one: those with a higher priority, or with the same priority and a lower id.
 int Raft::rank_without(NodeId leader) const {
   const Configuration& configuration = *configurations_.current();
   const auto order = [](const Member& member) { return std::pair(-member.priority, member.id); };

@@ -117,7 +117,7 @@ Broken check_committed(const Raft& a, const Raft& b) {
 
 // A leader has every entry that was committed in its own term or earlier (Leader Completeness).
 Broken check_complete(const Raft& leader, const Raft& other) {
-  if (other.term() > leader.term()) return {};  // a later leader may have committed it
+  if (other.term() > leader.term()) return {};  // a later leader may have committed the entry
   const auto committed = other.log().term_at(other.commit());
   if (!committed || other.commit() < leader.log().base().index) return {};
   if (leader.log().term_at(other.commit()) != committed) {
@@ -330,7 +330,8 @@ Broken check_replies(const Raft& before, const Message& message, const Raft& aft
       sent, [&](const Message& answer) { return answer.to == message.from && answer.term == after.term(); });
   if (message.term < after.term() && wants_answer(message) && !told)
     return node(after) + " did not answer a message of an old term";
-  // By then the sender may lead again in this very term: the reply must not look like one to a current append (H7).
+  // When the reply arrives, the sender may lead again in this very term: the reply must not look like one to a current
+  // append (H7).
   const bool looks_current = std::ranges::any_of(sent, [&](const Message& answer) {
     const auto* reply = std::get_if<AppendReply>(&answer.body);
     return reply != nullptr && reply->index != Index(0);
@@ -362,7 +363,7 @@ Broken check_expired(Timer timer, const Raft& after) {
   if (timer == Timer::check_quorum && after.options().check_quorum)
     return node(after) + " still leads although it lost its quorum";
   if (timer == Timer::write_stall) return node(after) + " still leads although its disk hangs";
-  // A leader that must go may begin another one at once.
+  // A leader that must step down may begin another transfer at once.
   if (timer == Timer::transfer && leader->transfer && after.cluster().can_still_lead(after.options().id))
     return node(after) + " did not end a leadership transfer at its deadline";
   return {};

@@ -66,7 +66,8 @@ Result<void> Raft::check_may_change(std::optional<Index> expected) const {
   return fail(ErrorCode::conflict, "another change of the configuration is in progress; try again");
 }
 
-// A running member is never thrown out: two machines that were given one id would take turns in doing that.
+// A running member is never replaced. Otherwise two machines that were given the same id would keep replacing each
+// other.
 Result<void> Raft::check_replaced(const Leader& leader, const Configuration& joint) const {
   for (const Member& member : joint.members) {
     if (!member.replaced) continue;
@@ -82,7 +83,7 @@ Result<void> Raft::check_replaced(const Leader& leader, const Configuration& joi
   return {};
 }
 
-// While nothing is appended, a dead peer has the whole log too.
+// A peer must also have been heard recently: while nothing is appended, a dead peer has the whole log too.
 bool Raft::has_caught_up(const Progress& peer) const {
   const auto is_recent = [&](Instant moment) { return now_ < moment + options_.election_timeout; };
   return !peer.leaves && is_recent(peer.last_heard) && peer.synced_at && is_recent(*peer.synced_at);
@@ -127,8 +128,9 @@ Result<void> Raft::check_new_voters(const Leader& leader, const Configuration& j
   };
   const auto stores_committed = [&](NodeId id) { return will_store(id, commit_); };
   const auto needs_full_voter = [&](Index needed) {
+    // A dead voter may return.
     return loses_majority([&](NodeId id) { return will_store(id, needed); }) ||
-           loses_majority([&](NodeId id) { return will_store(id, needed) || !is_alive(id); });  // it may return
+           loses_majority([&](NodeId id) { return will_store(id, needed) || !is_alive(id); });
   };
   if (needs_full_voter(commit_) || needs_full_voter(log_.last().index)) {
     return fail(ErrorCode::no_quorum,
@@ -160,10 +162,10 @@ void Raft::append_configuration(Configuration next, Index changed_at) {
   configuration_changed();
 }
 
-// A removed member is heard and told for a while, so that it learns that it was removed (H26).
+// A removed member stays a peer for a while, so that it learns that it was removed (H26).
 void Raft::update_peers(Leader& leader) {
   const auto is_gone = [&](const Progress& peer) { return !cluster().is_member(peer.id); };
-  // An id that is back begins anew: it may have another disk.
+  // An id that is added again starts with new progress: it may have another disk.
   leader.losses += std::erase_if(leader.peers, [&](const Progress& peer) { return peer.leaves && !is_gone(peer); });
   for (Progress& peer : leader.peers) {
     if (is_gone(peer) && !peer.leaves) peer.leaves = now_ + 2 * options_.election_timeout;
@@ -173,8 +175,8 @@ void Raft::update_peers(Leader& leader) {
   }
 }
 
-// Its log is probed from the end of this one. Until it has answered it counts as heard, or CheckQuorum would depose a new
-// leader, or one with new members.
+// A new peer's log is probed from the end of the leader's log. Until the peer has answered it counts as heard, or
+// CheckQuorum would depose a new leader, or one with new members.
 void Raft::add_peer(Leader& leader, NodeId id) const {
   Progress peer;
   peer.id = id;

@@ -79,7 +79,7 @@ bool Progress::on_accepted(Index index) {
 }
 
 bool Progress::on_refused(const AppendReply& reply, const Log& log) {
-  if (state == ReplicationState::snapshot) return true;  // it refuses everything until the snapshot is installed
+  if (state == ReplicationState::snapshot) return true;  // the peer refuses everything until the snapshot is installed
   // A probing leader only accepts the reply to its current probe; in pipeline a refusal above `match` means a gap. A
   // late refusal must never lower `match` (H6).
   const bool current = state == ReplicationState::probe ? reply.index == next.previous() : reply.index > match;

@@ -20,7 +20,7 @@ inline void take_vector(std::vector<T>& done, std::vector<T>& next) {
   if (!next.empty()) done.swap(next);
 }
 
-// Everything except the write, which `take_output` gets from the queue.
+// Moves all output except the write, which `take_output` gets from the queue.
 void hand_over(Output& next, Output& output) {
   take_vector(output.send, next.send);
   take_vector(output.send_after_write, next.send_after_write);
@@ -173,7 +173,7 @@ void Raft::receive(Message&& message) {
   if (std::holds_alternative<VoteRequest>(message.body) || std::holds_alternative<VoteReply>(message.body)) {
     note_voter_present(message.from);
   }
-  // True in any term. Without PreVote a removed node is ahead of the others' term.
+  // A reported removal is valid in any term. Without PreVote a removed node is ahead of the others' term.
   if (const auto* ballot = std::get_if<VoteReply>(&message.body)) learn_removal(ballot->removed_at);
   if (message.term < hard_state_.term) return answer_old_term(message);
   if (message.term > hard_state_.term && should_adopt_term(message)) adopt_term(message);

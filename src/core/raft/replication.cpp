@@ -23,7 +23,8 @@ Result<LogPosition> Raft::propose(EntryKind kind, Payload payload, std::optional
   }
   if (is_for_raft(kind)) return fail(ErrorCode::invalid, "only Raft itself creates entries of this kind");
   if (leader->transfer) return fail(ErrorCode::no_leader, "a leadership transfer is in progress; try again");
-  // Otherwise they would end as unknown when this leader steps down. Now they are surely not in any log.
+  // A leader that is cut off refuses proposals, which are then certainly in no log. Accepted ones would end with an
+  // unknown outcome when this leader steps down.
   if (leader->is_cut_off) return fail(ErrorCode::no_leader, "the leader does not hear a majority; try again");
   if (payload.size() > options_.max_entry_bytes) {
     return fail(ErrorCode::too_large, "the entry has " + std::to_string(payload.size()) + " bytes; the limit is " +
@@ -40,8 +41,9 @@ Result<LogPosition> Raft::propose(EntryKind kind, Payload payload, std::optional
   return LogPosition{hard_state_.term, log_.last().index};
 }
 
-// To the peers this is only a slower network. The delay counts from the beginning of the write, so a leader whose disk
-// hangs delays nothing, and the followers commit without it (thesis 10.2.1).
+// Delays sending new entries during a write, to batch them. To the peers this looks like a slower network. The delay
+// counts from the beginning of the write, so a leader whose disk hangs delays nothing, and the followers commit without
+// it (thesis 10.2.1).
 void Raft::gather_last_entry(Leader& leader, std::size_t bytes) {
   constexpr std::size_t enough_for_a_message = 64u << 10;
   if (!leader.gathered) {
@@ -72,8 +74,8 @@ void Raft::replicate_to(Leader& leader, Progress& peer) {
     const bool probes = peer.state == ReplicationState::probe;
     if (peer.next > last && !probes) return;
     if (peer.next <= log_.base().index) {
-      // The entries it needs are compacted. This includes the base itself, although its term is still known: otherwise
-      // a peer that needs exactly that entry would wait forever while the log after the base is empty (H11).
+      // The entries that the peer needs are compacted. This includes the base itself, although its term is still known:
+      // otherwise a peer that needs exactly that entry would wait forever while the log after the base is empty (H11).
       return request_snapshot(peer);
     }
     const bool in_memory = peer.next >= log_.cache_first();
@@ -111,7 +113,8 @@ void Raft::fetched(const Fetch& fetch, std::vector<Entry> entries) {
   auto* leader = std::get_if<Leader>(&role_);
   Progress* peer = leader != nullptr && fetch.term == hard_state_.term ? leader->find(fetch.peer) : nullptr;
   if (peer == nullptr || peer->fetching != fetch.request) return;  // requested in an earlier term or abandoned
-  if (fetch.range.first <= log_.base().index) {  // a late reply showed that the peer has them, and they were compacted
+  // A late reply showed that the peer has the entries, and they were compacted.
+  if (fetch.range.first <= log_.base().index) {
     peer->fetching = 0;
     return;
   }
@@ -137,7 +140,7 @@ void Raft::fetch_failed(const Fetch& fetch, const Error& why) {
   peer->fetching = 0;
   if (why.code == ErrorCode::compacted) return request_snapshot(*peer);
   emit(FetchFailed{fetch.peer, fetch.range, why});
-  pause_replication(*peer);  // its next reply starts another attempt (H49)
+  pause_replication(*peer);  // the peer's next reply starts another attempt (H49)
 }
 
 void Raft::unreachable(NodeId id) {
@@ -195,7 +198,8 @@ void Raft::handle_append_reply(const Message& message, const AppendReply& reply)
   if (peer->match > commit_) maybe_commit(std::get<Leader>(role_));
 }
 
-// Nothing if the log no longer knows the term: a wrong term would make the peer report lost entries.
+// The position of the peer's `match`. Empty if the log no longer knows the term: a wrong term would make the peer
+// report lost entries.
 LogPosition Raft::match_position(const Progress& peer) const {
   const auto term = log_.term_at(peer.match);
   return term ? LogPosition{*term, peer.match} : LogPosition{};

@@ -32,7 +32,7 @@ void Raft::sleep_while_lagging() {
 void Raft::fall_asleep() {
   is_asleep_ = true;
   trim_cache(0);
-  // It would follow the news of the sleep, and wake the followers again.
+  // A queued heartbeat would arrive after the notice of the sleep, and wake the followers again.
   std::erase_if(out_.send, [](const Message& message) { return std::holds_alternative<Heartbeat>(message.body); });
   out_.send.shrink_to_fit();
   out_.send_after_write.shrink_to_fit();
@@ -61,8 +61,8 @@ void Raft::sleep_until(Instant now) {
   }
 }
 
-// Replies may have crossed the decision to sleep. A follower refuses another one's pre-vote in its sleep: that one may be cut off
-// from the leader for long, and would keep the whole group awake.
+// Replies may have crossed the decision to sleep. A follower refuses another follower's pre-vote without waking: the
+// sender may be cut off from the leader for long, and would keep the whole group awake.
 bool Raft::is_woken_by(const Message& message) const {
   if (std::holds_alternative<HeartbeatReply>(message.body)) return false;
   if (const auto* reply = std::get_if<AppendReply>(&message.body)) return !reply->accepted;

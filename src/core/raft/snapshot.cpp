@@ -23,7 +23,7 @@ void Raft::compact(const LogBase& base) {
   auto* leader = std::get_if<Leader>(&role_);
   if (leader == nullptr) return;
   for (Progress& peer : leader->peers) {
-    if (peer.next <= index) request_snapshot(peer);  // what it needs next is gone
+    if (peer.next <= index) request_snapshot(peer);  // the peer's next entry is compacted
   }
 }
 

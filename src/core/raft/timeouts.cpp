@@ -12,7 +12,7 @@ namespace {
 constexpr Duration scheduling_delay = std::chrono::milliseconds(10);
 constexpr Duration shortest_heartbeat_interval = std::chrono::milliseconds(1);
 
-// Falls at once and rises slowly, so that one slow answer, or the creation of a file, rules nothing out.
+// The estimate falls at once and rises slowly, so that one slow answer, or the creation of a file, rules nothing out.
 void add_sample(Duration& usual, Duration sample) {
   usual = usual == Duration() || sample < usual ? sample : usual + (sample - usual) / 8;
 }
@@ -57,7 +57,7 @@ void Raft::measure_write() {
 Result<void> Raft::check_timeouts(const Leader& leader, const ClusterSettings& settings) const {
   const RaftOptions before = with_settings(own_options_, configurations_.current()->settings);
   const RaftOptions after = with_settings(own_options_, settings);
-  // Negated, because the slowest member of the fastest quorum counts.
+  // The round trips are negated, because the slowest member of the fastest quorum counts.
   const Duration round_trip = -cluster().quorum_value([&](NodeId id) {
     const auto peer = std::ranges::find(leader.peers, id, &Progress::id);
     if (peer == leader.peers.end()) return Duration();
@@ -98,7 +98,8 @@ void Raft::fall_back_if_due() {
        milliseconds_text(options_.write_stall_timeout) + ". If the settings are too short, change them");
 }
 
-// Also when only the fallback begins or ends: the node and its transport derive their own timeouts from what they are told.
+// Applies and reports the configuration in force. Also called when only the fallback begins or ends, because the node
+// and its transport derive their own timeouts from the reported configuration.
 void Raft::take_up_configuration() {
   has_input_ = true;
   apply_settings();

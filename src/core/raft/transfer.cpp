@@ -80,7 +80,7 @@ void Raft::handle_timeout_now(const Message& message, const TimeoutNow& request)
   if (follower == nullptr || follower->leader != message.from) return reject(message, RejectReason::stale);
   if (log_.last() < request.last) return reject(message, RejectReason::stale);
   if (!cluster().can_lead(options_.id)) return reject(message, RejectReason::wrong_role);
-  // Its priority would otherwise bring the leadership back to a node that has just had to give it up.
+  // A preferred node that has just given way refuses. Otherwise its priority would bring the leadership back to it.
   const Member* leader = configurations_.current()->find(message.from);
   const bool is_preferred = leader != nullptr && cluster().can_still_lead(message.from) &&
                             configurations_.current()->find(options_.id)->priority > leader->priority;

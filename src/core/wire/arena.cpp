@@ -49,7 +49,8 @@ class BlockPool {
 
   void grow() {
     std::byte* const page = map_huge_page().release();
-    if (bytes_ == 0) ::madvise(page, huge_page_bytes, MADV_NOHUGEPAGE);  // a quiet node touches little of the first
+    // The first page is not a huge page, because a quiet node touches little of it.
+    if (bytes_ == 0) ::madvise(page, huge_page_bytes, MADV_NOHUGEPAGE);
     ASAN_POISON_MEMORY_REGION(page, huge_page_bytes);
     bytes_ += huge_page_bytes;
     for (std::size_t end = huge_page_bytes; end > 0; end -= arena_block_bytes)

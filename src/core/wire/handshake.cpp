@@ -45,7 +45,7 @@ bool read_rest(Reader& reader, Hello& hello) {
 }
 bool read_rest(Reader&, Welcome&) { return true; }
 
-// 0.1 has the same version number, and other fields.
+// The hello of release 0.1 has the same version number, but other fields.
 bool is_hello_of_first_release(Reader reader) {
   Hello old;
   Incarnation incarnation;

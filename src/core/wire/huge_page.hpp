@@ -16,8 +16,8 @@ struct UnmapHugePage {
 };
 using HugePage = std::unique_ptr<std::byte[], UnmapHugePage>;
 
-// Zeros that cost one page fault instead of 512, and are contiguous for a device. Where the kernel has no huge page to
-// give, it is ordinary memory. Throws std::bad_alloc.
+// Maps zeroed memory that costs one page fault instead of 512, and is contiguous for a device. Where the kernel has no
+// huge page to give, it is ordinary memory. Throws std::bad_alloc.
 inline HugePage map_huge_page() {
   void* const twice = ::mmap(nullptr, 2 * huge_page_bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
   if (twice == MAP_FAILED) throw std::bad_alloc();
