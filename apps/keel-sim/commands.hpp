@@ -10,7 +10,7 @@ namespace keel::sim {
 [[nodiscard]] int campaign(const Flags& flags);
 // Runs one seed or schedule; saves, traces or shrinks it if asked to.
 [[nodiscard]] int one_run(const Flags& flags);
-// Runs one seed of the profile `hosts`, and prints its story with the hosts' logs.
+// Runs one seed of the profile `hosts`, and prints its trace with the hosts' logs.
 [[nodiscard]] int one_run_of_hosts(const Flags& flags);
 // Merges traces of servers or of a run into one trace.
 [[nodiscard]] int convert_traces(const Flags& flags);

@@ -4,7 +4,7 @@
 
 namespace keel::sim {
 
-// SqliteStore and RocksdbStore, as far as Keel was built with them.
+// Factories for SqliteStore and RocksdbStore. A factory is empty if Keel was built without its store.
 [[nodiscard]] const Databases& linked_databases();
 
 }  // namespace keel::sim

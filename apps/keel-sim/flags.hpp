@@ -30,12 +30,12 @@ struct Flags {
   std::uint64_t shrink_runs = ShrinkOptions().max_runs;
   std::int64_t shrink_seconds = ShrinkOptions().max_time.count();
 
-  // Both.
+  // Many seeds or one run.
   std::string profile{default_profile};
   std::string planted;
   bool twice = false;
 
-  // Other.
+  // Other commands.
   std::vector<std::string> read;
   std::string tla_trace;
   std::size_t tla_lines = default_tla_lines;
@@ -47,7 +47,7 @@ struct Flags {
 // Parses the command line. Returns the exit status if the program should end now; help or the error is then printed.
 [[nodiscard]] std::optional<int> parse(int argc, char** argv, Flags& flags);
 
-// As `find_profile`, but it also knows the profile `hosts`.
+// Finds a profile by name. Unlike `find_profile`, this also finds the profile `hosts`.
 [[nodiscard]] const Profile* profile_named(std::string_view name);
 // The format given by --trace-format, or else by the extension of the trace file.
 [[nodiscard]] TraceFormat format_of(const Flags& flags);
@@ -57,7 +57,7 @@ struct Flags {
 struct Origin {
   std::string command;       // the shell command that repeats the run
   std::string name;          // name for files about the run, without extension
-  bool has_schedule = true;  // so it can be saved, shrunk and traced
+  bool has_schedule = true;  // only a run with a schedule can be saved, shrunk and traced
 };
 [[nodiscard]] Origin origin_of_seed(std::uint64_t seed, std::string_view profile, std::string_view planted);
 [[nodiscard]] Origin origin_of_schedule(const std::string& file, std::string_view planted);

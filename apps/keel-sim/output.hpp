@@ -10,7 +10,7 @@
 namespace keel::sim {
 
 inline constexpr int run_failed = 1;
-inline constexpr int usage_error = 2;  // also: a file cannot be read or written
+inline constexpr int usage_error = 2;  // also used if a file cannot be read or written
 
 // Prints to stdout. Errors (a full disk, a closed pipe) do not stop the runs; `main` checks for them at the end.
 void say(std::string_view text);

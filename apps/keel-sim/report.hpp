@@ -15,7 +15,7 @@ inline constexpr std::size_t tail_lines = 40;  // number of trace lines shown wi
 
 // The counters of one or many runs, by group. Each group ends with a line that lists those at zero.
 [[nodiscard]] std::string describe_counters(const Counters& counters);
-// Both of these and the digest, for a single run.
+// The counters of a single run, its failure if any, and its digest.
 [[nodiscard]] std::string describe_run(const RunReport& report, const Origin& origin);
 
 }  // namespace keel::sim
