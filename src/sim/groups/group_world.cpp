@@ -50,13 +50,13 @@ class GroupWorld::Impl {
       create(first, std::min(groups, first + created_at_once - 1));
   }
 
-  // Returns the same id.
+  // Returns `host`, or throws Failed if there is no such host.
   [[nodiscard]] std::uint64_t checked(std::uint64_t host) const {
     if (host >= 1 && host <= farm_.size()) return host;
     throw Failed("script", fmt::format("there is no host {}: expected 1 to {}", host, farm_.size()));
   }
 
-  // A power cut that the disk has caused ends the process here.
+  // Also ends the host's process if its simulated disk has cut the power.
   [[nodiscard]] bool is_up(std::uint64_t host) {
     if (farm_.runs(checked(host)) && !farm_.server(host).process->platform.has_power()) farm_.kill(host);
     return farm_.runs(host);
@@ -70,7 +70,8 @@ class GroupWorld::Impl {
     return std::move(*result).value_or(fail(ErrorCode::timed_out, "no answer within ten minutes of simulated time"));
   }
 
-  // Runs `done` outside of all hosts. A caller that repeats each refused command must still let time pass.
+  // Wraps `done` so that it runs outside of all hosts. Errors are delayed, so that time passes even if a caller retries
+  // each refused command at once.
   [[nodiscard]] Completion<Applied> deferred(Completion<Applied> done) {
     return [this, done = std::move(done)](Result<Applied> result) mutable {
       if (!done) return;
@@ -83,7 +84,7 @@ class GroupWorld::Impl {
   }
   [[nodiscard]] bool is_ending() const { return is_ending_; }
 
-  // 0: the one that a Group chooses.
+  // Returns `host` unless it is 0. Otherwise returns the group's leader, else the first host with a replica, else 0.
   [[nodiscard]] std::uint64_t host_for(std::uint64_t group, std::uint64_t host) {
     if (host != 0) return host;
     for (std::uint64_t each = 1; each <= farm_.size(); ++each)
@@ -94,7 +95,7 @@ class GroupWorld::Impl {
     return host;
   }
 
-  // Runs `call(HostedGroup&, CallQueue&, done)`, or answers why it cannot.
+  // Runs `call(HostedGroup&, CallQueue&, done)`, or passes an error to `done` if no replica can take the call.
   template <class T, class Call>
   void on_replica(std::uint64_t group, std::uint64_t wanted, Completion<T> done, Call call) {
     const std::uint64_t host = host_for(group, wanted);
@@ -109,7 +110,7 @@ class GroupWorld::Impl {
     calls ? call(**replica, **calls, std::move(done)) : done(std::unexpected(calls.error()));
   }
 
-  // Runs `call(Management&, done)`, and waits. 0: any host.
+  // Runs `call(Management&, done)` on `host`, or on any host if that is 0, and waits for the result.
   template <class Call>
   Result<void> manage(std::uint64_t host, Call call) {
     if (host == 0) host = manager();
@@ -190,7 +191,7 @@ void GroupWorld::Group::submit(std::string_view command, CallOptions options, Co
                      });
 }
 
-// The call may outlast the wait, but the query does not.
+// The read may still be pending when this function returns, but `query` is never called after that.
 Result<void> GroupWorld::Group::visit(const ReadOptions& options,
                                       const std::function<void(const StateMachine&)>& query) const {
   const auto thrown = std::make_shared<std::exception_ptr>();

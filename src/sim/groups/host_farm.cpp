@@ -11,7 +11,7 @@ namespace keel::sim {
 HostFarm::Process::Process(Computer& computer, const HostOptions& options)
     : platform(computer), host(platform, options, make_loops(computer, options.threads)) {}
 
-// As when a real host closes: the loops let go of their replicas, and tasks that are destroyed may post others.
+// Shuts down like a real host: the loops release their replicas, and destroying a task may post further tasks.
 HostFarm::Process::~Process() {
   host.stop();
   host.release();

@@ -47,20 +47,21 @@ class HostFarm : public SimCluster {
   // Adds and starts the first servers.
   [[nodiscard]] Result<void> try_found(std::uint64_t size, const Tune& change = {});
   Server& add_server();
-  // Its next start joins through the others.
+  // Kills the host and erases its disk. At its next start, the host joins through the other hosts.
   void lose_disk(std::uint64_t id);
   [[nodiscard]] Result<void> try_start(std::uint64_t id);
   void kill(std::uint64_t id) { server(id).process.reset(); }
   void kill_all();
   void cut_power(std::uint64_t id);
-  // In one direction.
+  // Cuts or restores the link in one direction only.
   void set_cut(std::uint64_t from, std::uint64_t to, bool is_cut);
   void set_isolated(std::uint64_t id, bool is_cut);
 
   [[nodiscard]] SimTime now() const { return timeline_.now(); }
   [[nodiscard]] std::uint64_t steps() const { return timeline_.steps(); }
   void later(Duration pause, Task task) { timeline_.post(0, now() + pause, std::move(task)); }
-  // For conditions that take long to check, or that let time pass themselves.
+  // Like `run_until`, but checks `ended` only at intervals. Use it for conditions that are slow to check, or that let
+  // time pass themselves.
   bool poll_until(const std::function<bool()>& ended, Duration longest = std::chrono::minutes(1));
   template <class T, class Begin>
   Result<T> wait(Begin begin) {
@@ -70,7 +71,7 @@ class HostFarm : public SimCluster {
   [[nodiscard]] std::uint64_t size() const { return servers_.size(); }
   Server& server(std::uint64_t id) { return servers_.at(id - 1); }
   bool is_up(std::uint64_t id) { return server(id).process != nullptr; }
-  // It is up, and has not stopped by itself.
+  // Whether the host is up and has not stopped by itself.
   bool runs(std::uint64_t id) { return is_up(id) && host(id).is_running(); }
   multi::MultiHost& host(std::uint64_t id) { return server(id).process->host; }
   multi::Management& on(std::uint64_t id) { return host(id).parts().management; }

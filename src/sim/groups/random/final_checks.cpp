@@ -16,7 +16,7 @@ const RangeMachine& machine_on(HostSite& site, std::uint64_t id, const KeyRange&
   return range_in(replica->machine().own());
 }
 
-// The write also decides the fate of all earlier ones.
+// Begins with a write, which also decides the outcome of all earlier writes.
 void check_replicas_agree(HostsScene& scene, const KeyRange& group) {
   HostSite& site = scene.site;
   site.await(
@@ -60,7 +60,7 @@ std::string why_too_large(HostSite& site, std::uint64_t id) {
   return used <= allowed ? "" : fmt::format("the groups of host {} take {} bytes, not {} at most,", id, used, allowed);
 }
 
-// Of all groups and the catalogue.
+// Adds up the highest term of each group and of the catalogue.
 std::uint64_t sum_of_terms(HostSite& site) {
   std::map<GroupId, Term> terms;
   for (const std::uint64_t id : site.running_hosts()) {

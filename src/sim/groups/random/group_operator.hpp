@@ -22,20 +22,20 @@ class GroupOperator {
 
   explicit GroupOperator(HostSite& site) : site_(site) {}
 
-  // Asks these hosts nothing, until the next call.
+  // Sends no requests to these hosts, until the next call of `avoid`.
   void avoid(std::set<std::uint64_t> hosts) { avoided_ = std::move(hosts); }
 
-  // As a running host lists them, without the children that are not born yet.
+  // The groups in the catalogue of some running host, without the unborn children of splits.
   std::vector<KeyRange> groups();
   std::optional<KeyRange> any_group();
   bool can_split(const KeyRange& group);
   // A group of three voters that can be split; a new one if there is none. The hosts must have settled.
   KeyRange splittable_group();
-  // 0 if every host is a voter.
+  // A random host that is not a voter of the group, or 0 if every host is a voter.
   std::uint64_t host_outside(const KeyRange& group);
   [[nodiscard]] std::uint64_t next_id() const { return last_id_ + 1; }
 
-  // Each asks a running host.
+  // Each of the following changes is requested from a running host.
   Pending create();
   Pending create_on(std::vector<std::uint64_t> voters);
   Pending split(const KeyRange& group, Duration timeout = patience);
@@ -45,7 +45,7 @@ class GroupOperator {
 
   Result<void> result_of(const Pending& change);
   void must_succeed(std::string_view what, const Pending& change);
-  // Settles the hosts, at a moment when no change waits for its answer.
+  // Like HostSite::settle, but also waits until every change is answered.
   void settle();
 
  private:

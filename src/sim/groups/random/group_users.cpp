@@ -30,7 +30,7 @@ void GroupUsers::close() {
   if (client_) client_->router.close();
 }
 
-// In bursts, between which groups fall asleep.
+// Calls come in bursts, between which groups fall asleep.
 void GroupUsers::call_soon() {
   const Duration longest = random_.chance(0.25) ? 3s : 10ms;
   site_.later(random_.between(Duration(), longest), [this] { call(); });

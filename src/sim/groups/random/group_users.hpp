@@ -5,7 +5,8 @@
 
 namespace keel::sim {
 
-// Those who write, read and follow the groups: in the hosts' own programs, and through a Client. Every answer goes to the ledger.
+// The callers that write, read and follow the groups, both in the hosts' own programs and through a Client. Every
+// answer goes to the ledger.
 class GroupUsers {
  public:
   GroupUsers(HostSite& site, GroupOperator& admin, ReadLevel reads);
@@ -14,11 +15,11 @@ class GroupUsers {
   void set_paused(bool is_paused) { is_paused_ = is_paused; }
   // Begins no further call.
   void stop();
-  // Also ends the calls of the client.
+  // Calls `stop`, and ends the pending calls of the client.
   void close();
   [[nodiscard]] bool are_answered() const { return unanswered_ == 0; }
 
-  // These two wait for the answer.
+  // `write` and `read` wait for the answer.
   Result<Reply> write(std::uint64_t host, std::uint64_t group, KeyWrite write, Duration timeout);
   Result<Reply> read(std::uint64_t host, std::uint64_t group, const std::string& key);
   void begin_write(std::uint64_t host, std::uint64_t group, KeyWrite write, Duration timeout, Completion<Reply> done);

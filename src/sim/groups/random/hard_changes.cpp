@@ -23,7 +23,7 @@ void write_to_each_key(HostsScene& scene, const KeyRange& group, KeyWrite::Kind 
   }
 }
 
-// A host that dies takes the answer with it, so the run goes by what the others list.
+// The answer to a change is lost if the asked host dies, so the run checks the catalogue of a running host instead.
 bool is_listed_on(HostSite& site, std::uint64_t group, std::uint64_t voter) {
   const multi::Listing& listing = site.catalogue(site.running_hosts().front()).groups.at(GroupId(group));
   return std::ranges::binary_search(listing.voters, NodeId(voter));
@@ -36,7 +36,7 @@ void move_off(HostsScene& scene, const KeyRange& group, std::uint64_t from, std:
   });
 }
 
-// Neither side has a majority.
+// One voter is dead and one refuses the split, so there is no majority for the split or against it.
 void refuse_split_beside_dead_host(HostsScene& scene) {
   const KeyRange group = scene.admin.splittable_group();
   const std::size_t first = scene.random.below(group.voters.size());
@@ -154,7 +154,7 @@ void shrink_state(HostsScene& scene) {
   scene.admin.must_succeed("removing a group", scene.admin.remove(child));
 }
 
-// The hosts fill their disks themselves, so none may stop, and each way out must work.
+// The hosts fill their disks themselves, so no host may stop, and moving or removing the group must still work.
 void outgrow_disks(HostsScene& scene) {
   HostSite& site = scene.site;
   const KeyRange group = scene.admin.splittable_group();

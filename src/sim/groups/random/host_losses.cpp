@@ -31,7 +31,7 @@ std::vector<std::string> files_of_groups(const SimMedia& disk) {
   return files;
 }
 
-// In the shared log. Most bytes there are unused or padding, so this prefers the others.
+// Picks a random byte of the shared log. Avoids unused bytes and padding, which make up most of the log.
 DiskPlace any_place(const SimMedia& disk, Random& random) {
   std::vector<std::string> files = files_of_groups(disk);
   std::erase_if(files, [&](const std::string& name) { return !name.contains(".log") || disk.size(name) == 0; });
@@ -44,7 +44,7 @@ DiskPlace any_place(const SimMedia& disk, Random& random) {
   return place;
 }
 
-// By the writes' numbers. Only those that are longer than a block.
+// Finds the writes on the disk that are longer than a block. The map's key is the write's number.
 std::map<std::uint64_t, DiskPlace> places_of_writes(const SimMedia& disk) {
   std::map<std::uint64_t, DiskPlace> places;
   for (const std::string& file : files_of_groups(disk)) {
@@ -66,7 +66,7 @@ void flip_bit_at(HostSite& site, std::uint64_t id, const DiskPlace& place) {
   site.journal().count("damage: flipped bits");
 }
 
-// One file, the shared log, or the catalogue's files.
+// Picks a single file, the whole shared log, or the catalogue's files.
 std::vector<std::string> files_to_lose(const SimMedia& disk, Random& random) {
   std::vector<std::string> files = disk.files();
   if (random.chance(0.6)) return {random.pick(files)};
@@ -86,7 +86,7 @@ void set_address(HostFarm::Server& server, const std::string& address) {
 
 }  // namespace
 
-// The others accept a replacement only for a host that they miss.
+// The host stays down for a while, because the others accept a replacement only for a host that they cannot reach.
 void join_with_empty_disk(HostSite& site, std::uint64_t id) {
   site.tell(id, "gets an empty disk");
   site.lose_disk(id);
@@ -103,8 +103,8 @@ void flip_any_bits(HostsScene& scene) {
   }
 }
 
-// Two flips that are a block apart defeat the log's parity, so only a peer can help. No write is damaged on two hosts. The newest
-// ones are the likeliest to be in no snapshot.
+// Two flips that are a block apart defeat the log's parity, so only a peer can help. No write is damaged on two hosts.
+// The newest writes are preferred, because they are the least likely to be in a snapshot.
 void damage_entries_everywhere(HostsScene& scene) {
   std::set<std::uint64_t> damaged;
   const KeyRange group = scene.admin.splittable_group();
@@ -112,7 +112,8 @@ void damage_entries_everywhere(HostsScene& scene) {
     (void)scene.users.write(id, group.info.id, {.key = group.info.data, .padding = block_bytes}, 2s);
   scene.site.pass_up_to(100ms);
   for (const std::uint64_t id : scene.site.all_hosts()) {
-    // A start appends a record. Such damage in the last one may hide a vote, and keeps the host from starting.
+    // Restart the host first, which appends a record. Two flips in the last record may hide a vote, and keep the host
+    // from starting.
     scene.site.crash(id);
     scene.site.revive(id);
     scene.site.crash(id);
@@ -140,7 +141,7 @@ void zero_host_sector(HostsScene& scene) {
   scene.site.tell(id, fmt::format("{} bytes become zeros at byte {} of {}", size, first, place.file));
 }
 
-// A host that starts must recover by itself. One that is refused must not have made things worse.
+// If the host starts without the files, it must recover by itself. A refused start must not cause further damage.
 void lose_host_files(HostsScene& scene) {
   HostSite& site = scene.site;
   const std::uint64_t id = site.any_host();
@@ -169,7 +170,8 @@ void replace_host_disk(HostsScene& scene) {
   const std::uint64_t id = scene.site.any_host();
   join_with_empty_disk(scene.site, id);
   if (!scene.random.chance(0.3)) return;
-  // This group must come to serve. It is removed again, because it would not survive the next lost disk.
+  // A group with this host as its only voter must become ready. It is removed again, because it would not survive the
+  // next lost disk.
   const std::uint64_t created = scene.admin.next_id();
   scene.admin.must_succeed("a creation on a new disk", scene.admin.create_on({id}));
   scene.admin.settle();
@@ -178,7 +180,7 @@ void replace_host_disk(HostsScene& scene) {
   }
 }
 
-// Either machine may be the one with a new address.
+// The old machine boots after it was replaced. Either the old machine or its replacement has a new address.
 void boot_replaced_host(HostsScene& scene) {
   HostSite& site = scene.site;
   const std::uint64_t id = site.any_host();

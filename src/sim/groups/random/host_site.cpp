@@ -54,7 +54,7 @@ std::unique_ptr<StateMachine> HostSite::make_machine(std::uint64_t id, const Gro
 
 void HostSite::on_line(std::uint64_t id, const LogLine& line) {
   journal_.note(TraceKind::event, NodeId(id), {}, line.text);
-  // A split fails with the disk, like its host.
+  // A disk fault that may stop the host may also make a split fail.
   const bool may_fail = may_stop_.contains(id) || refusal_.second.contains(id) || broken_.first == id;
   const bool has_machine_failed = line.text.contains("MachineFailed") && !may_fail;
   if (has_machine_failed || line.text.contains("invariant") || line.text.contains("violation"))

@@ -36,7 +36,7 @@ class HostSite : public HostFarm {
   Random& random() { return random_; }
   Journal& journal() { return journal_; }
   KeyLedger& ledger() { return ledger_; }
-  // Adds a line to the story. `host` may be 0.
+  // Adds a line to the trace. `host` may be 0.
   void tell(std::uint64_t host, std::string_view text) { journal_.note(TraceKind::fault, NodeId(host), {}, text); }
   [[noreturn]] void fail(std::string_view check, std::string text);
   void require(std::string_view check, std::string_view what, const Result<void>& result);
@@ -49,19 +49,20 @@ class HostSite : public HostFarm {
   std::vector<std::uint64_t> running_hosts();
   std::uint64_t any_host() { return random_.between(1, size()); }
   SimMedia& disk(std::uint64_t id) { return server(id).computer.media; }
-  // Of a running host.
+  // The host must be running.
   const multi::Listings& catalogue(std::uint64_t id) { return host(id).parts().catalogue.state(); }
   std::vector<std::shared_ptr<multi::HostedGroup>> replicas_on(std::uint64_t id);
-  // All threaded machines of a host share it.
+  // The thread that all threaded machines of this host share.
   SimThread& machine_thread(std::uint64_t id) { return machine_threads_.at(id - 1); }
   [[nodiscard]] bool is_threaded(const GroupInfo& group) const;
   // The machines that this host makes for this group from now on fail. Replaces the earlier choice.
   void break_machines(std::uint64_t host, std::uint64_t group) { broken_ = {host, group}; }
-  // Replaces the earlier refusal.
+  // The machines on `hosts` refuse the split that creates group `child`. Replaces the earlier refusal.
   void refuse_split(std::uint64_t child, std::set<std::uint64_t> hosts) { refusal_ = {child, std::move(hosts)}; }
 
   void crash(std::uint64_t id);
-  // Heals the host's disk, and starts the host unless it runs. One that has not joined yet stays down while it reaches no other.
+  // Heals the host's disk, and starts the host unless it runs. A host that has not joined yet stays down while it
+  // reaches no other host.
   void revive(std::uint64_t id);
   // Until its next start, this host may stop by itself.
   void expect_failure(std::uint64_t id) { may_stop_.try_emplace(id, disk(id).troubles()); }
@@ -69,7 +70,8 @@ class HostSite : public HostFarm {
   void start_stray(Server stray);
   // Ends all faults.
   void heal();
-  // Also waits until no change is in progress, and every replica serves and is where the catalogue says.
+  // Ends all faults, then waits until no change is in progress, and every replica serves and is where the catalogue
+  // says.
   void settle();
 
  private:
@@ -85,11 +87,13 @@ class HostSite : public HostFarm {
   Journal journal_;
   KeyLedger ledger_{journal_};
   Clock clock_{surroundings().timeline, Instant(), WallTime()};
-  SimExecutor executor_{surroundings().timeline, clock_, ++surroundings().last_owner};  // of the machines' threads
+  // Runs the tasks of `machine_threads_`.
+  SimExecutor executor_{surroundings().timeline, clock_, ++surroundings().last_owner};
   std::deque<SimThread> machine_threads_;
   std::pair<std::uint64_t, std::set<std::uint64_t>> refusal_;
   std::pair<std::uint64_t, std::uint64_t> broken_;
-  std::map<std::uint64_t, SimMedia::Troubles> may_stop_;  // with what had happened to their disks before
+  // The hosts that may stop by themselves, each with its disk's fault counters at the call of `expect_failure`.
+  std::map<std::uint64_t, SimMedia::Troubles> may_stop_;
   std::deque<Server> strays_;
 };
 

@@ -15,12 +15,12 @@ struct HostsScene {
 
 void join_with_empty_disk(HostSite& site, std::uint64_t id);
 void restart_on_small_disk(HostSite& site, std::uint64_t id, std::uint64_t free_bytes);
-// Cuts all links of the host if `other` is the same.
+// Cuts the link from host `id` to `other`, or all links of the host if `other` equals `id`.
 void cut_link_between(HostSite& site, std::uint64_t id, std::uint64_t other);
 // The executor of a running host, or one of its loops.
 SimExecutor& any_thread_of(HostsScene& scene, std::uint64_t id);
 
-// These strike a running host at any moment, on top of each other. Most last until HostSite::heal.
+// Faults that hit a running host at any moment, and may overlap. Most last until HostSite::heal.
 void crash_host(HostsScene& scene, std::uint64_t id);
 void cut_host_power(HostsScene& scene, std::uint64_t id);
 void cut_host_links(HostsScene& scene, std::uint64_t id);
@@ -33,7 +33,8 @@ void fill_host_disk(HostsScene& scene, std::uint64_t id);
 void change_host_clock(HostsScene& scene, std::uint64_t id);
 void change_host_priority(HostsScene& scene, std::uint64_t id);
 
-// These begin when the hosts have settled, because Keel survives a loss only while the other copies are whole.
+// Losses of data. They begin when the hosts have settled, because Keel survives a loss only while the other copies are
+// intact.
 void flip_any_bits(HostsScene& scene);
 void damage_entries_everywhere(HostsScene& scene);
 void zero_host_sector(HostsScene& scene);
@@ -41,7 +42,7 @@ void lose_host_files(HostsScene& scene);
 void replace_host_disk(HostsScene& scene);
 void boot_replaced_host(HostsScene& scene);
 
-// So do these, because they require certain changes to succeed.
+// Incidents that require certain changes to succeed, and therefore begin when the hosts have settled.
 void cancel_move_to_dead_host(HostsScene& scene);
 void split_without_majority(HostsScene& scene);
 void dispute_split(HostsScene& scene);

@@ -51,7 +51,7 @@ constexpr auto incidents = std::to_array<Incident>({{"flipped bits", flip_any_bi
                                                     {"work beside a faulty host", work_beside_faulty_host},
                                                     {"work beside a small disk", work_beside_small_disk}});
 
-// A seed has only a few kinds of faults, so that they meet each other often.
+// A seed has only a few kinds of faults, so that those kinds overlap often.
 struct HostsPlan {
   explicit HostsPlan(Random random) {
     shape.hosts = random.pick(std::array<std::uint64_t, 8>{3, 3, 3, 3, 4, 4, 4, 5});
@@ -144,7 +144,7 @@ class HostsRun {
     admin_.settle();
     check_group_states(scene_);
     check_disk_use(site_);
-    // Neither slow disks nor one full disk are a reason to stay busy.
+    // The groups must fall asleep even on slow disks, or with one full disk.
     if (plan_.has(slow_host_disk)) {
       announce(0, "seeds", "that end on slow disks");
       for (const std::uint64_t id : site_.all_hosts())

@@ -21,7 +21,7 @@ class KeyLedger {
 
   explicit KeyLedger(Journal& journal) : journal_(journal) {}
 
-  // Returns its number.
+  // Returns the number of the new write.
   std::uint64_t begin_write();
   void executed(std::uint64_t group, Index index, const KeyWrite& write, const Reply& reply);
   void answered(const KeyWrite& write, const Result<Reply>& reply);
@@ -35,7 +35,7 @@ class KeyLedger {
 
  private:
   struct Write {
-    Index index = {};  // 0: no replica has executed it
+    Index index = {};  // 0: no replica has executed the write
     Reply reply = {};
     bool is_refused = false;
   };

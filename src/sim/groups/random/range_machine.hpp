@@ -25,7 +25,7 @@ struct KeyWrite {
   [[nodiscard]] static KeyWrite parse(std::string_view text);
 };
 
-// Counts the writes to a range of keys. A split gives away the keys from the child's data on.
+// Counts the writes to a range of keys. A split gives the child all keys that are not less than its GroupInfo::data.
 class RangeMachine final : public SimpleMachine, public Splittable {
  public:
   // The reply for a key that was given away. Any other reply is the key's count.
@@ -38,7 +38,7 @@ class RangeMachine final : public SimpleMachine, public Splittable {
   struct Hooks {
     std::function<void(Index, const KeyWrite&, const Reply&)> executed = {};
     std::function<bool(const GroupInfo&)> refuses_split = {};
-    bool is_broken = false;  // it can neither apply nor load
+    bool is_broken = false;  // the machine can neither apply commands nor load a snapshot
   };
   explicit RangeMachine(Hooks hooks) : hooks_(std::move(hooks)) {}
 
@@ -62,7 +62,7 @@ class RangeMachine final : public SimpleMachine, public Splittable {
 
 // A RangeMachine in a ThreadedMachine, which cannot be split. `thread` must outlive it.
 [[nodiscard]] std::unique_ptr<StateMachine> make_threaded_range(RangeMachine::Hooks hooks, Executor& thread);
-// For a machine of either kind.
+// `machine` must be a RangeMachine, or come from `make_threaded_range`.
 [[nodiscard]] const RangeMachine& range_in(const StateMachine& machine);
 
 }  // namespace keel::sim
