@@ -18,8 +18,8 @@ namespace keel::sim {
 // Callers in the members' own programs, who submit one large command after the other, each time at the next member. Every answer
 // goes to the ledger. Only for the simulator's own machine.
 //
-// Meanwhile commands are slow, so that few of them saturate a machine that has a thread: 16 callers ask for 80 commands per
-// second, and the machine applies 50.
+// While the load lasts, commands are slow, so that few of them saturate a machine that has a thread: 16 callers ask for
+// 80 commands per second, and the machine applies 50.
 class Load {
  public:
   static constexpr std::size_t saturating_callers = 16;
@@ -35,7 +35,7 @@ class Load {
 
  private:
   class Callers;
-  std::shared_ptr<Callers> callers_;  // also held by their calls
+  std::shared_ptr<Callers> callers_;  // pending calls share the ownership
 };
 
 class Load::Callers : public std::enable_shared_from_this<Callers> {
@@ -97,7 +97,7 @@ Load::~Load() { callers_->stop(); }
 
 namespace {
 
-// Watches that the members keep taking snapshots under a load, and that their logs have only its latest commands.
+// Checks that the members keep taking snapshots under a load, and that their logs keep only recent commands.
 class LogWatch {
  public:
   explicit LogWatch(Operator& admin) : admin_(admin), site_(admin.site()) {}
@@ -123,7 +123,7 @@ class LogWatch {
   };
   using Looks = std::map<SimTime, Look>;
 
-  // Null if the watch is not that old.
+  // The newest sample that is at least `age` old, or null if there is none.
   [[nodiscard]] const Look* look_before(const Looks& looks, Duration age) const {
     const auto later = looks.upper_bound(site_.now() - age);
     return later == looks.begin() ? nullptr : &std::prev(later)->second;
@@ -197,7 +197,8 @@ bool saturate(Operator& admin) {
   const NodeOptions& limits = site.schedule().world.node;
   const bool has_large_limits = std::max(limits.snapshot_log_bytes, limits.max_held_log_bytes) > 32u << 10;
   if (site.recipe().make_users_machine || has_large_limits) return false;
-  // This load ends with the faults: a machine that they have set back is no faster than the leader's, and could not catch up.
+  // This load ends with the faults, because a machine that lags after a fault is no faster than the leader's, and could
+  // not catch up.
   if (!admin.is_calm() && admin.random().chance(0.25)) {
     const Load under_faults(site, admin.members(), Load::saturating_callers);
     site.run_for(admin.random().between(Duration(), std::chrono::seconds(4)));
@@ -205,7 +206,8 @@ bool saturate(Operator& admin) {
   admin.calm_down();
   const Load load(site, admin.members(), Load::saturating_callers);
   LogWatch watch(admin);
-  watch.run_until(LogWatch::longest_snapshot_pause + std::chrono::milliseconds(250));  // nobody asks for one so far
+  // Up to the end of this wait, the members must take snapshots without being asked.
+  watch.run_until(LogWatch::longest_snapshot_pause + std::chrono::milliseconds(250));
   expect_check_and_backup(admin);
   watch.run_until(watch.longest_life_of_entry() + std::chrono::seconds(1));
   return true;

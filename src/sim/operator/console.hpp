@@ -11,7 +11,7 @@
 
 namespace keel::sim {
 
-// What an operator can ask and tell the servers: their admin ports, from a computer of the operator's. Every call waits.
+// Calls the servers' admin ports from the operator's own computer. Every call waits for its result.
 class Console {
  public:
   struct Backup {

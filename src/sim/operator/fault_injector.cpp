@@ -59,7 +59,7 @@ void FaultInjector::inject(const PlannedFault& fault) {
   }
 }
 
-// A process that is killed closes its connections. A computer without power says nothing.
+// A process that is killed closes its connections. A computer without power sends nothing, so its links are cut.
 void FaultInjector::crash(Server& server, const PlannedFault& fault) {
   if (fault.mid_write) return server.computer().media.crash_at(fault.nth);
   if (fault.power_cut) {

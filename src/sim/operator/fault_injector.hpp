@@ -33,7 +33,7 @@ class FaultInjector {
 
   Site& site_;
   Random random_;
-  std::map<std::uint64_t, Task> undo_;  // of the faults that last, in their order
+  std::map<std::uint64_t, Task> undo_;  // ends the active faults; ordered by their beginning
   std::uint64_t begun_ = 0;
   bool is_held_ = false;
 };

@@ -9,8 +9,8 @@
 
 namespace keel::sim {
 
-// What an operator's run leaves behind: its trace, its counters, and the first rule that was broken. Nothing here throws, because
-// the nodes' callbacks call it.
+// The record of a run: its trace, its counters, and the first rule that was broken. No function throws, because the
+// nodes' callbacks call them.
 class Journal {
  public:
   Journal(const Timeline& timeline, const RunOptions& options)
@@ -18,7 +18,7 @@ class Journal {
 
   [[nodiscard]] bool is_traced() const { return sink_ != nullptr || has_tail_; }
   [[nodiscard]] bool wants_states() const { return sink_ != nullptr && sink_->wants_states(); }
-  // Sets the event's time.
+  // Records the event with the current time.
   void trace(TraceEvent event);
   void note(TraceKind kind, NodeId node, std::string_view name, std::string_view text = {}) {
     trace({.at = {}, .kind = kind, .node = node, .name = name, .text = text});

@@ -1,4 +1,4 @@
-// The simulator's own machine for whole replicas: its commands, and its two stores that are no databases.
+// The simulator's own state machine for whole replicas: its commands, and its two stores that are not databases.
 #pragma once
 
 #include <cstdint>
@@ -36,7 +36,7 @@ class KeyMap final : public KeyValues {
   std::uint64_t digest_ = 0;  // a sum over all keys
 };
 
-// StoreKind::memory.
+// The state machine for StoreKind::memory.
 class MemoryKeyMachine final : public SimpleMachine {
  public:
   explicit MemoryKeyMachine(ExecuteOnKeys execute) : execute_(std::move(execute)) {}
@@ -71,17 +71,18 @@ class MachineFiles {
   void sync() { synced_ = contents_; }
   void lose_unsynced() { contents_ = synced_; }
 
-  // A real directory for a database, made at the first call, in memory if the system allows it. It loses nothing with the power.
+  // A real directory for a database, made at the first call, in memory if the system allows it. Simulated power cuts do
+  // not affect it.
   [[nodiscard]] const std::filesystem::path& directory();
 
-  // Only while no machine uses these files. One may use `other`.
+  // No machine may be using these files. `other` may be in use.
   void copy_from(const MachineFiles& other);
   void erase();
 
  private:
   Contents contents_;
   Contents synced_;
-  std::filesystem::path directory_;  // empty: there is none
+  std::filesystem::path directory_;  // empty until `directory` is first called
 };
 
 // StoreKind::files: a machine as a user would write it. It commits a batch at once, syncs now and then, and replies from `thread`.

@@ -14,18 +14,18 @@ namespace keel::sim {
 // them, so every call lets time pass.
 class LastingClient {
  public:
-  // It knows the present members and `later_hosts`, where the next cluster will run.
+  // The client knows the current members and `later_hosts`, where the next cluster will run.
   LastingClient(Operator& admin, const std::vector<std::string>& later_hosts);
   ~LastingClient();
   LastingClient(const LastingClient&) = delete;
   LastingClient& operator=(const LastingClient&) = delete;
 
-  // Has a command applied by the operator's cluster, and follows the log up to it. If that cluster is a new one, the consumer must be
-  // told unless it has all that the consumer has got.
+  // Submits a command to the operator's cluster, and follows the log up to that command. If the cluster is new and
+  // lacks a command that the consumer has received, the consumer must be told.
   void write_and_follow();
   // While the operator's cluster is switched off, no call may succeed.
   void expect_no_service();
-  // The same for one read with this timeout, while a cluster that was founded empty runs.
+  // While only a cluster that was founded empty runs, a read with this timeout must not succeed.
   void expect_no_service_for(Duration timeout);
 
  private:
@@ -39,9 +39,9 @@ class LastingClient {
   client::Connector connector_;
   const std::shared_ptr<client::ConsumerHub> hub_;
   Consumer consumer_;
-  const Ledger* followed_ = nullptr;  // that the consumer's position belongs to
-  std::optional<Index> last_;         // the last command that it has got there
-  Index next_{1};                     // where its next batch must begin
+  const Ledger* followed_ = nullptr;  // the history that the consumer's position belongs to
+  std::optional<Index> last_;         // the last command that the consumer has received in `followed_`
+  Index next_{1};                     // where the consumer's next batch must begin
 };
 
 }  // namespace keel::sim

@@ -13,33 +13,34 @@
 
 namespace keel::sim {
 
-// The one history of a cluster, to which it holds every server and every answer. Commands carry their number (see `mark`).
+// The history of a cluster, against which every server and every answer is checked. Commands carry their number (see
+// `mark`).
 //
 // All servers apply the same commands, and no read is older than an answer that came before it. Together that is
 // linearizability, for any state machine.
 class Ledger {
  public:
   explicit Ledger(Journal& journal) : journal_(journal) {}
-  // What a new cluster has above everything that the old one has given out.
+  // Which numbers of a new cluster are higher than all that the old cluster has used.
   enum class Raised : std::uint8_t { nothing, terms, terms_and_indexes };
-  // Of a cluster that is restored or recovered from the state of this one at `index`.
+  // The ledger of a cluster that is restored or recovered from this cluster's state at `index`.
   [[nodiscard]] Ledger continued_from(Index index, Raised raised) const;
   [[nodiscard]] bool has_same_command(const Ledger& other, Index index) const;
 
-  // What servers do. `who` names one; `after`: the index that its state machine had reached.
+  // Reports from servers. `who` names the server; `after` is the index that its state machine had reached.
   void applied(std::string_view who, Index after, const Command& command, std::string_view reply);
   // A store has committed the command, but its process ended before the reply came. Other servers may know the reply.
   void applied_without_reply(const Command& command, bool is_executed);
   void reached(std::string_view who, Index index, StateDigest digest);
   void leads(std::string_view who, Term term);
-  // A restore is repeated, and so are its terms.
+  // Call this when a restore is repeated, because the second attempt uses the same terms again.
   void forget_leaders() { leaders_.clear(); }
 
   // What users are told. `earlier`: `answered()` when the read began.
   void acknowledged(std::uint64_t number, const Applied& applied);
   void refused(std::uint64_t number, const Error& why);
   void read(Index index, Index earlier);
-  // A consumer has got `batch` as all that was executed from `from` on and before `next`.
+  // A consumer has received `batch`, which must hold exactly the commands executed in [from, next).
   void followed(Index from, Index next, const FollowedBatch& batch);
 
   // The latest command that some user knows to be applied.
@@ -48,12 +49,13 @@ class Ledger {
  private:
   struct Line {
     Term term;
-    std::uint64_t number = 0;  // 0: it opens or closes a session, or is a timer
+    std::uint64_t number = 0;  // 0: the entry opens or closes a session, or is a timer
     std::uint64_t session = 0;
     std::uint64_t sequence = 0;
     std::string reply;
-    std::optional<StateDigest> state = {};  // the digest after it, if a batch or a snapshot ended there
-    bool is_executed = false;               // by the user's machine: not a repetition, and not refused by its session
+    std::optional<StateDigest> state = {};  // the digest after the command, if a batch or a snapshot ended there
+    // The user's machine has executed the command: it was neither a repetition nor refused by its session.
+    bool is_executed = false;
     bool has_reply = true;
   };
   void add(Index index, Line line);
@@ -65,7 +67,7 @@ class Ledger {
   std::set<std::uint64_t> refused_;
   std::map<Term, std::string> leaders_;
   Index answered_;
-  LogPosition given_out_;  // by the cluster that this one continues
+  LogPosition given_out_;  // the previous cluster's last position, which new commands must exceed; see Raised
 };
 
 }  // namespace keel::sim

@@ -20,7 +20,7 @@ struct MachineRecipe {
   MakeDatabase make_database;         // set if the store is a database
 
   [[nodiscard]] bool is_durable() const { return parts.store != StoreKind::memory; }
-  // Whether the machine works beside the event loop, and so can hang without it.
+  // Whether the machine runs on a thread of its own, and so can hang while the event loop keeps running.
   [[nodiscard]] bool has_thread() const { return is_durable() || parts.thread != ThreadPlace::none; }
 };
 
@@ -49,7 +49,7 @@ class MachineStack {
 
   // The command that is being executed takes this long. Without a thread, it takes no time.
   void spend(Duration time) { (is_durable_ ? store_thread_ : machine_thread_).spend(time); }
-  // Stops the thread that executes commands. That of a database writes the log too.
+  // Stops the thread that executes commands. With a database, the same thread also writes the log.
   void hang(bool on) { (is_durable_ ? store_thread_ : machine_thread_).hang(on); }
 
  private:

@@ -39,7 +39,7 @@ void end_mistake(Operator& admin, Server& stray, Server& member, bool may_be_los
   admin.settle();
 }
 
-// Stops a member. True if the others can do without it.
+// Stops a member. Returns whether the other members could remove or replace it.
 bool take_out(Operator& admin, Server& member) {
   const bool is_spare = admin.has_spare();
   if (is_spare) admin.wait_until_spare(member);
@@ -56,7 +56,8 @@ Server& copy_of(Operator& admin, Server& member, std::string host) {
 
 }  // namespace
 
-// At its own address it is often forgotten, and runs on. The servers of an earlier cluster may serve again among themselves.
+// Starts a retired server. If no member has taken its address, it is often left running. The servers of an earlier
+// cluster may serve again among themselves.
 bool start_old_machine(Operator& admin) {
   if (admin.retired().empty()) return false;
   Server& old = *admin.random().pick(admin.retired());
@@ -111,7 +112,8 @@ bool found_second_cluster(Operator& admin) {
   return true;
 }
 
-// Only a copy from before the member's last start can be noticed, by those who have met that start.
+// An old copy can be detected only if it is from before the member's last start, and only by peers that have met the
+// member since that start.
 bool put_back_old_copy(Operator& admin) {
   if (!admin.has_spare()) return false;
   admin.calm_down();

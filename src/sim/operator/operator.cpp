@@ -7,7 +7,8 @@
 namespace keel::sim {
 namespace {
 
-// After the last fault. A torn log makes an election wait for an absent voter, for RaftOptions::absent_member_wait.
+// How long the operator waits after the last fault. A torn log makes an election wait for an absent voter, for
+// RaftOptions::absent_member_wait.
 constexpr Duration longest_wait = std::chrono::seconds(120);
 constexpr Duration longest_poll_pause = std::chrono::milliseconds(400);
 
@@ -160,7 +161,7 @@ void Operator::wait_until_spare(const Server& server) {
 void Operator::expect_never_ready(const Server& stray) {
   const SimTime end = site_.now() + std::chrono::seconds(2) + random_.between(2, 8) * site_.election_timeout();
   until("some seconds have passed", [&] {
-    // One that does not know yet that its removal is committed may lead until it does.
+    // A removed member may lead until it learns that its removal is committed.
     const auto completes_removal = [&] { return !members_.contains(stray.id()) && stray.runs() && stray.leads(); };
     if (!completes_removal() && console_.is_ready(stray) && !completes_removal())
       site_.fail("identity", stray.name() + " is ready, but is not that member");
@@ -168,7 +169,7 @@ void Operator::expect_never_ready(const Server& stray) {
   });
 }
 
-// The member is off.
+// The member must be switched off.
 Server& Operator::replace(Server& member) {
   retire(member);
   Server& successor = new_joiner(member.id().value(), random_.chance(0.5) ? member.host() : site_.new_host());
@@ -178,7 +179,7 @@ Server& Operator::replace(Server& member) {
   return successor;
 }
 
-// Without faults, a node that is ready applies a command soon, and so everything before it.
+// Without faults, a node that reports ready must soon apply a new command, and so all earlier ones.
 void Operator::restart(Server& member) {
   stop(member);
   switch_on(member);

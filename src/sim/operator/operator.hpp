@@ -28,56 +28,58 @@ class Operator {
   [[nodiscard]] Users& users() { return users_; }
   [[nodiscard]] Console& console() { return console_; }
   [[nodiscard]] Random& random() { return random_; }
-  // Begins a step: its choices follow from `choice`. If it `is_calm`, all faults end first, and none begins during it.
+  // Begins a step, whose random choices are seeded with `choice`. With `is_calm`, all faults end first, and none begins
+  // during the step.
   void begin_step(std::uint64_t choice, bool is_calm);
   void calm_down();
   [[nodiscard]] bool is_calm() const { return is_calm_; }
 
   // The cluster.
 
-  // Begins one with a server at each host, all switched off. The servers of the one before must be retired.
+  // Begins a cluster with a server at each host, all switched off. The servers of the previous cluster must be retired.
   void begin_cluster(Ledger& ledger, std::string name, const std::vector<std::string>& hosts);
   [[nodiscard]] Ledger& ledger() const { return *ledger_; }
   [[nodiscard]] const std::string& cluster() const { return cluster_; }
   [[nodiscard]] const MemberAddresses& founders() const { return founders_; }
   [[nodiscard]] std::vector<Server*> members() const;
   [[nodiscard]] MemberAddresses addresses() const;
-  [[nodiscard]] Server& any_member();  // that is switched on, if one is
+  [[nodiscard]] Server& any_member();  // prefers members that are switched on
   [[nodiscard]] std::uint64_t new_id() { return ++last_id_; }
   [[nodiscard]] bool may_shrink() const { return members_.size() - 1 > founders_.size() / 2; }
   // Whether the others could remove or replace a member that is dead.
   [[nodiscard]] bool has_spare() const { return members_.size() >= 3 && may_shrink(); }
   void forget_retired() { retired_.clear(); }
-  // Those that were members, of any cluster.
+  // The former members of this cluster and of earlier ones.
   [[nodiscard]] const std::vector<Server*>& retired() const { return retired_; }
 
   // Servers.
 
-  // With an empty directory, switched off.
+  // The new server has an empty directory, and is switched off.
   [[nodiscard]] Server& new_server(std::string host, ReplicaOptions options, Purpose purpose);
-  // It will ask some of the members to let it join.
+  // The new server will ask some of the members to let it join.
   [[nodiscard]] Server& new_joiner(std::uint64_t id, std::string host);
-  // Switches off any stray at its address first.
+  // First switches off any stray at the server's address.
   void switch_on(Server& server);
-  // Lets it hand over, or cuts its power.
+  // Shuts the server down gracefully or cuts its power, at random.
   void stop(Server& server);
-  // The operator counts on it from now on, or no more.
+  // `adopt` adds the server to the members that the operator expects, and `retire` removes it.
   void adopt(Server& server);
   void retire(Server& server);
   // The role that a member should have from now on; at first "voter".
   void expect_role(NodeId id, std::string_view role) { roles_[id] = role; }
 
-  // Waiting. All fail the run by the check "progress" if that takes too long after the last fault.
+  // Waiting. A wait that lasts too long after the last fault fails the run with the check "progress".
 
   void until(std::string_view what, const std::function<bool()>& holds);
-  // All members that are switched on are ready, and have the members that the operator counts on. Until then `change` is requested.
+  // Waits until all members that are switched on are ready, and list the members that the operator expects. Requests
+  // `change` repeatedly until then.
   void settle(std::string_view change = {});
-  // The leader says that the cluster can do without this member.
+  // Waits until the leader reports that this member can be stopped.
   void wait_until_spare(const Server& server);
   // Fails the run if the stray becomes ready in the next seconds.
   void expect_never_ready(const Server& stray);
 
-  // Procedures that others use.
+  // Procedures that several steps share.
 
   Server& replace(Server& member);
   void restart(Server& member);

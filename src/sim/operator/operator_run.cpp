@@ -61,7 +61,7 @@ class OperatorRun {
   void report(RunReport& report) { site_.journal().report(report); }
 
  private:
-  // Once per run, so these count seeds.
+  // Called once per run, so its counters count seeds.
   void count_parts() {
     const MachineRecipe& recipe = site_.recipe();
     Journal& journal = site_.journal();
@@ -79,14 +79,15 @@ class OperatorRun {
       site_.journal().count(fmt::format("operator: {}", to_string(step.kind)));
   }
 
-  // Strays that were forgotten run on.
+  // Strays that were left switched on keep running during the final checks.
   void finish() {
     admin_.calm_down();
     users_.stop();
     admin_.until("every call is answered", [&] { return users_.are_answered(); });
     const auto last = users_.submit_at(admin_.any_member(), recovery_bound);
     if (!last) site_.fail("recovery", "a command fails after all faults have ended: " + last.error().message);
-    (void)admin_.console().post(admin_.any_member(), "/verify", JsonObject());  // a difference is an event
+    // Different states are reported as an event.
+    (void)admin_.console().post(admin_.any_member(), "/verify", JsonObject());
     for (const Server* member : admin_.members()) {
       admin_.until(member->name() + " has applied everything",
                    [&] { return member->reached() >= last->position.index; });

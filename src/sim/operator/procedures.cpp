@@ -15,7 +15,8 @@ std::vector<std::string> new_hosts(Site& site, std::size_t count) {
   return hosts;
 }
 
-// Each founder first runs with another address wrong. It reads the corrected list at its next start.
+// Each founder first runs with one random address of its member list wrong. It reads the corrected list at its next
+// start.
 void mistype_addresses(Operator& admin) {
   const std::vector<Server*> founders = admin.members();
   for (Server* server : founders) {
@@ -88,7 +89,7 @@ void promote_while_dead(Operator& admin, Server& learner) {
 
 }  // namespace
 
-// With the pauses of somebody who goes from one machine to the next.
+// Pauses at random between the servers, like a person who goes from one machine to the next.
 void start_all(Operator& admin) {
   for (Server* server : admin.members()) {
     admin.switch_on(*server);
@@ -137,7 +138,7 @@ bool replace_member(Operator& admin) {
   return true;
 }
 
-// If the others are no majority, they must learn the new address from their options.
+// If the other members are not a majority, they must learn the new address from their options.
 bool move_member(Operator& admin) {
   if (admin.random().chance(0.2)) return move_cluster(admin), true;
   Server& member = admin.any_member();
@@ -184,7 +185,7 @@ bool roll(Operator& admin) {
   return true;
 }
 
-// With faults, a request of the joiner might still be on its way afterwards.
+// Ends the faults first, because otherwise a delayed request of the joiner might arrive after the cancellation.
 bool cancel_join(Operator& admin) {
   admin.calm_down();
   Server& joiner = admin.new_joiner(admin.new_id(), admin.site().new_host());
@@ -195,14 +196,15 @@ bool cancel_join(Operator& admin) {
     return report && report->members.size() > members;
   });
   admin.settle(fmt::format("{} none", joiner.id().value()));
-  admin.site().run_for(2 * admin.site().election_timeout());  // it may notice only that its leader is silent
+  // The joiner may notice its removal only by its leader's silence.
+  admin.site().run_for(2 * admin.site().election_timeout());
   admin.expect_never_ready(joiner);
   joiner.switch_off();
   return true;
 }
 
-// While one member is away, another is replaced, or one is added. The absent one returns together with the replaced machine, and
-// at first reaches only that and perhaps one member.
+// While one member is away, another is replaced, or a new one is added. The absent member returns together with the
+// replaced machine, and at first reaches only that machine and perhaps one member.
 bool work_without_member(Operator& admin) {
   if (admin.members().size() < 3) return false;
   Server& absent = admin.any_member();
@@ -234,13 +236,13 @@ bool found_again(Operator& admin) {
   if (admin.members().size() < 3) return false;
   Site& site = admin.site();
   admin.calm_down();
-  admin.users().stop();  // they could not tell the two clusters apart
+  admin.users().stop();  // the users could not tell the two clusters apart
   admin.until("every call is answered", [&] { return admin.users().are_answered(); });
   Server& stale = admin.any_member();
   site.switch_off();
   for (Server* server : admin.members())
     admin.retire(*server);
-  admin.forget_retired();  // a majority of them would be the first cluster, and stop the second
+  admin.forget_retired();  // a majority of the old servers would revive the first cluster, and stop the second
   std::vector<std::string> hosts;
   for (const auto& [id, address] : admin.founders())
     hosts.push_back(net::Address::parse(address).value().host);

@@ -18,7 +18,7 @@ bool may_fail_with(Purpose purpose, ErrorCode code) {
   return purpose == Purpose::stray && (code == ErrorCode::wrong_incarnation || code == ErrorCode::wrong_cluster);
 }
 
-// As with the futures and tokens of a Replica: a call that ends with the loop has an unknown outcome.
+// Makes a call that is dropped with the loop fail with an unknown outcome, as the futures and tokens of a Replica do.
 template <class T>
 Completion<T> failed_if_dropped(Completion<T> done) {
   const auto refuse = [](Completion<T>* left) {
@@ -63,7 +63,7 @@ class ReportingMachine final : public TransparentMachine {
 
 }  // namespace
 
-// The platform goes last, but its tasks go before the host.
+// The platform is destroyed last, but its tasks are dropped before the host is destroyed.
 struct Server::Process {
   Process(Server& server, const MachineRecipe& recipe, WatchedMachine::Watcher watcher)
       : platform(server.computer_),
@@ -81,7 +81,7 @@ struct Server::Process {
     host.stop();
     session.reset();
     platform.executor().drop();
-    platform.executor().drop();  // what the destructors of those tasks have posted
+    platform.executor().drop();  // drops the tasks that the destructors of dropped tasks have posted
   }
   Process(const Process&) = delete;
   Process& operator=(const Process&) = delete;
@@ -209,7 +209,7 @@ std::unique_ptr<Server::Process> Server::make_process() {
   return std::make_unique<Process>(*this, recipe, WatchedMachine::Watcher{applied, reached});
 }
 
-// Nothing could swap or erase what a user's machine keeps outside the simulated disk.
+// A user's machine must start empty, because the simulator cannot swap or erase state outside the simulated disk.
 void Server::starts_at(Index index) {
   if (index > Index() && !parts_.recipe.is_durable()) {
     parts_.journal.violate("options",
@@ -275,7 +275,7 @@ void Server::end(std::string_view how, Duration down) {
   process_.reset();
   Timeline& timeline = parts_.surroundings.timeline;
   start_at_ = timeline.now() + down;
-  timeline.post(0, start_at_, [] {});  // the supervisor looks after each task
+  timeline.post(0, start_at_, [] {});  // wakes the supervisor, which runs after each task
   trace_state();
 }
 
@@ -316,7 +316,7 @@ void Server::read(ReadLevel level, Duration timeout, Completion<Index> done) {
 EventMask Server::wants() const { return Host::rare(); }
 
 void Server::on_event(const Event& event) {
-  if (process_ == nullptr) return;  // it is being destroyed
+  if (process_ == nullptr) return;  // the process is being destroyed
   Journal& journal = parts_.journal;
   journal.trace({.at = {}, .kind = TraceKind::event, .node = id(), .event = &event, .text = computer_.host});
   const auto* protocol = std::get_if<RaftEvent>(&event.what);
@@ -343,7 +343,7 @@ void Server::on_event(const Event& event) {
   if (runs()) trace_state();
 }
 
-// A trace has one lane for each id, which shows the member.
+// A trace has only one lane for each id, so strays are left out.
 void Server::trace_state() {
   if (!parts_.journal.wants_states() || purpose_ == Purpose::stray) return;
   NodeView view;

@@ -18,11 +18,11 @@ inline constexpr std::uint16_t peer_port = 7101;
 inline constexpr std::uint16_t port_for_clients = 7201;
 inline constexpr std::uint16_t port_for_admin = 9101;
 
-// What a server is to its operator. It decides which failures are faults of Keel.
+// What a server is to its operator. The purpose decides which failures of the server count as bugs in Keel.
 enum class Purpose : std::uint8_t {
-  member,  // it never fails
-  joiner,  // the cluster may be out of reach, or still count on its predecessor
-  stray,   // it was replaced or removed, or is a mistake: the cluster may refuse it
+  member,  // must never fail
+  joiner,  // the cluster may be unreachable, or still count on the joiner's predecessor
+  stray,   // a replaced or removed server, or one started by mistake; the cluster may refuse it
 };
 
 // A computer with a data directory and a program that opens a replica there: the code of keel::Replica, without its thread. While
@@ -37,7 +37,7 @@ class Server final : private Observer {
     const Schedule& schedule;
     const MachineRecipe& recipe;
   };
-  // `options`: those that say which cluster it is, and who the members are.
+  // `options` need only name the cluster and its members.
   Server(Parts parts, std::string host, Random random, ReplicaOptions options);
   ~Server() override;
   Server(const Server&) = delete;
@@ -51,14 +51,14 @@ class Server final : private Observer {
   [[nodiscard]] Computer& computer() { return computer_; }
   // What the state machine keeps beside the data directory, which is `computer().media`.
   [[nodiscard]] MachineFiles& machine_files() { return files_; }
-  // For the next start, and for offline tools: `make_log` opens this server's database, if it has one.
+  // The options for the next start and for offline tools. Their `make_log` opens this server's database, if it has one.
   [[nodiscard]] ReplicaOptions& options() { return options_; }
   [[nodiscard]] Purpose purpose() const { return purpose_; }
   void set_purpose(Purpose purpose) { purpose_ = purpose; }
 
-  // What an operator does. Not from a task.
+  // The operator's actions. Do not call them from a task.
   void switch_on();
-  void switch_off();  // the power
+  void switch_off();  // cuts the power
   void close();       // the program hands over and ends; see `is_on`
   void move_to(std::string host);
   // Replaces the data directory and the machine's files. `other` may be running.
@@ -66,7 +66,7 @@ class Server final : private Observer {
   // While `on`, the program starts without its SessionMachine, and may be refused.
   void leave_out_sessions(bool on) { lacks_sessions_ = on; }
 
-  // Faults. The supervisor waits for `down`.
+  // Faults. After a crash, the supervisor restarts the program when the time `down` has passed.
   void crash(bool loses_power, Duration down);
   void pause(bool on);
   // Until the next start, the threads of the state machine finish nothing.
@@ -77,7 +77,7 @@ class Server final : private Observer {
   void expect_damage() { is_damaged_ = true; }
   void start_soon() { start_at_ = parts_.surroundings.timeline.now(); }
 
-  // Between two tasks: starts and ends the program. May block.
+  // Starts or ends the program as needed. Call this between two tasks. May block.
   void supervise() {
     if (is_on_ && !is_starting_) supervise_program();
   }
@@ -87,11 +87,11 @@ class Server final : private Observer {
   [[nodiscard]] const std::optional<Error>& last_failure() const { return last_failure_; }
   [[nodiscard]] std::string describe() const;
 
-  // The rest only while it runs.
+  // The following functions require that the program runs.
   [[nodiscard]] bool leads() const;
   [[nodiscard]] bool has_sessions() const;
   [[nodiscard]] Node& node() const;
-  [[nodiscard]] StateMachine& machine() const;              // the innermost one
+  [[nodiscard]] StateMachine& machine() const;              // the innermost machine of the stack
   [[nodiscard]] Index reached() const { return reached_; }  // the last command or snapshot of the state machine
   [[nodiscard]] client::ConsumerHub& consumers() const;
   // The program's own calls, as through keel::Replica. A read returns `reached`.
@@ -124,7 +124,7 @@ class Server final : private Observer {
   Purpose purpose_ = Purpose::member;
   std::unique_ptr<Process> process_;  // null: the program does not run
   std::string name_;                  // of the process
-  std::uint64_t commands_ = 0;        // every fourth goes through submit_all
+  std::uint64_t commands_ = 0;        // every fourth command without a session goes through submit_all
   Index reached_;
   SimTime start_at_{};
   std::optional<Error> last_failure_;

@@ -18,8 +18,8 @@ struct Surroundings {
   Timeline& timeline;
   net::MemoryFabric& fabric;
   RunUntil run;             // lets time pass while a process blocks
-  Owner last_owner = 0;     // of the timeline's events: each platform takes the next
-  std::uint64_t boots = 0;  // of all computers
+  Owner last_owner = 0;     // each platform takes the next owner id for its events on the timeline
+  std::uint64_t boots = 0;  // counts the boots of all computers
 };
 
 // What a simulated computer keeps when its process ends. It has one data directory, whatever its name.
@@ -27,12 +27,12 @@ struct Computer {
   Computer(Surroundings& around, std::string address, Random drawn, DiskTiming timing = {});
 
   Surroundings& surroundings;
-  std::string host;  // numeric
+  std::string host;  // a numeric IP address
   Random random;
   Clock clock;
   SimMedia media;
   std::uint64_t boot = ++surroundings.boots;
-  std::vector<std::string> tokens{std::string(simulated_token)};  // in each of its token files
+  std::vector<std::string> tokens{std::string(simulated_token)};  // the contents of every token file
 };
 
 // One process on a simulated computer. Its tasks end with it.
@@ -43,7 +43,7 @@ class SimPlatform final : public Platform {
   SimPlatform(const SimPlatform&) = delete;
   SimPlatform& operator=(const SimPlatform&) = delete;
 
-  // Both only while the Disk from `open_directory` exists, if one was opened.
+  // After `open_directory`, call `cut_power` and `has_power` only while the returned Disk exists.
   void cut_power();
   [[nodiscard]] bool has_power() const { return disk_ == nullptr || disk_->alive(); }
 

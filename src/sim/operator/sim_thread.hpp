@@ -34,7 +34,7 @@ class SimThread final : public Executor {
   Random random_;
   std::deque<Task> tasks_;
   Instant busy_until_;
-  bool is_scheduled_ = false;  // until the task has run
+  bool is_scheduled_ = false;  // a call of `run_first` is pending or running
   bool is_hung_ = false;
 };
 

@@ -34,7 +34,7 @@ void Site::heal(const std::string& from, const std::string& to) {
   if (--cuts_[{from, to}] == 0) fabric_.heal(from, to);
 }
 
-// A server that blocks in its start calls this again.
+// This function is reentrant: a server that blocks during its start calls it again.
 void Site::run(const std::function<bool()>& ended) {
   do {
     for (Server& server : servers_)

@@ -20,12 +20,12 @@ class Site {
   [[nodiscard]] const MachineRecipe& recipe() const { return recipe_; }
   [[nodiscard]] Journal& journal() { return journal_; }
   [[nodiscard]] SimTime now() const { return timeline_.now(); }
-  // A stream of random numbers of its own for each call.
+  // Each call returns a separate stream of random numbers.
   [[nodiscard]] Random new_random() { return Random(random_.next()); }
-  // For the mark of a command that does not come from the Users, who count from 1.
+  // A number for the mark of a command that does not come from Users, whose numbers count from 1.
   [[nodiscard]] std::uint64_t new_command_number() { return ++last_command_; }
 
-  // These live as long as the site.
+  // Ledgers, servers and computers live as long as the site.
   [[nodiscard]] Ledger& add_ledger(Ledger ledger) { return ledgers_.emplace_back(std::move(ledger)); }
   [[nodiscard]] Server& add_server(Ledger& ledger, std::string host, ReplicaOptions options);
   [[nodiscard]] Computer& add_computer();  // for a user or the operator
@@ -34,12 +34,12 @@ class Site {
 
   [[nodiscard]] std::deque<Server>& servers() { return servers_; }
   [[nodiscard]] const std::vector<std::string>& hosts() const { return hosts_; }
-  // In one direction. Each `cut` needs a `heal`.
+  // Cuts the link in one direction only. Each `cut` needs a `heal`.
   void cut(const std::string& from, const std::string& to);
   void heal(const std::string& from, const std::string& to);
 
   void later(Duration pause, Task task) { timeline_.post(0, now() + pause, std::move(task)); }
-  // Not from a task. These throw Failed once a rule is broken.
+  // The following functions throw Failed once a rule is broken. Do not call them from a task.
   void run_until(const std::function<bool()>& ended);
   void run_for(Duration time);
   [[noreturn]] void fail(std::string_view check, std::string text);
@@ -63,7 +63,7 @@ class Site {
   net::MemoryFabric fabric_;
   Surroundings surroundings_{timeline_, fabric_, [this](const std::function<bool()>& ended) { block(ended); }};
   std::vector<std::string> hosts_;
-  std::map<std::pair<std::string, std::string>, int> cuts_;  // how many faults hold each
+  std::map<std::pair<std::string, std::string>, int> cuts_;  // how many active faults cut each link
   std::deque<Ledger> ledgers_;
   std::deque<Computer> computers_;
   std::deque<Server> servers_;

@@ -1,5 +1,5 @@
 // What an operator does: one function for each StepKind. Each begins and ends with a cluster whose members are all voters and
-// ready. It returns false if the cluster does not allow it, being too small or too large.
+// ready. A function returns false if the cluster is too small or too large for its step.
 #pragma once
 
 #include "sim/operator/operator.hpp"
@@ -23,8 +23,8 @@ bool found_again(Operator& admin);
 bool restore_backup(Operator& admin);
 bool recover_survivor(Operator& admin);
 
-// Mistakes. They are those that docs/reference/guarantees.md promises to survive, so some first wait for the faults to
-// end.
+// The mistakes that docs/reference/guarantees.md promises to survive. To stay within that promise, some steps first end
+// all faults.
 bool start_old_machine(Operator& admin);
 bool start_empty_directory(Operator& admin);
 bool found_second_cluster(Operator& admin);
@@ -34,7 +34,7 @@ bool join_with_taken_id(Operator& admin);
 bool move_to_taken_address(Operator& admin);
 bool join_twice(Operator& admin);
 
-// Trials of the state machine and its store. They also return false for a machine that lacks the part which they try.
+// Tests of the state machine and its store. A step also returns false if the machine lacks the part under test.
 bool saturate(Operator& admin);
 bool hang_machine(Operator& admin);
 bool damage_snapshot(Operator& admin);

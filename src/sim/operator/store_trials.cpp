@@ -32,7 +32,8 @@ void take_new_snapshot(Operator& admin, Server& member) {
   admin.until(member.name() + " has made a backup", [&] { return admin.console().back_up(member).has_value(); });
 }
 
-// Late in the file, so that a machine has loaded much of it when the damage is found. The file may end with unused space.
+// Flips a bit late in the file, so that a machine has loaded much of the snapshot when the damage is found. Skips
+// unused space at the file's end.
 void flip_late_bit(SimMedia& media, const std::string& name, Random& random) {
   std::vector<std::byte> bytes = media.contents(name);
   while (!bytes.empty() && bytes.back() == std::byte{})
@@ -70,7 +71,7 @@ bool damage_snapshot(Operator& admin) {
     member.switch_on();
     admin.settle();
     (void)admin.console().back_up(
-        member);  // it must have the time of the log, although no command has come since the start
+        member);  // the backup must have the log's time, even without a command since the start
   }
   (void)admin.console().post(admin.any_member(), "/verify", JsonObject());
   (void)admin.console().back_up(member);
@@ -93,7 +94,7 @@ bool damage_snapshot(Operator& admin) {
   return true;
 }
 
-// A member is killed as soon as it has caught up with a new name. Then it leads, and records another one.
+// A member is killed as soon as it has caught up with a new consumer name. Then it leads, and records a second name.
 bool name_consumers(Operator& admin) {
   if (!admin.has_spare()) return false;
   Site& site = admin.site();

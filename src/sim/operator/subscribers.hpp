@@ -9,8 +9,8 @@
 
 namespace keel::sim {
 
-// Those who follow the log of the users' cluster: a program elsewhere, with a name, and the servers' own programs. Every batch goes
-// to the ledger.
+// The consumers that follow the log of the users' cluster: a named consumer on another computer, and one in the
+// servers' own programs. Every batch goes to the ledger.
 class Subscribers {
  public:
   Subscribers(Site& site, const Users& users);
@@ -31,7 +31,7 @@ class Subscribers {
     std::shared_ptr<client::ConsumerHub> hub_;
   };
   struct Subscriber {
-    Computer* computer;  // null: it runs in a server's program
+    Computer* computer;  // null: the subscriber runs in a server's program
     Ledger* ledger = nullptr;
     Index position = {};
     std::unique_ptr<Remote> remote = {};

@@ -41,16 +41,17 @@ class Succession {
     retire_members();
     admin_.begin_cluster(site_.add_ledger(*start_), admin_.cluster() + (keeps_name_ ? "" : "2"), hosts_);
   }
-  // The same again, while `kept` stays as it is. It is no member of the result, unless it shares its ledger.
+  // Begins the new cluster a second time, and leaves the server `kept` as it is. `kept` can be a member of the result
+  // only with `shares_ledger`.
   void begin_again(Server& kept, bool shares_ledger) {
     retire_members(&kept);
     admin_
-        .forget_retired();  // they have the same name and addresses, and clients that have seen neither cannot tell them apart
+        .forget_retired();  // both attempts have the same name and addresses, so a new client cannot tell them apart
     admin_.begin_cluster(shares_ledger ? kept.ledger() : site_.add_ledger(*start_), admin_.cluster(), hosts_);
     admin_.users().stop();
   }
 
-  // With the new cluster ready.
+  // The new cluster must be ready.
   void finish() {
     use_cluster();
     if (has_own_files() && admin_.random().chance(0.5)) join_with_old_files();
@@ -90,7 +91,7 @@ class Succession {
     use_cluster();
   }
 
-  // It has the cluster's name, and an address that the client knows.
+  // The empty cluster has the real cluster's name, and an address that the client knows.
   void found_empty_cluster_during_outage() {
     admin_.calm_down();
     use_cluster();
@@ -139,7 +140,7 @@ class Restore {
     }
   }
 
-  // The operator begins again on two of three members, and forgets the third.
+  // The operator repeats the restore on two of three members, and forgets the third.
   void start_and_repeat() {
     Server& kept = admin_.any_member();
     admin_.users().stop();
@@ -150,7 +151,7 @@ class Restore {
   }
 
  private:
-  // Returns whether a command was applied by then, which a timer can cause.
+  // Returns whether a command was applied before the interruption, which a timer can cause.
   bool interrupt_first_election() {
     const std::vector<Server*> all = admin_.members();
     const Index first = fenced_position(backup_.info.snapshot.base.position, succession_.fencing()).value().index;
@@ -189,7 +190,7 @@ class Restore {
     admin_.replace(unused);
   }
 
-  // Either history may go on. A member that has lost is replaced.
+  // Either history may continue. A member of the losing history is replaced.
   void repeat_without_commands(Server& kept) {
     kept.ledger().forget_leaders();
     begin_again(kept, true);
@@ -269,7 +270,8 @@ bool recover_survivor(Operator& admin) {
   survivor.switch_off();
   if (falls_behind) succession.use_cluster();
 
-  Computer bench(survivor.computer().surroundings, survivor.host(), site.new_random());  // faults do not reach it
+  // The tool reads a copy of the disk on a separate computer, which faults do not reach.
+  Computer bench(survivor.computer().surroundings, survivor.host(), site.new_random());
   bench.media = survivor.computer().media.copy(admin.random().next());
   {  // the tool closes the survivor's database before the old cluster returns
     SimPlatform reader(bench);

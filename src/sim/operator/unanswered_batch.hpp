@@ -13,11 +13,12 @@ namespace keel::sim {
 class UnansweredBatch {
  public:
   void begin(std::span<const Command> commands);
-  // The command has reached the store: its session has not answered it.
+  // Notes that the command has reached the store, instead of being answered by its session.
   void executed(Index index);
   void answered() { commands_.clear(); }
 
-  // At the next start, where the store has all commands up to `applied`. False if none of them was unanswered.
+  // Call this at the next start, when the store has all commands up to `applied`. Reports the unanswered ones to the
+  // ledger, and returns false if there are none.
   bool report(Index applied, Ledger& ledger);
 
  private:

@@ -11,17 +11,17 @@
 
 namespace keel::sim {
 
-// Those who use a cluster while its operator works, one call after the other: programs elsewhere, with the code of keel::Client, and
-// the servers' own programs. They also find the servers that should not be there. Every answer goes to the ledger.
+// The callers that use a cluster while its operator works: remote programs with the code of keel::Client, and the
+// servers' own programs. Each makes one call at a time, and may also reach strays. Every answer goes to the ledger.
 class Users {
  public:
   Users(Site& site, const RunOptions& options);
 
-  // From now on they use this cluster.
+  // All further calls go to this cluster.
   void use(Ledger& ledger, std::string cluster);
   // No further calls begin.
   void stop() { ledger_ = nullptr; }
-  // While `on`, likewise, but they keep their cluster and their connections.
+  // While `on`, no calls begin, but the users keep their cluster and their connections.
   void hold(bool on) { is_held_ = on; }
   [[nodiscard]] bool are_answered() const { return waiting_ == 0; }
 
@@ -32,9 +32,9 @@ class Users {
   // Every address for clients that the cluster has had.
   [[nodiscard]] std::vector<std::string> addresses() const;
 
-  // One more command, in the program of a server that runs. Waits for the result.
+  // Submits an extra command in the program of a running server, and waits for the result.
   [[nodiscard]] Result<Applied> submit_at(Server& server, Duration timeout);
-  // The same through a client, whose answer must be from the cluster of `ledger`.
+  // Submits an extra command through `client`, and waits for the result, which must come from the cluster of `ledger`.
   [[nodiscard]] Result<Applied> submit_through(client::Connector& client, Ledger& ledger, Duration timeout);
 
  private:
@@ -59,7 +59,7 @@ class Users {
   void submit(User& user, Server& server);
   void read(User& user, Server& server);
   [[nodiscard]] std::string next_command();
-  // For the last command that was made.
+  // Wraps `then` so that the ledger gets the result of the latest command from `next_command`.
   [[nodiscard]] Completion<Applied> recorded(Ledger& ledger, bool in_session, Completion<Applied> then);
 
   Site& site_;
