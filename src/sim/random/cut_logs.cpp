@@ -8,7 +8,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration until_the_others_go_down = 300ms;  // they commit entries meanwhile
+constexpr Duration until_the_others_go_down = 300ms;  // the other nodes commit entries during this time
 constexpr Duration between_looks_at_a_repair = 100ms;
 constexpr Duration longer_than_any_run = 1h;
 constexpr std::uint64_t most_bytes_destroyed = 6000;
@@ -34,7 +34,7 @@ void Storm::cut_log(const PlannedFault& fault, NodeId node) {
 void Storm::cut_log_now(const PlannedFault& fault, NodeId node) {
   if (!world_.is_up(node) || has_failed(node) || world_.checks().durable(node).last() < Index(8)) return;
   if (world_.checks().lost_entries(node) != LostEntries::none || (!rotten_.contains(node) && !can_spare(node))) return;
-  for (const NodeId other : world_.all()) {  // a voter that was readmitted without its disk is no copy yet
+  for (const NodeId other : world_.all()) {  // a voter that was readmitted without its disk has no copy of the log yet
     if (world_.raft(node).cluster().is_voter(other) && world_.checks().durable(other).last() <= Index(1)) return;
   }
   world_.crash(node);

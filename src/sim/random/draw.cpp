@@ -12,7 +12,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// In whole microseconds, as schedules are written.
+// Draws whole microseconds, which is the precision of a schedule's text.
 Duration micros(Random& random, Duration low, Duration high) {
   return std::chrono::microseconds(
       random.between(static_cast<std::uint64_t>(low / 1us), static_cast<std::uint64_t>(high / 1us)));
@@ -57,7 +57,8 @@ WorldOptions draw_world(const Profile& profile, Random random) {
   options.sync_jitter = micros(random, Duration(0), 3ms);
   options.segment_bytes = 4096 * random.between(1, random.chance(0.5) ? 4 : 64);
 
-  if (random.chance(0.15)) raft.max_uncommitted_bytes = random.between(100, 1500);  // a few commands fill it
+  // A few commands reach this limit.
+  if (random.chance(0.15)) raft.max_uncommitted_bytes = random.between(100, 1500);
   const bool busy = random.chance(0.25);
   const Duration grain = micros(random, 1ms, 20ms);
   // A node that acts rarely and does little each time would not catch up within recovery_bound.
@@ -66,16 +67,18 @@ WorldOptions draw_world(const Profile& profile, Random random) {
                                         raft.max_inflight_bytes / 100, options.node.max_apply_entries});
   if (profile.swarm && busy) options.grain = a_round < 20 ? grain / 10 / 1us * 1us : grain;
 
-  // Likewise: a new machine applies the whole log, and may do so entry by entry.
+  // A new machine applies the whole log, possibly entry by entry, and must still catch up within recovery_bound.
   const bool slow = random.chance(0.3);
   const Duration latency = micros(random, 1ms, 50ms);
   if (slow) options.machine_latency = options.node.max_apply_entries < 20 ? latency / 100 / 1us * 1us : latency;
   options.durable_machine = random.chance(0.3);
 
-  // Small, so that a run takes many snapshots, and a node that was away for some seconds needs one.
+  // The snapshot threshold is small, so that a run takes many snapshots, and a node that was away for some seconds
+  // needs one.
   if (random.chance(0.7)) options.node.snapshot_log_bytes = random.between(1000, random.chance(0.7) ? 5000 : 50'000);
   const std::size_t piece_bytes = random.between(400, 4000);
-  if (options.grain == Duration(0)) options.snapshot_piece_bytes = piece_bytes;  // else each piece takes long
+  // With a grain, each piece takes long, so small pieces are used only without one.
+  if (options.grain == Duration(0)) options.snapshot_piece_bytes = piece_bytes;
   options.snapshot_part_bytes = static_cast<std::uint32_t>(random.between(2000, 50'000));
   options.node.scrub_interval = 20s;
   options.node.check_interval = 4s;
@@ -192,7 +195,7 @@ class StormDrawer {
   }
 
   NodeId any() { return NodeId(random_.between(1, nodes_)); }
-  void victim() {  // the leader, half of the time
+  void victim() {  // targets the leader half of the time
     fault_.node = any();
     fault_.leader = random_.chance(0.5);
   }
@@ -319,7 +322,7 @@ class StormDrawer {
     lasts(500ms, 8s);
     add();
   }
-  // Always on the same few nodes, so that a majority keeps everything.
+  // Bit rot always hits the same few nodes, so that a majority keeps all its data.
   void rot() {
     const std::uint64_t most = (nodes_ - 1) / 2;
     if (most == 0) return;
@@ -407,7 +410,7 @@ class StormDrawer {
   std::vector<Kind> possible_;
   unsigned weight_ = 0;
   std::uint64_t rotten_ = 0;
-  Duration pace_{};  // between faults
+  Duration pace_{};  // mean time between faults
   PlannedFault fault_;
   std::vector<PlannedFault> faults_;
 };

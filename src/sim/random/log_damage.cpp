@@ -11,7 +11,7 @@
 namespace keel::sim {
 namespace {
 
-// 0 if the segment has none.
+// The offset of the segment's last record, or 0 if it has no record.
 std::uint64_t last_record_in(ByteView segment) {
   const auto header = decode_segment_header(segment);
   std::uint64_t last = 0;

@@ -10,11 +10,12 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration until_noticed = 2s;           // by an operator
-constexpr int lone_starts = 4;                   // of an older copy
-constexpr Duration between_lone_starts = 300ms;  // all of them within `until_noticed`
+constexpr Duration until_noticed = 2s;           // the time until an operator notices a fault
+constexpr int lone_starts = 4;                   // how often an older copy starts in isolation
+constexpr Duration between_lone_starts = 300ms;  // all lone starts must fit into `until_noticed`
 constexpr Duration between_looks_at_logs = 50ms;
-constexpr Duration before_it_is_sent_again = 500us;  // lost entries
+// A polling interval short enough to act before lost entries are resent.
+constexpr Duration before_it_is_sent_again = 500us;
 constexpr Duration between_restarts = 400ms;
 constexpr Duration longest_wait_for_a_leader = 5s;
 
@@ -90,7 +91,7 @@ void Losses::old_copy(const PlannedFault& fault, NodeId node) {
   });
 }
 
-// Other faults may end the cut earlier, as they end all.
+// The node's isolation may end early, because the end of any other partition heals all links.
 void Losses::start_alone(NodeId node, int times) {
   storm_.later(between_lone_starts, [this, node, times] {
     if (times == 0) return world_.network().heal();
@@ -110,8 +111,8 @@ void Losses::lose_writes(const PlannedFault& fault, NodeId node) {
   });
 }
 
-// Only entries may be lost: a node that forgets its vote or the peers it has met must not restart. And only entries
-// that the leader has, and knows that the node had.
+// Only entries may be lost: a node that forgets its vote or the peers it has met must not restart. The leader must have
+// the lost entries, and must know that the node had them.
 void Losses::revert(NodeId node, const SafetyChecks::Durable& earlier, SimMedia disk, bool leader_dies) {
   const SafetyChecks::Durable& now = world_.checks().durable(node);
   if (now.hard_state != earlier.hard_state || now.notes != earlier.notes || now.last() <= earlier.last()) return;
@@ -212,9 +213,10 @@ void Losses::readmit() {
   } else if (stopped_.erase(node) > 0) {
     world_.replace_disk(node, empty_disk(node));
     world_.checks().readmit(node);
-    storm_.expect(node, Trouble::storage_stalls);  // it receives the whole log at once, and creates a file per segment
+    // The node receives the whole log at once, and creates a file per segment.
+    storm_.expect(node, Trouble::storage_stalls);
     storm_.revive(node);
-  } else if (storm_.has_failed(node)) {  // refused by late messages from peers that still remembered it
+  } else if (storm_.has_failed(node)) {  // the node was refused by late messages from peers that still remembered it
     world_.crash(node);
     storm_.revive(node);
   } else if (all_have_met(node, 1) && notes_of(node)->peers.size() + 1 == world_.size() && nobody_forgets() &&
@@ -229,7 +231,7 @@ void Losses::readmit() {
   storm_.later(between_restarts, [this] { readmit(); });
 }
 
-// A node that remembers this one with a directory other than its current one, if any.
+// A peer that remembers `node` with a directory other than its current one, or `nobody`.
 NodeId Losses::who_remembers(NodeId node) const {
   const auto own = stopped_.contains(node) ? std::nullopt : notes_of(node);
   for (const NodeId other : world_.all()) {
@@ -239,8 +241,8 @@ NodeId Losses::who_remembers(NodeId node) const {
   return nobody;
 }
 
-// A node that was started with `forget` accepts any directory until it has met the peer again, also if it had already met
-// the peer in its life before.
+// A node that was started with `forget` accepts any directory until it has met the peer again, even if it had already
+// met the peer before this start.
 bool Losses::nobody_forgets() const {
   return std::ranges::all_of(world_.running(),
                              [&](NodeId each) { return world_.node(each).status().peers_met + 1 == world_.size(); });

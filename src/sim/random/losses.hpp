@@ -25,8 +25,8 @@ class Losses {
 
   // The node comes back with an empty directory.
   void lose_directory(const PlannedFault& fault, NodeId node);
-  // A copy of its directory is made between two starts, and takes its place when the fault's time is over. It is then
-  // started several times while it reaches nobody, so that it counts more starts than the original had.
+  // A copy of the node's directory is made between two starts, and replaces the directory when the fault ends. The node
+  // is then started several times in isolation, so that the copy counts more starts than the original had.
   void old_copy(const PlannedFault& fault, NodeId node);
   // Power loss after which the writes synced during the fault are lost.
   void lose_writes(const PlannedFault& fault, NodeId node);
@@ -42,9 +42,10 @@ class Losses {
   struct Reverted {
     NodeId node;
     NodeId leader;
-    bool leader_dies;            // after it has told the node, which is then restarted
+    bool leader_dies;            // the leader crashes after it has told the node of the loss; the node restarts
     std::optional<RuleId> wall;  // the rule that drops the node's messages from and to others than the leader
-    SimTime until;               // then the node is stopped, and readmitted with an empty directory
+    // If the node has not noticed its loss by this time, it is stopped and readmitted with an empty directory.
+    SimTime until;
   };
 
   [[nodiscard]] std::optional<Notes> notes_of(NodeId node) const;
@@ -74,7 +75,7 @@ class Losses {
   World& world_;
   Storm& storm_;
   std::set<NodeId> lost_;
-  std::set<NodeId> stopped_;  // until they are readmitted
+  std::set<NodeId> stopped_;  // nodes that stay down until they are readmitted
   std::optional<Reverted> reverted_;
   NodeId letting_in_{};
 };

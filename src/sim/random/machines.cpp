@@ -8,7 +8,7 @@
 namespace keel::sim {
 namespace {
 
-constexpr Duration between_joins = std::chrono::milliseconds(200);  // requests of a node that wants to join
+constexpr Duration between_joins = std::chrono::milliseconds(200);  // the time between two requests to join
 
 }  // namespace
 
@@ -22,7 +22,7 @@ bool MemberChanges::is_recorded(NodeId node) const {
          raft.commit() >= std::max(raft.configurations().current_index(), world_.checks().committed());
 }
 
-// The checks follow the damage of one disk for each node.
+// SafetyChecks tracks the damage of only one disk per node, so a damaged disk is not swapped.
 bool MemberChanges::may_swap_disk(NodeId node) const {
   return storm_.schedule_.world.log == LogKind::write_ahead && !storm_.damaged_.contains(node) &&
          world_.checks().lost_entries(node) == LostEntries::none &&
@@ -40,7 +40,7 @@ void MemberChanges::join(NodeId node) {
   if (joining_.contains(node)) storm_.later(between_joins, [this, node] { join(node); });
 }
 
-// Through the leader and through other nodes. If the member was removed meanwhile, the node comes back as a learner.
+// Asks the leader or any running node. If the member was removed meanwhile, the node comes back as a learner.
 void MemberChanges::ask_to_join(NodeId node) {
   if (is_recorded(node)) {
     joining_.erase(node);
@@ -80,7 +80,8 @@ void MemberChanges::start_old_machine(NodeId node, Duration pause) {
   run_on_other_disk(node, std::move(old_machines_.extract(node).mapped()), 3 * pause);
 }
 
-// With the safe choice: a sole founder that is cut off cannot know of its cluster.
+// The founder starts with Start::existing, the safe choice, because a sole founder that is cut off cannot know of its
+// cluster.
 void MemberChanges::start_without_disk(NodeId node, Duration pause) {
   const bool is_founder = node.value() <= storm_.schedule_.world.founders;
   const auto knows_it = [&](NodeId other) {

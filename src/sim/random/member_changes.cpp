@@ -11,13 +11,13 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration between_requests = 200ms;  // of an operator who removes a node
+constexpr Duration between_requests = 200ms;  // how often the operator repeats a request to remove a node
 
 }  // namespace
 
 bool MemberChanges::can_spare(NodeId node) const { return node.value() > world_.size() - (world_.size() - 1) / 2; }
 
-// Another disk under that id would become the member.
+// A non-member that runs on another disk must not be added, because the wrong disk would become the member.
 bool MemberChanges::may_have_role(NodeId node, const Configuration& current) const {
   return current.find(node) != nullptr || !has_other_disk(node);
 }
@@ -86,7 +86,7 @@ void MemberChanges::renew(const PlannedFault& fault, NodeId node) {
   keep_old_machine(node, fault.lasts);
   if (by_join) {
     joining_.insert(node);
-    world_.checks().disk_swapped(node);  // its last acknowledgements may still be on their way
+    world_.checks().disk_swapped(node);  // the node's last acknowledgements may still be in transit
     world_.renew_disk(node);
     storm_.revive(node);
     return join(node);
@@ -128,8 +128,8 @@ void MemberChanges::ask_to_remove(NodeId node) {
                                      [](const Result<Index>&) {});
 }
 
-// As a service manager does. A removed node with an empty disk may believe that it founds the cluster; the others then refuse
-// it, and it fails each time until they have added it again.
+// Restarts failed nodes, as a service manager does. A removed node with an empty disk may believe that it founds the
+// cluster; the others then refuse it, and it fails each time until they have added it again.
 void MemberChanges::restart_failed() {
   if (has_ended_) return;
   for (const NodeId node : world_.running()) {
@@ -156,8 +156,8 @@ void MemberChanges::end(SimTime bound) {
     world_.run_for(between_requests);
   }
   finish_joins(bound);
-  // Whoever was removed while it was down or cut off is told, unless all members that it knows were removed too. A node with
-  // an empty disk only waits to be added, or has failed.
+  // A node that was removed while it was down or cut off is told, unless all members that it knows were removed too. A
+  // node with an empty disk only waits to be added, or has failed.
   const Condition all_know("each removed node knows that it was removed", [this](const World& world) {
     if (world.leader() == nobody) return false;
     const Cluster& present = world.raft(world.leader()).cluster();
@@ -179,7 +179,8 @@ void MemberChanges::end(SimTime bound) {
     for (const NodeId id : world_.all()) {
       if (!votes(id)) changes.push_back({.id = id, .role = MemberRole::voter});
     }
-    // A change from the storm may still wait for a new voter. If none does, this one is refused: it changes nothing.
+    // A change from the storm may still wait for a new voter. If no change is waiting, this request is refused because
+    // it changes nothing.
     const bool is_done = changes.empty();
     if (is_done) changes.push_back({.id = world_.leader(), .role = MemberRole::voter});
     const Result<Index> changed = world_.change_members(changes, {.timeout = bound - world_.now()});

@@ -36,7 +36,8 @@ class MemberChanges {
   [[nodiscard]] bool has_other_disk(NodeId node) const { return own_disks_.contains(node); }
   // At the end of the storm: gives each node its own disk back.
   void calm();
-  // After the storm: removed nodes learn of it, then all nodes become voters again. Throws Failed if that takes longer than until `bound`.
+  // After the storm, waits until removed nodes know of their removal, then makes all nodes voters again. Throws Failed
+  // if that is not done by `bound`.
   void end(SimTime bound);
   [[nodiscard]] const Counters& results() const { return *results_; }
 
@@ -49,7 +50,7 @@ class MemberChanges {
   void replace(NodeId node, Duration pause);
   void restart_failed();
 
-  // machines.cpp
+  // Defined in machines.cpp.
   [[nodiscard]] bool is_recorded(NodeId node) const;
   [[nodiscard]] bool may_swap_disk(NodeId node) const;
   void keep_old_machine(NodeId node, Duration pause);
@@ -69,11 +70,11 @@ class MemberChanges {
   World& world_;
   Storm& storm_;
   std::set<NodeId> lost_;     // members without a disk
-  std::set<NodeId> joining_;  // with an empty disk that is to replace the member's
+  std::set<NodeId> joining_;  // nodes whose empty disk is to replace the member's disk
   std::map<NodeId, SimMedia> old_machines_;
-  std::map<NodeId, OwnDisk> own_disks_;  // of the nodes that run on another one
+  std::map<NodeId, OwnDisk> own_disks_;  // the disks of the nodes that currently run on another disk
   bool has_ended_ = false;
-  std::shared_ptr<Counters> results_ = std::make_shared<Counters>();  // nodes may answer later than this object lives
+  std::shared_ptr<Counters> results_ = std::make_shared<Counters>();  // nodes may answer after this object is gone
 };
 
 }  // namespace keel::sim

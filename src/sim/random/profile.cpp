@@ -85,7 +85,7 @@ using Names = std::vector<std::string_view>;
 struct Reach {
   Fault when;  // for profiles with one of these kinds; none: for all
   Names soon;  // within 100 seeds
-  Names late;  // within 2000
+  Names late;  // within 2000 seeds
 };
 
 constexpr Fault leadership_faults =

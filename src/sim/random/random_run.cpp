@@ -89,7 +89,7 @@ class Run {
         return world_.run_for(bound - world_.now());
       }
       if (fresh.outcome() == Outcome::unknown || world_.now() >= bound) break;
-      world_.run_for(world_.election_timeout() / 10);  // refused, so it is safe to retry
+      world_.run_for(world_.election_timeout() / 10);  // the command was refused, so it is safe to retry
     }
     world_.fail("recovery", "no new command was applied after all faults had been healed");
   }
@@ -101,7 +101,7 @@ class Run {
     std::uint64_t missing = 0;
     for (const NodeId node : world_.all())
       missing = std::max(missing, committed - std::min(committed, world_.checks().durable(node).last()));
-    // With a grain, each round trip and each sync takes at least one.
+    // Each round trip and each sync takes at least one WorldOptions::grain.
     return missing > usual ? missing * 15ms : missing * 3 * schedule_.world.grain;
   }
 
@@ -160,7 +160,8 @@ class Run {
     std::vector<NodeId> members = world_.running();
     std::erase_if(members, [&](NodeId id) { return !cluster.is_member(id); });
     for (const NodeId id : members) {
-      if (world_.checks().durable(id).notes.empty() && options_.make_log) continue;  // a store of 0.1
+      // A log store written for version 0.1 keeps no notes.
+      if (world_.checks().durable(id).notes.empty() && options_.make_log) continue;
       const Notes notes = decode_notes(world_.checks().durable(id).notes).value_or(Notes());
       if (notes.founding == 0) world_.fail("identity", fmt::format("node {} does not know the founding", id.value()));
       for (const NodeId other : members) {
@@ -170,7 +171,8 @@ class Run {
     }
   }
 
-  // Before the machines are compared: it can say what is wrong with a state, not only that two states differ.
+  // The user's check runs before the machines are compared, because it can say what is wrong with a state, not only
+  // that two states differ.
   void run_own_check() {
     for (const NodeId id : world_.running()) {
       if (!options_.check_machine || !world_.raft(world_.leader()).cluster().is_member(id)) continue;

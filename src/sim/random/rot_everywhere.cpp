@@ -1,5 +1,6 @@
-// The fault that damages every node's log at once, each in another entry. Any other damage or loss could then take an entry's
-// last copy, so it comes only while all disks are intact, and is the last of its kind in a run.
+// The fault that damages every node's log at once, each in a different entry. Any other damage or loss could then
+// destroy an entry's last copy, so this fault occurs only while all disks are intact, and is the last of its kind in a
+// run.
 #include <algorithm>
 
 #include "sim/random/log_damage.hpp"

@@ -46,7 +46,7 @@ void each_replica_setting(S& schedule, F f) {
   f("max_held_log_bytes", schedule.world.node.max_held_log_bytes);
 }
 
-// Each setting by its name. What is not here is not drawn.
+// Calls `f(name, value)` for each setting. Settings that are not listed here are never drawn.
 template <class S, class F>
 void each_setting(S& schedule, F f) {
   auto& world = schedule.world;
@@ -94,7 +94,8 @@ void each_setting(S& schedule, F f) {
   if (schedule.whole_replicas) each_replica_setting(schedule, f);
 }
 
-// The parameters of a fault by their names, but time, kind and node. A value that is 0 is not written.
+// Calls `f(name, value)` for each parameter of a fault except time, kind and node. Zero values are left out of a
+// schedule's text.
 template <class P, class F>
 void each_parameter(P& fault, F f) {
   f("other", fault.other);
@@ -265,7 +266,8 @@ class Parser {
       good(read(parts[1], value), parts[1]);
     };
     each_setting(schedule_, read_setting);
-    if (!known) each_replica_setting(schedule_, read_setting);  // the operator's lines come later
+    // `whole_replicas` is not set yet, because the operator's lines come after the settings.
+    if (!known) each_replica_setting(schedule_, read_setting);
     if (!known) wrong_ = fmt::format("unknown setting '{}'", parts[0]);
   }
 

@@ -24,7 +24,7 @@ class SessionRegisters final : private RegistersInSessions, public ForwardingMac
   [[nodiscard]] std::string get(std::string_view key) const { return registers.get(key); }
 };
 
-// The value of a key in either of the two machines.
+// The value of a key in a RegisterMachine or in SessionRegisters.
 [[nodiscard]] inline std::string value_in(StateMachine& machine, std::string_view key) {
   if (const auto* with_sessions = dynamic_cast<SessionRegisters*>(&machine)) return with_sessions->get(key);
   return dynamic_cast<RegisterMachine&>(machine).get(key);

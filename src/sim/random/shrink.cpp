@@ -162,7 +162,8 @@ class Shrinker {
     }
   }
 
-  // First, while many faults can still cause the failure: turns with one input are easier to follow.
+  // Removes the grain, because turns with one input are easier to follow. This is tried first, while many faults can
+  // still cause the failure.
   void act_at_once() {
     if (best_.world.grain == Duration(0)) return;
     Schedule less = best_;

@@ -20,7 +20,7 @@ constexpr Duration before_next_try = 300ms;  // after a start that failed becaus
 constexpr Duration between_looks = 200us;
 constexpr Duration longest_wait_for_a_write = 50ms;
 constexpr Duration between_looks_for_a_transfer = 2ms;
-constexpr Duration longest_transfer = 40ms;  // of a usual state
+constexpr Duration longest_transfer = 40ms;  // for a snapshot of typical size
 // Segments that may be in use: the current one, and those prepared to follow it.
 constexpr std::size_t open_segments = 3;
 constexpr std::uint64_t longest_end = 400;  // bytes: one record, or a few
@@ -71,7 +71,7 @@ void Storm::later(Duration after, std::function<void()> what) {
 
 void Storm::note(std::string_view what, NodeId node) { world_.note(TraceKind::fault, node, what); }
 
-// Counts faults that took effect. Effects on messages, disks and events are counted there.
+// Counts faults that took effect. The network, the disks and the World count the effects on messages, disks and events.
 void Storm::count(std::string_view what, NodeId node) {
   counters_.add(fmt::format("faults: {}", what));
   note(what, node);
@@ -105,7 +105,7 @@ void Storm::each_in(std::uint64_t bits, Each each) {
   }
 }
 
-// One after the other, as each notices.
+// Tells the alarmed followers of `node` that it has stopped, each after its own random delay.
 void Storm::raise_alarms(const PlannedFault& fault, NodeId node) {
   Random random(static_cast<std::uint64_t>(fault.at.count()));
   each_in(fault.alarmed, [&](NodeId other) {
@@ -201,7 +201,8 @@ void Storm::change_settings(const PlannedFault& fault, NodeId node) {
                                    });
 }
 
-// Raft follows a leader that it does not know, because its configuration may be old. But not these two.
+// Raft follows an unknown leader, because its own configuration may be old. But it must refuse an unknown leader with
+// another founding, or with the highest possible term.
 void Storm::stray_leader(const PlannedFault&, NodeId node) {
   const auto notes = decode_notes(world_.checks().durable(node).notes);
   if (!world_.is_up(node) || world_.is_paused(node) || !notes || notes->founding == 0) return;
@@ -414,8 +415,8 @@ void Storm::rot(const PlannedFault& fault, NodeId node) {
   later(fault.lasts, [this, node] { revive(node); });
 }
 
-// In a snapshot, in a full segment, in the file `vote`, or at the end of the log, where the store must distinguish damage
-// from a torn write.
+// Flips a bit in a snapshot, in a full segment, in the file `vote`, or at the end of the log, where the store must
+// distinguish damage from a torn write.
 bool Storm::flip_a_bit(NodeId node, std::uint64_t place) {
   SimMedia& disk = world_.disk(node);
   Random random(place);
@@ -433,12 +434,13 @@ bool Storm::flip_a_bit(NodeId node, std::uint64_t place) {
   return true;
 }
 
-// Flips a bit in a snapshot after which the node has an older one and the log that continues it: so it must recover.
+// Flips a bit in the newest snapshot, if the node also has an older snapshot and the log after it. The node must then
+// recover.
 bool Storm::damage_newest_snapshot(NodeId node, std::uint64_t place) {
   Random random(~place);
   const Index base = world_.raft(node).log().base().index;
   const bool has_older = base > Index() && world_.node(node).status().snapshot > base;
-  const bool reads_it = !schedule_.world.durable_machine;  // when it starts
+  const bool reads_it = !schedule_.world.durable_machine;  // a durable machine reads no snapshot at its start
   if (schedule_.world.log != LogKind::write_ahead || !has_older || !reads_it || random.chance(0.5)) return false;
   world_.crash(node);
   std::string newest;
@@ -474,8 +476,8 @@ bool Storm::flip_at_end(NodeId node, const std::vector<std::string>& segments, R
     const auto last = std::find_if(bytes.rbegin(), bytes.rend(), [](std::byte b) { return b != std::byte{}; });
     const auto end = static_cast<std::uint64_t>(bytes.rend() - last);
     if (end <= segment_prefix) continue;  // no entries yet
-    // There a damaged last record looks like a torn write (docs/internals/formats-storage.md), and its old records hide
-    // the end.
+    // In a recycled segment, a damaged last record looks like a torn write (docs/internals/formats-storage.md), and old
+    // records hide the end.
     if (const auto header = decode_segment_header(bytes); !header || header->recycled) return false;
     flip(node, *name, end - 1 - random.below(std::min(end - segment_prefix, longest_end)), random);
     count("bits flipped at a log's end");
@@ -521,7 +523,8 @@ void Storm::clock_jump(const PlannedFault& fault, NodeId node) {
 void Storm::expect_rot() {
   for (const NodeId node : damaged_) {
     expect(node, Trouble::storage_rots);
-    expect(node, Trouble::storage_stalls);  // it may receive the whole log at once, and creates a file per segment
+    // The node may receive the whole log at once, and creates a file per segment.
+    expect(node, Trouble::storage_stalls);
   }
 }
 

@@ -25,7 +25,7 @@ class Storm {
   void start();
   // Heals partitions, links, clocks and disks, and starts or resumes all nodes, except those with lost promises. Nodes may still report effects of the faults until SafetyChecks::expect_nothing.
   void calm();
-  // After `calm`: all nodes become voters again, at the latest until `bound`.
+  // Makes all nodes voters again by the time `bound`. Call this after `calm`.
   void restore_members(SimTime bound) { members_.end(bound); }
   // Nodes may find flipped bits at any later time.
   void expect_rot();
@@ -112,14 +112,15 @@ class Storm {
   bool raging_ = false;
   bool is_rotten_everywhere_ = false;
   Link fair_;
-  std::set<NodeId> damaged_;  // with flipped bits, which may be found at any later time
-  std::set<NodeId> rotten_;   // those of them that cannot repair this without the others
-  std::set<NodeId> cut_;      // whose logs have lost their ends, until they are repaired
+  std::set<NodeId> damaged_;  // nodes with flipped bits, which may be found at any later time
+  std::set<NodeId> rotten_;   // damaged nodes that cannot repair themselves without their peers
+  std::set<NodeId> cut_;      // nodes whose logs have lost their ends, until they are repaired
   std::set<RuleId> black_holes_;
   Losses losses_;
   MemberChanges members_;
   Counters counters_;
-  std::shared_ptr<Counters> settings_results_ = std::make_shared<Counters>();  // a node may answer after this is gone
+  // Shared, because a node may answer after the Storm is destroyed.
+  std::shared_ptr<Counters> settings_results_ = std::make_shared<Counters>();
 };
 
 }  // namespace keel::sim

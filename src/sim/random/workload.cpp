@@ -148,7 +148,7 @@ void Workload::gave_up(std::size_t operation) {
   if (open(*record.plan) == operation + 1 && record.number == 0) open(*record.plan) = 0;
 }
 
-// Until one is open. Those of earlier attempts that succeeded nevertheless stay unused.
+// Retries until a session is open. Sessions that failed attempts have opened nevertheless stay unused.
 void Workload::open_session(Session& session) {
   try_again([this, &session](NodeId node) {
     session.opening = world_.post_command(node, "", {.kind = EntryKind::session, .timeout = 1s}, [this, &session] {
@@ -171,7 +171,7 @@ void Workload::take_session_reply(Record& record) {
   auto reply = session_reply(record.attempts.back().reply());
   if (reply) {
     record.what.result = std::move(*reply);
-  } else if (options_.command && reply.error().code == ErrorCode::session_expired) {  // the user's limits allow that
+  } else if (options_.command && reply.error().code == ErrorCode::session_expired) {  // a user's limits may cause this
     Session& session = sessions_[record.plan->client] = {};
     open_session(session);
   } else if (wrong_.empty()) {
@@ -205,7 +205,7 @@ std::vector<RegisterOperation> Workload::history() const {
 
 std::string Workload::broken_promise() const {
   if (!wrong_.empty()) return wrong_;
-  std::vector<std::pair<SimTime, Index>> written;  // each with the highest index answered until then
+  std::vector<std::pair<SimTime, Index>> written;  // when each command was answered, and the highest index so far
   for (const Record& record : operations_) {
     if (record.returned != SimTime() && !record.read) written.emplace_back(record.returned, applied_at(record).value());
   }
@@ -214,7 +214,7 @@ std::string Workload::broken_promise() const {
     written[i].second = std::max(written[i].second, written[i - 1].second);
   for (const Record& record : operations_) {
     if (!record.read || record.returned == SimTime() || record.plan->level != ReadLevel::bounded) continue;
-    const SimTime oldest = record.called - record.plan->age * 21 / 20;  // its clock may run that much slower
+    const SimTime oldest = record.called - record.plan->age * 21 / 20;  // the node's clock may be 5% slow
     const auto after = std::ranges::upper_bound(written, oldest, {}, &std::pair<SimTime, Index>::first);
     if (after == written.begin() || std::prev(after)->second <= record.read->at()) continue;
     return fmt::format("a read of client {} at {:.6f} s saw entry {}, but entry {} was answered more than {} ms before",

@@ -23,7 +23,7 @@ class Workload {
   [[nodiscard]] bool idle() const;
   // All completed operations that must be linearizable, and writes of unknown outcome that took effect.
   [[nodiscard]] std::vector<RegisterOperation> history() const;
-  // How the other reads and the sessions broke their promises; empty if they did not.
+  // Describes a broken guarantee of a session or of a read of bounded age. Empty if none was broken.
   [[nodiscard]] std::string broken_promise() const;
   [[nodiscard]] Counters counters() const;
 
@@ -31,7 +31,7 @@ class Workload {
   struct Record {
     const PlannedOperation* plan;
     RegisterOperation what;
-    std::uint64_t number = 0;  // of the command in its session; 0: it has none
+    std::uint64_t number = 0;  // the command's number in its session, or 0 without a session
     SimTime called{};
     SimTime returned{};
     std::vector<SubmittedCommand> attempts{};  // several only in a session
@@ -64,14 +64,14 @@ class Workload {
   World& world_;
   const Schedule& schedule_;
   const RunOptions& options_;
-  Random random_;  // for what depends on the run
+  Random random_;  // for choices that the schedule cannot make in advance
   std::size_t begun_ = 0;
-  std::vector<std::size_t> open_;  // by client: the position in operations_, plus one, of what it waits for; 0: idle
+  std::vector<std::size_t> open_;  // by client: 1 + the position of its pending operation in operations_; 0: idle
   std::vector<Session> sessions_;  // by client; empty without sessions
   std::vector<Record> operations_;
   std::uint64_t moment_ = 0;  // counts calls and returns of all clients
   std::uint64_t repeated_ = 0;
-  std::string wrong_;  // what a session has answered
+  std::string wrong_;  // the first unexpected error from a session
   bool running_ = false;
 };
 
