@@ -20,7 +20,7 @@ SimTime Clock::when(Instant local) const {
   const Duration ahead = local - now();
   if (ahead <= Duration(0)) return timeline_.now();
   if (rate_ == 0) return never;
-  // Rounded up, so that the clock shows at least `local` then.
+  // The result is rounded up, so that the clock shows at least `local` at the returned time.
   const Wide from_base = (Wide{(local - local_base_).count()} * true_rate + rate_ - 1) / rate_;
   if (from_base > Wide{(never - base_).count()}) return never;
   return base_ + Duration(static_cast<Duration::rep>(from_base));

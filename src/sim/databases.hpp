@@ -27,7 +27,7 @@ using ExecuteOnKeys = std::function<Reply(KeyValues&, const Command&)>;
 using MakeDatabase =
     std::function<std::unique_ptr<DatabaseStore>(const std::filesystem::path& directory, ExecuteOnKeys execute)>;
 
-// Each is empty if the program lacks that store.
+// A factory is empty if the program lacks its store.
 struct Databases {
   MakeDatabase sqlite;
   MakeDatabase rocksdb;

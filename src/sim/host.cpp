@@ -106,7 +106,8 @@ void Host::make_stores() {
                                 [&world, id](Index index) { world.checks_.drops(id, index); }});
 }
 
-// Bootstraps the node, or lets it join, if its log is empty, unless the log has been durable before: then its contents are lost.
+// A node with an empty log bootstraps or joins. If its log has been durable before, the contents were lost, and the
+// node does neither.
 Result<std::unique_ptr<Node>> Host::start_node() {
   Transport& network = world_.network_.transport(id_);
   if (world_.options_.make_transport) transport_ = world_.options_.make_transport(id_, network, executor_);

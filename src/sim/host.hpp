@@ -60,7 +60,7 @@ class Host final : private Observer {
   [[nodiscard]] const MachineCounts& machine_counts() const { return machine_counts_; }
   [[nodiscard]] Clock& clock() { return clock_; }
   [[nodiscard]] SimMedia& media() { return media_; }
-  // It also holds the state that state machines persist.
+  // Also drops the state machine's persistent state, which belongs to the old disk.
   void replace_disk(SimMedia media) {
     media_ = std::move(media);
     machine_image_ = {};
@@ -96,8 +96,8 @@ class Host final : private Observer {
   std::shared_ptr<SnapshotImage> snapshot_image_;
   MachineImage machine_image_;
   MachineCounts machine_counts_;
-  bool bootstrapped_ = false;  // its log has been durable before
-  bool joins_ = false;         // at its first start it joins a cluster instead of founding it
+  bool bootstrapped_ = false;  // the node's log has been durable before
+  bool joins_ = false;         // at its first start the node joins a cluster instead of founding one
   bool paused_ = false;
   bool failed_ = false;
 
@@ -106,9 +106,10 @@ class Host final : private Observer {
   std::unique_ptr<WatchedLog> log_;
   std::unique_ptr<WatchedSnapshots> snapshots_;
   std::unique_ptr<WatchedMachine> machine_;
-  std::unique_ptr<SlowMachine> slow_machine_;  // between it and the node, with machine_latency or durable_machine
+  // Sits between `machine_` and the node if WorldOptions::machine_latency or durable_machine is set.
+  std::unique_ptr<SlowMachine> slow_machine_;
   std::unique_ptr<Transport> transport_;       // null: the node uses the network directly
-  std::unique_ptr<BareGate> gate_;             // null: without one
+  std::unique_ptr<BareGate> gate_;             // null: the node has no gate
   std::unique_ptr<Node> node_;
 };
 

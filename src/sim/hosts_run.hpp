@@ -10,7 +10,7 @@ inline constexpr Profile hosts_profile{
 
 // Of the options, only `sink`, `tail` and `reads` count. Needs a Keel that is built with KEEL_WITH_ASIO.
 [[nodiscard]] RunReport run_hosts(std::uint64_t seed, const RunOptions& options = {});
-// As `must_reach`.
+// The counters that must be above zero after this many seeds of the profile `hosts`.
 [[nodiscard]] std::vector<std::string> hosts_must_reach(std::uint64_t seeds);
 
 }  // namespace keel::sim

@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::size_t max_in_flight = 1u << 16;  // per connection; more messages are lost, as from a full queue
 constexpr Duration max_queued =
-    std::chrono::seconds(1);  // waiting for bandwidth; messages that would wait longer are lost
+    std::chrono::seconds(1);  // a message that would wait longer for bandwidth is lost
 
 std::size_t payload_bytes(const PeerMessage& message) {
   std::size_t bytes = 64;
@@ -254,7 +254,7 @@ void Network::obey(Rule& rule, PeerMessage message, MessageId id) {
       }
       dispatch(std::move(message), id);
       const auto held = std::ranges::find(flights_, earlier, &Flight::number);
-      if (held == flights_.end()) return;  // a script has delivered it meanwhile
+      if (held == flights_.end()) return;  // a script has delivered the held message meanwhile
       schedule(static_cast<std::uint32_t>(held - flights_.begin()),
                arrival_of(way(held->message.from, held->message.to), held->message, {}));
   }

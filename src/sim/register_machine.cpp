@@ -7,7 +7,7 @@
 namespace keel::sim {
 namespace {
 
-// A text with its length before it: "3:abc".
+// Appends the text with a length prefix: "3:abc".
 void put(std::string& out, std::string_view text) { out.append(std::to_string(text.size())).append(":").append(text); }
 
 std::optional<std::string_view> take(std::string_view& from) {

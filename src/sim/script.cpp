@@ -135,7 +135,7 @@ SubmittedCommand World::post_command(NodeArg node, std::string_view command, Sub
 
 void World::answer(std::uint64_t id, Result<Applied> result) {
   CommandRecord& record = commands_[id - 1];
-  if (record.lost) return;  // its process is dying, and no one receives this
+  if (record.lost) return;  // the node's process is dying, so no one receives the answer
   if (record.answered) return checks_.violate("outcomes", fmt::format("command #{} was answered twice", id));
   record.answered = true;
   if (result) {

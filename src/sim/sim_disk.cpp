@@ -67,7 +67,7 @@ std::string_view to_string(DiskOp op) { return op_names[slot(op)]; }
 
 struct SimMedia::State {
   struct Fault {
-    std::multiset<std::uint64_t> at;  // in units of `begun`
+    std::multiset<std::uint64_t> at;  // the values of `begun` at which the operation fails
     bool always = false;
   };
 
@@ -145,7 +145,7 @@ struct SimMedia::State {
   std::array<Fault, disk_ops> faults;
   std::array<std::uint64_t, disk_ops> begun{};
   std::uint64_t begun_in_all = 0;
-  std::uint64_t crash_at = 0;  // in units of `begun_in_all`
+  std::uint64_t crash_at = 0;  // the value of `begun_in_all` at which the power fails
   std::uint64_t capacity = SimMedia::ample;
   Duration slower{};
   bool hanging = false;
@@ -234,7 +234,7 @@ class SimDisk::Lane {
  public:
   std::deque<std::unique_ptr<Operation>> waiting;
   TimerId timer;
-  bool stalled = false;  // due, but the disk hangs
+  bool stalled = false;  // the first operation is due, but the disk hangs
 };
 
 void SimMedia::hang(bool on) {
@@ -323,7 +323,7 @@ void SimDisk::finish(Lane& lane) {
   const auto operation = std::move(lane.waiting.front());
   lane.waiting.pop_front();
   if (!lane.waiting.empty()) start(lane);
-  operation->finish();  // last: it may destroy this disk
+  operation->finish();  // must come last, because the completion may destroy this disk
 }
 
 Result<void> SimDisk::lock() {

@@ -26,9 +26,10 @@ class SimInode {
 
   [[nodiscard]] std::uint64_t size() const { return size_; }
   void resize(std::uint64_t size) { size_ = size; }
-  // Durable at once, together with earlier writes to the same sectors.
+  // The bytes are durable at once, together with earlier writes to the same sectors.
   void write(std::uint64_t offset, ByteView bytes);
-  // Durable after `sync`, unless the device has already lost the data. Only the first sync after that reports it.
+  // The bytes are durable after `sync`, unless the device has already lost them. Only the first sync after a loss
+  // reports it.
   void write_unsynced(std::uint64_t offset, ByteView bytes, bool lost);
   void read(std::uint64_t offset, std::span<std::byte> into) const;
   void sync();
@@ -50,7 +51,8 @@ class SimInode {
   std::map<std::uint64_t, Unsynced> unsynced_;                      // by sector
 };
 
-enum class Left : std::uint8_t { nothing, scattered, part, all };  // scattered: some sectors, but not all before them
+// How much of a write survives a power cut. `scattered`: some sectors survive although earlier ones do not.
+enum class Left : std::uint8_t { nothing, scattered, part, all };
 // Writes a part of `bytes`, in whole sectors of the file: all, none, the first few, or any.
 Left write_torn(SimInode& file, std::uint64_t offset, ByteView bytes, Random& random);
 

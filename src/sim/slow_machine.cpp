@@ -8,7 +8,7 @@
 namespace keel::sim {
 namespace {
 
-// How many of the batches are applied at once, and after how many the image is synced.
+// The probabilities that a batch is applied at once, and that the image is synced after a batch.
 constexpr double at_once = 0.3;
 constexpr double synced = 0.05;
 constexpr Duration longest_call_for_one_timer = std::chrono::milliseconds(2);
@@ -53,7 +53,7 @@ void MachineImage::add(std::span<const Command> commands, Index up_to, Random& r
     batch.commands.push_back({command, {reinterpret_cast<const char*>(command.bytes.data()), command.bytes.size()}});
     batch.commands.back().command.context = nullptr;
     batch.commands.back().command.timer_id = {};
-    batch.commands.back().command.timers = nullptr;  // they end with the node
+    batch.commands.back().command.timers = nullptr;  // the timer table is destroyed with the node
   }
   batches_.push_back(std::move(batch));
   if (random.chance(synced)) sync();
@@ -110,7 +110,8 @@ void SlowMachine::apply(std::span<Command> commands, Index up_to, Completion<Rep
   work_.emplace(commands, up_to, std::move(done));
   if (latency_ <= Duration(0) || random_.chance(at_once)) return finish();
   ++counts_.late;
-  // A machine that takes no batches of timers gets a call for each. Only a quick one could replay a long log in time.
+  // A machine that takes no batches of timers gets one call per timer. These calls must be short, or replaying a long
+  // log would take too long.
   const bool is_one_of_many = !commands.empty() && commands.front().is_timer() && !takes_timer_batches();
   const Duration longest = is_one_of_many ? std::min(latency_, longest_call_for_one_timer) : latency_;
   timeline_.post(owner_, timeline_.now() + random_.between(Duration(1), longest), [this] { finish(); });
@@ -133,7 +134,8 @@ void SlowMachine::answer(Result<Replies> replies) {
   work.done(std::move(replies));
 }
 
-// Reading the snapshot takes time, so this is not delayed. The persistent state changes at the end, as a whole.
+// A restore gets no extra delay, because reading the snapshot takes time already. The persistent state changes
+// atomically at the end.
 void SlowMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
   KEEL_ASSERT(!work_, "a machine is restored between two batches");
   const auto copy = std::make_shared<Bytes>();
@@ -175,7 +177,7 @@ void SlowMachine::crash() {
   ++counts_.cut_short;
   work_->done = [](const Result<Replies>&) {};
   if (random_.chance(0.5)) finish();
-  if (work_) work_->has_begun = true;  // nothing more becomes of it
+  if (work_) work_->has_begun = true;  // keeps `finish` from applying the batch later
 }
 
 }  // namespace keel::sim

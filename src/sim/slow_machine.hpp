@@ -17,7 +17,7 @@ struct MachineCounts {
   std::uint64_t late = 0;       // batches that were not applied at once
   std::uint64_t cut_short = 0;  // processes that ended while a batch was being applied
   std::uint64_t kept = 0;       // starts with the state of the previous process
-  std::uint64_t lost = 0;       // crashes that lost some of that state
+  std::uint64_t lost = 0;       // crashes that lost some of the persistent state
 };
 
 // The persistent state of a state machine: a snapshot, if it was restored from one, and all commands that it has applied
@@ -30,9 +30,10 @@ class MachineImage {
   // Power loss: may lose the last of the unsynced batches. True if any were lost.
   bool crash(Random& random);
 
-  // Index 0: empty.
+  // The last index that the image includes, or 0 if the image is empty.
   [[nodiscard]] Index applied() const { return batches_.empty() ? restored_at_ : batches_.back().up_to; }
-  // Applies all commands to a new machine. False if it does not reply immediately; it must not be used then.
+  // Applies all commands to a new machine. Returns false if the machine does not reply immediately; it must not be used
+  // then.
   [[nodiscard]] bool load_into(WatchedMachine& machine) const;
 
  private:
@@ -61,11 +62,11 @@ class SlowMachine final : public ForwardingMachine {
   Index applied() override;
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
-  // The result comes as late as that of a batch.
+  // The digest is delayed by up to `latency`, like a batch.
   void compute_digest(Completion<StateDigest> done) override;
   // When the node stops, a batch that has not begun is dropped if it could set timers, whose table ends with the node.
   void use_node_executor(Executor* executor) override;
-  // An image would keep the timers that did not fire, too.
+  // False if there is an image, because the image would also store the timers of a batch that did not fire.
   [[nodiscard]] bool takes_timer_batches() const override { return image_ == nullptr && inner().takes_timer_batches(); }
 
   // The node has stopped gracefully: finishes the current batch and replies.
@@ -78,7 +79,7 @@ class SlowMachine final : public ForwardingMachine {
     std::span<Command> commands;
     Index up_to;
     Completion<Replies> done;
-    bool has_begun = false;  // the inner machine has it
+    bool has_begun = false;  // the batch was passed to the inner machine
   };
   void finish();
   void answer(Result<Replies> replies);

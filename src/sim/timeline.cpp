@@ -99,7 +99,7 @@ void Timeline::release(std::uint32_t slot) {
   ++slots_[slot].generation;
   slots_[slot].local.reset();
   free_.push_back(slot);
-  // Last, because destroying a task may call the timeline again.
+  // The task is destroyed last, because its destructor may call the timeline again.
   const Task dead = std::exchange(slots_[slot].task, nullptr);
 }
 
@@ -117,7 +117,7 @@ void Timeline::move(std::uint32_t slot, SimTime when) {
   sift(event.place, {event.when, sequence, slot});
 }
 
-// Puts `entry` where it belongs, given a hole at `position`.
+// Moves `entry` to its place in the heap, starting from a hole at `position`.
 void Timeline::sift(std::size_t position, Waiting entry) {
   const auto put = [this](std::size_t at, const Waiting& what) {
     waiting_[at] = what;

@@ -50,7 +50,7 @@ Result<Recovered> WatchedLog::open_damaged() {
 }
 
 void WatchedLog::write(WriteBatch batch, Completion<void> done) {
-  if (batch.notes && is_store_of_first_release(*inner_)) batch.notes.reset();  // it would not keep them
+  if (batch.notes && is_store_of_first_release(*inner_)) batch.notes.reset();  // such a store keeps no notes
   watcher_.writes(batch);
   inner_->write(std::move(batch), [this, done = std::move(done)](Result<void> result) mutable {
     if (result) watcher_.wrote();

@@ -62,11 +62,11 @@ class WatchedSnapshots final : public SnapshotStore {
   Watcher watcher_;
 };
 
-// A World puts a number before the bytes of every command, to follow its outcome. The inner state machine does not see
-// it.
+// A World prefixes every command with a mark that holds a number, to track its outcome. The inner state machine does
+// not see the mark.
 inline constexpr std::size_t command_mark_size = 16;
 [[nodiscard]] std::vector<std::byte> mark(std::uint64_t number, ByteView command);
-// 0: the command has no mark.
+// The number in the command's mark, or 0 if the command has no mark.
 [[nodiscard]] std::uint64_t mark_of(ByteView command);
 
 // Shows a gate the commands as they were submitted, without marks.

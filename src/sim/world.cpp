@@ -46,7 +46,8 @@ World::World(WorldOptions options)
   }
 }
 
-// Until the first entry is durable on every node and the nodes have met. If messages are lost, some may meet later.
+// True until the first entry is durable on every node and the nodes have met. If messages are lost, some nodes may meet
+// later.
 bool World::bootstrapping() {
   const bool patient = now() < SimTime(options_.node.raft.election_timeout / 2);
   if (patient && !network_.in_flight().empty()) return true;
@@ -292,7 +293,7 @@ void World::process_gone(NodeId node) {
     tell();
 }
 
-// What happened.
+// Tracing and events.
 
 void World::mix_in(std::uint64_t value) { digest_ = mix(digest_, value); }
 
@@ -328,7 +329,7 @@ void World::trace_life(NodeId node, std::string_view name, std::string_view text
   note(TraceKind::life, node, text, name);
 }
 
-// Not mixed into the digest: the outcomes of commands and reads already are.
+// Client events are not mixed into the digest, because the outcomes of commands and reads already are.
 void World::trace_client(NodeId node, std::uint64_t id, std::string_view name, std::string_view text) {
   trace({.at = {}, .kind = TraceKind::client, .node = node, .number = id, .name = name, .text = text});
 }
@@ -427,7 +428,8 @@ void World::on_applied(NodeId node, const Command& command, std::string_view rep
   }
 }
 
-// Inputs of the same moment arrive before the turn that the first of them has posted.
+// Counts the turns that handle both a message and a completed write. Inputs of the same moment arrive before the turn
+// that the first of them has posted.
 void World::gather(NodeId node, bool Inputs::* input) {
   has_input_ = true;
   Inputs& inputs = inputs_[place(node)];

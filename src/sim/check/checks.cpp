@@ -159,11 +159,11 @@ void SafetyChecks::disk_replaced(NodeId node) {
 }
 
 void SafetyChecks::disk_renewed(NodeId node) {
-  disk_replaced(node);  // until the others have heard that it left, they refuse it
+  disk_replaced(node);  // the other nodes refuse this node until they have heard that it left
   view(node).forgotten.reset();
 }
 
-// What the disk has acknowledged still counts while it is away.
+// Entries that the node acknowledged with its previous disk still count for commits while that disk is swapped out.
 void SafetyChecks::disk_swapped(NodeId node) {
   view(node).damaged = view(node).durable.terms;
   disk_renewed(node);
@@ -242,7 +242,7 @@ void SafetyChecks::check_explained(NodeId node, const NodeEvent& event) {
   if (std::holds_alternative<RepairStarted>(event) && (of_lost_data || unreadable)) return;
   if (std::holds_alternative<StorageFull>(event) && expects(node, Trouble::storage_full)) return;
   if (std::holds_alternative<ClockDiffers>(event)) return;  // only the simulator sets clocks wrong
-  if (std::holds_alternative<DataMissing>(event)) return;   // lost messages are enough for it
+  if (std::holds_alternative<DataMissing>(event)) return;   // lost messages alone can cause this event
   if (const auto* protocol = std::get_if<RaftEvent>(&event)) {
     if (std::holds_alternative<StorageStalled>(*protocol) && expects(node, Trouble::storage_stalls)) return;
     const auto* rejected = std::get_if<MessageRejected>(protocol);
@@ -273,7 +273,7 @@ void SafetyChecks::happened(NodeId node, const NodeEvent& event, const Raft* raf
 // Leader Completeness: a new leader's log contains every entry committed in an earlier term. Checking the newest of
 // them is enough, because of Log Matching.
 void SafetyChecks::check_leader(NodeId node, Term term, const Raft& raft) {
-  if (raft.role() != RoleName::leader || raft.term() != term) return;  // it has already stepped down
+  if (raft.role() != RoleName::leader || raft.term() != term) return;  // the node has already stepped down
   const auto later = std::ranges::partition_point(committed_, [&](const Committed& c) { return c.seen < term; });
   const Index newest(static_cast<std::uint64_t>(later - committed_.begin()));
   if (newest <= raft.log().base().index) return;
@@ -310,7 +310,8 @@ bool SafetyChecks::stepped(NodeId node, const Raft& raft) {
   }
   const HardState& vote = raft.hard_state();
   const bool votes = watched.before && vote != watched.before->hard_state && vote.vote != nobody;
-  // What this node has itself need not be durable yet. Once there is a leader, the node may have received other entries.
+  // A node that votes for itself is judged by its whole log, which need not be durable yet. Once there is a leader, the
+  // node may have received other entries.
   const auto last_of_chosen = [&] { return vote.vote == node ? raft.log().last() : durable(vote.vote).end(); };
   watched.is_unsure = raft.doubt().end == LogEnd::lost || (watched.is_unsure && watched.missing != LostEntries::none);
   // The candidate may have lost its directory after it had sent its request.
@@ -386,7 +387,7 @@ void SafetyChecks::applied(NodeId node, const Command& command, std::string_view
   }
 }
 
-// A batch ends with its last command, but a snapshot may end with entries of Raft after that.
+// A batch ends with its last command, but a snapshot may also cover Raft's own entries after that command.
 void SafetyChecks::reached(NodeId node, Index up_to, std::uint64_t digest) {
   if (expects(node, Trouble::machine_differs)) return;
   if (up_to.value() > applied_.size()) applied_.resize(up_to.value());

@@ -7,7 +7,7 @@
 namespace keel::sim {
 namespace {
 
-// A polynomial hash, so that the digest of a string grows with what is appended.
+// A polynomial hash, so that the digest of a string can be updated when text is appended.
 std::uint64_t extend(std::uint64_t digest, std::string_view text) {
   for (const char c : text)
     digest = (digest + static_cast<unsigned char>(c) + 1) * 0x9e3779b97f4a7c15ULL;
@@ -125,7 +125,8 @@ std::uint64_t RegisterModel::hash(const State& state) const {
 Result<void> check_linearizable(const std::vector<RegisterOperation>& history, std::uint64_t budget) {
   std::map<std::string, std::vector<RegisterOperation>> keys;
   for (const RegisterOperation& operation : history) {
-    const bool blind = operation.call == RegisterCall::get && !operation.result;  // says nothing, changes nothing
+    // A read without a result neither shows nor changes the state.
+    const bool blind = operation.call == RegisterCall::get && !operation.result;
     if (!blind) keys[operation.key].push_back(operation);
   }
   for (const auto& [key, operations] : keys) {

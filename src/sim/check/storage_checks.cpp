@@ -99,8 +99,8 @@ void SafetyChecks::writes(NodeId node, const WriteBatch& batch) {
   }
 }
 
-// Only a node that reports it gives up entries; every other truncation follows a leader. Events come at the end of the node's turn,
-// after its writes, so a node that may find damage is judged when its step has ended.
+// A node that gives up entries reports that in an event; every other truncation follows a leader. Events come at the
+// end of the node's turn, after its writes, so a node that may find damage is judged when its step has ended.
 void SafetyChecks::judge_truncations(NodeId node) {
   View& store = view(node);
   for (Pending& batch : store.pending) {
@@ -108,7 +108,8 @@ void SafetyChecks::judge_truncations(NodeId node) {
     const Index first = *batch.truncate_from;
     batch.gives_up = store.given_up.contains(first);
     store.given_up.erase(store.given_up.lower_bound(first), store.given_up.end());
-    // Acknowledgements of damaged entries may still be waiting. They count, like all that the node knows to be missing.
+    // Acknowledgements of damaged entries may still be waiting. They stay valid, as for all entries that the node knows
+    // to be missing.
     if (batch.gives_up) continue;
     if (batch.cuts_committed) {
       violate("state machine safety",

@@ -24,7 +24,7 @@ void append_utf8(std::string& text, std::uint32_t code) {
     text += static_cast<char>(0x80 | (code >> (6 * (left - 1)) & 0x3f));
 }
 
-// Takes the parts of a line from its front. After an error `ok` is false, and what it returns means nothing.
+// Consumes JSON tokens from the front of a line. After an error `ok` is false, and all other results are meaningless.
 class JsonScanner {
  public:
   explicit JsonScanner(std::string_view json) : rest_(json) {}
@@ -51,7 +51,7 @@ class JsonScanner {
     return text;
   }
 
-  // Nothing for a value that traces do not have.
+  // Returns nullopt for null, arrays and objects, which traces do not use.
   std::optional<TraceLine::Value> value() {
     if (skip_blanks().starts_with('"')) return text();
     if (rest_.starts_with('{') || rest_.starts_with('[')) return skip_nested(), std::nullopt;
@@ -80,7 +80,7 @@ class JsonScanner {
     ok_ = ok_ && code;
     return code.value_or(0);
   }
-  // The character that a backslash begins.
+  // Decodes the escape sequence after a backslash into a code point.
   std::uint32_t escaped() {
     const char letter = take();
     if (letter != 'u') {

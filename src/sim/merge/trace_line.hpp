@@ -10,8 +10,8 @@
 
 namespace keel::sim {
 
-// One line of a trace: a JSON object whose values are texts, numbers and booleans. The simulator builds without Boost, so it reads
-// these itself.
+// One line of a trace: a JSON object whose values are strings, numbers and booleans. The simulator builds without
+// Boost, so it has its own parser.
 class TraceLine {
  public:
   using Value = std::variant<std::string, std::int64_t, std::uint64_t, double, bool>;

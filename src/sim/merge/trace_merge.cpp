@@ -132,8 +132,8 @@ class Merger {
     std::int64_t at;
   };
 
-  // The text contains type, sender, receiver, term, and what distinguishes messages of one type. Equal ones are matched
-  // in order.
+  // A message's text contains type, sender, receiver, term, and what distinguishes messages of one type. Messages with
+  // equal texts are matched in order.
   static std::string key(const TimedLine& line) { return std::string(line.fields.text("message")); }
 
   // Whether the message's sending comes later in the traces, because the sender's clock is ahead.
@@ -199,8 +199,7 @@ class Merger {
   std::map<std::string, std::deque<Sent>> sent_;  // written, but not delivered yet
 };
 
-// A running server records events at every heartbeat. One without events for a long time, while others have some, was
-// killed.
+// A running server records events at every heartbeat. So a server whose trace ends long before the others was killed.
 void break_off_the_silent(std::vector<TraceFile>& sources) {
   std::int64_t newest = 0;
   for (const TraceFile& source : sources)

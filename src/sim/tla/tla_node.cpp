@@ -5,7 +5,7 @@
 namespace keel::sim {
 namespace {
 
-constexpr Duration moment(1);  // after this, everything that was due at the same time has run
+constexpr Duration moment(1);  // after this delay, everything that was due at the same time has run
 constexpr int patience = 1000;
 
 // A state machine without state. Entries committed before its start count as applied.
@@ -140,13 +140,14 @@ void TlaNode::deliver(PeerMessage message) {
   if (inner == nullptr || raft == nullptr) return receiver_->on_message(std::move(message));
   // The specification has no message that would tell the node of the new term, so this one is lost.
   if (!TlaWriter::knows(*inner) && inner->term > raft->term()) return;
-  // Its refusals have no reasons either. A node that knew this one would begin to ask for pre-votes.
+  // The specification's vote refusals have no reasons. A node that saw `log_behind` would begin to ask for pre-votes.
   auto* ballot = std::get_if<VoteReply>(&std::get<Message>(message.body).body);
   if (ballot != nullptr && ballot->refusal == Refusal::log_behind) ballot->refusal = Refusal::voted_for_another;
   const Message seen = *inner;
   const Raft before = *raft;
   receiver_->on_message(std::move(message));
-  if (!raft->has_output()) return;  // the node does not accept messages from the sender yet: for Raft it is lost
+  // The node does not accept messages from the sender yet, so for Raft the message is lost.
+  if (!raft->has_output()) return;
   writer_.receives(seen, before);
   writer_.received(seen, *raft);
 }

@@ -20,7 +20,7 @@ class TlaNode {
   // Called when the node has started.
   void begin(World& world) { world_ = &world; }
 
-  // For the node's next start.
+  // These functions make the parts for the node's next start.
   [[nodiscard]] std::unique_ptr<Transport> make_transport(Transport& network, Executor& executor);
   [[nodiscard]] std::unique_ptr<LogStore> make_log(Executor& executor);
   [[nodiscard]] std::unique_ptr<StateMachine> make_machine() const;
@@ -57,7 +57,7 @@ class TlaNode {
   LogImage durable_;
   Index durable_commit_;
 
-  // Of the current process.
+  // The following members belong to the node's current process.
   Executor* executor_ = nullptr;
   Transport* network_ = nullptr;
   TransportReceiver* receiver_ = nullptr;

@@ -133,8 +133,8 @@ class TlaRun {
   World& world_;
   std::size_t lines_;
   Link fair_;
-  Duration pace_{};      // between faults
-  Duration thinking_{};  // between commands
+  Duration pace_{};      // mean time between faults
+  Duration thinking_{};  // mean time between commands
 };
 
 }  // namespace

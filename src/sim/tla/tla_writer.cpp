@@ -17,7 +17,7 @@ bool is_request(const Message& message) {
   return std::holds_alternative<AppendRequest>(message.body) || std::holds_alternative<Heartbeat>(message.body);
 }
 
-// A heartbeat of an old term is answered without a round; that specification refuses it like an append.
+// A heartbeat of an old term is answered without a round; etcd/raft's specification refuses it like an append.
 bool is_refused_heartbeat(const HeartbeatReply& reply) { return reply.round == 0; }
 
 std::string_view receive_name(const Message& message) {
@@ -29,7 +29,8 @@ std::string_view receive_name(const Message& message) {
   return {};
 }
 
-// As its sender meant it. `holds`: what of the sender's log the receiver is known to hold.
+// Translates a message as its sender meant it. `holds` is the last index of the sender's log that the receiver is known
+// to have.
 TlaMessage translate(const Message& message, Index holds) {
   TlaMessage said{.type = {}, .term = message.term, .from = message.from, .to = message.to};
   if (const auto* vote = std::get_if<VoteRequest>(&message.body)) {
@@ -174,13 +175,14 @@ std::optional<TlaWriter::Key> TlaWriter::key_of(const Message& message) {
 void TlaWriter::sends(const Message& message, const Raft& raft) {
   look(message.from, raft);
   const auto key = key_of(message);
-  if (!key) return;  // votes are asked for when a node becomes a candidate; answers are understood
+  if (!key) return;  // `becomes_candidate` writes the vote requests, and replies are implicit
   sent_[*key].push_back(lines_.size());
   line("SendAppendEntriesRequest", message.from, shown(message.from).state,
        translate(message, match_of(raft, message.to)));
 }
 
-// As it was written down when it was sent. What of an append its receiver has committed is left out there too.
+// Returns the message as it was recorded when it was sent. Entries of an append that the receiver has committed are
+// removed, also from the recorded line.
 TlaMessage TlaWriter::as_sent(const Message& message, const TlaState& receiver) {
   const auto key = key_of(message);
   const auto found = key ? sent_.find(*key) : sent_.end();
@@ -260,8 +262,8 @@ void TlaWriter::arrived(NodeId node, const Raft& raft) {
   look(node, raft);
 }
 
-// A line begins as those of that project's logger do. Its script sorts them by their text from the third field on, with
-// `:` between fields: that is the value of "ts", which therefore rises and always has ten digits.
+// A line begins like those of etcd/raft's logger. etcd/raft's script sorts the lines as text from the third
+// `:`-separated field on. That field is the value of "ts", which therefore increases and always has ten digits.
 std::string TlaWriter::text(std::size_t number) const {
   const Line& line = lines_[number];
   std::vector<std::string> members;

@@ -49,10 +49,10 @@ class TlaWriter {
 
   void started(NodeId node, const Raft& raft);
   void look(NodeId node, const Raft& raft);
-  // Before and after a message is handled.
+  // Call `receives` before the node handles a message, and `received` afterwards.
   void receives(const Message& message, const Raft& raft);
   void received(const Message& message, const Raft& raft);
-  // Handed to the transport; sent with the next `ready`.
+  // The node has handed the message to its transport. The message is sent with the next `ready`.
   void sends(const Message& message, const Raft& raft);
   // Everything is durable, and waiting messages are sent. False, without a line, if nothing has changed since the last
   // time.
@@ -77,8 +77,8 @@ class TlaWriter {
     TlaState state;
     TlaState ready;                   // at the last `ready`
     bool waits = false;               // a message is waiting to be sent
-    bool vote_to_self = false;        // sent, not received yet
-    std::optional<Index> own_append;  // sent, not received yet: the last entry
+    bool vote_to_self = false;        // the node's vote for itself is sent, but not received yet
+    std::optional<Index> own_append;  // the last entry in the leader's acknowledgement to itself, until received
   };
   // Identifies a message: type, from, to, term, and what distinguishes it from similar ones.
   using Key = std::tuple<std::size_t, NodeId, NodeId, Term, std::uint64_t, std::uint64_t, Index>;

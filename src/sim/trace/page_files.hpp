@@ -4,7 +4,7 @@
 
 namespace keel::sim {
 
-// The files of src/sim/trace/page/, as they were when this was built.
+// The files of src/sim/trace/page/, embedded at build time.
 extern const std::string_view page_html;
 extern const std::string_view page_css;
 extern const std::string_view page_js;

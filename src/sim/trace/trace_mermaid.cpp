@@ -131,7 +131,7 @@ void MermaidTrace::on_trace(const TraceEvent& event) {
       return add(fmt::format("{}#35;{} {} {}",
                              event.node == nobody ? over_all() : fmt::format("Note right of n{}: ", event.node.value()),
                              event.number, event.name, plain(event.text)));
-    default: return;  // visible as a message or a state
+    default: return;  // the other kinds show up as a message or a state
   }
 }
 

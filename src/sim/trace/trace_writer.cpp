@@ -11,7 +11,7 @@ class TextTrace final : public TraceWriter {
  public:
   explicit TextTrace(std::FILE* file) : file_(file) {}
 
-  // Not needed: the events already show what changed.
+  // A text trace needs no states, because the events already show what changed.
   [[nodiscard]] bool wants_states() const override { return false; }
   void on_trace(const TraceEvent& event) override { write_line(file_, text_line(event)); }
   void finish(std::string_view failure) override {
