@@ -17,13 +17,13 @@ namespace keel::apps {
 //   * a value whose label ends with FILE or DIR is read by `parse_path`.
 void parse_command_line(CLI::App& app, int argc, const char* const* argv);
 
-// What --help shows for the value: "FILE", "yes|no". Empty if the flag takes none.
+// What --help shows for the value: "FILE", "yes|no". Empty if the flag takes no value.
 [[nodiscard]] std::string label_of(const CLI::Option& option);
 
-// For Option::check.
+// A validator for Option::check that accepts whole numbers from `least` to `most`.
 [[nodiscard]] CLI::Validator whole_number(std::uint64_t least = 0,
                                           std::uint64_t most = std::numeric_limits<std::uint64_t>::max());
-// For Option::transform, if the value is one of several names: makes it a `typed::plain_name`.
+// A validator for Option::transform, for a value that is one of several names. Normalizes the value with `typed::plain_name`.
 [[nodiscard]] CLI::Validator any_spelling();
 
 }  // namespace keel::apps

@@ -19,7 +19,7 @@ namespace {
 
 using Commands = std::vector<const CLI::App*>;
 
-// Not "-", "-5" or "-.5".
+// The words "-", "-5" and "-.5" are not flags.
 bool is_flag(std::string_view word) {
   return word.size() > 1 && word[0] == '-' &&
          (word[1] == '-' || std::isalpha(static_cast<unsigned char>(word[1])) != 0);
@@ -38,7 +38,7 @@ struct Flag {
   std::size_t level;  // the position of its command
 };
 
-// Those of the last command first.
+// The flags of all `commands`, beginning with the flags of the last command.
 std::vector<Flag> flags_in(const Commands& commands) {
   std::vector<Flag> flags;
   for (std::size_t level = commands.size(); level-- > 0;) {
@@ -86,7 +86,7 @@ bool continues(const CLI::Option& option, const std::string& value, const std::s
   return (label == "TIME" || label == "SECONDS") && units::parse_duration(value + " " + next);
 }
 
-// Takes what belongs to the flag at the front of `words`, and returns its value.
+// Removes the first flag and its value from `words`, and returns the value.
 std::optional<std::string> take_flag(const CLI::Option& option, std::span<const std::string>& words) {
   std::optional<std::string> value;
   if (const std::size_t equals = words.front().find('='); equals != std::string::npos)
@@ -103,7 +103,7 @@ bool takes_one_value(const CLI::Option& option) {
 }
 
 struct Verbs {
-  Commands commands;                // the program, its command, and that one's
+  Commands commands;                // the program, its command, and any subcommand
   std::vector<std::string> others;  // all other words
 };
 
@@ -139,7 +139,7 @@ Result<std::vector<std::string>> arrange_words(const CLI::App& app, std::span<co
   const auto verbs = find_verbs(app, words);
   if (!verbs) return std::unexpected(verbs.error());
   const Commands& commands = verbs->commands;
-  // Without its command, a flag of that command is not what is wrong.
+  // If the command is missing, report that mistake instead of calling the command's flags unknown.
   const bool lacks_command = commands.back()->get_require_subcommand_min() > 0;
   std::vector<std::vector<std::string>> levels(commands.size());
   std::set<const CLI::Option*> given;
@@ -156,7 +156,7 @@ Result<std::vector<std::string>> arrange_words(const CLI::App& app, std::span<co
       return fail(ErrorCode::invalid, fmt::format("{} is given twice: leave out one of the two", flag->name));
     level.push_back(flag->name);
     const auto value = take_flag(*flag->option, words);
-    // A word of its own, because CLI11 takes the next word as the value of "--name=".
+    // The value becomes a separate word, because CLI11 takes the next word as the value of "--name=".
     if (value && flag->option->get_items_expected_max() > 0) level.push_back(*value);
     if (value && flag->option->get_items_expected_max() == 0) level.back() += "=" + *value;
   }

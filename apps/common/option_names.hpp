@@ -5,7 +5,7 @@
 
 namespace keel::apps {
 
-// Each replaces the names of the options that the program sets by its flags.
+// These functions replace the library's option names in `message` with the program's flags.
 [[nodiscard]] std::string with_keelkv_flags(std::string message);
 [[nodiscard]] std::string with_keelctl_flags(std::string message);
 

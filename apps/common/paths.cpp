@@ -16,12 +16,12 @@ namespace {
 
 constexpr std::size_t longest_path = 4096;
 
-// Empty if it is unknown. Without a name: that of the present user.
+// The home directory of `user`, or of the current user if `user` is empty. Empty if the directory is unknown.
 std::string home_of(const std::string& user) {
   const char* const variable = user.empty() ? std::getenv("HOME") : nullptr;
   if (variable != nullptr && *variable == '/') return variable;
   const passwd* const entry = user.empty() ? ::getpwuid(::geteuid()) : ::getpwnam(user.c_str());
-  // A service's own user has "/", which stands for none.
+  // A service account has the home directory "/", which means that it has no home.
   return entry == nullptr || std::string_view(entry->pw_dir) == "/" ? "" : entry->pw_dir;
 }
 
@@ -40,7 +40,7 @@ Result<std::string> in_home(std::string_view text) {
   }
   if (path.ends_with('/') && first != text) path.pop_back();
   path += text.substr(first.size());
-  // Version 0.2 took '~' as it stood, so a node's data may be there.
+  // Version 0.2 did not expand '~', so a node's data may be under the literal path.
   if (!is_taken(text)) return path;
   return fail(ErrorCode::invalid, fmt::format("./{0} exists, so this is ambiguous: write ./{0} for that, or {1}",
                                               excerpt(text), excerpt(path)));

@@ -163,7 +163,7 @@ std::string zsh_function(const CLI::App& command) {
   return text + "      esac\n      ;;\n  esac\n}\n";
 }
 
-// For the manual page, whose commands begin with a dot.
+// Escapes text for the manual page, where a leading dot would begin a roff command.
 std::string roff(const std::string& text) {
   std::string safe = replace_all(replace_all(text, "\\", "\\e"), "-", "\\-");
   safe = replace_all(std::move(safe), "\n", "\n.br\n");
@@ -184,7 +184,7 @@ std::string options_text(const CLI::App& command) {
   std::string text;
   for (const bool positional : {true, false}) {
     for (const CLI::Option* option : options_of(command, positional)) {
-      if (option == command.get_help_ptr() && command.get_parent() != nullptr) continue;  // the same for all
+      if (option == command.get_help_ptr() && command.get_parent() != nullptr) continue;  // --help is listed once
       const std::string value = label_of(*option);
       const std::string flags = fmt::format("{}", fmt::join(flags_of(*option), ", "));
       text += fmt::format(".TP\n{}{}{}\n{}\n", positional ? "" : "\\fB" + roff(flags) + "\\fR",
@@ -226,7 +226,7 @@ std::string zsh_completion(const CLI::App& app) {
   const std::string& name = app.get_name();
   std::string script = fmt::format("#compdef {0}\n# Completion of {0} for zsh, printed by: {0} --generate zsh\n", name);
   for_each_command(app, [&](const CLI::App& command) { script += "\n" + zsh_function(command); });
-  // The file is either the body of a function that zsh loads, or is read by a user's own files.
+  // The script works both when zsh autoloads it as a function body and when a user's startup file sources it.
   return script + fmt::format("\nif [[ $funcstack[1] == _{0} ]]; then _{0} \"$@\"; else compdef _{0} {0}; fi\n", name);
 }
 
@@ -253,7 +253,7 @@ std::string manual_page(const CLI::App& app) {
 void add_generate_flag(CLI::App& app) {
   const auto generate = [&app](const std::string& what) {
     std::string text = what == "man" ? manual_page(app) : what == "zsh" ? zsh_completion(app) : bash_completion(app);
-    text.pop_back();  // whoever prints it ends the line
+    text.pop_back();  // the code that prints the text adds the last newline
     throw CLI::CallForVersion(text, 0);
   };
   app.add_option_function<std::string>("--generate", generate,
