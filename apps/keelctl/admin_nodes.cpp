@@ -27,15 +27,15 @@ constexpr auto query_patience = std::chrono::seconds(3);
 constexpr auto change_patience = std::chrono::minutes(3);  // three of the longest election timeouts
 constexpr auto election_patience = std::chrono::seconds(10);
 constexpr auto look_interval = std::chrono::milliseconds(100);
-constexpr std::size_t max_admin_ports = 256;  // each is asked by a thread
+constexpr std::size_t max_admin_ports = 256;  // each port is queried on its own thread
 
-// The environment has defaults for all commands, so only what was typed for this one must have an effect.
+// Whether `value` was given as a flag and not by the environment variable. The environment holds defaults for all commands, so a command may ignore those, but not a flag.
 bool was_typed(const std::string& value, const char* variable) {
   const char* const preset = std::getenv(variable);
   return !value.empty() && (preset == nullptr || value != preset);
 }
 
-// Without a host and TLS.
+// The caller's credentials from the flags. The host, the port and the TLS options are left empty.
 Result<keel::AdminAddress> caller_in(const AdminFlags& flags) {
   keel::AdminAddress caller{.host = {}, .port = {}, .user = flags.user};
   if (!flags.token_file.empty()) {
@@ -54,7 +54,7 @@ Result<keel::AdminAddress> caller_in(const AdminFlags& flags) {
   return caller;
 }
 
-// Says once what would be wrong for every node.
+// Checks the caller's credentials in advance, so that a mistake is reported once and not for every node.
 Result<void> check_caller(const keel::AdminAddress& caller, const AdminFlags& flags) {
   const auto loaded =
       keel::client::load_for_caller({.directory = flags.tls_directory}, caller.user, !caller.token.empty(),
@@ -67,7 +67,7 @@ Result<void> check_caller(const keel::AdminAddress& caller, const AdminFlags& fl
 CLI::Option* add_admin_ports(CLI::App& command, AdminFlags& flags, const std::string& help) {
   CLI::Option* const ports =
       command.add_option("--admin", flags.addresses, help)->envname("KEELCTL_ADMIN")->option_text("HOST:PORT,...");
-  ports->join();  // with line ends, which separate items too
+  ports->join();  // joins repeated flags with newlines, which also separate list items
   command
       .add_option("--token-file", flags.token_file,
                   "File with the admin token; default: the environment variable KEELCTL_TOKEN_FILE")
@@ -182,7 +182,8 @@ Result<AdminNodes> AdminNodes::of(const AdminFlags& flags) {
     address.host = port->address.host;
     address.port = std::to_string(port->address.port);
     address.tls = port->tls;
-    if (address.tls.directory.empty() && address.password.empty()) address.user.clear();  // it only names a certificate
+    // Without a password the user name only selects a certificate, which needs TLS.
+    if (address.tls.directory.empty() && address.password.empty()) address.user.clear();
     nodes.nodes_.push_back({.name = port->address.text(), .address = std::move(address)});
   }
   if (nodes.nodes_.empty()) return keel::fail(ErrorCode::invalid, "--admin names no node");
@@ -205,7 +206,7 @@ AdminAnswer AdminNodes::ask(std::size_t node, std::string_view target, std::opti
   };
   auto reply =
       keel::ask_admin(asked.address, target, change, timeout.value_or(change ? change_patience : query_patience));
-  // Not `corrupt`, which would end keelctl with the status for damaged data.
+  // A malformed reply is reported as `failed`, because `corrupt` would make keelctl exit with the status for damaged data.
   if (!reply && reply.error().code == ErrorCode::corrupt) return refused(ErrorCode::failed, reply.error().message);
   if (!reply && reply.error().code == ErrorCode::unsupported)
     return refused(ErrorCode::unsupported,

@@ -28,11 +28,11 @@ struct AdminFlags {
   bool json = false;
 };
 void add_admin_flags(CLI::App& command, AdminFlags& flags);
-// Only --admin, which is returned and not required, and the flags that say who is calling.
+// Adds only --admin and the flags that identify the caller. Returns the --admin option, which is not marked as required.
 CLI::Option* add_admin_ports(CLI::App& command, AdminFlags& flags, const std::string& help);
 
 inline constexpr const char* password_variable = "KEELCTL_PASSWORD";
-// From --password-file, or else from that variable; empty without both.
+// The caller's password, from --password-file or else from KEELCTL_PASSWORD. Empty if neither is set.
 [[nodiscard]] keel::Result<keel::SecretLine> password_of(const AdminFlags& flags);
 
 struct UsedFlags {
@@ -46,18 +46,17 @@ struct Endpoint {
   keel::net::Address address;
   keel::TlsOptions tls;
 };
-// An address that may begin with the `scheme` "http" or "redis", or that with an "s". TLS is used with --tls-dir, unless the
-// address has the plain scheme. Error: `invalid`.
+// Parses an address that may begin with `scheme` ("http" or "redis") or its TLS form ("https" or "rediss"). TLS is used with --tls-dir, unless the address has the plain scheme. Error: `invalid`.
 [[nodiscard]] keel::Result<Endpoint> parse_endpoint(std::string_view text, std::string_view scheme,
                                                     const AdminFlags& flags);
 
 // What one node answered.
 struct AdminAnswer {
-  std::string from;  // its admin port
+  std::string from;  // the node's admin address
   keel::Result<std::string> text;
-  boost::json::object fields;  // of `text`; empty after an error
+  boost::json::object fields;  // parsed from `text`; empty after an error
 
-  // A field; 0 if it is absent or no number.
+  // The value of a numeric field; 0 if the field is absent or not a number.
   [[nodiscard]] std::uint64_t number(std::string_view name) const;
   // The objects in a field that is a list.
   [[nodiscard]] std::vector<boost::json::object> objects(std::string_view name) const;
@@ -83,9 +82,7 @@ class AdminNodes {
   // The status of one node, or of all. Errors name the address.
   [[nodiscard]] keel::Result<keel::NodeReport> report(std::size_t node) const;
   [[nodiscard]] std::vector<keel::Result<keel::NodeReport>> reports() const;
-  // The position of a node that takes changes of the cluster: any that knows a leader, and best the leader itself. Waits
-  // for an election. Errors:
-  // `no_leader`; those of the first node, if none answers.
+  // The position of a node that accepts changes to the cluster: preferably the leader, otherwise any node that knows a leader. Waits for an election. Errors: `no_leader`; the result of `most_telling_error` if no node answers.
   [[nodiscard]] keel::Result<std::size_t> find_member() const;
   [[nodiscard]] const keel::AdminAddress& address(std::size_t node) const { return nodes_[node].address; }
   [[nodiscard]] std::size_t size() const { return nodes_.size(); }
@@ -102,7 +99,7 @@ class AdminNodes {
   std::string token_file_;
 };
 
-// If no node has answered: a refusal says more than a node that is down.
+// The error to report when all nodes have failed. Prefers `denied`, which tells the user more than a node that is down.
 [[nodiscard]] keel::Error most_telling_error(const std::vector<keel::Result<keel::NodeReport>>& nodes);
 // The position of the leader of the highest term; none if no node leads.
 [[nodiscard]] std::optional<std::size_t> leader_among(const std::vector<keel::Result<keel::NodeReport>>& nodes);

@@ -119,7 +119,7 @@ class KeelkvSource final : public keel::BackupSource {
       return used;
     const auto password = password_of(options_.admin);
     if (!password) return std::unexpected(password.error());
-    // Without a user it is the node's own password, which is like a token.
+    // A password without a user is the node's own password, and is treated like a token.
     const std::string& user = options_.admin.user;
     const bool has_secret = !password->exact.empty();
     const auto tls = keel::client::load_for_caller(port->tls, user, has_secret && user.empty(),
@@ -128,7 +128,7 @@ class KeelkvSource final : public keel::BackupSource {
     if (auto connected = client_.connect(port->address.host, port->address.port, usual_patience, tls->get());
         !connected)
       return keel::fail(ErrorCode::io, at_node(connected.error().message));
-    // Blanks around the password are mostly an editor's, but they may belong to it.
+    // Whitespace around the password usually comes from an editor, but may be part of the password. So both forms are tried.
     const auto known = authenticate(password->tidy);
     const bool is_refused = !known || password->tidy.empty();
     return is_refused && client_.connected() && password->exact != password->tidy ? authenticate(password->exact)
@@ -179,8 +179,7 @@ bool was_outvoted(const keel::NodeReport& node) {
   return own != node.members.end() && own->verdict == "differs";
 }
 
-// Best a follower that is ready, which spares the leader. For a local backup, the node that has applied most. Above all one whose
-// state is not in doubt.
+// Chooses the node to back up. In order of priority: a node whose state does not differ from the majority's; for a local backup, the node that has applied most; a node that is ready; a follower, to keep load off the leader.
 Result<std::size_t> choose_node(const AdminNodes& nodes, bool local) {
   const auto reports = nodes.reports();
   const auto best = std::ranges::max_element(reports, {}, [local](const Result<keel::NodeReport>& node) {
@@ -200,7 +199,7 @@ bool lacks_leader(const Result<BackupInfo>& copied) {
   return !copied && (copied.error().code == ErrorCode::no_leader || copied.error().code == ErrorCode::timed_out);
 }
 
-// What is damaged on one host may be intact on another.
+// Tries the group's next host after `corrupt`, because data that is damaged on one host may be intact on another.
 Result<BackupInfo> copy_group(const AdminNodes& nodes, const BackupFlags& flags, const keel::BackupProgress& progress) {
   const auto hosts = choose_hosts_of(nodes, flags.backup.group, flags.backup.whole_log);
   if (!hosts) return std::unexpected(hosts.error());

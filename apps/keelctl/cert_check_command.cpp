@@ -56,14 +56,14 @@ Result<void> check_time(const Certificate& certificate, keel::WallTime now) {
   return keel::tls::expires_soon(certificate, now) ? objection("it expires soon: replace it") : Result<void>();
 }
 
-// A node's clients may lack Keel's tolerance for clocks.
+// A node's certificate must already be valid, because its clients may lack Keel's tolerance for clock skew.
 Result<void> check_time(const keel::tls::Context& context, bool is_node, keel::WallTime now) {
   const keel::WallTime from = context.verification().valid_from;
   if (!is_node || from <= now) return check_time(*context.own(), now);
   return objection("it is not yet valid: a running node keeps its old one until " + keel::tls::time_text(from));
 }
 
-// A group may read it, because that is how a service often gets its key.
+// The key file may be readable by its group, because that is how a service often gets its key.
 Result<void> check_secrecy(const fs::path& key) {
   std::error_code absent;
   const fs::perms rights = fs::status(key, absent).permissions();
@@ -153,7 +153,7 @@ class DirectoryCheck {
       finding.note = "it names no host, so only nodes can connect to it";
   }
 
-  // Who would read the file with this stem.
+  // The node or user that would load the file with this stem; none if Keel reads no such file.
   [[nodiscard]] std::optional<keel::tls::Holder> holder_of(const std::string& stem, const Identity& identity) const {
     keel::tls::Holder holder{.directory = place_.directory, .cluster = cluster_};
     const auto id = stem.starts_with("node-") ? keel::units::parse_number(stem.substr(5)).value_or(0) : 0;

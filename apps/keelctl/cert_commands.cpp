@@ -30,7 +30,7 @@ struct CertFlags {
   std::string role;
 };
 
-// What `stem`.crt has now, if it can be read.
+// The certificate that is now in `stem`.crt; none if the file cannot be read.
 std::optional<Certificate> present_certificate(const CertFlags& flags, const std::string& stem) {
   const auto chain = certificates_in(std::filesystem::path(flags.place.directory) / (stem + ".crt"));
   return chain ? std::optional(chain->front()) : std::nullopt;

@@ -179,7 +179,7 @@ Result<Certificate> CertDirectory::drop_authorities(bool force) const {
   return kept->certificate;
 }
 
-// By the issuer's name, because a certificate's key may have left this directory. Each authority of Keel's has a name of its own.
+// Fails if an unexpired certificate in the directory needs another authority. Compares issuer names, because a certificate's key may have left this directory. Each authority that Keel makes has a unique name.
 Result<void> CertDirectory::check_none_needs_another(const Certificate& authority) const {
   const auto files = certificate_files_in(place_.directory);
   if (!files) return std::unexpected(files.error());

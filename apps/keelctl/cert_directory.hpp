@@ -11,18 +11,18 @@
 
 namespace keelctl {
 
-// Error: names the file.
+// Reads all certificates in a PEM file. Errors name the file.
 [[nodiscard]] keel::Result<std::vector<keel::net::Certificate>> certificates_in(const std::filesystem::path& file);
 // All *.crt but ca.crt, sorted.
 [[nodiscard]] keel::Result<std::vector<std::filesystem::path>> certificate_files_in(
     const std::filesystem::path& directory);
-// The file `identities`; an empty map without one.
+// Reads the file `identities` in the directory. Returns an empty map if there is no such file.
 [[nodiscard]] keel::Result<keel::tls::IdentityMap> identities_in(const std::filesystem::path& directory);
 
 // The flags that the commands for a directory of certificates share.
 struct CertPlace {
   std::string directory;
-  std::string key_file;  // of the authority; empty: ca.key in the directory
+  std::string key_file;  // the authority's key; empty: ca.key in the directory
   std::string cluster;   // empty: as the authority's certificate says
 
   [[nodiscard]] std::filesystem::path bundle_path() const { return std::filesystem::path(directory) / "ca.crt"; }
@@ -31,22 +31,22 @@ struct CertPlace {
   }
 };
 
-// A directory with an authority. No other keelctl changes it while this object lives. Errors are for the person at the terminal.
+// A directory with a certificate authority. No other keelctl changes it while this object lives. Errors are for the person at the terminal.
 class CertDirectory {
  public:
   [[nodiscard]] static keel::Result<CertDirectory> open(CertPlace place);
 
-  // Each returns the certificate that it has made, or kept.
+  // Each of the following functions returns the certificate that it has made or kept.
 
-  // Never replaces an authority.
+  // Creates the authority. Never replaces an existing authority.
   [[nodiscard]] keel::Result<keel::net::Certificate> init(std::chrono::seconds lifetime) const;
   // Writes `stem`.crt and .key. The cluster of `identity` is filled in.
   [[nodiscard]] keel::Result<keel::net::Certificate> issue(const std::string& stem, keel::tls::Identity identity,
                                                            const std::vector<std::string>& hosts,
                                                            std::chrono::seconds lifetime, bool force) const;
-  // Adds one to ca.crt, and lets it sign from now on; or completes that after an interruption.
+  // Adds a new authority to ca.crt, which signs from now on. Also completes an earlier call that was interrupted.
   [[nodiscard]] keel::Result<keel::net::Certificate> add_authority(std::chrono::seconds lifetime, bool force) const;
-  // Leaves only the one that signs in ca.crt.
+  // Removes all authorities from ca.crt except the one that signs.
   [[nodiscard]] keel::Result<keel::net::Certificate> drop_authorities(bool force) const;
 
  private:

@@ -17,7 +17,7 @@ namespace {
 using keel::ErrorCode;
 using keel::Result;
 
-constexpr std::size_t max_hosts = 60;  // Keel reads 64 names of a certificate
+constexpr std::size_t max_hosts = 60;  // Keel reads at most 64 names from a certificate
 
 Result<std::string> parse_host(std::string_view item) {
   const auto wrong = [item](std::string_view why) {

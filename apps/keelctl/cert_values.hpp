@@ -11,15 +11,14 @@
 
 namespace keelctl {
 
-// "90" is days; also "2y", "90d" or "12h". From a second to 100 years.
+// Parses a lifetime from 1 second to 100 years: "2y", "90d", "12h", or a plain number of days.
 [[nodiscard]] keel::Result<std::chrono::seconds> parse_lifetime(std::string_view text);
 
-// Names and addresses, each perhaps with a scheme, brackets and a port. The result has each once, and ends with those of the
-// local machine.
+// Parses a list of host names and addresses, each with an optional scheme, brackets and port. Appends the names of the local machine, and removes duplicates.
 [[nodiscard]] keel::Result<std::vector<std::string>> parse_hosts(std::string_view list);
 [[nodiscard]] std::vector<std::string> hosts_of(const keel::net::Certificate& certificate);
 
-// The cluster that Keel's URIs in it name; empty if it has none.
+// The cluster named by the certificate's Keel URIs; empty if the certificate has no such URI.
 [[nodiscard]] std::string cluster_of(const keel::net::Certificate& certificate);
 
 }  // namespace keelctl

@@ -6,10 +6,10 @@
 
 namespace keelctl {
 
-// What the command line asks for. Returns the exit status.
+// The action that the command line selects. Returns the exit status.
 using Chosen = std::function<int()>;
 
-// Each adds its command, which sets `chosen` when it is given.
+// Each function adds a command that sets `chosen` when the command line names it.
 void add_log_commands(CLI::App& app, Chosen& chosen);
 void add_snapshot_commands(CLI::App& app, Chosen& chosen);
 void add_backup_command(CLI::App& app, Chosen& chosen);

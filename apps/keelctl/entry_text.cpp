@@ -40,7 +40,7 @@ std::string_view bytes_of(const keel::Payload& payload) {
   return {reinterpret_cast<const char*>(payload.bytes().data()), payload.size()};
 }
 
-// A command of keelkv; false for anything else. Other programs' commands do not happen to fit its format.
+// Decodes the entry if it is a keelkv command, and returns false otherwise. Other programs' commands are unlikely to match keelkv's format by chance.
 bool is_of_keelkv(const Entry& entry, DecodedEntry& decoded) {
   return entry.kind == EntryKind::command && decoded.decode(entry.payload.bytes()).has_value();
 }
@@ -82,7 +82,7 @@ std::string hex_of(std::string_view bytes) {
   return text;
 }
 
-// Its payload is encoded again without the password hashes.
+// The payload of a configuration entry is encoded again without the password hashes.
 void add_configuration(keel::JsonObject& json, const Entry& entry) {
   auto configuration = keel::decode_configuration(entry.payload.bytes());
   if (!configuration) return;

@@ -31,7 +31,7 @@ struct ShownEvent {
 // Reads one node's events, each once.
 class EventReader {
  public:
-  // Asks for what is new, unless the last question is still open.
+  // Requests the node's new events, unless the previous request is still pending.
   void ask(const AdminNodes& nodes, std::size_t node) {
     if (!asked_.valid()) asked_ = nodes.begin_asking(node, fmt::format("/events?run={}&after={}", run_, last_));
   }
@@ -69,7 +69,7 @@ class EventReader {
 
  private:
   std::future<AdminAnswer> asked_;
-  std::uint64_t run_ = 0;  // of the node's process; its events are numbered from 1 after each start
+  std::uint64_t run_ = 0;  // identifies one start of the node; each start numbers its events from 1
   std::uint64_t last_ = 0;
   bool is_silent_ = false;
 };

@@ -48,7 +48,7 @@ std::string voters_in(const boost::json::object& group) {
   return fmt::format("{}", fmt::join(voters, ","));
 }
 
-// Those that have answered. Error: the most useful one, if none has.
+// The successful answers. If there are none, returns the most useful error.
 Result<std::vector<AdminAnswer>> answering(const std::vector<AdminAnswer>& answers) {
   std::vector<AdminAnswer> good;
   std::ranges::copy_if(answers, std::back_inserter(good),
@@ -61,7 +61,7 @@ Result<std::vector<AdminAnswer>> answering(const std::vector<AdminAnswer>& answe
   return std::unexpected((refusal == answers.end() ? answers.front() : *refusal).text.error());
 }
 
-// Returns whether it has warned.
+// Returns true if a warning was printed.
 bool warn_if_catalogue_is_old(const AdminAnswer& host) {
   const std::string_view problem = word_in(host.fields, "catalogue_problem");
   if (problem.empty()) return false;
@@ -85,7 +85,7 @@ void show_totals(const std::vector<AdminAnswer>& hosts) {
   }
 }
 
-// Each group once, as the host sees it for which it is worst.
+// Lists each group once, with the worst state that any host reports for it.
 void show_worst(const std::vector<AdminAnswer>& hosts) {
   std::vector<std::pair<int, std::string>> lines;
   std::map<std::string, std::size_t> places;
@@ -130,7 +130,7 @@ int show_summary(const AdminNodes& nodes, bool json) {
   return std::ranges::all_of(all, is_well) ? 0 : found_problem;
 }
 
-// The first node that answers as a host, and as this one unless `host` is 0.
+// The position of the first node that answers with the id `host`, or as any host if `host` is 0.
 Result<std::size_t> find_host(const AdminNodes& nodes, std::uint64_t host) {
   const std::vector<AdminAnswer> all = nodes.ask_all("/groups?only=all&limit=0");
   if (const auto any = answering(all); !any) return std::unexpected(any.error());
@@ -140,7 +140,7 @@ Result<std::size_t> find_host(const AdminNodes& nodes, std::uint64_t host) {
   return keel::fail(ErrorCode::not_found, fmt::format("host {} does not answer at any address in --admin", host));
 }
 
-// The list is one host's, which does not know the state of the others' replicas.
+// The list of all groups comes from one host, which does not know the state of the other hosts' replicas.
 void warn_of_unavailable_replicas(const AdminNodes& nodes) {
   for (const AdminAnswer& host : nodes.ask_all("/groups?only=all&limit=0")) {
     if (!host.text || host.number("unavailable") == 0) continue;
@@ -264,7 +264,7 @@ int drain_host(const GroupsFlags& flags) {
 
 }  // namespace
 
-// Best one that can serve and does not lead, which spares the leader.
+// Prefers a host whose replica can serve and does not lead, to keep load off the leader.
 Result<std::vector<std::size_t>> choose_hosts_of(const AdminNodes& nodes, std::uint64_t group, bool by_log) {
   const std::vector<AdminAnswer> all = nodes.ask_all(fmt::format("/groups?only=here&limit=1&after={}", group - 1));
   if (const auto any = answering(all); !any) return std::unexpected(any.error());

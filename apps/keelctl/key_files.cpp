@@ -63,7 +63,7 @@ bool is_present(const fs::path& path) {
   return fs::symlink_status(path, unknown).type() != fs::file_type::not_found;
 }
 
-// Opening a pipe would wait forever.
+// Only regular files are read, because opening a pipe would wait forever.
 Result<std::string> read_pem(const fs::path& path) {
   std::error_code unknown;
   if (fs::exists(path, unknown) && !fs::is_regular_file(path, unknown))

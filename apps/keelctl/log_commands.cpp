@@ -79,7 +79,7 @@ class Dump {
       say_line(options_.json ? entry_json(entry) : entry_text(entry, width));
   }
 
-  // One damaged place may hide many entries.
+  // Reports consecutive unreadable entries as one range, because one damaged place may affect many entries.
   void end_unreadable() {
     if (unreadable_.empty()) return;
     print_error({ErrorCode::corrupt, fmt::format("cannot read {}: {}", range_text(unreadable_), why_)});
@@ -100,7 +100,7 @@ int dump(const DumpOptions& options) {
   return node ? Dump(**node, options).run() : print_error(node.error());
 }
 
-// `if_intact` ends the last line.
+// `if_intact` is the text that ends the summary line if no damage is found.
 int verify_own_log(StoppedNode& node, const std::string& directory, const std::string& if_intact) {
   const auto checked = [&] {
     Progress progress("reading the log");
@@ -125,7 +125,7 @@ int verify_own_log(StoppedNode& node, const std::string& directory, const std::s
   return checked->damage.empty() ? 0 : found_problem;
 }
 
-// A host has a second log.
+// A host has two logs to verify: the catalogue's log and the shared log of its groups.
 int verify(const std::string& directory) {
   auto node = StoppedNode::open(directory);
   if (!node) return print_error(node.error());

@@ -1,5 +1,4 @@
-// keelctl members shows the members of a running cluster; remove, promote, demote, move and priority change them. New ones add themselves:
-// keelkv --join.
+// keelctl members shows the members of a running cluster; remove, promote, demote, move and priority change them. New members add themselves: keelkv --join.
 #include <algorithm>
 
 #include <fmt/format.h>
@@ -25,7 +24,7 @@ struct MembersFlags {
   bool gives_role = false;  // set by the command
 };
 
-// As the leader sees them. Any node knows them, so one admin port is enough.
+// Prints the members, preferably as the leader sees them. Every node knows the members, so one admin port is enough.
 int show(const AdminFlags& flags) {
   const auto nodes = AdminNodes::of(flags);
   if (!nodes) return print_error(nodes.error());
@@ -44,7 +43,7 @@ int show(const AdminFlags& flags) {
   return 0;
 }
 
-// Returns when the changes are in force. A role for an unknown id would add a member without an address.
+// Returns when the changes are in force. A role for an unknown id is refused, because it would add a member without an address.
 int change(const MembersFlags& asked, const std::string& changes) {
   const AdminFlags& flags = asked.admin;
   const auto nodes = AdminNodes::of(flags);
@@ -62,7 +61,7 @@ int change(const MembersFlags& asked, const std::string& changes) {
   return say_done(nodes->ask(*member, "/members", JsonObject().add("changes", changes).text()), flags, changes);
 }
 
-// It becomes part of a list of changes, so it must be one word.
+// The address becomes part of a list of changes, so it must be one word.
 std::string check_new_address(const std::string& text) {
   const auto address = keel::net::Address::parse_typed(text);
   if (!address) return address.error().message;
@@ -74,7 +73,7 @@ struct MembersCommand {
   std::shared_ptr<MembersFlags> flags;
 };
 
-// `text` makes the changes of the flags.
+// `text` builds the list of membership changes from the flags.
 MembersCommand add_command(CLI::App& app, Chosen& chosen, const char* name, const char* help,
                            std::string (*text)(const MembersFlags&)) {
   auto flags = std::make_shared<MembersFlags>();

@@ -19,7 +19,7 @@ namespace {
 using keel::ErrorCode;
 using keel::Result;
 
-// Turns the terminal's echo off while it lives, or until a signal ends the program.
+// Turns the terminal's echo off while this object lives, or until a signal ends the program.
 class HiddenInput {
  public:
   HiddenInput() {
@@ -49,7 +49,7 @@ class HiddenInput {
   static inline termios usual{};
 };
 
-// A line that is too long is cut, and is then too long for a password.
+// Overlong input is truncated, but remains too long to be accepted as a password.
 std::string read_input(bool one_line) {
   std::string bytes;
   for (int next = 0; bytes.size() < keel::max_secret_file_bytes && (next = std::getchar()) != EOF;) {

@@ -6,8 +6,7 @@
 
 namespace keelctl {
 
-// The first line of a file, without the blanks around it. "-" is standard input; if that is a terminal, it asks twice and shows
-// nothing. Error: `invalid`, which never quotes the password.
+// Reads a password from the first line of a file, without surrounding whitespace. "-" is standard input; on a terminal, the user is asked twice with echo turned off. Error: `invalid`, which never quotes the password.
 [[nodiscard]] keel::Result<std::string> read_new_password(const std::string& file);
 
 }  // namespace keelctl

@@ -25,7 +25,7 @@ using keel::SurvivorInfo;
 
 struct RecoverOptions {
   std::string old;
-  std::string made;       // empty: only look
+  std::string made;       // the new directory; empty: only inspect the old one
   std::string confirmed;  // the old cluster's name
   std::string name;
   std::string address;
@@ -103,7 +103,7 @@ Result<keel::ReplicaOptions> replica_options(const SurvivorInfo& info, const Rec
   return made;
 }
 
-// Such as that of a ContentStore.
+// Lists the subdirectories that recovery does not copy, such as the directory of a ContentStore.
 void name_other_directories(const RecoverOptions& options) {
   for (const auto& entry : std::filesystem::directory_iterator(options.old)) {
     if (!entry.is_directory() || entry.path().filename() == "lost+found") continue;

@@ -13,7 +13,7 @@ namespace {
 
 using keel::Result;
 
-constexpr std::string_view restore_settings[] = {"id", "cluster", "name"};  // of keelkv
+constexpr std::string_view restore_settings[] = {"id", "cluster", "name"};  // names of keelkv settings
 
 struct RestoreOptions {
   std::string file;

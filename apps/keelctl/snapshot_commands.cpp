@@ -20,7 +20,7 @@ using keel::SnapshotInfo;
 
 constexpr std::size_t piece_bytes = 4u << 20;
 
-// Reads the whole state, which checks it.
+// Reads the whole snapshot, which makes the store verify it.
 Result<void> read_through(StoppedNode& node, keel::SnapshotStore& store, const SnapshotInfo& info) {
   const std::uint64_t index = info.base.position.index.value();
   Progress progress(fmt::format("reading the snapshot at {}", index));
@@ -38,7 +38,7 @@ void show_access(const SnapshotInfo& info) {
   if (const std::string text = access_text(info.base.configuration->access); !text.empty()) say_line("  " + text);
 }
 
-// A file of `keelctl backup`.
+// Verifies a file written by `keelctl backup`.
 int verify_file(const std::string& name) {
   const auto file = keel::SnapshotFile::open(name);
   if (!file) return print_error(file.error());

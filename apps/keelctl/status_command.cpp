@@ -49,7 +49,7 @@ std::string line_of(const NodeReport& node, const NodeReport& leader) {
               size_text(node.log_free_bytes), node.version, node.not_ready.value_or("ready"));
 }
 
-// The leader knows most about the others.
+// The report of the leader, which knows most about the other nodes; without a leader, the first successful report.
 const NodeReport& best_informed(const Nodes& nodes) {
   const auto leader = leader_among(nodes);
   return leader ? *nodes[*leader] : **std::ranges::find_if(nodes, [](const auto& node) { return node.has_value(); });
@@ -73,7 +73,7 @@ void print_table(const Nodes& nodes) {
   }
 }
 
-// Of the hosts of many groups, the leader knows only that they are up. Returns another host whose groups need this one; 0: none.
+// Returns a host other than `id` that has unavailable groups and may therefore need host `id`; 0 if there is none. The leader knows only whether hosts are up, not whether their groups can serve.
 std::uint64_t host_that_needs(std::uint64_t id, const std::vector<std::uint64_t>& not_serving) {
   const auto other = std::ranges::find_if(not_serving, [id](std::uint64_t host) { return host != id; });
   return other == not_serving.end() ? 0 : *other;
@@ -95,7 +95,7 @@ void print_redundancy(const NodeReport& leader, const std::vector<std::uint64_t>
 
 bool states_differ(const NodeReport& node) { return node.check_outcome == keel::to_string(keel::CheckOutcome::differ); }
 
-// Empty unless the nodes have different histories.
+// A warning if the nodes have different histories; otherwise empty.
 std::string mixed_histories(const Nodes& nodes) {
   std::map<std::string, std::vector<std::uint64_t>> ids;
   for (const auto& node : nodes) {
@@ -108,7 +108,7 @@ std::string mixed_histories(const Nodes& nodes) {
   return text + " stop those from before the restore or recovery";
 }
 
-// Says nothing while all is well.
+// Reports differing states and differing state machine versions. Prints nothing if there are none.
 void print_machines(const Nodes& nodes) {
   const NodeReport& leader = best_informed(nodes);
   if (states_differ(leader))
@@ -133,7 +133,7 @@ void print_json(const Nodes& nodes) {
   }
 }
 
-// Without the leader's word the answer is no.
+// A node can be stopped only if the leader confirms it.
 int say_if_can_stop(const NodeReport& leader, const std::vector<std::uint64_t>& not_serving, std::uint64_t id,
                     bool json) {
   const auto member = std::ranges::find(leader.members, id, &MemberReport::id);
@@ -157,7 +157,7 @@ int say_if_can_stop(const NodeReport& leader, const std::vector<std::uint64_t>& 
 
 int show(const AdminNodes& admin, const StatusFlags& flags) {
   Nodes nodes = admin.reports();
-  // A silent node was awaited for seconds, so what the leader has said about it is out of date.
+  // Waiting for an unresponsive node takes seconds, so the leader's report is out of date and is fetched again.
   const bool has_gaps = !std::ranges::all_of(nodes, [](const auto& node) { return node.has_value(); });
   if (const auto leader = leader_among(nodes); leader && has_gaps) nodes[*leader] = admin.report(*leader);
   if (std::ranges::none_of(nodes, [](const auto& node) { return node.has_value(); }))

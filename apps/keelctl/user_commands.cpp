@@ -56,10 +56,10 @@ int list_users(const UserFlags& flags) {
 
 struct UserRequest {
   keel::JsonObject body;
-  std::vector<std::string> changes;  // in words
+  std::vector<std::string> changes;  // descriptions for the final message
 };
 
-// All but a new password.
+// Builds the request from the flags, except for a new password.
 Result<UserRequest> request_of(const UserFlags& flags) {
   if (auto good = keel::validate_user_name(flags.name); !good) return std::unexpected(good.error());
   if (keel::escape_controls(flags.name) != flags.name)
