@@ -45,7 +45,7 @@ KeyUse joined(KeyUse one, KeyUse other) {
   return static_cast<KeyUse>(std::to_underlying(one) | std::to_underlying(other));
 }
 
-// What stands before the '~': nothing, or '%' and the letters R and W.
+// Parses the prefix before a key pattern's '~': nothing, or '%' and the letters R and W.
 std::optional<KeyUse> parse_key_use(std::string_view prefix) {
   if (prefix.empty()) return KeyUse::both;
   if (prefix.size() == 1 || prefix.find_first_not_of("RWrw", 1) != std::string_view::npos) return std::nullopt;

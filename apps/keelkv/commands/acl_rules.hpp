@@ -15,34 +15,35 @@
 
 namespace keelkv {
 
-// What a user may do, in the words of Redis's ACL SETUSER. Its text is what User::rules holds. At first it allows nothing.
+// What a user may do, in the syntax of Redis's ACL SETUSER. User::rules holds the result of `text`. A new object allows nothing.
 class AclRules {
  public:
-  static constexpr std::size_t max_pattern_bytes = 8u << 10;  // of all keys' patterns, and as many for channels
+  // The limit for all key patterns together. Channel patterns have a separate limit of the same size.
+  static constexpr std::size_t max_pattern_bytes = 8u << 10;
   static constexpr std::size_t max_command_rules = 512;
 
   enum class Passwords : std::uint8_t {
     usual,
-    nopass,  // any password fits
+    nopass,  // any password is accepted
     reset,   // only for the default user: requirepass is not one of its passwords
   };
   struct Denial {
     std::optional<std::string_view> key;  // none: the command itself is not allowed
   };
 
-  // For a user without rules of its own.
+  // The rules that a role implies for a user without explicit rules.
   [[nodiscard]] static std::string_view text_for(UserRole role);
   // Reads what `text` has written, perhaps in a later version with more commands. Any other text allows nothing.
   [[nodiscard]] static AclRules from_text(std::string_view text);
   [[nodiscard]] std::string text() const;
 
-  // One rule about commands, keys or channels. Error: `invalid`, in Redis's words; nothing has changed then.
+  // Applies one rule about commands, keys or channels. Error: `invalid`, in Redis's words; nothing has changed then.
   [[nodiscard]] Result<void> apply(std::string_view rule);
   void set_passwords(Passwords passwords) { passwords_ = passwords; }
 
   [[nodiscard]] bool allows_everything() const { return has_all_keys_ && has_all_commands_; }
   [[nodiscard]] bool allows(const CommandSpec& command) const;
-  // The number of `args` must be valid. The result may point into them.
+  // Why the command is denied; none if it is allowed. The number of `args` must be valid. The result may point into `args`.
   [[nodiscard]] std::optional<Denial> denial(const CommandSpec& command, Args args) const;
 
   [[nodiscard]] Passwords passwords() const { return passwords_; }
@@ -50,7 +51,7 @@ class AclRules {
   [[nodiscard]] std::string commands_text() const;
   [[nodiscard]] std::string keys_text() const;
   [[nodiscard]] std::string channels_text() const;
-  // The three together, as in ACL LIST.
+  // The key, channel and command rules together, as in ACL LIST.
   [[nodiscard]] std::string permissions_text() const;
 
   bool operator==(const AclRules&) const = default;
@@ -61,7 +62,7 @@ class AclRules {
     KeyUse use;
     bool operator==(const KeyPattern&) const = default;
   };
-  static constexpr std::size_t max_commands = 512;  // in the table
+  static constexpr std::size_t max_commands = 512;  // upper bound for the size of the command table
 
   Result<void> apply(std::string_view rule, bool takes_any_command);
   Result<void> add_commands(std::string_view rule, bool takes_any_command);
@@ -74,7 +75,7 @@ class AclRules {
   bool has_all_commands_ = false;
   std::vector<KeyPattern> keys_;
   bool has_all_keys_ = false;
-  std::vector<std::string> channels_;  // only kept: there is no publish/subscribe
+  std::vector<std::string> channels_;  // stored but not enforced: there is no publish/subscribe
 };
 
 }  // namespace keelkv

@@ -50,10 +50,10 @@ enum class Cost : std::uint8_t {
   arguments,            // none: a write adds at most the size of its arguments
   frees,                // a write that frees memory: accepted even beyond maxmemory
   searches,             // reads everything that its keys hold
-  searches_and_frees,   // both
+  searches_and_frees,   // combines `searches` and `frees`
   renames,              // like `frees` once it is in the log: see AdmissionCost
   fills_bytes,          // extends a string up to the position in its second argument
-  fills_bits,           // the same, for a bit position
+  fills_bits,           // extends a string up to the bit position in its second argument
   calculates,           // reads and writes a number that may have thousands of digits
   copies,               // copies its first key's value
   stores_union,         // stores at most everything that its other keys hold in the first
@@ -75,8 +75,7 @@ struct CommandSpec {
   std::string_view summary;
   Cost cost = Cost::arguments;
   std::span<const CommandSpec> subcommands = {};
-  // The version of the state machine that brought the command, or its last new argument. Give a new one the next number: it is
-  // then refused until every member has it.
+  // The state machine version that introduced the command or its newest argument. Give a new command or argument the next number: the command is then refused until every member has that version.
   std::uint32_t since = 1;
 
   [[nodiscard]] bool takes(std::size_t args) const {
@@ -113,10 +112,9 @@ inline constexpr std::string_view too_long = "ERR string exceeds maximum allowed
 // every node forever: a setting would let replicas diverge.
 inline constexpr std::size_t max_value_bytes = 8u << 20;
 
-// Whether this is the number of the only database; if not, replies with the error.
+// Whether `number` is the number of the only database; if not, replies with the error.
 [[nodiscard]] bool is_our_database(std::string_view number, RespWriter& reply);
-// Why this is not a valid name for a connection or a library, as text to append to "ERR <what> "; empty if it is valid.
-// Names must fit into a line of CLIENT LIST.
+// Why `name` is not a valid name for a connection or a library, as text to append to "ERR <what> "; empty if it is valid. Names must fit into a line of CLIENT LIST.
 [[nodiscard]] std::string_view wrong_with_name(std::string_view name);
 
 }  // namespace keelkv

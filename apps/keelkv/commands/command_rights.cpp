@@ -23,7 +23,7 @@ constexpr std::string_view fast_commands =
     "ping pttl quit readonly readwrite renamenx reset rpop rpush rpushx sadd scard select setnx sismember smismember "
     "smove spop srem strlen touch ttl type unlink unwatch watch zadd zcard zcount zincrby zlexcount zmscore zpopmax "
     "zpopmin zrank zrem zrevrank zscore";
-// A command about the server is for administrators unless it is here, so a new one cannot be open by mistake.
+// A server command is for administrators unless it is listed here, so a new command cannot be open to all by mistake.
 constexpr std::string_view harmless_server_commands =
     "acl|cat acl|genpass acl|help acl|whoami config|help info keel|applied keel|help keel|status";
 constexpr std::string_view other_admin_commands = "client|kill client|list client|no-evict";

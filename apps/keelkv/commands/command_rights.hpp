@@ -13,7 +13,7 @@ namespace keelkv {
 using Categories = std::uint32_t;  // one bit for each of `category_names`
 
 [[nodiscard]] std::span<const std::string_view> category_names();
-// In any letter case, without the '@'.
+// Finds a category by its name, in any letter case and without the '@'.
 [[nodiscard]] std::optional<Categories> find_category(std::string_view name);
 
 struct CategorizedCommand {
@@ -23,7 +23,7 @@ struct CategorizedCommand {
 // Every command and subcommand that can be run.
 [[nodiscard]] std::span<const CategorizedCommand> categorized_commands();
 
-// AUTH, HELLO, QUIT and RESET: no rule forbids them, and they work before a client has signed in.
+// True for AUTH, HELLO, QUIT and RESET: no rule forbids them, and they work before a client has signed in.
 [[nodiscard]] bool is_open_to_all(const CommandSpec& command);
 // Whether the command is in @read or @admin.
 [[nodiscard]] bool reads_or_administers(const CommandSpec& command);

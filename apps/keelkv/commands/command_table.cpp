@@ -13,7 +13,7 @@ namespace keelkv {
 
 namespace {
 
-constexpr std::size_t shown_bytes = 128;  // of a client's arguments in an error message
+constexpr std::size_t shown_bytes = 128;  // how much of a client's arguments an error message shows
 
 std::string_view shortened(std::string_view text) { return text.substr(0, shown_bytes); }
 

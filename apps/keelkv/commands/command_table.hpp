@@ -19,7 +19,7 @@ class CommandTable {
   [[nodiscard]] std::span<const CommandSpec* const> all() const { return ordered_; }
   // Case-insensitive; null if there is no such command.
   [[nodiscard]] const CommandSpec* find(std::string_view name) const;
-  // Also finds subcommands, named as in "client|id".
+  // Finds a command, or a subcommand named as in "client|id".
   [[nodiscard]] const CommandSpec* find_in_full(std::string_view name) const;
   // The command or subcommand that `args` begin with, whatever their number.
   [[nodiscard]] const CommandSpec* find_in(Args args) const;

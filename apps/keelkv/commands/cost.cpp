@@ -83,7 +83,7 @@ std::uint64_t sum(const KvStore& store, std::span<const std::string_view> keys, 
   return total;
 }
 
-// For an intersection, which is at most as large as its smallest set.
+// The smallest measure among the keys' values. An intersection is at most as large as its smallest set.
 template <class Measure>
 std::uint64_t least(const KvStore& store, std::span<const std::string_view> keys, Measure measure) {
   std::uint64_t found = std::numeric_limits<std::uint64_t>::max();
@@ -137,7 +137,7 @@ std::uint64_t steps_of(const CommandSpec& command, Args args, const KvStore& sto
 }
 
 AdmissionCost admission_cost_of(const CommandSpec& command, Args args, const KvStore& store) {
-  // For commands that read whole values: writes in flight may put a large one in a key that is still empty.
+  // The minimum for commands that read whole values: writes in flight may put a large value in a key that is still empty.
   constexpr std::uint64_t least_steps = 1u << 15;
   const std::uint64_t growth = command.is_write() ? growth_of(command, args, store) : 0;
   switch (command.cost) {

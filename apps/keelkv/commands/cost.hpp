@@ -25,7 +25,7 @@ struct AdmissionCost {
   // Bytes by which RENAME makes a name longer. growth_of must not count them, because existing logs contain renames that
   // were executed beyond the limit.
   std::uint64_t name_growth = 0;
-  std::uint64_t steps = 0;  // 0 if the size of the request shows the work
+  std::uint64_t steps = 0;  // 0 if the work is proportional to the size of the request
 
   void add(const AdmissionCost& other) {
     growth += other.growth;

@@ -89,7 +89,7 @@ std::uint32_t KvMachine::version_needed_for(ByteView command) const {
   return needed;
 }
 
-// What FLUSHALL left.
+// Frees the keys that FLUSHALL or a restore has cleared, in steps if there is an executor.
 void KvMachine::free_remains() {
   auto remains = store_.take_remains();
   if (remains != nullptr && executor_ != nullptr) free_in_steps(std::move(remains), *executor_);
@@ -178,7 +178,8 @@ void KvMachine::run_transaction(const DecodedEntry& entry, RespWriter& reply) {
   KvView view(store_, store_.now(), applied_.value(), GlobSteps::for_transaction());
   std::uint64_t steps = 0;
   for (std::size_t i = 0; i < specs_.size(); ++i) {
-    if (is_limited && steps > max_transaction_steps) {  // its own commands have enlarged what later ones read
+    // The transaction can still exceed the limit here, if its earlier commands have enlarged the values that later ones read.
+    if (is_limited && steps > max_transaction_steps) {
       reply.error(too_much_work);
       continue;
     }

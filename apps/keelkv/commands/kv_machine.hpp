@@ -24,9 +24,7 @@ class KvMachine final : public StateMachine {
   KvMachine();
   ~KvMachine() override;
 
-  // Lets `apply` split a batch that takes longer than a few milliseconds into several tasks of `executor`, so that it
-  // does not delay heartbeats and other clients. Without an executor a batch is applied in one go. Both must live until
-  // the last task has run.
+  // Lets `apply` split a batch that takes longer than a few milliseconds into several tasks of `executor`, so that it does not delay heartbeats and other clients. Without an executor a batch is applied in one go. The machine and the executor must live until the last task has run.
   void take_breaks(Executor& executor) { executor_ = &executor; }
   // The memory limit of this process, whatever limit the entries carry: beyond it this node stops with an error, before
   // the kernel kills it.
@@ -39,20 +37,18 @@ class KvMachine final : public StateMachine {
 
   // The format is described in data/snapshot_format.hpp. Equal states give equal bytes.
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
-  // Also splits its work if it may take breaks. Errors: the source's; `corrupt` or `wrong_version` if the bytes are not
-  // a snapshot that this build can read.
+  // Splits the work into several tasks if `take_breaks` was called. Errors: the source's; `corrupt` or `wrong_version` if the bytes are not a snapshot that this build can read.
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
 
   // True for the commands that are also allowed above the memory limit because they remove data.
   [[nodiscard]] bool frees_space(ByteView command) const override;
-  // The highest CommandSpec::since of all commands, and of those in the entry. An entry that this build could not apply needs a
-  // version that it does not have.
+  // `machine_version` is the highest CommandSpec::since of all commands, and `version_needed_for` the highest in one entry. An entry that this build could not apply needs a version that it does not have.
   [[nodiscard]] std::uint32_t machine_version() const override;
   [[nodiscard]] std::uint32_t version_needed_for(ByteView command) const override;
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override { return StateDigest{.value = store_.hash()}; }
 
   [[nodiscard]] Index applied_index() const { return applied_; }
-  // False while a snapshot is restored, and after that has failed: then the store contains only part of a state.
+  // False while a snapshot is restored, and after a failed restore: then the store contains only part of a state.
   [[nodiscard]] bool is_whole() const { return is_whole_; }
   [[nodiscard]] const KvStore& store() const { return store_; }
 
@@ -103,7 +99,7 @@ class KvMachine final : public StateMachine {
   bool is_whole_ = true;
   Executor* executor_ = nullptr;
   std::uint64_t available_memory_ = std::numeric_limits<std::uint64_t>::max();
-  mutable DecodedEntry submitted_;  // the last one whose version was asked for
+  mutable DecodedEntry submitted_;  // reused by `version_needed_for` to decode its entry
   std::array<Decoded, decoded_ahead> decoded_;
   std::vector<const CommandSpec*> specs_;  // for the commands of the entry being applied
 };

@@ -15,7 +15,7 @@ namespace keelkv {
 namespace {
 
 constexpr std::size_t piece_bytes = 1u << 18;   // read at once
-constexpr std::size_t loaded_bytes = 1u << 14;  // loaded between two looks at the clock
+constexpr std::size_t loaded_bytes = 1u << 14;  // loaded between two checks of the clock
 
 class KvSnapshot final : public SnapshotSource {
  public:
@@ -54,7 +54,7 @@ class KvSnapshot final : public SnapshotSource {
 
   Executor* executor_;                                              // may be null
   std::unique_ptr<Remains> cleared_ = std::make_unique<Remains>();  // the store's keys, if it was cleared meanwhile
-  std::unique_ptr<RowReader> keys_;                                 // null after the last one
+  std::unique_ptr<RowReader> keys_;                                 // null after the last key
   std::uint64_t count_;
   std::string ready_;
   std::size_t given_ = 0;  // bytes at the front of `ready_` that were returned
@@ -82,9 +82,9 @@ struct KvMachine::Restore {
   Completion<void> done;
   SnapshotLoader loader;
   Result<std::vector<std::byte>> piece;
-  std::size_t used = 0;       // bytes of the piece
+  std::size_t used = 0;       // bytes of `piece` that are loaded
   bool is_asking = false;     // the source's `read` has not returned
-  bool was_answered = false;  // before it returned
+  bool was_answered = false;  // the source completed before its `read` returned
 };
 
 KvMachine::KvMachine() = default;

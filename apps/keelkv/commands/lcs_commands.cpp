@@ -37,7 +37,7 @@ struct Match {
   std::size_t length = 0;
 };
 
-// In reverse order, last match first.
+// Returns the matches in reverse order, last match first.
 std::vector<Match> matches_of(std::string_view a, std::string_view b, const LcsTable& table) {
   std::vector<Match> matches;
   bool in_run = false;

@@ -147,7 +147,7 @@ void linsert(KvStore& store, Args args, RespWriter& reply) {
 }
 
 struct PositionOptions {
-  std::int64_t rank = 1;  // of the first match to return; counts from the end if negative
+  std::int64_t rank = 1;  // which match to return first; counts from the end if negative
   std::optional<std::int64_t> count;
   std::int64_t max_compared = 0;
 };
@@ -215,7 +215,7 @@ void lpos(KvView& view, Args args, RespWriter& reply) {
     reply.integer(as_integer(position));
 }
 
-// Only the reply, whose size is limited, reads the element.
+// Moves the element without copying or rehashing it. Only the reply, whose size is limited, reads its bytes.
 void move_element(ListValue& from, ListValue& to, End out, End in, RespWriter& reply) {
   ListValue::Element element = pop(from, out);
   reply.bulk(element.text);

@@ -27,11 +27,10 @@ struct MemberBound {
 [[nodiscard]] std::optional<MemberBound> parse_member_bound(std::string_view text);
 
 [[nodiscard]] Slice ranks_between(const SortedSetValue& set, const ScoreBound& min, const ScoreBound& max);
-// Meaningful only if all members have the same score. Otherwise the result is the same as Redis's, which depends on
-// `downwards`.
+// A lexicographic range is meaningful only if all members have the same score. Otherwise the result is the same as Redis's, which depends on `downwards`.
 [[nodiscard]] Slice ranks_between(const SortedSetValue& set, const MemberBound& min, const MemberBound& max,
                                   bool downwards);
-// The same, as if all members had the same score.
+// The ranks between two member bounds, computed as if all members had the same score.
 [[nodiscard]] Slice ranks_in_order(const SortedSetValue& set, const MemberBound& min, const MemberBound& max);
 
 // A range of any kind, parsed before the set is looked up.

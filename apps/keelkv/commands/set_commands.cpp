@@ -135,7 +135,7 @@ void drop_repeated(Sets& sets) {
   sets.erase(std::remove_if(sets.begin() + 1, sets.end(), again), sets.end());
 }
 
-// `find` looks up a key. False, with an error replied, if one has another type.
+// `find` looks up a key. False, with an error replied, if a key has another type.
 template <class Find>
 bool collect(Args keys, Sets& sets, RespWriter& reply, Find find) {
   for (const std::string_view key : keys) {
@@ -147,7 +147,7 @@ bool collect(Args keys, Sets& sets, RespWriter& reply, Find find) {
   return true;
 }
 
-// In proportion to what steps_of counts for looking up all members.
+// The work of looking up all members of the set, in proportion to what steps_of counts.
 std::size_t work_to_look_up(const SetValue* set) {
   constexpr std::size_t bytes_per_member = 440;
   return set->size() * bytes_per_member + set->bytes();

@@ -101,7 +101,7 @@ void zrange(KvView& view, Args args, RespWriter& reply) {
   reply_range(view, args, request, reply);
 }
 
-// The older commands for the same.
+// The older forms of ZRANGE, such as ZRANGEBYSCORE and ZREVRANGE.
 template <RangeBy by, bool reversed>
 void zrange_by(KvView& view, Args args, RespWriter& reply) {
   RangeRequest request;
