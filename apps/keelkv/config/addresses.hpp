@@ -1,4 +1,4 @@
-// Addresses, node ids and lists of members, as flags give them.
+// Addresses, node ids and lists of members, as flags give them. Parse errors are `invalid`, and say what was expected.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +15,7 @@
 namespace keelkv {
 
 using HostPort = keel::net::Address;
-// "127.0.0.1:6401", "example.org:6401", "[::1]:6401"; see Address::parse_typed. The errors in this file are `invalid`, and say what was expected.
+// Parses "127.0.0.1:6401", "example.org:6401" or "[::1]:6401"; see Address::parse_typed.
 [[nodiscard]] Result<HostPort> parse_host_port(std::string_view text, std::string_view scheme = {});
 [[nodiscard]] inline std::string to_string(const HostPort& address) { return address.text(); }
 

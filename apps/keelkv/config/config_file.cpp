@@ -3,7 +3,7 @@
 
 #define TOML_EXCEPTIONS 0
 #define TOML_ENABLE_FORMATTERS 0
-#define TOML_ASSERT(what) static_cast<void>(0)  // some of its assertions fail on invalid TOML
+#define TOML_ASSERT(what) static_cast<void>(0)  // some of toml++'s assertions fail on invalid TOML
 #include <fmt/format.h>
 // toml++ reaches its "unreachable" code for some characters that are not white space.
 #include <toml++/impl/preprocessor.h>
@@ -38,13 +38,13 @@ Result<std::string> text_of(const toml::node& node, const Setting& setting, std:
   }
   std::string number = node.is_integer() ? fmt::format("{}", node.as_integer()->get()) : "";
   if (node.is_integer() && !setting.is_text()) return number;
-  // As it was written: TOML's value of the password 1234_5678 or 1.50 is another password.
+  // Use the value as it was written, because parsing the password 1234_5678 or 1.50 as a number would change it.
   const std::string_view rest = line_from(toml, node.source().begin.line, node.source().begin.column);
   const std::string_view before_end = rest.substr(0, rest.find_first_of("#,]"));
   const std::string_view written = typed::trimmed(before_end);
   if (setting.is_text() && rest.substr(written.size()).starts_with('#'))
     return fail(ErrorCode::invalid, "is ambiguous, because '#' begins a comment: put the value in quotes");
-  // Version 0.2 took the number, so a node's data may be under that name.
+  // Version 0.2 used the parsed number as the path, so a node's data may be under that name.
   if (setting.is_path() && node.is_integer() && written != number)
     return fail(ErrorCode::invalid, fmt::format("is ambiguous: write \"{}\" or \"{}\"", excerpt(written), number));
   return std::string(written);
@@ -87,7 +87,7 @@ Result<ConfigEntry> read_entry(std::string_view key, const toml::node& node, std
   return ConfigEntry{setting, std::move(*value), line};
 }
 
-// Without leading zeros.
+// Whether the text is a decimal number of at most 18 digits, without leading zeros.
 bool is_number(std::string_view text) {
   return !text.empty() && text.size() < 19 && text.find_first_not_of("0123456789") == std::string_view::npos &&
          (text.size() == 1 || text[0] != '0');
@@ -126,7 +126,7 @@ bool is_plain_print_of_030(const toml::table& table, std::string_view toml) {
 
 Result<std::vector<ConfigEntry>> parse_config(std::string_view text, std::string_view path) {
   const std::string toml = decode_text(text);
-  // toml++ would skip it, and then count other columns.
+  // toml++ would skip a second byte order mark, and its column numbers would then not match the text.
   if (toml.starts_with("\ufeff")) return fail(ErrorCode::invalid, fmt::format("{}:1: a second byte order mark", path));
   if (const auto line = line_of_excess_nesting(toml)) {
     return fail(
@@ -178,7 +178,7 @@ std::string show_config(const KvSettings& settings) {
     if (setting.kind == SettingKind::one_start || (value.empty() && setting.kind != SettingKind::required)) continue;
     if (setting.name == "tls-mode" && settings.tls_dir.empty()) {
       text += "# tls-dir is not set, so all ports speak plain text\n";
-      if (settings.tls_mode == TlsMode::required) continue;  // written out, this default would be refused
+      if (settings.tls_mode == TlsMode::required) continue;  // without tls-dir, an explicit `required` is refused
     }
     if (setting.secret) {
       text += fmt::format("# {} is set but not shown\n", setting.name);

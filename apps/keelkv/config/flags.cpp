@@ -53,7 +53,7 @@ std::expected<CommandLine, EarlyExit> read_command_line(int argc, const char* co
     if (!required && !setting.get(defaults).empty()) help += fmt::format(" ({})", setting.get(defaults));
     CLI::Option* const option = app.add_option(fmt::format("--{}", setting.name), line.given[setting.name], help);
     option->type_name(std::string(setting.value))->expected(1);
-    // With further words allowed, CLI11 would also take the brackets off the password "[abc]".
+    // Only lists allow extra arguments, because CLI11 would then also take the brackets off the password "[abc]".
     option->allow_extra_args(setting.is_list());
     if (setting.is_list()) option->take_all();
   }

@@ -27,7 +27,7 @@ Apply members_in(std::vector<Member> KvSettings::* field);
 Apply file_name(std::string KvSettings::* field);  // may be empty
 Apply text_up_to(std::string KvSettings::* field, std::size_t most);
 
-// Single settings.
+// Functions that each read or show one particular setting.
 Result<void> set_id(KvSettings& settings, std::string_view text);
 Result<void> set_data(KvSettings& settings, std::string_view text);
 Result<void> set_timeout(KvSettings& settings, std::string_view text);

@@ -19,7 +19,7 @@ bool is_same_port(const HostPort& one, const HostPort& other) {
   return one.port != 0 && one.port == other.port && (covers(one, other) || covers(other, one));
 }
 
-// `settings.id` is in the cluster.
+// Requires that `settings.id` is in `settings.cluster`.
 Result<void> check_own_ports(const KvSettings& settings) {
   const auto in_cluster = parse_host_port(std::ranges::find(settings.cluster, settings.id, &Member::id)->address);
   std::vector<std::pair<std::string_view, HostPort>> ports{

@@ -60,7 +60,7 @@ struct KvSettings {
   std::uint64_t segment_size = 16u << 20;
   std::uint64_t max_log_bytes = 4ull << 30;
   std::uint64_t log_cache = 64u << 20;
-  std::uint64_t snapshot_rate = 0;  // bytes a second; 0: no limit
+  std::uint64_t snapshot_rate = 0;  // bytes per second; 0: no limit
   std::uint64_t max_append_bytes = 1u << 20;
   Duration max_append_delay = std::chrono::milliseconds(2);
   std::uint64_t max_append_entries = 4096;
@@ -84,7 +84,7 @@ struct KvSettings {
   std::string trace;  // file name; empty: no trace
 
   std::string config_file;            // what --config named, or empty
-  std::vector<std::string> warnings;  // about that file, for the log
+  std::vector<std::string> warnings;  // warnings about `config_file`, for the log
 
   [[nodiscard]] bool has_tls() const { return !tls_dir.empty() && tls_mode != TlsMode::off; }
 };
@@ -108,14 +108,14 @@ struct Setting {
   bool secret = false;  // shown only by CONFIG GET
 
   [[nodiscard]] bool is_path() const { return value == "FILE" || value == "DIR"; }
-  // Every character of its value counts, also if it looks like a number.
+  // Whether the value is taken literally, even if it looks like a number.
   [[nodiscard]] bool is_text() const { return is_path() || value == "NAME" || value == "PASSWORD"; }
   [[nodiscard]] bool is_list() const {
     return value == "LIST" || value == "IDS" || value == "LEVELS" || value.ends_with(",...");
   }
 };
 [[nodiscard]] std::span<const Setting> settings_table();
-// In any letter case, and with '_' for '-'.
+// Finds a setting by its name, in any letter case and with '_' for '-'. Null if there is none.
 [[nodiscard]] const Setting* find_setting(std::string_view name);
 // What to use for one of Redis's settings about TLS or users; none for any other name.
 [[nodiscard]] std::optional<std::string_view> instead_of_redis_setting(std::string_view name);
@@ -131,7 +131,7 @@ struct ConfigEntry {
   const Setting* setting;
   std::string value;
   std::size_t line;
-  bool is_printed_by_030 = false;  // the file is what that release printed for a node without TLS
+  bool is_printed_by_030 = false;  // the file is what version 0.3.0 printed for a node without TLS
 };
 // `path` is used in error messages, which name the line and the allowed values. Errors: `invalid`; `io` if the file
 // cannot be read.

@@ -39,7 +39,7 @@ Result<void> check_token_file(const KvSettings& settings) {
                 "it has no effect without admin or join; to protect the Redis port, set requirepass");
   const std::string file = readable_token_file(settings);
   std::error_code absent;
-  if (std::filesystem::is_fifo(file, absent)) return {};  // it can be read only once
+  if (std::filesystem::is_fifo(file, absent)) return {};  // a pipe can be read only once
   auto token = read_tokens(file);
   if (token) return {};
   if (std::getenv(credentials_variable) != nullptr && is_denied(file))

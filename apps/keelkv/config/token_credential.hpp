@@ -13,8 +13,7 @@ namespace keelkv {
 // Whether a start would find a valid token, if it needs one. Error: `invalid`.
 [[nodiscard]] Result<void> check_token_file(const KvSettings& settings);
 
-// Whether the service may read its certificates. They are no credentials, because systemd would not renew the copies.
-// Error: `invalid`, with what to do.
+// Whether the service may read its certificates. Certificates are not passed as systemd credentials, because systemd would not renew the copies. Error: `invalid`, with what to do.
 [[nodiscard]] Result<void> check_tls_access(const KvSettings& settings);
 
 }  // namespace keelkv
