@@ -5,7 +5,7 @@
 
 namespace keelkv {
 
-// Is told of changes to a collection before they happen, to read it as it was. `Elements` contains the elements.
+// An observer is notified before a collection changes, so that it can read the collection as it was. `Elements` is the container of the elements.
 template <class Elements>
 class ChangeObserver {
  public:

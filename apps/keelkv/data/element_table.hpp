@@ -21,9 +21,7 @@ struct HashedKey {
   std::uint64_t table_hash;  // differs between processes
 };
 
-// Finds elements, whose `first` is their key. The table holds hashes and pointers, uses linear probing, and is at most two
-// thirds full: a lookup rarely touches memory other than one place of the table and its element, and growing touches no
-// element.
+// A hash table of elements whose `first` is their key. Its buckets are called places. The table holds hashes and pointers, uses linear probing, and is at most two thirds full: a lookup rarely touches memory other than one place of the table and its element, and growing touches no element.
 template <class Element>
 class ElementTable {
  public:
@@ -41,7 +39,7 @@ class ElementTable {
   [[nodiscard]] const Place* home(std::uint64_t hash) const {
     return places_.empty() ? nullptr : &places_[home_of(hash)];
   }
-  // The first element with this hash, if any. Does not touch it.
+  // The first element with this hash, if any. Does not access the element's memory.
   [[nodiscard]] const Element* guess(std::uint64_t hash) const {
     if (places_.empty()) return nullptr;
     std::size_t place = home_of(hash);
@@ -57,8 +55,7 @@ class ElementTable {
     ++used_;
   }
 
-  // The key must be there. Frees the memory of a large table that is nearly empty, because KvStore::memory does not count
-  // it.
+  // The key must exist. Shrinks a large table that is nearly empty, because KvStore::memory does not count unused places.
   void erase(const HashedKey& key) {
     empty_place(place_of(key));
     --used_;
@@ -92,7 +89,7 @@ class ElementTable {
     }
   }
 
-  // Moves up the following entries that a lookup would not find beyond the gap.
+  // Backward-shift deletion: moves up the following entries that a lookup would not find beyond the gap.
   void empty_place(std::size_t gap) {
     const auto distance = [&](std::size_t from, std::size_t to) { return (to - from) & (places_.size() - 1); };
     for (std::size_t at = next(gap); places_[at].element != nullptr; at = next(at)) {
@@ -103,7 +100,7 @@ class ElementTable {
     places_[gap] = {};
   }
 
-  std::vector<Place> places_;  // their number is a power of two
+  std::vector<Place> places_;  // the size is a power of two
   std::size_t used_ = 0;
 };
 

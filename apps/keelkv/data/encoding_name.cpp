@@ -14,7 +14,7 @@ constexpr std::size_t many_integers = 512;
 constexpr std::size_t embedded_string = 44;
 constexpr std::size_t list_in_one_piece = 8192;
 
-// `is_short` tells this for the element at a position.
+// Whether a collection has few elements and all are short. `is_short` tests the element at a position.
 template <class IsShort>
 bool all_short(std::size_t size, IsShort is_short) {
   if (size > short_collection) return false;

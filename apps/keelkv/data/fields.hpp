@@ -22,7 +22,7 @@ inline void append_text(std::string& out, std::string_view text) {
   out.append(text);
 }
 
-// Each of these removes something from the front of `bytes`.
+// Each `take_` function removes the value that it reads from the front of `bytes`.
 
 // None if the number is incomplete, not in its shortest form, or does not fit into 64 bits.
 [[nodiscard]] inline std::optional<std::uint64_t> take_number(std::string_view& bytes) {

@@ -10,8 +10,7 @@ namespace {
 // The maximum number of expired keys removed to free memory for one entry. Removing them takes about 20 ms.
 constexpr std::size_t most_dead_removed = 1u << 14;
 constexpr std::size_t dead_removed_for_room = 1u << 10;  // per call
-// For each key, in addition to its bytes: its element, its slots in the table, and one among the expiries. See
-// memory_of.
+// The memory for each key, in addition to its bytes: its element, its slots in the table, and one among the expiries. See memory_of.
 constexpr std::uint64_t key_overhead = 180;
 constexpr std::uint64_t expiry_overhead = 80;
 // If the log's time goes back by this much, the log was repaired (NodeOptions::let_time_go_back).
@@ -23,7 +22,7 @@ void KvStore::begin(Index index, std::int64_t now) {
   index_ = index;
   if (now < now_ - repaired_by) {
     now_ = now;
-    times_.clear();  // its times must ascend
+    times_.clear();  // the recorded times must ascend
   }
   now_ = std::max(now_, now);
   if (times_.empty() || times_.back().first < now_) times_.emplace_back(now_, index_);
@@ -33,7 +32,7 @@ void KvStore::begin(Index index, std::int64_t now) {
   remove_dead(dead_removed_at_once);
 }
 
-// In the order of their expiry, so that every node removes the same keys.
+// Removes expired keys in the order of their expiry, so that every node removes the same keys.
 std::size_t KvStore::remove_dead(std::size_t most) {
   std::size_t removed = 0;
   for (; removed < most && !expiries_.empty(); ++removed) {
@@ -70,7 +69,7 @@ std::uint64_t KvStore::share(std::uint64_t key_hash, const KvEntry& entry) {
   return mix(key_hash + mix(hash_of(entry.value) + static_cast<std::uint64_t>(entry.expiry)));
 }
 
-// Called before each change of an entry.
+// Subtracts an entry from the store's hash and memory count. Called before each change of an entry.
 void KvStore::leave_sums(std::uint64_t key_hash, const Entry& entry) {
   keys_.before_change(entry);
   hash_ -= share(key_hash, entry.second.value);
@@ -82,7 +81,7 @@ void KvStore::join_sums(std::uint64_t key_hash, const Entry& entry) {
   contents_ += entry.first.size() + memory_of(entry.second.value.value);
 }
 
-// An entry that is no longer in the sums and is marked as changed now. It still has its old value, if any.
+// Finds or creates the key's entry, leaves it out of the store's hash and memory count, and marks it as changed now. The entry still has its old value, if any.
 KvStore::Entry& KvStore::replace(const HashedKey& key) {
   const auto [entry, is_new] = keys_.make(key);
   if (!is_new) {
@@ -150,7 +149,7 @@ Index KvStore::index_at(std::int64_t expiry) const {
   return std::ranges::lower_bound(times_, expiry, {}, [](const auto& time) { return time.first; })->second;
 }
 
-// Removes an entry that is no longer in the sums. An expired key counts as removed when it expired, not now.
+// Removes an entry that `leave_sums` has already subtracted. An expired key counts as removed when it expired, not now.
 void KvStore::drop(std::uint64_t key_hash, Entry& entry) {
   const Index gone = is_dead(entry) ? index_at(entry.second.value.expiry) : index_;
   forget_expiry(entry);
@@ -164,7 +163,8 @@ void KvStore::clear() {
   auto remains = std::make_unique<Remains>();
   remains->expiries.swap(expiries_);
   remains->keys = keys_.clear();
-  if (remains_ == nullptr) remains_ = std::move(remains);  // otherwise these keys are as new as the batch, and few
+  // After an earlier `clear` in the same batch there are only a few new keys, which are freed at once.
+  if (remains_ == nullptr) remains_ = std::move(remains);
   cleared_ = index_;
   hash_ = 0;
   contents_ = 0;

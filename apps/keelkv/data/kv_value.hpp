@@ -58,7 +58,7 @@ inline constexpr std::int64_t never = std::numeric_limits<std::int64_t>::max();
 
 struct KvEntry {
   std::int64_t expiry = never;  // in milliseconds since 1970; the key has expired when the log's time reaches it
-  Index changed{};              // the log entry that last changed it
+  Index changed{};              // the log entry that last changed the key
   [[no_unique_address]] KvValue value;
 };
 

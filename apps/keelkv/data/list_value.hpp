@@ -26,7 +26,7 @@ class ListValue {
     }
 
     std::string text;
-    std::uint64_t hash;  // of the text, so that moving the element does not have to read it
+    std::uint64_t hash;  // the cached hash of `text`, so that moving the element does not read the text
   };
 
   ListValue() = default;
@@ -56,7 +56,7 @@ class ListValue {
   // Removes the first or last `count` elements that are equal; returns how many were removed.
   std::size_t remove(std::string_view element, std::size_t count, bool from_the_end);
 
-  // Is told of the place of each element that will be changed, moved or removed.
+  // The observer is told the place of each element that will be changed, moved or removed.
   void observe(ChangeObserver<std::deque<Element>>* observer) const { observer_.set(observer); }
 
  private:
@@ -69,7 +69,7 @@ class ListValue {
   std::uint64_t first_ = 0;  // elements are hashed with their place
   std::uint64_t hash_ = 0;
   std::size_t bytes_ = 0;
-  std::size_t peak_size_ = 0;  // of this deque; updated when elements are removed
+  std::size_t peak_size_ = 0;  // the largest size of `elements_`; updated when elements are removed
   Observed<std::deque<Element>> observer_;
 };
 

@@ -53,7 +53,7 @@ std::string with_exponent(const Decimal& decimal) {
   return out + std::to_string(std::abs(decimal.exponent));
 }
 
-// For numbers that are neither zero nor integers of moderate size.
+// Formats a positive number that is not an integer of moderate size.
 std::string positive_to_text(double value) {
   const Decimal decimal = decimal_of(value);
   const int size = static_cast<int>(decimal.digits.size());

@@ -5,7 +5,7 @@ namespace keelkv {
 namespace {
 
 constexpr Duration freeing_turn = std::chrono::milliseconds(2);
-constexpr std::size_t freed_at_once = 256;  // between two looks at the clock
+constexpr std::size_t freed_at_once = 256;  // between two checks of the clock
 
 }  // namespace
 

@@ -66,7 +66,7 @@ class MapReader final : public RowReader, ChangeObserver<typename Map::Row> {
  public:
   using Row = typename Map::Row;
 
-  // row: takes the map's elements if it is cleared; null: the reader keeps them itself
+  // `row` receives the map's elements if the map is cleared. If `row` is null, the reader keeps the elements itself.
   explicit MapReader(const Map& map, Row* row = nullptr)
       : RowReader(map.size()), map_(&map), row_(row != nullptr ? *row : own_row_) {
     map.observe(this);
@@ -85,9 +85,9 @@ class MapReader final : public RowReader, ChangeObserver<typename Map::Row> {
     return write_record(map_ != nullptr ? map_->at(position) : *row_[position], out);
   }
 
-  const Map* map_;  // null once it was cleared
+  const Map* map_;  // null once the map was cleared or destroyed
   Row own_row_;
-  Row& row_;  // the map's elements then
+  Row& row_;  // the map's elements once `map_` is null
 };
 
 class ListReader final : public RowReader, ChangeObserver<std::deque<ListValue::Element>> {
@@ -113,10 +113,10 @@ class ListReader final : public RowReader, ChangeObserver<std::deque<ListValue::
     return nullptr;
   }
 
-  const ListValue* list_;                    // null once it was destroyed
+  const ListValue* list_;                    // null once the list was destroyed
   const std::uint64_t begin_;                // the place of the first element to read
   std::deque<ListValue::Element> elements_;  // the list's elements when it was destroyed
-  std::uint64_t first_ = 0;                  // the place of their first one
+  std::uint64_t first_ = 0;                  // the place of the front of `elements_`
 };
 
 std::unique_ptr<RowReader> reader_of(const std::unique_ptr<ListValue>& list) {

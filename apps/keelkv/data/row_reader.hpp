@@ -14,7 +14,7 @@ namespace keelkv {
 // memory needed depends on what changes, and every position that is still to be read either has a kept record or its
 // original element.
 //
-//   a b c d is being read, a was. DEL b moves d to b's position: b and d are kept. DEL a moves c: c is kept.
+//   Of the keys a b c d, only a has been read. DEL b moves d to b's position, so b and d are kept. DEL a then keeps c.
 //
 // A large collection among the elements gets a reader of its own when it is about to change, or when its turn comes. So
 // a change copies what it changes, as much again if it removes, and at most `copied_at_once` bytes or one string (8 MiB)
@@ -35,7 +35,7 @@ class RowReader {
   void keep(std::uint64_t position);
 
  private:
-  // Appends the record of the element that is now at the position. Returns a reader for what belongs behind it, if any.
+  // Appends the record of the element that is now at the position. Returns a reader for the element's nested records, if any.
   virtual std::unique_ptr<RowReader> write(std::uint64_t position, std::string& out) = 0;
 
   struct Kept {
@@ -49,7 +49,7 @@ class RowReader {
   std::unordered_map<std::uint64_t, Kept> kept_;
 };
 
-// If `keys` is cleared meanwhile, its elements are moved to `cleared`. Both must outlive the reader.
+// If `keys` is cleared meanwhile, its elements are moved to `cleared`. `keys` and `cleared` must outlive the reader.
 [[nodiscard]] std::unique_ptr<RowReader> read_keys(const Keys& keys, Keys::Row& cleared);
 
 }  // namespace keelkv

@@ -69,8 +69,7 @@ class ScanMap {
   [[nodiscard]] const Element* find(const HashedKey& key) const { return table_of(key.table_hash).find(key); }
   [[nodiscard]] Element* find(const HashedKey& key) { return table_of(key.table_hash).find(key); }
 
-  // Prefetches what a lookup of keys with these table hashes will touch, so that all of them together wait for memory
-  // about as long as one. `held` does the same for what an element holds.
+  // Prefetches what a lookup of keys with these table hashes will touch, so that all of them together wait for memory about as long as one. `held` prefetches what an element holds.
   template <class Held>
   void prefetch(std::span<const std::uint64_t> hashes, Held held) const {
     for (const std::uint64_t hash : hashes)
@@ -113,14 +112,14 @@ class ScanMap {
     if (row_.capacity() > smallest_shrunk && 4 * row_.size() < row_.capacity()) row_.shrink_to_fit();
   }
 
-  // Returns the elements, because freeing very many takes long; an observer gets them instead.
+  // Returns the elements instead of freeing them, which can take long. If there is an observer, it gets the elements instead.
   Row clear() {
     observer_.before_clear(row_);
     tables_ = {};
     return std::exchange(row_, Row());
   }
 
-  // Is told of the position of each element whose value will change or that will be moved or erased.
+  // The observer is told the position of each element whose value will change or that will be moved or erased.
   void observe(ChangeObserver<Row>* observer) const { observer_.set(observer); }
 
   // Visits up to `steps` positions downwards from `cursor` (0: from the end). Returns the next cursor, or 0 at the end

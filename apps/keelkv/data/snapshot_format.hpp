@@ -32,7 +32,7 @@ inline constexpr std::size_t max_record = 64u << 20;
 void append_fixed(std::string& out, std::uint64_t value, std::size_t bytes);
 [[nodiscard]] std::uint64_t read_fixed(std::string_view bytes);
 
-// Everything appended to `out` during its life is one record.
+// Everything appended to `out` while this object lives is one record.
 class Record {
  public:
   explicit Record(std::string& out) : out_(out), begin_(out.size()) { out_.append(size_bytes, '\0'); }

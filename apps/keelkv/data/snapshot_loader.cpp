@@ -21,7 +21,7 @@ namespace {
 
 std::unexpected<Error> damaged(std::string message) { return fail(ErrorCode::corrupt, std::move(message)); }
 
-// Each returns false if the record is invalid, or repeats what is there.
+// Each `add` returns false if the record is invalid, or duplicates a member or field.
 
 bool add(StringValue&, std::string_view) { return false; }
 

@@ -48,11 +48,11 @@ class SnapshotLoader {
     Index changed;
     KvValue value;
   };
-  [[nodiscard]] Key& key() { return keys_[complete_]; }  // the one that is being read
-  // Keys are added several at a time, so that they wait for memory together: each needs another part of the hash table.
+  [[nodiscard]] Key& key() { return keys_[complete_]; }  // the key that is being read
+  // Keys are added several at a time, so that their cache misses overlap: each key needs another part of the hash table.
   std::array<Key, 32> keys_;
   std::size_t complete_ = 0;
-  std::uint64_t missing_ = 0;  // elements of the key that is being read
+  std::uint64_t missing_ = 0;  // elements of the current key that are still to be read
 };
 
 }  // namespace keelkv

@@ -10,7 +10,7 @@ namespace keelkv {
 
 namespace {
 
-// A seed would not be enough: some keys collide for every seed.
+// The table hash uses a whole XXH3 secret instead of a seed, because some keys collide for every seed.
 using Secret = std::array<std::uint32_t, XXH3_SECRET_DEFAULT_SIZE / sizeof(std::uint32_t)>;
 
 Secret drawn() {
