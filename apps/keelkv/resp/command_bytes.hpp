@@ -29,7 +29,7 @@ struct WatchedKey {
   Index unchanged_since;
 };
 
-// Each overwrites `out`. `max_memory` is the limit for the state, 0 if there is none.
+// Each `encode_` function overwrites `out`. `max_memory` is the limit for the state, 0 if there is none.
 void encode_command(std::span<const std::string_view> args, std::string& out, std::uint64_t max_memory = 0);
 // `commands` contains `count` commands written by `append_queued`.
 void encode_transaction(std::span<const WatchedKey> watched, std::size_t count, std::string_view commands,
@@ -63,7 +63,7 @@ class DecodedEntry {
 
   Kind kind_ = Kind::time;
   std::uint64_t max_memory_ = 0;
-  std::vector<std::string_view> words_;  // of all commands
+  std::vector<std::string_view> words_;  // the arguments of all commands
   std::vector<std::size_t> ends_;        // where each command's words end
   std::vector<WatchedKey> watched_;
 };

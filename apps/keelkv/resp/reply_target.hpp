@@ -37,7 +37,7 @@ class ReplyTarget {
     all_->used -= bytes;
   }
 
-  // Applies to later commands.
+  // Sets the protocol version and the limit for the replies to later commands.
   void update(RespVersion version, std::size_t limit) {
     version_ = version;
     own_.limit = limit;

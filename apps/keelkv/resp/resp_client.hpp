@@ -22,8 +22,7 @@ class RespClient {
   [[nodiscard]] bool connected() const { return stream_.has_value(); }
   void close();
 
-  // Errors: `timed_out`, `io`, `corrupt` and `denied`. All close the connection, and the command may or may not have taken effect.
-  // A host that disappears is noticed after about half a minute, however long the patience.
+  // Errors: `timed_out`, `io`, `corrupt` and `denied`. All close the connection, and the command may or may not have taken effect. A host that disappears is noticed after about half a minute, however long `patience` is.
   Result<RespAnswer> call(const std::vector<std::string>& command, std::chrono::milliseconds patience);
   // Pipelines commands: sends all of them, then reads one reply for each.
   Result<std::vector<RespAnswer>> call_all(const std::vector<std::vector<std::string>>& commands,

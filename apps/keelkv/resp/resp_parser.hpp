@@ -33,7 +33,7 @@ class RespParser {
   // Empty if the request was an empty line or array, which gets no reply.
   [[nodiscard]] std::span<const std::string_view> args() const { return args_; }
   [[nodiscard]] std::size_t consumed() const { return position_; }
-  // With Redis's texts.
+  // Why `parse` returned `broken`, in Redis's wording.
   [[nodiscard]] const std::string& error() const { return error_; }
 
   [[nodiscard]] std::size_t memory() const {
@@ -64,7 +64,7 @@ class RespParser {
   Status status_ = Status::incomplete;
   bool unauthenticated_ = false;
   bool counted_ = false;       // the array's header has been read
-  std::size_t expected_ = 0;   // arguments still to be read
+  std::size_t expected_ = 0;   // arguments that the array's header announced
   std::size_t position_ = 0;   // bytes of the request that are parsed
   std::vector<Piece> pieces_;  // arguments read so far
   std::vector<std::string_view> args_;
