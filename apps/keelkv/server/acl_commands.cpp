@@ -1,4 +1,4 @@
-// ACL: shows users and what they may do. user_commands.cpp changes them.
+// The ACL command table, and the subcommands that show users and what they may do.
 #include <unistd.h>
 
 #include <algorithm>
@@ -22,7 +22,7 @@ namespace {
 
 constexpr std::string_view hidden_password = "***";
 
-// The users are as fresh as the connection's other reads.
+// Reads the users at the same read level as the connection's other reads.
 void read_users(KvConnection& connection, std::function<void(const KvUsers&, RespWriter&)> write) {
   ReadOptions options = connection.session().reads;
   options.deadline = connection.server().deadline();

@@ -12,7 +12,8 @@
 namespace keelkv {
 namespace {
 
-constexpr std::size_t longest_presented_password = 16384;  // the rule #digest can set one of more than 512 bytes
+// The ACL rule #digest can set a password of more than 512 bytes.
+constexpr std::size_t longest_presented_password = 16384;
 
 struct Attempt {
   KvConnection* connection;

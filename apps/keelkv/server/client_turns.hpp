@@ -25,7 +25,7 @@ class ClientTurns {
     executor_.post([this] { next_turn(); });
     return true;
   }
-  // Call it only after `has_time` returned false. `resume` runs in a later turn.
+  // Call `wait` only after `has_time` returned false. `resume` runs in a later turn.
   void wait(Task resume) { waiting_.push_back(std::move(resume)); }
   // For tests that must not depend on the speed of the machine.
   void set_length(Duration length) { length_ = length; }
@@ -42,7 +42,7 @@ class ClientTurns {
 
   Executor& executor_;
   Duration length_ = longest_turn;
-  std::optional<Instant> ends_;  // of the current turn; while it is set, `next_turn` is posted
+  std::optional<Instant> ends_;  // the end of the current turn; while it is set, `next_turn` is posted
   std::deque<Task> waiting_;
 };
 

@@ -13,13 +13,12 @@ namespace keelkv {
 void raise_descriptor_limit();
 [[nodiscard]] std::uint64_t descriptor_limit();
 
-// Connections to the Redis port that may wait for their TLS handshake.
+// The maximum number of connections to the Redis port that may wait for their TLS handshake.
 [[nodiscard]] std::uint64_t max_client_handshakes();
 
-// Reserved for peers, for handshakes, and for a log of maximum size: each segment stays open. Existing segments are counted as they
-// are, because they may have been written with another segment size.
+// The number of descriptors reserved for peers, for handshakes, and for a log of maximum size: each segment stays open. Existing segments are counted as they are, because they may have been written with another segment size.
 [[nodiscard]] std::uint64_t reserved_descriptors(const KvSettings& settings);
-// What the limit leaves for clients; 0 if it does not even cover the reserved descriptors.
+// The number of descriptors left for clients; 0 if the limit of open files does not even cover the reserved descriptors.
 [[nodiscard]] std::uint64_t client_capacity(const KvSettings& settings);
 
 }  // namespace keelkv

@@ -9,7 +9,7 @@
 
 namespace keelkv {
 
-// Whether the node takes part in its cluster no more. Nothing if it does.
+// The error if the event is a failure of the node or of its state machine; otherwise null.
 inline const Error* reason_for_end(const NodeEvent& what) {
   if (const auto* failed = std::get_if<NodeFailed>(&what)) return &failed->error;
   if (const auto* failed = std::get_if<MachineFailed>(&what)) return &failed->error;

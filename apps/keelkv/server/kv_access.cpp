@@ -1,4 +1,4 @@
-// Who a connection's client is, what it may do, and the requests that wait while that is being decided.
+// Authentication and authorization of a connection's client, and the requests that wait for them.
 #include <algorithm>
 #include <utility>
 
@@ -51,7 +51,7 @@ void KvConnection::become(Credentials given, Authorization authorization) {
   list_version_ = server_.users().guard().list_version();
 }
 
-// A connection whose requests are held is judged when they go on: it may be changing its own user.
+// A connection whose requests are held is authorized again only when they resume, because it may be changing its own user.
 void KvConnection::judge_again() {
   if (held_ || expulsion_) return;
   const auto good = present(session_.credentials);
@@ -76,11 +76,10 @@ bool KvConnection::enters_log(const CommandSpec& command) const {
   return transaction_.is_open() ? command.name == "exec" && !transaction_.is_broken() : command.is_write();
 }
 
-// A read needs no newer list: it is judged again when it runs, and the list is as new as the store.
+// Whether the leader must confirm the access list before the command runs. A read normally needs no confirmation: it is authorized again when it runs, and the list is as new as the store.
 bool KvConnection::needs_newer_list(const CommandSpec& command) const {
   const ListState state = server_.replica().list_state();
-  // Whoever sets or learns the password still gets in as `default` when the old list is gone, and even an empty list may be old.
-  // No log protects the password, so a leader asks too.
+  // A client that sets or reads requirepass under a stale access list could still sign in as `default` afterwards, and even an empty list may be stale. The password does not go through the log, so a leader needs the confirmation too.
   const bool learns_password = asks_for_requirepass(command, parser_.args()) &&
                                !server_.users().requirepass().empty() &&
                                session_.credentials.way != Credentials::Way::requirepass;
@@ -95,12 +94,12 @@ bool KvConnection::needs_newer_list(const CommandSpec& command) const {
          !server_.users().guard().access().users.empty();
 }
 
-// One confirmation covers all requests that have arrived whole. They are judged again when they go on.
+// One confirmation of the access list covers all requests that have arrived completely. They are authorized again when they resume.
 bool KvConnection::confirm_list(const CommandSpec& command) {
   if (has_asked_for_list() && list_error_) {
     const bool is_write = enters_log(command);
     if (!refuse(is_write ? write_failure(*list_error_) : read_failure(*list_error_))) return false;
-    if (transaction_.is_open()) transaction_.clear();  // it was EXEC
+    if (transaction_.is_open()) transaction_.clear();  // the refused command was EXEC
     if (is_write) ++server_.counters().not_appended;
     return true;
   }
@@ -116,7 +115,7 @@ bool KvConnection::confirm_list(const CommandSpec& command) {
   return false;
 }
 
-// The writes in flight are answered first. A request that has waited gets the reason.
+// Ends the connection once the writes in flight are answered. If a request is waiting, `error` is its reply.
 bool KvConnection::leave(std::string_view error) {
   const bool has_request = parser_.parse(input_.readable()) == RespParser::Status::complete && !parser_.args().empty();
   if (!has_request || refuse(error)) ending_ = true;
@@ -151,7 +150,7 @@ std::optional<KvConnection::Denial> KvConnection::denial_of(const CommandSpec& c
                 &KvCounters::denied_commands};
 }
 
-// The rules may have changed since the commands were queued.
+// Checks all commands of a transaction again, because the user's rules may have changed since they were queued.
 std::optional<KvConnection::Denial> KvConnection::denial_of_transaction(std::string_view encoded) const {
   if (may_do_everything()) return std::nullopt;
   DecodedEntry entry;
@@ -184,7 +183,7 @@ void KvConnection::release_requests(std::string reply) {
   server_.touched(*this);
 }
 
-// Without the limit, clients that send a password and leave would keep their places among max-clients.
+// The wait for a password hash has a timeout. Otherwise clients that send a password and disconnect would still count towards max-clients.
 void KvConnection::await_hash(net::Worker::Ticket ticket) {
   Executor& executor = server_.executor();
   executor.cancel(std::exchange(hash_timer_, TimerId()));

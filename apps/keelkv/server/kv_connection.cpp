@@ -63,7 +63,7 @@ void KvConnection::receive() {
 
 void KvConnection::on_readable() {
   receiving_ = false;
-  server_.touched(*this);  // which also keeps this object alive
+  server_.touched(*this);  // also keeps this object alive
   const auto bytes = stream_->read(std::as_writable_bytes(input_.writable()));
   if (bytes && *bytes == 0) return;
   if (!bytes && !net::is_end_of_stream(bytes.error())) return close_after(bytes.error());
@@ -75,7 +75,7 @@ void KvConnection::on_readable() {
   close();
 }
 
-// Such a client could not read an error, and would wait for its handshake.
+// Whether the client has begun a TLS handshake on a plain connection. Such a client could not read an error reply, and would keep waiting for its handshake.
 bool KvConnection::has_begun_tls() const {
   if (consumed_ > 0 || session_.credentials.login.proof.is_encrypted) return false;
   const ByteView first = std::as_bytes(std::span(input_.readable()));
@@ -151,7 +151,7 @@ void KvConnection::close_for_output() {
   close();
 }
 
-// A client that breaks its connection is not worth a line, but a limit of this machine is.
+// Logs only errors that come from a resource limit of this machine, not a connection that the client has broken.
 void KvConnection::close_after(const Error& error) {
   if (error.code == ErrorCode::overloaded)
     server_.log().warn("client {} at {}: connection closed: {}", session_.id, session_.peer, error.message);

@@ -25,7 +25,7 @@ namespace keelkv {
 class KvServer;
 struct KvCounters;
 
-// Call it before closing: a socket with unread bytes sends a reset, which may cost the client the last reply.
+// Ends writing and discards unread input. Call this function before closing: a socket with unread bytes sends a reset, which may cost the client the last reply.
 void end_after_reply(net::Stream& stream);
 
 // What the client has told about itself, and what the server knows about it.
@@ -38,7 +38,7 @@ struct KvSession {
   std::string library_version;
   RespVersion version = RespVersion::resp2;
   Credentials credentials;
-  Authorization authorization;  // as of the last judgement
+  Authorization authorization;  // the latest result of KvUsers::judge
   bool read_only = false;       // the client sent READONLY
   ReadOptions reads = {};       // KEEL READ
   bool no_evict = false;
@@ -62,28 +62,27 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   // Called once per turn of the event loop after something happened: resumes waiting requests and sends output.
   void settle();
   void close();
-  // Called when the write in line has waited for command-timeout.
+  // Called when this connection's write has waited in the WriteLine for command-timeout.
   void refuse_late_write();
   // Called when users, certificates or settings have changed. A client that is refused now gets the replies that are due, and is
   // then disconnected.
   void judge_again();
 
-  // For commands.
+  // The following functions are for command handlers.
   [[nodiscard]] KvSession& session() { return session_; }
   [[nodiscard]] KvServer& server() { return server_; }
   [[nodiscard]] const KvTransaction& transaction() const { return transaction_; }
   void close_after_reply() { ending_ = true; }
   // For a command that is answered later: returns the function to call with its reply. The handler then writes none.
   [[nodiscard]] std::move_only_function<void(std::string)> reply_later();
-  // The same, and no further request is looked at until `release_requests` has given the reply.
+  // Defers the reply to the current command. No further request is processed until `release_requests` has given the reply.
   void hold_requests();
   void release_requests(std::string reply);
-  // Keeps the job that a held request waits for, instead of the last one. Closing cancels it. So does waiting too long, and the
-  // reply is then an error.
+  // Stores the password hashing job that a held request waits for, in place of the previous job. Closing the connection cancels the job. A timeout also cancels it, and the reply is then an error.
   void await_hash(net::Worker::Ticket ticket);
   // Replaces the client's credentials, unless they are refused. Errors: those of KvUsers::judge.
   Result<void> present(Credentials given);
-  // Whether the list in force still allows the command, which has waited. Error: `denied`.
+  // Checks that the current access list still allows a command that has waited. Error: `denied`.
   [[nodiscard]] Result<void> still_allows(std::string_view command);
   void audit_refusal(std::string_view why);
   void audit_change(std::string_view what);
@@ -125,7 +124,7 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   static constexpr std::size_t output_pause = 1u << 20;      // with more unsent bytes of replies, no requests are read
   static constexpr std::size_t usual_output = 64u << 10;     // a larger buffer is freed once it has been sent
 
-  // kv_connection.cpp: the stream, and the bounds on memory.
+  // The stream, and the bounds on memory.
   void receive();
   void on_readable();
   [[nodiscard]] bool has_begun_tls() const;
@@ -136,7 +135,7 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   void close_for_output();
   void close_after(const Error& error);
 
-  // kv_requests.cpp: from bytes to commands, and the order of replies.
+  // From bytes to commands, and the order of replies.
   void process();
   bool take_request();
   bool dispatch();
@@ -151,7 +150,7 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   bool reply_done(const RespWriter& reply);
   void request_done();
 
-  // kv_access.cpp
+  // Authentication and authorization.
   void become(Credentials given, Authorization authorization);
   [[nodiscard]] bool may_do_everything() const {
     return session_.authorization.rules != nullptr && session_.authorization.rules->allows_everything();
@@ -165,7 +164,7 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   [[nodiscard]] bool has_asked_for_list() const { return consumed_ + parser_.consumed() <= list_asked_until_; }
   bool confirm_list(const CommandSpec& command);
 
-  // kv_writes.cpp
+  // Writes: admission, submission and outcome.
   [[nodiscard]] bool fits_memory(const AdmissionCost& cost) const;
   [[nodiscard]] bool time_may_make_room() const;
   [[nodiscard]] std::string_view out_of_memory();
@@ -175,7 +174,7 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   void write_done(ReplyQueue::Place place, std::uint32_t bytes, Result<Applied> result);
   [[nodiscard]] std::uint64_t write_id(ReplyQueue::Place place) const { return session_.id << 32 | place; }
 
-  // kv_reads.cpp
+  // Reads: their confirmation, and the log's time.
   bool run_read(ReadHandler handler);
   bool read(ReadHandler handler, RespWriter& reply);
   [[nodiscard]] bool read_failed() const;
@@ -184,7 +183,7 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   bool advance_log_time();
   void time_committed(const Result<void>& result);
 
-  // transaction_commands.cpp
+  // Transactions.
   bool run_step(TransactionStep step);
   bool break_transaction(std::string_view error);
   bool abort_transaction(std::string_view error);
@@ -206,18 +205,20 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   bool closed_ = false;
 
   std::optional<std::string> expulsion_;   // the error that says why the client must leave
-  std::optional<ReplyQueue::Place> held_;  // of the reply that all further requests wait for
+  std::optional<ReplyQueue::Place> held_;  // the place of the reply that all further requests wait for
   net::Worker::Ticket hash_;
   TimerId hash_timer_;
-  std::uint64_t list_version_ = 0;      // by which the client was judged
-  std::uint64_t list_asked_until_ = 0;  // for requests that end by this stream offset, the access list was confirmed,
-  std::optional<Error> list_error_;     // unless this is set
+  std::uint64_t list_version_ = 0;      // the version of the access list that authorized the client
+  // Confirming the access list has finished for all requests that end by this stream offset.
+  std::uint64_t list_asked_until_ = 0;
+  std::optional<Error> list_error_;     // set if the last confirmation of the access list failed
 
   std::shared_ptr<ReplyTarget> target_;  // receives the replies of writes
-  ReplyQueue replies_;                   // of writes in flight, and later replies that wait for them
+  ReplyQueue replies_;                   // replies to writes in flight, and later replies that wait for them
   KvTransaction transaction_;
-  std::uint64_t reads_confirmed_ = 0;  // requests that begin before this stream offset may read,
-  std::optional<Error> read_error_;    // or fail with this error
+  // Requests that begin before this stream offset may read, unless `read_error_` is set.
+  std::uint64_t reads_confirmed_ = 0;
+  std::optional<Error> read_error_;    // set if the last confirmation of a read failed
   // Set when an entry was written to advance the log's time for the next read, which then uses the log's time.
   std::optional<Result<void>> time_committed_;
 

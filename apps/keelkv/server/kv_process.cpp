@@ -93,7 +93,7 @@ Result<HostPort> KvProcess::await_name(const HostPort& address) {
     }
     if (found) return HostPort{found->front(), address.port};
     if (!std::exchange(is_waiting, true)) {
-      await_signal();  // first: whoever reads the line may stop the node at once
+      await_signal();  // before logging, because whoever reads the warning may stop the node at once
       logs_.of(LogSubject::transport)
           .warn("cannot listen on {} yet: '{}' has no address: {}; retrying every second", to_string(address),
                 address.host, found.error().message);
@@ -185,7 +185,7 @@ ReplicaOptions KvProcess::replica_options() {
   join_through.reserve(settings_.join.size());
   for (const HostPort& port : settings_.join)
     join_through.push_back(to_string(port));
-  // A node that joins learns the name, so the default is none of its own.
+  // A joining node learns the name from the cluster, so the default name counts as not set.
   const bool learns_name = !settings_.join.empty() && settings_.name == KvSettings().name;
   ReplicaOptions options{.cluster = learns_name ? "" : settings_.name,
                          .id = settings_.id.value(),
@@ -202,7 +202,7 @@ ReplicaOptions KvProcess::replica_options() {
   options.observer = &failures_;
   options.log_levels = settings_.log_level;
   options.log = [this](const LogLine& line) {
-    // The reason for an end is the last line, written by `end`.
+    // A fatal failure is not logged here, because `end` writes it as the last line.
     if (line.event == nullptr || reason_for_end(line.event->what) == nullptr) logs_.write(line);
   };
   options.tune = [this](ReplicaSettings& parts) {
@@ -210,7 +210,7 @@ ReplicaOptions KvProcess::replica_options() {
     tune(parts.tcp);
     parts.log.segment_bytes = settings_.segment_size;
     parts.log.max_log_bytes = settings_.max_log_bytes;
-    // Whatever the log level is: somebody has asked for this, and waits.
+    // The progress of a join is printed at every log level, because an operator has asked for the join and is waiting.
     parts.join_log = [this](std::string_view line) {
       errors_.write(fmt::format("keelkv {}: {}", settings_.id.value(), escape_controls(line)));
     };
@@ -247,7 +247,7 @@ void KvProcess::tune(TcpOptions& options) {
   options.max_queued_messages = std::max<std::size_t>(options.max_queued_messages, 2 * settings_.max_waiting_commands);
 }
 
-// Only a node that has been part of the cluster knows this, not another new one.
+// Advice on joining this node's cluster. Empty on a new node: only a node that has been part of the cluster can give it.
 std::string KvProcess::how_to_join() const {
   if (!replica_ || replica_->node().raft().commit() <= Index(1)) return {};
   return fmt::format(
@@ -353,7 +353,7 @@ void KvProcess::end(int status, const std::string& why) {
   executor_.post([this, latest = executor_.now() + longest_farewell] { stop_when_sent(latest); });
 }
 
-// A failed node's last message asks another one to lead, and may still wait behind earlier ones.
+// Stops when the send queues are empty, or at `latest`. A failed node's last message asks another node to lead, and may still be queued.
 void KvProcess::stop_when_sent(Instant latest) {
   const auto peers = replica_ ? replica_->transport().stats().peers : std::vector<TcpPeerStats>();
   const bool is_sent = std::ranges::all_of(peers, [](const TcpPeerStats& peer) { return peer.queued_messages == 0; });

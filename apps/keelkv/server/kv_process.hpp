@@ -43,7 +43,7 @@ class KvProcess {
   // for the operator: what is wrong, and what to do. `storage_failed` and `corrupt` are disk errors; `stopping`: a
   // signal arrived first.
   Result<void> start();
-  // One line with the addresses it listens on and the data directory.
+  // One line with the addresses the server listens on and the data directory.
   [[nodiscard]] std::string ready_line() const;
   // Serves until a signal or a failure; returns the exit status.
   int run();
@@ -52,7 +52,7 @@ class KvProcess {
   Result<void> bound_clients();
   void look_at_memory();
   Result<void> await_names();
-  Result<HostPort> await_name(const HostPort& address);  // returns it with a numeric host
+  Result<HostPort> await_name(const HostPort& address);  // returns the address with a numeric host
   Result<void> open_trace();
   Result<void> open_replica();
   [[nodiscard]] ReplicaOptions replica_options();
@@ -79,7 +79,7 @@ class KvProcess {
   Logs logs_;
   FailureWatch failures_;
   HostPort peers_at_;                                  // where to listen for peers, with a numeric host
-  std::optional<HostPort> admin_at_;                   // the same for operators; none without --admin
+  std::optional<HostPort> admin_at_;                   // the numeric admin address; none without --admin
   std::unique_ptr<NodeTrace> trace_;                   // null without --trace
   std::unique_ptr<TracedTransport> traced_transport_;  // null without --trace
   KvMachine machine_;

@@ -22,7 +22,7 @@ NodeReplica::NodeReplica(Node& node, Guard& guard, AccessEditor& editor, Executo
 void NodeReplica::submit(ByteView command, std::shared_ptr<ReplyTarget> target, Instant deadline,
                          Completion<Applied> done) {
   if (!must_wait()) {
-    // A write that was judged by this leader's list must not reach a later leader.
+    // A write that was authorized by this leader's access list must not reach a later leader.
     const Raft& raft = node_.raft();
     const auto term = raft.role() == RoleName::leader ? std::optional(raft.term()) : std::nullopt;
     return node_.submit(command, {.context = std::move(target), .expected_term = term, .deadline = deadline},
@@ -44,7 +44,7 @@ void NodeReplica::read(const ReadOptions& options, Completion<Index> done) {
   });
 }
 
-// Nothing has been written, so every error says so.
+// The waiting command has not been submitted, so every error is mapped to a code whose outcome is `not_appended`.
 void NodeReplica::confirm_list(Instant deadline, Completion<Index> done) {
   read({.deadline = deadline},
        [this, deadline, term = node_.raft().term(), done = std::move(done)](Result<Index> result) mutable {
@@ -78,7 +78,7 @@ void NodeReplica::on_event(const Event& event) {
   } else if (std::holds_alternative<NodeFailed>(event.what) || std::holds_alternative<NodeStopped>(event.what) ||
              std::holds_alternative<LeftCluster>(event.what)) {
     may_find_leader_ = false;
-    line_.leader_known();  // the node says what is wrong
+    line_.leader_known();  // releases the waiting calls, which then get the node's own error
   } else if (leader() != nobody) {
     may_find_leader_ = true;
     line_.leader_known();

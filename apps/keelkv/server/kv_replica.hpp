@@ -20,13 +20,14 @@ struct KvSaves {
   }
 };
 
-// What a replica knows about its access list, from the least to the most.
+// How sure a replica is that its access list is current, from least to most sure.
 enum class ListState : std::uint8_t {
   incomplete,   // see `has_incomplete_list`
   leaderless,   // a write would wait, and the list may change meanwhile
   unconfirmed,  // no read has been confirmed by the current leader
-  follows,      // one has, and that leader refuses writes from here while this node lacks the first user
-  leads,        // what it appends is committed only if no other leader has changed the list
+  // The current leader has confirmed a read. That leader refuses this node's writes while this node lacks the first user.
+  follows,
+  leads,        // this node's entries are committed only if no other leader has changed the list
 };
 
 // The part of a replica that KvServer uses: a Node, or a scripted fake in tests.
@@ -57,7 +58,7 @@ class KvReplica {
 // While no leader is known, commands and reads that need one wait for it, at most until their deadline.
 class NodeReplica final : public KvReplica, Observer {
  public:
-  // All must outlive it.
+  // All arguments must outlive this object.
   NodeReplica(Node& node, Guard& guard, AccessEditor& editor, Executor& executor);
   ~NodeReplica() override { node_.remove_observer(*this); }
 

@@ -124,7 +124,7 @@ bool KvConnection::wait_for_turn() {
 }
 
 void KvConnection::take_turn() {
-  server_.touched(*this);  // which also keeps this object alive
+  server_.touched(*this);  // also keeps this object alive
   if (!server_.stopping()) process();
 }
 

@@ -12,8 +12,7 @@ namespace keelkv {
 
 namespace {
 
-// Less than what the node refuses, so that clients wait instead of getting an error: a leader takes what all nodes
-// forward, and a follower forwards at most NodeOptions::max_forwarded_bytes. One command is reserved for ReadClock.
+// The write window stays below the node's own limits, so that clients wait instead of getting an error: a leader takes what all nodes forward, and a follower forwards at most NodeOptions::max_forwarded_bytes. One command is reserved for ReadClock.
 WriteWindow make_window(const KvSettings& settings) {
   constexpr std::uint64_t most = 24u << 20;
   const std::uint64_t nodes = std::max<std::size_t>(1, settings.cluster.size());
@@ -106,7 +105,8 @@ void KvServer::accepted(std::unique_ptr<net::Stream> stream) {
 void KvServer::turn_away(net::Stream& stream, std::string_view reply) {
   ++counters_.refused_connections;
   const ByteView bytes = std::as_bytes(std::span(reply));
-  (void)stream.write(std::span(&bytes, 1));  // a new stream has room, and a client that has left needs no reason
+  // The result is ignored: a new stream has buffer space, and a client that has left needs no reply.
+  (void)stream.write(std::span(&bytes, 1));
   end_after_reply(stream);
 }
 
@@ -140,7 +140,7 @@ void KvServer::bound_memory() {
   }
 }
 
-// Checks once a second, if `timeout` is set.
+// Checks for idle connections once per second, if `timeout` is set.
 void KvServer::watch_idleness() {
   executor_.cancel(idle_timer_);
   if (settings_.timeout == 0 || stopping_) return;

@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::size_t usual_scratch = 1u << 20;
 
-// A lower bound, in bytes: each entry removes some expired keys.
+// A lower bound for the bytes that the next entry frees: each entry removes some expired keys.
 std::uint64_t freed_by_next_entry(const KvStore& store) {
   constexpr std::uint64_t smallest_key = 64;  // bytes, with its expiry
   return smallest_key * std::min<std::uint64_t>(store.count_dead(store.now()), KvStore::dead_removed_at_once);
@@ -25,7 +25,7 @@ std::uint64_t freed_by_next_entry(const KvStore& store) {
 // Writes in flight may still add to the data, so the entry carries the limit with it (see command_bytes.hpp). While
 // there are expired keys the replicas decide, because they remove those keys to free memory.
 //
-// Replicas do not count longer names, so those are decided here, as if every byte in flight were part of a name.
+// Replicas do not count a key name that RENAME makes longer, so that growth is checked here, as if every byte in flight were part of a name.
 bool KvConnection::fits_memory(const AdmissionCost& cost) const {
   const KvStore& store = server_.machine().store();
   if (cost.name_growth > 0 && cost.name_growth > freed_by_next_entry(store)) {
@@ -48,7 +48,7 @@ std::string_view KvConnection::out_of_memory() {
   return errors::out_of_memory;
 }
 
-// False if it has to wait until fewer writes are in flight on this node, from all clients.
+// False if the write has to wait until fewer writes are in flight on this node, from all clients.
 bool KvConnection::may_submit(std::size_t bytes, std::uint64_t steps) {
   return has_room_for_reply() && (server_.write_line().admits(*this, bytes, steps) || wait(Waiting::for_window));
 }
@@ -60,7 +60,7 @@ bool KvConnection::run_write(std::uint64_t steps) {
   return submit_scratch(bytes, steps);
 }
 
-// `bytes` and `steps`: what was admitted.
+// Submits the entry in the server's scratch buffer. `bytes` and `steps` are the amounts that `may_submit` admitted.
 bool KvConnection::submit_scratch(std::size_t bytes, std::uint64_t steps) {
   target_->update(session_.version, server_.settings().max_client_output);
   const ReplyQueue::Place place = replies_.open();
@@ -81,8 +81,9 @@ void KvConnection::refuse_late_write() {
   RespWriter(reply, session_.version)
       .error(write_failure(
           {ErrorCode::overloaded, "the write waited for command-timeout because too many writes are in flight"}));
-  answer(reply);                                     // there is room: only a write that has it may wait in line
-  if (transaction_.is_open()) transaction_.clear();  // it was EXEC
+  // `answer` cannot fail here: a write joins the WriteLine only if the reply queue has space.
+  answer(reply);
+  if (transaction_.is_open()) transaction_.clear();  // the refused command was EXEC
   ++server_.counters().not_appended;
   wait(Waiting::for_settle);
   server_.touched(*this);

@@ -22,7 +22,7 @@ class LeaderLine {
 
   [[nodiscard]] bool empty() const { return calls_.empty(); }
   void wait(Instant ends, Call call);
-  void leader_known();  // calls them soon
+  void leader_known();  // schedules all waiting calls
 
  private:
   struct Waiting {
@@ -34,7 +34,8 @@ class LeaderLine {
 
   Executor& executor_;
   std::deque<Waiting> calls_;
-  TimerId timer_;  // for the end of the first call (the others were made later, with the same timeout) or for all
+  // Fires at the deadline of the first call, which is the earliest because all calls have the same timeout. After `leader_known`, the timer runs all calls instead.
+  TimerId timer_;
 };
 
 }  // namespace keelkv

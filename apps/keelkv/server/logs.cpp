@@ -14,7 +14,7 @@ namespace keelkv {
 
 namespace {
 
-// spdlog's own asynchronous logger would block at exit until a slow reader has read everything.
+// A sink that writes through a LineWriter. spdlog's own asynchronous logger would block at exit until a slow reader has read everything.
 class LineSink final : public spdlog::sinks::base_sink<spdlog::details::null_mutex> {
  public:
   explicit LineSink(LineWriter& writer) : writer_(writer) {}
@@ -33,7 +33,7 @@ class LineSink final : public spdlog::sinks::base_sink<spdlog::details::null_mut
     formatter_->format(message, formatted);
     std::string_view whole(formatted.data(), formatted.size());
     if (whole.ends_with('\n')) whole.remove_suffix(1);
-    std::string line = escape_controls(whole);  // it may have a name or a reason from a peer
+    std::string line = escape_controls(whole);  // the line may contain a name or a reason from a peer
     if (omitted > 0) line += fmt::format(" ({} similar lines suppressed before this one)", omitted);
     writer_.write(line);
   }

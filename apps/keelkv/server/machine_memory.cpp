@@ -65,7 +65,7 @@ std::uint64_t machine_memory(const std::filesystem::path& root) {
   return std::min({physical_memory(), container_memory(root), process_limit(RLIMIT_AS), process_limit(RLIMIT_DATA)});
 }
 
-// Leaves something even on a very small machine, because an idle node does not fill its buffers.
+// Leaves some memory for the data even on a very small machine, because an idle node does not fill its buffers.
 DataMemory data_memory(std::uint64_t available, const KvSettings& settings) {
   const std::uint64_t own = std::min(available, own_buffers + settings.log_cache);
   const std::uint64_t left = std::max(available - own, available / 4);

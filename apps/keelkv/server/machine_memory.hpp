@@ -21,9 +21,9 @@ struct DataMemory {
 };
 [[nodiscard]] DataMemory data_memory(std::uint64_t available, const KvSettings& settings);
 
-// For this process.
+// The limits that follow from the memory available to this process.
 [[nodiscard]] DataMemory data_memory(const KvSettings& settings);
-// Above this, writes are refused: --maxmemory, or DataMemory::usual. 0: no limit.
+// The size of the data above which writes are refused: --maxmemory, or DataMemory::usual. 0: no limit.
 [[nodiscard]] std::uint64_t max_memory(const KvSettings& settings);
 
 }  // namespace keelkv

@@ -8,7 +8,7 @@ namespace keelkv {
 
 namespace {
 
-// What the node knows of the cause follows these words in its message.
+// The cause that the node has appended to a `no_leader` message, in parentheses; empty if there is none.
 std::string cause_in(const Error& error) {
   for (const std::string_view words : {"try again; ", "no leader known; "}) {
     const std::size_t at = error.message.find(words);

@@ -45,7 +45,7 @@ int run_process(KvSettings settings, keel::LineWriter& errors) {
 int run_program(int argc, char** argv) {
   fill_standard_descriptors();
   std::signal(SIGPIPE, SIG_IGN);  // a closed output pipe must not end the process
-  std::signal(SIGHUP, SIG_IGN);   // nor must a closed terminal; settings are not reloaded
+  std::signal(SIGHUP, SIG_IGN);   // a closed terminal must not end the process; settings are not reloaded
   auto settings = parse_flags(argc, argv);
   if (!settings && settings.error().status == 0) {
     std::fputs(settings.error().text.c_str(), stdout);

@@ -9,7 +9,8 @@ namespace keelkv {
 
 namespace {
 
-constexpr Duration known_for = std::chrono::seconds(1);  // after that the clocks may have been changed
+// How long a measured clock difference is used. Later the clocks may have been changed.
+constexpr Duration known_for = std::chrono::seconds(1);
 
 std::int64_t milliseconds(WallTime time) { return time.time_since_epoch().count(); }
 
@@ -52,8 +53,7 @@ void ReadClock::submitted(std::int64_t when, Result<Applied> result) {
     ahead_ = std::max<std::int64_t>(0, when - machine_.store().now());
     ahead_until_ = executor_.now() + known_for;
   }
-  // `overloaded`, which a full log causes permanently: the read uses the log's time as it is. All nodes use that time,
-  // so none has seen the key expired before this read was confirmed, and reads continue to work.
+  // After `overloaded`, which a full log causes permanently, the read uses the log's time as it is. All nodes use that time, so none has seen the key expired before this read was confirmed, and reads continue to work.
   const bool known = result || result.error().code == ErrorCode::overloaded;
   const Result<void> outcome = known ? Result<void>() : std::unexpected(std::move(result.error()));
   for (Callback& done : std::exchange(in_flight_, {}))

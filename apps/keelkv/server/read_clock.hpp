@@ -23,7 +23,7 @@ class ReadClock : public std::enable_shared_from_this<ReadClock> {
 
   // Milliseconds since the Unix epoch, like the log's time.
   [[nodiscard]] std::int64_t now() const;
-  // Calls `told` when an entry that was submitted after this call has been applied, or with the error.
+  // Calls `done` when an entry that was submitted after this call has been applied, or with the error.
   void advance_log_time(Instant deadline, Callback done);
   // No callbacks are called after this.
   void stop();
@@ -35,9 +35,9 @@ class ReadClock : public std::enable_shared_from_this<ReadClock> {
   const Executor& executor_;
   KvReplica& replica_;
   const KvMachine& machine_;
-  std::vector<Callback> waiting_;    // for the next entry
-  std::vector<Callback> in_flight_;  // for the entry in flight
-  Instant deadline_;                 // of the latest read that waits
+  std::vector<Callback> waiting_;    // callbacks that wait for the next entry
+  std::vector<Callback> in_flight_;  // callbacks that wait for the entry in flight
+  Instant deadline_;                 // the deadline of the latest read that waits
   std::int64_t ahead_ = 0;           // milliseconds by which this node's clock is ahead of the leader's
   Instant ahead_until_;              // `ahead_` is valid until then
   bool stopped_ = false;

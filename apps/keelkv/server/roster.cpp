@@ -75,7 +75,7 @@ std::vector<RosterEntry> roster_of(const KvServer& server) {
   const bool is_leader = raft.leader == settings.id;
   std::vector<RosterEntry> entries;
   for (const Member& member : status.members->members) {
-    if (member.role == MemberRole::none) continue;  // it is being removed
+    if (member.role == MemberRole::none) continue;  // the member is being removed
     const auto peer_address = parse_host_port(member.address);
     RosterEntry entry{.id = member.id,
                       .client = {},

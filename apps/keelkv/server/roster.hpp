@@ -42,9 +42,9 @@ struct RosterEntry {
   bool is_self = false;
   bool leads = false;
   Index replicated;  // last replicated entry; known for all nodes on the leader, elsewhere only for this node
-  // On the leader: it has answered within an election timeout. Elsewhere: it is the leader or connected to this node.
+  // On the leader: the node has answered within an election timeout. Elsewhere: the node is the leader or is connected to this one.
   bool alive = true;
-  std::chrono::seconds silent{};  // on the leader: time since it last answered
+  std::chrono::seconds silent{};  // on the leader: time since the node last answered
 
   [[nodiscard]] std::string name() const { return node_name(id); }
 };

@@ -48,7 +48,7 @@ class TraceFile {
   std::uint64_t max_written_;
   std::uint64_t written_ = 0;
   bool given_up_ = false;
-  sim::SimTime at_{};  // of the line being written
+  sim::SimTime at_{};  // the time of the line being written
   NodeId node_{};
   LineWriter writer_;
 };

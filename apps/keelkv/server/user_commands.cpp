@@ -86,7 +86,7 @@ class SetUser : public std::enable_shared_from_this<SetUser> {
     connection_->release_requests("+OK\r\n");
   }
 
-  // Whoever replaces their own password knows the new one.
+  // Keeps a client signed in that has replaced its own password, because it knows the new password.
   void stay_signed_in() {
     const Credentials& earlier = connection_->session().credentials;
     if (const auto still = users_.judge(earlier); still && still->rules) return;

@@ -17,7 +17,7 @@ constexpr std::size_t digest_digits = 64;
 
 std::unexpected<Error> refused_edit(std::string why) { return fail(ErrorCode::denied, std::move(why)); }
 
-// A selector, or several rules in one argument, may have a password further back.
+// The message hides everything after the first password marker, because a selector, or several rules in one argument, may contain a password.
 std::unexpected<Error> refused_rule(std::string_view rule, std::string_view why) {
   const std::size_t secret = rule.find_first_of("><#!");
   const std::string shown =
@@ -30,7 +30,7 @@ bool is_about_passwords_or_state(std::string_view rule) {
   return std::ranges::any_of(words, [&](std::string_view word) { return equal_ignoring_case(word, rule); });
 }
 
-// The admin port goes by the role alone, and must not allow what the rules forbid: backups and changes, or the status.
+// Lowers the role to match the rules. The admin port checks only the role, and must not allow what the rules forbid: backups and changes, or the status.
 UserRole role_within(UserRole role, const AclRules& rules) {
   const auto is_forbidden = [&, admin = *find_category("admin")](const CategorizedCommand& each) {
     return (each.categories & admin) != 0 && !rules.allows(*each.spec);
@@ -40,7 +40,7 @@ UserRole role_within(UserRole role, const AclRules& rules) {
   return role == UserRole::admin ? UserRole::read : role;
 }
 
-// The list does not have the users who have only a certificate, but the caller may be one.
+// Whether any user can run ACL SETUSER. Users who have only a certificate are not in the access list, but the caller may be such a user.
 bool has_manager(const AccessList& access, const KvUsers& users, const Authorization* caller) {
   if (caller != nullptr && caller->is_by_certificate) {
     const User* listed = access.find(caller->user);
@@ -58,7 +58,7 @@ bool only_takes_away(std::string_view rule) {
          std::ranges::any_of(words, [&](std::string_view word) { return equal_ignoring_case(word, rule); });
 }
 
-// What a user becomes whose narrower rules do not fit the list. Without rules, `default` could do everything.
+// The user with all rights removed, for when its narrower rules do not fit the access list. The user `default` keeps a rule, because without rules it could do everything.
 User without_rights(User user) {
   if (user.name == default_user) return {.name = user.name, .is_enabled = user.is_enabled, .rules = "resetpass"};
   user.role = UserRole::none;
@@ -66,7 +66,7 @@ User without_rights(User user) {
   return user;
 }
 
-// No edit may use up the space that closing the user `default` needs.
+// No edit may use up the space in the access list that is needed to remove all rights of the user `default`.
 Result<void> check_space(const AccessList& before, const AccessList& after) {
   const auto with_default_closed = [](const AccessList& access) {
     AccessList closed{.users = access.users};
@@ -98,7 +98,7 @@ Result<UserEdit> UserEdit::parse(std::string_view name, Args rules) {
   if (rules.size() > max_rules) return refused_edit(fmt::format("ACL SETUSER takes at most {} rules", max_rules));
   UserEdit edit;
   edit.name_ = name;
-  AclRules trial;  // so that no password is hashed for a command that fails anyway
+  AclRules trial;  // checks the rules first, so that no password is hashed for a command that fails anyway
   for (const std::string_view rule : rules) {
     if (rule.find_first_of("><#!") == 0) {
       if (auto added = edit.add_password_rule(rule); !added) return refused_rule(rule, added.error().message);
@@ -143,7 +143,7 @@ void UserEdit::compare_with(std::vector<std::string> hashes) {
     password.hash.clear();
 }
 
-// A new user is off and may do nothing, as in Redis. But a caller who has only a certificate begins as what that makes it.
+// A new user is off and may do nothing, as in Redis. But a caller who has only a certificate and edits itself starts enabled, with the certificate's role.
 Result<void> UserEdit::apply(AccessList& access, const KvUsers& users, const Authorization& caller) const {
   const User* known = KvUsers::find(access, name_);
   const bool is_own = caller.is_by_certificate && caller.user == name_;

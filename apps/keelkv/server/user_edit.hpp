@@ -1,4 +1,4 @@
-// What ACL SETUSER and DELUSER do to an access list. Nothing here waits.
+// What ACL SETUSER and DELUSER do to an access list. These functions never wait.
 //
 // Errors: `denied`, with the reply's text after "ERR ". No text shows a password or a hash.
 #pragma once
@@ -23,29 +23,30 @@ class UserEdit {
   struct Password {
     std::string digest;
     bool is_added = false;
-    std::string hash = {};  // the user's that matches; else a new one if it is added; else empty
+    // The user's stored hash that matches this password. Without a match: a new hash if the password is added, otherwise empty.
+    std::string hash = {};
   };
 
   [[nodiscard]] static Result<UserEdit> parse(std::string_view name, Args rules);
   [[nodiscard]] const std::string& name() const { return name_; }
 
-  // Forgets the hashes that were found. Each password must now be compared with these hashes of the user, and be given its own.
+  // Clears every Password::hash. The caller must then compare each password with `hashes`, the user's stored hashes, and set its Password::hash.
   void compare_with(std::vector<std::string> hashes);
   [[nodiscard]] const std::vector<std::string>& compared() const { return compared_; }
   [[nodiscard]] std::span<Password> passwords() { return passwords_; }
 
-  // Also fails with `conflict` if the user has a hash that was not compared.
+  // Applies the edit to `access`. Errors: `denied`; `conflict` if the user has a hash that was not compared.
   [[nodiscard]] Result<void> apply(AccessList& access, const KvUsers& users, const Authorization& caller) const;
 
  private:
   struct Rule {
     std::string text;                     // for a password: its first character and "***"
-    std::optional<std::size_t> password;  // in `passwords_`
+    std::optional<std::size_t> password;  // an index into `passwords_`
   };
 
   Result<void> add_password_rule(std::string_view rule);
   Result<void> apply(const Rule& rule, User& user, AclRules& rules, const KvUsers& users) const;
-  // If the list is full, an edit that only takes rights away takes them all.
+  // If the access list is too full for an edit that only removes rights, the user loses all rights instead.
   Result<void> store(const User& user, AccessList& access, const KvUsers& users, const Authorization& caller) const;
 
   std::string name_;
@@ -54,10 +55,10 @@ class UserEdit {
   std::vector<std::string> compared_;
 };
 
-// The UserPolicy for `keelctl user`: taking a password or a role away means what it does in ACL SETUSER, and opens nothing. Error: `invalid`.
+// The UserPolicy for `keelctl user`: removing a password or a role has the same effect as in ACL SETUSER, and never grants access. Error: `invalid`.
 [[nodiscard]] Result<void> complete_user_change(const UserChange& change, const AccessList& before, AccessList& after);
 
-// Returns how many of them were in the list. With TLS, the certificates of all of them are revoked.
+// Deletes the named users, and returns how many were in the access list. With TLS, the certificates of all named users are revoked.
 [[nodiscard]] Result<std::size_t> delete_users(AccessList& access, std::span<const std::string> names, WallTime now,
                                                const KvUsers& users, const Authorization& caller);
 

@@ -68,7 +68,7 @@ bool KvUsers::has_requirepass(const User& user) const {
          rules_of(user)->passwords() != AclRules::Passwords::reset;
 }
 
-// Passwords that the admin port has set count before `nopass`.
+// Passwords that the admin port has set take precedence over `nopass`.
 bool KvUsers::cluster_asks_no_password(const User& user) const {
   if (!user.is_enabled || !user.password_hashes.empty()) return false;
   const AclRules::Passwords rule = rules_of(user)->passwords();
@@ -87,7 +87,7 @@ bool KvUsers::needs_no_password(std::string_view name, const net::Address& from)
   return user != nullptr && cluster_asks_no_password(*user) && !has_requirepass(*user) && !is_protected_from(from);
 }
 
-// With TLS, any other user may have a certificate.
+// With TLS, any user except `default` may have a certificate.
 bool KvUsers::can_manage(const User& user) const {
   const bool can_sign_in = stored_passwords(user) > 0 || has_requirepass(user) || is_nopass(user) ||
                            (guard_.has_tls() && user.name != default_user);

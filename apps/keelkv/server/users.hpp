@@ -14,20 +14,20 @@
 
 namespace keelkv {
 
-// It always exists. Unless the access list has it, it may do everything, and its password is requirepass.
+// The default user always exists. Unless it is in the access list, it may do everything, and its password is requirepass.
 inline constexpr std::string_view default_user = "default";
 inline constexpr std::string_view redis_port_name = "the Redis port";
 
 using keel::locked_hash;
 using keel::stored_passwords;
 
-// All that a client has presented. It is judged again whenever the users, certificates or settings change.
+// All that a client has presented to authenticate. Credentials are checked again whenever the users, certificates or settings change.
 struct Credentials {
   enum class Way : std::uint8_t {
     none,         // no AUTH: a certificate counts, or else the default user if that needs no password
-    let_in,       // the same, and it has been the default user. As in Redis, setting requirepass does not end that
-    password,     // `login` has the user
-    requirepass,  // as it was then
+    let_in,       // no AUTH, and accepted as the default user; as in Redis, setting requirepass does not end that
+    password,     // AUTH with a user's password; `login` has the user
+    requirepass,  // AUTH with the value that requirepass had at that time
     nopass,       // `user` needed no password
   };
   Login login = {};
@@ -38,18 +38,18 @@ struct Credentials {
 // Who a client is, and what it may do.
 struct Authorization {
   std::string user = std::string(default_user);
-  UserRole role = UserRole::none;  // gives the rules of a user who has none
+  UserRole role = UserRole::none;  // determines the rules of a user without explicit rules
   bool is_by_certificate = false;
-  std::shared_ptr<const AclRules> rules = {};  // null: it has not signed in
+  std::shared_ptr<const AclRules> rules = {};  // null: the client has not signed in
 };
 
 // The users of the Redis port: the cluster's access list, together with this node's requirepass and protected mode.
 class KvUsers {
  public:
-  // Both must outlive it.
+  // Both arguments must outlive this object.
   KvUsers(Guard& guard, const KvSettings& settings) : guard_(guard), settings_(settings) {}
 
-  // Errors, after which the connection is closed: those of Guard::identify, and `denied`.
+  // Determines who the client is and what it may do. Errors, after which the connection is closed: those of Guard::identify, and `denied`.
   [[nodiscard]] Result<Authorization> judge(const Credentials& given);
   // Whether protected mode refuses the connection, because there is nobody that it could sign in as.
   [[nodiscard]] bool turns_away(const Login& login) const;
@@ -65,10 +65,10 @@ class KvUsers {
   // Whether the user can sign in somehow, and run ACL SETUSER then.
   [[nodiscard]] bool can_manage(const User& user) const;
 
-  // Null if there is none. The default user is always found.
+  // Null if there is no such user. The default user is always found.
   [[nodiscard]] static const User* find(const AccessList& access, std::string_view name);
   [[nodiscard]] const User* find(std::string_view name) const { return find(guard_.access(), name); }
-  // Of a user who signs in without a certificate.
+  // The role of a user who signs in without a certificate.
   [[nodiscard]] static UserRole role_of(const User& user);
   [[nodiscard]] std::shared_ptr<const AclRules> rules_of(const User& user, UserRole role) const;
   [[nodiscard]] std::shared_ptr<const AclRules> rules_of(const User& user) const {
@@ -88,7 +88,7 @@ class KvUsers {
   Guard& guard_;
   const KvSettings& settings_;
   mutable std::map<std::string, std::shared_ptr<const AclRules>, std::less<>>
-      parsed_;  // by text; connections share them
+      parsed_;  // a cache of parsed rules by their text, shared by connections
 };
 
 }  // namespace keelkv

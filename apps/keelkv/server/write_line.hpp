@@ -19,10 +19,10 @@ class KvServer;
 // A connection's place in the line of those whose next write does not fit the window yet.
 struct WriteTurn {
   static constexpr std::size_t bytes = 16u << 10;
-  static constexpr std::uint64_t steps_per_byte = 16;  // work uses up a turn too: about 5 ms of it
+  static constexpr std::uint64_t steps_per_byte = 16;  // estimated work counts too: about 5 ms of work uses up a turn
   std::uint64_t place = 0;                             // 0: not in line
-  std::size_t may_pass = bytes;                        // what it may still submit before it has to queue again
-  Instant ends;                                        // while in line: when its write is refused
+  std::size_t may_pass = bytes;                        // bytes the connection may submit before it queues again
+  Instant ends;                                        // while in line: when the waiting write is refused
 };
 
 // The queue of clients whose writes must wait because too much is in flight. The server does not read from a client in
@@ -54,8 +54,7 @@ class WriteLine {
   void await_end();
   void refuse_late();
 
-  // How much may overtake the first in line. Without this limit, clients that come and go could keep it waiting
-  // forever.
+  // How many bytes may overtake the first in line. Without this limit, clients that come and go could keep it waiting forever.
   static constexpr std::size_t most_passed = 1u << 20;
 
   KvServer& server_;

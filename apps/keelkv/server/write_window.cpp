@@ -33,7 +33,7 @@ void WriteWindow::answered(std::uint64_t write, std::size_t bytes, Instant now, 
   const Timed timed = *std::exchange(timed_, std::nullopt);
   if (!succeeded) return;
   const Duration took = now - timed.since;
-  // Falls immediately and rises slowly: a single slow write means little.
+  // The baseline latency falls immediately and rises slowly: a single slow write means little.
   if (timed.alone) alone_takes_ = std::min(took, (3 * alone_takes_ + took) / 4);
   for (Measure* const measure : {&bytes_, &writes_})
     measure->adapt(took > alone_takes_ + longest_wait);

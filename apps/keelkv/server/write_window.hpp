@@ -53,7 +53,7 @@ class WriteWindow {
     std::size_t most;
     std::size_t allowed = std::min(least, most);
     std::size_t used = 0;
-    std::size_t peak = 0;  // `peak` and `was_full`: since the timed write was submitted
+    std::size_t peak = 0;  // `peak` and `was_full` are reset when a timed write is submitted
     bool was_full = false;
 
     [[nodiscard]] bool fits(std::size_t more) const { return used + more <= allowed; }
@@ -63,14 +63,15 @@ class WriteWindow {
   struct Timed {
     std::uint64_t write;
     Instant since;
-    bool alone;  // nothing else was in flight when it was submitted
+    bool alone;  // nothing else was in flight when this write was submitted
   };
 
   Measure bytes_;
   Measure writes_;
   std::unordered_map<std::uint64_t, std::uint64_t> steps_by_write_;  // only writes that have steps
-  std::uint64_t steps_ = 0;                                          // their sum
-  std::optional<Timed> timed_;                                       // one at a time; the window changes once for each
+  std::uint64_t steps_ = 0;                                          // the sum of `steps_by_write_`
+  // The write whose latency is being measured. The window changes once for each such write.
+  std::optional<Timed> timed_;
   Duration alone_takes_{};
 };
 
