@@ -46,7 +46,7 @@ class Client::Core final : public std::enable_shared_from_this<Core> {
                     [this](std::string_view line) { log(line); }},
                    {.cluster = options_.cluster}) {}
 
-  ~Core() { consumers_->stop(); }  // a given loop may never have run `close`
+  ~Core() { consumers_->stop(); }  // a loop that the user provides may never have run `close`
   Core(const Core&) = delete;
   Core& operator=(const Core&) = delete;
 
@@ -102,7 +102,7 @@ class Client::Core final : public std::enable_shared_from_this<Core> {
   const ClientOptions options_;
   net::SystemNetwork network_{executor_};
   client::Connector connector_;
-  std::optional<client::GroupRouter> groups_;  // from the first call for a group on
+  std::optional<client::GroupRouter> groups_;  // created by the first call that names a group
   const std::shared_ptr<CallBatcher> batcher_ = std::make_shared<CallBatcher>(executor_);
   const std::shared_ptr<client::ConsumerHub> consumers_ = std::make_shared<client::ConsumerHub>(executor_);
 };
@@ -117,7 +117,7 @@ void Client::Core::close() {
   if (own_loop_) loop_.stop();
 }
 
-// The last reference goes on the loop, where the parts must be destroyed.
+// The last reference is released on the loop, because the core's members must be destroyed there.
 void Client::Core::end(std::shared_ptr<Core> core) {
   std::thread thread = std::move(core->thread_);
   boost::asio::io_context& loop = core->loop_;

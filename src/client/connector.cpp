@@ -12,7 +12,7 @@ namespace keel::client {
 // The connection to one server.
 class Connector::Line final : public FrameConnection {
  public:
-  // Without addresses the stream fails, and the line reports why there are none.
+  // If the name lookup found no address, `dialled` fails, and `lookup_failure` is reported as the reason.
   Line(Connector& owner, std::size_t server, std::unique_ptr<net::Stream> dialled, std::string lookup_failure)
       : FrameConnection(owner.network_.executor(), std::move(dialled)),
         owner_(owner),
@@ -95,10 +95,10 @@ class Connector::Line final : public FrameConnection {
   KnownHistory& known_ = owner_.history();
   State state_ = State::connecting;
   Welcome welcome_;
-  bool has_sent_call_ = false;          // other than a ping
+  bool has_sent_call_ = false;          // pings do not count
   std::set<std::uint64_t> confirming_;  // ids of requests whose success confirms the history
-  HistoryRecord history_;               // the server's
-  std::uint64_t told_ = 0;              // the history that the server takes this client's requests to be meant for
+  HistoryRecord history_;               // the server's history
+  std::uint64_t told_ = 0;              // the history number last announced to the server
 };
 
 Connector::Connector(net::Network& network, const Dispatcher::Options& options, Hello hello)

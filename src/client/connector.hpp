@@ -18,13 +18,14 @@ class Connector final : private Connections {
   Connector(net::Network& network, const Dispatcher::Options& options, Hello hello);
   // Runs on a worker, before each connection.
   using ReadCredentials = std::function<Result<Credentials>(WallTime now, const Credentials& known)>;
-  // Before the first call. While `read` fails, `first` or its successor stays in use.
+  // Sets the credentials; call this before the first request. While `read` fails, the last valid credentials (initially
+  // `first`) stay in use.
   void use(ReadCredentials read, Credentials first, net::Worker::Kind kind);
   ~Connector() override;
   Connector(const Connector&) = delete;
   Connector& operator=(const Connector&) = delete;
 
-  // As in Dispatcher.
+  // See Dispatcher::call.
   void call(Request request, Duration timeout, Completion<Answer> done) {
     dispatcher_.call(std::move(request), timeout, std::move(done));
   }
@@ -35,10 +36,12 @@ class Connector final : private Connections {
   [[nodiscard]] std::optional<NodeId> answering() const { return dispatcher_.answering(); }
   [[nodiscard]] std::size_t servers() const { return servers_.size(); }
   [[nodiscard]] KnownHistory& history() const { return *history_; }
-  // Another client with the same credentials and history: of all servers for one consumer, or of one server for a GroupRouter.
+  // These create a connector that shares this one's credentials and history. A consumer's connector uses all servers; a
+  // host's connector, for a GroupRouter, uses one.
   [[nodiscard]] std::unique_ptr<Connector> make_for_consumer(GroupId group);
   [[nodiscard]] std::unique_ptr<Connector> make_for_host(std::size_t server);
-  // The same for a HistorySearch. It logs nothing.
+  // Creates a connector to one server for a HistorySearch. It shares this one's credentials and history, and logs
+  // nothing.
   [[nodiscard]] std::unique_ptr<Connector> make_probe(std::size_t server);
 
  private:
@@ -59,10 +62,11 @@ class Connector final : private Connections {
   ReadCredentials read_;
   Credentials credentials_;
   std::shared_ptr<net::Worker> worker_;       // null without credentials
-  std::vector<net::Worker::Ticket> reading_;  // for each server, before it is dialled
-  std::vector<std::shared_ptr<Line>> lines_;  // to each server; null: none
+  std::vector<net::Worker::Ticket> reading_;  // per server: the read of the credentials that precedes a dial
+  std::vector<std::shared_ptr<Line>> lines_;  // the connection to each server, or null
   Dispatcher dispatcher_;
-  HistorySearch search_{*this, history_, network_.executor()};  // idle in those that share another one's history
+  // Idle in a connector that shares another connector's history.
+  HistorySearch search_{*this, history_, network_.executor()};
 };
 
 }  // namespace keel::client

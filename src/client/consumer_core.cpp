@@ -12,7 +12,8 @@ namespace {
 
 constexpr Duration longest_option = std::chrono::hours(24 * 365);  // so that no sum overflows
 constexpr Duration retry_pause = std::chrono::milliseconds(20);
-constexpr Duration watchdog_delay = std::chrono::milliseconds(100);  // a source's own error says more
+// The watchdog fires this long after the deadline, because a source's own error is more informative.
+constexpr Duration watchdog_delay = std::chrono::milliseconds(100);
 
 FollowOptions within_bounds(FollowOptions options) {
   for (Duration* time : {&options.wait, &options.timeout, &options.linger})
@@ -46,7 +47,7 @@ void answer_call(ConsumerCore::Call call, Result<T> result) {
 
 Error closed_error() { return {ErrorCode::stopping, "this consumer is closed, or its replica or client is"}; }
 
-// Recording a name twice does no harm, so an unknown outcome counts too.
+// Recording a hold twice does no harm, so errors with an unknown outcome are retried too.
 bool hold_may_succeed_later(ErrorCode code) {
   return code == ErrorCode::not_leader || code == ErrorCode::no_leader || code == ErrorCode::overloaded ||
          code == ErrorCode::wrong_term || code == ErrorCode::discarded || code == ErrorCode::timed_out ||
@@ -69,7 +70,7 @@ HistoryId ConsumerCore::history() const {
   return history_;
 }
 
-// The hub ends the pending call when it stops, so none may be added after that.
+// The hub ends the pending call when it stops, so no call may become pending after the hub has stopped.
 void ConsumerCore::call(Call call) {
   std::unique_lock lock(mutex_);
   if (!is_closed_ && !pending_) {
@@ -154,7 +155,8 @@ void ConsumerCore::step() {
   source_->read_snapshot(snapshot_, std::max(position(), first_available_), options_.max_bytes, time_left(),
                          later<SnapshotBytes>([this](Result<SnapshotBytes> piece) {
                            if (piece) return take_piece(std::move(*piece));
-                           const ErrorCode code = piece.error().code;  // the snapshot was replaced; an election
+                           // Retry if the snapshot was replaced, or during an election.
+                           const ErrorCode code = piece.error().code;
                            failed(piece.error(), code == ErrorCode::not_found || code == ErrorCode::no_leader);
                          }));
 }

@@ -12,16 +12,16 @@
 
 namespace keel::client {
 
-// What a Consumer does, for a replica and for a client alike. It takes one call at a time from any thread, and works on it on the
-// hub's executor.
+// Implements Consumer, for replicas and clients alike. Accepts one call at a time from any thread, and runs the call on
+// the hub's executor.
 class ConsumerCore : public std::enable_shared_from_this<ConsumerCore> {
  public:
-  // A named consumer that moves on writes an entry at most this often.
+  // A named consumer records its progress in the log at most this often.
   static constexpr Duration hold_interval = std::chrono::seconds(2);
-  // Of one read. A client notices after this time that its server is cut off.
+  // The longest wait of one read. A client notices after this time that its server is cut off.
   static constexpr Duration longest_poll = std::chrono::seconds(1);
 
-  // Its type says what is asked: `next`, `read_snapshot` or `release`.
+  // A call's completion. The alternative identifies the call: `next`, `read_snapshot` or `release`.
   using Call = std::variant<Completion<FollowedBatch>, Completion<SnapshotPiece>, Completion<void>>;
 
   ConsumerCore(std::shared_ptr<ConsumerHub> hub, Index from, FollowOptions options,
@@ -63,12 +63,13 @@ class ConsumerCore : public std::enable_shared_from_this<ConsumerCore> {
   const FollowOptions options_;
   std::atomic<Index> position_;
 
-  mutable std::mutex mutex_;  // guards this group
+  mutable std::mutex mutex_;  // guards the next three members
   std::optional<Call> pending_;
   bool is_closed_ = false;
-  HistoryId history_;  // of `position_`. Only the executor changes it, and so may read it without the lock
+  // The history that `position_` refers to. Only the executor changes this member, and so may read it without the lock.
+  HistoryId history_;
 
-  // The rest belongs to the executor.
+  // The members below are used only on the executor.
   bool has_ended_ = false;
   std::unique_ptr<LogSource> source_;
   std::uint64_t calls_finished_ = 0;  // results for earlier calls are dropped
@@ -79,13 +80,13 @@ class ConsumerCore : public std::enable_shared_from_this<ConsumerCore> {
   TimerId watchdog_;
 
   Instant read_at_ = Instant::min();  // the next read waits for this time, so that commands gather
-  Index needed_;                      // follows the last command that the caller has got
-  Index held_;                        // what the cluster has recorded for the name; 0: nothing that is known
+  Index needed_;                      // the index after the last command delivered to the caller
+  Index held_;                        // the index that the cluster has recorded for this consumer's name; 0: unknown
   Instant hold_at_;                   // `needed_` is not recorded before this time
   SnapshotPlace snapshot_;
   HistoryRecord answered_in_;  // the history of the source's latest result
   ConsumerPast past_;
-  Index first_available_;  // as the latest error has said
+  Index first_available_;  // the highest Error::first_available seen in this history
 };
 
 }  // namespace keel::client

@@ -11,12 +11,13 @@
 
 namespace keel::client {
 
-// The consumers of one replica or client, and their way to its executor. They share this object, and so may outlive their owner.
+// Tracks the consumers of one replica or client, and gives them access to its executor. The consumers share ownership
+// of the hub, and so may outlive the replica or client.
 class ConsumerHub : public std::enable_shared_from_this<ConsumerHub> {
  public:
   // Called on the executor, at a consumer's first call.
   using MakeSource = std::function<std::unique_ptr<LogSource>()>;
-  // Hold it in a shared_ptr.
+  // The hub must be owned by a shared_ptr.
   explicit ConsumerHub(Executor& executor, MakeSource make_source = {})
       : executor_(executor), make_source_(std::move(make_source)) {}
 
@@ -38,7 +39,7 @@ class ConsumerHub : public std::enable_shared_from_this<ConsumerHub> {
   Executor& executor_;
   const MakeSource make_source_;
 
-  std::mutex mutex_;  // guards this group
+  std::mutex mutex_;  // guards the members below
   bool is_stopped_ = false;
   Consumers consumers_;  // the oldest first, so that they end in the same order in every run
   std::unordered_map<const ConsumerCore*, Consumers::iterator> places_;

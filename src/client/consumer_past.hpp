@@ -7,10 +7,11 @@
 
 namespace keel::client {
 
-// What a consumer has got so far, and whether a new history has all of that too.
+// Decides whether a new history contains all commands that a consumer has received.
 //
-// A command that a new history has taken from its source is the consumer's if index, term, time and bytes are the same, and then
-// so are all before it. So the consumer reads its last command again. If a snapshot has replaced that one, the new history says how far it is its source's.
+// The consumer reads its last command again in the new history. If the history has inherited that entry from its
+// source, and index, term, time and bytes are equal, all earlier commands are equal too. If a snapshot has replaced the
+// entry, the history's record says up to which index it shares the log of its source.
 class ConsumerPast {
  public:
   void got(const FollowedCommand& last);
@@ -19,7 +20,8 @@ class ConsumerPast {
 
   // The command to read again; empty if the consumer has got none since it began or read a snapshot.
   [[nodiscard]] std::optional<Index> last_index() const;
-  // `read`: the result of reading from `last_index` on in the history `next`. `own`: the consumer's history.
+  // Whether the history `next` has all received commands. `read` is the result of reading `next` from `last_index` on;
+  // `own` is the consumer's history.
   [[nodiscard]] bool is_in(const HistoryRecord& next, HistoryId own, const Result<LogPart>& read) const;
 
  private:

@@ -9,14 +9,14 @@
 
 namespace keel::client {
 
-// With what a client or tool gets in: a token or a password, and certificates.
+// What a client or tool authenticates with: a token or a password, and certificates.
 struct Credentials {
   std::string token;                            // for Hello::token
   std::shared_ptr<const tls::Context> context;  // null: plain text
   std::optional<Error> problem = {};            // why `context` still has older files
 };
 
-// Where they come from.
+// The files from which Credentials are read.
 struct CredentialFiles {
   std::string token_file = {};
   TlsOptions tls = {};
@@ -28,7 +28,8 @@ struct CredentialFiles {
   [[nodiscard]] Result<Credentials> read(WallTime now, const Credentials& known = {}) const;
 };
 
-// The certificates for a caller that may also have a token or a password; null for plain text. Blocks, with the same errors.
+// Loads the certificates for a caller that may also have a token or a password; null for plain text. Blocks. Errors:
+// `invalid`, `unsupported`.
 [[nodiscard]] Result<std::shared_ptr<const tls::Context>> load_for_caller(const TlsOptions& options,
                                                                           const std::string& user, bool has_token,
                                                                           bool has_password, WallTime now);

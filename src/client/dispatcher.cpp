@@ -45,8 +45,8 @@ void Dispatcher::wait(const Call& call) {
   (session_.needs_number(call) ? numberless_ : waiting_).insert(call.request.id);
 }
 
-// Sends what waits, in the order in which it was submitted. Commands that cannot get a number yet let the others pass:
-// they may be waiting for one of those. Every event that can make room ends with this.
+// Sends the waiting calls in the order of submission. Other calls overtake a command that cannot get a number yet,
+// because the command may be waiting for one of them. Every event that can free capacity ends by calling this function.
 void Dispatcher::proceed() {
   if (!numberless_.empty() && session_.begin_opening())
     start({.kind = RequestKind::session}, longest_timeout,
@@ -59,7 +59,7 @@ void Dispatcher::proceed() {
     const bool is_next = may_number && (waiting_.empty() || *numberless_.begin() < *waiting_.begin());
     Progress progress = is_next ? send_first(numberless_, *server) : Progress::no_number;
     if (progress == Progress::no_number && !waiting_.empty()) progress = send_first(waiting_, *server);
-    if (progress != Progress::made) return;  // until there are answers
+    if (progress != Progress::made) return;  // the next answer resumes sending
   }
 }
 
@@ -105,7 +105,7 @@ void Dispatcher::on_answer(std::size_t server, Answer answer) {
   if (answer.error) {
     Error why{*answer.error, router_.address(server) + ": " + answer.body, answer.leader.value(),
               answer.position.index.value()};
-    // A new connection reads the files again, which may have been renewed.
+    // A new connection reads the credential files again, which may have been renewed.
     if (why.code == ErrorCode::denied && answer.body == expelled_text) {
       found->second.was_expelled = true;
       why.code = ErrorCode::no_leader;
@@ -151,7 +151,8 @@ void Dispatcher::on_silent(std::size_t server, Duration silence) {
   if (tries_once_) abandon(server);
 }
 
-// Its owner has other servers. Commands that cannot be repeated wait for this one.
+// Fails the calls for a silent server, so that the dispatcher's owner can try another server. Commands that were sent
+// and cannot be repeated keep waiting.
 void Dispatcher::abandon(std::size_t server) {
   for (auto next = calls_.begin(); next != calls_.end();) {
     const auto call = next++;
@@ -183,7 +184,7 @@ void Dispatcher::refuse(Calls::Iterator found, Error why) {
   if (next == ClientSession::Next::repeat) back_off(std::move(why));
 }
 
-// The router takes the servers in turn, so one that comes again shows that the rest cannot be reached.
+// The router takes the servers in turn, so a second refusal from the same server shows that the rest cannot be reached.
 void Dispatcher::ask_another(Calls::Iterator found, std::size_t server, Error why) {
   Call& call = found->second;
   const auto rank = [](const Error& error) {
@@ -212,11 +213,12 @@ void Dispatcher::pause_for(Duration time) {
 void Dispatcher::expire(std::uint64_t id) {
   const auto found = calls_.find(id);
   Call& call = found->second;
-  // Others may have waited for this call. Those whose time is over too must end first, unsent.
+  // Other calls may be waiting for this one. The zero pause lets those that have also expired end first, unsent.
   if (!pause_.is_set()) pause_for(Duration());
   if (const auto server = std::exchange(call.server, std::nullopt)) {
     router_.end_request(*server, call.request.body.size());
-    if (is_for_consumer_ && call.request.kind == RequestKind::follow) router_.leave();  // its disk may hang
+    // The server's disk may hang, so a consumer tries another server.
+    if (is_for_consumer_ && call.request.kind == RequestKind::follow) router_.leave();
     return finish(found, fail(ErrorCode::timed_out, router_.address(*server) + " has not answered in time"));
   }
   const bool lacks_session = session_.id() == 0 && numberless_.contains(id);

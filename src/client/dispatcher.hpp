@@ -13,8 +13,8 @@
 
 namespace keel::client {
 
-// What a client does with its calls: when it sends them again, and what it says about their outcome. Without sockets and
-// threads, so that the simulator can run it.
+// Decides when a client's calls are sent again, and which outcome is reported for them. Uses no sockets or threads, so
+// that the simulator can run it.
 //
 // A call that surely changed nothing is sent again until its timeout. One whose outcome is unknown is sent again only if
 // that is safe: a read, or a command of a session.
@@ -25,9 +25,10 @@ class Dispatcher : private Router::Owner {
     bool exactly_once = false;         // each command belongs to this client's session
     std::uint64_t seed = 0;
     std::function<void(std::string_view line)> log = {};  // must neither throw nor call this object
-    // Any server will do, so it does not look for the leader. What one server cannot give, it asks of the others.
+    // A consumer can use any server, so the dispatcher does not look for the leader. What one server lacks is requested
+    // from the others.
     bool is_for_consumer = false;
-    // For an owner that chooses among several such objects, each with one server: no call is repeated.
+    // No call is repeated. For an owner that chooses among several dispatchers, each with one server.
     bool tries_once = false;
   };
   // `connections` reports to this object.
@@ -49,10 +50,10 @@ class Dispatcher : private Router::Owner {
 
  private:
   struct Call : PendingCall {
-    std::optional<std::size_t> server = {};  // that has not answered the last attempt yet
+    std::optional<std::size_t> server = {};  // the server that has yet to answer the last attempt
     std::set<std::size_t> lacking = {};      // servers that do not have what a consumer asks for
-    std::optional<Error> lack = {};          // the most useful of their errors
-    bool was_expelled = false;               // a consumer's credentials ended while it waited
+    std::optional<Error> lack = {};          // the most useful error from the servers in `lacking`
+    bool was_expelled = false;               // a consumer's credentials became invalid while this call waited
   };
   enum class Progress : std::uint8_t { made, no_room, no_number };
   using Calls = PendingCalls<Call>;
@@ -89,12 +90,12 @@ class Dispatcher : private Router::Owner {
   ClientSession session_;
   Calls calls_{executor_};
   std::set<std::uint64_t> waiting_;     // ids of the calls that are to be sent
-  std::set<std::uint64_t> numberless_;  // and of the commands that first need a number in an open session
+  std::set<std::uint64_t> numberless_;  // ids of the commands that first need a number in an open session
   bool is_closed_ = false;
 
   int failures_ = 0;  // since the last success
   Error last_failure_{ErrorCode::no_leader, "no server has answered yet"};
-  ScopedTimer pause_{executor_};  // nothing is sent before it fires
+  ScopedTimer pause_{executor_};  // nothing is sent while this timer is set
 };
 
 }  // namespace keel::client

@@ -46,7 +46,7 @@ void FrameConnection::flush() {
   if (writing_.empty() && !is_closed()) write_next();
 }
 
-// What is sent meanwhile leaves together in the next write.
+// Messages that are queued during a write leave together in the next write.
 void FrameConnection::write_next() {
   writing_ = std::exchange(next_, {});
   sent_ = 0;

@@ -16,7 +16,7 @@ class FrameConnection : public net::Connection {
   void send(const Message& message) {
     send_bytes(encode(message));
   }
-  // Begins that write now, for a caller that is about to close.
+  // Starts writing the queued messages now, for a caller that is about to close.
   void flush();
 
  protected:
@@ -31,7 +31,7 @@ class FrameConnection : public net::Connection {
   virtual void on_received() {}
   virtual void on_sent() {}
 
-  // Call it at the start, and when `may_receive` has become true.
+  // Starts or resumes reading. Call this at the start, and when `may_receive` has become true.
   void receive();
   void fail_with(const Error& why);
   [[nodiscard]] std::size_t unsent_bytes() const { return writing_.size() - sent_ + next_.size(); }
@@ -39,7 +39,8 @@ class FrameConnection : public net::Connection {
   FrameReader reader_;
 
  private:
-  // A refused certificate is final; all else may pass. A server that dies looks like one without TLS.
+  // A refused certificate is permanent; all other errors may be temporary. A server that dies looks like one without
+  // TLS.
   void on_lost(const Error& why) override {
     on_end({why.code == ErrorCode::denied ? why.code : ErrorCode::io, why.message});
   }
@@ -49,10 +50,10 @@ class FrameConnection : public net::Connection {
   void write_next();
 
   std::vector<std::byte> writing_;
-  std::size_t sent_ = 0;         // of these bytes
-  std::vector<std::byte> next_;  // to be written after that
+  std::size_t sent_ = 0;         // how much of `writing_` has been written
+  std::vector<std::byte> next_;  // to be written after `writing_`
   bool is_flush_posted_ = false;
-  bool is_receiving_ = false;  // reads, or handles what has arrived
+  bool is_receiving_ = false;  // a read is in progress, or received frames are being handled
 };
 
 }  // namespace keel::client

@@ -22,8 +22,8 @@ void GroupRouter::call(Request request, Duration timeout, Completion<Answer> don
   proceed(group);
 }
 
-// Groups that cannot serve keep their calls until they time out, and can fill the client. So there is half as much room again for
-// groups that have little pending.
+// Groups that cannot serve keep their calls until these time out, and can use up the client's limits. So groups with
+// little pending may use a reserve of another 50%.
 bool GroupRouter::may_use_reserve(const Request& request) const {
   constexpr std::size_t shares = 16;
   const auto route = routes_.find(request.group);
@@ -34,7 +34,8 @@ bool GroupRouter::may_use_reserve(const Request& request) const {
          calls_.bytes() + request.body.size() <= max_pending_bytes * 3 / 2;
 }
 
-// Enough groups that cannot serve would fill the reserve too. So their calls do not wait while half of it is in use.
+// Many groups that cannot serve would fill the reserve too. So their calls fail instead of waiting while more than half
+// of the reserve is in use.
 bool GroupRouter::must_make_room(const Route& route, const Error& why) const {
   return route.failures > 1 && why.code != ErrorCode::overloaded &&
          (calls_.size() > max_pending_calls * 5 / 4 || calls_.bytes() > max_pending_bytes * 5 / 4);
@@ -50,7 +51,8 @@ void GroupRouter::start(Request request, Duration timeout, Completion<Answer> do
   route.waiting.insert(call.request.id);
 }
 
-// Sends what waits, in the order in which it was submitted. Commands that cannot get a number yet let the others pass.
+// Sends the group's waiting calls in the order of submission. Other calls overtake commands that cannot get a number
+// yet.
 void GroupRouter::proceed(GroupId group) {
   const auto found = routes_.find(group);
   if (found == routes_.end()) return;
@@ -78,7 +80,7 @@ void GroupRouter::resume_unconnected() {
     proceed(group);
 }
 
-// If it times out, the next command that waits begins again.
+// If opening the session times out, the next waiting command tries again.
 void GroupRouter::open_session(GroupId group) {
   start({.kind = RequestKind::session, .group = group}, 2 * longest_attempt,
         [this, group](const Result<Answer>& opened) {
@@ -95,7 +97,8 @@ void GroupRouter::send(Call& call, Route& route, std::size_t server) {
               [this, id = call.request.id, server](Result<Answer> answer) { answered(id, server, std::move(answer)); });
 }
 
-// It runs inside a line, which must not be called. So what waits is sent after a pause, if only one of no length.
+// Runs in a completion of `lines_`, which must not be re-entered. So waiting calls are sent from a timer, even if its
+// delay is zero.
 void GroupRouter::answered(std::uint64_t id, std::size_t server, Result<Answer> answer) {
   Call& call = calls_.at(id);
   const GroupId group = call.request.group;
@@ -137,7 +140,7 @@ void GroupRouter::try_again(Call& call, std::size_t server, Error why) {
   // Commands that wait for their session are never sent, so they get no refusal of their own.
   if (makes_room)
     return fail_waiting(route, {ErrorCode::overloaded, "too many calls wait for a leader; " + why.message}, false);
-  // A hint says less than a recent refusal of a host that has the group.
+  // A `not_leader` hint is less informative than a recent refusal from a host that has the group.
   if (!route.last_failure || why.code != ErrorCode::not_leader || executor_.now() > route.failed_at + longest_attempt) {
     route.last_failure = std::move(why);
     route.failed_at = executor_.now();
@@ -154,7 +157,7 @@ void GroupRouter::pause(GroupId group, Duration time) {
   });
 }
 
-// An attempt in progress ends by itself, at the same time.
+// Fails a call that waits to be sent. An attempt in progress times out by itself, at the same deadline.
 void GroupRouter::expire(std::uint64_t id) {
   const GroupId group = calls_.at(id).request.group;
   const Route& route = routes_.at(group);

@@ -8,11 +8,11 @@
 
 namespace keel::client {
 
-// What a Dispatcher does for one cluster, for the many groups of hosts. It learns each group's leader from the answers, and keeps a
-// session with each group. A group that cannot serve delays no other.
+// The counterpart of Dispatcher for the many groups on a set of hosts. Learns each group's leader from the answers, and
+// keeps a session with each group. A group that cannot serve delays no other.
 class GroupRouter {
  public:
-  // Beyond this, the groups without calls are forgotten. Their sessions expire by themselves.
+  // At this number of routes, the groups without calls are forgotten. Their sessions expire by themselves.
   static constexpr std::size_t max_routes = 100'000;
 
   GroupRouter(Connector& client, Executor& executor, bool exactly_once, std::uint64_t seed);
@@ -20,7 +20,7 @@ class GroupRouter {
   GroupRouter(const GroupRouter&) = delete;
   GroupRouter& operator=(const GroupRouter&) = delete;
 
-  // As in Dispatcher, with its limits and a reserve. The request names its group.
+  // Like Dispatcher::call, with a reserve on top of its limits for pending calls. The request names its group.
   void call(Request request, Duration timeout, Completion<Answer> done);
   void close();
 
@@ -28,15 +28,15 @@ class GroupRouter {
   using Call = PendingCall;
   struct Route {
     ClientSession session;
-    NodeId leader = nobody;  // or a host that was said to have the group
-    std::size_t server = 0;  // where to begin if that does not answer
+    NodeId leader = nobody;  // the group's leader, or a host that was said to have the group
+    std::size_t server = 0;  // the first server to try if `leader` does not answer
     std::size_t calls = 0;
-    std::size_t bytes = 0;                 // of their commands and queries
+    std::size_t bytes = 0;                 // total size of the pending commands and queries
     std::set<std::uint64_t> waiting = {};  // ids of the calls that are to be sent
     int failures = 0;                      // since the last success
     std::optional<Error> last_failure = {};
     Instant failed_at = {};
-    TimerId pause = {};  // nothing is sent before it fires
+    TimerId pause = {};  // nothing is sent while this timer is set
   };
 
   [[nodiscard]] bool may_use_reserve(const Request& request) const;

@@ -23,7 +23,8 @@ void HistorySearch::ask_at(Instant when) {
   timer_.at(when, [this] { ask_all(); });
 }
 
-// A server tells its history when a connection begins, so each round makes new ones. A slow one has until the search could end.
+// A server reports its history when a connection begins, so each round opens new connections. Each is kept for
+// `search_time`, so that a slow server can answer.
 void HistorySearch::ask_all() {
   constexpr auto rounds = static_cast<std::size_t>(KnownHistory::search_time / KnownHistory::search_interval);
   if (!known_->continue_search()) return keep_probes(0);

@@ -11,8 +11,8 @@ namespace keel::client {
 
 class Connector;
 
-// While a KnownHistory searches, this asks all servers of a client again and again which history they have. The client's calls would
-// not do: they go only to some servers, and may end at any moment. Lives on the client's executor.
+// Polls all servers of a client for their history while a KnownHistory searches. The client's own calls are not enough:
+// they go only to some servers, and may end at any moment. Lives on the client's executor.
 class HistorySearch {
  public:
   HistorySearch(Connector& client, std::shared_ptr<KnownHistory> known, Executor& executor);
@@ -20,7 +20,7 @@ class HistorySearch {
   HistorySearch(const HistorySearch&) = delete;
   HistorySearch& operator=(const HistorySearch&) = delete;
 
-  // For good.
+  // Stops polling permanently.
   void close();
 
  private:

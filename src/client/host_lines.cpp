@@ -12,7 +12,7 @@ HostLines::HostLines(Connector& client, Executor& executor, std::function<void()
     lines_.push_back({client.make_for_host(server)});
 }
 
-// Dials if it does not.
+// Whether the server is connected and responsive. If not, dials the server once `dial_at` is reached.
 bool HostLines::answers(Line& line) {
   if (const auto host = line.connector->answering()) {
     line.host = *host;

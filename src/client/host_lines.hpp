@@ -13,13 +13,13 @@ namespace keel::client {
 // answered, so one that is down or silent holds up nothing.
 class HostLines {
  public:
-  static constexpr Duration dial_pause = std::chrono::milliseconds(250);  // after an attempt in vain
+  static constexpr Duration dial_pause = std::chrono::milliseconds(250);  // after a failed connection attempt
 
   // `dialled` is called when an attempt to connect has ended, and must not call this object.
   HostLines(Connector& client, Executor& executor, std::function<void()> dialled);
 
-  // The server of this host, if that answers; otherwise the first one from `start` on that does. Dials those that it would have
-  // preferred.
+  // Returns the server of `host` if it is responsive, otherwise the first responsive server from `start` on. Dials the
+  // servers that had to be skipped.
   [[nodiscard]] std::optional<std::size_t> choose(NodeId host, std::size_t start);
   // Makes one attempt, as Dispatcher::call.
   void call(std::size_t server, Request request, Duration timeout, Completion<Answer> done);
@@ -27,13 +27,13 @@ class HostLines {
 
   // Why a server could not be reached, the last time that happened.
   [[nodiscard]] const Error& trouble() const { return trouble_; }
-  // Each server has refused this client, for reasons that do not pass by themselves.
+  // Whether every server has refused this client with a permanent error.
   [[nodiscard]] bool all_refuse() const;
 
  private:
   struct Line {
     std::unique_ptr<Connector> connector;
-    NodeId host = nobody;  // that answered there last
+    NodeId host = nobody;  // the host that last answered at this address
     Instant dial_at = Instant::min();
     bool refuses = false;
   };

@@ -85,7 +85,8 @@ void KnownHistory::remember(HistoryId stored) {
   if (stored.number == number()) mark_used();
 }
 
-// A cluster that began empty, and that this client has only greeted, must not shut it out of the one that it was opened for.
+// A cluster that began empty, and that this client has only greeted, must not lock the client out of its intended
+// cluster.
 std::partial_ordering KnownHistory::age_of(HistoryId other) const {
   if (std::ranges::find(left_, other.number) != left_.end()) return std::partial_ordering::less;
   if (other.number != last_used_.id.number && last_used_.id.number != 0 && compare_age(other, last_used_) < 0)

@@ -40,17 +40,20 @@ namespace keel::client {
 class KnownHistory {
  public:
   static constexpr Duration search_time = std::chrono::seconds(2);
-  // If the other cluster began empty, and servers of the own one answer: they may be electing a leader.
+  // Applies if the other cluster began empty and servers of the client's own cluster answer: they may be electing a
+  // leader.
   static constexpr Duration long_search_time = std::chrono::seconds(10);
-  // Between two rounds of questions. The last one begins when the time is over.
+  // The time between two rounds of a search. The last round begins when the search time is over.
   static constexpr Duration search_interval = std::chrono::milliseconds(250);
 
   [[nodiscard]] const HistoryRecord& current() const { return current_; }
   [[nodiscard]] std::uint64_t number() const { return current_.id.number; }
-  // A server has this history. Succeeds if the client may use that server; the history is then the current one, if it is known.
-  // Error: `no_leader`, which is temporary, because a server with another history may take that address.
+  // Checks the history that a server reports. Succeeds if the client may use the server; `history` is then the current
+  // history, unless its number is 0 (unknown). Error: `no_leader`, which is temporary, because a server with another
+  // history may take that address.
   Result<void> admit(const HistoryRecord& history, bool has_leader);
-  // A server has refused the connection, so its history is unknown. It may be the client's own, and only be full.
+  // A server has refused the connection, so its history is unknown. The server may belong to the client's own cluster,
+  // and only be full.
   void note_refusal();
   // The program has stored this history with a consumer's position.
   void remember(HistoryId stored);
@@ -71,7 +74,7 @@ class KnownHistory {
 
   struct Search {
     HistoryRecord other;
-    // Rounds are counted, so that a pause of this client's thread is no time in which it has searched.
+    // Time is counted in rounds, so that a pause of this client's thread does not count as searching.
     std::int64_t rounds = 0;
     std::int64_t met_other_in = 0;
     bool has_met_own = false;
@@ -86,9 +89,9 @@ class KnownHistory {
   std::optional<Search> search_;
   HistoryRecord current_;
   bool is_used_ = false;
-  HistoryRecord last_used_;         // before the current one
-  std::uint64_t confirmed_ = 0;     // the number of the latest history that was
-  std::deque<std::uint64_t> left_;  // and of those before it
+  HistoryRecord last_used_;         // the history that was last used before `current_`
+  std::uint64_t confirmed_ = 0;     // the number of the latest confirmed history
+  std::deque<std::uint64_t> left_;  // the numbers of the histories that were confirmed earlier
 };
 
 }  // namespace keel::client

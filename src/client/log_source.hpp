@@ -40,10 +40,11 @@ class LogSource {
   virtual void read(Index from, std::size_t max_bytes, Duration wait, Duration timeout, Completion<LogPart> done) = 0;
   // As Node::hold_log.
   virtual void hold(const std::string& name, Index from, Duration timeout, Completion<void> done) = 0;
-  // Reads at `place`. Without that snapshot, begins the newest one; a new one unless `needed` may follow it.
+  // Reads at `place`. If that snapshot is not stored, starts at the beginning of the newest snapshot. Takes a new
+  // snapshot first if there would be a gap before the entry `needed`.
   virtual void read_snapshot(SnapshotPlace place, Index needed, std::size_t max_bytes, Duration timeout,
                              Completion<SnapshotBytes> done) = 0;
-  // That the latest result belongs to; its number is 0 if that is not known. A completion may call this.
+  // The history that the latest result belongs to; its number is 0 if unknown. A completion may call this.
   [[nodiscard]] virtual HistoryRecord history() const = 0;
   // The consumer has seen this history before. A source that can ask elsewhere then avoids older ones.
   virtual void remember(HistoryId /*history*/) {}

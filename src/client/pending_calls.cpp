@@ -20,7 +20,7 @@ void ClientSession::end_opening(const Result<Answer>& opened) {
   numbers_ = {};
 }
 
-// A command keeps its number in all attempts: by that the state machines know that it is the same.
+// A command keeps its number in all attempts, so that the state machines can detect duplicates.
 bool ClientSession::prepare(PendingCall& call) {
   if (needs_number(call)) {
     const auto number = id_ == 0 ? std::nullopt : numbers_.begin();

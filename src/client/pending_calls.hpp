@@ -12,7 +12,7 @@
 namespace keel::client {
 
 inline constexpr std::size_t max_pending_calls = 10'000;
-inline constexpr std::size_t max_pending_bytes = 64u << 20;  // of their commands and queries
+inline constexpr std::size_t max_pending_bytes = 64u << 20;  // total size of the pending commands and queries
 
 struct PendingCall {
   Request request;
@@ -25,28 +25,30 @@ struct PendingCall {
   [[nodiscard]] Duration time_for_attempt(Instant now) const;
 };
 
-// A client's session with one cluster or group, and what its rules mean for a call. Without `exactly_once` none is ever opened.
+// A client's session with one cluster or group, and the rules for numbering and repeating calls. No session is opened
+// without `exactly_once`.
 class ClientSession {
  public:
   // What becomes of a call whose attempt has failed.
   enum class Next : std::uint8_t {
     finish,
-    renumber,  // it was not applied, and waits for the next session
+    renumber,  // the command was not applied, and waits for the next session
     repeat,
   };
 
   explicit ClientSession(bool exactly_once) : exactly_once_(exactly_once) {}
 
-  // 0: none is open.
+  // Returns 0 if no session is open.
   [[nodiscard]] std::uint64_t id() const { return id_; }
-  // False if one is open, or is being opened.
+  // Returns false if a session is already open or being opened.
   [[nodiscard]] bool begin_opening() { return id_ == 0 && !std::exchange(is_opening_, true); }
   void end_opening(const Result<Answer>& opened);
 
   [[nodiscard]] bool needs_number(const PendingCall& call) const {
     return exactly_once_ && call.request.kind == RequestKind::command && call.number == 0;
   }
-  // Before each attempt. False if the call must wait: for a session, or for an earlier command that has waited too long.
+  // Call this before each attempt. Returns false if the call must wait: for a session, or for an unanswered command
+  // that is too many numbers back.
   [[nodiscard]] bool prepare(PendingCall& call);
   [[nodiscard]] Next after_failure(PendingCall& call, const Error& why);
   // Runs the call's completion, as the last thing.

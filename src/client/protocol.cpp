@@ -16,7 +16,7 @@ namespace {
 using wire::checksum_size;
 using wire::Of;
 
-using Size = std::uint32_t;  // of what follows it
+using Size = std::uint32_t;  // a frame's length prefix, which does not count itself
 enum class Type : std::uint8_t { hello = 1, welcome, request, answer };
 
 Type type_of(const Hello&) { return Type::hello; }
@@ -61,7 +61,7 @@ bool is_valid(const Answer&) { return true; }
 
 std::unexpected<Error> corrupt(const char* what) { return fail(ErrorCode::corrupt, what); }
 
-// Other versions have other fields after it.
+// The version of a Hello is checked first, because the fields after it differ between versions.
 Result<void> check_version(ByteView fields) {
   if (fields.size() < sizeof(std::uint32_t)) return corrupt("a message is too short");
   const auto version = wire::load<std::uint32_t>(fields.data());

@@ -15,9 +15,10 @@
 namespace keel::client {
 
 inline constexpr std::uint32_t protocol_version = 1;
-// Has the requests of consumers too. Only their connections ask for it, so that older servers serve all others.
+// This version adds the requests of consumers. Only consumers ask for it, so that older servers can serve all other
+// connections.
 inline constexpr std::uint32_t version_with_following = 2;
-// Likewise for requests that name a group.
+// This version adds requests that name a group. Only connections for such requests ask for it.
 inline constexpr std::uint32_t version_with_groups = 3;
 
 // The first message of a connection, from the client.
@@ -28,12 +29,12 @@ struct Hello {
   bool operator==(const Hello&) const = default;
 };
 
-// The replica's answer.
+// The replica's answer to a Hello.
 struct Welcome {
   ErrorCode refusal = ErrorCode::invalid;
   std::string reason = {};              // empty: accepted
   NodeId node = nobody;                 // the replica
-  NodeId leader = nobody;               // as far as it knows
+  NodeId leader = nobody;               // as far as the replica knows
   std::uint64_t max_request_bytes = 0;  // the longest body of a request
   bool operator==(const Welcome&) const = default;
 };
@@ -51,7 +52,7 @@ enum class RequestKind : std::uint8_t {
 [[nodiscard]] constexpr bool is_of_consumer(RequestKind kind) { return kind >= RequestKind::follow; }
 
 struct Request {
-  std::uint64_t id = 0;  // the client's; the answer repeats it
+  std::uint64_t id = 0;  // chosen by the client, and repeated in the answer
   RequestKind kind = RequestKind::ping;
   Duration timeout{};  // how long the client waits
   std::uint64_t session = 0;
@@ -72,7 +73,8 @@ struct Answer {
   bool operator==(const Answer&) const = default;
 };
 
-// With `denied`, for a consumer whose connection the server is closing. Clients compare the text, so it must not change.
+// The message of the error `denied` for a consumer whose connection the server is closing. Clients compare the text, so
+// it must not change.
 inline constexpr std::string_view expelled_text = "this client is not allowed any more";
 
 // Every message is a frame: its size, what it is, its fields and a checksum.
@@ -86,10 +88,10 @@ template <class Message>
 inline constexpr std::size_t max_text_bytes = 1024;  // of the texts in a Hello or Welcome
 inline constexpr std::size_t max_greeting_bytes = 4096;
 inline constexpr std::size_t max_body_bytes = wire::max_payload_bytes;
-// Requests of a connection without an answer. Their bodies have at most Welcome::max_request_bytes together. A client that
-// sends more is not heard for a while.
+// Maximum number of unanswered requests per connection. Their bodies have at most Welcome::max_request_bytes together.
+// The server pauses reading from a client that sends more.
 inline constexpr std::size_t max_requests = 1000;
-inline constexpr std::size_t max_consumer_requests = 2;  // of these; more are refused
+inline constexpr std::size_t max_consumer_requests = 2;  // unanswered per connection; more are refused
 inline constexpr std::size_t max_batch_overhead = 64;   // beyond `max_body_bytes`, for a batch with the largest command
 inline constexpr std::size_t max_overhead_bytes = 128;  // of a frame, besides texts and body
 inline constexpr Duration longest_timeout =

@@ -8,7 +8,8 @@
 
 namespace keel::client {
 
-// After this a call that may be repeated is sent again, most likely to another server: this one may be cut off.
+// After this time a repeatable call is sent again, most likely to another server, because the first server may be cut
+// off.
 inline constexpr Duration longest_attempt = std::chrono::seconds(3);
 
 // Another attempt may succeed.
@@ -31,12 +32,12 @@ inline constexpr Duration longest_attempt = std::chrono::seconds(3);
 
 [[nodiscard]] inline bool is_unknown(const Error& error) { return outcome_of(error.code) == Outcome::unknown; }
 
-// Even if the outcome of its last attempt is unknown.
+// Whether the request may be sent again even if the outcome of its last attempt is unknown.
 [[nodiscard]] inline bool may_repeat(const Request& request) {
   return request.kind != RequestKind::command || request.session != 0;
 }
 
-// Longer after each failure, and random: clients that lost the same server must not come back all at once.
+// Exponential backoff with jitter: clients that lost the same server must not come back all at once.
 [[nodiscard]] inline Duration pause_after(int failures, ErrorCode last, Random& random) {
   constexpr Duration shortest = std::chrono::milliseconds(10);
   // An election ends soon, and asking costs little.

@@ -18,9 +18,10 @@ constexpr int ticks_to_give_up = 50;
 constexpr int ticks_to_dial_another = 3;
 constexpr std::size_t bytes_per_tick = 25'000;  // a slow link, on which a ping waits for the requests before it
 constexpr Duration longest_dial_pause = std::chrono::seconds(10);
-// So that servers which disagree cannot keep this client moving.
+// Minimum time between following two leader hints, so that servers which disagree cannot keep this client moving.
 constexpr Duration follow_interval = std::chrono::milliseconds(100);
-// After a server could not serve: the others may call it their leader still. Meanwhile they forward.
+// How long leader hints are ignored after a server could not serve: the other servers may still name it as their
+// leader. Meanwhile they forward requests.
 constexpr Duration follow_pause = std::chrono::seconds(2);
 
 }  // namespace

@@ -29,7 +29,7 @@ class Connections {
 // owes an answer and ignores a ping is silent: the client asks the others, and goes on with the first that answers.
 class Router {
  public:
-  // What the passing of time brings. These are called only from the router's timer.
+  // Receives the router's time-driven events. These functions are called only from the router's timer.
   class Owner {
    public:
     virtual ~Owner() = default;
@@ -60,7 +60,7 @@ class Router {
   void end_request(std::size_t server, std::size_t bytes);
 
   void on_welcome(std::size_t server, const Welcome& welcome);
-  // Something has arrived.
+  // Some bytes have arrived from the server.
   void on_heard(std::size_t server) { servers_[server].silence = {}; }
   // The server says who leads, as far as it knows.
   void on_leader(std::size_t server, NodeId leader);
@@ -73,15 +73,15 @@ class Router {
   [[nodiscard]] std::optional<NodeId> answering() const {
     return chosen_ && servers_[*chosen_].answers() ? std::optional(servers_[*chosen_].node) : std::nullopt;
   }
-  // Each server has refused this client, for reasons that do not pass by themselves.
+  // Whether every server has refused this client with a permanent error.
   [[nodiscard]] bool all_refuse() const;
 
  private:
   enum class State : std::uint8_t { closed, connecting, connected };
-  // Since something arrived last, or since the connection attempt began.
+  // What has happened since the server last sent something, or since the connection attempt began.
   struct Silence {
     int ticks = 0;
-    int owed_ticks = 0;  // those in which an answer was due
+    int owed_ticks = 0;  // the ticks in which an answer was due
     bool was_asked = false;
     bool was_pinged = false;
     bool is_too_long = false;
@@ -90,17 +90,17 @@ class Router {
   struct Server {
     std::string address;
     State state = State::closed;
-    NodeId node = nobody;    // that answered there last
-    NodeId leader = nobody;  // that it named last
+    NodeId node = nobody;    // the node that last answered at this address
+    NodeId leader = nobody;  // the leader that this server named last
     std::uint64_t max_request_bytes = 0;
     std::size_t requests = 0;  // without an answer
-    std::size_t bytes = 0;     // of their bodies
+    std::size_t bytes = 0;     // total body size of the unanswered requests
     Silence silence = {};
     int greeting_ticks = 0;  // how long it took to connect
     bool refuses = false;
     Instant dialled = Instant::min();
-    int vain_dials = 0;    // since it was chosen or the leader changed
-    Instant dial_at = {};  // before this, it is dialled only if the client has no other hope
+    int vain_dials = 0;    // dials since this server was chosen or the leader changed
+    Instant dial_at = {};  // before this time, the server is dialled only as a last resort
 
     [[nodiscard]] bool is_silent() const { return state == State::connected && silence.is_too_long; }
     [[nodiscard]] bool answers() const { return state == State::connected && !silence.is_too_long; }
@@ -126,9 +126,9 @@ class Router {
   Executor& executor_;
   Owner& owner_;
   std::optional<std::size_t> chosen_;
-  std::size_t last_;        // server that was tried or chosen
-  NodeId leader_ = nobody;  // the last one that a chosen server has named
-  Instant follow_at_;       // no hint is followed before this
+  std::size_t last_;        // the server that was last tried or chosen
+  NodeId leader_ = nobody;  // the last leader that a chosen server has named
+  Instant follow_at_;       // no leader hint is followed before this time
   ScopedTimer timer_{executor_};
 };
 

@@ -25,7 +25,7 @@ class Responder {
   [[nodiscard]] virtual bool leads_a_group() const { return false; }
 };
 
-// Does so with a node, whose calls it must outlive.
+// A Responder that serves requests from a node. It must outlive the calls that it has made to the node.
 class Service final : public Responder {
  public:
   using AnswerQuery = std::function<std::string(std::string_view)>;

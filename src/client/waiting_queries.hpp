@@ -10,8 +10,8 @@
 
 namespace keel::client {
 
-// Runs the queries of clients on a state machine. Those that have not begun when the machine is found to hang are refused, so that
-// their clients ask another server. Hold it in a shared_ptr. Lives on the node's executor.
+// Runs the queries of clients on a state machine. Queries that have not begun when the machine is found to hang are
+// refused, so that their clients ask another server. Must be owned by a shared_ptr. Lives on the node's executor.
 class WaitingQueries : public std::enable_shared_from_this<WaitingQueries> {
  public:
   // Runs where the state may be read, and must not throw.
