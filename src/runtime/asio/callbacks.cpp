@@ -7,7 +7,7 @@
 namespace keel {
 namespace {
 
-// One that posts itself again and again would never end.
+// Limits the callbacks that run after the loop has stopped, because a callback may keep posting itself.
 constexpr int last_callbacks = 1 << 18;
 
 }  // namespace

@@ -176,7 +176,7 @@ class AsioExecutor::Watch final : public DescriptorWatch {
  public:
   Watch(boost::asio::posix::stream_descriptor descriptor, std::shared_ptr<Tasks> tasks)
       : descriptor_(std::move(descriptor)), waiting_(std::make_shared<Waiting>(Waiting{std::move(tasks), nullptr})) {}
-  ~Watch() override { descriptor_.release(); }  // its owner closes it
+  ~Watch() override { descriptor_.release(); }  // the descriptor's owner closes it
 
   void when_readable(Task task) override {
     waiting_->task = std::move(task);

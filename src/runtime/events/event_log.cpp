@@ -87,10 +87,10 @@ void EventLog::on_event(const Event& event) {
 void EventLog::write(const LogLine& line) const {
   if (!sink_ || !levels_.include(line.subject, line.level)) return;
   try {
-    const std::string text = escape_controls(line.text);  // it may have a name or a reason from a peer
+    const std::string text = escape_controls(line.text);  // the text may contain a name or a reason from a peer
     sink_({line.subject, line.level, text, line.event});
   } catch (...) {
-    return;  // there is nowhere left to report it
+    return;  // there is nowhere to report that the sink has failed
   }
 }
 

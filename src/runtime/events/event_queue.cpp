@@ -8,7 +8,7 @@ namespace keel {
 EventQueue::EventQueue(EventMask wanted, std::size_t capacity)
     : wanted_(wanted), capacity_(std::max<std::size_t>(capacity, 1)) {}
 
-// The end is kept in any case: whoever takes events must learn of it.
+// NodeStopped is queued even if the queue is full, because readers must learn that no more events follow.
 void EventQueue::on_event(const Event& event) {
   const std::lock_guard lock(mutex_);
   const bool is_end = std::holds_alternative<NodeStopped>(event.what);

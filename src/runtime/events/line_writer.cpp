@@ -129,8 +129,8 @@ bool LineWriter::put(std::string_view line, bool always) {
   return true;
 }
 
-// Writes both or neither: otherwise, with space for the count but not for a line, the count would be written again and
-// again.
+// Queues the count of dropped lines and `line` together, or neither. Otherwise, with space for the count but not for a
+// line, the count would be written again and again.
 bool LineWriter::put_with_gap(std::string_view line, bool always) {
   if (unreported_ == 0 || !gap_) return put(line, always);
   if (!put(gap_(unreported_).append(1, '\n').append(line), always)) return false;

@@ -76,7 +76,7 @@ inline constexpr EventRow<MachineFailed> row<MachineFailed>{
     .is_error = always,
 };
 
-// ClusterWatch warns before this happens.
+// ClusterWatch warns before the storage is full.
 template <>
 inline constexpr EventRow<StorageFull> row<StorageFull>{
     .kind = {"StorageFull", LogSubject::log, LogLevel::info},

@@ -19,14 +19,13 @@ class Lane : public std::enable_shared_from_this<Lane> {
  public:
   Lane(Executor& node, Executor& worker) : node_(node), worker_(worker) {}
 
-  // These run `task` on the worker.
-  // After the calls before it.
+  // Runs `task` on the worker, after the earlier calls.
   void call(Task task) { add({std::move(task), false}); }
-  // The same, and later calls wait for `end`.
+  // Runs `task` on the worker after the earlier calls, and holds back later calls until `end`.
   void begin(Task task) { add({std::move(task), true}); }
-  // Before any further call, also between `begin` and `end`.
+  // Runs `task` on the worker ahead of all queued calls, even between `begin` and `end`.
   void resume(Task task) { add_urgent({std::move(task), false}); }
-  // The same, and later calls may follow.
+  // Runs `task` on the worker ahead of all queued calls, and releases the calls that `begin` has held back.
   void end(Task task) { add_urgent({std::move(task), true}); }
 
   // Runs `task` on the node's executor.
@@ -40,7 +39,7 @@ class Lane : public std::enable_shared_from_this<Lane> {
     return question();
   }
 
-  // On the worker, so far.
+  // Counts only the tasks that ran on the worker.
   [[nodiscard]] std::uint64_t tasks_finished() const { return tasks_finished_; }
 
   // Runs no further task, and waits for the one that another thread is running.

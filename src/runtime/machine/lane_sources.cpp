@@ -21,7 +21,7 @@ struct TakenSource {
   bool has_ended = false;
 };
 
-// One read of the node, on the worker.
+// Serves one read of the node by collecting pieces from the machine's source, on the worker.
 class Gathering : public std::enable_shared_from_this<Gathering> {
  public:
   Gathering(std::shared_ptr<Lane> lane, const Executor& worker, std::weak_ptr<TakenSource> taken, std::size_t max_bytes,
@@ -74,7 +74,7 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
   Completion<Piece> done_;
   Piece bytes_;
   std::optional<Instant> begun_;
-  std::uint64_t reads_ = 0;  // that have ended; a second answer to one is ignored
+  std::uint64_t reads_ = 0;  // the number of completed reads; a second answer to a read is ignored
 };
 
 class WorkersSource final : public SnapshotSource {

@@ -27,7 +27,7 @@ class LateAnswers {
     const std::scoped_lock lock(mutex_);
     if (asked_.erase(hash) > 0) asked_bytes_ -= command.size();
     if (!frees_space) return;
-    if (freeing_.size() >= max_commands) freeing_.clear();  // of commands that were not repeated
+    if (freeing_.size() >= max_commands) freeing_.clear();  // drops the answers for commands that were not repeated
     freeing_.insert(hash);
   }
   // Whether the thread has said that this command frees space. Each answer serves once.
@@ -47,7 +47,7 @@ class LateAnswers {
   static constexpr std::size_t max_asked_bytes = 16u << 20;
 
   std::mutex mutex_;
-  std::set<std::uint64_t> asked_;  // hashes, like the next
+  std::set<std::uint64_t> asked_;  // both sets hold hashes of commands
   std::set<std::uint64_t> freeing_;
   std::size_t asked_bytes_ = 0;
 };

@@ -19,7 +19,7 @@ class PassedOver {
  public:
   static constexpr std::size_t capacity = 1u << 16;
 
-  // In rising order. An index that is not higher than the last one is ignored.
+  // Add indexes in ascending order. An index that is not higher than the last one is ignored.
   void add(Index index);
   // Forgets all entries up to this one.
   void forget(Index up_to);
@@ -28,7 +28,7 @@ class PassedOver {
   [[nodiscard]] Index forgotten() const;
   [[nodiscard]] bool empty() const;
   void clear();
-  // Knows what `other` knows. Not for an object whose values are stored.
+  // Copies the contents of `other`. Do not call this on an object whose values a DurableMachine stores.
   void assign(const PassedOver& other);
 
   void save(ByteWriter& out) const;
@@ -38,7 +38,8 @@ class PassedOver {
   // For a DurableMachine: adds all values, or those that have changed since the last call. Their names begin with `prefix`.
   void add_values(std::string_view prefix, DurableMachine::Values& values) const;
   void take_changes(std::string_view prefix, DurableMachine::Values& values);
-  // Takes one of them, named without the prefix, in any order. False if it is invalid.
+  // Loads one stored value, named without the prefix. Values may come in any order. Returns false if the value is
+  // invalid.
   bool load_value(std::string_view name, std::string_view value);
 
  private:

@@ -176,7 +176,7 @@ void SessionMachine::apply_collected() {
   }
 }
 
-// False if there is not one for each command.
+// Records the replies in the table of sessions. Returns false unless there is one reply for each command.
 bool SessionMachine::keep(Replies& replies) {
   if (replies.size() != collected_.size()) return false;
   for (std::size_t i = 0; i < replies.size(); ++i)
@@ -185,7 +185,7 @@ bool SessionMachine::keep(Replies& replies) {
 }
 
 void SessionMachine::take(Result<Replies> replies) {
-  if (!done_) return;  // it has failed before
+  if (!done_) return;  // the batch has already failed
   if (replies && (durable_ == nullptr ? !keep(*replies) : replies->size() != collected_.size())) {
     replies = fail(ErrorCode::failed, "the state machine returned " + std::to_string(replies->size()) + " replies to " +
                                           std::to_string(collected_.size()) + " commands");

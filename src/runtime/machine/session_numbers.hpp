@@ -11,7 +11,7 @@ namespace keel {
 // The client's part of a session: which of its commands wait for a reply.
 class SessionNumbers {
  public:
-  // The next command's number; nullopt if the session waits for one that is too far back.
+  // The next command's number; nullopt if the oldest unanswered command is more than `max_session_window` back.
   [[nodiscard]] std::optional<std::uint64_t> begin() {
     if (!waiting_.empty() && next_ - *waiting_.begin() > max_session_window) return std::nullopt;
     return *waiting_.insert(waiting_.end(), next_++);

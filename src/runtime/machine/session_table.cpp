@@ -34,7 +34,7 @@ constexpr std::string_view passed_prefix = "repeated.";
 
 std::string name_of(const Key& key) { return fmt::format("{:x}.{:x}", key.first, key.second); }
 
-// 0 and 1, which no value has, if it is not a name of ours.
+// Returns {0, 1}, which is the key of no value, if the name does not belong to the table.
 Key key_of(std::string_view name) {
   Key key;
   const char* const end = name.data() + name.size();
@@ -167,7 +167,8 @@ Reply SessionTable::open(const Command& command) {
 
 std::optional<Reply> SessionTable::answer_in(Session& session, std::uint64_t sequence) {
   const std::uint64_t number = sequence >> 16;
-  const std::uint64_t waits_for = sequence & max_session_window;  // so many numbers before this one
+  // The distance to the client's oldest unanswered command.
+  const std::uint64_t waits_for = sequence & max_session_window;
   if (number <= waits_for) return reply_of(Verdict::invalid);
   drop_replies_before(session, number - waits_for);
   if (number < session.oldest) return reply_of(Verdict::answered);
@@ -215,8 +216,8 @@ void SessionTable::drop_idle(WallTime now) {
     drop(sessions_.begin());
 }
 
-// How many bytes there are is only known when all replies were kept, and when that is depends on a node's batches. So the
-// bytes are compared with their limit at the same entries everywhere: the first command in each block of the log.
+// The total size of the replies is known only when all replies were kept, and that moment depends on a node's batches.
+// So the size is compared with its limit at the same entries everywhere: the first command in each block of the log.
 void SessionTable::begin_block(std::uint64_t block) {
   if (std::exchange(block_, block) == block) return;
   KEEL_ASSERT(outstanding_ == 0, "a block of commands begins when the replies to the one before are known");
@@ -237,7 +238,7 @@ std::vector<std::byte> SessionTable::save() const {
   return bytes;
 }
 
-// Without the limits: until the first session is opened, each replica has its own.
+// The digest leaves out the limits: until the first session is opened, each replica has its own.
 std::uint64_t SessionTable::digest() const {
   std::vector<std::byte> bytes;
   ByteWriter out(bytes);

@@ -15,7 +15,8 @@
 
 namespace keel {
 
-// The first command in each such block of the log may change the table, whether it has a session or not.
+// The log is divided into blocks of this many entries. The first command in each block may change the table of
+// sessions, whether the command has a session or not.
 inline constexpr std::uint64_t entries_per_session_block = 256;
 
 // The sessions of a SessionMachine and the replies that their clients may ask for again. Depends on the log alone, however
@@ -31,16 +32,17 @@ class SessionTable {
 
   // Whether the answer to this command depends on replies that were not kept yet.
   [[nodiscard]] bool must_wait(const Command& command) const;
-  // The reply to a command that the state machine must not get. Nothing if it must.
+  // Returns the reply if the table answers the command itself, or nullopt if the state machine must execute the
+  // command.
   std::optional<Reply> answer(const Command& command);
   // Keeps the state machine's reply, and returns it as the caller gets it.
   Reply keep(const Command& command, Reply reply);
 
   // This replica's own limits, as an entry that opens a session carries them.
   [[nodiscard]] std::string terms() const;
-  // Whether such an entry has the terms of a leader's SessionMachine.
+  // Whether the payload of an entry that opens a session carries the `terms` of a leader's SessionMachine.
   [[nodiscard]] static bool has_terms(ByteView payload);
-  // Of the sessions and their replies.
+  // The digest covers the sessions and their replies.
   [[nodiscard]] std::uint64_t digest() const;
   // The commands of sessions that were answered here, and that the state machine did not get.
   [[nodiscard]] const PassedOver& passed_over() const { return passed_over_; }
@@ -50,12 +52,12 @@ class SessionTable {
   [[nodiscard]] std::vector<std::byte> save() const;
   Result<void> load(ByteView bytes);
 
-  // The same as values for a DurableMachine: one for each session and reply, so that a command changes few of them.
+  // The table as values for a DurableMachine: one for each session and reply, so that a command changes few of them.
   [[nodiscard]] DurableMachine::Values values() const;
   Result<void> load(const DurableMachine::Values& values);
   // Whether this is the name of the value that every stored table has.
   [[nodiscard]] static bool is_head(std::string_view name);
-  // Those that have changed since the last call; empty if they are gone.
+  // Returns the values that have changed since the last call. A removed value is empty.
   DurableMachine::Values take_changes();
 
  private:
@@ -63,7 +65,7 @@ class SessionTable {
     std::uint64_t id;
     WallTime used;                             // the time of its last command
     std::uint64_t oldest = 1;                  // the client has the replies before this number
-    std::uint64_t turn = 0;                    // a higher one was used later; differs between nodes
+    std::uint64_t turn = 0;                    // higher for sessions that were used later; differs between nodes
     std::map<std::uint64_t, Reply> replies{};  // by number; empty: not kept yet
   };
   // Session and number of a reply. Number 0: the session itself; session 0: the table.
@@ -91,19 +93,20 @@ class SessionTable {
   bool load_value(const Key& key, std::string_view value);
 
   const SessionLimits own_limits_;  // this replica's option
-  SessionLimits limits_;            // in force
+  SessionLimits limits_;            // the limits in force
   const bool is_durable_;
-  std::list<Session> sessions_;  // the last one was used last
+  std::list<Session> sessions_;  // least recently used first
   std::unordered_map<std::uint64_t, Place> by_id_;
   std::uint64_t reply_bytes_ = 0;
   std::uint64_t block_ = 0;      // of the last command; see begin_block
   std::size_t outstanding_ = 0;  // commands whose replies were not kept yet
   std::uint64_t turns_ = 0;
   std::set<Key> changed_;
-  // From the first command of format level 2 on. Level 1 has no place for it, so only this part is the same on all replicas.
+  // The commands passed over since the first command of format level 2. Level 1 does not store them, so only this part
+  // is the same on all replicas.
   PassedOver replicated_;
   bool is_replicating_ = false;
-  PassedOver passed_over_;  // the same, and what this replica has seen at level 1
+  PassedOver passed_over_;  // `replicated_`, plus what this replica has passed over at level 1
 };
 
 }  // namespace keel

@@ -37,7 +37,7 @@ void SimpleMachine::apply(std::span<Command> commands, Index /*up_to*/, Completi
   done(std::move(replies));
 }
 
-// Programs from before such batches must keep working.
+// An existing override of `apply` might not call Command::claim, so it gets no batches of timers by default.
 bool SimpleMachine::takes_timer_batches() const {
   return apply_function_of(*this) == apply_function_of(PlainMachine());
 }
@@ -57,7 +57,8 @@ void SimpleMachine::restore(std::unique_ptr<SnapshotSource> source, Index, Compl
         return {};
       },
       [this, state, done = std::move(done)](Result<void> read) mutable {
-        // A lenient `load` would take the table for its state, and later snapshots would replace the good ones.
+        // A lenient `load` would mistake the table of sessions for its state, and later snapshots would replace the
+        // good ones.
         if (read && begins_with_sessions(as_bytes(*state))) {
           read = fail(ErrorCode::wrong_version,
                       "the snapshot was saved with a SessionMachine, and this state machine runs without one");

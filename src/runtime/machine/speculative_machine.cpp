@@ -36,7 +36,7 @@ void SpeculativeMachine::truncated(IndexRange range) {
   first_ = std::min(first_, range.first);
 }
 
-// Only on top of all commands before them.
+// A command is executed early only if the state includes all commands before it.
 void SpeculativeMachine::execute_early() {
   if (!knows_state_ || first_ > applied_.next()) return;
   for (Early& early : early_) {

@@ -26,7 +26,7 @@ class StackSurvey {
 
   static void report_sessions();
   static void report_database(DurableMachine& database);
-  // Of the current survey; null if none has reported so far.
+  // The database that has reported to the current survey; null if none has so far.
   [[nodiscard]] static DurableMachine* database();
 
   [[nodiscard]] bool found_sessions() const { return found_sessions_; }

@@ -17,10 +17,10 @@ class StoredHistory {
  public:
   // On the node's executor.
   void use(std::uint64_t number) { current_ = number; }
-  // What `take_value` has found. Only the first node of a process checks it.
+  // Returns and clears the number that `take_value` has found. Only the first node of a process checks the number.
   [[nodiscard]] std::uint64_t take_found() { return std::exchange(found_, 0); }
 
-  // The rest is called between the machine's transactions, or in them.
+  // This function and those below are called between the machine's transactions, or in them.
   void take_value(DurableMachine::Values& values) {
     std::erase_if(values, [this](const auto& each) {
       const std::string& text = each.second;
@@ -28,7 +28,8 @@ class StoredHistory {
       return each.first == name;
     });
   }
-  // Releases before 0.4 take a value that they do not know for damage.
+  // The value is stored only from `format_with_histories` on, because releases before 0.4 treat an unknown value as
+  // damage.
   void add_change(DurableMachine::Values& changed, std::uint32_t format_level) {
     const std::uint64_t current = current_;
     if (format_level >= format_with_histories && std::exchange(stored_, current) != current)
@@ -41,7 +42,7 @@ class StoredHistory {
   static constexpr std::string_view name = "history";
 
   std::atomic<std::uint64_t> current_ = 0;
-  std::uint64_t stored_ = 0;  // by this process
+  std::uint64_t stored_ = 0;  // the number that this process has stored
   std::uint64_t found_ = 0;
 };
 

@@ -104,7 +104,7 @@ class ThreadedMachine::Impl {
   Index applied() {
     if (lane_ == nullptr) throw std::logic_error(without_node().error().message);
     const Index index = inner_.applied();
-    // Not at once: `values` may follow on this thread.
+    // The probe is deferred, because `values` may still be called on this thread.
     known_.must_probe = !stays_;
     if (known_.must_probe) lane_->answer([this] { probe(); });
     return index;
@@ -163,7 +163,7 @@ class ThreadedMachine::Impl {
     });
   }
 
-  // The first snapshot of a machine that has none fails at its first read. From then on the node hears it at once.
+  // If the machine does not support snapshots, the first snapshot fails at its first read. Later calls fail at once.
   Result<std::unique_ptr<SnapshotSource>> snapshot() {
     if (stays_) return inner_.snapshot();
     if (lane_ == nullptr) return without_node();
@@ -188,14 +188,14 @@ class ThreadedMachine::Impl {
     });
   }
 
-  // For the calls that return nothing.
+  // Forwards a call that returns nothing to the inner machine.
   template <class Call>
   void tell(Call call) {
     if (stays_) return call();
     if (lane_ != nullptr) lane_->call([this, call] { tell_now(call); });
   }
 
-  // Under load the thread is never idle.
+  // Under load the worker is never idle. The answer is then computed later, and kept for a retry of the command.
   [[nodiscard]] bool frees_space(ByteView command) {
     const auto ask = [&] { return inner_.frees_space(command); };
     if (stays_ || lane_ == nullptr) return ask();
@@ -321,14 +321,15 @@ class ThreadedMachine::Impl {
     lane_ = std::move(lane);
   }
 
-  // The next batch reports a failure.
+  // If `call` throws, the next batch reports the failure.
   template <class Call>
   void tell_now(Call call) {
     if (work_.failure) return;
     if (auto told = catching(call); !told) work_.failure = std::move(told).error();
   }
 
-  // A check must hear at once that the machine has no digest, to use a snapshot of the same state. So ask before the first one.
+  // Finds out ahead of the first state check whether the machine has a digest. If it has none, a check must learn so at
+  // once, to use a snapshot of the same state instead.
   void probe() {
     if (!std::exchange(known_.must_probe, false)) return;
     lane_->call([this, lane = lane_, changes = known_.changes] {
@@ -355,7 +356,7 @@ class ThreadedMachine::Impl {
     if (const auto asked = catching([&] { inner_.compute_digest(end); }); !asked) end(std::unexpected(asked.error()));
   }
 
-  // A speculative machine would take back its early commands for it, and execute them again.
+  // Skips a speculative machine, which would undo its early commands for the digest and execute them again.
   std::optional<StateDigest> digest_if_cheap() {
     bool speculates = true;
     (void)catching([&] { speculates = inner_.wants_appended(); });
@@ -373,8 +374,10 @@ class ThreadedMachine::Impl {
   }
 
   StateMachine& inner_;
-  DurableMachine* const durable_;  // the inner machine, if it is one
-  const bool stays_;               // it has a thread already, and is called on the node's executor. Only queries move
+  DurableMachine* const durable_;  // the inner machine if it is a DurableMachine, else null
+  // The inner machine has its own thread already, so it is called on the node's executor. Only queries move to the
+  // worker.
+  const bool stays_;
   mutable std::mutex lane_mutex_;  // for changing `lane_`, and for reading it elsewhere than on the node's executor
   std::shared_ptr<Lane> lane_;     // null without a node
   Known known_;

@@ -38,7 +38,8 @@ Index TimerMachine::applied() {
 // The machine has a state, and no SessionMachine has loaded the timers with its table. After an exception the node does not start.
 void TimerMachine::load_stored(DurableMachine* durable) {
   if (durable == nullptr && stack_.offers_timers) table_->mark_lost();
-  if (durable == nullptr && !stack_.has_sessions) durable = StackSurvey::database();  // a wrapper hides it
+  // A wrapper may hide the database from `durable_part`.
+  if (durable == nullptr && !stack_.has_sessions) durable = StackSurvey::database();
   if (durable == nullptr) return;
   const auto values = durable->stored_values();
   const auto checked = values ? check_unclaimed(*values, stack_.has_sessions) : std::unexpected(values.error());
@@ -89,7 +90,7 @@ void TimerMachine::apply_parts() {
   std::exchange(done_, nullptr)(std::move(replies_));
 }
 
-// If it does, the entry becomes the command that the machine gets.
+// Whether the entry fires its timer. If so, the entry becomes the command that the machine gets.
 bool TimerMachine::fires(Command& entry) {
   fired_ = table_->take(entry);
   if (skipped_.erase(entry.index) != 0 || fired_ == nullptr) {
@@ -101,8 +102,9 @@ bool TimerMachine::fires(Command& entry) {
   return true;
 }
 
-// The first command that is left, which is sure to be executed, and all that can go with it. A timer that may not fire must not be the
-// first command that a SessionMachine gets in a block: its table would differ from that of a replica with other batches.
+// Takes the first remaining command, which is sure to be executed, and all that can be applied with it. A timer that
+// might not fire must not be the first command that a SessionMachine gets in a block: the table of sessions would
+// differ from that of a replica with other batches.
 std::span<Command> TimerMachine::take_part() {
   const bool takes_batches = table_->was_claimed_from() && inner().takes_timer_batches();
   const bool minds_blocks = takes_batches && has_sessions(inner());

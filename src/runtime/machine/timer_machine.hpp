@@ -43,7 +43,7 @@ class TimerMachine final : public ForwardingMachine, public std::enable_shared_f
   // The cluster skips this entry of the next batch. Its timer is dropped, or the leader would fire it again.
   void skip(Index entry) { skipped_.insert(entry); }
 
-  // These three after `applied`.
+  // The next three functions are valid only after `applied`.
   [[nodiscard]] const MachineStack& stack() const { return stack_; }
   [[nodiscard]] const TimerTable& table() const { return *table_; }
   [[nodiscard]] const PassedOver& timers_passed_over() const { return table_->passed_over(); }
@@ -69,7 +69,7 @@ class TimerMachine final : public ForwardingMachine, public std::enable_shared_f
   Replies replies_;
   TimerRef fired_;             // keeps the bytes of the part's first command alive
   bool is_asking_ = false;     // the inner machine's `apply` has not returned
-  bool was_answered_ = false;  // before it returned
+  bool was_answered_ = false;  // the inner machine answered before its `apply` returned
 };
 
 }  // namespace keel

@@ -88,7 +88,7 @@ class TimersParser {
   [[nodiscard]] bool is_complete() const { return left_ == 0 && buffer_.empty() && has_passed_over_; }
 
  private:
-  // These two return false if more bytes are needed.
+  // `take_passed_over` and `take_timer` return false if more bytes are needed.
   bool take_passed_over(ByteReader& in) {
     const auto size = in.take<std::uint32_t>();
     is_valid_ = size <= most_passed_over_bytes;

@@ -14,11 +14,12 @@
 namespace keel {
 namespace {
 
-// A value's name is this and the id in hexadecimal, because names are text. The value: u64 time, u64 index, the data.
+// A timer's value is named by this prefix and the id in hexadecimal, because names are text. The value: u64 time, u64
+// index, the data.
 constexpr std::string_view timer_prefix = "timer.";
 constexpr std::string_view passed_timer_prefix = "timer-passed.";
 
-// Part of the replicated rules: `is_overtaken` looks at no more timers than these.
+// `is_overtaken` examines at most this many timers. All replicas must use the same limit.
 constexpr std::size_t max_overtakers = 256;
 
 std::uint64_t ticks_of(WallTime time) { return static_cast<std::uint64_t>(time.time_since_epoch().count()); }
@@ -305,7 +306,7 @@ std::shared_ptr<TimerTable::Reader> TimerTable::begin_reading() {
   return reader;
 }
 
-// A timer that was removed and then brought back by a rollback is in both sets.
+// A timer that was removed and then brought back by a rollback is in both `by_time_` and the reader's `removed_`.
 TimerRef TimerTable::read_next(Reader& reader) const {
   const std::scoped_lock lock(mutex_);
   const TimerRef removed = reader.removed_.empty() ? nullptr : *reader.removed_.begin();
@@ -319,7 +320,7 @@ TimerRef TimerTable::read_next(Reader& reader) const {
   return next;
 }
 
-// A snapshot that is still being read keeps what it lacks, and sees nothing of the new state.
+// A snapshot that is still being read keeps its unread timers, and sees nothing of the new state.
 void TimerTable::clear() {
   const std::scoped_lock lock(mutex_);
   for (const auto& each : std::exchange(readers_, {})) {

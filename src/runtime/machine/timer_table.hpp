@@ -21,7 +21,7 @@ namespace keel {
 
 struct PendingTimer {
   WallTime when;
-  Index set_by;  // the command that has set it
+  Index set_by;  // the command that has set this timer
   std::string id;
   std::string data;
 };
@@ -38,7 +38,7 @@ class TimerTable {
   using Ordered = std::set<TimerRef, ByTime>;
 
  public:
-  // Part of the replicated rules, so they are constants.
+  // These limits are constants, because all replicas must apply the same rules.
   static constexpr std::size_t max_id_bytes = 1u << 10;
   static constexpr std::size_t max_data_bytes = 1u << 20;
   static constexpr std::uint64_t max_total_bytes = 1ull << 30;
@@ -50,9 +50,10 @@ class TimerTable {
   // For commands; see Command::schedule.
   Result<void> schedule(Index command, std::string_view id, WallTime when, std::string_view data);
   bool cancel(Index command, std::string_view id);
-  // A database has rolled back the commands of this batch from this one on.
+  // Undoes the timer changes of this batch from `command` on, after a database has rolled those commands back.
   void undo_from(Index command);
-  // Before each batch of the machine. A durable one then says that it will call `take_changes`, or its commands get no timers.
+  // Call `begin_batch` before each batch. A durable machine then promises with `will_be_stored` to call `take_changes`;
+  // otherwise its commands get no timers.
   void begin_batch();
   void will_be_stored();
   // The machine has kept its state over a restart, without the timers. Commands that use timers throw, until `clear`.
@@ -67,14 +68,15 @@ class TimerTable {
   [[nodiscard]] bool offer(Command& entry);
   // For Command::claim: takes the timer of an offered entry. May be repeated. True for a timer that was taken before the batch.
   [[nodiscard]] bool claim(Command& command);
-  // What `claim` has said or would say, for those who only watch.
+  // Returns what `claim` has returned or would return, for callers that only observe the command.
   [[nodiscard]] bool recall(Command& command);
   // After the batch. False if the machine has not claimed all offered entries.
   [[nodiscard]] bool end_offers();
-  // Whether a timer has ever reached `claim`. A machine that overrides `apply` may bypass its base class, which would call that.
+  // Whether a timer has ever reached `claim`. A machine that overrides `apply` may bypass the base class that calls
+  // `claim`.
   [[nodiscard]] bool was_claimed_from() const;
   [[nodiscard]] PassedOver& passed_over() { return passed_over_; }
-  // It reaches a DurableMachine on the same way as the timers.
+  // The history number is kept here because it reaches a DurableMachine by the same path as the timers.
   [[nodiscard]] StoredHistory& history() { return history_; }
 
   // While this is set, a leader fires no timers. Only on the node's executor.
@@ -85,13 +87,13 @@ class TimerTable {
   [[nodiscard]] std::optional<WallTime> next_time() const;
   // The first timers that are due at `now`: at least one, unless there is none, and at most about `max_bytes`.
   [[nodiscard]] std::vector<TimerRef> due(WallTime now, std::uint64_t max_bytes) const;
-  // How many of these have neither fired nor been cancelled.
+  // How many of `timers` have neither fired nor been cancelled.
   [[nodiscard]] std::size_t count_pending(const std::vector<TimerRef>& timers) const;
-  // Of all timers; 0 without any.
+  // The digest of all timers; 0 if there are none.
   [[nodiscard]] std::uint64_t digest() const;
 
-  // The timers as they were when it was made, however the table changes. It costs nothing to make: the table hands over the
-  // timers that it removes before they were read.
+  // A view of the timers as they were at `begin_reading`, however the table changes. Creating a reader copies nothing:
+  // the table hands over the timers that it removes before they were read.
   class Reader {
    public:
     [[nodiscard]] std::size_t count() const { return count_; }
@@ -106,21 +108,21 @@ class TimerTable {
     Ordered removed_;
   };
   [[nodiscard]] std::shared_ptr<Reader> begin_reading();
-  // In the order of their times; null at the end.
+  // Returns the reader's next timer in the order of their times; null at the end.
   [[nodiscard]] TimerRef read_next(Reader& reader) const;
 
-  // For a restore: `clear`, then `load` for each timer. False if it is invalid.
+  // For a restore: call `clear`, then `load` for each timer. `load` returns false if the timer is invalid.
   void clear();
   bool load(PendingTimer timer);
 
-  // The same as values for a DurableMachine, one for each timer.
+  // Adds the timers as values for a DurableMachine, one value for each timer.
   void add_values(DurableMachine::Values& values) const;
-  // Adds those that have changed since the last call; empty if they are gone.
+  // Adds the values that have changed since the last call. A removed value is empty.
   void take_changes(DurableMachine::Values& values);
   [[nodiscard]] static bool is_own_value(std::string_view name);
-  // Loads its own values and removes them from the list.
+  // Loads the values that belong to this table, and removes them from `values`.
   Result<void> take_values(DurableMachine::Values& values);
-  // Whether the table fits the state that the machine had at the start. `take_values` marks it too.
+  // Whether the table matches the state that the machine had at the start. Set by `mark_loaded` and by `take_values`.
   [[nodiscard]] bool is_loaded() const { return is_loaded_; }
   void mark_loaded() { is_loaded_ = true; }
 
@@ -129,7 +131,7 @@ class TimerTable {
     Index command;
     std::string id;
     TimerRef before;
-    bool is_firing = false;  // not by the command, so it stays if only that command is rolled back
+    bool is_firing = false;  // a firing precedes its command, so it stays if only that command is rolled back
   };
   struct Offer {
     Index index;
@@ -153,7 +155,7 @@ class TimerTable {
   const bool is_durable_;
   mutable std::mutex mutex_;
   Ordered by_time_;
-  std::map<std::string_view, TimerRef> by_id_;  // no hash table, which would stop the loop to grow
+  std::map<std::string_view, TimerRef> by_id_;  // not a hash table, whose rehashing would stall the loop
   std::uint64_t text_bytes_ = 0;
   std::uint64_t digest_ = 0;
   Index newest_;  // no timer was set by a later command

@@ -15,15 +15,15 @@ struct Address {
 
   // "host:port" or "[IPv6]:port"; blanks around it are ignored. Error: `invalid`.
   [[nodiscard]] static Result<Address> parse(std::string_view text);
-  // The same for what a person has just typed, and stricter: the host has no blanks or control characters, and is not a number
-  // that the system would read as octal. With the `scheme` "http", it also takes "http://host:port/".
+  // A stricter `parse` for user input: the host has no blanks or control characters, and is not a number that the
+  // system would read as octal. With the `scheme` "http", "http://host:port/" is accepted too.
   [[nodiscard]] static Result<Address> parse_typed(std::string_view text, std::string_view scheme = {});
   // The form that `parse` accepts.
   [[nodiscard]] std::string text() const;
 
   // Whether the host is an IPv4 or IPv6 address, which needs no lookup.
   [[nodiscard]] bool is_numeric() const;
-  // Whether it is numeric, and only this machine can reach it.
+  // Whether the host is a numeric address that only this machine can reach.
   [[nodiscard]] bool is_loopback() const;
 
   bool operator==(const Address&) const = default;

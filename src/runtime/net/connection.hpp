@@ -31,7 +31,7 @@ class Connection : public std::enable_shared_from_this<Connection> {
 
   // A read or write has returned this error. The connection is closed.
   virtual void on_lost(const Error& why) = 0;
-  // The stream has taken so many more bytes of a write that is not complete yet.
+  // The stream has taken `bytes` more bytes of a write that is not complete yet.
   virtual void on_partly_written(std::size_t /*bytes*/) {}
 
   // Reads at least one byte.
@@ -63,15 +63,15 @@ class Connection : public std::enable_shared_from_this<Connection> {
   std::unique_ptr<Stream> stream_;  // null once closed
   TimerId timer_;
 
-  std::span<std::byte> space_;  // that the read in progress has not filled yet
+  std::span<std::byte> space_;  // the part of the buffer that the read in progress has not filled yet
   bool fills_space_ = false;    // the read is a `read_all`
   bool has_more_ = false;       // the last read filled its space, so more has probably arrived
   std::move_only_function<void(std::size_t)> after_read_;
 
   ByteView only_piece_;
-  std::span<const ByteView> pieces_;  // that are not written completely
-  std::size_t offset_ = 0;            // bytes of the first that are written
-  Result<std::size_t> written_;       // by the last call of the stream, until `finish_write`
+  std::span<const ByteView> pieces_;  // the pieces that are not completely written
+  std::size_t offset_ = 0;            // how much of the first piece is written
+  Result<std::size_t> written_;       // the result of the last Stream::write, for `finish_write`
   Task after_write_;
 };
 

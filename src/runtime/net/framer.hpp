@@ -14,12 +14,12 @@ class Framer {
  public:
   // Where to put the next bytes of the stream; never empty. Invalidates what `arrived` and `take` have returned.
   [[nodiscard]] std::span<std::byte> writable();
-  // Reports how many bytes were put there.
+  // Reports how many bytes were put into the space from `writable`.
   void commit(std::size_t bytes);
 
   // The bytes that were not taken yet.
   [[nodiscard]] ByteView arrived() const { return ByteView(buffer_).first(filled_).subspan(taken_); }
-  // Removes a frame from their start, and returns it.
+  // Removes a frame from the start of `arrived`, and returns it.
   ByteView take(std::size_t bytes);
 
  private:

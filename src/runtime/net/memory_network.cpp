@@ -21,7 +21,7 @@ struct MemoryFabric::Link {
     Address address;
     End* stream = nullptr;  // null once closed
     std::deque<std::byte> inbox;
-    std::size_t room = 0;  // for writing; 0 until it is connected
+    std::size_t room = 0;  // the send window in bytes; 0 until connected
     bool has_end = false;  // the other side has ended its writing
     std::optional<Error> failure;
   };
@@ -156,7 +156,7 @@ class MemoryFabric::Port final : public Listener {
 
   [[nodiscard]] Address address() const override { return address_; }
 
-  // The connection exists from now on, even if the listener's process is paused. False if too many wait for it.
+  // The connection exists from now on, even if the listener's process is paused. Returns false if the backlog is full.
   bool add(std::shared_ptr<Link> link) {
     constexpr std::size_t longest_backlog = 4096;
     if (backlog_.size() == longest_backlog) return false;

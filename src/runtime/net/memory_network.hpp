@@ -29,7 +29,8 @@ class MemoryFabric final : public Resolver {
 
   // From now on the name leads to these numeric hosts; to none if the list is empty.
   void set_name(const std::string& name, std::vector<std::string> hosts) { names_[name] = std::move(hosts); }
-  // In one direction. Bytes wait until `heal`, as TCP would repeat them. An attempt to connect is lost, and never ends.
+  // Cuts the route in one direction. Bytes wait until `heal`, as TCP would retransmit them. An attempt to connect is
+  // lost, and never ends.
   void cut(const std::string& from, const std::string& to) { routes_[{from, to}].is_cut = true; }
   void heal(const std::string& from, const std::string& to);
 
@@ -43,7 +44,7 @@ class MemoryFabric final : public Resolver {
   class Port;
   struct Route {
     std::deque<Task> packets;  // each runs when it arrives
-    std::size_t due = 0;       // how many of them have had their delay
+    std::size_t due = 0;       // how many packets have completed their delay
     bool is_cut = false;
   };
 

@@ -35,7 +35,7 @@ class Listener {
   };
 
   virtual ~Listener() = default;
-  // Numeric, with the actual port.
+  // The numeric listening address, with the actual port.
   [[nodiscard]] virtual Address address() const = 0;
 };
 

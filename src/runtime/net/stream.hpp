@@ -39,7 +39,8 @@ class Stream {
 
   // Runs `task` once, when `read` may return bytes or an error; never from inside this call. One task waits at a time.
   virtual void when_readable(Task task) = 0;
-  // The same for `write`.
+  // Runs `task` once, when `write` may take bytes or return an error; never from inside this call. One task waits at a
+  // time.
   virtual void when_writable(Task task) = 0;
 
   // The other side reads what was written, and then the end of the stream. This side can still read.
@@ -47,7 +48,7 @@ class Stream {
   // Closing will drop unsent bytes, and the other side will get an error.
   virtual void reset_when_closed() = 0;
 
-  // Numeric.
+  // Both addresses are numeric.
   [[nodiscard]] virtual Address local() const = 0;
   [[nodiscard]] virtual Address remote() const = 0;
 
@@ -58,7 +59,7 @@ class Stream {
   // without an answer.
   virtual void probe_when_idle(Duration /*idle*/) {}
 
-  // Complete once a byte was read, or the stream was accepted.
+  // The proof is complete once a byte was read, or the stream was accepted.
   [[nodiscard]] virtual Proof proof() const { return {}; }
 };
 

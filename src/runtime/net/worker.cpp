@@ -31,7 +31,7 @@ Worker::Ticket Worker::run(const std::string& lane, Task work, Task then) {
   return ticket;
 }
 
-// A process that is out of threads is served late rather than never.
+// Starts the thread if needed. If no thread is available, the job runs on the caller's thread instead of failing.
 bool Worker::has_thread() {
   try {
     if (kind_ == Kind::thread && !thread_.joinable()) thread_ = start_thread([this] { serve(); });

@@ -13,15 +13,15 @@
 
 namespace keel::net {
 
-// Does what would hold up the event loop: handshakes, password hashes, reading small files. Use it on its executor, which must
-// outlive it.
+// Runs work that would block the event loop: handshakes, password hashes, reading small files. Use the worker only on
+// its executor, which must outlive it.
 class Worker {
  public:
   enum class Kind : std::uint8_t {
-    thread,   // one of its own, which starts with the first job
+    thread,   // on the worker's own thread, which starts with the first job
     at_once,  // inside `run`: for tools, which block anyway, and for virtual time
   };
-  // Dropping it cancels the job: `then` does not run, and `work` only if it has begun.
+  // Dropping the ticket cancels the job: `then` does not run, and `work` runs only if it has already begun.
   using Ticket = std::shared_ptr<Task>;
 
   Worker(Executor& executor, Kind kind) : executor_(executor), kind_(kind) {}
@@ -30,11 +30,11 @@ class Worker {
   Worker(const Worker&) = delete;
   Worker& operator=(const Worker&) = delete;
 
-  // Runs `work`, which must own all that it uses, and then `then` on the executor, never from inside this call. Lanes take
-  // turns, so a crowd in one does not hold up the others.
+  // Runs `work`, which must own all that it uses, and then `then` on the executor, never from inside this call. Lanes
+  // are served round-robin, so a backlog in one lane does not hold up the others.
   [[nodiscard]] Ticket run(const std::string& lane, Task work, Task then);
 
-  // The same for work with a result.
+  // Like `run`, and passes the result of `work` to `then`.
   template <class Work, class Then>
   [[nodiscard]] Ticket compute(const std::string& lane, Work work, Then then) {
     auto result = std::make_shared<decltype(work())>();
@@ -56,9 +56,9 @@ class Worker {
   Executor& executor_;
   const Kind kind_;
   std::thread thread_;
-  std::mutex mutex_;  // for the rest
+  std::mutex mutex_;  // guards the members below
   std::condition_variable has_work_;
-  std::map<std::string, std::deque<Job>> lanes_;  // none is empty
+  std::map<std::string, std::deque<Job>> lanes_;  // empty lanes are removed
   bool stops_ = false;
 };
 

@@ -106,7 +106,7 @@ bool CallBatcher::keeps_waiting() {
 }
 
 void CallBatcher::distrust(Instant now) {
-  distrust_ends_ = std::max(distrust_ends_, now + distrust_);  // `close` has set it forever
+  distrust_ends_ = std::max(distrust_ends_, now + distrust_);  // keeps the Instant::max() that `close` sets
   distrust_ = std::min(2 * distrust_ + longest_gap, longest_distrust);
 }
 

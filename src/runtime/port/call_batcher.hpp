@@ -13,29 +13,31 @@ namespace keel {
 
 // Brings the calls of any thread to an executor, in order and in batches.
 //
-// A write of the log costs far more than a command in it. Callers usually submit again when they are answered, but the first
-// to come back would start a write alone. So new commands wait here until those in flight are answered, and as many have
-// arrived again. If that takes too long, or further commands follow a group that seemed complete, the callers do not wait for their
-// answers. Then nothing waits here for a while. A single caller never waits.
+// A write of the log costs far more than a command in it. Callers usually submit again when they are answered, but the
+// first to come back would start a write alone. So new commands wait here until those in flight are answered, and as
+// many have arrived again. If that takes too long, or further commands follow a group that seemed complete, the callers
+// evidently do not wait for their answers, and waiting is suspended for a while. A single caller never waits.
 class CallBatcher : public std::enable_shared_from_this<CallBatcher> {
  public:
   static constexpr Duration longest_gap = std::chrono::microseconds(100);  // without an answer or an arrival
   static constexpr Duration longest_wait = std::chrono::milliseconds(1);
   static constexpr Duration longest_distrust = std::chrono::milliseconds(400);
-  // More commands fill several writes, and gain more if callers and disk work side by side.
+  // A larger group of commands does not wait: it fills several writes, and gains more if callers and disk work in
+  // parallel.
   static constexpr std::size_t largest_group = 128;
 
-  // Hold it in a shared_ptr. After `close`, its tasks are destroyed when the executor destroys its own.
+  // The batcher must be owned by a shared_ptr. After `close`, its tasks are destroyed when the executor destroys its
+  // own.
   explicit CallBatcher(Executor& executor) : executor_(executor) {}
 
-  // From any thread. `task` starts so many commands.
+  // From any thread. `task` starts `count` commands.
   void add_commands(Task task, std::size_t count = 1) { add(std::move(task), count); }
   // From any thread. Neither this task nor any before it waits.
   void add_urgent(Task task) { add(std::move(task), 0); }
 
   // On the executor. One of the commands has its result, and its caller is about to be told.
   void answered();
-  // On the executor. Nothing waits any more.
+  // On the executor. From now on no task is held back.
   void close();
   // On the executor. Runs the tasks, unless they wait.
   void visit();
@@ -52,23 +54,23 @@ class CallBatcher : public std::enable_shared_from_this<CallBatcher> {
 
   Executor& executor_;
 
-  std::mutex mutex_;  // guards this group
+  std::mutex mutex_;  // guards the members from `queued_` to `is_posted_`
   std::vector<Task> queued_;
   std::size_t queued_commands_ = 0;
   std::size_t in_flight_ = 0;  // commands that were started, and not answered
   std::size_t away_ = 0;       // callers that were answered, and have not come back
   bool has_moved_ = false;     // there was an answer or an arrival since the timer was set
-  bool is_waiting_ = false;    // so an arrival need not wake the executor
-  bool was_complete_ = false;  // the last start has waited, and all came back
-  bool has_newcomer_ = false;  // since then, more commands have arrived than were answered
+  bool is_waiting_ = false;    // commands are held back, so an arrival need not wake the executor
+  bool was_complete_ = false;  // the last batch waited, and all callers came back
+  bool has_newcomer_ = false;  // since the last complete batch, more commands have arrived than were answered
   bool is_urgent_ = false;
-  bool is_posted_ = false;  // a Visit
+  bool is_posted_ = false;  // a Visit is posted to the executor
 
   Ring<Task> due_;
   TimerId timer_;
   Instant wait_ends_{};
   Instant distrust_ends_{};
-  Duration distrust_{};  // after the next wait in vain
+  Duration distrust_{};  // how long waiting is suspended after the next unsuccessful wait
 };
 
 }  // namespace keel

@@ -14,7 +14,7 @@ class ScopedTimer {
   ScopedTimer(const ScopedTimer&) = delete;
   ScopedTimer& operator=(const ScopedTimer&) = delete;
 
-  // Both replace a timer that is set. The task may set the timer again, or destroy it.
+  // `at` and `after` replace a timer that is set. The task may set the timer again, or destroy it.
   void at(Instant when, auto task) {
     cancel();
     id_ = executor_.at(when, [this, task = std::move(task)]() mutable {

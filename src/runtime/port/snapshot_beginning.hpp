@@ -18,7 +18,8 @@ namespace keel {
 // A source with these bytes before those of `rest`. No read returns bytes of both.
 [[nodiscard]] std::unique_ptr<SnapshotSource> prepend(std::vector<std::byte> bytes,
                                                       std::shared_ptr<SnapshotSource> rest);
-// The same for bytes that were read from `rest`. Each read gets as much as it would have got without that.
+// Like `prepend`, for bytes that were read from `rest`. A read may span both parts, so it returns as much as if the
+// bytes had never been taken.
 [[nodiscard]] std::unique_ptr<SnapshotSource> put_back(std::vector<std::byte> bytes,
                                                        std::shared_ptr<SnapshotSource> rest);
 // What is left of a source whose beginning was read.

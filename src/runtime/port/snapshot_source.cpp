@@ -9,7 +9,7 @@
 namespace keel {
 namespace {
 
-constexpr std::size_t read_bytes = 256u << 10;  // at once
+constexpr std::size_t read_bytes = 256u << 10;  // per read
 
 class PieceSource final : public SnapshotSource {
  public:
@@ -71,7 +71,7 @@ class Reading : public std::enable_shared_from_this<Reading> {
   std::move_only_function<Result<void>(std::string_view)> take_;
   Completion<void> done_;
   bool is_asking_ = false;     // the source's `read` has not returned
-  bool was_answered_ = false;  // before it returned
+  bool was_answered_ = false;  // the source answered before its `read` returned
 };
 
 class PrefixedSource final : public SnapshotSource {

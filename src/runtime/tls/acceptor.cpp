@@ -39,7 +39,7 @@ class PeekedStream final : public net::Stream {
       if (readable_) std::exchange(readable_, nullptr)();
     });
   }
-  // Only while it does not wait. Afterwards only `first` may be used.
+  // Returns the inner stream. Do not call this while `await_more` is pending. Afterwards only `first` may be used.
   [[nodiscard]] std::unique_ptr<net::Stream> release() { return std::move(inner_); }
 
   Result<std::size_t> read(std::span<std::byte> into) override {
@@ -81,7 +81,7 @@ struct Acceptor::Arrival {
   Stage stage = Stage::silent;
   std::unique_ptr<net::Stream> stream = {};  // released by `peeked` when it is known to be TLS
   std::unique_ptr<Handshake> handshake = {};
-  int idle_sweeps = 0;  // in which its handshake waited for the other side
+  int idle_sweeps = 0;  // the sweeps in which the handshake was waiting for the other side
 };
 
 Acceptor::Acceptor(Parts parts) : parts_(std::move(parts)) {}
@@ -117,14 +117,15 @@ void Acceptor::pass_as_plain(Place arrival) {
   parts_.accepted(std::move(plain));
 }
 
-// A pool may open plain connections long before it uses them. A TLS client speaks at once.
+// A silent connection counts as plain text: a pool may open plain connections long before it uses them, but a TLS
+// client sends at once.
 void Acceptor::give_up(Place arrival, const std::string& why) {
   if (!arrival->peeked->first().empty() || !parts_.takes_plain()) return drop(arrival, why);
   arrival->peeked->await_more(nullptr);
   pass_as_plain(arrival);
 }
 
-// The newest first: after a flood, the next client need not wait for all of it.
+// Starts the newest connections first, so that a client that arrives after a flood need not wait for the whole backlog.
 void Acceptor::begin_handshakes() {
   for (auto arrival = arrivals_.end(); queued_ > 0 && handshakes_ < max_handshakes && arrival != arrivals_.begin();) {
     if ((--arrival)->stage != Arrival::Stage::queued) continue;
@@ -176,7 +177,7 @@ void Acceptor::drain(Place arrival) {
   arrival->stream->when_readable([this, arrival] { drain(arrival); });
 }
 
-// One that has sent nothing is a port scan or a health check, and not worth a line.
+// A connection that has sent nothing is a port scan or a health check, and is not reported.
 void Acceptor::drop(Place arrival, const std::string& why) {
   const bool is_queued = arrival->stage == Arrival::Stage::queued;
   const bool has_session = arrival->stage == Arrival::Stage::handshake;

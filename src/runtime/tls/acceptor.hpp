@@ -14,10 +14,12 @@
 
 namespace keel::tls {
 
-// Stands between a listener and its protocol. It passes on a TLS connection when its handshake is complete, and a plain one as
-// soon as its first bytes show that: the protocol decides about it, and can refuse it in its own language.
+// Sits between a listener and its protocol. Passes on a TLS connection when its handshake is complete, and a plain
+// connection as soon as its first bytes show that it is not TLS. The protocol decides about a plain connection, and can
+// refuse it with a message of its own.
 //
-// Only `max_handshakes` have a session, of up to 150 KiB. The others cost a descriptor. Hold it in a shared_ptr.
+// At most `max_handshakes` connections have a TLS session, of up to 150 KiB each. The others cost only a descriptor.
+// The acceptor must be owned by a shared_ptr.
 class Acceptor : public std::enable_shared_from_this<Acceptor> {
  public:
   static constexpr std::size_t max_handshakes = 64;
@@ -30,10 +32,11 @@ class Acceptor : public std::enable_shared_from_this<Acceptor> {
     Executor& executor;
     std::shared_ptr<net::Worker> worker;
     std::string lane;
-    std::size_t max_connections;        // that are not passed on yet; the oldest makes room
-    bool needs_certificate = false;     // of every TLS client
+    std::size_t max_connections;        // limits the connections not passed on yet; the oldest makes room
+    bool needs_certificate = false;     // every TLS client must present a certificate
     bool is_busy = false;               // as in SessionOptions
-    std::function<bool()> takes_plain;  // otherwise a connection that stays silent is closed
+    // Whether a connection that stays silent is passed on as plain instead of closed.
+    std::function<bool()> takes_plain;
     std::function<std::shared_ptr<const Context>()> context;
     std::function<void(std::unique_ptr<net::Stream>)> accepted;  // may destroy this object
     std::function<void(const net::Address&, const Error&)> refused;
@@ -63,7 +66,7 @@ class Acceptor : public std::enable_shared_from_this<Acceptor> {
   const Parts parts_;
   std::list<Arrival> arrivals_;  // the oldest first
   std::size_t handshakes_ = 0;
-  std::map<std::string, std::size_t> handshakes_of_;  // by host; none is 0
+  std::map<std::string, std::size_t> handshakes_of_;  // by host; zero counts are removed
   std::size_t queued_ = 0;
   TimerId sweep_timer_;
 };

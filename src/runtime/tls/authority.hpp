@@ -25,14 +25,15 @@ struct Validity {
 
 [[nodiscard]] Result<KeyPair> make_authority(const std::string& cluster, Validity validity);
 
-// `authority.certificate` may be a bundle: the one that fits the key signs. Only a node gets `hosts`, which are names or
-// numeric addresses, and only its certificate is good for a server. None outlives its authority. Error: `invalid`.
+// `authority.certificate` may be a bundle: the certificate that matches the key signs. Only a node gets `hosts`, which
+// are names or numeric addresses, and only a node's certificate is valid for a server. No certificate outlives its
+// authority. Error: `invalid`.
 [[nodiscard]] Result<KeyPair> issue(const KeyPair& authority, const Identity& identity,
                                     const std::vector<std::string>& hosts, Validity validity);
 
-// All that the text has, in order and without verifying them. Error: `invalid`: there is none, or one is damaged.
+// Returns all certificates in the text, in order and unverified. Error: `invalid` if there is none, or one is damaged.
 [[nodiscard]] Result<std::vector<net::Certificate>> read_certificates(std::string_view text);
-// The one in a bundle that fits the key, alone. Error: `invalid`.
+// Extracts from a bundle the certificate that matches the key. Error: `invalid`.
 [[nodiscard]] Result<std::string> certificate_for_key(const KeyPair& bundle);
 
 }  // namespace keel::tls

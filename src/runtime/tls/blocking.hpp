@@ -70,7 +70,7 @@ class Blocking {
   Result<void> shake_hands(Deadline deadline) {
     for (bool is_first = true;; is_first = false) {
       const auto is_complete = session_->handshake(unread_, unsent_);
-      auto sent = send(deadline);  // after a failure too: it tells the server why
+      auto sent = send(deadline);  // also after a failure, so that the server gets the alert
       if (!is_complete) return std::unexpected(is_complete.error());
       if (!sent || *is_complete) return sent;
       auto received = receive(deadline);
@@ -80,7 +80,7 @@ class Blocking {
     }
   }
 
-  // An alert or a part of the handshake.
+  // Whether the byte begins a TLS alert or handshake record.
   static bool is_record(std::byte first) { return first == std::byte{21} || first == std::byte{22}; }
 
   Result<void> send(Deadline deadline) {
@@ -89,7 +89,7 @@ class Blocking {
     return sent;
   }
 
-  // Only if nothing is unread: the session may have stopped after a record that holds no data.
+  // Reads from the wire only if nothing is unread: the session may have stopped after a record that holds no data.
   Result<void> receive(Deadline deadline) {
     if (!unread_.empty()) return {};
     arrived_.resize(4 * max_record_bytes);

@@ -51,10 +51,10 @@ class Session {
                                                     std::vector<std::byte>& out) = 0;
   // Whether `decrypt` returns bytes without more input.
   [[nodiscard]] virtual bool has_decrypted() const = 0;
-  // One record: 1 to `max_record_bytes`.
+  // Encrypts one record. `plain` has 1 to `max_record_bytes` bytes.
   [[nodiscard]] virtual Result<void> encrypt(ByteView plain, std::vector<std::byte>& out) = 0;
   virtual void end_writing(std::vector<std::byte>& out) = 0;
-  // Of the other side, after the handshake; null if it has shown none.
+  // The other side's certificate, after the handshake; null if it has presented none.
   [[nodiscard]] virtual std::shared_ptr<const net::Certificate> certificate() const = 0;
 };
 
@@ -62,22 +62,22 @@ class Context;
 
 struct SessionOptions {
   bool is_server = false;
-  bool needs_certificate = false;  // a server refuses a client without one
+  bool needs_certificate = false;  // a server refuses a client without a certificate
   bool is_busy = false;            // keeps 34 KiB of buffers between calls, which is faster
-  std::string host = {};           // that a client requires in the server's certificate; empty: any
+  std::string host = {};           // the host that a client requires in the server's certificate; empty: any
   WallTime now = {};
   bool expects_client = false;  // the server shows a client's certificate, because a client is trying its own files
   // Between peers: this node's earlier certificates, which count from 1. Only their keys are used, never their authorities.
   std::vector<std::shared_ptr<const Context>> older = {};
-  std::size_t shows_older = 0;  // which of them a client shows
+  std::size_t shows_older = 0;  // which certificate of `older` a client presents; 0: its current one
   std::size_t asks_for_older =
-      0;  // which of the server's a client without `host` wants; a server that lacks it shows its newest
+      0;  // which older server certificate a client without `host` wants; a server that lacks it shows its newest
 };
 
 // How the holder's own certificate was verified.
 struct Verification {
-  net::Certificate anchor;  // in ca.crt: an authority, or that certificate itself
-  WallTime valid_from;      // the latest of the chain
+  net::Certificate anchor;  // in ca.crt: an authority, or the holder's certificate itself
+  WallTime valid_from;      // the latest start of validity in the chain
   WallTime made_at;
 };
 
@@ -93,7 +93,7 @@ class Context {
   [[nodiscard]] virtual const std::optional<net::Certificate>& own() const = 0;
   // Empty without `own`.
   [[nodiscard]] virtual const Verification& verification() const = 0;
-  // Those that may vouch for a caller.
+  // The authorities that may vouch for a caller.
   [[nodiscard]] virtual const std::vector<net::Certificate>& authorities() const = 0;
   [[nodiscard]] virtual const IdentityMap& identities() const = 0;
   [[nodiscard]] virtual std::unique_ptr<Session> begin(const SessionOptions& options) const = 0;

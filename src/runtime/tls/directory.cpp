@@ -22,13 +22,13 @@ constexpr std::size_t max_pem_bytes = 1u << 20;
 // A certificate is given up this long before it expires, so that a reload comes in time.
 constexpr std::chrono::seconds time_to_switch{3};
 
-// A symbolic link that leads nowhere counts, so that reading it says so.
+// A dangling symbolic link counts as present, so that reading it reports the error.
 bool is_there(const fs::path& path) {
   std::error_code unknown;
   return fs::symlink_status(path, unknown).type() != fs::file_type::not_found;
 }
 
-// Opening a pipe would wait forever.
+// Accepts only regular files, because opening a pipe would wait forever.
 Result<File> read_file(const fs::path& path) {
   std::error_code unknown;
   const fs::file_status status = fs::status(path, unknown);
@@ -51,7 +51,7 @@ std::vector<std::string> users_in(const fs::path& directory) {
   return users;
 }
 
-// Without .crt and .key; empty if the holder shows no certificate.
+// The name of the holder's files, without .crt and .key; empty if the holder presents no certificate.
 Result<std::string> stem_for(const Holder& holder) {
   if (holder.is_anonymous) return std::string();
   const bool is_node = holder.node != nobody;
@@ -74,7 +74,7 @@ Result<std::string> stem_for(const Holder& holder) {
                           excerpt(own), is_node ? "node" : "user"));
 }
 
-// Without the holder's own.
+// Reads ca.crt and `identities`, but not the holder's certificate and key.
 Result<Files> read_shared_files(const Holder& holder) {
   Files files;
   auto authorities = read_file(holder.directory / "ca.crt");
@@ -112,7 +112,7 @@ Result<void> check_holder(const Holder& holder, const Identity& identity, const 
   return {};
 }
 
-// Whether a renewal of its authority has become valid since it was made.
+// Whether a renewal of the context's authority has become valid since the context was made.
 bool is_outdated(const Context& context, WallTime now) {
   const Verification& last = context.verification();
   return std::ranges::any_of(context.authorities(), [&](const net::Certificate& each) {
@@ -126,7 +126,7 @@ Result<std::shared_ptr<const Context>> context_of(const Holder& holder, Result<F
   for (const auto& known : made) {
     if (known != nullptr && known->files() == *files && !is_outdated(*known, now)) return known;
   }
-  // Whom it names is the better reason, if its purpose is wrong too.
+  // The identity is checked first: it gives the more useful error if the certificate's purpose is wrong too.
   const auto own = read_certificates(files->certificate.text);
   const auto identities = IdentityMap::parse(files->identities.text);
   if (own && own->size() > 1 && (*own)[1].issuer == own->front().subject && own->front().issuer != (*own)[1].subject) {

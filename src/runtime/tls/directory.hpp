@@ -13,9 +13,11 @@ namespace keel::tls {
 // Whose certificate to use.
 struct Holder {
   std::filesystem::path directory;
-  std::string cluster = {};   // that the certificate must name; empty: any
-  NodeId node = nobody;       // node-ID, node or tls, each with .crt and .key. `nobody`: a client
-  std::string user = {};      // user-NAME, user or tls. Empty: the only user-*, or those two, or none
+  std::string cluster = {};   // the cluster that the certificate must name; empty: any
+  // Selects the files node-ID, node or tls, each with .crt and .key. `nobody` means a client.
+  NodeId node = nobody;
+  // Selects the files user-NAME, user or tls. If empty: the only user-* files, else user or tls, else no certificate.
+  std::string user = {};
   bool is_anonymous = false;  // a client that shows no certificate
 };
 
@@ -24,12 +26,12 @@ struct Holder {
 
 // What a reading of the files has found. The same files give the same objects.
 struct Renewal {
-  std::shared_ptr<const Context> in_use;         // set by the caller, whenever it takes one of the next two
+  std::shared_ptr<const Context> in_use;         // set by the caller when it adopts `context` or `fallback`
   std::shared_ptr<const Context> context = {};   // to use from now on
   std::shared_ptr<const Context> fallback = {};  // with the certificate in use, for a caller that refuses the new one
   std::optional<Error> problem = {};             // why some files are not in `context`
 
-  // The problem's text may have the time.
+  // The text of `problem` is not compared, because it may contain the current time.
   bool operator==(const Renewal& other) const {
     return context == other.context && problem.has_value() == other.problem.has_value();
   }

@@ -17,7 +17,7 @@ constexpr std::string_view pem_begin = "-----BEGIN ";
 constexpr std::string_view pem_dashes = "-----";
 constexpr std::size_t pem_columns = 64;
 
-// For a line outside the blocks.
+// Checks that a line outside the PEM blocks is neither binary data nor a part of a damaged block.
 Result<void> check_comment(std::string_view line) {
   if (std::ranges::any_of(line, [](unsigned char c) { return c < '\t'; })) {
     return fail(ErrorCode::invalid,

@@ -34,7 +34,7 @@ class Handshake {
   Handshake(const Handshake&) = delete;
   Handshake& operator=(const Handshake&) = delete;
 
-  // Otherwise it waits for the other side.
+  // False while the handshake waits for the other side.
   [[nodiscard]] bool is_computing() const { return ticket_ != nullptr; }
 
  private:

@@ -14,7 +14,7 @@ namespace keel::tls {
 struct Identity {
   std::string cluster =
       {};                // empty if a mapping has given the identity, which holds for the cluster that has that file
-  NodeId node = nobody;  // at most one of these two is set
+  NodeId node = nobody;  // at most one of `node` and `user` is set
   std::string user = {};
   UserRole role = UserRole::none;  // of a user
 
@@ -27,10 +27,11 @@ struct Identity {
 
 // keel://CLUSTER/node/3; or keel://CLUSTER/user/alice and keel://CLUSTER/role/admin; for an authority, keel://CLUSTER.
 [[nodiscard]] std::vector<std::string> uris_of(const Identity& identity);
-// What such URIs say; nothing if the certificate has none. URIs that are malformed or contradict each other name nobody.
+// The identity in a certificate's keel:// URIs; nullopt if it has none. URIs that are malformed or contradict each
+// other name nobody.
 [[nodiscard]] std::optional<Identity> identity_in_uris(const net::Certificate& certificate);
 
-// In any case. Error: `invalid`.
+// Ignores case. Error: `invalid`.
 [[nodiscard]] Result<UserRole> parse_role(std::string_view word);
 
 // Names in the certificates of another authority, and whom they stand for. The first line that matches counts.

@@ -8,14 +8,14 @@
 
 namespace keel::tls {
 
-// 64 hexadecimal digits in lower case. Quick. Empty in a build without OpenSSL.
+// SHA-256, as 64 hexadecimal digits in lower case. Fast. Empty in a build without OpenSSL.
 [[nodiscard]] std::string digest_of(std::string_view text);
 
-// The next two take about a tenth of a second and 16 MiB.
+// `hash_password` and `matches_hash` each take about a tenth of a second and 16 MiB.
 
 // "$scrypt$ln=14,r=8,p=2$SALT$HASH", both hexadecimal, with a new random salt.
 [[nodiscard]] Result<std::string> hash_password(std::string_view digest);
-// False also for a hash that is malformed, or would take far longer.
+// Also returns false for a hash that is malformed, or whose cost parameters are too high.
 [[nodiscard]] bool matches_hash(std::string_view hash, std::string_view digest);
 
 }  // namespace keel::tls

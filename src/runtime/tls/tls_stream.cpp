@@ -12,12 +12,13 @@
 namespace keel::tls {
 namespace {
 
-// Of one read or write. Either takes a tenth of a millisecond.
+// Maximum bytes of one read or write. Either takes a tenth of a millisecond.
 constexpr std::size_t most_at_once = 256u << 10;
-// More than that, so that a read can fill its space although records have headers.
+// Extra bytes to read from the inner stream, so that a read can fill its buffer although records have headers.
 constexpr std::size_t read_margin = max_record_bytes + 1024;
 
-// For all streams of a thread: most reads and writes leave nothing behind, and then a stream needs no buffer.
+// Buffers shared by all streams of a thread. Most reads and writes leave nothing behind, and then a stream needs no
+// buffer of its own.
 struct Scratch {
   std::vector<std::byte> arrived = std::vector<std::byte>(most_at_once + read_margin);
   std::vector<std::byte> encrypted;
@@ -84,7 +85,7 @@ Result<std::size_t> TlsStream::read(std::span<std::byte> into) {
   return filled;
 }
 
-// Until `into` is full or `in` is empty.
+// Decrypts until `into` is full or `in` is empty.
 std::size_t TlsStream::decrypt(ByteView& in, std::span<std::byte> into) {
   std::size_t filled = 0;
   while (filled < into.size() && !failure_ && (!in.empty() || session_->has_decrypted())) {
@@ -102,7 +103,7 @@ Result<std::size_t> TlsStream::write(std::span<const ByteView> pieces) {
   if (!unsent_.empty()) {
     const auto written = send(ByteView(unsent_).subspan(sent_));
     if (!written) return written;
-    if (sent_ == unsent_.size()) unsent_ = std::vector<std::byte>();  // frees it
+    if (sent_ == unsent_.size()) unsent_ = std::vector<std::byte>();  // frees the memory
   } else if (unreported_ == 0) {
     std::vector<std::byte>& out = scratch().encrypted;
     out.clear();
@@ -186,7 +187,8 @@ void TlsStream::run_soon(TimerId& timer, Task task) {
   });
 }
 
-// Only if there is room. Without it the other side sees the end all the same, and Keel's protocols know where messages end.
+// Sends close_notify if there is room. Without it the other side still sees the end of the stream, and Keel's protocols
+// know where messages end.
 void TlsStream::say_goodbye() {
   if (std::exchange(has_ended_, true) || session_ == nullptr || !records_.empty()) return;
   session_->end_writing(unsent_);

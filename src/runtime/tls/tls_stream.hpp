@@ -10,7 +10,7 @@
 
 namespace keel::tls {
 
-// A stream whose bytes are encrypted on another.
+// A stream that runs TLS over an inner stream.
 //
 // `write` reports bytes as taken only when the inner stream has taken their whole record, so closing loses nothing that was
 // taken. The next `write` must therefore begin with the bytes that were offered and not taken.
@@ -19,9 +19,9 @@ class TlsStream final : public net::Stream {
   // Judges the other side after the handshake.
   using Check = std::function<Result<void>(const net::Certificate&)>;
 
-  // With a handshake that is complete.
+  // Wraps a stream whose handshake is complete.
   TlsStream(Executor& executor, std::unique_ptr<net::Stream> inner, Established established);
-  // As a client. Until the handshake is complete, the stream has no bytes and no room; then it may have its error.
+  // Starts a handshake as the client. Until it ends, `read` and `write` return 0; if it fails, they return its error.
   TlsStream(Executor& executor, std::unique_ptr<net::Stream> inner, std::shared_ptr<Session> session,
             std::shared_ptr<net::Worker> worker, Check check);
   ~TlsStream() override;
@@ -42,8 +42,8 @@ class TlsStream final : public net::Stream {
 
  private:
   struct Record {
-    std::size_t end;    // in the bytes to send
-    std::size_t plain;  // bytes that it carries
+    std::size_t end;    // the offset of the record's end in the bytes to send
+    std::size_t plain;  // the bytes of plain text in the record
   };
 
   void on_handshake(Result<Established> established, const Check& check);
@@ -58,17 +58,17 @@ class TlsStream final : public net::Stream {
   std::optional<Handshake> handshake_;
   std::shared_ptr<Session> session_;  // null during the handshake, and if that has failed
   std::optional<Error> failure_;      // of the handshake, or of reading
-  Task readable_;                     // these two wait for the handshake
+  Task readable_;                     // `readable_` and `writable_` wait for the handshake
   Task writable_;
   TimerId read_timer_;
   TimerId write_timer_;
 
-  std::vector<std::byte> unread_;  // has arrived, and is not decrypted yet
-  std::vector<std::byte> unsent_;  // is encrypted
-  std::size_t sent_ = 0;           // of these bytes
-  std::vector<Record> records_;    // in them, and not sent completely
+  std::vector<std::byte> unread_;  // received, and not decrypted yet
+  std::vector<std::byte> unsent_;  // encrypted, and not completely sent
+  std::size_t sent_ = 0;           // how much of `unsent_` has been sent
+  std::vector<Record> records_;    // the records that are not completely sent
   std::size_t unreported_ = 0;     // plain bytes that were sent, and that `write` has not returned yet
-  bool has_ended_ = false;         // its writing
+  bool has_ended_ = false;         // this side has ended its writing
 };
 
 // Whether a verified certificate is that of a node of the `wanted` cluster; empty: of this side's. One that names nobody is
@@ -76,13 +76,13 @@ class TlsStream final : public net::Stream {
 [[nodiscard]] Result<void> check_server(const Context& context, const net::Certificate& certificate, bool has_host,
                                         const std::string& wanted);
 
-// How a client or a joining node makes sure of a server.
+// How a client or a joining node authenticates a server.
 struct Dialling {
   std::shared_ptr<const Context> context;
   std::shared_ptr<net::Worker> worker;
   // Empty for a node: it ignores host names, and requires a node's certificate.
   std::string host;
-  std::string cluster;  // empty: that of the own certificate
+  std::string cluster;  // empty: the cluster in this side's certificate
 };
 [[nodiscard]] std::unique_ptr<net::Stream> dial(Executor& executor, std::unique_ptr<net::Stream> stream,
                                                 const Dialling& dialling);

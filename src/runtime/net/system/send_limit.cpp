@@ -29,8 +29,8 @@ std::int64_t unacknowledged(int socket) {
 
 }  // namespace
 
-// At least four segments, because the receiver may delay its acknowledgement of a single one by 40 ms. Segments as
-// large as on the loopback interface mean that there is no slow link, and nothing is limited.
+// The buffer holds at least four segments, because the receiver may delay its acknowledgement of a single one by 40 ms.
+// Segments as large as on the loopback interface mean that there is no slow link, and nothing is limited.
 void SendLimit::begin(int socket) {
   tcp_info info{};
   socklen_t size = sizeof info;
@@ -41,8 +41,9 @@ void SendLimit::begin(int socket) {
   set(socket, least_);
 }
 
-// The kernel holds twice the size that is set. It adds to a packet that has not left yet without a look at that size, so by
-// itself it would take the more, the faster this thread writes. A socket without room is not writable, so nobody spins.
+// The kernel holds twice the buffer size that is set. It appends to an unsent packet without checking that size, so
+// without this limit it would accept more the faster this thread writes. A socket without room is not writable, so the
+// caller does not spin.
 std::size_t SendLimit::room(int socket) const {
   if (buffer_ >= greatest_buffer) return static_cast<std::size_t>(buffer_);
   return static_cast<std::size_t>(std::clamp<std::int64_t>(2 * buffer_ - unacknowledged(socket), 0, buffer_));
@@ -80,7 +81,7 @@ void SendLimit::adjust(int socket, Instant now, std::size_t written, bool more) 
   }
 }
 
-// Since the last call.
+// Returns the bytes that were acknowledged since the last call.
 std::int64_t SendLimit::take_acknowledged(int socket) {
   const std::int64_t left = unacknowledged(socket);
   return std::exchange(outstanding_, left) - left;

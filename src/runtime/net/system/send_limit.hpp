@@ -31,9 +31,9 @@ class SendLimit {
   Duration least_round_trip_ = Duration::max();
   Instant last_look_{};
   Instant next_look_{};
-  std::int64_t outstanding_ = 0;  // bytes that were written, and not acknowledged at the last look
+  std::int64_t outstanding_ = 0;  // bytes that were written, and not acknowledged at the last sample
   std::int64_t delivered_ = 0;    // bytes that were acknowledged since the buffer was last set
-  std::int64_t least_ = 0;        // 0: no limit
+  std::int64_t least_ = 0;        // the minimum buffer size; 0: sending is not limited
   std::int64_t buffer_ = 16 << 20;
 };
 

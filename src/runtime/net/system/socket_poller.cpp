@@ -52,7 +52,7 @@ bool SocketPoller::set_watched(int socket, std::uint32_t events) {
   return ::epoll_ctl(epoll_, change, socket, &event) == 0;
 }
 
-// If more sockets are ready, the kernel reports them first next time. Peers and timers have their turn in between.
+// Ready sockets beyond one batch are reported first in the next poll. Peers and timers have their turn in between.
 void SocketPoller::poll() {
   struct WaitAgain {  // also if an owner throws
     std::shared_ptr<SocketPoller> keep;
@@ -72,7 +72,7 @@ void SocketPoller::poll() {
 void SocketPoller::report(int socket, std::uint32_t events) {
   if ((events & (EPOLLERR | EPOLLHUP)) != 0) events = EPOLLIN | EPOLLOUT;
   for (const std::uint32_t event : {EPOLLIN, EPOLLOUT}) {
-    Polled& polled = sockets_[socket];  // each time: an owner may have changed it
+    Polled& polled = sockets_[socket];  // looked up each time, because an owner may have changed `sockets_`
     if ((events & event) == 0) continue;
     if ((polled.awaited & event) == 0) {
       set_watched(socket, polled.watched & ~event);

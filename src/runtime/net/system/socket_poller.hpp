@@ -11,12 +11,12 @@ namespace keel::net {
 
 // Tells which of many sockets are ready, with one task of the event loop for all of them.
 //
-// Waiting again costs no system call, as it does with the executor's own watch: the kernel goes on watching a socket until it
-// reports what nobody waits for.
+// Waiting again costs no system call, unlike with the executor's own watch: the kernel keeps watching a socket until it
+// reports an event that nobody waits for.
 class SocketPoller : public std::enable_shared_from_this<SocketPoller> {
  public:
-  // Is called once for each wait, also after an error or the end of the stream. It may remove any socket, and drop
-  // a shared_ptr to the poller.
+  // A socket's owner is called once for each wait, also after an error or the end of the stream. It may remove any
+  // socket, and drop a shared_ptr to the poller.
   class Owner {
    public:
     virtual void on_readable() = 0;
@@ -46,7 +46,7 @@ class SocketPoller : public std::enable_shared_from_this<SocketPoller> {
   struct Polled {
     Owner* owner = nullptr;
     std::uint32_t awaited = 0;  // EPOLLIN, EPOLLOUT or both
-    std::uint32_t watched = 0;  // by the kernel: at least what is awaited
+    std::uint32_t watched = 0;  // the events that the kernel watches; a superset of `awaited`
   };
 
   bool await(int socket, Owner& owner, std::uint32_t event);

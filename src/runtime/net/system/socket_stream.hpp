@@ -11,7 +11,7 @@
 
 namespace keel::net {
 
-// Who tells a stream that bytes have arrived.
+// How a stream learns that bytes have arrived.
 enum class Polling : std::uint8_t {
   // The executor watches each socket. That is the shortest path if few are ready at a time.
   each,

@@ -32,7 +32,7 @@ class SocketListener final : public Listener {
 
   // One connection per turn of the loop, so that a flood of new ones cannot push out those whose request has just arrived.
   void accept() {
-    const auto callbacks = callbacks_;  // they may destroy this object
+    const auto callbacks = callbacks_;  // a copy, because a callback may destroy this object
     auto socket = socket_.accept();
     if (!socket) {  // the connection is still waiting, so trying again at once would use all the CPU
       pause_.after(pause_after_failure, [this] { await(); });

@@ -34,7 +34,7 @@ class SystemResolver final : public Resolver {
   Result<Addresses> wait_for(const Address& address, Duration longest) override;
 
  private:
-  struct Shared;  // with the lookup threads
+  struct Shared;  // the state shared with the lookup threads
   std::shared_ptr<Shared> shared_;
 };
 

@@ -44,10 +44,10 @@ std::time_t seconds_of(WallTime time) {
   return std::chrono::floor<std::chrono::seconds>(time).time_since_epoch().count();
 }
 
-// A certificate and its key, step by step. After a step has failed, `sign` does.
+// Builds a certificate and its key step by step. If any step has failed, `sign` returns an error.
 class Draft {
  public:
-  // Without a signer it signs itself.
+  // Without a signer the certificate is self-signed.
   Draft(const Signer* signer, WallTime now, WallTime expires) : signer_(signer) {
     std::array<unsigned char, 16> serial{};
     need(key_ != nullptr && certificate_ != nullptr && RAND_bytes(serial.data(), serial.size()) == 1);
@@ -101,7 +101,7 @@ class Draft {
   void need(bool holds) { is_good_ = is_good_ && holds; }
   [[nodiscard]] X509* issuer() const { return signer_ == nullptr ? certificate_.get() : signer_->certificate.get(); }
   [[nodiscard]] EVP_PKEY* signing_key() const { return signer_ == nullptr ? key_.get() : signer_->key.get(); }
-  // Edwards curves have their own.
+  // Returns null for Edwards curves, which have a built-in digest.
   [[nodiscard]] const EVP_MD* digest() const {
     return EVP_PKEY_is_a(signing_key(), "ED25519") == 1 || EVP_PKEY_is_a(signing_key(), "ED448") == 1 ? nullptr
                                                                                                       : EVP_sha256();

@@ -34,7 +34,7 @@ std::string hash_with(Cost cost, std::string_view salt, std::string_view digest)
   return fmt::format("$scrypt$ln={},r={},p={}${}${}", cost.ln, cost.r, cost.p, salt, hex_text(key));
 }
 
-// Of "ln=14"; 0 if it is malformed or above `most`.
+// Parses the number in an item such as "ln=14"; 0 if it is malformed or above `most`.
 std::uint64_t cost_in(std::string_view item, std::uint64_t most) {
   take_item(item, '=');
   std::uint64_t value = 0;

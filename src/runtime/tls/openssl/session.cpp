@@ -157,7 +157,7 @@ class OpensslSession final : public Session {
     STACK_OF(X509)* chain = nullptr;
     SSL_CTX_get0_chain_certs(from, static_cast<void*>(&chain));
     own_ = Own{keys.own()->valid_from, keys.own()->expires};
-    SSL_certs_clear(ssl_.get());  // OpenSSL keeps one for each type of key
+    SSL_certs_clear(ssl_.get());  // OpenSSL keeps one certificate for each type of key
     return SSL_use_cert_and_key(ssl_.get(), SSL_CTX_get0_certificate(from), SSL_CTX_get0_privatekey(from), chain, 1) ==
            1;
   }
@@ -220,7 +220,7 @@ class OpensslSession final : public Session {
   const bool is_server_;
   const std::vector<std::shared_ptr<const Context>> older_;
   std::optional<Own> own_;
-  std::string refusal_;  // of the other side's certificate
+  std::string refusal_;  // why the other side's certificate was refused
   bool has_failed_ = false;
   bool is_established_ = false;  // the other side has proved that it has the key of `certificate_`
   std::shared_ptr<const net::Certificate> certificate_;

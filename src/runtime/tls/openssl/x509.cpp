@@ -36,7 +36,7 @@ Owned<BIO> reader_of(const std::string& text) {
   return Owned<BIO>(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
 }
 
-// Otherwise OpenSSL would ask on the terminal.
+// Without this callback, OpenSSL would ask for a passphrase on the terminal.
 int no_passphrase(char*, int, int, void*) { return -1; }
 
 WallTime time_in(const ASN1_TIME* time) {
@@ -58,8 +58,8 @@ std::string address_text(std::span<const unsigned char> bytes) {
   return text;
 }
 
-// The most specific one, which is the last: "DC=com, DC=example, CN=Users, CN=Alice". Some tools write the subject backwards,
-// with the organization after the names. Null if there is none, or if two share that place.
+// Returns the most specific common name, which is the last: "DC=com, DC=example, CN=Users, CN=Alice". Some tools write
+// the subject backwards, with the organization after the names. Null if there is none, or if two share that place.
 const X509_NAME_ENTRY* common_name_in(const X509_NAME* subject) {
   std::vector<const X509_NAME_ENTRY*> names;
   std::optional<bool> is_backwards;
@@ -128,7 +128,7 @@ std::string hosts_text(const net::Certificate& certificate) {
   return hosts.empty() ? "no host" : excerpt(fmt::format("{}", fmt::join(hosts, ", ")));
 }
 
-// Tools put these beside a certificate. They say nothing about whom to trust.
+// Tools put keys, parameters and requests beside a certificate. Such blocks say nothing about whom to trust.
 bool accompanies_certificate(const PemBlock& block) {
   return block.is_private_key() || block.label.ends_with("PARAMETERS") || block.label.ends_with("REQUEST");
 }
@@ -211,7 +211,8 @@ net::Certificate describe(X509* certificate) {
           .expires = time_in(X509_get0_notAfter(certificate))};
 }
 
-// The chain may go on after it: OpenSSL keeps the intermediate authorities of a certificate that is itself trusted.
+// The chain may continue after the anchor: OpenSSL keeps the intermediate authorities of a certificate that is itself
+// trusted.
 X509* anchor_of(X509_STORE_CTX* check) {
   STACK_OF(X509)* const chain = X509_STORE_CTX_get0_chain(check);
   return sk_X509_value(chain, std::min(X509_STORE_CTX_get_num_untrusted(check), sk_X509_num(chain) - 1));
@@ -231,7 +232,8 @@ int find_best_issuer(X509** issuer, X509_STORE_CTX* check, X509* certificate) {
   if (found != 1) return found;
   const WallTime now{std::chrono::seconds(X509_VERIFY_PARAM_get_time(X509_STORE_CTX_get0_param(check)))};
   const auto rank = [&](X509* candidate) {
-    const bool is_itself = X509_cmp(candidate, certificate) == 0;  // only that vouches for a self-signed one
+    // A self-signed certificate is vouched for only by itself.
+    const bool is_itself = X509_cmp(candidate, certificate) == 0;
     const bool has_signed = X509_verify(certificate, X509_get0_pubkey(candidate)) == 1;
     const WallTime expires = time_in(X509_get0_notAfter(candidate));
     return std::tuple(is_itself, has_signed, time_in(X509_get0_notBefore(candidate)) <= now && now < expires, expires);

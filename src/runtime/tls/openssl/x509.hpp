@@ -26,10 +26,10 @@ struct Free {
 template <class T>
 using Owned = std::unique_ptr<T, Free>;
 
-// In the comment of a certificate from Keel's authority, followed by milliseconds since 1970.
+// The comment of a certificate from Keel's authority is this text, followed by milliseconds since 1970.
 inline constexpr std::string_view issued_comment = "Keel, issued at ";
 
-// Before anything else. Also clears this thread's errors.
+// Call this before any other use of OpenSSL. Also clears this thread's errors.
 void use_openssl();
 // The reason of this thread's last error. Clears them all.
 [[nodiscard]] std::string last_error();
@@ -44,7 +44,7 @@ void use_openssl();
 [[nodiscard]] net::Certificate describe(X509* certificate);
 // The certificate that has passed this check.
 [[nodiscard]] net::Certificate describe(X509_STORE_CTX* check);
-// The certificate in ca.crt that has made it pass.
+// The trust anchor: the certificate in ca.crt that has made the check pass.
 [[nodiscard]] X509* anchor_of(X509_STORE_CTX* check);
 // For X509_STORE_set_get_issuer. Among authorities of one name, OpenSSL takes the first that is valid, even if it has another
 // key or its renewal follows. This takes the one that has signed and stays valid longest.
@@ -52,7 +52,7 @@ int find_best_issuer(X509** issuer, X509_STORE_CTX* check, X509* certificate);
 
 // For OpenSSL's verify callback, after a failed check: whether only the clocks differ a little.
 [[nodiscard]] bool is_tolerable(X509_STORE_CTX* check, WallTime now);
-// Why that check has failed, to follow "the certificate ".
+// Why the check has failed, worded to follow "the certificate ".
 [[nodiscard]] std::string why_refused(X509_STORE_CTX* check, WallTime now);
 
 // `own` may be null.

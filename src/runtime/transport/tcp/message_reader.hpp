@@ -22,7 +22,7 @@ class MessageReader {
 
   // Where to put the next bytes of the stream; never empty. Call it once `next` has returned nullopt.
   [[nodiscard]] std::span<std::byte> writable();
-  // Reports how many bytes were put there.
+  // Reports how many bytes were put into the space from `writable`.
   void commit(std::size_t bytes);
 
   // The next complete message, or nullopt. An error ends the stream, because the start of the next message is unknown.

@@ -15,9 +15,9 @@ class PeerGuard {
  public:
   virtual ~PeerGuard() = default;
 
-  // Otherwise a peer without TLS is dialled in plain text.
+  // If false, a peer without TLS is dialled in plain text.
   [[nodiscard]] virtual bool requires_tls() const = 0;
-  // Changes with this node's certificates.
+  // A number that changes when this node's certificates change.
   [[nodiscard]] virtual std::uint64_t generation() const = 0;
   [[nodiscard]] virtual net::Accepted accepting(std::size_t max_connections, net::Accepted accepted) = 0;
   [[nodiscard]] virtual std::unique_ptr<net::Stream> dial(std::unique_ptr<net::Stream> stream,

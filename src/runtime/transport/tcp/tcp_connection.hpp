@@ -15,7 +15,7 @@ namespace keel {
 // hub may be gone.
 class TcpConnection : public net::Connection {
  public:
-  // The hub's silence timeout has changed, and most likely the peer's too.
+  // Call this when the hub's silence timeout has changed. Most likely the peer's has changed too.
   void restart_keepalives();
 
  protected:

@@ -158,7 +158,7 @@ void TcpHub::report_unreachable(NodeId peer) {
   });
 }
 
-// A peer that is still connected runs, at an address that this node does not know or cannot use.
+// A peer that still has a connection to this node is running, at an address that this node does not know or cannot use.
 void TcpHub::nobody_listens(NodeId peer) {
   executor_.post([weak = weak_from_this(), peer] {
     const auto self = weak.lock();

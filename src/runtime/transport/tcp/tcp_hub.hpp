@@ -32,7 +32,7 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   void set_guard(PeerGuard& guard) { guard_ = &guard; }
   // Closes the connections that the guard does not keep, and dials again where that would give a better one.
   void recheck();
-  // When the certificate was issued with which this peer is connected to this node.
+  // The issue time of the certificate on this peer's incoming connection; nullopt if there is none.
   [[nodiscard]] std::optional<WallTime> certificate_issued(NodeId peer) const;
   // `tell` is called, in a later task, whenever a peer that this node accepts refuses this node's certificate or plain text.
   void on_shut_out(std::function<void(NodeId)> tell) { tell_shut_out_ = std::move(tell); }
@@ -52,8 +52,8 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
     return is_attached(message.group) || message.sender.cluster == options_.self.cluster;
   }
   [[nodiscard]] bool is_attached(GroupId group) const { return other_groups_ == nullptr || receivers_.contains(group); }
-  // For a sender with queues of its own: the bytes that wait for the next write on the bulk connection to `peer`, and a function that
-  // is called when a write on any has ended. That function must not call this object.
+  // For a sender with queues of its own. `bulk_backlog` returns the bytes that wait for the next write on the bulk
+  // connection to `peer`. `call` runs whenever a write on any bulk connection has ended, and must not call this object.
   [[nodiscard]] std::size_t bulk_backlog(NodeId peer) const;
   void when_bulk_is_written(std::function<void()> call) { bulk_written_ = std::move(call); }
   void detach(GroupId group) override;
@@ -67,9 +67,9 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   void heard_from(NodeId node, const std::string& address);
   void stop();
   [[nodiscard]] TcpStats stats() const;
-  // Why the first few of the peers that are not connected are not; empty if there is none.
+  // The connection errors of the first few unreachable peers; empty if there are none.
   [[nodiscard]] std::string why_unreachable() const;
-  // Whether the last attempt to connect to this peer was refused for that reason.
+  // Whether the last attempt to connect to this peer was refused with `wrong_cluster`.
   [[nodiscard]] bool is_of_other_cluster(NodeId peer) const;
   // Whether this member is connected. A machine that it has replaced does not count.
   [[nodiscard]] bool is_connected(const Member& member) const;

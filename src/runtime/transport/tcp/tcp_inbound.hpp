@@ -14,7 +14,7 @@ class TcpInbound final : public TcpConnection {
   TcpInbound(TcpHub& hub, std::unique_ptr<net::Stream> accepted);
 
   void start();
-  // Closes it if the hub's guard does not keep it.
+  // Closes the connection if PeerGuard::keep refuses it.
   void recheck();
   // The peer's id; `nobody` until the handshake is done.
   [[nodiscard]] NodeId peer() const { return peer_; }
@@ -25,12 +25,13 @@ class TcpInbound final : public TcpConnection {
   [[nodiscard]] const std::string& address() const { return address_; }
   // Where the peer listens, by its Hello; may be empty.
   [[nodiscard]] const std::string& reached_at() const { return reached_at_; }
-  // Sender::incarnation and Sender::added of its last message; 0 before the first.
+  // Sender::incarnation and Sender::added of the last message that identified the peer; 0 before the first.
   [[nodiscard]] Incarnation directory() const { return directory_; }
   [[nodiscard]] Index added() const { return added_; }
-  // Whether it has carried a heartbeat of this node's leader.
+  // Whether this connection has carried a heartbeat of this node's leader.
   [[nodiscard]] bool has_led() const { return has_led_; }
-  // A stray is known not to be the member with its id. Its messages reach only attached groups, which tell it so.
+  // A stray is a machine that is known not to be the member with its id. Its messages reach only attached groups, which
+  // tell the sender so.
   void set_stray(bool is_stray) { is_stray_ = is_stray; }
   [[nodiscard]] bool is_from_machine_of(const TcpInbound& other) const {
     return peer_ == other.peer_ && host_ == other.host_ && reached_at_ == other.reached_at_;
@@ -51,7 +52,7 @@ class TcpInbound final : public TcpConnection {
   [[nodiscard]] std::string who() const;
 
   net::Address from_;    // numeric address of the peer
-  std::string address_;  // the same as text
+  std::string address_;  // `from_` as text
   std::string host_;     // without the port, which changes; identifies unknown peers
   std::string reached_at_;
   NodeId peer_{};

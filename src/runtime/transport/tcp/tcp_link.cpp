@@ -35,7 +35,7 @@ class TcpTrial final : public TcpConnection {
   void finish(RefusedCertificate refused, const std::string& why);
 
   TcpLink& link_;
-  bool has_written_ = false;  // its Hello
+  bool has_written_ = false;  // the Hello was written
 };
 
 TcpTrial::TcpTrial(TcpHub& hub, TcpLink& link, std::unique_ptr<net::Stream> dialled)
@@ -127,7 +127,7 @@ void TcpLink::recheck() {
   if (is_due && (is_outdated() || choice_ != CertificateChoice())) begin_trial({});
 }
 
-// Whether either side has had new files since the connection was made.
+// Whether either side has got new certificate files since the connection was made.
 bool TcpLink::is_outdated() const {
   const auto in_use = connection_->proof().certificate;
   const auto newest = hub_.certificate_issued(peer_.id());
@@ -169,8 +169,8 @@ void TcpLink::trial_failed(RefusedCertificate which, const std::string& why) {
   hub_.guard()->not_renewed(peer_.id());
 }
 
-// Between two writes, and with the queue kept, so that no message is lost. But a peer that does not read must not keep a
-// connection by that: the next check ends it.
+// Reconnects between two writes and keeps the queue, so that no message is lost. A peer that does not read cannot keep
+// the old connection by stalling a write: the next check closes it anyway.
 void TcpLink::renew() {
   end_trial();
   if (writing_ && !std::exchange(wants_renewal_, true)) return;
@@ -250,8 +250,9 @@ void TcpLink::lost(const std::string& why) {
            fmt::format(fmt::runtime(what), peer_.name(), why));
 }
 
-// Only the older certificates wait, because the newest must keep to `longest_backoff`. New files end the pause: this node's
-// in `dial`, and the peer's when the peer gets through to this node.
+// Steps back to an older certificate after a refusal. Only older certificates are subject to `fallback_backoff`,
+// because the newest must be retried within `longest_backoff`. New certificate files end the pause: this node's in
+// `dial`, and the peer's when the peer gets through to this node.
 bool TcpLink::choose_older(RefusedCertificate which) {
   const Instant now = hub_.executor().now();
   const bool is_pausing = now < next_fallback_ && !hub_.certificate_issued(peer_.id());

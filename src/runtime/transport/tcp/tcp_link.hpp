@@ -60,7 +60,7 @@ class TcpLink {
   void certificate_refused(RefusedCertificate which) { refused_ = which; }
   void down();
 
-  // Called by the trial, which they close.
+  // Called by the TcpTrial. Both functions close the trial.
   void trial_passed();
   void trial_failed(RefusedCertificate which, const std::string& why);
 
@@ -70,7 +70,7 @@ class TcpLink {
   void end_trial();
   void renew();
   [[nodiscard]] bool choose_older(RefusedCertificate which);
-  // To `dialled_`. Null while its name is being looked up.
+  // Connects to `dialled_`. Returns null while the host name is being looked up.
   [[nodiscard]] Result<std::unique_ptr<net::Stream>> connect();
   void dial();
   void dial_later();
@@ -82,19 +82,19 @@ class TcpLink {
   bool bulk_;
   std::shared_ptr<TcpOutbound> connection_;  // null while waiting to dial, or without an address
   std::string dialled_;                      // the address of the last attempt
-  std::string claimed_;  // where the machine there says that it is reached; empty without a connection
+  std::string claimed_;  // the address in the Hello of the dialled machine; empty without a connection
   bool up_ = false;
   Instant up_since_{};
-  bool uses_tls_ = false;         // the last attempt
-  bool tries_plain_ = false;      // the next attempt, because TLS has failed and is not required
-  bool wants_renewal_ = false;    // when the write in progress has ended
-  std::uint64_t generation_ = 0;  // of the guard, at the last attempt
-  CertificateChoice choice_;      // of the connection, or of the next attempt
+  bool uses_tls_ = false;         // the last attempt used TLS
+  bool tries_plain_ = false;      // the next attempt uses plain text, because TLS has failed and is not required
+  bool wants_renewal_ = false;    // reconnect when the write in progress has ended
+  std::uint64_t generation_ = 0;  // the guard's generation at the last attempt
+  CertificateChoice choice_;      // the certificates of the connection, or of the next attempt
   RefusedCertificate refused_ = RefusedCertificate::none;  // in the attempt that is ending
   std::shared_ptr<TcpTrial> trial_;                        // only while the link is up
   CertificateChoice trial_choice_;
-  std::uint64_t trial_generation_ = 0;  // of the guard, at the last trial
-  Instant next_trial_{};                // unless the generation changes
+  std::uint64_t trial_generation_ = 0;  // the guard's generation at the last trial
+  Instant next_trial_{};                // no trial begins before this time, unless the guard's generation changes
   Instant next_fallback_{};             // until then, a refused attempt is not repeated with older certificates
   bool writing_ = false;
   wire::Encoded queue_;
@@ -102,7 +102,7 @@ class TcpLink {
   std::size_t writing_messages_ = 0;
   std::size_t writing_bytes_ = 0;
   TimerId dial_timer_{};
-  std::size_t failures_ = 0;  // to connect; the next attempt begins with the peer's next address
+  std::size_t failures_ = 0;  // failed attempts to connect; selects the peer's address for the next attempt
   Duration backoff_;
   std::mt19937_64 random_;
 };

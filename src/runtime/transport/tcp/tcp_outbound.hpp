@@ -35,7 +35,7 @@ class TcpOutbound final : public TcpConnection {
   void on_partly_written(std::size_t) override { heard(); }
 
   TcpLink& link_;
-  bool has_written_ = false;  // its Hello
+  bool has_written_ = false;  // the Hello was written
   bool is_answered_ = false;  // a Welcome has arrived
   std::array<std::byte, 64> keepalives_{};
   wire::Encoded writing_;

@@ -21,12 +21,12 @@ class TcpPeer {
 
   // Reconnects if the address has changed.
   void set_address(const std::string& address);
-  // The peer says that it is reached there. This node's list may be older, so the links try both in turn.
+  // Records the address that the peer advertises. The configured address may be older, so the links try both in turn.
   void heard_from(const std::string& address) { own_address_ = address; }
-  // More addresses to try after those two. Empty ones are ignored.
+  // More addresses to try after the configured and the advertised address. Empty ones are ignored.
   void set_fallbacks(std::vector<std::string> addresses) { fallbacks_ = std::move(addresses); }
-  // Leaves these addresses and does not try them again, until the next call. `instead` is tried after all others. Also leaves
-  // a machine that is known not to be the member.
+  // Disconnects from these addresses and does not try them again until the next call. `instead` is tried after all
+  // others. Also disconnects from a machine that is known not to be the member.
   void avoid(std::vector<std::string> addresses, std::string instead);
   [[nodiscard]] std::vector<std::string> addresses() const;
   // Queues the message, or drops it and reports the peer as unreachable.

@@ -47,8 +47,9 @@ const Member* TcpHub::find_member(NodeId node) const {
   return nullptr;
 }
 
-// Whether the connection leaves no room for one from a machine that says it is reached at `rival_address`. If it may be from a
-// machine that was replaced, it must not: this node's own configuration can be older than the replacement, or be only the genesis.
+// Whether `connection` excludes a second connection from a machine that advertises `rival_address`. A connection that
+// may come from a replaced machine excludes nothing: this node's own configuration can be older than the replacement,
+// or be only the genesis.
 bool TcpHub::is_single(const TcpInbound& connection, const std::string& rival_address) const {
   const Member* member = find_member(connection.peer());
   if (connection.reached_at() != rival_address) return false;
@@ -107,7 +108,7 @@ bool TcpHub::is_from_own_leader(const PeerMessage& message) const {
          message.sender.peer == own_directory_;
 }
 
-// Null if none has named its directory.
+// The highest-ranked connection from this node; null if no connection has named its directory.
 const TcpInbound* TcpHub::best_connection_from(NodeId node) const {
   const Member* member = find_member(node);
   const TcpInbound* best = nullptr;
@@ -118,8 +119,8 @@ const TcpInbound* TcpHub::best_connection_from(NodeId node) const {
   return best;
 }
 
-// A majority has taken a leader for the member, so its own address counts for more than the one in a log that may lag. Null if no
-// machine with this id has led.
+// A majority has accepted a leader as the member, so the address that the leader advertises outranks the one in a log
+// that may lag. Null if no machine with this id has led.
 const TcpInbound* TcpHub::leader_among(NodeId node) const {
   const TcpInbound* const best = best_connection_from(node);
   const bool counts =
