@@ -6,7 +6,7 @@
 
 namespace keel {
 
-// A command that is alone may be larger than the limit: the node says what it thinks of it.
+// A single command may exceed the byte limit if no other bytes are pending: the node decides whether it is too large.
 Result<void> Admission::enter(std::size_t bytes, std::size_t calls) {
   const std::size_t pending = calls_.fetch_add(calls) + calls;
   const std::size_t held = bytes_.fetch_add(bytes) + bytes;
@@ -54,7 +54,7 @@ void Admission::wait(Completion<void> done) {
   if (has_room() && is_awaited_.exchange(false)) wake();
 }
 
-// More calls may have been admitted meanwhile; callers may find it full again.
+// More calls may have been admitted meanwhile, so a woken caller may be refused again.
 void Admission::wake() {
   for (Completion<void>& done : std::exchange(waiting_, {}))
     done({});

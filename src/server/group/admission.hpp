@@ -14,26 +14,26 @@ class Admission {
   static constexpr std::size_t max_calls = 1u << 16;
   static constexpr std::size_t max_bytes = 128u << 20;
 
-  // `whole` bounds this one and others together, and must outlive them.
+  // `whole` is a shared limit on this Admission and others together, and must outlive them.
   explicit Admission(Admission* whole = nullptr) : whole_(whole) {}
-  // Such a whole.
+  // Creates a shared limit, to be passed to other Admissions as `whole`.
   Admission(std::size_t calls, std::size_t bytes) : most_calls_(calls), most_bytes_(bytes) {}
 
   // From any thread. Error: `overloaded`. Each `enter` needs a `leave`, also after an error.
   Result<void> enter(std::size_t bytes, std::size_t calls = 1);
-  // Whether `wake` is to be called, on the thread of those who wait.
+  // Returns true if `wake` must now be called, on the thread that calls `wait`.
   [[nodiscard]] bool leave(std::size_t bytes, std::size_t calls = 1);
-  // Whether more than three quarters of the whole are in use.
+  // Whether more than three quarters of the shared limit are in use.
   [[nodiscard]] bool is_whole_crowded() const;
 
-  // Always on the same thread. Completes when at most half of each limit is used, at once if that is so.
+  // Always call this on the same thread. Completes when at most half of each limit is used, which may be at once.
   void wait(Completion<void> done);
   void wake();
   // Answers everyone who waits; nobody may wait any more.
   void end();
 
  private:
-  // Of a whole: one part, with these calls and bytes, may have as much as is still free.
+  // Called on the shared limit. One group, which holds `calls` and `bytes`, may hold at most as much as is still free.
   [[nodiscard]] Result<void> check_share(std::size_t calls, std::size_t bytes) const;
   [[nodiscard]] bool has_room() const { return calls_ <= max_calls / 2 && bytes_ <= max_bytes / 2; }
 

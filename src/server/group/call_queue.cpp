@@ -18,7 +18,7 @@ constexpr Duration longest_timeout = std::chrono::hours(24 * 365);  // so that n
 
 bool is_retryable(ErrorCode code) {
   return code == ErrorCode::no_leader || code == ErrorCode::not_leader || code == ErrorCode::overloaded ||
-         code == ErrorCode::discarded || code == ErrorCode::wrong_term;  // the leader's, since it was forwarded
+         code == ErrorCode::discarded || code == ErrorCode::wrong_term;  // the term changed after forwarding
 }
 
 }  // namespace
@@ -36,7 +36,7 @@ class CallQueue::Call : public Retry {
   [[nodiscard]] Node& node() { return *queue_.node_; }
   [[nodiscard]] CallQueue& queue() { return queue_; }
   [[nodiscard]] Duration time_left() const { return deadline_ - queue_.executor_.now(); }
-  // The deadline came just before the node looked at it.
+  // Whether the node refused the call because its deadline had just expired.
   [[nodiscard]] bool has_expired(ErrorCode code) const {
     return code == ErrorCode::invalid && queue_.executor_.now() >= deadline_;
   }
@@ -123,8 +123,8 @@ class CallQueue::Session {
   const std::uint64_t id_;
 };
 
-// A command of a session, or without one a request to open it. It keeps its number in all attempts, so even one whose
-// outcome is unknown can be repeated.
+// A command of a session or, if `session` is null, a request to open a session. A command keeps its number in all
+// attempts, so it can be repeated even if its outcome is unknown.
 class CallQueue::SessionCall final : public Call {
  public:
   SessionCall(CallQueue& queue, std::shared_ptr<Session> session, std::string command, Instant deadline,
@@ -254,7 +254,7 @@ class CallQueue::QueryCall final : public Call {
   TimerId timer_;
 };
 
-// What the node refuses with these errors has surely not changed anything.
+// A change of the members. It is retried only after errors that mean it has not taken effect (Node::change_members).
 class CallQueue::MembersCall final : public Call {
  public:
   MembersCall(CallQueue& queue, std::vector<MemberChange> changes, const ChangeOptions& options, Instant deadline,
@@ -318,7 +318,7 @@ void CallQueue::submit(std::string command, Duration timeout, Completion<Applied
 }
 
 void CallQueue::submit_all(std::vector<std::string> commands, Duration timeout, Completion<Results> done) {
-  // Complete when the last call has let go of it.
+  // Collects the results, and completes `done` when the last call releases this object.
   struct All {
     Results results;
     Completion<Results> done;

@@ -17,7 +17,7 @@ namespace keel {
 // executor. Tasks on the executor refer to this object, so they must be destroyed before it.
 class CallQueue {
  public:
-  // Closed when its last reference goes, which must be before the queue is destroyed.
+  // A session is closed when its last reference is released, which must be before the queue is destroyed.
   class Session;
 
   explicit CallQueue(Executor& executor, Admission* whole = nullptr) : executor_(executor), admission_(whole) {}
@@ -31,7 +31,7 @@ class CallQueue {
   void run_queries_on(StateMachine& machine) { machine_ = &machine; }
   [[nodiscard]] bool has_sessions() const { return has_sessions_; }
 
-  // From any thread. They are described at keel::Replica.
+  // The following calls are safe from any thread. They are documented at keel::Replica.
   void submit(std::string command, Duration timeout, Completion<Applied> done);
   void submit(std::shared_ptr<Session> session, std::string command, Duration timeout, Completion<Applied> done);
   using Results = std::vector<Result<Applied>>;
@@ -50,7 +50,8 @@ class CallQueue {
 
   // On the executor. Refuses further calls.
   void close() { closed_ = true; }
-  // Also answers the calls that wait here. Those that the node has are answered when it stops.
+  // Refuses further calls, and answers the calls that wait in this queue. Calls that the node holds are answered when
+  // the node stops.
   void stop();
 
  private:

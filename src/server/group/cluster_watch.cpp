@@ -13,7 +13,7 @@ std::string shown(Duration duration) {
   return fmt::format("{:.3g} s", std::chrono::duration<double>(duration).count());
 }
 
-// They follow the first semicolon of the reason.
+// The causes of having no leader follow the first semicolon in the message of NodeStatus::not_ready.
 std::string causes_in(const NodeStatus& status) {
   const std::size_t end = status.not_ready ? status.not_ready->message.find("; ") : std::string::npos;
   return end == std::string::npos ? "check the other nodes and the network" : status.not_ready->message.substr(end + 2);

@@ -26,7 +26,7 @@ class ClusterWatch {
 
  private:
   struct Peer {
-    bool silent = false;  // each: reported and not over yet
+    bool silent = false;  // each flag is set while a reported problem lasts
     bool behind = false;
     bool full = false;
   };

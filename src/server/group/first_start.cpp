@@ -45,7 +45,8 @@ Result<void> fill_store(StartingDirectory& directory, const ReplicaOptions& opti
   ReadOnlyDisk disk(directory.disk());
   WriteAheadLog log(disk, directory.executor(), {.salt_seed = 1}, directory.owner());
   KEEL_ASSIGN(const auto found, log.open());
-  // An intact log that ends at a sector's boundary counts as perhaps torn. This one was durable before the directory got its identity.
+  // An intact log that ends at a sector boundary is reported as possibly torn. That doubt is ignored here, because this
+  // log was durable before the directory got its identity.
   const bool has_lost_end = found.torn_tail || found.doubt.end == LogEnd::lost;
   if (found.last == Index() || has_lost_end || found.acknowledged.index > found.last)
     return fail(ErrorCode::corrupt, "the log is incomplete: empty the directory, and restore or recover it again");

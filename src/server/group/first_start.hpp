@@ -22,7 +22,8 @@ inline constexpr std::string_view next_index_file = "next-index";
 // A replica's directory, locked, before the replica starts.
 class StartingDirectory {
  public:
-  // Null if the directory is not this replica's: the start itself then says what is wrong. `waiting` must outlive it.
+  // Returns null if the directory is not this replica's: the start itself then says what is wrong. `waiting` must
+  // outlive the result.
   static Result<std::unique_ptr<StartingDirectory>> open(Platform& waiting, const ReplicaOptions& options,
                                                          RunUntil run);
   StartingDirectory(Platform& platform, std::filesystem::path path, RunUntil run)

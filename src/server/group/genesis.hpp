@@ -28,8 +28,8 @@ using MemberAddresses = std::map<std::uint64_t, std::string>;
 [[nodiscard]] Result<Genesis> genesis_of(const ReplicaOptions& options);
 // The first entry of the log of the cluster in ReplicaOptions::join_through. Blocks.
 [[nodiscard]] Result<Genesis> ask_for_genesis(Platform& platform, const ReplicaOptions& options);
-// One of the two, if it may be needed: a directory that belongs to a replica has it already. Fills in the cluster's name if that
-// is not given.
+// Returns the result of `genesis_of` or `ask_for_genesis`; nullopt for a joining replica whose directory already has an
+// identity. Fills in the cluster's name if that is not given.
 [[nodiscard]] Result<std::optional<Genesis>> find_genesis(Platform& platform, Disk& disk, ReplicaOptions& options);
 
 // Error: `wrong_cluster` if the log is most likely that of another cluster.

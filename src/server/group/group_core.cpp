@@ -131,7 +131,7 @@ void GroupCore::warn_of_other_members(const ReplicaOptions& options) {
                              "; if they were mistyped, start it with an empty directory and an empty log store");
 }
 
-// Reports what lasts, and therefore no event shows.
+// Periodically reports lasting problems, which no single event shows.
 void GroupCore::watch() {
   const Duration timeout = node_->raft().options().election_timeout;
   watch_->set_patience(election_timeouts_until_told * timeout);
@@ -142,7 +142,7 @@ void GroupCore::watch() {
 }
 
 std::string GroupCore::first_members() const {
-  // Another new node does not know either.
+  // A node that has committed nothing beyond the genesis cannot be sure of the first members.
   if (node_ == nullptr || node_->raft().commit() <= Index(1)) return {};
   return list_of(node_->raft().genesis()->configuration.members);
 }

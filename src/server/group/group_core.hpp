@@ -75,7 +75,7 @@ class GroupCore {
   Platform& platform_;
   Executor& executor_ = platform_.executor();
   Announcer& announcer_;
-  CallQueue calls_{executor_};  // before the node, which holds calls
+  CallQueue calls_{executor_};  // declared before `node_`, which holds calls
   std::unique_ptr<LogStore> log_;
   std::unique_ptr<FileSnapshotStore> snapshots_;
   std::unique_ptr<ResumedMachine> resumed_;  // stands for the state machine after a replay; otherwise null

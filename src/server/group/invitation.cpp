@@ -18,8 +18,8 @@ namespace keel {
 namespace {
 
 constexpr Duration longest_answer = std::chrono::seconds(5);
-// Some refusals pass: a node that has just died still counts as running until its connections have timed out, and one that
-// has just founded its cluster is about to elect itself.
+// Some refusals are temporary: a node that has just died still counts as running until its connections have timed out,
+// and a node that has just founded its cluster is about to elect itself.
 constexpr auto patience = std::chrono::seconds(5);
 constexpr auto patience_with_founder = std::chrono::seconds(10);
 constexpr auto retry_pause = std::chrono::milliseconds(200);

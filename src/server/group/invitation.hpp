@@ -16,8 +16,8 @@ namespace keel {
 // What a new replica must know to join a cluster. Each member gives it to those who ask its admin port: GET /join.
 struct Invitation {
   Genesis genesis;        // the first entry of every log
-  Configuration members;  // the present ones. The JSON leaves out their access list
-  NodeId leader{};        // that the member knows; `nobody`: the cluster cannot change now
+  Configuration members;  // the current members. The JSON leaves out their access list
+  NodeId leader{};        // as far as the answering member knows; `nobody`: the cluster cannot change now
   // The JSON keeps what the access list says about peers. Version 0.3 neither sends nor accepts that, so a node asks for it.
   bool has_restrictions = false;
 
@@ -31,8 +31,9 @@ struct Invitation {
 [[nodiscard]] Result<std::vector<AdminTarget>> ports_to_join(Platform& platform, const ReplicaOptions& options,
                                                              const net::Protect& protect);
 
-// Asks these admin ports, one after the other, for a replica that has no data yet. Waits for the replies. Errors, for the
-// person who starts the replica: `invalid`, `not_found` (none of them helped), `exists` (a running node has this id).
+// Asks the admin ports in ReplicaOptions::join_through in turn, for a replica that has no data yet. Blocks. Errors,
+// worded for the person who starts the replica: `invalid`, `not_found` (no port gave an invitation), `exists` (a
+// running node has this id).
 [[nodiscard]] Result<Invitation> ask_for_invitation(Platform& platform, const ReplicaOptions& options);
 
 // Error: `exists` if a member with another id has this address.

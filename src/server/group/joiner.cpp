@@ -12,7 +12,8 @@ namespace keel {
 namespace {
 
 constexpr Duration step_pause = std::chrono::milliseconds(500);
-constexpr Duration pause_after_other_change = std::chrono::milliseconds(20);  // with another node that joins
+// The pause after a conflict with the change of another joining node.
+constexpr Duration pause_after_other_change = std::chrono::milliseconds(20);
 constexpr Duration progress_interval = std::chrono::seconds(10);
 constexpr Duration longest_query = std::chrono::seconds(5);
 constexpr Duration longest_change = std::chrono::minutes(3);  // the cluster waits for a leader, then for this node
@@ -40,7 +41,8 @@ void Joiner::start() {
   const Member* self = status.members->find(id_);
   const bool is_learner = self != nullptr && self->role == MemberRole::learner;
   if (status.is_joining) {
-    // With a log, the cluster has accepted this node before. Whoever has cancelled the join since must not find that undone.
+    // A node that has a log was accepted before. It must not ask again, because that would undo a cancellation of the
+    // join.
     is_added_ = has_log(parts_.node);
     was_interrupted_ = is_added_;
     return continue_soon();
@@ -93,7 +95,7 @@ void Joiner::take_step() {
   // and keeps that member's address.
   if (self != nullptr && self->directory == status.directory && status.raft.commit >= status.members_index)
     is_added_ = self->added != Index() || self->address == address_;
-  if (may_be_added_ && self == nullptr && has_log(parts_.node)) is_added_ = true;  // and perhaps removed since
+  if (may_be_added_ && self == nullptr && has_log(parts_.node)) is_added_ = true;  // added, and perhaps removed since
   if (!is_added_) return request_invitation();
   if (status.is_joining) return follow_log();
   if (self == nullptr) return tell("this node was removed before it had joined; start it with an empty directory");
@@ -141,7 +143,7 @@ void Joiner::request_join() {
       });
 }
 
-// The others refuse an empty directory under a known id until its earlier life has left.
+// The other members refuse an empty directory under a known id until the earlier member with that id is removed.
 void Joiner::remove_earlier_member() {
   tell(fmt::format("node {} has lost its earlier data: removing it from the cluster before it joins again",
                    id_.value()));
@@ -175,7 +177,8 @@ void Joiner::follow_log() {
 void Joiner::promote() {
   parts_.node.change_members({*promotion_}, {}, [this, weak = std::weak_ptr(alive_)](const Result<Index>& done) {
     if (weak.expired() || !runs()) return;
-    if (done || done.error().code == ErrorCode::invalid) promotion_.reset();  // invalid: it has all that already
+    // `invalid` means that the member already has what the promotion would set.
+    if (done || done.error().code == ErrorCode::invalid) promotion_.reset();
     continue_soon();
   });
 }
@@ -190,7 +193,7 @@ bool Joiner::is_final(const AdminReply& refusal) {
   return now >= *taken_since_ + patience_with_taken_id * election_timeout_;
 }
 
-// After an error this begins again with the next port.
+// Sends a request to the current admin port. After most errors the join starts over with the next port.
 void Joiner::ask(const std::string& target, std::optional<std::string> changes, Next next) {
   if (!runs()) return;
   const AdminTarget& port = ports_[port_];

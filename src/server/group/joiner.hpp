@@ -61,13 +61,13 @@ class Joiner {
   const Parts parts_;
   Executor& executor_;
   const NodeId id_;
-  std::size_t port_ = 0;                   // the one that is asked
+  std::size_t port_ = 0;                   // the index in `ports_` of the port being asked
   bool is_added_ = false;                  // the cluster has accepted the request, which is never made again
   bool may_be_added_ = false;              // a request has ended without a clear answer
-  bool was_interrupted_ = false;           // by a restart, after it was added
+  bool was_interrupted_ = false;           // this node restarted after it was added, while still joining
   Duration election_timeout_{};            // of the cluster, as far as known
-  Index members_index_;                    // of the last invitation; 0 at format level 1
-  bool are_members_new_ = false;           // that is higher than in the one before
+  Index members_index_;                    // Configuration::changed_at of the last invitation; 0 at format level 1
+  bool are_members_new_ = false;           // `members_index_` is higher than in the previous invitation
   std::optional<Instant> taken_since_;     // when the cluster first said that a running member has this id
   std::optional<MemberChange> promotion_;  // what is left to do at format level 1
   bool has_earlier_role_ = false;          // `promotion_` is final

@@ -51,7 +51,7 @@ EventMask LeaderWork::wants() const {
          bit_of<ConfigurationInForce>();
 }
 
-// Events arrive at the end of a turn, so they only say when to look.
+// Events arrive at the end of a turn and may be stale, so they only trigger a check of the node's current state.
 void LeaderWork::on_event(const Event& /*event*/) { update(); }
 
 // A witness and a member that is being removed lead only to hand over their entries.

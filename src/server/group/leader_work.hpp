@@ -19,7 +19,7 @@ class LeaderWork final : private Observer {
   // A token is the term times this, plus the number of earlier runs in that term. Only one process ever leads a term, and terms rise
   // over every restore and recovery, which indexes do not (keel/replica/fencing.hpp). Terms below 2^32 give tokens that a double holds.
   static constexpr std::uint64_t runs_per_term = 1u << 20;
-  // After a failed run. The pause doubles.
+  // The pause before a failed task runs again. It doubles with each failure, up to `longest_pause`.
   static constexpr Duration first_pause = std::chrono::seconds(1);
   static constexpr Duration longest_pause = std::chrono::seconds(32);
 
@@ -30,7 +30,7 @@ class LeaderWork final : private Observer {
     // `ended` is called later, on the executor. No other run begins before.
     virtual void start(const Leadership& leadership, Completion<void> ended) = 0;
     virtual void ask_to_stop() = 0;
-    // The same, and no run will follow.
+    // Asks the current run to stop. No further run will follow.
     virtual void retire() = 0;
   };
 
@@ -48,7 +48,7 @@ class LeaderWork final : private Observer {
  private:
   struct Job {
     std::shared_ptr<Runner> runner;
-    bool is_due = true;  // false from its start until the next leadership, or the end of a pause
+    bool is_due = true;  // false from the start of a run until the next leadership, or the end of a pause
     bool is_running = false;
     bool is_removed = false;
     Duration pause = first_pause;

@@ -4,7 +4,7 @@
 
 namespace keel {
 
-// A query runs after all earlier calls.
+// An empty query serves as a barrier, because a query runs after all earlier calls.
 void MachineDrain::drain(Task done) {
   is_draining_ = true;
   done_ = std::move(done);

@@ -15,8 +15,8 @@ class MachineDrain final : public ForwardingMachine {
 
   MachineDrain(StateMachine& inner, Executor& executor) : ForwardingMachine(inner), executor_(executor) {}
 
-  // Passes on no further work, and runs `done` when the machine has ended what it has. For a machine on the executor that is at once.
-  // The node must stop then.
+  // Passes on no further work, and runs `done` when the machine has finished its pending calls, or after
+  // `longest_wait`. For a machine on the executor, `done` runs at once. The node must stop then.
   void drain(Task done);
 
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override {

@@ -50,17 +50,18 @@ class Platform {
   [[nodiscard]] virtual net::Worker::Kind worker_kind() const = 0;
 
   [[nodiscard]] virtual std::uint64_t random_number() = 0;
-  // Of this process, in bytes; 0: unknown.
+  // The resident memory of this process, in bytes; 0: unknown.
   [[nodiscard]] virtual std::uint64_t resident_memory() = 0;
 
-  // Opening a replica and the offline tools block. They wait on one of the next two platforms, which are the same machine with
-  // another executor.
+  // Opening a replica and the offline tools block. They wait on a platform from `aside` or `borrow`, which is the same
+  // machine with another executor.
 
-  // With a loop of its own.
+  // Returns a platform with a loop of its own.
   [[nodiscard]] virtual std::unique_ptr<Platform> aside() = 0;
-  // With this platform's loop, for work that the state machine completes there. Null if that loop is running.
+  // Returns a platform that shares this one's loop, for work that the state machine completes there. Null if that loop
+  // is running.
   [[nodiscard]] virtual std::unique_ptr<Platform> borrow() = 0;
-  // Runs the loop of such a platform. Must not outlive the platform.
+  // Runs the loop of a platform from `aside` or `borrow`. The result must not outlive the platform.
   [[nodiscard]] virtual RunUntil runner() = 0;
 };
 

@@ -12,7 +12,7 @@ class ResumedMachine final : public ForwardingMachine {
       : ForwardingMachine(inner), applied_(applied), timers_(std::move(timers)) {}
 
   Index applied() override { return applied_; }
-  [[nodiscard]] std::uint64_t applied_history() override { return 0; }  // the first node has checked it
+  [[nodiscard]] std::uint64_t applied_history() override { return 0; }  // the first node has checked the history
   [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
   [[nodiscard]] std::shared_ptr<TimerTable> timers() const { return timers_; }
 

@@ -24,7 +24,7 @@ class Retry {
 // deadline.
 class Retries {
  public:
-  // The pause between two rounds doubles from the first to the second of these.
+  // The pause between two rounds starts at `first_pause`, and doubles up to `interval`.
   static constexpr Duration first_pause = std::chrono::milliseconds(2);
   static constexpr Duration interval = std::chrono::milliseconds(20);
   // Calls retried per round after the node has reported that it is overloaded, so that thousands are not retried in
@@ -45,10 +45,10 @@ class Retries {
 
   Executor& executor_;
   ScopedTimer timer_{executor_};
-  Instant due_ = Instant::min();                 // of the last round
-  Duration pause_ = first_pause;                 // before it
+  Instant due_ = Instant::min();                 // the time for which the latest round was scheduled
+  Duration pause_ = first_pause;                 // the pause before the latest round
   std::vector<std::unique_ptr<Retry>> waiting_;  // in the order in which they were refused
-  bool overloaded_ = false;                      // the node reported it since the last round
+  bool overloaded_ = false;                      // the node has reported overload since the last round
   bool ended_ = false;
 };
 

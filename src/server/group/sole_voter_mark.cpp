@@ -20,7 +20,7 @@ SoleVoterMark::SoleVoterMark(Platform& platform, Disk& disk, const std::filesyst
   node_.add_observer(*this);
   const bool has_data = node_.raft().log().last().index > Index(1);  // an emptied log store must not found a cluster
   if (state_ == State::valid && is_sole_voter(node_.raft()) && has_data) node_.expire(Timer::election);
-  if (state_ == State::valid) state_ = State::blank;  // it has now been read
+  if (state_ == State::valid) state_ = State::blank;  // reading has invalidated the mark, so it must be rewritten
   update();
 }
 
@@ -45,8 +45,8 @@ SoleVoterMark::State SoleVoterMark::read() {
   return State::valid;
 }
 
-// Only a node that has led by itself gets a mark, so restarting a copy twice does not help it. The file is created before, so that
-// it is filled by the time that the first command is acknowledged.
+// Only a node that has led by itself gets a mark, so restarting a copy twice does not give it one. The file is created
+// before the election, so that it is filled by the time that the first command is acknowledged.
 void SoleVoterMark::update() {
   const bool exists = state_ == State::blank || state_ == State::valid;
   if (state_ == State::invalid || (exists && !is_sole_voter(node_.raft()))) {

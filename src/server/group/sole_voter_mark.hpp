@@ -10,10 +10,10 @@ namespace keel {
 
 // Lets a sole voter lead as soon as it has restarted.
 //
-// Its log alone does not show that this is safe: the directory may be an old copy from before the cluster grew, and the election
-// timeout is the time in which that cluster reaches it. So a file exists only while the node is the sole voter, and holds its own
-// origin, which no copy has. Copying also spoils the original, whose copy may go on in its place: the file counts only if nobody
-// has read it since it was written.
+// The log alone does not show that leading at once is safe: the directory may be an old copy from before the cluster
+// grew, and the election timeout gives that cluster time to reach the node. So a mark file exists only while the node
+// is the sole voter. The file holds its own Platform::origin_of, which differs for every copy. Copying also invalidates
+// the original, because the copy may run in its place: the file counts only if nobody has read it since it was written.
 class SoleVoterMark final : private Observer {
  public:
   static constexpr std::string_view file_name = "alone";

@@ -16,7 +16,7 @@
 namespace keel {
 namespace {
 
-// A busy system takes the processor away for less than this, which says nothing about the machine.
+// Shorter stalls may be preemptions on a busy system, and say nothing about the state machine.
 constexpr Duration shortest_stall = std::chrono::milliseconds(100);
 
 template <class Base>
@@ -67,7 +67,7 @@ std::string name_of_machine(StateMachine& machine) {
   return names;
 }
 
-// Measures its own life.
+// Measures the time from its construction to its destruction.
 class StallWatch::Stopwatch {
  public:
   Stopwatch(const StallWatch& watch, Activity activity, IndexRange entries)

@@ -25,7 +25,7 @@ class StallWatch final : public ForwardingMachine {
   // The warnings name `group`, unless that is 0.
   StallWatch(StateMachine& inner, const Executor& executor, const EventLog& log, GroupId group = {})
       : ForwardingMachine(inner), executor_(executor), log_(log), group_(group) {}
-  // Calls before this one delay only the start. `timeouts` returns those in force.
+  // Enables the warnings; earlier slow calls delay only the replica's start. `timeouts` returns the timeouts in force.
   void start(std::function<Timeouts()> timeouts) { timeouts_ = std::move(timeouts); }
 
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
@@ -48,7 +48,7 @@ class StallWatch final : public ForwardingMachine {
   const EventLog& log_;
   const GroupId group_;
   std::function<Timeouts()> timeouts_;
-  Index reached_;  // by the latest batch or restore
+  Index reached_;  // the last index of the latest batch or restore
   mutable Instant quiet_until_ = Instant::min();
   mutable Duration last_reported_{};
   mutable std::uint64_t unreported_ = 0;
