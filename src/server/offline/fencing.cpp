@@ -10,8 +10,8 @@
 namespace keel {
 namespace {
 
-// A node with an empty log takes anything higher for a faulty message (Raft::is_possible, Raft::is_credible), in every
-// release. The new cluster needs one step of room below that.
+// A node with an empty log takes an index above 2^48 or a term above 2^32 for a faulty message (Raft::is_possible,
+// Raft::is_credible), in every release. The new cluster needs one step of room below these limits.
 constexpr std::uint64_t highest_first_index = (std::uint64_t{1} << 48) - fencing_index_step;
 constexpr std::uint64_t highest_first_term = (std::uint64_t{1} << 32) - fencing_term_step;
 static_assert(terms_per_rank == fencing_term_step);

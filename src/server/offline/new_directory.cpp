@@ -16,7 +16,7 @@ namespace {
 constexpr std::uint64_t smallest_segment = 1u << 20;
 constexpr std::uint64_t largest_segment = 64u << 20;
 
-// Whole small segments, but not so many that each needs an open file.
+// A multiple of the smallest segment size. Large logs get large segments, because each segment needs an open file.
 std::uint64_t segment_bytes_for(std::uint64_t log_bytes) {
   const std::uint64_t whole = (log_bytes + smallest_segment - 1) / smallest_segment * smallest_segment;
   return std::clamp(whole, smallest_segment, largest_segment);
@@ -28,7 +28,7 @@ FileSnapshotOptions tuned_snapshot_options(const ReplicaOptions& options) {
   return settings.snapshots;
 }
 
-// So that the operator hears of old data now, and not at the first start.
+// Checks the store from `make_log`, so that the operator learns of old data now, and not at the first start.
 Result<void> check_store_is_unused(const ReplicaOptions& options, Executor& executor, const LogIdentity& owner) {
   if (!options.make_log) return {};
   const auto store = options.make_log(executor, owner);
@@ -39,7 +39,7 @@ Result<void> check_store_is_unused(const ReplicaOptions& options, Executor& exec
 
 }  // namespace
 
-// Looks first: locking creates a file, and this may be anybody's directory.
+// Lists the directory before locking it, because locking creates a file, and this may be anybody's directory.
 Result<void> NewDirectory::lock_empty() {
   KEEL_ASSIGN(const auto names, disk_.list());
   if (names.empty()) return disk_.lock();

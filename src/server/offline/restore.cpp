@@ -13,7 +13,8 @@
 namespace keel {
 namespace {
 
-// The same on every member, and different for another snapshot or position. The first leader completes it.
+// The provisional founding number is equal on every member, and differs for another snapshot or position. The first
+// leader completes the number.
 std::uint64_t founding_of(const LogBase& base, std::uint64_t checksum) {
   std::uint64_t seed = base.genesis->cluster_id().value();
   for (const std::uint64_t part : {checksum, base.position.index.value(), base.position.term.value()})

@@ -23,7 +23,7 @@ namespace keel {
 namespace {
 
 constexpr std::size_t piece_bytes = 4u << 20;
-constexpr LogPosition genesis_position{Term(1), Index(1)};  // it changes nothing in a state machine
+constexpr LogPosition genesis_position{Term(1), Index(1)};  // the genesis changes nothing in a state machine
 
 std::string range_text(Index first, Index last) {
   return first == last ? fmt::format("entry {}", first.value())
@@ -106,13 +106,14 @@ Result<void> SurvivorData::open(const Progress& progress) {
   }
   if (std::string missing = explain_missing(recovered_, end); !missing.empty())
     info_.problems.push_back(std::move(missing));
-  total_ = done_;  // a copy reads the same again
+  total_ = done_;  // `copy_to` reads the same bytes again
   return {};
 }
 
 // A log that cannot be opened may still say up to where it went.
 Result<void> SurvivorData::open_log() {
-  if (disk_.open(unstarted_file) && !disk_.open(moved_log_file)) make_log_ = nullptr;  // it has not moved there yet
+  // The log has not moved into the store from `make_log` yet.
+  if (disk_.open(unstarted_file) && !disk_.open(moved_log_file)) make_log_ = nullptr;
   log_ = make_log_
              ? make_log_(executor_, info_.owner)
              : std::make_unique<WriteAheadLog>(disk_, executor_, WriteAheadLogOptions{.salt_seed = 1}, info_.owner);
@@ -247,7 +248,8 @@ void SurvivorData::count(std::uint64_t bytes) {
   if (progress_) progress_(done_, std::max(done_, total_));
 }
 
-// The founding records it (node/founding.hpp), and commands may have come before a configuration did.
+// The founding number records the initial format level (node/identity/founding_number.hpp). Commands may have been
+// appended before any configuration recorded that level.
 Result<std::uint32_t> SurvivorData::level_at_founding() {
   if (info_.snapshot || info_.last.index < founding_index)
     return level_of_founding(decode_notes(recovered_.notes).value_or(Notes()).founding);

@@ -31,7 +31,7 @@ class SurvivorData {
   Result<void> open(const Progress& progress);
   [[nodiscard]] const SurvivorInfo& info() const { return info_; }
 
-  // `genesis` has the only member. It begins in `term`, or in the survivor's if that is higher.
+  // `genesis` has the new cluster's only member, which begins in `term`, or in the survivor's term if that is higher.
   Result<void> copy_to(NewDirectory& made, const Genesis& genesis, const Progress& progress, Term term = {});
 
  private:
@@ -56,10 +56,10 @@ class SurvivorData {
   std::uint64_t log_bytes_ = 0;
   std::unique_ptr<FileSnapshotStore> snapshots_;
   Recovered recovered_;                                    // what the log has
-  bool is_log_readable_ = false;                           // entries can be read from it
-  std::optional<LogSalvage> salvage_;                      // otherwise they come from here
-  std::shared_ptr<const Configuration> salvaged_members_;  // the newest among those entries
-  std::vector<SnapshotInfo> all_;                          // complete ones, oldest first
+  bool is_log_readable_ = false;                           // entries can be read from `log_`
+  std::optional<LogSalvage> salvage_;                      // provides the entries if `log_` cannot be opened
+  std::shared_ptr<const Configuration> salvaged_members_;  // the newest configuration as of the salvaged entries
+  std::vector<SnapshotInfo> all_;                          // the complete snapshots, oldest first
   SurvivorInfo info_;
   Progress progress_;
   std::uint64_t done_ = 0;

@@ -9,7 +9,8 @@
 namespace keel {
 namespace {
 
-// Both copies in the file `identity` lie in one block. The catalogue's notes say the same.
+// Both copies in the file `identity` lie in one block, and can be lost together. The catalogue's notes have the
+// identity too.
 std::optional<DirectoryIdentity> identity_from_notes(Disk& disk) {
   const auto file = disk.open(notes_file_name);
   if (!file) return std::nullopt;

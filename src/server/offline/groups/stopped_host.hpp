@@ -17,7 +17,7 @@ struct StoppedGroup {
     intact,
     restorable,  // parity restores all that is damaged
     uncertain,   // no damage shows, but a lost part of the log may have had its newest writes
-    damaged,     // it can be read up to `readable_until`
+    damaged,     // the group's log can be read up to `readable_until`
     lost,
   };
 
@@ -25,7 +25,7 @@ struct StoppedGroup {
   State state = State::intact;
   std::string data;  // GroupInfo::data
   LogPosition last;
-  Index snapshot;  // the newest intact one; 0: none
+  Index snapshot;  // the index of the newest intact snapshot; 0: none
   Index readable_until;
 };
 
@@ -40,9 +40,9 @@ class StoppedHost {
 
   [[nodiscard]] const DirectoryIdentity& identity() const { return identity_; }
   [[nodiscard]] shared::LogSurvey& survey() { return survey_; }
-  // Without replicas that were removed, or never got their state.
+  // Leaves out replicas that were removed, or never got their state.
   [[nodiscard]] const std::vector<StoppedGroup>& groups() const { return groups_; }
-  // Of the catalogue, with the users; null if its log cannot be read.
+  // The catalogue's configuration, which includes the users; null if the catalogue's log cannot be read.
   [[nodiscard]] const Configuration* configuration() const { return configuration_.get(); }
 
  private:

@@ -77,7 +77,7 @@ Result<void> rename_staged(Disk& disk, const RunUntil& run) {
   return {};
 }
 
-// A copy, because `rename` replaces no file.
+// Copies the staged `vote`, because Disk::rename does not replace an existing file.
 Result<void> install_vote(Disk& disk) {
   KEEL_ASSIGN(auto file, disk.open(staged_name(vote_file_name)));
   KEEL_ASSIGN(const auto bytes, disk.read_now(*file, 0, vote_file_size));

@@ -20,14 +20,15 @@ namespace keel {
 struct FileExchange {
   enum class Step : std::uint8_t { remove, rename };
   DirectoryIdentity owner;
-  bool has_identity = false;  // a program need not use that file
-  bool has_log = false;       // otherwise the old one was empty, and no file remains
+  bool has_identity = false;  // whether there is a file `identity`; a program need not use one
+  bool has_log = false;       // false if the old log was empty; then no file remains
   Step step = Step::remove;
 };
 
 // The exchange that was interrupted, if any. Errors: `io`.
 [[nodiscard]] Result<std::optional<FileExchange>> find_exchange(Disk& disk);
-// Begins or continues it. The staged log must be durable. From this call on it must not be discarded, whatever the result.
+// Begins or continues the exchange. The staged log must be durable. From this call on the staged log must not be
+// discarded, whatever the result.
 Result<void> exchange_files(Disk& disk, const RunUntil& run, FileExchange exchange);
 Result<void> discard_staged(Disk& disk, const RunUntil& run);
 

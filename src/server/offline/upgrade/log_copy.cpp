@@ -60,7 +60,8 @@ Result<void> LogCopy::check() {
                           needed, free));
 }
 
-// Not larger than the program's own, which its limits allow for. But each needs an open file, so there are at most 256.
+// Segments are no larger than the program's own, which its limits allow for. But each segment needs an open file, so
+// they grow if there would be more than 256.
 std::uint64_t LogCopy::segment_bytes() const {
   constexpr std::uint64_t unit = 4096;
   constexpr std::uint64_t small = 1u << 20;
@@ -113,7 +114,7 @@ Result<void> LogCopy::write_entries(WriteAheadLog& log) {
   return {};
 }
 
-// An error here is no damage of the directory's data.
+// Reports every error as `io`, because a bad copy does not mean that the directory's data is damaged.
 Result<void> LogCopy::read_back() {
   const auto differs = [](std::string_view why) {
     return fail(ErrorCode::io, fmt::format("cannot read back the new log, so the old one was kept: {}", why));

@@ -18,7 +18,7 @@ class LogCopy {
     const UpgradeOptions& options;
     std::uint64_t salt_seed;
   };
-  // `old` must outlive it. Its genesis replaces that of the first entry or the base.
+  // `old` must outlive this object. `old.genesis` replaces the genesis in the first entry or in the base.
   LogCopy(const Needs& needs, const OldLog& old);
 
   [[nodiscard]] const DirectoryIdentity& owner() const { return owner_; }
@@ -29,7 +29,7 @@ class LogCopy {
   Result<void> write();
 
  private:
-  // Stands for all entries of a log.
+  // The total size and checksum of all entries of a log.
   struct Sum {
     std::uint64_t bytes = 0;
     std::uint64_t checksum = 0;

@@ -31,8 +31,8 @@ Result<v01::KnownPeers> read_known_peers(Disk& disk) {
   return corrupt(v01::peers_file_name, 0, "this file is damaged");
 }
 
-// 0.1 had no founding. This one follows from the entry, so every member gets the same for the same entry. Its highest bit
-// keeps it from being 0, or one of a later format level.
+// Release 0.1 had no founding number. It is derived from the log's second entry, so members with the same entry get the
+// same number. The highest bit keeps the number from being 0, or one of a later format level.
 std::uint64_t founding_for(const Entry& second) {
   std::vector<std::byte> bytes;
   FieldWriter out(bytes);
@@ -48,7 +48,7 @@ void convert_envelope(Entry& entry, const UpgradeOptions& options) {
   wire::set_envelope(entry.payload, envelope);
 }
 
-// 0 means "none" today.
+// Incarnation 0 means "none" in the current format, so it becomes 1.
 Incarnation usable(Incarnation old) { return old == Incarnation() ? Incarnation(1) : old; }
 
 // The members go on refusing a directory that is not the one that they knew.

@@ -23,14 +23,14 @@ struct OldLog {
   Index last;
   std::optional<Genesis> genesis;  // none if the log was used without a node
   Notes notes;
-  std::uint64_t segment_bytes = 0;  // that its program uses, or more
+  std::uint64_t segment_bytes = 0;  // at least the segment size that the log's program uses
   // At least one entry from `first` on, in today's format. They need not be framed.
   std::function<Result<std::vector<Entry>>(Index first, std::size_t max_bytes)> read;
 
   [[nodiscard]] bool is_empty() const { return last == Index() && hard_state == HardState(); }
 };
 
-// Today's log in a directory, opened without a change there.
+// A log in the current format, opened read-only.
 class StoppedLog {
  public:
   StoppedLog(Disk& disk, Executor& executor, RunUntil run, const DirectoryIdentity& owner)
@@ -53,7 +53,8 @@ class StoppedLog {
 // Errors: `corrupt`, `unsupported`, `wrong_version`, `io`.
 Result<std::optional<OldLog>> open_log_of_0_1(Disk& disk, const UpgradeOptions& options, std::uint64_t drawn);
 
-// A directory that was converted before, so that it can get other first members. Error: `invalid` if it is too late for that.
+// Opens a directory that was converted before, so that it can get other first members. Error: `invalid` if it is too
+// late for that.
 Result<OldLog> reopen_converted_log(Disk& disk, Executor& executor, const RunUntil& run,
                                     const DirectoryIdentity& owner);
 

@@ -13,13 +13,13 @@ namespace keel {
 
 // "upgrade-vote" for "vote": where a file of the new log waits until the old log is gone.
 [[nodiscard]] std::string staged_name(std::string_view name);
-// The other way round; nothing for all other files.
+// The inverse of `staged_name`; nullopt for a file that is not staged.
 [[nodiscard]] std::optional<std::string> unstaged_name(std::string_view name);
 
 // Shows only the staged files of a directory, under their final names, so that a second log can be written beside the first.
 class StagedDisk final : public Disk {
  public:
-  // `disk` must outlive it.
+  // `disk` must outlive this object.
   explicit StagedDisk(Disk& disk) : disk_(disk) {}
 
   // Whether all operations have ended. A log that was closed does not wait for its last ones.

@@ -73,7 +73,7 @@ class DirectoryUpgrade {
     if (auto discarded = discard_staged(disk_, run_); !discarded) return discarded;
     const auto exchange = stage(std::move(log));
     if (exchange) return finish(*exchange);
-    std::ignore = discard_staged(disk_, run_);  // otherwise the next call does
+    std::ignore = discard_staged(disk_, run_);  // if this fails, the next upgrade discards the files
     return std::unexpected(exchange.error());
   }
 
@@ -93,7 +93,7 @@ class DirectoryUpgrade {
     return exchange.has_log ? describe(exchange.owner) : Result<void>();
   }
 
-  // From the files, because an earlier call may have written them.
+  // Fills the report from the files, because an earlier call may have written them.
   Result<void> describe(const DirectoryIdentity& owner) {
     KEEL_ASSIGN(const auto found, StoppedLog(disk_, executor_, run_, owner).open());
     report_.node = owner.node;

@@ -103,7 +103,8 @@ Result<void> LogReader::find_segments() {
   return {};
 }
 
-// The last one with records or, if that is closed, the next. One more may follow, prepared or unfinished.
+// The last segment is the last one with records or, if that is closed, the next. One more file may follow, prepared or
+// unfinished.
 Result<void> LogReader::find_last_segment() {
   if (segments_.empty()) return {};
   for (const auto& [sequence, segment] : segments_) {

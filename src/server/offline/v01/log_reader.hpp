@@ -34,7 +34,7 @@ class LogReader {
  private:
   struct Segment {
     SegmentFile::Outline outline;
-    SegmentHeader header;  // the rest is set for the segments in use
+    SegmentHeader header;  // `header` and `end` are set only for the segments in use
     std::uint64_t end = segment_prefix;
   };
   // Entries of the log that lie in consecutive records of one segment.

@@ -17,12 +17,12 @@ class SegmentFile {
     std::optional<SegmentHeader> header;  // from the footer, if both copies are damaged
     std::optional<Footer> footer;
     std::optional<std::uint64_t> chain_before;  // set if it has records or a footer
-    bool is_blank = false;                      // where its first record would be
+    bool is_blank = false;                      // the place of the first record has only zeros
   };
   // Where the records of the last segment end.
   struct Tail {
     std::uint64_t end = segment_prefix;
-    bool is_torn = false;  // a write after that was cut off
+    bool is_torn = false;  // a write after `end` was cut off
   };
 
   static Result<SegmentFile> open(Disk& disk, std::uint64_t sequence);
