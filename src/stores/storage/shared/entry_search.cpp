@@ -15,7 +15,7 @@ namespace {
 
 constexpr std::size_t cluster_in_frame = 8;
 
-// The first place from `from` on that has this number; the size if there is none.
+// The first offset of `word` at or after `from`; the size of `bytes` if there is none.
 std::size_t find_word(ByteView bytes, std::size_t from, std::uint64_t word) {
   std::array<std::byte, sizeof word> sought{};
   wire::store(sought.data(), word);
@@ -50,7 +50,7 @@ void EntrySearch::search(File& file, ByteView bytes) {
   }
 }
 
-// This and the next return how far to go on.
+// Returns the number of bytes to skip: the size of the record head, or 1 if none begins here.
 std::size_t EntrySearch::take_record_head(ByteView bytes, std::uint64_t salt) {
   const auto extent = record_extent(bytes, salt);
   if (!extent || extent->head_size > bytes.size()) return 1;
@@ -60,7 +60,7 @@ std::size_t EntrySearch::take_record_head(ByteView bytes, std::uint64_t salt) {
   return extent->head_size;
 }
 
-// The old frames in a recycled file have lower indexes.
+// Returns the number of bytes to skip. Ignores the old frames in a recycled file, which have lower indexes.
 std::size_t EntrySearch::take_frame(File& file, std::size_t offset, ByteView bytes) {
   const auto frame = wire::decode_header(bytes);
   if (!frame || frame->group != owner_.group || frame->frame_size() > bytes.size()) return 1;

@@ -17,7 +17,7 @@ class EntrySearch {
     std::uint32_t bytes = 0;
     bool is_head = false;
     bool is_intact = false;
-    bool was_restored = false;  // from parity
+    bool was_restored = false;  // parity has restored some bytes of the frame
   };
 
   EntrySearch(ParityDisk& disk, const LogIdentity& owner) : disk_(disk), owner_(owner) {}
@@ -26,13 +26,13 @@ class EntrySearch {
   [[nodiscard]] Result<void> run();
   void drop_from(Index first);
 
-  // By ascending index, perhaps with gaps.
+  // The entries that were found, by ascending index and perhaps with gaps.
   [[nodiscard]] const std::vector<Found>& entries() const { return entries_; }
-  // Null if it was not found.
+  // Null if the entry was not found.
   [[nodiscard]] const Found* find(Index index) const;
   // The payload, which may be damaged; empty if the entry was not found. Errors: `io`.
   [[nodiscard]] Result<std::vector<std::byte>> read(Index index);
-  // The newest one that the log was compacted to.
+  // The newest base that the log was compacted to.
   [[nodiscard]] Index base() const { return base_; }
 
  private:

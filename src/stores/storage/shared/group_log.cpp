@@ -9,7 +9,7 @@
 namespace keel::shared {
 namespace {
 
-// A read takes the runs that lie this close together. Others' carriers between them are read in vain.
+// One read covers several runs if their carriers are at most this many entries apart. Other groups' carriers between them are read and discarded.
 constexpr std::uint64_t widest_gap = 16;
 constexpr std::size_t read_at_once = 1u << 20;
 constexpr std::size_t cached_at_once = 64;  // carriers in one task
@@ -46,13 +46,13 @@ struct GroupLog::Reading {
   std::size_t bytes = 0;
   bool is_full = false;
   bool is_careful = false;  // one carrier at a time, because a read of several has found damage
-  Index carrier = {};       // the first one of the read in progress
+  Index carrier = {};       // the first carrier of the read in progress
 
   [[nodiscard]] Index next() const { return wanted.first + entries.size(); }
 };
 
 void GroupLog::read(IndexRange range, std::size_t max_bytes, Completion<std::vector<Entry>> done) {
-  // No peer can replace entry 1, but the heads have it too.
+  // No peer can replace entry 1, but the heads of the shared log have a copy of that entry.
   if (range.first == Index(1)) {
     done = [this, done = std::move(done)](Result<std::vector<Entry>> found) mutable {
       const bool is_damaged = !found && found.error().code == ErrorCode::corrupt;
@@ -99,7 +99,7 @@ void GroupLog::read_more(std::unique_ptr<Reading> reading) {
   log_.read(carriers, std::min(2 * bytes, read_at_once), std::move(take));
 }
 
-// The places are looked up again, because the group has gone on writing, and the cleaner copying.
+// The places are looked up again, because the group may have written or the cleaner copied entries during the read.
 void GroupLog::took(std::unique_ptr<Reading> reading, const Result<std::vector<Entry>>& carriers) {
   if (std::exchange(reading->rewrites, rewrites_) != rewrites_) {
     reading->entries.clear();
@@ -125,7 +125,7 @@ void GroupLog::took(std::unique_ptr<Reading> reading, const Result<std::vector<E
   reading->done(std::move(reading->entries));
 }
 
-// One flipped bit must cost one entry, not all in its carrier: the peers may have lost others of those.
+// Copies the intact entries out of a damaged carrier. One flipped bit must cost only one entry, because the peers may have lost other entries of this carrier.
 void GroupLog::rescue(std::unique_ptr<Reading> reading, const PlacedRun& run) {
   log_.read_damaged(run.place.carrier, [this, run, is_open = is_open_,
                                         reading = std::move(reading)](const Result<std::vector<Entry>>& found) mutable {
@@ -152,7 +152,7 @@ void GroupLog::replace(Entry entry, Completion<void> done) {
        });
 }
 
-// A task for each small carrier would cost more than its entries.
+// Takes entries directly from cached carriers, because a task for each small carrier would cost more than its entries.
 Result<void> GroupLog::take_cached(Reading& reading) {
   for (std::size_t count = 0; count < cached_at_once && !reading.is_full; ++count) {
     const PlacedRun* const run = group_.run_with(reading.next());
@@ -179,7 +179,7 @@ Result<void> GroupLog::take_run(Reading& reading, Index carrier, ByteView frames
   return fail(ErrorCode::corrupt, fmt::format("entry {} is not in its place", reading.next().value()));
 }
 
-// With the entries that were found before, if there are any.
+// Completes the read in a later task: with the entries found so far, or with `why` if there are none.
 void GroupLog::answer_later(std::unique_ptr<Reading> reading, Error why) {
   log_.executor().post([is_open = is_open_, reading = std::move(reading), why = std::move(why)]() mutable {
     if (!*is_open) return;

@@ -22,7 +22,7 @@ class GroupLog final : public LogStore {
   void replace(Entry entry, Completion<void> done) override;
   // Syncs and free bytes are those of all groups together.
   [[nodiscard]] LogStats stats() const override;
-  // Once it is closed, any thread may destroy it.
+  // Once the store is closed, any thread may destroy it.
   void close() override {
     if (*is_open_) *is_open_ = false;
   }
@@ -41,7 +41,7 @@ class GroupLog final : public LogStore {
   SharedLog& log_;
   const GroupId id_;
   const StoredGroup& group_;
-  std::uint64_t rewrites_ = 0;  // truncations and resets
+  std::uint64_t rewrites_ = 0;  // counts truncations and resets
   const std::shared_ptr<bool> is_open_ = std::make_shared<bool>(true);
 };
 

@@ -25,7 +25,7 @@ struct GroupSnapshots::Save {
   SnapshotInfo info;
   std::unique_ptr<SnapshotSource> source;
   Completion<SnapshotInfo> done;
-  std::vector<std::byte> piece = {};  // that is being filled
+  std::vector<std::byte> piece = {};  // the piece that is being filled
   wire::RunningChecksum checksum = {};
   std::uint64_t max_bytes = 0;
 };
@@ -58,7 +58,7 @@ void GroupSnapshots::save(LogBase base, std::unique_ptr<SnapshotSource> source, 
   save_ = std::make_unique<Save>(Save{{.base = std::move(base)}, std::move(source), std::move(done)});
   const std::uint64_t last = group_.snapshots().empty() ? 0 : group_.snapshots().back().bytes;
   const std::uint64_t expected = std::exchange(measured_, std::nullopt).value_or(last);
-  // What a snapshot adds to its group, as the first one of a child does, stays. So that must leave the reserves alone.
+  // A snapshot may make its group larger for good, as the first snapshot of a child group does. Such growth must not use the reserves.
   save_->max_bytes = if_full_ == IfFull::wait ? unknown_size : group_.live_bytes() + log_.room_to_grow();
   is_measuring_ = expected > std::min(log_.room_for_snapshots(), save_->max_bytes);
   claimed_ = is_measuring_ ? 0 : expected;
@@ -89,7 +89,7 @@ void GroupSnapshots::measure_piece(bool is_last) {
   end_save(no_space_for_snapshot());
 }
 
-// The first change drops what a save that a crash interrupted has left at this index.
+// The first change of a save drops any pieces that a crash during an earlier save has left at this index.
 void GroupSnapshots::write_piece(bool is_last) {
   auto& [info, source, done, piece, checksum, max_bytes] = *save_;
   release_claim(piece.size());

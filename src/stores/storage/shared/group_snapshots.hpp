@@ -9,10 +9,10 @@
 namespace keel::shared {
 
 // One group's snapshots, in pieces in a shared log, which must outlive this object and have the group. A save has one piece in
-// flight, so it delays others' writes by no more than that. Damage is found when a piece is read.
+// flight, so it delays other groups' writes by at most one piece. Damage is found when a piece is read.
 //
 // The pieces of a save that fails take space until the cleaner has gone through the whole log. So a save that is unlikely to fit only
-// measures the state, and fails with `overloaded`. The next one is written if that size fits.
+// measures the state, and fails with `overloaded`. The next snapshot is written if that size fits.
 class GroupSnapshots final : public SnapshotStore {
  public:
   // What a save does when the disk is full.
@@ -27,7 +27,7 @@ class GroupSnapshots final : public SnapshotStore {
   void save(LogBase base, std::unique_ptr<SnapshotSource> source, Completion<SnapshotInfo> done) override;
   void read(Index index, std::uint64_t offset, std::size_t max_bytes, Completion<std::vector<std::byte>> done) override;
   void drop(Index index, Completion<void> done) override;
-  // Once it is closed, any thread may destroy it.
+  // Once the store is closed, any thread may destroy it.
   void close() override;
   [[nodiscard]] bool is_open() const { return *is_open_; }
 
@@ -46,8 +46,9 @@ class GroupSnapshots final : public SnapshotStore {
   const StoredGroup& group_;
   const IfFull if_full_;
   std::unique_ptr<Save> save_;
-  std::optional<std::uint64_t> measured_;  // by the last save, if that did not fit; max() if it has not reached the end
-  std::uint64_t claimed_ = 0;              // of the SpaceBudget
+  // The size that the last save measured, if its snapshot did not fit; max() if that save did not reach the end.
+  std::optional<std::uint64_t> measured_;
+  std::uint64_t claimed_ = 0;              // bytes claimed from the SpaceBudget
   std::uint64_t margin_ = 1;  // sixteenths that are added to a measured size; doubles when a save has written in vain
   bool is_measuring_ = false;
   const std::shared_ptr<bool> is_open_ = std::make_shared<bool>(true);

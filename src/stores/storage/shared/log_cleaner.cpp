@@ -7,7 +7,7 @@
 namespace keel::shared {
 namespace {
 
-// Between two waits for the disk, so that the groups' own writes share it.
+// The bytes that the cleaner copies between two waits for the disk. The limit lets the groups' own writes share the disk.
 constexpr std::size_t cleaned_at_once = 256u << 10;
 constexpr std::size_t usual_summary_bytes = 2048;
 constexpr std::size_t carrier_overhead = 160;
@@ -98,7 +98,7 @@ void LogCleaner::summarize() {
   resume_when_durable();
 }
 
-// Also if nothing was copied: the changes that have made the old entries useless may not be durable yet.
+// The cleaner waits even if nothing was copied: the changes that made the old entries obsolete may not be durable yet.
 void LogCleaner::resume_when_durable() {
   written_ = 0;
   log_.when_durable([weak = weak_from_this()](const Result<void>& result) {

@@ -9,23 +9,23 @@
 
 namespace keel::shared {
 
-// Its name lacks the prefix of the shared log's files, so that it stays when those are lost or replaced.
+// The mark's file name lacks the prefix of the shared log's files, so that the mark stays when those files are lost or replaced.
 inline constexpr std::string_view mark_file = "shared-log";
 
-// What a host's directory records about its shared log. It may lag, but is never ahead.
+// What a host's directory records about its shared log. The mark may lag behind the log, but is never ahead.
 struct LogMark {
   std::uint64_t log_id = 0;  // 0: not known
   Index reached = {};        // this entry was durable; 0: there is no mark
   std::uint64_t last_segment = 0;
   Incarnation directory = {};           // of the catalogue's log; 0: not known
-  std::vector<std::byte> trailer = {};  // a recent one, because a power cut may tear the one in the segment
+  std::vector<std::byte> trailer = {};  // a recent parity trailer, because a power cut may tear the segment's own
 };
 
-// The whole file.
+// Returns the whole contents of the mark's file.
 [[nodiscard]] std::vector<std::byte> encode(const LogMark& mark, ClusterId cluster);
-// A mark that is damaged counts as none.
+// Returns an empty mark if the bytes are damaged.
 [[nodiscard]] LogMark decode_mark(ByteView bytes, ClusterId cluster);
-// So does one that is missing. Errors: `io`.
+// Returns an empty mark if the file is missing or damaged. Errors: `io`.
 [[nodiscard]] Result<LogMark> read_mark(Disk& directory, ClusterId cluster);
 
 }  // namespace keel::shared

@@ -35,7 +35,7 @@ Result<void> LogSurvey::run() {
   return {};
 }
 
-// A start makes the file `vote` and an unused segment again, so it does not miss them.
+// Opening the log does not report a missing file `vote` or a missing unused segment, because a start creates them again.
 Result<void> LogSurvey::check_files() {
   KEEL_ASSIGN(const auto names, log_.disk().list());
   std::vector expected{std::string(vote_file_name)};

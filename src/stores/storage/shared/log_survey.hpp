@@ -13,12 +13,12 @@ namespace keel::shared {
 
 // What is left of one group.
 struct SurveyedGroup {
-  StoredGroup stored;                    // its label is empty if that is lost
-  std::optional<SnapshotInfo> snapshot;  // the newest intact one
-  Index readable_until;                  // the entries after that snapshot are intact up to here
-  bool has_damage = false;               // in any entry or snapshot
-  bool was_restored = false;             // parity has restored some of its bytes
-  // Heads are lost, and nothing shows that they had no changes of this group.
+  StoredGroup stored;                    // has an empty label if the label is lost
+  std::optional<SnapshotInfo> snapshot;  // the newest intact snapshot
+  Index readable_until;                  // the entries after `snapshot` are intact up to here
+  bool has_damage = false;               // an entry or a snapshot is damaged
+  bool was_restored = false;             // parity has restored some of the group's bytes
+  // Some heads are lost, and they may have had changes of this group.
   bool may_lack_changes = false;
 
   [[nodiscard]] LogPosition start() const { return snapshot ? snapshot->base.position : LogPosition(); }
@@ -33,7 +33,7 @@ class LogSurvey {
   // Damage is no error. Errors: `io`, `locked`, `wrong_version`, `wrong_cluster`, `wrong_node`.
   [[nodiscard]] Result<void> run();
 
-  // Without the catalogue's, which only has the id of the log.
+  // All groups except the catalogue, for which the shared log only stores the log's id.
   [[nodiscard]] const std::map<GroupId, SurveyedGroup>& groups() const { return groups_; }
   // Missing files and damaged places, a line for each.
   [[nodiscard]] const std::vector<std::string>& problems() const { return problems_; }
@@ -61,7 +61,7 @@ class LogSurvey {
   EntrySearch search_{log_.disk(), log_.owner()};
   std::map<GroupId, SurveyedGroup> groups_;
   std::vector<std::string> problems_;
-  Index end_;       // of the last batch that was replayed
+  Index end_;       // the last entry of the last batch that was replayed
   Index last_gap_;  // the last entry of the last batch whose head is lost
   bool can_start_ = true;
 };

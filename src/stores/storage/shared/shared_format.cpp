@@ -62,7 +62,7 @@ struct ChangeFormat {
   }
 };
 
-// Each returns the member's bit of the mask.
+// Each overload of put_member returns the member's bit of the mask.
 bool put_member(ByteWriter& /*out*/, bool flag) { return flag; }
 template <class T>
 bool put_member(ByteWriter& out, const std::optional<T>& value) {
@@ -146,7 +146,7 @@ Result<std::vector<Entry>> decode_frames(ByteView frames) {
   return entries;
 }
 
-// A search for the next header could be misled by the bytes of a command.
+// Stops at a header that cannot be corrected, because a search for the next header could be misled by the bytes of a command.
 std::vector<Entry> intact_frames(ByteView frames) {
   const BlockPtr block(Block::make(frames.size()));
   std::ranges::copy(frames, block->data());

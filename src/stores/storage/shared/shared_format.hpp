@@ -45,8 +45,8 @@ struct ConfigurationFrame {
 // One step of one group. The members take effect in this order.
 struct Change {
   GroupId group;
-  bool erases = false;  // all that the group had, places too
-  // It has all that the group has, except the places. Earlier heads are needed only for those.
+  bool erases = false;  // drops all that the group had, including its places
+  // A summary has the group's whole state except the places. Earlier heads are needed only for the places.
   bool is_summary = false;
   bool has_doubt = false;  // only in a summary: see Head::casts_doubt
   std::optional<std::vector<std::byte>> label = {};
@@ -55,8 +55,8 @@ struct Change {
   std::optional<Index> truncate_from = {};
   std::optional<Index> appended_until = {};
   std::vector<TermRun> terms = {};                      // of the appended entries
-  std::vector<ConfigurationFrame> configurations = {};  // among them
-  std::vector<PlacedRun> runs = {};                     // new ones, or new places for old ones
+  std::vector<ConfigurationFrame> configurations = {};  // the configurations among the appended entries
+  std::vector<PlacedRun> runs = {};                     // new runs, or new places for old runs
   std::optional<LogBase> compact_to = {};
   std::optional<std::vector<std::byte>> notes = {};
   std::optional<Index> dropped_snapshot = {};
@@ -65,9 +65,9 @@ struct Change {
 };
 
 struct Head {
-  Index first;  // entry of the batch
+  Index first;  // the first entry of the batch
   Index at;     // the first copy of this head
-  // The write-ahead log has cut off a write, which may have been acknowledged. Each group must take that into its notes.
+  // The write-ahead log has cut off a write, which may have been acknowledged. Each group must record this doubt in its notes.
   bool casts_doubt = false;
   std::vector<Change> changes = {};
 };
@@ -80,7 +80,7 @@ void encode(const Change& change, std::vector<std::byte>& out);
 
 // The entries of consecutive frames, in memory of their own. Errors: as for wire::decode_frame.
 [[nodiscard]] Result<std::vector<Entry>> decode_frames(ByteView frames);
-// The same for frames that may be damaged. It leaves out each damaged one, and all after a header with more than one flipped bit.
+// Like decode_frames, for frames that may be damaged. Leaves out each damaged frame, and all frames after a header with more than one flipped bit.
 [[nodiscard]] std::vector<Entry> intact_frames(ByteView frames);
 
 }  // namespace keel::shared

@@ -38,7 +38,7 @@ auto SharedLog::guarded(F f) {
   };
 }
 
-// Damage in the last segment could pass for a torn write. In the others, the replay finds it.
+// The last segment is checked against its parity first, because damage there could pass for a torn write. The replay finds damage in the other segments.
 void SharedLog::open(Completion<void> done, ByteView spare_trailer) {
   if (auto checked = disk_->restore(SealedSegments::trust, spare_trailer); !checked) return done(std::move(checked));
   auto found = log_.open();
@@ -59,7 +59,7 @@ void SharedLog::open(Completion<void> done, ByteView spare_trailer) {
          }));
 }
 
-// One write completes the last batch and records a doubt, because any write destroys the evidence for that.
+// A single write both completes the last batch and records any doubt about the log's end, because any write destroys the evidence for that doubt.
 void SharedLog::start(const Recovered& found, Replayed replayed, Completion<void> done) {
   groups_ = std::move(replayed.groups);
   stretches_ = std::move(replayed.stretches);
@@ -108,7 +108,7 @@ void SharedLog::close() {
   cleaner_.reset();
 }
 
-// The write-ahead log wants members in each base.
+// The write-ahead log requires members in each base, so the base gets a placeholder configuration.
 LogBase SharedLog::base_at(Index index) const {
   const auto genesis = std::make_shared<const Genesis>(make_genesis("groups", {{.id = owner_.node}}));
   return {{only_term, index}, {}, genesis, {genesis, &genesis->configuration}};
@@ -210,7 +210,7 @@ void SharedLog::when_durable(Completion<void> done) {
   write_soon();
 }
 
-// After the turns of all groups that are ready now.
+// The write is posted, so that all groups that are ready now can add their changes first.
 void SharedLog::write_soon() {
   if (is_writing_ || waiting_.empty() || std::exchange(is_posted_, true)) return;
   executor_.post(guarded([this] {
@@ -236,7 +236,7 @@ void SharedLog::write_next() {
   stretches_.add_batch(at.next(), batch.bytes + 2 * head.payload.frame().size());
   (batch.has_promise ? second : first)
       .entries.push_back(framed(at.next(), head_kind, encode(batch.head, batch.changes)));
-  // The log would put both into one record if it were busy. Reads find the carriers in it from now on.
+  // `second` waits for `first`, because a busy write-ahead log would put both into one record. From now on, reads find the batch's carriers in `log_`.
   log_.write(std::move(first), guarded([this, second = std::move(second)](const Result<void>& result) mutable {
                if (!result || second.empty()) return written(result);
                log_.write(std::move(second), guarded([this](const Result<void>& confirmed) { written(confirmed); }));

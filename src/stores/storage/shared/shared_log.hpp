@@ -20,7 +20,7 @@ namespace keel::shared {
 
 class LogCleaner;
 
-// The logs, votes, notes and snapshots of many groups in one write-ahead log, so that one sync serves all that wait. Each group uses
+// The logs, votes, notes and snapshots of many groups in one write-ahead log, so that one sync serves all waiting groups. Each group uses
 // it through a GroupLog and a GroupSnapshots. Lives on the executor; hold it in a shared_ptr.
 //
 // Changes take effect in memory at once, and on disk in the same order. One batch is being written, and the next gathers what comes
@@ -42,7 +42,7 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   void open(Completion<void> done, ByteView spare_trailer = {});
   // A line for each place that parity has restored since the last call.
   [[nodiscard]] std::vector<std::string> take_restored();
-  // Valid once a change is durable.
+  // The mark is valid only once a change is durable.
   [[nodiscard]] LogMark mark(std::uint64_t log_id, Incarnation directory) const;
   // No completion runs afterwards.
   void close();
@@ -52,25 +52,25 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   void begin_group(GroupId group, std::vector<std::byte> label, Completion<void> done = {});
   void relabel(GroupId group, std::vector<std::byte> label, Completion<void> done = {});
 
-  // What the cleaner has found damaged, and could not copy. The group does not know of it yet.
+  // Data that the cleaner has found damaged, and could not copy. The group does not know of the loss yet.
   struct Loss {
     GroupId group;
-    Index snapshot;          // 0: an entry
-    std::uint64_t position;  // the offset in that snapshot, or the entry
+    Index snapshot;          // 0 if an entry is lost
+    std::uint64_t position;  // the offset in the snapshot, or the index of the entry
   };
   void note_loss(const Loss& loss) { losses_.push_back(loss); }
   [[nodiscard]] std::vector<Loss> take_losses() { return std::exchange(losses_, {}); }
 
-  // For the stores of the groups, and the cleaner.
+  // The following functions are for GroupLog, GroupSnapshots and LogCleaner.
 
   [[nodiscard]] Executor& executor() const { return executor_; }
-  // A carrier has at most this much, unless one entry is larger. Larger ones would leave much of each segment empty.
+  // A carrier has at most this many bytes, unless one entry is larger. Larger carriers would leave much of each segment empty.
   [[nodiscard]] std::size_t carrier_bytes() const {
     return std::min<std::size_t>(max_carrier_bytes, std::max<std::size_t>(segment_bytes_ / 32, 8u << 10));
   }
-  // The place must be named by the next `change`.
+  // Puts the bytes into a new carrier. The next call of `change` must name the returned place.
   [[nodiscard]] Place carry(Payload bytes);
-  // Adds the runs of these entries to `change`, which must be the next one.
+  // Puts the entries into new carriers and adds their runs to `change`, which must be the log's next change.
   void carry(std::span<const Entry> entries, Change& change);
   // Writes again what the group still has of the run in this carrier, which began with entry `first`. `bytes` are the carrier's, and
   // may be damaged: entries that they lack count as lost from now on, until GroupLog::replace brings them back.
@@ -79,15 +79,15 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   void change(const Change& change, Completion<void> done, std::shared_ptr<const bool> is_wanted = {});
   // `done` runs when all changes so far are durable.
   void when_durable(Completion<void> done);
-  // Reads carriers, and the heads between them, like LogStore::read. `compacted`: what is needed of them has moved.
+  // Reads carriers, and the heads between them, like LogStore::read. The error `compacted` means that the cleaner has moved their live data.
   void read(IndexRange carriers, std::size_t max_bytes, Completion<std::vector<Entry>> done);
-  // The same for one carrier. A small one may come from the cache.
+  // Reads one carrier. A small carrier may come from the cache. The error `compacted` means that the cleaner has moved its live data.
   void read(const Place& place, Completion<std::vector<Entry>> done);
   [[nodiscard]] SmallCarriers& cache() { return small_; }
-  // As DamagedEntry::read.
+  // Reads a carrier without checking its payload: see DamagedEntry::read.
   void read_damaged(Index carrier, Completion<std::vector<Entry>> done);
 
-  // Of the whole log. `free_bytes` is that of SpaceBudget.
+  // The statistics of the whole log. `free_bytes` is SpaceBudget::free_bytes.
   [[nodiscard]] LogStats stats() const;
   [[nodiscard]] std::uint64_t room_for_snapshots(std::uint64_t own_claim = 0) const {
     return budget_.room_for_snapshots(unreserved_bytes(), own_claim);
@@ -98,9 +98,9 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   [[nodiscard]] LogGauge& gauge() { return gauge_; }
   // Updates the gauge, and cleans if that is due. Each write does this. Call it now and then too, because other programs take and free space.
   void look_at_space();
-  // Of the disk, which does one after the other.
+  // The number of reads that wait for the disk, which serves one at a time.
   [[nodiscard]] std::size_t reads_waiting() const { return reads_waiting_ + small_.reads_waiting(); }
-  // Of the carriers that wait for the write in progress.
+  // The size of the carriers that wait for the write in progress.
   [[nodiscard]] std::uint64_t waiting_bytes() const { return waiting_bytes_; }
   [[nodiscard]] bool is_all_durable() const { return !is_writing_ && waiting_.empty() && !failure_; }
   [[nodiscard]] bool is_writing() const { return is_writing_; }
@@ -152,10 +152,10 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   Stretches stretches_;
   SpaceBudget budget_{segment_bytes_};
   LogGauge gauge_;
-  std::uint64_t live_bytes_ = 0;  // of what the groups still need
+  std::uint64_t live_bytes_ = 0;  // the size of all that the groups still need
   std::size_t reads_waiting_ = 0;
-  Index next_;                 // entry of `log_` that nothing has been put into
-  std::deque<Batch> waiting_;  // only the last may be open, which means that its head has no index yet
+  Index next_;                 // the first unused index of `log_`
+  std::deque<Batch> waiting_;  // only the last batch may be open, which means that its head has no index yet
   std::uint64_t waiting_bytes_ = 0;
   std::vector<Waiter> writing_;
   SmallCarriers small_{log_, executor_};

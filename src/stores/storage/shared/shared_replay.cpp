@@ -22,7 +22,7 @@ class Replay : public std::enable_shared_from_this<Replay> {
         found_{.groups = {}, .stretches = Stretches(stretch_bytes), .end = entries.first.previous()},
         done_(std::move(done)) {}
 
-  // A read of many entries does not say which one is damaged, so one that fails is repeated with a single entry.
+  // A read of many entries does not say which one is damaged, so a failed read is repeated with a single entry.
   void read(bool only_one) {
     if (left_.empty()) return finish();
     log_.read(only_one ? left_.first_few(1) : left_, replayed_at_once,
@@ -38,7 +38,7 @@ class Replay : public std::enable_shared_from_this<Replay> {
   Result<void> skip_damaged() {
     if (restore_) return std::exchange(restore_, nullptr)();  // the entry is then read again
     const Index index = std::exchange(left_.first, left_.first.next());
-    if (index <= found_.end) {  // the second copy
+    if (index <= found_.end) {  // the second copy of a head
       found_.lone_head = {};
       return {};
     }
@@ -105,7 +105,7 @@ class Replay : public std::enable_shared_from_this<Replay> {
   Completion<Replayed> done_;
   std::uint64_t batch_bytes_ = 0;
   Index last_damaged_;
-  bool may_lack_head_ = false;  // two neighbours after the last head are damaged
+  bool may_lack_head_ = false;  // two consecutive entries after the last head are damaged
   std::vector<std::byte> encoded_;
 };
 

@@ -19,7 +19,7 @@ class Stretches {
     stretches_.back() = {last, stretches_.back().bytes + bytes};
     bytes_ += bytes;
   }
-  // The last entry of the oldest stretch, if that is complete.
+  // The last entry of the oldest stretch; empty while that stretch is the only one.
   [[nodiscard]] std::optional<Index> oldest_end() const {
     return stretches_.size() > 1 ? std::optional(stretches_.front().last) : std::nullopt;
   }
@@ -40,16 +40,16 @@ class Stretches {
   std::uint64_t bytes_ = 0;
 };
 
-// What the batches of a shared log add up to.
+// The state that results from replaying the batches of a shared log.
 struct Replayed {
   StoredGroups groups;
   Stretches stretches;
-  Index end;               // of the last batch. Later entries were never acknowledged
-  Payload lone_head = {};  // if not empty, the log ends before `end`: this copy of the last head was not written yet
+  Index end;               // the last entry of the last batch; later entries were never acknowledged
+  Payload lone_head = {};  // the last head, if its second copy is not written yet; the log then ends before `end`
 };
 
 // Reads `entries` of an open log, which begin with a batch. The log must not be destroyed while it is open. `small` keeps
-// the carriers, which the groups read next. `restore` is called once if there is damage, and may undo it.
+// the carriers, which the groups read next. `restore` is called once if there is damage, and may repair the damage.
 // Errors: `corrupt` if both copies of a head are damaged, `wrong_version`, `io`.
 void replay(LogStore& log, IndexRange entries, std::uint64_t stretch_bytes, SmallCarriers& small,
             std::function<Result<void>()> restore, Completion<Replayed> done);

@@ -70,7 +70,7 @@ void SmallCarriers::read(Index carrier, Completion<std::vector<Entry>> done) {
   read_next();
 }
 
-// After the last carrier that is wanted it begins again with the first, so that every reader gets its turn.
+// After the last wanted carrier, reading wraps around to the first, so that every reader gets its turn.
 void SmallCarriers::read_next() {
   if (waiting_.empty() || std::exchange(is_reading_, true)) return;
   const auto ahead = waiting_.upper_bound(read_until_);
@@ -81,8 +81,8 @@ void SmallCarriers::read_next() {
             [this, first](const Result<std::vector<Entry>>& entries) { took(first, entries); });
 }
 
-// A completion may close or destroy this object, so each runs in a task of its own. The next read is chosen after those, when
-// their groups have asked for more: otherwise it would turn to other groups, and each set would go through the log by itself.
+// A completion may close or destroy this object, so each runs in a task of its own. The next read is chosen after those tasks, when
+// their groups have asked for more: otherwise the read would serve other groups, and each set of groups would go through the log by itself.
 void SmallCarriers::took(Index first, const Result<std::vector<Entry>>& entries) {
   read_until_ = entries ? entries->back().index : first;
   if (entries) keep(*entries);

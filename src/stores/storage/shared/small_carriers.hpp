@@ -20,7 +20,7 @@ class SmallCarriers {
  public:
   static constexpr std::size_t max_carrier_bytes = 8u << 10;
   static constexpr std::size_t read_at_once = 256u << 10;
-  // All are forgotten when none was read for this long.
+  // The cache is emptied when no carrier was read from it for this long.
   static constexpr Duration lifetime = std::chrono::minutes(1);
 
   SmallCarriers(LogStore& log, Executor& executor) : log_(log), executor_(executor) {}
@@ -28,28 +28,28 @@ class SmallCarriers {
   SmallCarriers(const SmallCarriers&) = delete;
   SmallCarriers& operator=(const SmallCarriers&) = delete;
 
-  // The cache may always have 64 MiB.
+  // Raises the cache's size limit, which is never below 64 MiB.
   void allow_bytes(std::size_t bytes) { max_bytes_ = std::max(max_bytes_, bytes); }
-  // The carrier's payload until the next task; empty if it is not kept.
+  // The carrier's payload, valid until the next task; empty if the carrier is not cached.
   [[nodiscard]] ByteView find(Index carrier);
-  // `entries` are consecutive ones of the log.
+  // Caches the small carriers among `entries`, which must be consecutive entries of the log.
   void keep(std::span<const Entry> entries);
-  // The log has cut off these entries, and uses their indexes again.
+  // Call this when the log has cut off the entries from `first` on, because their indexes will be used again.
   void forget_from(Index first);
   // As LogStore::read of this one entry. The result has only its index and payload.
   void read(Index carrier, Completion<std::vector<Entry>> done);
   [[nodiscard]] std::size_t reads_waiting() const { return waiting_.size(); }
-  // Close the log too: no read may complete afterwards.
+  // The caller must close the log too, because no read may complete afterwards.
   void close() {
     executor_.cancel(std::exchange(expiry_, TimerId()));
     *is_open_ = false;
   }
 
  private:
-  // Consecutive entries of the log. Those that are no small carriers have no bytes.
+  // Consecutive entries of the log. Only the bytes of small carriers are kept.
   struct Part {
     Index first;
-    std::vector<std::uint32_t> ends = {};  // in `bytes`, for each entry
+    std::vector<std::uint32_t> ends = {};  // where each entry ends in `bytes`
     std::vector<std::byte> bytes = {};
 
     [[nodiscard]] std::size_t cost() const { return bytes.size() + (ends.size() * sizeof(std::uint32_t)) + 256; }
@@ -63,14 +63,14 @@ class SmallCarriers {
 
   LogStore& log_;
   Executor& executor_;
-  std::list<Part> by_use_;  // the one that was used last is at the end
+  std::list<Part> by_use_;  // the most recently used part is at the end
   Parts parts_;             // by their first entry
   std::size_t bytes_ = 0;
   std::size_t max_bytes_ = 64u << 20;
   std::multimap<Index, Completion<std::vector<Entry>>> waiting_;
   Index read_until_;
   bool is_reading_ = false;
-  bool was_used_ = false;  // since the timer was set
+  bool was_used_ = false;  // the cache had a hit since the timer was set
   TimerId expiry_;
   const std::shared_ptr<bool> is_open_ = std::make_shared<bool>(true);
 };

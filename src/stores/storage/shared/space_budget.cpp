@@ -46,7 +46,7 @@ void SpaceBudget::find_large_carriers(GroupId id, const StoredGroup& group) {
   }
 }
 
-// The last four steps count as `min_free_bytes`. Others count half, because a large batch may leave half a segment empty.
+// The last four steps of space together count as `min_free_bytes`. Any further space counts half, because a large batch may leave half a segment empty.
 std::uint64_t SpaceBudget::free_bytes(std::uint64_t left) const {
   left = without(left, largest_carrier_);
   const std::uint64_t steps = 4 * step();
@@ -62,13 +62,13 @@ std::uint64_t SpaceBudget::room_to_grow(std::uint64_t left) const {
   return without(left, (4 * step()) + largest_carrier_) / 8 * 7;
 }
 
-// A young log has small files, and little to copy.
+// The reserve is smaller for a young log, which has small files and little to copy.
 std::uint64_t SpaceBudget::spare_bytes(std::uint64_t left) const {
   return without(left, std::min(segment_ * 3 / 4, (256u << 10) + (live_ / 4)));
 }
 
 // Cleaning when a third of the log is garbage writes each byte three times at most. A disk that is filling up cannot afford so much
-// garbage. One that refuses commands gets a pass through the whole log, but only for what the groups have freed: each pass leaves a
+// garbage. A disk so full that commands are refused gets a pass through the whole log, but only for what the groups have freed: each pass leaves a
 // little garbage of its own, and would otherwise start the next.
 bool SpaceBudget::wants_cleaning(std::uint64_t left, const Contents& log) {
   if (left < needed_to_copy_) return false;

@@ -9,13 +9,13 @@
 
 namespace keel::shared {
 
-// Divides the space that a shared log has left, so that each way to free space works after those above it have stopped:
+// Divides the space that a shared log has left, so that each way to free space works after the uses above it in this table have stopped:
 //
 //   segments left  are needed by
 //   4              commands
 //   2.75           commands on followers, whose leaders may have more space
 //   2.25           commands that free space
-//   2              those on followers
+//   2              commands that free space, on followers
 //   1.5            snapshots
 //   the rest       the cleaner, votes, and the removal of groups
 //
@@ -25,17 +25,17 @@ class SpaceBudget {
  public:
   explicit SpaceBudget(std::uint64_t segment_bytes) : segment_(segment_bytes) {}
 
-  // For NodeOptions::min_free_bytes. A node takes the first four steps at parts of this: see SharedSpace.
+  // The value for NodeOptions::min_free_bytes. A node applies the first four limits of the class's table at fractions of this value: see SharedSpace.
   [[nodiscard]] static std::uint64_t min_free_bytes(std::uint64_t segment_bytes) { return segment_bytes / 2; }
 
-  // The bytes that the write-ahead log can still take, after those that wait. The next functions take this as `left`.
+  // The bytes that the write-ahead log can still take after `waiting_bytes`. Pass the result to the functions that have a parameter `left`.
   [[nodiscard]] std::uint64_t left_in(const LogStats& log, std::uint64_t waiting_bytes) const;
   [[nodiscard]] std::uint64_t free_bytes(std::uint64_t left) const;
   [[nodiscard]] std::uint64_t room_for_snapshots(std::uint64_t left, std::uint64_t own_claim) const;
   [[nodiscard]] std::uint64_t room_to_grow(std::uint64_t left) const;
-  // The free bytes above the reserve with which there is so much room to grow.
+  // The free bytes above the reserve that are needed for `room_to_grow` to reach `bytes`.
   [[nodiscard]] static std::uint64_t free_bytes_to_grow(std::uint64_t bytes) { return bytes / 7 * 4; }
-  // When this is 0, the groups must not even vote. What is left then is for starts, removals and the cleaner.
+  // When no spare bytes are left, the groups must not even vote. What is left then is for starts, removals and the cleaner.
   [[nodiscard]] std::uint64_t spare_bytes(std::uint64_t left) const;
 
   struct Contents {
@@ -48,11 +48,11 @@ class SpaceBudget {
     std::uint64_t bytes = 0;
     std::uint64_t gaps = 0;  // the sum of `gap_before` for all carriers
   };
-  // A large carrier may leave so much of a segment empty, because it goes into the next one.
+  // The bytes that a large carrier may leave empty at the end of a segment, because the carrier goes into the next segment.
   [[nodiscard]] std::uint64_t gap_before(std::uint64_t carrier_bytes) const {
     return is_large(carrier_bytes, segment_) ? std::min(carrier_bytes, segment_) : 0;
   }
-  // Whether the cleaner can copy so much. If not, `wants_cleaning` is false until that may have changed.
+  // Whether the cleaner has space for these copies. If not, `wants_cleaning` is false until there may be enough space.
   [[nodiscard]] bool allows_copying(std::uint64_t left, const Copies& copies);
 
   // A carrier cannot be divided, so the space for a copy of the largest one is kept too, as long as a group needs it.
@@ -60,7 +60,7 @@ class SpaceBudget {
     return bytes > segment_bytes / 4;
   }
   void find_large_carriers(GroupId id, const StoredGroup& group);
-  // The same after a change, if that may matter.
+  // Calls `find_large_carriers` if the change may have added or dropped a large carrier.
   void follow_large_carriers(const Change& change, const StoredGroup& group);
 
   void set_live_bytes(std::uint64_t bytes) { live_ = bytes; }
@@ -68,7 +68,7 @@ class SpaceBudget {
     freed_ += bytes;
     needed_to_copy_ -= std::min(needed_to_copy_, 3 * bytes);  // with the gaps that these bytes may have caused
   }
-  // A snapshot that is being saved keeps the space that it expects to need from other snapshots.
+  // A save claims the space that its snapshot is expected to need, so that other snapshots cannot take that space.
   void claim(std::uint64_t bytes) { claimed_ += bytes; }
   void release(std::uint64_t bytes) { claimed_ -= bytes; }
 
@@ -82,13 +82,13 @@ class SpaceBudget {
 
   const std::uint64_t segment_;
   std::uint64_t live_ = 0;
-  std::map<GroupId, LargeCarriers> large_;  // only groups that have any
-  std::uint64_t largest_carrier_ = 0;       // these two sum that up
+  std::map<GroupId, LargeCarriers> large_;  // only the groups that have large carriers
+  std::uint64_t largest_carrier_ = 0;       // the maximum over `large_`
   std::uint64_t large_bytes_ = 0;
   std::uint64_t claimed_ = 0;
   std::uint64_t needed_to_copy_ = 0;
-  std::uint64_t freed_ = segment_;  // by the groups, since the last pass began; unknown at the start
-  Index pass_ends_;                 // of the pass through the whole log, on a full disk
+  std::uint64_t freed_ = segment_;  // bytes that the groups have freed since the last pass began; unknown at the start
+  Index pass_ends_;                 // where the cleaner's pass through the whole log ends, on a full disk
 };
 
 }  // namespace keel::shared

@@ -18,13 +18,13 @@ class StoppedLog {
   StoppedLog(Disk& directory, const LogIdentity& host)
       : owner_{host.cluster, GroupId(), host.node}, directory_(directory) {}
 
-  // Call it once, and first. Errors: as WriteAheadLog::open; also `corrupt` if the log ends before its mark, or its end is lost.
+  // Call `open` once, before anything else. Errors: as WriteAheadLog::open; also `corrupt` if the log ends before its mark, or its end is lost.
   // The other functions work after `corrupt` too.
   [[nodiscard]] Result<Recovered> open(SealedSegments sealed);
 
   [[nodiscard]] const LogIdentity& owner() const { return owner_; }
   [[nodiscard]] const LogMark& mark() const { return mark_; }
-  // With the damaged sectors restored.
+  // A view of the log's files in which the damaged sectors are restored.
   [[nodiscard]] ParityDisk& disk() { return restored_; }
 
  private:

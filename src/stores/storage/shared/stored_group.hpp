@@ -10,21 +10,21 @@ namespace keel::shared {
 
 // What the shared log has of one group. Writing and replaying both go through `apply`, so they cannot disagree.
 //
-// A replay may begin in the middle of a group's life. It then knows nonsense until it comes to a summary, and to the places of
+// A replay may begin in the middle of a group's life. The state is then meaningless until the replay reaches a summary, and the places of
 // what was copied forward. So `apply` takes any change in any state.
 class StoredGroup {
  public:
   using Runs = std::map<Index, PlacedRun>;                                // by their last entry
   using Pieces = std::map<std::pair<Index, std::uint64_t>, PlacedPiece>;  // by snapshot and offset
 
-  // `batch`: the first entry of the batch that has the change. `size`: of its encoding.
+  // `batch` is the first entry of the batch that has the change. `size` is the size of the encoded change.
   void apply(const Change& change, Index batch, std::size_t size);
   void cast_doubt() { has_doubt_ = true; }
   // Forgets the pieces of snapshots that were never completed.
   void drop_unfinished();
 
   [[nodiscard]] Change summary(GroupId group) const;
-  // 0: there is none.
+  // The first entry of the batch with the group's newest summary; 0 if there is no summary.
   [[nodiscard]] Index summarized_at() const { return summarized_at_; }
   // Error: `corrupt`.
   [[nodiscard]] Result<Recovered> recovered() const;
@@ -39,7 +39,7 @@ class StoredGroup {
   [[nodiscard]] Term term_at(Index entry) const;
   [[nodiscard]] const std::vector<SnapshotInfo>& snapshots() const { return snapshots_; }
   [[nodiscard]] const SnapshotInfo* snapshot_at(Index index) const;
-  // The frame of entry 1; empty if that was compacted.
+  // The frame of entry 1; empty if the entry was compacted.
   [[nodiscard]] ByteView first_frame() const {
     return configurations_.empty() || configurations_.front().index != Index(1)
                ? ByteView()
@@ -51,7 +51,7 @@ class StoredGroup {
   [[nodiscard]] const Runs& runs() const { return runs_; }
   [[nodiscard]] const Pieces& pieces() const { return pieces_; }
 
-  // On disk, and rather more than less: of the entries, and of all that a copy of the group would take.
+  // Generous estimates of disk space: `log_bytes` for the entries, and `live_bytes` for a copy of the whole group.
   [[nodiscard]] std::uint64_t log_bytes() const { return log_bytes_; }
   [[nodiscard]] std::uint64_t live_bytes() const { return log_bytes_ + snapshot_bytes_ + summary_bytes_; }
 
@@ -72,7 +72,7 @@ class StoredGroup {
   std::vector<ConfigurationFrame> configurations_;
   std::vector<std::byte> notes_;
   std::vector<SnapshotInfo> snapshots_;  // oldest first
-  bool has_doubt_ = false;               // until the next notes
+  bool has_doubt_ = false;               // see Head::casts_doubt; the group's next notes clear the doubt
   Index summarized_at_;
 
   Runs runs_;
