@@ -18,7 +18,7 @@ namespace keel {
 namespace {
 
 constexpr std::uint32_t directory_format = 1;
-// The file has two equal copies, each with a checksum at its end.
+// The file `identity` has two equal copies, each with a checksum at its end.
 constexpr std::size_t copy_bytes = 512;
 static_assert(max_name_bytes + 64 <= copy_bytes);
 

@@ -23,8 +23,8 @@ Result<std::vector<std::byte>> read_part(Disk& disk, std::string_view name, std:
   return disk.read_now(**file, offset, size);
 }
 
-// Whether the segment's first record is one of 0.1; nothing if it has no intact one. Salt, size and checksum of a head have
-// kept their places, but the fixed part had no checksum of its own.
+// Whether the segment's first record was written by release 0.1; empty if that record is missing or damaged. Salt, size and checksum of a head have
+// kept their places, but the fixed part had no checksum of its own in 0.1.
 Result<std::optional<bool>> begins_as_in_0_1(Disk& disk, std::string_view segment) {
   KEEL_ASSIGN(const auto bytes, read_part(disk, segment, 0, segment_prefix + longest_first_head));
   const auto header = decode_segment_header(bytes);

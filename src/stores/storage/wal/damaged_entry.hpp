@@ -4,7 +4,7 @@
 
 namespace keel {
 
-// For an owner of a write-ahead log whose payloads have checksums of their own, so that their intact parts are of use.
+// Gives the owner of a write-ahead log access to damaged entries. If the payloads have checksums of their own, their intact parts can still be used.
 struct DamagedEntry {
   // Like LogStore::read of this one entry, but its payload is not checked, and its header may have one flipped bit. `corrupt`: the payload cannot be found.
   static void read(WriteAheadLog& log, Index index, Completion<std::vector<Entry>> done);

@@ -65,7 +65,7 @@ class LogChecker {
     return {};
   }
 
-  // Damaged entries that follow each other are one place.
+  // Consecutive damaged entries are reported as one damaged place.
   void check_frames(const Segment& segment, const ScannedRecord& record) {
     const RecordHead& head = record.head;
     std::uint64_t at = record.offset + head.head_size;

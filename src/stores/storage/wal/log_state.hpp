@@ -17,14 +17,14 @@ struct Segment {
   std::uint64_t records_end = segment_prefix;
   std::uint64_t chain_before = 0;
   std::uint64_t chain_after = 0;
-  bool sealed = false;     // it has a footer; nothing more is written to it
+  bool sealed = false;     // the segment has a footer; nothing more is written to it
   bool torn_tail = false;  // parts of a torn write follow `records_end`: seal the segment, do not append to it
 
   std::optional<Index> first;          // the lowest live entry stored here
   std::optional<Index> truncate_from;  // the lowest truncation in this segment
   bool resets = false;
-  std::optional<StoredBase> base;  // the newest one written here
-  std::size_t base_size = 0;       // encoded
+  std::optional<StoredBase> base;  // the newest base written to this segment
+  std::size_t base_size = 0;       // the encoded size of `base`
   // Upper bounds for the lists in the footer.
   std::size_t terms = 0;
   std::size_t configurations = 0;

@@ -58,8 +58,7 @@ class ParityChecker {
     return trailer->end <= sealed_at_.value_or(reader_.size()) ? trailer : std::nullopt;
   }
 
-  // Each write overwrites the trailer before it, so the first one is the newest of a complete write. `before` gets the blocks on the
-  // way there, so that they are read only once.
+  // Each write overwrites the previous trailer, so the first trailer in the file belongs to the newest complete write. The blocks that precede the trailer are added to `before`, so that they are read only once.
   std::optional<Trailer> search(SegmentParity& before) {
     for (std::uint64_t at = parity_bytes; at + trailer_bytes <= reader_.size(); at += parity_bytes) {
       const auto bytes = reader_.at(at - parity_bytes, parity_bytes + trailer_bytes);
@@ -79,7 +78,7 @@ class ParityChecker {
     return has_worked(file) ? accept(read(**file, 0, trailer_bytes)) : std::nullopt;
   }
 
-  // Whether it covers more than those before it, and the segment is as it says or can be made so.
+  // Accepts the trailer if it covers more than the trailers accepted so far, and the segment matches it or can be restored to match.
   bool try_trailer(const Trailer& trailer, SegmentParity parity) {
     if (trailer.end <= found_.protected_end) return false;
     if (!trusts_records_) {
@@ -98,7 +97,7 @@ class ParityChecker {
   File& file_;
   FileReader reader_;
   const std::uint64_t sequence_;
-  std::optional<std::uint64_t> salt_;       // if the header is intact
+  std::optional<std::uint64_t> salt_;       // known if the header is intact
   std::optional<std::uint64_t> sealed_at_;  // the end of the records, if the footer is intact
   bool trusts_records_ = false;
   ParityCheck found_;

@@ -12,13 +12,13 @@ namespace keel {
 inline constexpr std::string_view parity_file_prefix = "parity-";
 [[nodiscard]] std::string parity_file_name(std::uint64_t sequence);
 
-// What a segment's parity says about it.
+// The result of checking a segment against its parity.
 struct ParityCheck {
   std::uint64_t protected_end = 0;          // a trailer on this disk covers the bytes before this offset
-  std::optional<Trailer> trailer;           // that one
+  std::optional<Trailer> trailer;           // the trailer that matches the segment
   std::vector<Patch> restored;              // the damaged sectors, as they should be
-  std::optional<SegmentParity> parity;      // up to `protected_end`, if those bytes were read and are intact
-  std::optional<std::uint64_t> trailer_at;  // in a segment without a footer, if the trailer there fits
+  std::optional<SegmentParity> parity;      // the parity up to `protected_end`, if those bytes were read and intact
+  std::optional<std::uint64_t> trailer_at;  // the offset of a matching trailer in a segment without a footer
 };
 
 // Whether a check reads the records of a segment whose header and footer are intact.

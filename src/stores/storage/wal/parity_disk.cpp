@@ -45,7 +45,7 @@ Result<void> ParityDisk::restore(SealedSegments sealed, ByteView spare) {
   return {};
 }
 
-// The log would take a trailer for the rest of a torn write, and close the segment at each start. So it sees zeros there.
+// The log would take a trailer for the rest of a torn write, and close the segment at each start. So `read_now` shows zeros in place of the trailer.
 Result<void> ParityDisk::restore_segment(const std::string& name, SealedSegments sealed, ByteView spare) {
   KEEL_ASSIGN(const auto file, open(name));
   KEEL_ASSIGN(const auto found, check_parity(disk_, *file, sealed, spare));
@@ -65,7 +65,7 @@ void ParityDisk::note_restored(const std::string& name, const Patch& patch) {
   restored_.back().bytes += patch.bytes.size();
 }
 
-// A write may put zeros into the rest of its block.
+// Writes the whole block around the patch, because a partial write may put zeros into the rest of its block.
 Result<void> ParityDisk::overwrite(File& file, const Patch& patch) {
   const std::uint64_t offset = patch.offset / parity_bytes * parity_bytes;
   KEEL_ASSIGN(auto block, read_now(file, offset, parity_bytes));

@@ -41,14 +41,14 @@ class ParityDisk final : public Disk {
   Result<void> restore(SealedSegments sealed, ByteView spare = {});
   [[nodiscard]] const std::vector<RestoredRange>& restored() const { return restored_; }
   [[nodiscard]] std::vector<RestoredRange> take_restored() { return std::exchange(restored_, {}); }
-  // For damage that a read has found in the open log: see ReadRepair::restore.
+  // Repairs damage that a read has found in the open log: see ReadRepair::restore.
   void restore_for_reads(std::shared_ptr<File> segment, Task then) {
     reads_->restore(std::move(segment), std::move(then));
   }
-  // The log calls this for each of its segments when it has opened. `is_open`: it may append there. Blocks. Errors: `io`.
+  // The log calls this for each of its segments after recovery. `is_open` means that the log may append to the segment. Blocks. Errors: `io`.
   Result<void> protect(const Segment& segment, bool is_open);
 
-  // Of the last record that is durable; empty before the first write.
+  // The trailer of the last durable record; empty before the first write.
   [[nodiscard]] ByteView last_trailer() const { return durable_->trailer.bytes; }
   // The highest segment that has a header.
   [[nodiscard]] std::uint64_t last_segment() const { return durable_->segment; }
@@ -99,8 +99,8 @@ class ParityDisk final : public Disk {
 
   Disk& disk_;
   const Writes writes_;
-  // All by the name of the segment.
-  std::map<std::string, ParityCheck> checked_;       // until `protect`
+  // The key of these containers is the name of a segment.
+  std::map<std::string, ParityCheck> checked_;       // each result is kept until `protect` uses it
   std::map<std::string, std::vector<Patch>> shown_;  // what `read_now` returns in place of the file's bytes
   std::map<std::string, OpenSegment> open_;
   std::set<std::string> with_parity_file_;

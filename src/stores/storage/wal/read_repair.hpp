@@ -10,8 +10,7 @@
 
 namespace keel {
 
-// Restores damaged sectors from parity while the log runs, without blocking. The sectors stay in memory, where reads find them: a
-// write could meet the log's own, or hit a file that was recycled. The next start repairs the file. Hold it in a shared_ptr.
+// Restores damaged sectors from parity while the log runs, without blocking. The sectors stay in memory, where reads find them: writing them back could race with the log's own writes, or hit a file that was recycled. The next start repairs the file. Hold this object in a shared_ptr.
 class ReadRepair : public std::enable_shared_from_this<ReadRepair> {
  public:
   using Report = std::function<void(const std::string& file, const Patch&)>;
@@ -37,7 +36,7 @@ class ReadRepair : public std::enable_shared_from_this<ReadRepair> {
     Trailer stored;
     std::vector<Task> waiters = {};
     SegmentParity found = {};
-    std::optional<SectorSearch> sectors = {};  // in the second pass
+    std::optional<SectorSearch> sectors = {};  // set during the second pass
   };
 
   void read_next();
@@ -47,7 +46,7 @@ class ReadRepair : public std::enable_shared_from_this<ReadRepair> {
   Disk& disk_;
   const Report report_;
   std::map<std::uint64_t, Known> segments_;
-  std::deque<Search> searches_;  // the first is in progress
+  std::deque<Search> searches_;  // the first search is in progress
 };
 
 }  // namespace keel

@@ -13,7 +13,7 @@ constexpr std::uint64_t trailer_magic = 0x31524150'4c45454bULL;  // "KEELPAR1"
 // The XOR begins with these bytes. Otherwise the parity of a single row would be a copy of it, and look like records.
 constexpr std::byte parity_mask{0x5a};
 
-// Two words at a time in every build, because each byte of the log passes through here.
+// XORs two words at a time in every build, because each byte of the log passes through here.
 void xor_sector(std::byte* into, const std::byte* from) {
   using Words [[gnu::vector_size(16)]] = std::uint64_t;
   for (std::size_t at = 0; at < sector_bytes; at += sizeof(Words)) {
@@ -26,7 +26,7 @@ void xor_sector(std::byte* into, const std::byte* from) {
   }
 }
 
-// A seed would make the checksum of so many bytes slower.
+// The offset is mixed in afterwards, because a seed would make the checksum of a whole sector slower.
 std::uint64_t sum_of_sector(ByteView sector, std::uint64_t offset) {
   std::array<std::byte, 8> checksum{};
   wire::store(checksum.data(), wire::checksum_of(sector));

@@ -27,7 +27,7 @@ struct Trailer {
   std::array<std::uint64_t, parity_columns> sums = {};
   std::array<std::byte, parity_bytes> parity = {};
 };
-// `out` has trailer_bytes.
+// The size of `out` must be trailer_bytes.
 void encode(const Trailer& trailer, std::span<std::byte> out);
 // `bytes` may continue after the trailer.
 [[nodiscard]] std::optional<Trailer> decode_trailer(ByteView bytes);
@@ -57,7 +57,7 @@ struct Patch {
   std::vector<std::byte> bytes;
 };
 
-// `bytes` are those of the file from `offset` on.
+// Copies the overlapping part of the patch into `bytes`, which are the file's bytes from `offset` on.
 void apply_patch(const Patch& patch, std::uint64_t offset, std::span<std::byte> bytes);
 
 // Finds the damaged sectors of a segment in a second pass over its bytes.
@@ -83,7 +83,7 @@ class SectorSearch {
   std::vector<Patch> patches_;
 };
 
-// The same in one call, which blocks. Errors: `corrupt` if a column has more than one damaged sector, `io`.
+// Runs a whole SectorSearch and returns its patches. Blocks. Errors: `corrupt` if a column has more than one damaged sector, `io`.
 [[nodiscard]] Result<std::vector<Patch>> restore_sectors(FileReader& reader, const Trailer& stored,
                                                          const SegmentParity& found);
 

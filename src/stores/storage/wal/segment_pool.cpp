@@ -15,7 +15,7 @@ namespace {
 
 constexpr Duration retry_after = std::chrono::seconds(1);
 constexpr std::uint64_t low_space = 1u << 30;  // below this, the pool checks free space periodically
-// Spare files are kept only while the disk has room for so many segments. Otherwise a snapshot may need their space.
+// Spare files are kept only while the disk has room for this many segments. Otherwise a snapshot may need their space.
 constexpr std::uint64_t spare_needs_free = 4;
 // A write into reserved space also commits the file system's journal. From this size on, that costs less than writing
 // zeros first.
@@ -95,15 +95,14 @@ void SegmentPool::discard(std::vector<std::string> names) {
 
 void SegmentPool::work() {
   if (working_ || closed_) return;
-  // The log waits for a segment, perhaps because a compaction has just freed many. To remove those first could take long, so it
-  // gets one of them, or a new one if there is space. But an orphan may have the name that the segment will get.
+  // The log may be waiting for a segment just after a compaction has freed many. Removing those first could take long, so the log gets one of them, or a new segment if there is space. Orphans are still removed first, because one may have the new segment's name.
   const bool is_urgent = wanted_ && wanted_->needed && (!ready_ || ready_->header.size < wanted_->size);
   const bool helps = is_urgent && !spares_.empty() && wanted_->size == options_.segment_bytes &&
                      spares_.back().header.size == wanted_->size;
   const bool fits = is_urgent && wanted_->size != options_.segment_bytes && wanted_->size <= std::min(free_, budget());
   if (!((helps || fits) && orphan_files_.empty()) && clean_up()) return;
   if (!wanted_ || (ready_ && ready_->header.size >= wanted_->size)) return;
-  if (ready_) {  // too small for one large batch
+  if (ready_) {  // the prepared segment is too small for one large batch
     const Segment small = std::move(*ready_);
     ready_.reset();
     return remove(small.file->name(), small.header.size);
@@ -221,7 +220,7 @@ void SegmentPool::look_again() {
   }));
 }
 
-// Checks again later when space is low: a node that sees too little room stops writing, so no write would trigger it.
+// Checks again later when space is low: a node that sees too little room stops writing, so no write would trigger a check.
 void SegmentPool::see(std::uint64_t free) {
   free_ = free;
   if (free_ < low_space + options_.segment_bytes) look_again_later();

@@ -21,7 +21,7 @@ class SegmentPool : public std::enable_shared_from_this<SegmentPool> {
   SegmentPool(Disk& disk, Executor& executor, const WriteAheadLogOptions& options, const LogIdentity& identity,
               Told told);
 
-  // `last_size`: of the log's last segment; 0 if it has none.
+  // `last_size` is the size of the log's last segment; 0 if the log has none.
   void adopt(std::optional<Segment> ready, std::vector<Segment> spares, std::vector<std::string> orphan_files,
              std::uint64_t live_bytes, std::uint64_t last_size);
   void close();
@@ -33,7 +33,7 @@ class SegmentPool : public std::enable_shared_from_this<SegmentPool> {
   void prepare(std::uint64_t sequence, std::uint64_t size, bool needed);
   [[nodiscard]] bool has_ready(std::uint64_t size) const { return ready_ && ready_->header.size >= size; }
   Segment take();
-  // The log has written a record of this size. New files are made to suit the recent ones.
+  // The log has written a record of this size. New files are made to suit the size of recent records.
   void count_record(std::uint64_t bytes) { usual_record_ = (15 * usual_record_ + bytes) / 16; }
   // Takes back a segment that the log no longer needs.
   void recycle(Segment segment);
@@ -85,7 +85,7 @@ class SegmentPool : public std::enable_shared_from_this<SegmentPool> {
   std::uint64_t allocated_ = 0;
   std::uint64_t free_ = 0;
   std::uint64_t last_size_ = 0;     // of the segment that the log writes to
-  std::uint64_t usual_record_ = 0;  // a moving average
+  std::uint64_t usual_record_ = 0;  // a moving average of the records' sizes
 };
 
 }  // namespace keel

@@ -29,7 +29,7 @@ bool is_intact_frame(ByteView bytes) {
   return header && header->frame_size() == bytes.size() && wire::payload_intact(*header, bytes);
 }
 
-// Goes through the records of one segment.
+// Corrects single flipped bits in the record heads and configuration entries of one segment.
 class BitCorrector {
  public:
   BitCorrector(Disk& disk, File& file, const SegmentHeader& header)
@@ -65,7 +65,7 @@ class BitCorrector {
   // The bytes at `offset`, after a correction if they need one and one is found.
   template <class IsIntact>
   Result<std::vector<std::byte>> corrected(std::uint64_t offset, std::size_t size, IsIntact is_intact) {
-    constexpr std::uint64_t block = 4096;  // is written as a whole
+    constexpr std::uint64_t block = 4096;  // a block is written as a whole
     KEEL_ASSIGN(const auto found, reader_.at(offset, size));
     std::vector<std::byte> bytes(found.begin(), found.end());
     const auto bit = is_intact(ByteView(bytes)) ? std::nullopt : flip_back(bytes, is_intact);

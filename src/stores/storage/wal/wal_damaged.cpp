@@ -79,7 +79,7 @@ class Survey {
       bytes = reader_.at(at, extent->head_size);
       if (!bytes) return std::unexpected(bytes.error());
       const auto head = decode_record_head(*bytes, salt_);
-      if (!head) return record_fixed;  // its frames tell
+      if (!head) return record_fixed;  // the record's frames still show which entries it had
       if (head->hard_state && contradicts(*head->hard_state)) {
         return corrupt(vote_file_name, 0, "this file has another vote than the log, which is damaged");
       }
@@ -94,7 +94,7 @@ class Survey {
     return frame->frame_size();
   }
 
-  // Only if one of the files belongs to another history of this node.
+  // A record contradicts the file `vote` only if one of the files belongs to another history of this node.
   [[nodiscard]] bool contradicts(const HardState& state) const {
     return state.term == promised_.term && state.vote != nobody && promised_.vote != nobody &&
            state.vote != promised_.vote;
@@ -123,7 +123,7 @@ Result<LogEnd> judge_open_segment(Disk& disk, const Surveyed& tail, std::uint64_
 }
 
 // The surveys show how far the log reached only if its newest records are among them. At most one segment follows the one
-// that was written last, and one always follows a footer.
+// that was written last, and a segment always follows a footer.
 Result<LogEnd> judge_surveyed_end(Disk& disk, const std::map<std::uint64_t, Surveyed>& segments, const VoteSlot& vote) {
   std::uint64_t last = vote.segment;
   for (const auto& [sequence, each] : segments) {

@@ -119,7 +119,7 @@ struct SegmentFooter {
   std::uint64_t chain_after = 0;
   std::uint32_t records_end = 0;
   HardState hard_state;
-  std::optional<StoredBase> base;      // the newest one written here
+  std::optional<StoredBase> base;      // the newest base written to this segment
   bool resets = false;                 // everything from earlier segments was dropped
   std::optional<Index> truncate_from;  // the lowest truncation
   Index first;                         // of the entries stored here; last + 1 if there are none
@@ -151,7 +151,7 @@ struct VoteSlot {
   HardState hard_state;
   std::uint64_t segment = 0;  // the log was durable up to this segment and offset when this was written
   std::uint64_t offset = 0;
-  LogPosition last;  // the last entry before that place
+  LogPosition last;  // the last entry before `segment` and `offset`
   bool operator==(const VoteSlot&) const = default;
 };
 [[nodiscard]] std::vector<std::byte> encode(const VoteSlot& slot);  // one sector
@@ -164,7 +164,7 @@ inline constexpr std::size_t notes_copy_distance = max_notes_bytes + 4096;
 inline constexpr std::size_t notes_file_size = 2 * notes_copy_distance;
 struct NotesCopy {
   LogIdentity identity;
-  std::uint64_t counter = 0;  // the higher one is newer
+  std::uint64_t counter = 0;  // the copy with the higher counter is newer
   std::vector<std::byte> notes;
   bool operator==(const NotesCopy&) const = default;
 };

@@ -42,11 +42,11 @@ class WriteAheadLog::Log : public std::enable_shared_from_this<Log> {
     std::uint64_t group;
   };
 
-  // An intact copy of a damaged entry, and where that one is stored.
+  // An intact copy of a damaged entry, and where the damaged entry is stored.
   struct Replacement {
     Entry entry;
     Point place;
-    std::uint64_t rewrites;  // when it was found there
+    std::uint64_t rewrites;  // the value of `rewrites_` when the entry was located
     Completion<void> done;
   };
 
@@ -60,7 +60,7 @@ class WriteAheadLog::Log : public std::enable_shared_from_this<Log> {
   void note(const WriteBatch& batch, std::uint64_t group);
   WriteGroup& group_for(const WriteBatch& batch);
 
-  // Writing them, one record at a time.
+  // Writing batches, one record at a time.
   void pump();
   void plan(const WriteGroup& group, const Segment* segment);
   void plan_entries(const std::vector<Entry>& entries);
@@ -103,7 +103,7 @@ class WriteAheadLog::Log : public std::enable_shared_from_this<Log> {
   // The log as it will be once all accepted batches are written.
   Index first_;
   Index last_;
-  std::deque<Unwritten> tail_;  // its end, which reads find in memory
+  std::deque<Unwritten> tail_;  // the entries that are not durable yet, which reads find in memory
   std::uint64_t rewrites_ = 0;  // counts truncations and resets, so that a running read can detect them
 
   // The log as written, or being written.
@@ -113,12 +113,12 @@ class WriteAheadLog::Log : public std::enable_shared_from_this<Log> {
   std::uint64_t first_needed_ = 0;   // older segments are dropped once the record that compacted them is durable
   std::shared_ptr<SegmentPool> pool_;
   std::vector<std::shared_ptr<File>> damaged_;  // segments of a damaged log, until it has been replaced
-  std::vector<std::string> set_aside_;          // the same after that, until the log is next compacted
+  std::vector<std::string> set_aside_;          // segments of a replaced damaged log, until the next compaction
 
   std::deque<WriteGroup> queue_;
   std::uint64_t next_group_ = 1;
   std::optional<WriteGroup> in_flight_;
-  std::optional<Replacement> replacement_;  // waits for its turn
+  std::optional<Replacement> replacement_;  // waits for the write in progress
   bool busy_ = false;                       // something is being written
   Instant last_begin_;                      // when the last record was written
   Instant last_end_;                        // when the last write ended

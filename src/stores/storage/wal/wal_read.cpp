@@ -65,7 +65,7 @@ class WriteAheadLog::Log::Reading : public std::enable_shared_from_this<Reading>
     log_->disk_.read(*file_, at_.offset, size, [self = shared_from_this()](Result<BlockPtr> block) {
       if (self->log_->closed_) return;
       if (!block) return self->end(std::unexpected(std::move(block.error())));
-      if (self->log_->segment(self->at_.segment) == nullptr) return self->compacted();  // perhaps written over
+      if (self->log_->segment(self->at_.segment) == nullptr) return self->compacted();  // the file may be recycled
       self->chunk_ = std::move(*block);
       self->walk();
     });
@@ -185,7 +185,7 @@ class WriteAheadLog::Log::Reading : public std::enable_shared_from_this<Reading>
                       Payload::copy_of(rest().subspan(header->header_size, header->payload_size))};
       }
       if (!entry) {
-        corrupt(entry.error().message);  // which names the entry
+        corrupt(entry.error().message);  // the message already names the entry
         return false;
       }
       found_.push_back(std::move(*entry));
@@ -195,8 +195,7 @@ class WriteAheadLog::Log::Reading : public std::enable_shared_from_this<Reading>
     return true;
   }
 
-  // A damaged frame header before the first entry hides where the next frame begins. The head of its record knows, and is found
-  // from the segment's start, one record a call. A search for the next header could be misled by the bytes of a command.
+  // A damaged frame header before the first entry hides where the next frame begins. The record's head has the frame's size, and is found by walking from the segment's start, one record per call. A search for the next header could be misled by the bytes of a command.
   bool pass_obstacle() {
     if (!have(record_fixed)) return false;
     const auto extent = corrected_extent(rest(), salt_);
@@ -220,7 +219,7 @@ class WriteAheadLog::Log::Reading : public std::enable_shared_from_this<Reading>
     return false;
   }
 
-  // A header that is intact must be that of the entry: otherwise the bytes around it are not what they should be either.
+  // An intact header must belong to the sought entry. Otherwise the bytes around the header cannot be trusted either.
   bool stop_at(const Result<wire::FrameHeader>& header) {
     const std::size_t size = sought_.payload.frame().size();
     const bool is_other =

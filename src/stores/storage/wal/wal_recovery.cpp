@@ -29,9 +29,9 @@ struct Found {
   std::uint64_t file_size = 0;
   std::optional<SegmentHeader> header;
   std::optional<SegmentFooter> footer;
-  std::optional<std::uint64_t> chain_before;  // from its footer or first record; set if it has records
+  std::optional<std::uint64_t> chain_before;  // from the footer or first record; set if the segment has records
   std::optional<Scan> scan;
-  bool is_cut_off = false;  // then its header is not used
+  bool is_cut_off = false;  // the file is shorter than its header says, so the header is not used
 
   [[nodiscard]] const std::string& name() const { return file->name(); }
 };
@@ -238,7 +238,7 @@ class Recovery {
         first_ = base->first_segment;
         if (first_ == 0 || first_ > at) return corrupt(found.name(), 0, "its base refers to a later segment");
       }
-      // Also set if the first record was torn after its head, and cut.
+      // `chain_before` is also set if the first record was torn after its head, and cut off.
       if (found.chain_before) chain = found.chain_before;
     }
     if (first_ == 1 && chain.value_or(0) != 0) return corrupt(segment_name(1), segment_prefix, "records are missing");
@@ -469,19 +469,19 @@ class Recovery {
                      fmt::format("this file has a vote for node {} in term {}, but the log has a vote for node {}",
                                  a.vote.value(), a.term.value(), b.vote.value()));
     }
-    // Written even if the file has this vote already: what is readable may still not be durable.
+    // The slot is written even if the file has this vote already: what is readable may still not be durable.
     const LogPosition last{log_.state.term_at(log_.state.last()), log_.state.last()};
     log_.vote = {identity_, log_.vote.counter + 1, log_.state.hard_state(), tail_, end(), last};
     return log_.vote_file != nullptr ? write_older_slot() : make_vote_file();
   }
 
-  // In place, so that a node can restart on a full disk. If this write is torn, the newer slot is still intact.
+  // Writes in place, so that a node can restart on a full disk. If this write is torn, the newer slot is still intact.
   Result<void> write_older_slot() {
     log_.vote_slot = 1 - log_.vote_slot;
     return disk_.write_now(*log_.vote_file, log_.vote_slot * vote_slot_distance, encode(log_.vote));
   }
 
-  // With two equal slots, so that each always has a vote.
+  // Creates the file with two equal slots, so that each slot always has a vote.
   Result<void> make_vote_file() {
     const std::vector<std::byte> slot = encode(log_.vote);
     std::vector<std::byte> contents = slot;
@@ -529,7 +529,7 @@ class Recovery {
 
 }  // namespace
 
-// A log of 0.1 never opens, because it has no notes. But it may fail for any reason before that.
+// A log of release 0.1 never opens, because it has no notes. Recovery may fail earlier with any error, though, so the format is checked after every failure except `io`.
 Result<RecoveredLog> recover_log(Disk& disk, const LogIdentity& identity) {
   auto log = Recovery(disk, identity).run();
   if (log || log.error().code == ErrorCode::io) return log;

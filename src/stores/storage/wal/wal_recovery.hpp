@@ -19,7 +19,7 @@ struct RecoveredLog {
   std::vector<Segment> spares;            // no longer needed
   std::vector<std::string> orphan_files;  // unfinished files, to be removed
   std::unique_ptr<File> vote_file;
-  VoteSlot vote;  // the newer one, stored in slot `vote_slot`
+  VoteSlot vote;  // the newer of the two slots, stored at `vote_slot`
   std::size_t vote_slot = 0;
   std::unique_ptr<File> notes_file;
   NotesCopy notes;

@@ -31,7 +31,7 @@ void WriteAheadLog::Log::replace(Entry entry, Completion<void> done) {
   });
 }
 
-// No record is written meanwhile: it may share a block with the entry.
+// No record is written during the replacement, because a record may share a block with the entry.
 void WriteAheadLog::Log::write_replacement() {
   const auto copy = std::make_shared<Replacement>(std::move(*replacement_));
   replacement_.reset();

@@ -57,7 +57,7 @@ void LogSalvage::take(const RecordHead& head, std::uint64_t offset) {
   chain_ = head.checksum;
   if (head.base) bases_.push_back(head.base->base.position);
   if (head.resets) places_.clear();
-  // Also without a truncation in this record: one that is missing may have had it.
+  // Entries from `head.first` on are dropped even if this record has no truncation, because a missing record may have had one.
   while (!places_.empty() && places_.back().entry.index >= head.first) {
     has_gap_ = has_gap_ || !places_.back().follows;
     places_.pop_back();
@@ -77,7 +77,8 @@ LogPosition LogSalvage::last_after(LogPosition start) const {
   auto next = std::ranges::upper_bound(places_, start.index, {}, [](const Place& each) { return each.entry.index; });
   const bool is_stored = next != places_.begin() && std::prev(next)->entry.index == start.index;
   if (is_stored && std::prev(next)->entry != start) return start;
-  const bool is_common = start.index <= Index(1) || std::ranges::count(bases_, start) > 0;  // to every later log
+  // Every later log has `start`.
+  const bool is_common = start.index <= Index(1) || std::ranges::count(bases_, start) > 0;
   LogPosition last = start;
   for (; next != places_.end() && next->entry.index == last.index.next() && next->entry.term >= last.term; ++next) {
     const bool follows = last != start ? next->follows : is_common || (is_stored && next->follows);

@@ -17,8 +17,7 @@ class LogSalvage {
   // The last entry that certainly continues the history up to `start` without a gap; `start` if there is none. Its
   // contents, or those of earlier ones, may still be damaged.
   [[nodiscard]] LogPosition last_after(LogPosition start) const;
-  // As LogStore::read, for entries up to `last_after`. Stops before a damaged entry. Errors: `corrupt` if that is the
-  // first, `io`.
+  // As LogStore::read, for entries up to `last_after`. Stops before a damaged entry. Errors: `corrupt` if the first entry is damaged, `io`.
   Result<std::vector<Entry>> read(IndexRange range, std::size_t max_bytes);
 
  private:
@@ -37,7 +36,7 @@ class LogSalvage {
   Disk* disk_;
   std::vector<std::unique_ptr<File>> files_;
   std::vector<Place> places_;       // by ascending index, perhaps with gaps
-  std::vector<LogPosition> bases_;  // that the log was compacted or reset to
+  std::vector<LogPosition> bases_;  // the positions that the log was compacted or reset to
   std::uint64_t chain_ = 0;         // the checksum of the last record
   bool has_gap_ = false;            // a record is missing since the last entry
 };

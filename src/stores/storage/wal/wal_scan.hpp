@@ -34,8 +34,8 @@ struct ScannedRecord {
 // The result of reading through a segment's records.
 struct Scan {
   std::vector<ScannedRecord> records;  // each has an intact head and is chained to the one before
-  std::uint64_t end = segment_prefix;  // of the last of them
-  // Everything below this was durable at some time, or all its sectors were written. So a checksum mismatch below it is
+  std::uint64_t end = segment_prefix;  // the end of the last record
+  // Everything below this offset was durable at some time, or all its sectors were written. So a checksum mismatch below it is
   // damage, not a torn write.
   std::uint64_t synced = 0;
   bool torn_tail = false;  // parts of a torn write may follow `end`: do not append to this segment

@@ -123,7 +123,7 @@ Result<Recovered> WriteAheadLog::Log::start_with(Result<RecoveredLog> found) {
   for (const Segment& segment : segments_) {
     live += segment.header.size;
   }
-  // All but the last are full, even if the footer of one is damaged.
+  // All segments but the last count as full, even if a footer is damaged.
   sealed_bytes_ = segments_.empty() || segments_.back().sealed ? live : live - segments_.back().header.size;
   pool_ = std::make_shared<SegmentPool>(disk_, executor_, options_, identity_,
                                         guarded([](Log& log, const Result<void>& made) {
@@ -373,7 +373,7 @@ void WriteAheadLog::Log::resume() {
   // here.
   const WriteBatch& batch = in_flight_->batch;
   const HardState state = batch.hard_state.value_or(vote_.hard_state);
-  // After a reset no entry shows any more how far the log had reached, should this record be damaged.
+  // A reset also updates the vote file: if this record were damaged, no entry would show how far the log had reached.
   if (state != vote_.hard_state || (batch.reset_to && !is_end_recorded())) return write_vote(state, &Log::resume);
   if (in_flight_->batch.notes) return write_notes(0);
   finish();
@@ -396,7 +396,7 @@ void WriteAheadLog::Log::write_vote(const HardState& state, Step then) {
                    }));
 }
 
-// One copy after the other, so that a torn write leaves the other one intact.
+// Writes one copy after the other, so that a torn write leaves the other copy intact.
 void WriteAheadLog::Log::write_notes(std::size_t copy) {
   if (copy == 0) {
     ++notes_.counter;
@@ -445,7 +445,7 @@ void WriteAheadLog::Log::start_idle_timer() {
   if (failure_ || is_end_recorded()) return;
   idle_timer_ = executor_.at(last_end_ + idle_time, guarded([](Log& log) {
                                log.idle_timer_ = TimerId();
-                               if (log.busy_ || log.failure_) return;  // the end of that write starts the timer again
+                               if (log.busy_ || log.failure_) return;  // `write_next` will start the timer again
                                if (log.executor_.now() < log.last_end_ + idle_time) return log.start_idle_timer();
                                if (!log.is_end_recorded()) log.record_end();
                              }));
@@ -465,8 +465,8 @@ void WriteAheadLog::Log::drop_segments() {
   }
 }
 
-// The log continues without these segments. They are kept until it is next compacted: if no other node has their entries,
-// an expert may still find them there. If one cannot be renamed, the next `open` removes it.
+// The log continues without the damaged segments. They are kept until the log is next compacted: if no other node has their entries,
+// an expert may still find them there. If a segment cannot be renamed, the next `open` removes it.
 void WriteAheadLog::Log::set_damaged_aside() {
   pool_->discard(std::exchange(set_aside_, {}));
   for (const std::shared_ptr<File>& file : std::exchange(damaged_, {})) {
@@ -475,7 +475,7 @@ void WriteAheadLog::Log::set_damaged_aside() {
   }
 }
 
-// Final: all pending writes, and all later ones, fail with this error.
+// A failure is final: all pending writes, and all later ones, fail with this error.
 void WriteAheadLog::Log::fail_log(const Error& error) {
   if (failure_) return;
   failure_ = error;
@@ -507,11 +507,11 @@ LogStats WriteAheadLog::Log::stats() const {
   stats.syncs = syncs_;
   stats.bytes_written = bytes_written_;
   stats.sync_times = sync_times_;
-  // So that the node tries another write and learns of the failure.
+  // A failed log reports unlimited space, so that the node tries another write and learns of the failure.
   if (failure_) stats.free_bytes = std::numeric_limits<std::uint64_t>::max();
   if (failure_) stats.disk_limits = failure_->code == ErrorCode::overloaded;
   if (failure_ || pool_ == nullptr) return stats;
-  // Half of it, because in the worst case each batch is slightly larger than half a segment. Minus a reserve for votes.
+  // Only half of the space counts as free, because in the worst case each batch is slightly larger than half a segment. A reserve for votes is subtracted too.
   std::uint64_t free_bytes = pool_->free_bytes();
   if (!segments_.empty() && !segments_.back().sealed && !segments_.back().torn_tail) {
     const Segment& active = segments_.back();
