@@ -90,7 +90,7 @@ Result<bool> has_log_of_0_1(Disk& disk) {
     KEEL_ASSIGN(const auto is_old, begins_as_in_0_1(disk, name));
     if (const std::optional<bool>& known = is_old) return *known;
   }
-  // A log that was never written to. Later releases fill both slots of a new `vote`.
+  // No segment has an intact first record, so the log may never have been written to. Release 0.1 fills only one slot of a new `vote`, and later releases fill both.
   KEEL_ASSIGN(const auto bytes, read_part(disk, vote_file_name, 0, vote_file_size));
   const auto vote = decode_vote_slot(bytes);
   return vote && vote->counter == 1 && vote->segment == 0 && bytes.size() == vote_file_size &&

@@ -90,7 +90,7 @@ void ContentStore::ask_for_piece(ContentId id) {
 
 void ContentStore::ask_another(ContentId id, ErrorCode why) {
   Arrival& arrival = *arrivals_.at(id);
-  if (why == ErrorCode::stopping) return;  // `stopped` answers
+  if (why == ErrorCode::stopping) return;  // `stopped` completes the waiting calls
   if (why != ErrorCode::timed_out || ++arrival.timeouts == Arrival::patience) {
     ++arrival.asked;
     arrival.timeouts = 0;

@@ -23,10 +23,10 @@ void ContentStore::on_executor(Completion<T> done, Call call) {
 
 // A content that is being fetched from other members, one piece after the other.
 struct ContentStore::Arrival {
-  std::uint64_t number = 0;     // they start in this order
-  std::vector<NodeId> members;  // to ask
-  std::size_t asked = 0;        // the place of the one that is asked now
-  int timeouts = 0;             // of this one, in a row
+  std::uint64_t number = 0;     // fetches start in the order of their numbers
+  std::vector<NodeId> members;  // the members to ask, in order
+  std::size_t asked = 0;        // the position in `members` of the member that is being asked
+  int timeouts = 0;             // consecutive timeouts of the member that is being asked
   bool runs = false;
   Payload bytes = {};  // the whole content, filled up to `offset`
   std::uint64_t offset = 0;
@@ -37,7 +37,7 @@ struct ContentStore::Arrival {
   static constexpr std::size_t least_piece = 4u << 10;
   static constexpr std::size_t most_piece = 1u << 20;
   static constexpr int patience = 3;              // timeouts after which another member is asked
-  static constexpr std::size_t most_at_once = 4;  // each needs memory for its content
+  static constexpr std::size_t most_at_once = 4;  // limits concurrent fetches, which each need memory for a content
 };
 
 }  // namespace keel

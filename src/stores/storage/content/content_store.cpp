@@ -70,7 +70,7 @@ Result<void> ContentStore::find_contents() {
   KEEL_TRY(disk_->lock());
   KEEL_ASSIGN(const auto names, disk_->list());
   for (const std::string& name : names) {
-    if (name.ends_with(new_suffix)) disk_->remove(name, [](const Result<void>&) {});  // a crash left it
+    if (name.ends_with(new_suffix)) disk_->remove(name, [](const Result<void>&) {});  // left by a crash
     const auto id = ContentId::parse(name);
     if (!id) continue;
     KEEL_ASSIGN(const auto file, disk_->open(name));
@@ -170,7 +170,7 @@ void ContentStore::stored(ContentId id, const Payload& bytes, const Result<void>
     remember(id, bytes);
   } else {
     bytes_ -= bytes.size();
-    disk_->remove(new_name(id), [](const Result<void>&) {});  // what there is of it
+    disk_->remove(new_name(id), [](const Result<void>&) {});  // the file may have been written in part
   }
   const auto answered = writing_.extract(id);
   for (Completion<void>& done : answered.mapped())
@@ -227,7 +227,7 @@ void ContentStore::load(ContentId id, Completion<Payload> done) {
   });
 }
 
-// Keeps as many bytes as the largest content may have, and at least one content.
+// Caches a content in memory. The cache keeps up to max_content_bytes, and at least one content.
 void ContentStore::remember(ContentId id, const Payload& bytes) {
   recent_.emplace_back(id, bytes);
   std::size_t sum = 0;
@@ -284,7 +284,7 @@ std::vector<ContentId> ContentStore::references_of(const Entry& entry) const {
   return options_.references(as_text(command));
 }
 
-// For another member.
+// Serves a piece of a content to another member.
 void ContentStore::read(std::string_view name, std::uint64_t offset, std::size_t max_bytes,
                         Completion<DataPiece> done) {
   const auto id = ContentId::parse(name);

@@ -19,8 +19,7 @@
 // What a database must be able to do to keep a log, and an application's state beside it.
 namespace keel {
 
-// The two faces of a store. Each has its own transactions, so that no reply waits for the sync of later entries. Those of
-// the log are durable when they are committed, and with them all of the machine before them.
+// The two roles of a store. Each role has its own transactions, so that no reply waits for the sync of later entries. Committing a transaction of the log makes it durable, together with all earlier transactions of the machine.
 enum class Face : std::uint8_t { machine, log };
 
 // How many bytes of entries are certain to fit. Either the disk sets the limit, or a setting does.
@@ -42,22 +41,22 @@ class LogDatabase {
   [[nodiscard]] virtual Result<void> status() const = 0;
   virtual void fail(Error error) = 0;
 
-  // On any thread, before closing: ends a wait for another program's lock.
+  // Ends a wait for another program's lock. Any thread may call this before the database is closed.
   virtual void stop_waiting() {}
 
   virtual void begin(Face face) = 0;
-  // Whether this needed a sync.
+  // Returns whether the commit needed a sync.
   virtual bool commit() = 0;
-  [[nodiscard]] virtual Space space() const = 0;  // on any thread
+  [[nodiscard]] virtual Space space() const = 0;  // any thread may call this
 
   // The log: frames by index.
   virtual void append(Index index, ByteView frame) = 0;
   virtual void append_all(std::span<const Entry> entries);
-  virtual std::uint64_t remove(IndexRange range) = 0;  // returns the size of their frames
+  virtual std::uint64_t remove(IndexRange range) = 0;  // returns the size of the removed frames
   // Calls `take` for each frame in this range, ascending, until it returns false.
   using Take = std::function<bool(Index, ByteView)>;
   virtual void scan(IndexRange range, const Take& take) = 0;
-  // Raft's state: values by name. Empty if there is none.
+  // Raft's state: values by name. `load` returns no bytes for an unknown name.
   virtual void save(std::string_view name, ByteView value) = 0;
   virtual std::vector<std::byte> load(std::string_view name) = 0;
 };
@@ -71,7 +70,7 @@ class Digester {
   [[nodiscard]] virtual Result<std::optional<StateDigest>> step() = 0;
 };
 
-// One that also keeps the state of an application.
+// A LogDatabase that also keeps the state of an application.
 class StateDatabase : public LogDatabase {
  public:
   // Runs a command, all of it or nothing.
@@ -80,7 +79,7 @@ class StateDatabase : public LogDatabase {
   using CommitThrough = std::function<void(Index)>;
   // Runs a batch, which is all that the transaction has changed. `commit_through` is empty if the batch must not be split.
   [[nodiscard]] virtual Replies run_batch(std::span<const Command> commands, const CommitThrough& commit_through);
-  // Of the values that `save` has stored: the names that begin with `prefix`; and how to remove one.
+  // `names` lists the saved values whose names begin with `prefix`. `erase` removes one saved value.
   [[nodiscard]] virtual std::vector<std::string> names(std::string_view prefix) = 0;
   virtual void erase(std::string_view name) = 0;
   // A snapshot of the state as it is now, and a way to replace it.
@@ -90,16 +89,15 @@ class StateDatabase : public LogDatabase {
   virtual void reset_state() = 0;
   // Called only if `has_digest`. The result may exist beside a Dump, and is destroyed before a Load begins.
   [[nodiscard]] virtual std::unique_ptr<Digester> digester() { return nullptr; }
-  [[nodiscard]] virtual bool has_digest() const { return false; }  // on any thread
+  [[nodiscard]] virtual bool has_digest() const { return false; }  // any thread may call this
   // Called before each `dump`.
   void use_format_level(std::uint32_t level) { format_level_ = level; }
-  [[nodiscard]] std::uint64_t commands_begun() const { return commands_begun_; }  // on any thread
+  [[nodiscard]] std::uint64_t commands_begun() const { return commands_begun_; }  // any thread may call this
 
  protected:
   // A dump may contain only what every release that reads this level can load.
   [[nodiscard]] std::uint32_t format_level() const { return format_level_; }
-  // Calls the application's function. What it throws is the error of the command. But without memory this node stops:
-  // other replicas may have it.
+  // Calls the application's function. An exception becomes the error of the command. But std::bad_alloc stops this node, because other replicas may have enough memory.
   [[nodiscard]] Result<Reply> call(const std::function<Result<Reply>()>& execute);
 
  private:
@@ -107,7 +105,7 @@ class StateDatabase : public LogDatabase {
   std::atomic<std::uint64_t> commands_begun_ = 0;
 };
 
-// Half of the free space of the disk with this file: what a database writes, it copies later.
+// Half of the free space of the disk with this file, because a database later copies what it writes.
 [[nodiscard]] Space disk_space(const std::filesystem::path& file);
 
 }  // namespace keel

@@ -17,7 +17,7 @@ namespace {
 
 constexpr std::uint32_t table_format = 1;
 constexpr Index end_of_time{std::uint64_t(INT64_MAX)};
-// How many compacted entries a write removes, so that none takes long.
+// How many compacted entries a write removes, so that no write takes long.
 constexpr std::uint64_t removed_at_once = 1000;
 
 std::uint64_t seed_of(std::string_view name) { return wire::checksum_of(as_bytes(name)); }
@@ -175,7 +175,7 @@ Result<std::vector<Entry>> LogTable::read(IndexRange range, std::size_t max_byte
     found.push_back(std::move(*entry));
     return true;
   });
-  if (!decoded && found.empty()) {  // else the next read reports it
+  if (!decoded && found.empty()) {  // otherwise the next read reports the error
     return fail(decoded.error().code,
                 fmt::format("{}: entry {}: {}", db_.path().string(), range.first.value(), decoded.error().message));
   }
@@ -199,7 +199,7 @@ void LogTable::set_unapplied(Unapplied state) {
   save("applied", std::move(value));
 }
 
-// If the log lacks its beginning, only a snapshot can follow. Until then, what is left may be the last copy of the data.
+// The state is not reset if the log lacks its beginning, because then only a snapshot can rebuild the state. Until a snapshot arrives, what is left may be the last copy of the data.
 bool LogTable::must_reset_state() const {
   if (applied_ != Index(0) || base_.position.index > Index(1)) return false;
   return unapplied_ == Unapplied::unknown ? found_commands_ : unapplied_ != Unapplied::empty;

@@ -10,13 +10,13 @@
 
 namespace keel {
 
-// What Raft needs to survive, in a database: the entries as they came, with their checksums, and the values `owner`, `raft`,
-// `genesis`, `configuration`, `notes` and `applied`, each with a checksum. Errors of the database are kept there.
+// Raft's persistent state in a database: the entries as they came, with their checksums, and the values `owner`, `raft`,
+// `genesis`, `configuration`, `notes` and `applied`, each with a checksum. The LogDatabase keeps its own errors: see its `status`.
 class LogTable {
  public:
   explicit LogTable(LogDatabase& db) : db_(db) {}
 
-  // Writes the first values of a new database. Inside a transaction.
+  // Writes the first values of a new database. Call this inside a transaction.
   void create(const LogIdentity& owner);
   // Checks whose database this is.
   Result<void> check(const LogIdentity& owner);
@@ -35,7 +35,7 @@ class LogTable {
   void set_unapplied(Unapplied state);
   // After `recover`: whether a node could apply the whole log to a state that is not known to be empty.
   [[nodiscard]] bool must_reset_state() const;
-  // One value, with a checksum.
+  // Saves or loads one named value, protected by a checksum.
   void save(std::string_view name, std::vector<std::byte> value);
   Result<std::vector<std::byte>> load(std::string_view name) const;
 
@@ -53,11 +53,11 @@ class LogTable {
   LogDatabase& db_;
   HardState hard_state_;
   LogBase base_;
-  Index stored_first_{1};  // compacted entries stay for a while
+  Index stored_first_{1};  // the first stored entry; compacted entries stay for a while
   Index last_;
   Index applied_;
   Unapplied unapplied_ = Unapplied::unknown;
-  bool found_commands_ = false;  // in the log, by `recover`
+  bool found_commands_ = false;  // `recover` has found commands in the log
   std::uint64_t bytes_ = 0;
 };
 

@@ -17,16 +17,16 @@
 namespace keel {
 namespace {
 
-// A restored snapshot is read in such pieces, with a transaction for each.
+// A restored snapshot is read in pieces of this size, with a transaction for each.
 constexpr std::size_t restore_bytes = 256u << 10;
 
-// How long the thread waits for work before it looks after the space by itself.
+// How long an idle thread waits before it removes compacted entries, or checks the free space.
 constexpr std::chrono::milliseconds removal_pause(20);
 constexpr std::chrono::milliseconds space_pause(500);
 // With more free space than this, only the rounds of the log report changes.
 constexpr std::uint64_t ample_space = 1u << 30;
 
-// Before the names of a DurableMachine's values, which are stored beside Raft's state.
+// The prefix of the names of a DurableMachine's values, which are stored beside Raft's state.
 constexpr std::string_view machine_prefix = "machine/";
 
 // The source of a snapshot, read by the database's thread between other work.
@@ -138,7 +138,7 @@ void LogRounds::add(Face face, Job job) {
     (face == Face::log ? log_jobs_ : machine_jobs_).push_back(std::move(job));
   }
   if (worker_ != nullptr) return post_rounds();
-  changed_.notify_one();  // without the lock, for which the thread would have to wait again
+  changed_.notify_one();  // outside the lock, so that the woken thread need not wait for the mutex
 }
 
 // The worker does not wait before it removes compacted entries, and does not watch the free space.
@@ -230,7 +230,7 @@ struct StateRounds::Restore {
   std::unique_ptr<Load> load;
 };
 
-// A restore has not ended, and its snapshot may be gone. The mark is written last, so after a crash this is done again.
+// Resets the state that an interrupted restore has left, because the snapshot may be gone. The state is marked as empty last, so a crash leads to another reset.
 void StateRounds::prepare_state() {
   if (!log().must_reset_state()) return;
   state_->reset_state();
@@ -266,7 +266,7 @@ void StateRounds::apply(std::span<Command> commands, Index up_to, DurableMachine
   run<Replies>(
       Face::machine,
       [this, commands, up_to, finish = std::move(finish)]() mutable -> Result<Replies> {
-        // With a `finish`, the timers' values come from there.
+        // If `finish` is set, its result includes the timers' values.
         TimerTable* const timers = finish || commands.empty() ? nullptr : commands.front().timers;
         if (timers != nullptr) timers->will_be_stored();
         const auto applied_through = [this, timers](Index index) {
@@ -307,7 +307,7 @@ void StateRounds::compute_digest(Completion<StateDigest> done) {
   digest_more(true, std::move(done));
 }
 
-// One step for each round, so that commands and entries wait for no more than that.
+// Computes one step of the digest per round, so that commands and entries wait for at most one step.
 void StateRounds::digest_more(bool is_first, Completion<StateDigest> done) {
   using Step = Result<std::optional<StateDigest>>;
   run<std::optional<StateDigest>>(
@@ -326,8 +326,7 @@ void StateRounds::digest_more(bool is_first, Completion<StateDigest> done) {
       });
 }
 
-// Until the end the state is marked as being loaded. After a crash or an error on the way, nothing is applied to it: it is restored
-// again, or reset when the database is opened.
+// The state is marked as being loaded until the restore ends. After a crash or an error during the restore, no command is applied to that state: it is restored again, or reset when the database is opened.
 void StateRounds::restore(std::unique_ptr<SnapshotSource> source, Index index, DurableMachine::Values values,
                           Completion<void> done) {
   restore_ = std::make_shared<Restore>(

@@ -16,7 +16,7 @@
 
 namespace keel {
 
-// An open database with a log, and the thread that works on it. Destroying it ends the current round, and drops what waits.
+// An open database with a log, and the thread that works on it. The destructor waits for the current round, and drops the jobs that still wait.
 class LogRounds : public std::enable_shared_from_this<LogRounds> {
  public:
   LogRounds(std::shared_ptr<LogDatabase> database, Executor& executor)
@@ -25,7 +25,7 @@ class LogRounds : public std::enable_shared_from_this<LogRounds> {
   LogRounds(const LogRounds&) = delete;
   LogRounds& operator=(const LogRounds&) = delete;
 
-  // Before `open`. Unless `worker` is null, its tasks take the place of the thread: see DatabaseStore::log_on.
+  // Call this before `open`. Unless `worker` is null, its tasks take the place of the thread: see DatabaseStore::log_on.
   void use_worker(Executor* worker) { worker_ = worker; }
   Result<Recovered> open(const LogIdentity& owner);
 
@@ -34,7 +34,7 @@ class LogRounds : public std::enable_shared_from_this<LogRounds> {
   [[nodiscard]] LogStats stats() const;
 
   // Runs `work` on the database's thread, after all earlier work of this face and within a transaction. `done` gets its
-  // result on the executor, once that transaction is committed; or the error why it is not.
+  // result on the executor, once that transaction is committed. If the transaction fails, `done` gets that error.
   template <class T>
   void run(Face face, std::move_only_function<Result<T>()> work, Completion<T> done) {
     add(face, [this, work = std::move(work), done = std::move(done)]() mutable -> Completion<void> {
@@ -48,7 +48,7 @@ class LogRounds : public std::enable_shared_from_this<LogRounds> {
 
  protected:
   void end_thread();
-  [[nodiscard]] LogTable& log() { return log_; }  // for the thread
+  [[nodiscard]] LogTable& log() { return log_; }  // for use on the database's thread
 
  private:
   using Job = std::move_only_function<Completion<void>()>;  // returns what to call after the commit
@@ -88,13 +88,13 @@ class LogRounds : public std::enable_shared_from_this<LogRounds> {
 
   std::mutex mutex_;
   std::condition_variable changed_;
-  std::vector<Job> machine_jobs_;  // from here on guarded by mutex_
+  std::vector<Job> machine_jobs_;  // `mutex_` guards both lists of jobs and `is_closing_`
   std::vector<Job> log_jobs_;
   bool is_closing_ = false;
   std::thread thread_;
 };
 
-// The same for a database that also has an application's state.
+// A LogRounds for a database that also has an application's state.
 class StateRounds final : public LogRounds {
  public:
   StateRounds(std::shared_ptr<StateDatabase> database, Executor& executor)
@@ -120,7 +120,7 @@ class StateRounds final : public LogRounds {
   void store(const DurableMachine::Values& values);
 
   std::shared_ptr<StateDatabase> state_;
-  std::shared_ptr<Restore> restore_;    // the current one; used on the executor
+  std::shared_ptr<Restore> restore_;    // the latest restore; used on the executor
   std::unique_ptr<Digester> digester_;  // used by the thread
 };
 

@@ -7,7 +7,7 @@
 namespace keel {
 
 Result<std::vector<std::byte>> Dump::next(std::size_t max_bytes) {
-  if (written_.size() - returned_ < max_bytes) {  // only then, so that a large record is not moved for each piece
+  if (written_.size() - returned_ < max_bytes) {  // the check avoids moving a large record for each piece
     written_.erase(written_.begin(), written_.begin() + static_cast<std::ptrdiff_t>(returned_));
     returned_ = 0;
   }

@@ -14,7 +14,7 @@ namespace keel {
 class Dump {
  public:
   virtual ~Dump() = default;
-  // At most `max_bytes`; none at the end.
+  // Returns the next piece, of at most `max_bytes`. The piece is empty at the end of the snapshot.
   Result<std::vector<std::byte>> next(std::size_t max_bytes);
 
  protected:
@@ -33,7 +33,7 @@ class Dump {
   }
 
  private:
-  std::vector<std::byte> written_;  // not yet returned, from `returned_` on
+  std::vector<std::byte> written_;  // the bytes from `returned_` on have not been returned yet
   std::size_t returned_ = 0;
 };
 
@@ -41,7 +41,7 @@ class Dump {
 class Load {
  public:
   virtual ~Load() = default;
-  // Each in a transaction; the state is not complete before `end` has succeeded. Errors: `corrupt`.
+  // `begin`, `take` and `end` are each called in a transaction. The state is not complete before `end` has succeeded. Errors: `corrupt`.
   virtual Result<void> begin() = 0;
   virtual Result<void> take(ByteView piece);
   virtual Result<void> end();

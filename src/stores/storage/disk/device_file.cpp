@@ -164,7 +164,7 @@ int write_contents(const DeviceFile& file, std::span<const DiskBuffer> contents,
   };
   std::size_t filled = 0;
   if (const int reason = gather(contents, staging, filled, put); reason != 0) return reason;
-  if (filled > 0) {  // whole blocks can be written, so the file is too long for a moment
+  if (filled > 0) {  // only whole blocks can be written, so the file is too long for a moment
     const std::uint64_t size = at + filled;
     std::fill(staging.data() + filled, staging.data() + up(filled), std::byte{});
     if (const int reason = put(up(filled)); reason != 0) return reason;

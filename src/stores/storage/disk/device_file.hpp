@@ -28,7 +28,7 @@ class DeviceFile {
   explicit DeviceFile(int number);
 
   [[nodiscard]] int number() const { return descriptor_.number; }
-  // Whether it bypasses the cache, on a file system whose writes and locks are known not to block the submitting thread.
+  // Whether the file bypasses the cache, on a file system whose writes and locks are known not to block the submitting thread.
   [[nodiscard]] bool suits_io_uring() const { return direct_ && is_ext4_or_xfs_; }
   // Like pread and pwrite, for whole blocks.
   [[nodiscard]] ssize_t read(std::byte* at, std::size_t size, std::uint64_t offset) const;
@@ -55,7 +55,7 @@ class Staging {
  public:
   static constexpr std::size_t size = 1u << 20;
 
-  // Holds at least `bytes`, or `size` if that is less. If it must grow for that, its contents are lost.
+  // Returns a buffer of at least `bytes`, or of `size` if that is less. If the buffer must grow, its contents are lost.
   std::byte* hold(std::size_t bytes) {
     if (bytes > sizeof(Small) && large_ == nullptr) large_ = map_huge_page();
     return data();
@@ -68,7 +68,7 @@ class Staging {
   };
 
   std::unique_ptr<Small> small_ = std::make_unique_for_overwrite<Small>();  // all that a quiet node needs
-  HugePage large_;  // one piece for the device instead of up to 256
+  HugePage large_;  // contiguous, so the device gets one piece instead of up to 256
 };
 
 // Fills `into` up to the end of the file; `got` is the number of bytes read.
@@ -78,7 +78,7 @@ int read_bytes(const DeviceFile& file, Staging& staging, std::span<std::byte> in
 // block that is only reserved costs a journal commit. They are synced piece by piece, so that a large file does not
 // delay small writes in the device's queue, and so that `stopping` takes effect soon: the result is then ECANCELED.
 int write_zeros(const DeviceFile& file, std::uint64_t size, const std::atomic<bool>& stopping);
-// Only allocates them, if the file system can.
+// Like write_zeros, but only allocates the blocks if the file system supports that.
 int reserve_zeros(const DeviceFile& file, std::uint64_t size, const std::atomic<bool>& stopping);
 // Writes and syncs the whole contents of a new file. One sync at the end: callers create large data as several files.
 int write_contents(const DeviceFile& file, std::span<const DiskBuffer> contents, Staging& staging,
@@ -108,7 +108,7 @@ class BlockWriter {
 
   Staging staging_;
   std::weak_ptr<DeviceFile> last_file_;
-  std::uint64_t last_block_ = 0;  // its offset
+  std::uint64_t last_block_ = 0;  // the offset of the block that was written last
   std::array<std::byte, block_bytes> last_{};
 };
 

@@ -44,7 +44,7 @@ std::ptrdiff_t DiskThreads::living() const { return std::ranges::count(workers_,
 
 void DiskThreads::start_worker() {
   Worker& worker = *std::ranges::find(workers_, false, &Worker::is_alive);
-  if (worker.thread.joinable()) worker.thread.join();  // it has left `run`
+  if (worker.thread.joinable()) worker.thread.join();  // the old thread has left `run`
   worker.thread = start_thread([this, &worker] { run(worker); });
   worker.is_alive = true;
 }

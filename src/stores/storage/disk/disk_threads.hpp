@@ -13,17 +13,17 @@
 
 namespace keel {
 
-// Runs the calls of a disk that may block. Each lane runs its own in order, and does not wait for another lane. One thread
-// always exists, and others only while several lanes have work. If the system refuses one, the lanes share those that exist.
+// Runs the calls of a disk that may block. Each lane runs its own calls in order, and does not wait for another lane. One thread
+// always exists, and others only while several lanes have work. If the system refuses a new thread, the lanes share the existing threads.
 class DiskThreads {
  public:
   enum class Lane : std::uint8_t { writes, reads, files };
   // Runs on a thread; the task that it returns runs on the executor.
   using Work = std::move_only_function<Task()>;
 
-  static constexpr std::chrono::milliseconds idle_time{100};  // after which a further thread ends
+  static constexpr std::chrono::milliseconds idle_time{100};  // an extra thread ends when idle for this long
 
-  // Throws std::system_error if there is no thread.
+  // Throws std::system_error if the first thread cannot be started.
   explicit DiskThreads(Executor& executor);
   ~DiskThreads() { stop(); }
   DiskThreads(const DiskThreads&) = delete;

@@ -33,7 +33,7 @@ class PosixFile final : public File {
 
   [[nodiscard]] const std::string& name() const override { return *name_; }
   [[nodiscard]] const std::shared_ptr<DeviceFile>& device() const { return device_; }
-  // Shared, so that a rename can update it after the file was closed. Used on the executor only.
+  // The name is shared, so that a rename can update it after the file was closed. Used on the executor only.
   [[nodiscard]] const std::shared_ptr<std::string>& shared_name() const { return name_; }
 
  private:
@@ -162,7 +162,7 @@ class PosixDisk::Lane {
   const std::shared_ptr<Directory> directory_;
 };
 
-// The lane of durable writes. One is in progress at a time, in the ring or on the thread, and has `writer_` to itself.
+// The lane of durable writes. One write is in progress at a time, in the ring or on the thread, and has `writer_` to itself.
 class PosixDisk::Writes {
  public:
   struct Request {
@@ -245,7 +245,7 @@ class PosixDisk::Writes {
     queue_.pop_front();
     if (reason == 0) writer_.written(ended.file, blocks);
     start_queued();
-    ended.done(result_of("write and sync", ended.name, reason));  // last: it may destroy the disk
+    ended.done(result_of("write and sync", ended.name, reason));  // must be last: `done` may destroy the disk
   }
 
   // Only the file of the last write in the ring is marked, so that a series of writes costs no further system call.
@@ -270,9 +270,9 @@ class PosixDisk::Writes {
   std::unique_ptr<WriteRing> ring_ = WriteRing::open();
   std::unique_ptr<DescriptorWatch> watch_;
   std::weak_ptr<DeviceFile> marked_;
-  std::deque<Request> queue_;                   // the one in the ring, and those that wait for it
-  std::optional<BlockWriter::Blocks> in_ring_;  // of the first in the queue
-  std::size_t on_thread_ = 0;                   // given to the thread, and not completed yet
+  std::deque<Request> queue_;                   // the write in the ring, and the writes that wait for it
+  std::optional<BlockWriter::Blocks> in_ring_;  // the blocks of the first write in the queue, while in the ring
+  std::size_t on_thread_ = 0;                   // the number of writes that the thread has not completed yet
   Lane thread_;
 };
 
@@ -367,7 +367,7 @@ Result<std::uint64_t> PosixDisk::size(File& file) {
 Result<std::vector<std::byte>> PosixDisk::read_now(File& file, std::uint64_t offset, std::size_t size) {
   std::vector<std::byte> bytes(size);
   std::size_t got = 0;
-  Staging staging;  // not kept: it may take a huge page, and only the start reads this way
+  Staging staging;  // not kept, because it may take a huge page and `read_now` is used only at startup
   const int reason = read_bytes(*mine(file).device(), staging, bytes, offset, got);
   if (reason != 0) return failed("read", file.name(), reason);
   bytes.resize(got);

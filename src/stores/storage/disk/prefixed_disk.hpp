@@ -6,7 +6,7 @@
 
 namespace keel {
 
-// The files of a disk whose names begin with a prefix, as a directory of their own: for a second log. The disk's owner stops it.
+// Presents the files whose names begin with a prefix as a directory of their own, for a second log. `stop` does nothing: the underlying disk is stopped by its owner.
 class PrefixedDisk final : public Disk {
  public:
   PrefixedDisk(Disk& disk, std::string prefix) : disk_(disk), prefix_(std::move(prefix)) {}

@@ -7,7 +7,7 @@
 namespace keel {
 namespace {
 
-// A file of the other disk, or one that was replaced in memory.
+// A file of the underlying disk, or a file that was replaced in memory.
 class ShownFile final : public File {
  public:
   ShownFile(std::string name, std::unique_ptr<File> file, const std::vector<std::byte>* contents)
@@ -21,8 +21,8 @@ class ShownFile final : public File {
 
  private:
   std::string name_;
-  std::unique_ptr<File> file_;              // null if it was replaced
-  const std::vector<std::byte>* contents_;  // null if it was not
+  std::unique_ptr<File> file_;              // null if the file was replaced in memory
+  const std::vector<std::byte>* contents_;  // null unless the file was replaced in memory
 };
 
 const ShownFile& shown(const File& file) { return static_cast<const ShownFile&>(file); }

@@ -36,7 +36,7 @@ class WriteRing {
 
   const Descriptor descriptor_;
   const io_uring_params layout_;
-  // Shared with the kernel; empty if they could not be mapped.
+  // Memory that is shared with the kernel. A span is empty if mapping it has failed.
   const std::span<std::byte> queues_;
   const std::span<std::byte> request_;
 };

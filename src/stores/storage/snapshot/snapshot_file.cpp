@@ -75,7 +75,7 @@ class PartChecksums {
   }
 
   std::uint64_t size_ = 0;
-  std::size_t filled_ = 0;  // of the part that is not complete
+  std::size_t filled_ = 0;  // the bytes in the incomplete part
   wire::RunningChecksum whole_;
   wire::RunningChecksum part_;
   std::vector<std::uint64_t> parts_;
@@ -90,7 +90,7 @@ struct SnapshotFileWriter::State {
   std::unique_ptr<Descriptor> directory = nullptr;
   std::unique_ptr<Descriptor> file = nullptr;
   PartChecksums checksums = {};
-  bool is_ours = false;  // the file PATH.part
+  bool is_ours = false;  // this writer owns PATH.part, and removes that file when destroyed
 };
 
 SnapshotFileWriter::SnapshotFileWriter(std::unique_ptr<State> state) : state_(std::move(state)) {}
@@ -220,7 +220,7 @@ class PartSource final : public SnapshotSource {
   const std::function<void(std::uint64_t)> progress_;
   std::size_t next_ = 0;  // the next part to load
   std::vector<std::byte> part_;
-  std::size_t given_ = 0;  // of `part_`
+  std::size_t given_ = 0;  // the bytes of `part_` that have been returned
 };
 
 }  // namespace

@@ -21,7 +21,7 @@ struct StoredSnapshot {
 struct SnapshotsOnDisk {
   std::map<Index, std::shared_ptr<StoredSnapshot>> snapshots;
   std::vector<std::string> damaged;        // one message for each damaged snapshot
-  std::vector<std::string> damaged_files;  // what there is of them
+  std::vector<std::string> damaged_files;  // the remaining files of the damaged snapshots
   std::vector<std::string> unfinished;     // files that a crash left of saves and drops
   std::uint64_t last_number = 0;
 };

@@ -21,7 +21,7 @@ struct SnapshotHead {
   LogIdentity identity;
   SnapshotInfo info;
   std::uint32_t part_bytes = 1;      // size of each part except the last
-  std::vector<std::uint64_t> parts;  // the checksum of each
+  std::vector<std::uint64_t> parts;  // the checksum of each part
 
   [[nodiscard]] std::size_t part_size(std::size_t part) const;
 };
@@ -29,12 +29,11 @@ struct SnapshotHead {
 // Accepts any bytes. Errors: `corrupt`, `wrong_version`.
 [[nodiscard]] Result<SnapshotHead> decode_snapshot_head(ByteView bytes);
 
-// The files of a snapshot have its number in their names. Each save gets a new one, so files of different saves never
-// meet. `part` counts from 1.
+// The files of a snapshot have its number in their names. Each save gets a new number, so the names of different saves never collide. `part` counts from 1.
 [[nodiscard]] std::string snapshot_name(std::uint64_t number);             // the head
 [[nodiscard]] std::string unfinished_snapshot_name(std::uint64_t number);  // the head until it is durable
 [[nodiscard]] std::string snapshot_part_name(std::uint64_t number, std::uint64_t part);
-// The number of the snapshot that a file belongs to; none for the files of others.
+// The number of the snapshot that a file belongs to; empty if the file is not part of a snapshot.
 [[nodiscard]] std::optional<std::uint64_t> snapshot_number(std::string_view name);
 
 }  // namespace keel

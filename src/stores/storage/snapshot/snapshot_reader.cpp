@@ -10,7 +10,7 @@
 namespace keel {
 namespace {
 
-// The bytes, if they are the part; otherwise why not.
+// Returns the bytes if they have the part's size and checksum, and an error otherwise.
 Result<BlockPtr> checked(Result<BlockPtr> bytes, const StoredSnapshot& snapshot, std::size_t part) {
   if (snapshot.dropped) {
     return fail(ErrorCode::not_found,
@@ -34,7 +34,7 @@ void SnapshotReader::read(std::shared_ptr<const StoredSnapshot> snapshot, std::u
                           Completion<std::vector<std::byte>> done) {
   const SnapshotHead& head = snapshot->head;
   Request request{{}, offset % head.part_bytes, max_bytes, std::move(done)};
-  if (offset >= head.info.bytes) {  // whoever reads in sequence is done with it
+  if (offset >= head.info.bytes) {  // a sequential reader has finished with this snapshot
     forget(*snapshot);
     return answer(std::move(request), std::vector<std::byte>{});
   }
@@ -62,7 +62,7 @@ SnapshotReader::Slot* SnapshotReader::free_slot() {
   return nullptr;
 }
 
-// First answers all that is possible, because then parts are replaced.
+// Answers the requests for cached parts first, because loading other parts evicts them.
 void SnapshotReader::work() {
   std::optional<Place> answered;
   for (auto at = requests_.begin(); at != requests_.end();) {
@@ -86,7 +86,7 @@ void SnapshotReader::work() {
   if (answered && requests_.empty()) read_ahead(*answered);
 }
 
-// Replaces only a part that this reader has passed: others may still need the rest.
+// Reading ahead evicts only a part that precedes `place`, because other readers may still need the other parts.
 void SnapshotReader::read_ahead(const Place& place) {
   const Place next{place.snapshot, place.part + 1};
   if (next.part == place.snapshot->head.parts.size() || find(next) != nullptr) return;

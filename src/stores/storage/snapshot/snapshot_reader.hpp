@@ -31,13 +31,13 @@ class SnapshotReader : public std::enable_shared_from_this<SnapshotReader> {
   };
   struct Request {
     Place place;
-    std::size_t begin;  // in the part
+    std::size_t begin;  // the offset in the part
     std::size_t max_bytes;
     Completion<std::vector<std::byte>> done;
   };
   struct Slot {
     Place place;
-    BlockPtr bytes;  // null while they are read
+    BlockPtr bytes;  // null while the part is being read
     bool loading = false;
   };
 
@@ -52,8 +52,8 @@ class SnapshotReader : public std::enable_shared_from_this<SnapshotReader> {
   Disk& disk_;
   Executor& executor_;
   std::array<Slot, 3> slots_;
-  std::size_t next_ = 0;         // the slot to use next: the parts take turns
-  std::list<Request> requests_;  // that wait for their part
+  std::size_t next_ = 0;         // the slot to use next, in round-robin order
+  std::list<Request> requests_;  // the requests that wait for their part
 };
 
 }  // namespace keel

@@ -111,12 +111,12 @@ void SnapshotWriter::create(std::string name, const Payload& owner, std::size_t 
 }
 
 // Removes the newest file first: without a head, a crash in between leaves nothing that looks like a snapshot. A file
-// that was being created is removed too, because the disk does one after the other.
+// that was being created is removed too, because the disk creates and removes files in order.
 void SnapshotWriter::fail_with(Error error) {
   failed_ = true;
   source_.reset();
   part_ = {};
-  if (error.code == ErrorCode::exists) error.code = ErrorCode::io;  // a file, not a snapshot at this index
+  if (error.code == ErrorCode::exists) error.code = ErrorCode::io;  // `exists` would mean a snapshot, not a file
   remove_files(disk_, std::move(files_), [self = shared_from_this(), error = std::move(error)]() mutable {
     self->done_(std::unexpected(std::move(error)));
   });

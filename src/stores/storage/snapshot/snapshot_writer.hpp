@@ -36,15 +36,15 @@ class SnapshotWriter : public std::enable_shared_from_this<SnapshotWriter> {
   Executor& executor_;
   const FileSnapshotOptions options_;
   StoredSnapshot snapshot_;
-  std::unique_ptr<SnapshotSource> source_;  // null at its end
+  std::unique_ptr<SnapshotSource> source_;  // null once the source has been read to its end
   Completion<StoredSnapshot> done_;
 
   Payload part_;  // the part that is being filled
   std::size_t filled_ = 0;
   wire::RunningChecksum part_checksum_;
   wire::RunningChecksum checksum_;
-  std::vector<std::string> files_;  // all that may exist
-  bool reading_ = false;            // from the source
+  std::vector<std::string> files_;  // all files that this writer may have created
+  bool reading_ = false;            // a read of the source is in progress
   bool writing_ = false;
   bool failed_ = false;
 };
