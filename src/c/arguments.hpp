@@ -20,7 +20,7 @@ T& required(T* pointer, std::string_view name) {
   return *pointer;
 }
 
-// Sets an output to NULL, which it stays after an error.
+// Sets an output parameter to NULL, so that the output is NULL if the call fails.
 template <class T>
 T*& cleared(T** output, std::string_view name) {
   return required(output, name) = nullptr;
@@ -28,16 +28,16 @@ T*& cleared(T** output, std::string_view name) {
 
 [[nodiscard]] std::string_view bytes_of(const void* data, std::size_t size, std::string_view name);
 [[nodiscard]] inline std::string text_or_empty(const char* text) { return text == nullptr ? "" : text; }
-// An array may be NULL only if it is empty, and no list of Keel's is long.
+// Refuses an array that is NULL but not empty, or longer than any list that Keel takes.
 void check_array(const void* array, std::size_t count, std::string_view name);
 [[nodiscard]] std::vector<std::string> texts_of(const char* const* texts, std::size_t count, std::string_view name);
-// 0 gives `otherwise`.
+// Converts milliseconds to a Duration. 0 gives `otherwise`.
 [[nodiscard]] Duration duration_of(std::int64_t milliseconds, Duration otherwise, std::string_view name);
-// The same, and KEEL_NONE gives no time.
+// Like duration_of, but also accepts KEEL_NONE, which gives a zero duration.
 [[nodiscard]] Duration duration_or_none(std::int64_t milliseconds, Duration otherwise, std::string_view name);
 [[nodiscard]] int number_between(std::int64_t value, int lowest, int highest, std::string_view name);
 
-// For an enum that has the same numbers in C.
+// Converts a number to an enum whose values are the same in C and C++.
 template <class Enum>
 [[nodiscard]] Enum enum_of(std::int64_t value, Enum highest, std::string_view name) {
   return static_cast<Enum>(number_between(value, 0, static_cast<int>(highest), name));
@@ -45,7 +45,7 @@ template <class Enum>
 
 void copy_sized(const void* given, void* known, std::size_t known_size, std::string_view name);
 
-// A struct that begins with `struct_size`, from a program with any version of keel.h. NULL gives all zeros.
+// Copies a struct that begins with `struct_size`, from a program with any version of keel.h. NULL gives all zeros.
 template <class Struct>
 [[nodiscard]] Struct sized(const Struct* given, std::string_view name) {
   Struct known{};

@@ -29,7 +29,7 @@ enum class Place : std::uint8_t {
   callback,  // may not block
 };
 
-// Says where the calling thread is, while it exists.
+// A scope guard that sets the calling thread's Place.
 class Inside {
  public:
   explicit Inside(Place place) noexcept;
@@ -46,7 +46,7 @@ class Inside {
 // Throws a Refusal inside a callback.
 void check_may_block();
 
-// Calls a function that returns nothing. It may be written in C++, and what it throws has nobody to go to.
+// Calls a user's function that returns nothing. The function may be written in C++. Its exceptions are dropped, because no caller could handle them.
 template <class... Parameters, class... Arguments>
 void notify(void (*function)(Parameters...), Arguments... arguments) noexcept {
   const Inside inside(Place::callback);
@@ -76,9 +76,9 @@ class CallbackThread {
   CallbackThread(const CallbackThread&) = delete;
   CallbackThread& operator=(const CallbackThread&) = delete;
 
-  // From any thread. `callback` must not throw. After `finish` it runs at once.
+  // Any thread may call this. `callback` must not throw. After `finish`, the callback runs at once.
   void post(Task callback);
-  // How many have not returned yet.
+  // The number of posted callbacks that have not returned yet.
   [[nodiscard]] std::size_t waiting() const { return waiting_; }
   // Runs what is left, and ends the thread.
   void finish();
@@ -86,7 +86,7 @@ class CallbackThread {
  private:
   void run();
 
-  std::mutex mutex_;  // guards this group
+  std::mutex mutex_;  // guards `queue_` and the two flags
   std::condition_variable changed_;
   std::deque<Task> queue_;
   bool is_finishing_ = false;

@@ -58,7 +58,7 @@ const T* const* point_to(const std::vector<T>& elements, std::vector<const T*>& 
 [[nodiscard]] Duration timeout_of(const keel_call_options* options, Duration otherwise = CallOptions().timeout);
 [[nodiscard]] ReadOptions read_options_of(const keel_call_options* options);
 
-// Whether this thread is starting a call. If an exception destroys the Completion then, the caller gets the error.
+// A scope guard that marks this thread as starting a call. If an exception destroys the Completion then, the caller gets the error.
 class Starting {
  public:
   Starting() noexcept;
@@ -104,7 +104,7 @@ class Answer {
   void* user_;
 };
 
-// The `_async` form.
+// Implements the `_async` form of a call.
 template <class T, class Handle, class Done, class Call, class... Arguments>
 [[nodiscard]] keel_error* begin_call(Handle* handle, Done done, void* user, Call call,
                                      Arguments... arguments) noexcept {
@@ -117,7 +117,7 @@ template <class T, class Handle, class Done, class Call, class... Arguments>
   });
 }
 
-// The blocking form. `output` may be null.
+// Implements the blocking form of a call. `output` may be null.
 template <class T, class Handle, class Output, class Call, class... Arguments>
 [[nodiscard]] keel_error* await_call(Handle* handle, Output** output, Call call, Arguments... arguments) noexcept {
   if (output != nullptr) *output = nullptr;
@@ -133,7 +133,7 @@ template <class T, class Handle, class Output, class Call, class... Arguments>
   });
 }
 
-// The same for a result that the caller must take.
+// Like await_call, but refuses a null `output`, because the caller must take the result.
 template <class T, class Handle, class Output, class Call, class... Arguments>
 [[nodiscard]] keel_error* await_output(Handle* handle, Output** output, Call call, Arguments... arguments) noexcept {
   if (output == nullptr) return guarded([] { refuse_null("the pointer for the result"); });

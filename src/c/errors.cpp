@@ -50,7 +50,7 @@ extern "C" void keel_error_free(keel_error* error) {
 
 extern "C" const char* keel_code_name(int code) {
   if (code < KEEL_NOT_LEADER || code > KEEL_DENIED) return "unknown";
-  return to_string(static_cast<ErrorCode>(code - 1)).data();  // a literal
+  return to_string(static_cast<ErrorCode>(code - 1)).data();  // the name is a literal, so it is null-terminated
 }
 
 extern "C" const char* keel_version() { return KEEL_VERSION; }

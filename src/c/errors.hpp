@@ -10,7 +10,7 @@
 
 namespace keel::c {
 
-// Ends a function of keel.h with an error. Each must catch exceptions anyway, so its checks use one too.
+// Ends a function of keel.h with an error. Each such function must catch exceptions anyway, so its checks throw too.
 struct Refusal {
   Error error;
 };
@@ -22,9 +22,9 @@ T value_or_refuse(Result<T> result) {
   return std::move(result).value();
 }
 
-// Valid as long as `error`.
+// The view is valid as long as `error` exists.
 [[nodiscard]] keel_error view_of(const Error& error) noexcept;
-// The exception that is being handled, for `keel_error_free`.
+// Converts the exception that is being handled. Free the result with `keel_error_free`.
 [[nodiscard]] keel_error* current_error() noexcept;
 
 // Runs the body of a function of keel.h.

@@ -16,9 +16,9 @@ namespace keel::c {
 // A Replica with its machines.
 class ReplicaOwner final : public Owner {
  public:
-  // Throws a Refusal.
+  // Throws a Refusal if the replica cannot be opened.
   ReplicaOwner(const keel_replica_options& given, const keel_machine* machine);
-  // Only with a Pass.
+  // The caller must hold a Pass.
   [[nodiscard]] Replica& replica() { return *replica_; }
 
  private:
@@ -31,12 +31,12 @@ class ReplicaOwner final : public Owner {
   std::optional<Replica> replica_;
 };
 
-// A Client.
+// Owns the Client of a keel_client handle.
 class ClientOwner final : public Owner {
  public:
-  // Throws a Refusal.
+  // Throws a Refusal if the client cannot be opened.
   explicit ClientOwner(const keel_client_options& given);
-  // Only with a Pass.
+  // The caller must hold a Pass.
   [[nodiscard]] Client& client() { return *client_; }
 
  private:

@@ -27,7 +27,7 @@ Machine::Machine(const keel_machine* functions) : functions_(sized(&required(fun
 }
 
 Reply Machine::execute(const Command& command) {
-  if (command.kind == EntryKind::session)  // a keel_command has no kind, so it would pass for a user's
+  if (command.kind == EntryKind::session)  // a keel_command has no kind, so this would look like a user's command
     throw std::runtime_error(
         "the cluster uses sessions, and this replica was opened without: set `sessions` on every replica");
   keel_command view = command_of(command, command.time());

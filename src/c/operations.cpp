@@ -1,4 +1,4 @@
-// What operators do: changes of members and users, backup and restore. Replica has only futures for the first two, so they go to its host.
+// What operators do: changes of members and users, backup and restore. Replica has only futures for changes of members and users, so those calls go to the replica's host.
 #include "c/calls.hpp"
 #include "c/handles.hpp"
 #include "c/options.hpp"

@@ -1,4 +1,4 @@
-// The options of keel.h as those of C++, without the functions in them. Each throws a Refusal for an invalid one.
+// Converts the options of keel.h to their C++ form, except for the callbacks. Each function throws a Refusal for an invalid option.
 #pragma once
 
 #include "keel/client.hpp"

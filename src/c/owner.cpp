@@ -29,7 +29,7 @@ bool Owner::enter() noexcept {
   return false;
 }
 
-// The last one to leave must not touch this object after `close` has seen it leave.
+// The last caller to leave must not touch the owner after `close` has seen the count drop.
 void Owner::leave() noexcept {
   for (std::size_t passes = passes_; passes < closed_mark;) {
     if (passes_.compare_exchange_weak(passes, passes - 1)) return;
@@ -47,7 +47,7 @@ void Owner::check_room() const {
 
 void Owner::drop(const std::weak_ptr<void>& part) noexcept {
   if (!enter()) return;
-  if (const std::shared_ptr<void> last = part.lock()) {  // destroyed unlocked
+  if (const std::shared_ptr<void> last = part.lock()) {  // `last` destroys the part after the mutex is released
     const std::scoped_lock lock(mutex_);
     parts_.erase(last.get());
   }
@@ -74,7 +74,7 @@ void Owner::close() {
 }
 
 void Owner::abandon(std::shared_ptr<Owner> owner) noexcept {
-  // The holder is leaked if there is no thread or no memory to close with: the owner's threads still use it.
+  // The holder is leaked if there is no thread or no memory to close with: the owner's threads still use the owner.
   keel_error_free(guarded([&] {
     if (Inside::here() == Place::outside) return owner->close();
     auto* holder = std::make_unique<std::shared_ptr<Owner>>(std::move(owner)).release();
@@ -88,7 +88,8 @@ void Owner::abandon(std::shared_ptr<Owner> owner) noexcept {
 void Owner::log(LogLevel level, LogSubject subject, std::string_view text) {
   static_assert(static_cast<int>(LogLevel::error) == KEEL_LOG_ERROR);
   const auto write = [this, subject](LogLevel at, const std::string& line) {
-    notify(hooks_.log, hooks_.user, static_cast<int>(at), to_string(subject).data(), line.c_str());  // a literal
+    // The subject's name is a literal, so it is null-terminated.
+    notify(hooks_.log, hooks_.user, static_cast<int>(at), to_string(subject).data(), line.c_str());
   };
   if (!thread_) return write(level, std::string(text));
   if (waiting_lines_ >= max_waiting_lines) {

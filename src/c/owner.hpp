@@ -18,7 +18,7 @@ namespace keel::c {
 // outlive it. The C++ objects allow neither, so each use of them needs a Pass.
 class Owner {
  public:
-  // The fields that the options of both have.
+  // The fields that keel_replica_options and keel_client_options have in common.
   struct Hooks {
     bool has_thread = false;
     keel_log log = nullptr;
@@ -26,7 +26,7 @@ class Owner {
     void* user = nullptr;
   };
 
-  // Keeps the C++ object from being destroyed. Hold it to start a call, never to wait for one.
+  // Keeps the C++ object from being destroyed. Hold a Pass to start a call, but never while waiting for a result.
   class Pass {
    public:
     // Throws a Refusal if the owner is closed.
@@ -59,17 +59,17 @@ class Owner {
 
   // Throws a Refusal inside a callback or a task.
   void close();
-  // For the end of the handle: closes here, or on another thread if this one may not wait.
+  // Called when the handle is freed. Closes the owner on this thread, or on a new thread if this thread may not wait.
   static void abandon(std::shared_ptr<Owner> owner) noexcept;
 
  protected:
   // `name` is a literal.
   Owner(std::string_view name, const Hooks& hooks);
-  // On the event loop.
+  // Called on the event loop.
   void log(LogLevel level, LogSubject subject, std::string_view text);
 
  private:
-  // The steps of `close`: while calls still get in, and when no Pass is left.
+  // The steps of `close`: `stop` runs while calls are still accepted, and `destroy` when no Pass is left.
   virtual void stop() {}
   virtual void destroy() = 0;
 
@@ -86,7 +86,8 @@ class Owner {
   std::optional<CallbackThread> thread_;
 
   std::mutex closing_;                   // held during `close`
-  std::atomic<std::size_t> passes_ = 0;  // plus `closed_mark`; with that, it changes only under `mutex_`
+  // The number of Pass objects, plus `closed_mark` once closed. From then on, the value changes only under `mutex_`.
+  std::atomic<std::size_t> passes_ = 0;
   std::mutex mutex_;
   std::condition_variable left_;
   std::map<const void*, std::shared_ptr<void>> parts_;  // guarded by `mutex_`

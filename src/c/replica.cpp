@@ -6,7 +6,7 @@
 namespace keel::c {
 namespace {
 
-// For any type of `done`: inside a Completion it would cost each command an allocation.
+// The lambda takes any type of `done`, because wrapping `done` in a Completion would cost each command an allocation.
 constexpr auto submit_to_replica = [](keel_replica& handle, const void* command, std::size_t size,
                                       const keel_call_options* options, auto done) {
   handle.owner->replica().submit(bytes_of(command, size, "command"), {timeout_of(options)},

@@ -4,7 +4,7 @@
 struct keel_session {
   static constexpr std::string_view name = "session";
   std::shared_ptr<keel::c::Owner> owner;
-  std::weak_ptr<keel::Replica::Session> session;  // the owner keeps it
+  std::weak_ptr<keel::Replica::Session> session;  // `owner` keeps the session alive
 };
 
 namespace keel::c {

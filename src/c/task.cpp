@@ -41,7 +41,7 @@ class TaskFunctions {
 
 struct keel_task {
   std::shared_ptr<keel::c::Owner> owner;
-  std::weak_ptr<keel::LeaderTask> task;  // the owner keeps it
+  std::weak_ptr<keel::LeaderTask> task;  // `owner` keeps the task alive
   std::weak_ptr<keel::c::TaskFunctions> functions;
 };
 
@@ -83,7 +83,7 @@ extern "C" int keel_leadership_wait(keel_leadership* leadership, int64_t timeout
   return leadership->stop.stop_requested() ? 1 : 0;
 }
 
-// The task may be waiting for the thread of a callback. So there, the owner goes on keeping it, and waits for it when it closes.
+// A callback must not wait for the task, which may itself be waiting for the callback's thread. In that case the owner keeps the task, and waits for it in `close`.
 extern "C" void keel_task_free(keel_task* task) {
   if (task == nullptr) return;
   if (const auto functions = task->functions.lock()) functions->end();
