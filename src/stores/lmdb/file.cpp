@@ -32,7 +32,7 @@ LmdbFile::LmdbFile(const std::filesystem::path& path, std::uint64_t map_bytes) {
   // LMDB has no flag to open its data file close-on-exec.
   if (int data = -1; mdb_env_get_fd(env_, &data) == 0) ::fcntl(data, F_SETFD, FD_CLOEXEC);
 
-  // LMDB need not have written unused pages at the end. If others were cut off, it finds zeros there instead of ending the
+  // LMDB need not have written unused pages at the end. The file is extended, so that if used pages were cut off, LMDB finds zeros there instead of ending the
   // process.
   const std::uint64_t size = page_bytes();
   std::error_code failed;
@@ -53,7 +53,7 @@ bool LmdbFile::check(int code) {
 void LmdbFile::begin() {
   if (error_ != 0) return;
   int code = mdb_txn_begin(env_, nullptr, 0, &transaction_);
-  if (code == MDB_MAP_RESIZED) {  // by another program
+  if (code == MDB_MAP_RESIZED) {  // another program has grown the file
     code = mdb_env_set_mapsize(env_, 0);
     if (code == 0) code = mdb_txn_begin(env_, nullptr, 0, &transaction_);
   }

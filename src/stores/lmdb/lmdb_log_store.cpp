@@ -45,7 +45,7 @@ class LmdbDatabase final : public LogDatabase {
   // What the current transaction has done.
   struct Changes {
     std::vector<IndexRange> removed;
-    std::map<Index, std::vector<std::byte>> appended;  // and not removed again
+    std::map<Index, std::vector<std::byte>> appended;  // without the entries that were removed again
     std::map<std::string, std::vector<std::byte>> saved;
   };
 
@@ -66,8 +66,8 @@ class LmdbDatabase final : public LogDatabase {
   std::unique_ptr<LmdbFile> copy_;
   Changes changes_;
   bool may_copy_ = false;         // false once a further copy would be no smaller
-  LmdbFile::Usage usage_;         // after the last commit
-  std::uint64_t page_bytes_ = 0;  // likewise
+  LmdbFile::Usage usage_;         // LmdbFile::usage after the last commit
+  std::uint64_t page_bytes_ = 0;  // LmdbFile::page_bytes after the last commit
   std::uint64_t least_used_bytes_ = 0;
   std::optional<Error> error_;
 };
@@ -125,7 +125,7 @@ Result<bool> LmdbDatabase::open() {
   drop_copy();
   if (std::filesystem::exists(real_path_)) {
     file_ = std::make_unique<LmdbFile>(real_path_, options_.max_bytes);
-  } else {  // under another name until it is durable: an interrupted start leaves no file that LMDB cannot read
+  } else {  // a new file has another name until it is durable, so that a crash leaves no file that LMDB cannot read
     copy_ = std::make_unique<LmdbFile>(copy_path(), options_.max_bytes);
     check(copy_->error());
     replace_by_copy();
@@ -186,7 +186,7 @@ void LmdbDatabase::commit_current() {
   least_used_bytes_ = std::min(least_used_bytes_, usage.used_bytes);
 }
 
-// A copy would lose what other programs have put into the file.
+// A full file is not copied if other programs have put data into it, because the copy would lose that data.
 void LmdbDatabase::check_change() {
   if (current().error() == MDB_MAP_FULL && may_copy_ && !usage_.has_other_data) continue_in_copy();
   check(current().error());
@@ -223,7 +223,7 @@ void LmdbDatabase::continue_in_copy() {
     copy_->save(name, value);
 }
 
-// The copy is durable.
+// The copy must be durable before this call.
 void LmdbDatabase::replace_by_copy() {
   if (error_) return drop_copy();
   std::error_code failed;
@@ -241,7 +241,7 @@ void LmdbDatabase::drop_copy() {
   if (!real_path_.empty()) std::filesystem::remove(copy_path(), none);
 }
 
-// After a removal. LMDB's file never shrinks, but the limit may have been lowered, or snapshots may need the disk.
+// Frees unused pages after a removal. LMDB's file never shrinks, but the limit may have been lowered, or snapshots may need the disk.
 void LmdbDatabase::release_pages() {
   const std::uint64_t needed = usage_.used_bytes + spare_bytes;
   const std::uint64_t disk = 2 * disk_space(real_path_).bytes;

@@ -23,8 +23,7 @@ ByteView bytes(const rocksdb::Slice& slice) { return std::as_bytes(std::span(sli
 
 }  // namespace
 
-// Damage in RocksDB's write-ahead log looks like an interrupted write; in its tables it is reported. If this fails, that log
-// still has everything.
+// Flushes the memtables, because RocksDB reports damage in its tables, while damage in its write-ahead log looks like an interrupted write. If the flush fails, the write-ahead log still has everything.
 RocksdbDatabase::~RocksdbDatabase() {
   if (open_ != nullptr && !error_) open_->flush().PermitUncheckedError();
 }
@@ -50,7 +49,7 @@ void RocksdbDatabase::check(const rocksdb::Status& status) {
   if (!status.ok()) fail(error_of(status, options_.directory));
 }
 
-// What the other face wrote before is synced too: it is earlier in the same write-ahead log.
+// A commit of the log also syncs the machine's earlier writes, which are in the same write-ahead log.
 bool RocksdbDatabase::commit() { return write_pending(face_ == Face::log); }
 
 bool RocksdbDatabase::write_pending(bool sync) {
@@ -81,7 +80,7 @@ std::uint64_t RocksdbDatabase::remove(IndexRange range) {
   });
   space_->count_removed_entries(removed);
   if (range.last >= range.first + max_single_removals && !error_) {
-    // Reads do not see this before the commit. The log asks only for entries that it has.
+    // Reads do not see the range deletion before the commit. The log asks only for entries that it has.
     check(pending_.GetWriteBatch()->DeleteRange(open_->raft, entry_key(range.first), entry_key(range.last.next())));
     return removed;
   }
@@ -151,7 +150,7 @@ Reply RocksdbDatabase::run(const Command& command) {
   }
   if (error_) return {};
   if (!reply) undo_timers_from(command);
-  // To undo costs as much as all commands of this round.
+  // A rollback is skipped if the command wrote nothing, because it costs as much as all commands of this round.
   const bool undo = !reply && pending_.GetDataSize() != before;
   check(undo ? pending_.RollbackToSavePoint() : pending_.PopSavePoint());
   return reply ? std::move(*reply) : std::move(reply.error().message);

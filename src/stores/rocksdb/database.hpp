@@ -54,7 +54,7 @@ class RocksdbDatabase final : public StateDatabase {
   std::optional<RocksdbTables> tables_;
   std::optional<RocksdbSpace> space_;
   Face face_ = Face::log;
-  std::uint64_t restored_bytes_ = 0;  // in the memtables
+  std::uint64_t restored_bytes_ = 0;  // the bytes that a restore has put into the memtables since its last flush
   std::optional<Error> error_;
 };
 

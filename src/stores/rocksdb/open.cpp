@@ -71,7 +71,7 @@ std::optional<std::uint64_t> wal_bytes_in(rocksdb::Env& env, const std::string& 
   return bytes;
 }
 
-// RocksDB does not miss a write-ahead log that is not in `wal_dir`: it would start without the newest votes and entries.
+// RocksDB does not notice that its write-ahead log is missing from `wal_dir`: it would start without the newest votes and entries.
 Result<void> check_wal_is_found(const std::string& directory, const rocksdb::Options& options) {
   const std::string now = options.wal_dir.empty() ? directory : options.wal_dir;
   if (wal_bytes_in(*options.env, now).value_or(0) > 0) return {};
@@ -118,7 +118,7 @@ Result<FamilyNames> check_existing(const RocksdbOptions& wanted, const rocksdb::
   return found_if(is_ours ? check_wal_is_found(path, options) : check_empty(wanted.directory, options));
 }
 
-// Raft's comes first: a crash while they are created leaves no others without it.
+// Raft's column family comes before the application's, so that a crash during their creation never leaves the application's families without Raft's.
 FamilyNames names_to_open(const FamilyNames& listed, const FamilyNames& found) {
   std::set<std::string> others(listed.begin(), listed.end());
   if (std::ranges::count(found, rocksdb::kPersistentStatsColumnFamilyName) != 0)
@@ -185,7 +185,7 @@ Error error_of(const rocksdb::Status& status, const std::filesystem::path& path)
         ErrorCode::overloaded,
         fmt::format("{}: the database has reached the limit of its sst_file_manager: raise it and start again", file)};
   }
-  // RocksDB reports the files of its later versions as corruption, too. Only the words tell.
+  // RocksDB reports the files of its later versions as corruption, too. Only the message tells the two apart.
   for (const std::string_view sign :
        {"unknown tag", "newer version of RocksDB", "unsupported format_version", "unsupported checksum type"}) {
     if (!message.contains(sign)) continue;
@@ -230,7 +230,8 @@ Result<std::shared_ptr<OpenRocksdb>> open_rocksdb(const RocksdbOptions& wanted) 
   }
   KEEL_ASSIGN(const auto safe, safe_options(wanted));
   KEEL_ASSIGN(const auto found, check_existing(wanted, safe.options));
-  ::mkdir(wanted.directory.c_str(), 0700);  // RocksDB would let everybody read it; it reports errors
+  // RocksDB would make the directory readable by everybody. Opening the database reports any error.
+  ::mkdir(wanted.directory.c_str(), 0700);
   const FamilyNames names = names_to_open(wanted.column_families, found);
   if (safe.for_old_tables && !found.empty()) {
     const auto old = connect(wanted.directory, *safe.for_old_tables, names);

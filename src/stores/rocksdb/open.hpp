@@ -17,7 +17,7 @@ namespace keel {
 // RocksDB's error as one of ours. `path` is the database.
 [[nodiscard]] Error error_of(const rocksdb::Status& status, const std::filesystem::path& path);
 
-// Where the keys of one of the application's column families are. One that this replica does not list has no column family in
+// Where the keys of one of the application's column families are. A family that this replica does not list has no column family in
 // RocksDB. Its keys are in `default`, each after the family's name and a zero byte, and stay there if it is listed later.
 struct RocksdbFamily {
   rocksdb::ColumnFamilyHandle* handle = nullptr;
@@ -31,7 +31,7 @@ struct OpenRocksdb {
   OpenRocksdb& operator=(const OpenRocksdb&) = delete;
   ~OpenRocksdb();
 
-  // Where a family with this name is if it is not listed. Empty if there can be none.
+  // Where the keys of an unlisted family with this name are. Empty if no such family can exist.
   [[nodiscard]] std::optional<RocksdbFamily> unlisted(std::string_view name) const;
   [[nodiscard]] Result<bool> has_keys(const RocksdbFamily& family, const rocksdb::ReadOptions& options = {}) const;
   // Writes all memtables to files, and waits for that.
@@ -40,17 +40,17 @@ struct OpenRocksdb {
   std::filesystem::path path;
   std::unique_ptr<rocksdb::DB> db;
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
-  rocksdb::ColumnFamilyHandle* raft = nullptr;                 // Raft's own
-  std::map<std::string, RocksdbFamily, std::less<>> families;  // those that the application lists
+  rocksdb::ColumnFamilyHandle* raft = nullptr;                 // Raft's own column family
+  std::map<std::string, RocksdbFamily, std::less<>> families;  // the families that the application lists
   bool is_bytewise = true;
 
   // Set by the database's thread, for readers.
   std::atomic<bool> is_restoring = false;       // the state is not complete
-  std::atomic<std::thread::id> command_thread;  // while a command runs
-  RocksdbBatch* command_batch = nullptr;        // only for that thread
+  std::atomic<std::thread::id> command_thread;  // set while a command runs
+  RocksdbBatch* command_batch = nullptr;        // only `command_thread` may use this batch
 };
 
-// Opens the database, or creates it. Changes nothing in one that it refuses.
+// Opens the database, or creates it. Changes nothing in a database that it refuses.
 [[nodiscard]] Result<std::shared_ptr<OpenRocksdb>> open_rocksdb(const RocksdbOptions& wanted);
 
 }  // namespace keel

@@ -38,14 +38,14 @@ rocksdb::Options default_options() {
   options.stats_persist_period_sec = 0;
   options.allow_fallocate = false;
   options.max_bgerror_resume_count = 0;
-  // A partitioned index lives in the block cache. A whole one stays in memory, which then grows with the state.
+  // A partitioned index lives in the block cache. An unpartitioned index stays in memory, which then grows with the state.
   rocksdb::BlockBasedTableOptions tables;
   tables.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
   options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(tables));
   return options;
 }
 
-// A crash leaves a prefix of what was written. What is found is copied to other files, and synced there.
+// A crash leaves a prefix of what was written. What recovery finds is copied to other files, and synced there.
 void keep_durable(rocksdb::Options& options, const Override& set) {
   options.create_if_missing = true;
   options.create_missing_column_families = true;
@@ -66,7 +66,7 @@ void keep_durable(rocksdb::Options& options, const Override& set) {
   set("allow_mmap_reads", options.allow_mmap_reads, false);
 }
 
-// Each of these drops or changes values at a time of RocksDB's choosing, or lets a snapshot see later writes.
+// Each of the options overridden here drops or changes values at a time of RocksDB's choosing, or lets a snapshot see later writes.
 void keep_values(rocksdb::Options& options, const Override& set) {
   set("compaction_filter", options.compaction_filter, nullptr);
   set("compaction_filter_factory", options.compaction_filter_factory, nullptr);
@@ -78,7 +78,7 @@ void keep_values(rocksdb::Options& options, const Override& set) {
   set("unordered_write", options.unordered_write, false);
   set("two_write_queues", options.two_write_queues, false);
   set("experimental_mempurge_threshold", options.experimental_mempurge_threshold, 0.0);
-  set("row_cache", options.row_cache, nullptr);  // excludes DeleteRange
+  set("row_cache", options.row_cache, nullptr);  // a row cache does not work with DeleteRange
 }
 
 // With prefixes, a seek finds keys of another prefix only while they are in certain files. Filters work on whole keys instead.

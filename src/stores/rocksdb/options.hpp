@@ -13,8 +13,8 @@ namespace keel {
 // The application's options, changed so that none of them decides what a read returns or what survives a crash.
 struct SafeOptions {
   rocksdb::Options options;
-  std::vector<std::string> ignored;  // the names of those that the application had set in vain
-  // Set if the application asked for another table format: these can also read the files that 0.2.0 wrote in that format.
+  std::vector<std::string> ignored;  // the names of the application's options that were overridden
+  // Set if the application asked for another table format: these options can also read the files that 0.2.0 wrote in that format.
   std::optional<rocksdb::Options> for_old_tables;
 };
 

@@ -42,7 +42,7 @@ Space RocksdbSpace::space() const {
 void RocksdbSpace::count_removed_entries(std::uint64_t bytes) { garbage_bytes_ += bytes; }
 
 rocksdb::Status RocksdbSpace::written(std::uint64_t bytes) {
-  std::uint64_t allocated = 0;  // in large blocks, so this alone is too much for a small disk
+  std::uint64_t allocated = 0;  // memtables allocate large blocks, so this number alone is too high for a small disk
   open_.db->GetAggregatedIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables, &allocated);
   memtable_bytes_ = std::min(allocated, memtable_bytes_ + bytes + bytes / 4);
   garbage_bytes_ += bytes;
@@ -56,7 +56,7 @@ rocksdb::Status RocksdbSpace::written(std::uint64_t bytes) {
   return status.ok() ? compact_what_fits() : status;
 }
 
-// Left to itself, RocksDB would copy all entries of the log, and could fill the disk with that.
+// Turns off automatic compaction of the log while space is short: RocksDB would copy all entries, and could fill the disk.
 rocksdb::Status RocksdbSpace::set_short(bool is_short) {
   if (std::exchange(is_short_, is_short) == is_short) return {};
   return open_.db->SetOptions(open_.raft, {{"disable_auto_compactions", is_short ? "true" : "false"}});
@@ -75,7 +75,7 @@ rocksdb::Status RocksdbSpace::compact_what_fits() {
   return {};
 }
 
-// How much a compaction of this family writes, at most. Of the log, that is what begins with its first entry.
+// How much a compaction of this family writes, at most. For the log, only the data from the first live entry on counts.
 std::uint64_t RocksdbSpace::bytes_to_compact(rocksdb::ColumnFamilyHandle* family) const {
   std::uint64_t bytes = 0;
   if (family != open_.raft || !open_.is_bytewise) {

@@ -8,13 +8,13 @@
 namespace keel {
 
 // The disk space of a database. RocksDB frees space only in flushes and compactions, which further writes set off. A node that
-// is short of space stops writing, so then they are started here.
+// is short of space stops writing, so this class then starts flushes and compactions itself.
 class RocksdbSpace {
  public:
   explicit RocksdbSpace(const OpenRocksdb& open);
 
-  // For entries. What the memtables need for their flush is kept back: without it, the database could not even be opened.
-  [[nodiscard]] Space space() const;  // on any thread
+  // The space for log entries. What the memtables need for their flush is kept back: without it, the database could not even be opened.
+  [[nodiscard]] Space space() const;  // any thread may call this
 
   void count_removed_entries(std::uint64_t bytes);
   // Call after each write. May flush and compact.
@@ -30,7 +30,7 @@ class RocksdbSpace {
   std::vector<std::filesystem::path> directories_;
   std::atomic<std::uint64_t> memtable_bytes_ = 0;
   bool is_short_ = false;
-  std::uint64_t garbage_bytes_;  // at most so many have become useless since the last compaction here
+  std::uint64_t garbage_bytes_;  // an upper bound of the bytes made obsolete since this class last compacted
 };
 
 }  // namespace keel

@@ -16,12 +16,12 @@ class RocksdbTables final : public RocksdbBatch {
   // What went wrong between `begin` and `end`.
   struct Failure {
     Error error;
-    bool is_local;  // other replicas may not have it
+    bool is_local;  // other replicas may not have this failure
   };
 
   RocksdbTables(OpenRocksdb& open, rocksdb::WriteBatchWithIndex& pending) : open_(open), pending_(pending) {}
 
-  // Only between these two do the other calls have an effect. From format level 2 on, families need not be listed.
+  // The other calls have an effect only between `begin` and `end`. From format level 2 on, families need not be listed.
   void begin(std::uint32_t format_level);
   [[nodiscard]] std::optional<Failure> end();
 
@@ -56,7 +56,7 @@ class RocksdbView final : public RocksdbReader {
   [[nodiscard]] Result<void> status() const override;
 
  private:
-  // Within a command, what is committed depends on how this replica groups commands into rounds. So the batch answers.
+  // Within a command, what is committed depends on how this replica groups commands into rounds. So reads within a command go to the command's batch.
   [[nodiscard]] bool is_in_command() const { return open_->command_thread == std::this_thread::get_id(); }
   std::optional<RocksdbFamily> find(std::string_view name);
   void check(const rocksdb::Status& status);

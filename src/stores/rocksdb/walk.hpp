@@ -29,7 +29,7 @@ class RocksdbWalk {
   std::shared_ptr<OpenRocksdb> open_;
   rocksdb::ReadOptions options_;
   std::string name_;
-  std::optional<RocksdbFamily> family_;  // with that name; empty at the end
+  std::optional<RocksdbFamily> family_;  // the family called `name_`; empty at the end
   std::optional<std::string> next_key_;  // as stored; empty at the start of a family
   Result<void> status_;
 };

@@ -14,7 +14,7 @@ namespace keel {
 // The number of another page, within a page.
 struct PageLink {
   std::uint32_t offset = 0;
-  // For an overflow page: how many bytes of its row are in it and in those that follow. 0 for a page of the tree.
+  // For an overflow page: how many bytes of its row are in that page and the following overflow pages. 0 for a page of the tree.
   std::uint64_t overflow_bytes = 0;
 };
 
@@ -52,7 +52,7 @@ class TreeWalk {
   // The bytes of the next link, and what it leads to.
   [[nodiscard]] std::span<std::byte> next_link();
   [[nodiscard]] std::uint64_t next_overflow_bytes() const;
-  // Passes the next link. Returns its page if that was the last one in it.
+  // Advances past the next link. Returns the page that contains the link, if this was the page's last link.
   std::optional<Parent> follow();
   // Continues below this page, which has links. False if the tree is deeper than SQLite makes any.
   [[nodiscard]] bool descend(Parent parent);

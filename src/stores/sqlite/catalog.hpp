@@ -27,17 +27,17 @@ struct SchemaObject {
   [[nodiscard]] bool is_virtual_table() const { return type == "table" && root_page == 0; }
 };
 
-// All objects but Keel's, in the order of their creation. It decides in which order triggers fire.
+// All objects but Keel's, in the order of their creation. That order decides in which order triggers fire.
 [[nodiscard]] std::vector<SchemaObject> application_objects(Connection& db);
 
 // A table in which FTS or an R-tree keeps its data.
 struct ShadowTable {
   std::string name;
   std::string owner;        // the virtual table
-  bool can_differ = false;  // between correct replicas: it has a layout, not rows of the application
+  bool can_differ = false;  // correct replicas can differ here: the table has a layout, not the application's rows
 };
 [[nodiscard]] std::vector<ShadowTable> shadow_tables(const std::vector<SchemaObject>& objects);
-// Those that a virtual table with this definition would have.
+// The shadow tables that a virtual table with this definition would have.
 [[nodiscard]] std::vector<ShadowTable> shadow_tables(const std::string& name, const std::string& module,
                                                      std::string_view sql);
 

@@ -58,7 +58,7 @@ Replies SqliteCommands::run(std::span<const Command> commands, const Execute& ex
     bool has_failed = false;
     bool lost_transaction = false;
     std::optional<InsertedRowids> rowids;
-    std::optional<PragmaChanges> pragmas;  // after it; they outlast a failure
+    std::optional<PragmaChanges> pragmas;  // the pragmas after the command; they outlast its failure
   };
   Replies replies(commands.size());
   std::vector<Progress> progress(commands.size());
@@ -66,7 +66,8 @@ Replies SqliteCommands::run(std::span<const Command> commands, const Execute& ex
   for (std::size_t next = 0; next < commands.size() && db_.ok();) {
     Progress& known = progress[next];
     Command command = commands[next];
-    if (command.claim() && !known.has_failed) {  // in this order: a rollback has brought the timer of a failed one back
+    // `claim` comes first, because a rollback has brought back the timer of a failed command.
+    if (command.claim() && !known.has_failed) {
       const PragmaChanges before = pragmas_.changes();
       Attempt result = attempt(command, execute, known.rowids);
       if (result.must_repeat || !result.reply) undo_timers_from(commands[next]);
@@ -97,7 +98,7 @@ Replies SqliteCommands::run(std::span<const Command> commands, const Execute& ex
   return replies;
 }
 
-// Always ends in a transaction. If the first one was lost, the caller must roll that one back.
+// Always ends in a transaction. If the original transaction was lost, the caller must roll back the new transaction.
 SqliteCommands::Attempt SqliteCommands::attempt(const Command& command, const Execute& execute,
                                                 std::optional<InsertedRowids> earlier_rowids) {
   use_level(command.format_level);
@@ -117,7 +118,7 @@ SqliteCommands::Attempt SqliteCommands::attempt(const Command& command, const Ex
   if (result.lost_transaction) {
     db_.execute("BEGIN IMMEDIATE");
   } else {
-    // A virtual table writes what it has buffered at the next savepoint, and a new one learns of no earlier one.
+    // A virtual table writes what it has buffered at the next savepoint, and a new virtual table is not told of earlier savepoints.
     if (traces.changes_schema) db_.execute("SAVEPOINT keel_flush; RELEASE keel_flush");
     if (result.reply) check_constraints(traces, earlier_changes, result.reply);
     if (!result.reply) undo_.with().run();
@@ -175,7 +176,7 @@ CommandTraces SqliteCommands::execute_guarded(const Command& command, const Exec
   return traces;
 }
 
-// What SQLite would notice only at the commit, with everything else in it, or not at all.
+// Checks for violations that SQLite would never notice, or only at the commit, where they would fail the whole transaction.
 void SqliteCommands::check_constraints(const CommandTraces& traces, std::int64_t earlier_changes,
                                        Result<Reply>& reply) {
   int unresolved = 0;
@@ -223,7 +224,7 @@ void SqliteCommands::tidy(const CommandTraces& traces, bool has_failed) {
     reload_schema();
     if (rowids_.knows_any()) rowids_.scan();  // a table may have another name now
   }
-  rules_.install();  // so that a statement that the application has kept leaves its traces again
+  rules_.install();  // recompiles the statements that the application has kept, so that the authorizer sees them again
 }
 
 // At level 1 TEMP objects stay, because a program without `prepare` may create them once for each connection.
@@ -259,7 +260,7 @@ void SqliteCommands::reload_schema() {
   statements_.scan();
 }
 
-// Not with LIKE, which commands can change. The character after '_' is '`'.
+// The query avoids LIKE, whose meaning commands can change. The character after '_' is '`'.
 std::int64_t SqliteCommands::count_reserved_names() {
   return db_.number(
       "SELECT count(*) FROM (SELECT type, name FROM main.sqlite_schema UNION ALL SELECT type, name FROM "

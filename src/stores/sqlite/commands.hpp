@@ -23,10 +23,9 @@ class SqliteCommands {
   using Execute = std::function<Result<Reply>(const Command&)>;
 
   explicit SqliteCommands(Connection& db) : db_(db) {}
-  // Call once, when the connection is open. `prepare` is the application's turn.
+  // Call once, when the connection is open. `prepare` lets the application set up the connection.
   void install(const std::function<void()>& prepare);
-  // Forgets what the connection knows about the database. Call it when the state was replaced or rolled back. This and the
-  // following need a transaction.
+  // Forgets what the connection knows about the database. Call it when the state was replaced or rolled back. `refresh`, `run_schema` and `run` need a transaction.
   void refresh();
 
   // Creates the first tables. After an error, the transaction must not be committed.
@@ -41,8 +40,8 @@ class SqliteCommands {
   struct Attempt {
     Result<Reply> reply;
     bool must_repeat = false;
-    bool lost_transaction = false;   // and with it the commands before
-    bool may_have_switched = false;  // with sqlite3_db_config; to ask for each switch would cost more
+    bool lost_transaction = false;   // the transaction was rolled back, including its earlier commands
+    bool may_have_switched = false;  // sqlite3_db_config may have changed a switch; checking each would cost more
     std::optional<InsertedRowids> rowids = {};
   };
 
@@ -63,10 +62,10 @@ class SqliteCommands {
   CommandRules rules_{db_, errors_, statements_, pragmas_};
   RowidWatch rowids_{db_};
   ConnectionOptions options_{db_};
-  std::uint32_t level_ = 0;  // of the last command
+  std::uint32_t level_ = 0;  // the format level of the last command
   bool is_schema_ = false;
   std::int64_t schema_version_ = 0;  // at the last reload
-  std::int64_t reserved_names_ = 0;  // of tables, at the last reload
+  std::int64_t reserved_names_ = 0;  // the number of tables with reserved names, at the last reload
   Statement begin_{db_, "SAVEPOINT keel_command"};
   Statement undo_{db_, "ROLLBACK TO keel_command"};
   Statement end_{db_, "RELEASE keel_command"};

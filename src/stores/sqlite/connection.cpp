@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::chrono::seconds usual_patience(5);
 
-// Turned off. With ENABLE_STAT4, ANALYZE would store samples, which change plans and with them the order of rows. Other builds of SQLite
+// The bit of an optimization that each connection turns off. With ENABLE_STAT4, ANALYZE would store samples, which change plans and with them the order of rows. Other builds of SQLite
 // have none. SQLite's sources call this bit SQLITE_Stat4, and say that its value must not change.
 constexpr unsigned samples_of_indexes = 0x800;
 
@@ -176,7 +176,7 @@ bool Statement::next() {
 }
 
 ByteView Statement::bytes(int column) const {
-  const void* const begin = sqlite3_column_blob(statement_, column);  // first: it may convert the value
+  const void* const begin = sqlite3_column_blob(statement_, column);  // called first, as it may convert the value
   if (begin != nullptr)
     return {static_cast<const std::byte*>(begin), static_cast<std::size_t>(sqlite3_column_bytes(statement_, column))};
   if (sqlite3_errcode(connection_.handle()) == SQLITE_NOMEM) connection_.check(SQLITE_NOMEM);
@@ -188,7 +188,7 @@ std::string Statement::text(int column) const {
   return std::string(as_text(found));
 }
 
-// A null pointer would be SQL's NULL.
+// An empty value needs a pointer too, because a null pointer would bind SQL's NULL.
 void Statement::bind(int at, ByteView value) {
   const void* const begin = value.empty() ? static_cast<const void*>("") : value.data();
   connection_.check(sqlite3_bind_blob64(statement_, at, begin, value.size(), SQLITE_STATIC));

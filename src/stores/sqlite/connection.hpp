@@ -34,29 +34,29 @@ class Connection {
   // One of the switches of sqlite3_db_config. A change makes SQLite compile all statements again.
   [[nodiscard]] bool is_on(int option) const;
   void turn(int option, bool on) { sqlite3_db_config(handle_, option, on ? 1 : 0, nullptr); }
-  // The file itself, or its write-ahead log. To open them again would drop this process's locks.
+  // SQLite's handle of the database file, or of its write-ahead log. To open them again would drop this process's locks.
   [[nodiscard]] sqlite3_file* file(int which = SQLITE_FCNTL_FILE_POINTER) const;
 
   // For how long a statement waits for a lock that another program holds.
   void wait_for_locks(std::chrono::milliseconds patience);
-  void stop_waiting() { may_wait_ = false; }  // on any thread
+  void stop_waiting() { may_wait_ = false; }  // any thread may call this
 
   [[nodiscard]] sqlite3* handle() const { return handle_; }
   [[nodiscard]] const std::string& name() const { return name_; }  // of the file
   [[nodiscard]] bool ok() const { return !error_; }
   [[nodiscard]] Result<void> status() const { return ok() ? Result<void>() : std::unexpected(*error_); }
   void fail(Error error);
-  // Keeps the error of a call of SQLite's, if `code` is one.
+  // Keeps the error if `code`, the result of a call to SQLite, is an error. Returns false in that case.
   bool check(int code);
-  // The same for a code that is not the connection's latest: of a file, or of an earlier statement.
+  // Like `check`, for a code that is not the connection's latest: the result of a file operation or of an earlier statement.
   bool check_code(int code);
   // Forgets an error of a statement, and returns it.
   Result<void> take_status();
-  // The same, but only SQLite's message, which is equal on all replicas. Empty after any other error, or none.
+  // Like `take_status`, but returns only SQLite's message, which is equal on all replicas. Empty unless the error is a statement's.
   std::optional<std::string> take_statement_error();
   // Resets the statements that somebody left unfinished. An open blob is such a statement.
   void reset_statements();
-  // The same without the blobs that are open for reading. FTS5 has one until it has written what it buffers. If that was
+  // Like `reset_statements`, but skips the blobs that are open for reading. FTS5 keeps such a blob until it has written what it buffers. If the blob was
   // reset and has expired, FTS5 drops the buffer and returns SQLITE_SCHEMA, which SQLite answers by trying again.
   void reset_statements_but_blobs();
   [[nodiscard]] bool has_unfinished_statement() const;
@@ -103,9 +103,9 @@ class Statement {
     return static_cast<std::uint64_t>(sqlite3_column_int64(statement_, column));
   }
   [[nodiscard]] bool is_null(int column) const { return sqlite3_column_type(statement_, column) == SQLITE_NULL; }
-  [[nodiscard]] ByteView bytes(int column) const;  // until the next row
+  [[nodiscard]] ByteView bytes(int column) const;  // valid until the next row
   [[nodiscard]] std::string text(int column) const;
-  // Whether SQLite will compile it again, as it does after any change of a switch.
+  // Whether SQLite will compile the statement again, as it does after any change of a switch.
   [[nodiscard]] bool has_expired() const { return sqlite3_expired(statement_) != 0; }
   [[nodiscard]] sqlite3_stmt* handle() const { return statement_; }
 

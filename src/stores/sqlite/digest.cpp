@@ -48,7 +48,7 @@ void SqliteDigester::plan(const std::vector<SchemaObject>& objects) {
     if (table.name == table.owner + "_node") tables_.push_back({table.owner, true});
   }
   for (const SchemaObject& object : objects) {
-    if (object.name == "sqlite_sequence") tables_.push_back({object.name});  // an empty one is like none
+    if (object.name == "sqlite_sequence") tables_.push_back({object.name});  // an empty table hashes like none
     if (object.name.starts_with("sqlite_") || internal.contains(object.name)) continue;
     if (object.is_stored_table()) tables_.push_back({object.name});
     add_text(object.name);
@@ -106,7 +106,7 @@ void SqliteDigester::hash_value() {
   const int type = sqlite3_column_type(rows_->handle(), column_);
   add(static_cast<std::uint64_t>(type));
   if (type == SQLITE_INTEGER) add(rows_->number(column_));
-  // The addition turns -0 into 0, as SQLite does when it stores one in some columns.
+  // The addition turns -0 into 0, as SQLite does when it stores -0 in some columns.
   if (type == SQLITE_FLOAT) add(std::bit_cast<std::uint64_t>(sqlite3_column_double(rows_->handle(), column_) + 0.0));
   if (type == SQLITE_TEXT || type == SQLITE_BLOB) {
     const ByteView bytes = rows_->bytes(column_);

@@ -16,7 +16,7 @@ namespace keel {
 
 // A hash of the schema, the rows with their rowids, and user_version. It is the sum of the hashes of these, so no order matters.
 //
-// A difference takes a member out of service. So this leaves out what can differ between correct replicas: the layout of
+// A difference takes a member out of service. So the digest leaves out what can differ between correct replicas: the layout of
 // full-text indexes and R-trees, which depends on SQLite's version and on where transactions end, and what the snapshots of
 // older releases lose: statistics, application_id, pragmas, and the order of the schema.
 class SqliteDigester final : public Digester {
@@ -48,15 +48,15 @@ class SqliteDigester final : public Digester {
 
   Connection db_;
   std::deque<Table> tables_;
-  TableColumns columns_;  // from here on of the first table
+  TableColumns columns_;  // the columns of the table that is being hashed, the first in `tables_`
   bool streams_blobs_ = false;
   std::optional<Statement> rows_;
-  int column_ = 0;  // the next one of the current row
+  int column_ = 0;  // the next column of the current row
   int column_count_ = 0;
   OpenBlob blob_;
   wire::RunningChecksum item_;
   std::uint64_t sum_ = 0;
-  std::size_t work_ = 0;  // in this step; about bytes
+  std::size_t work_ = 0;  // the work done in this step, roughly in bytes
 };
 
 }  // namespace keel

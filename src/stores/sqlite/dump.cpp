@@ -15,7 +15,7 @@ namespace {
 constexpr std::string_view ignore_checks = "PRAGMA ignore_check_constraints = 1";
 constexpr std::string_view enforce_checks = "PRAGMA ignore_check_constraints = 0";
 constexpr std::string_view clear_sequences = "DELETE FROM sqlite_sequence";
-// Only in these ways does SQLite create its own tables.
+// SQLite creates sqlite_sequence and sqlite_stat1 only as a side effect of statements like these.
 constexpr std::array create_sequences{"CREATE TABLE keel_sequence(id INTEGER PRIMARY KEY AUTOINCREMENT)",
                                       "DROP TABLE keel_sequence"};
 constexpr const char* load_statistics = "ANALYZE sqlite_schema";
@@ -64,7 +64,7 @@ SqlDump::SqlDump(const std::filesystem::path& file, const ReplicatedPragmas& pra
   if (status_ && db_.ok()) try_statements();
 }
 
-// In the order of creation, in which triggers fire and indexes are considered. Rows follow their table at once, so no trigger
+// Objects are dumped in the order of creation, in which triggers fire and indexes are considered. Rows follow their table at once, so no trigger
 // sees them.
 void SqlDump::plan(const ReplicatedPragmas& pragmas) {
   for (const char* const pragma : {"user_version", "application_id"})
@@ -88,7 +88,7 @@ void SqlDump::plan(const ReplicatedPragmas& pragmas) {
       add(load_statistics);
     } else if (!object.name.starts_with("sqlite_")) {
       add(object.sql);
-      // A row has passed its checks when it was written, which it need not do at another time.
+      // A row passed its CHECK constraints when it was written, but may fail them at another time.
       const bool suspends_checks = object.is_stored_table() && !pragmas.ignores_checks() &&
                                    sqlite3_strlike("%check%", object.sql.c_str(), 0) == 0;
       if (suspends_checks) add(std::string(ignore_checks));
@@ -107,7 +107,7 @@ void SqlDump::plan(const ReplicatedPragmas& pragmas) {
   }
 }
 
-// Rowids are kept, because the next one depends on them.
+// Rowids are kept, because the next rowid depends on them.
 void SqlDump::plan_rows(const std::string& name) {
   const TableColumns stored = columns_of(db_, name);
   std::string columns = stored.rowid;
@@ -167,7 +167,7 @@ void SqlDump::write_record(const std::string& sql, sqlite3_stmt* row) {
   });
 }
 
-// A row may come before its parent, and need not pass a check that uses the time.
+// Constraints are turned off, because a row may come before its parent, and need not pass a check that uses the time.
 SqlLoad::SqlLoad(Connection& db, bool ignores_checks)
     : db_(db), enforces_foreign_keys_(db.is_on(SQLITE_DBCONFIG_ENABLE_FKEY)), ignores_checks_(ignores_checks) {
   db_.turn(SQLITE_DBCONFIG_ENABLE_FKEY, false);
@@ -195,7 +195,7 @@ Result<void> SqlLoad::run(ByteView record) {
     ignores_checks_ = sql == ignore_checks;
     return {};
   }
-  if (sql == clear_sequences) {  // older releases say this even if the last table with AUTOINCREMENT was dropped
+  if (sql == clear_sequences) {  // older releases dump this even if the last table with AUTOINCREMENT was dropped
     for (const char* const statement : create_sequences)
       db_.execute(statement);
   }

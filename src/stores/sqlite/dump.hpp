@@ -38,7 +38,7 @@ class SqlDump final : public Dump {
   std::unique_ptr<Statement> rows_;  // of the first step
 };
 
-// Runs such statements on a database that has only Keel's tables. While it exists, the connection is not fit for commands.
+// Runs the statements of a SqlDump on a database that has only Keel's tables. While the SqlLoad exists, the connection is not fit for commands.
 class SqlLoad {
  public:
   SqlLoad(Connection& db, bool ignores_checks);
@@ -53,7 +53,7 @@ class SqlLoad {
 
   Connection& db_;
   bool enforces_foreign_keys_;
-  bool ignores_checks_;  // after the load
+  bool ignores_checks_;  // the value that ignore_check_constraints gets after the load
   std::unique_ptr<Statement> statement_;
 };
 

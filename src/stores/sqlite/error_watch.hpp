@@ -24,7 +24,7 @@ class ErrorWatch {
   // Reads the connection's latest error.
   void look() { note(sqlite3_extended_errcode(db_.handle())); }
   void note(int code);
-  // For the command that runs on this thread, if any.
+  // Notes the error for the command that runs on this thread, if there is one.
   static void note_on_this_thread(int code);
 
   // The first error for which this node is to blame: its memory, its disk, damage. SQLITE_OK if there was none.
@@ -34,7 +34,7 @@ class ErrorWatch {
   [[nodiscard]] bool explains_rollback() const { return seen_.explains_rollback; }
   // After a rollback all statements fail: they would see the state before the round, and rounds differ between replicas.
   [[nodiscard]] bool is_cut_off() const { return seen_.is_cut_off; }
-  // Whether the command has tried one. With which error it fails can differ too.
+  // Whether the command has tried a statement after a rollback. The error of such a statement can differ between replicas.
   [[nodiscard]] bool went_on() const { return seen_.went_on; }
   // After SQLITE_CORRUPT, SQLite refuses all writes until the transaction ends.
   [[nodiscard]] bool is_read_only() const { return seen_.is_read_only; }

@@ -9,8 +9,8 @@
 
 namespace keel {
 
-// Reads pages as a connection's read transaction sees them. SQLite has no function for that in every build, so this follows
-// "WAL-mode File Format" in its manual. The transaction keeps SQLite from overwriting any of them, in either file.
+// Reads pages as a connection's read transaction sees them. SQLite has no function for that in every build, so this class follows
+// "WAL-mode File Format" in its manual. The transaction keeps SQLite from overwriting any of those pages, in either file.
 class PageReader {
  public:
   // Nobody may have committed since the transaction began. Errors are kept by the connection.
@@ -30,7 +30,8 @@ class PageReader {
   std::uint32_t page_count_;
   sqlite3_file* file_ = nullptr;
   sqlite3_file* log_ = nullptr;
-  std::vector<std::pair<std::uint32_t, std::uint32_t>> frames_;  // page and frame, sorted; those not yet in the file
+  // Sorted pairs of page and frame, for the frames that are not yet copied to the database file.
+  std::vector<std::pair<std::uint32_t, std::uint32_t>> frames_;
 };
 
 }  // namespace keel

@@ -9,7 +9,7 @@
 namespace keel {
 namespace {
 
-// It follows four zero bytes, with which no list of statements begins.
+// The magic follows four zero bytes, with which no list of statements begins.
 constexpr std::uint64_t page_snapshot_magic = 0x31474150'4c45454bULL;  // "KEELPAG1"
 
 enum class RecordKind : std::uint8_t { object = 1, page = 2, end = 3 };
@@ -142,7 +142,7 @@ void PageLoad::take_object(FieldReader& in) {
   in.require(!is_keel_table(objects_.back().table.c_str()));
 }
 
-// A page is written once it has the numbers of all to which it links.
+// A page is written once it has the numbers of all pages to which it links.
 void PageLoad::take_page(FieldReader& in) {
   const ByteView before_gap = in.bytes(in.take<std::uint32_t>());
   const ByteView after_gap = in.bytes(in.left());

@@ -56,7 +56,7 @@ class PageSink {
   virtual void write(std::uint32_t number, ByteView page) = 0;
 };
 
-// Reads the records of such a snapshot, which may be any bytes. Errors: `corrupt`.
+// Reads the records of a page snapshot, which may be any bytes. Errors: `corrupt`.
 class PageLoad {
  public:
   // Whether a snapshot with this first record has pages.
@@ -66,7 +66,7 @@ class PageLoad {
   Result<void> take(ByteView record);
   [[nodiscard]] bool is_complete() const { return is_complete_; }
   [[nodiscard]] const PageSnapshotHead& head() const { return head_; }
-  // With the numbers that their root pages have now.
+  // The schema's objects, with the new numbers of their root pages.
   [[nodiscard]] const std::vector<SchemaObject>& objects() const { return objects_; }
 
  private:

@@ -53,7 +53,7 @@ Result<void> SqliteRestore::drop_state() {
   return emptied;
 }
 
-// To drop the old tables would need the application's modules, and leave SQLite's own.
+// Replaces the state by an empty database. Dropping the old tables would need the application's modules, and would leave SQLite's own tables.
 Result<void> SqliteRestore::replace_by_nothing() {
   auto emptied = replace({}, {});
   if (emptied) commands_.pragmas().set({});
@@ -81,7 +81,7 @@ Result<void> SqliteRestore::replace(const PageSnapshotHead& head, std::span<cons
   KEEL_TRY(staging_->complete(head, objects, db_));
   db_.execute("COMMIT; PRAGMA cache_spill = ON");
   staging_->copy_to(db_);
-  staging_.reset();  // before a checkpoint needs the space
+  staging_.reset();  // removes the staging file before a checkpoint needs the space
   db_.execute("PRAGMA cache_spill = OFF; BEGIN IMMEDIATE");
   return db_.status();
 }
@@ -95,7 +95,7 @@ void SqliteRestore::clear() {
   commands_.refresh();
 }
 
-// An index may be larger than the memory.
+// Lets SQLite spill to disk during large changes, because an index may be larger than the memory.
 void SqliteRestore::use_disk(bool for_large_changes) {
   db_.execute(for_large_changes ? "COMMIT; PRAGMA cache_spill = ON; PRAGMA temp_store = FILE; BEGIN IMMEDIATE"
                                 : "COMMIT; PRAGMA cache_spill = OFF; PRAGMA temp_store = MEMORY; BEGIN IMMEDIATE");

@@ -12,7 +12,7 @@ namespace keel {
 
 // The rowids that a command has inserted into the tables that a RowidWatch knows.
 struct InsertedRowids {
-  std::size_t tables = 0;  // how many it knew at the start; only with equal numbers can hashes be compared
+  std::size_t tables = 0;  // the number of watched tables at the start; hashes are comparable only if this is equal
   std::uint64_t hash = 0;
 
   bool operator==(const InsertedRowids&) const = default;
@@ -26,12 +26,12 @@ class RowidWatch {
   explicit RowidWatch(Connection& db) : db_(db) {}
   // Call once, when the connection is open.
   void install();
-  // Finds those tables. None is ever forgotten: to know too many costs only time.
+  // Finds the tables that have the largest possible rowid. No table is ever forgotten, because watching too many costs only time.
   void scan();
   [[nodiscard]] bool knows_any() const { return !tables_.empty(); }
 
   void enter();
-  // Since `enter`, if there were any.
+  // The rowids that were inserted into watched tables since `enter`; empty if there were none.
   [[nodiscard]] std::optional<InsertedRowids> inserted() const;
 
  private:

@@ -55,7 +55,7 @@ PragmaKind kind_of_pragma(const char* name, const char* value) {
   return PragmaKind::unknown;
 }
 
-// As SQLite reads the value of a switch.
+// Parses a boolean pragma value as SQLite does.
 bool means_on(const char* value) {
   return is_one_of(value, {"on", "yes", "true"}) || (*value >= '0' && *value <= '9' && std::atoi(value) != 0);
 }
@@ -94,14 +94,14 @@ void CommandRules::enter(bool is_schema) {
   statements_.enter(level_);
 }
 
-// A kept statement notices another schema only once it runs, or never, and would then count where a new one does not compile.
+// All statements are recompiled after a change of the schema. A kept statement would notice the change only once it runs, or never, and would then count as having run where a new statement does not compile.
 void CommandRules::note_ended(sqlite3_stmt* statement) {
   statements_.note(statement, traces_.changes_schema);
   if (!statements_.refusal().empty()) errors_.expect_damage();
   if (std::exchange(is_defining_, false)) install();
 }
 
-// The command may have set an authorizer of its own. To set ours each time would cost every compiled statement.
+// The command may have set an authorizer of its own. A probe detects that, because setting Keel's authorizer each time would expire every compiled statement.
 CommandTraces CommandRules::leave() {
   is_running_ = false;
   was_asked_ = false;
@@ -142,7 +142,7 @@ int CommandRules::transaction(const char* verb) {
   return refuse("to undo a command, return an error");
 }
 
-// CommandWorld has replaced the first three. Older releases refuse them.
+// CommandWorld has replaced random, randomblob and total_changes. Level 1 still refuses them, as older releases do.
 int CommandRules::function(const char* name) const {
   const bool is_refused = level_ < 2 ? is_one_of(name, {"random", "randomblob", "total_changes"})
                                      : is_one_of(name, {"sqlite_compileoption_get", "sqlite_compileoption_used",
@@ -153,7 +153,7 @@ int CommandRules::function(const char* name) const {
 int CommandRules::read(const char* table, const char* column) {
   if (is_keel_table(table) || shows_this_replica(table))
     return refuse(fmt::format("{} differs between replicas: read it with SqliteStore::reader", table));
-  // This makes it NULL. With auto_vacuum, DROP TABLE needs the number.
+  // SQLITE_IGNORE makes `rootpage` read as NULL. With auto_vacuum, DROP TABLE needs the number.
   const bool is_page = is_same_name(column, "rootpage") && name_starts_with(table, "sqlite_");
   return is_page && !moves_root_pages_ ? SQLITE_IGNORE : SQLITE_OK;
 }
@@ -246,7 +246,7 @@ int CommandRules::case_sensitive_like_at_level_1(bool on) {
   return SQLITE_IGNORE;
 }
 
-// In a transaction SQLite ignores this pragma, but not the switch. Like a pragma, the switch acts on compiling.
+// In a transaction SQLite ignores PRAGMA foreign_keys, but not the switch SQLITE_DBCONFIG_ENABLE_FKEY. Like a pragma, the switch takes effect when a statement is compiled.
 int CommandRules::foreign_keys(const char* value) {
   if (value == nullptr || level_ < 2) return SQLITE_OK;
   traces_.sets_passing_pragma = true;

@@ -12,11 +12,11 @@ namespace keel {
 
 // What the statements that a command has compiled would do, as far as it needs attention afterwards.
 struct CommandTraces {
-  std::string refusal;  // why the last one was refused, and what to do; empty if SQLite's message must do
+  std::string refusal;  // why the last refused statement was refused, and what to do; empty to use SQLite's message
   bool changes_schema = false;
   bool changes_statistics = false;
   bool sets_replicated_pragma = false;
-  bool sets_passing_pragma = false;  // one that ends with the command
+  bool sets_passing_pragma = false;  // a pragma whose effect ends with the command
   bool suspends_foreign_keys = false;
   bool leaves_foreign_keys_off = false;
   bool abandons_migration = false;

@@ -11,7 +11,7 @@
 namespace keel {
 namespace {
 
-// The positions are stored: add new ones at the end, with a new format level.
+// The positions in this list are stored on disk: add new pragmas at the end, with a new format level.
 constexpr std::array replicated_pragmas{
     "case_sensitive_like", "ignore_check_constraints",  "legacy_alter_table",    "trusted_schema",
     "recursive_triggers",  "reverse_unordered_selects", "automatic_index",       "count_changes",

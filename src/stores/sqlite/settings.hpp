@@ -25,9 +25,9 @@ class ReplicatedPragmas {
   explicit ReplicatedPragmas(Connection& db) : db_(db) {}
   [[nodiscard]] static bool includes(const char* pragma);
 
-  // Takes the connection's values as those without changes. Call once, after the application has prepared it.
+  // Takes the connection's current values as the defaults. Call once, after the application has prepared the connection.
   void note_defaults();
-  // Gives the connection the stored values. This and the next two need a transaction.
+  // Gives the connection the stored values. `load`, `capture` and `set` need a transaction.
   void load();
   // Stores the connection's values.
   void capture();
@@ -41,10 +41,10 @@ class ReplicatedPragmas {
   [[nodiscard]] bool keeps_builtin_like() const;
   [[nodiscard]] bool has_replaced_like() const;
   [[nodiscard]] PragmaChanges changes() const { return changes_; }
-  // Two of them can also be changed with sqlite3_db_config.
+  // Whether sqlite3_db_config has changed legacy_alter_table or trusted_schema, the two pragmas that are also switches.
   [[nodiscard]] bool were_configured() const;
   [[nodiscard]] bool ignores_checks() const;
-  // SQL that makes the same changes.
+  // The SQL statements that reproduce `changes()`.
   [[nodiscard]] std::vector<std::string> statements() const;
 
  private:
@@ -64,7 +64,7 @@ class ReplicatedPragmas {
 class ConnectionOptions {
  public:
   explicit ConnectionOptions(Connection& db) : db_(db) {}
-  // Call before and after the application prepares the connection.
+  // Call `note_own_limits` before the application prepares the connection, and `note_defaults` afterwards.
   void note_own_limits() { own_limits_ = limits(); }
   void note_defaults();
 

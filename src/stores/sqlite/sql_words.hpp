@@ -10,9 +10,9 @@ namespace keel {
 struct SqlWord {
   enum class Kind : std::uint8_t { none, bare, quoted, other };
   Kind kind = Kind::none;
-  std::string_view text = {};  // of a quoted name: without the quotes. Of a string: its first quote
+  std::string_view text = {};  // a quoted name has no quotes here; a string has only its opening quote
 
-  // Whether it is this keyword or sign, in any case.
+  // Whether the token is this keyword or punctuation mark, ignoring case.
   [[nodiscard]] bool is(std::string_view word) const;
   [[nodiscard]] bool is_name() const { return kind == Kind::bare || kind == Kind::quoted; }
 };
@@ -21,7 +21,7 @@ struct SqlWord {
 class SqlWords {
  public:
   explicit SqlWords(std::string_view sql) : rest_(sql) {}
-  // `none` after the last one.
+  // Returns a token of kind `none` at the end of the SQL.
   [[nodiscard]] SqlWord next();
 
  private:

@@ -27,7 +27,7 @@ class SqliteDatabase final : public StateDatabase {
   explicit SqliteDatabase(const SqliteOptions& options) : options_(options) {}
   ~SqliteDatabase() override;
 
-  // Read-only, for the executor. Each call resets its statements.
+  // A read-only connection for use on the executor. Each call resets the connection's statements.
   [[nodiscard]] sqlite3* reader();
 
   [[nodiscard]] const std::filesystem::path& path() const override { return options_.file; }
@@ -86,10 +86,10 @@ class SqliteDatabase final : public StateDatabase {
 
 namespace {
 
-// One statement for so many entries takes half the time of one for each.
+// One statement for this many entries takes half the time of one statement per entry.
 constexpr std::size_t appended_at_once = 16;
 
-// It has no state that uses the connection, because it may be destroyed on any thread.
+// Passes a snapshot's records to SqliteRestore. This class has no state that uses the connection, because any thread may destroy it.
 class RecordsToRestore final : public Load {
  public:
   explicit RecordsToRestore(SqliteRestore& restore) : restore_(restore) {}
@@ -122,7 +122,8 @@ SqliteDatabase::~SqliteDatabase() {
 }
 
 Result<bool> SqliteDatabase::open() {
-  ::mknod(options_.file.c_str(), S_IFREG | 0600, 0);  // SQLite would let everybody read it; it reports errors
+  // SQLite would make the file readable by everybody. Opening the database reports any error.
+  ::mknod(options_.file.c_str(), S_IFREG | 0600, 0);
   const int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE;
   KEEL_TRY(db_.open(options_.file, flags, vfs_with_log_time()));
   std::error_code ignored;
@@ -146,7 +147,7 @@ Result<bool> SqliteDatabase::open() {
   return is_new;
 }
 
-// What it wrote would not be replicated, and a TEMP table would carry rows from one command to the next.
+// SqliteOptions::prepare may not write: its writes would not be replicated, and a TEMP table would carry rows from one command to the next.
 void SqliteDatabase::prepare(Connection& connection) {
   if (!options_.prepare) return;
   connection.execute("PRAGMA query_only = ON");
@@ -171,7 +172,7 @@ void SqliteDatabase::make_durable() {
   if (log != nullptr && log->pMethods != nullptr) db_.check_code(log->pMethods->xSync(log, SQLITE_SYNC_NORMAL));
 }
 
-// False if they exist.
+// Returns false if the tables exist already.
 Result<bool> SqliteDatabase::create_tables() {
   Statement tables(db_, "SELECT count(*), total(name = 'keel_state') FROM sqlite_schema WHERE type = 'table'");
   const bool found = tables.with().next();

@@ -23,7 +23,8 @@ StagingDatabase::StagingDatabase(std::filesystem::path file, std::uint32_t page_
     : file_(std::move(file)), page_size_(page_size) {
   std::error_code ignored;
   std::filesystem::remove(file_, ignored);
-  ::mknod(file_.c_str(), S_IFREG | 0600, 0);  // SQLite would let everybody read it; it reports errors
+  // SQLite would make the file readable by everybody. Opening the database reports any error.
+  ::mknod(file_.c_str(), S_IFREG | 0600, 0);
   reopen();
   db_->execute(
       fmt::format("PRAGMA page_size = {}; PRAGMA auto_vacuum = NONE; BEGIN; {} COMMIT", page_size, keel_tables_sql));
@@ -36,7 +37,7 @@ StagingDatabase::~StagingDatabase() {
   std::filesystem::remove(file_, ignored);
 }
 
-// A new connection has nothing in its cache that was written past it.
+// Pages are written directly to the file, bypassing SQLite's cache. A new connection has no stale pages in its cache.
 void StagingDatabase::reopen() {
   if (db_ && !db_->ok()) return;
   if (db_.emplace().open(file_, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE))

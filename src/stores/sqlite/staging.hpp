@@ -26,7 +26,7 @@ class StagingDatabase final : public PageSink {
 
   // Enters the trees into the schema, and adds Keel's tables as they are in `real`.
   Result<void> complete(const PageSnapshotHead& head, std::span<const SchemaObject> objects, Connection& real);
-  // In one transaction, so `real` must be in none. It keeps the errors.
+  // Replaces the contents of `real` in one transaction, so `real` must have no open transaction. Errors are kept by `real`.
   void copy_to(Connection& real);
 
  private:

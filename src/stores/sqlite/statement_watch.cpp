@@ -37,7 +37,7 @@ bool creates_virtual_table(std::string_view sql) {
   return words.next().is("CREATE") && words.next().is("VIRTUAL");
 }
 
-// Not what a module runs when it connects, which it does at other times on each replica.
+// Excludes the statements that a module runs when it connects, because modules connect at different times on each replica.
 bool may_use_virtual_table(std::string_view sql) {
   return !SqlWords(sql).next().is("PRAGMA") && !sql.contains("'main'.");
 }

@@ -26,7 +26,7 @@ class StatementWatch {
   [[nodiscard]] const std::string& refusal() const { return refusal_; }
   // Whether an index or a generated column uses LIKE: one that `scan` has found, or one that the command has defined since.
   [[nodiscard]] bool stores_like() const { return schema_stores_like_ || command_stores_like_; }
-  // For the rest of the command, which has asked for a case-sensitive LIKE and cannot have it.
+  // Sets whether LIKE is refused for the rest of a command that has asked for a case-sensitive LIKE and cannot have it.
   void refuse_like(bool refuses) { refuses_like_ = refuses; }
 
   // Whether FTS or an R-tree may have a blob open. Whether it has one depends on its caches, and so on the replica.
@@ -37,7 +37,7 @@ class StatementWatch {
   void check_tables(std::string_view sql, std::span<const ShadowTable> tables);
 
   Connection& db_;
-  // Both have what `scan` has found, and then what the command has defined.
+  // `shadow_tables_` and `definitions_` have what `scan` has found, followed by what the command has defined.
   std::vector<ShadowTable> shadow_tables_;
   std::vector<std::string> definitions_;  // of triggers and views, which may name a table before it exists
   std::size_t scanned_tables_ = 0;

@@ -18,7 +18,7 @@ bool ends_transaction(std::span<const std::byte> header) {
   return std::ranges::any_of(header.subspan(4, 4), [](std::byte each) { return each != std::byte{0}; });
 }
 
-// Lies in memory of SQLite's, with the real file after it.
+// A -wal file that buffers its writes. The object lives in memory that SQLite allocates, directly before the real file.
 class WalFile {
  public:
   static int open(const char* path, sqlite3_file* file, int flags, int* opened_flags) {

@@ -19,7 +19,7 @@ thread_local const Command* current_command = nullptr;
 
 bool is_at_level_2() { return current_command != nullptr && current_command->format_level >= 2; }
 
-// SQLite asks twice for each statement, because they are traced. The coarse clock is much cheaper than the exact one.
+// SQLite asks for the time twice per statement, because statements are traced. The coarse clock is much cheaper than the exact one.
 std::chrono::milliseconds real_time() {
   std::timespec now{};
   ::clock_gettime(CLOCK_REALTIME_COARSE, &now);
@@ -43,7 +43,7 @@ int local_time(const void* seconds, void* parts) {
     sqlite3_libversion_number() >= 3'038'000 &&
     sqlite3_test_control(SQLITE_TESTCTRL_LOCALTIME_FAULT, 2, local_time) == SQLITE_OK;
 
-// The authorizer would not see these functions in a column's DEFAULT.
+// Replaces sqlite_version and sqlite_source_id, because the authorizer would not see them in a column's DEFAULT.
 template <const char* (*Describe)()>
 void describe_build(sqlite3_context* call, int, sqlite3_value**) {
   if (!is_at_level_2()) return sqlite3_result_text(call, Describe(), -1, SQLITE_STATIC);
