@@ -21,7 +21,8 @@
 namespace keel::apps {
 namespace {
 
-// Normalizes the text of a number; none if the text is invalid. CLI11 gets only normalized numbers, because it reads 010 as 8, -1 as the largest number, and lets "nan" pass every range.
+// Normalizes the text of a number; none if the text is invalid. CLI11 gets only normalized numbers, because it reads
+// 010 as 8, -1 as the largest number, and lets "nan" pass every range.
 using Plainer = std::optional<std::string> (*)(std::string_view text);
 
 std::optional<std::string> plain_unsigned(std::string_view text) {
@@ -62,7 +63,8 @@ std::string invalid_value(std::string_view text, std::string_view expected) {
   return fmt::format("invalid value '{}': expected {}", excerpt(text), expected);
 }
 
-// Adds a transform that normalizes the number, and a check that refuses other text. The flag's own check runs between the two, because its message can name the range.
+// Adds a transform that normalizes the number, and a check that refuses other text. The flag's own check runs between
+// the two, because its message can name the range.
 void read_number_with(CLI::Option& option, Plainer plainer, std::string_view expected) {
   option.transform(validator([plainer](std::string& text) {
     text = plainer(text).value_or(text);
@@ -71,7 +73,8 @@ void read_number_with(CLI::Option& option, Plainer plainer, std::string_view exp
   option.check(validator([=](std::string& text) { return plainer(text) ? "" : invalid_value(text, expected); }));
 }
 
-// Parses the path only if `command` was given, because CLI11 also checks the environment variables of the other commands.
+// Parses the path only if `command` was given, because CLI11 also checks the environment variables of the other
+// commands.
 void read_as_path(CLI::Option& option, const CLI::App& command) {
   option.transform(validator([&command](std::string& text) {
     auto path = command.count() == 0 ? text : parse_path(text);

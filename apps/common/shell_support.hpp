@@ -6,7 +6,8 @@
 
 namespace keel::apps {
 
-// Adds --generate, which prints a completion script for a shell, or the manual page. Both are made from what `app` and its commands know for --help, so add all flags and commands before parsing. The texts arrive as CLI::CallForVersion.
+// Adds --generate, which prints a completion script for a shell, or the manual page. Both are made from what `app` and
+// its commands know for --help, so add all flags and commands before parsing. The texts arrive as CLI::CallForVersion.
 void add_generate_flag(CLI::App& app);
 
 [[nodiscard]] std::string bash_completion(const CLI::App& app);

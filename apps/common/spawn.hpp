@@ -19,8 +19,8 @@ struct SpawnOptions {
   void (*before_exec)() = nullptr;  // runs in the child, and may call only async-signal-safe functions
 };
 
-// Returns the child's id, or -1 with `errno` set. The child is killed when the calling thread ends. It exits with 127 if the
-// program cannot be run.
+// Returns the child's id, or -1 with `errno` set. The child is killed when the calling thread ends. It exits with 127
+// if the program cannot be run.
 inline pid_t spawn(std::vector<std::string> command, const SpawnOptions& options) {
   std::vector<char*> words;
   words.reserve(command.size() + 1);

@@ -1,5 +1,5 @@
-// Measures the C interface relative to Replica. Two clusters of three durable replicas run in this process, and take turns under the
-// same load: callbacks for one thread that keeps a number of commands in flight on the leader.
+// Measures the C interface relative to Replica. Two clusters of three durable replicas run in this process, and take
+// turns under the same load: callbacks for one thread that keeps a number of commands in flight on the leader.
 #include <array>
 #include <condition_variable>
 #include <memory>

@@ -51,8 +51,8 @@ CheckCost measure_checks(const CheckBenchOptions& options, const std::string& st
   return {bench::median(seconds).value_or(0), bench::median(during).value_or(0), bench::median(without).value_or(0)};
 }
 
-// A check of 3 s at half the throughput loses 1.5 s, which is 0.5 % of an interval of 300 s. The node makes the interval
-// longer for slow checks, so the share is an upper bound.
+// A check of 3 s at half the throughput loses 1.5 s, which is 0.5 % of an interval of 300 s. The node makes the
+// interval longer for slow checks, so the share is an upper bound.
 void print_cost(const CheckBenchOptions& options, const std::string& store, const CheckCost& cost) {
   const double interval = std::chrono::duration<double>(keel::ReplicaOptions().check_interval).count();
   const double percent = 100 * cost.seconds * (1 - cost.during / cost.without) / interval;

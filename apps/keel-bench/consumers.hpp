@@ -11,7 +11,8 @@
 
 namespace bench {
 
-// Ten consumers that follow a replica's log from its present end, each on a thread of its own. Not for the replica's thread.
+// Ten consumers that follow a replica's log from its present end, each on a thread of its own. Not for the replica's
+// thread.
 class TenConsumers {
  public:
   TenConsumers(keel::Replica& replica, bool use_client);

@@ -14,7 +14,8 @@
 
 namespace bench {
 
-// Keeps a number of commands in flight for a given time. Create and use it on the replica's thread, and destroy it when it is over.
+// Keeps a number of commands in flight for a given time. Create and use it on the replica's thread, and destroy it when
+// it is over.
 class MemberLoad {
  public:
   MemberLoad(keel::Replica& replica, Way way, std::size_t in_flight, double seconds, std::size_t payload);

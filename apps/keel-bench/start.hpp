@@ -8,8 +8,8 @@
 
 namespace bench {
 
-// What a new sole voter takes, and how soon it serves after a restart. It runs in this process, so call this before anything else
-// has used memory.
+// What a new sole voter takes, and how soon it serves after a restart. It runs in this process, so call this before
+// anything else has used memory.
 [[nodiscard]] keel::Result<std::vector<Ratio>> measure_start(const std::filesystem::path& parent, int restarts);
 
 }  // namespace bench

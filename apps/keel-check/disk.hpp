@@ -16,8 +16,8 @@ struct Disk {
   LogPosition acknowledged{};  // set when entries are lost: the highest position that was durable before
 
   void write(const WriteBatch& batch) { write_torn(batch, batch.entries.size() + 2); }
-  // Writes only the first `parts` parts of the batch, in this order: hard state, reset or truncation, then each entry. A
-  // compaction is part of the last one.
+  // Writes only the first `parts` parts of the batch, in this order: hard state, reset or truncation, then each entry.
+  // A compaction is part of the last one.
   void write_torn(const WriteBatch& batch, std::size_t parts);
   void compact(const LogBase& to);
   void lose_last();

@@ -29,7 +29,8 @@ constexpr auto election_patience = std::chrono::seconds(10);
 constexpr auto look_interval = std::chrono::milliseconds(100);
 constexpr std::size_t max_admin_ports = 256;  // each port is queried on its own thread
 
-// Whether `value` was given as a flag and not by the environment variable. The environment holds defaults for all commands, so a command may ignore those, but not a flag.
+// Whether `value` was given as a flag and not by the environment variable. The environment holds defaults for all
+// commands, so a command may ignore those, but not a flag.
 bool was_typed(const std::string& value, const char* variable) {
   const char* const preset = std::getenv(variable);
   return !value.empty() && (preset == nullptr || value != preset);
@@ -206,7 +207,8 @@ AdminAnswer AdminNodes::ask(std::size_t node, std::string_view target, std::opti
   };
   auto reply =
       keel::ask_admin(asked.address, target, change, timeout.value_or(change ? change_patience : query_patience));
-  // A malformed reply is reported as `failed`, because `corrupt` would make keelctl exit with the status for damaged data.
+  // A malformed reply is reported as `failed`, because `corrupt` would make keelctl exit with the status for damaged
+  // data.
   if (!reply && reply.error().code == ErrorCode::corrupt) return refused(ErrorCode::failed, reply.error().message);
   if (!reply && reply.error().code == ErrorCode::unsupported)
     return refused(ErrorCode::unsupported,

@@ -28,7 +28,8 @@ struct AdminFlags {
   bool json = false;
 };
 void add_admin_flags(CLI::App& command, AdminFlags& flags);
-// Adds only --admin and the flags that identify the caller. Returns the --admin option, which is not marked as required.
+// Adds only --admin and the flags that identify the caller. Returns the --admin option, which is not marked as
+// required.
 CLI::Option* add_admin_ports(CLI::App& command, AdminFlags& flags, const std::string& help);
 
 inline constexpr const char* password_variable = "KEELCTL_PASSWORD";
@@ -46,7 +47,8 @@ struct Endpoint {
   keel::net::Address address;
   keel::TlsOptions tls;
 };
-// Parses an address that may begin with `scheme` ("http" or "redis") or its TLS form ("https" or "rediss"). TLS is used with --tls-dir, unless the address has the plain scheme. Error: `invalid`.
+// Parses an address that may begin with `scheme` ("http" or "redis") or its TLS form ("https" or "rediss"). TLS is used
+// with --tls-dir, unless the address has the plain scheme. Error: `invalid`.
 [[nodiscard]] keel::Result<Endpoint> parse_endpoint(std::string_view text, std::string_view scheme,
                                                     const AdminFlags& flags);
 
@@ -82,7 +84,8 @@ class AdminNodes {
   // The status of one node, or of all. Errors name the address.
   [[nodiscard]] keel::Result<keel::NodeReport> report(std::size_t node) const;
   [[nodiscard]] std::vector<keel::Result<keel::NodeReport>> reports() const;
-  // The position of a node that accepts changes to the cluster: preferably the leader, otherwise any node that knows a leader. Waits for an election. Errors: `no_leader`; the result of `most_telling_error` if no node answers.
+  // The position of a node that accepts changes to the cluster: preferably the leader, otherwise any node that knows a
+  // leader. Waits for an election. Errors: `no_leader`; the result of `most_telling_error` if no node answers.
   [[nodiscard]] keel::Result<std::size_t> find_member() const;
   [[nodiscard]] const keel::AdminAddress& address(std::size_t node) const { return nodes_[node].address; }
   [[nodiscard]] std::size_t size() const { return nodes_.size(); }

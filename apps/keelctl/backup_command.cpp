@@ -1,5 +1,5 @@
-// keelctl backup: copies the state of a running node into one file, through the admin port of any program, or through the client
-// port of keelkv (keelkv/server/backup.hpp).
+// keelctl backup: copies the state of a running node into one file, through the admin port of any program, or through
+// the client port of keelkv (keelkv/server/backup.hpp).
 #include <algorithm>
 #include <charconv>
 #include <tuple>
@@ -128,7 +128,8 @@ class KeelkvSource final : public keel::BackupSource {
     if (auto connected = client_.connect(port->address.host, port->address.port, usual_patience, tls->get());
         !connected)
       return keel::fail(ErrorCode::io, at_node(connected.error().message));
-    // Whitespace around the password usually comes from an editor, but may be part of the password. So both forms are tried.
+    // Whitespace around the password usually comes from an editor, but may be part of the password. So both forms are
+    // tried.
     const auto known = authenticate(password->tidy);
     const bool is_refused = !known || password->tidy.empty();
     return is_refused && client_.connected() && password->exact != password->tidy ? authenticate(password->exact)
@@ -179,7 +180,8 @@ bool was_outvoted(const keel::NodeReport& node) {
   return own != node.members.end() && own->verdict == "differs";
 }
 
-// Chooses the node to back up. In order of priority: a node whose state does not differ from the majority's; for a local backup, the node that has applied most; a node that is ready; a follower, to keep load off the leader.
+// Chooses the node to back up. In order of priority: a node whose state does not differ from the majority's; for a
+// local backup, the node that has applied most; a node that is ready; a follower, to keep load off the leader.
 Result<std::size_t> choose_node(const AdminNodes& nodes, bool local) {
   const auto reports = nodes.reports();
   const auto best = std::ranges::max_element(reports, {}, [local](const Result<keel::NodeReport>& node) {

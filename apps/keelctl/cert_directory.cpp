@@ -121,8 +121,9 @@ Result<Certificate> CertDirectory::issue(const std::string& stem, keel::tls::Ide
   return first_in(made->certificate);
 }
 
-// Four durable steps: the new key as ca.key.next; its certificate in ca.crt; a copy of the old key; ca.key.next becomes ca.key.
-// After each, ca.key fits a certificate in ca.crt. A ca.key.next that fits none has signed nothing, and is made again.
+// Four durable steps: the new key as ca.key.next; its certificate in ca.crt; a copy of the old key; ca.key.next becomes
+// ca.key. After each, ca.key fits a certificate in ca.crt. A ca.key.next that fits none has signed nothing, and is made
+// again.
 Result<Certificate> CertDirectory::add_authority(std::chrono::seconds lifetime, bool force) const {
   const auto old = signer(place_.key_path());
   if (!old && (is_present(place_.key_path()) || !is_present(place_.bundle_path()))) return std::unexpected(old.error());
@@ -179,7 +180,8 @@ Result<Certificate> CertDirectory::drop_authorities(bool force) const {
   return kept->certificate;
 }
 
-// Fails if an unexpired certificate in the directory needs another authority. Compares issuer names, because a certificate's key may have left this directory. Each authority that Keel makes has a unique name.
+// Fails if an unexpired certificate in the directory needs another authority. Compares issuer names, because a
+// certificate's key may have left this directory. Each authority that Keel makes has a unique name.
 Result<void> CertDirectory::check_none_needs_another(const Certificate& authority) const {
   const auto files = certificate_files_in(place_.directory);
   if (!files) return std::unexpected(files.error());

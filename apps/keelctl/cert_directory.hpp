@@ -31,7 +31,8 @@ struct CertPlace {
   }
 };
 
-// A directory with a certificate authority. No other keelctl changes it while this object lives. Errors are for the person at the terminal.
+// A directory with a certificate authority. No other keelctl changes it while this object lives. Errors are for the
+// person at the terminal.
 class CertDirectory {
  public:
   [[nodiscard]] static keel::Result<CertDirectory> open(CertPlace place);

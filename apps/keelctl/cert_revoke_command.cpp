@@ -32,7 +32,8 @@ struct Revoked {
   std::optional<keel::WallTime> issued_until = {};  // empty: now
 };
 
-// A certificate from an external authority is mapped to its holder by the file `identities`, which is beside the certificate or in --tls-dir.
+// A certificate from an external authority is mapped to its holder by the file `identities`, which is beside the
+// certificate or in --tls-dir.
 Result<Revoked> revoked_in_file(const RevokeFlags& flags) {
   const auto chain = certificates_in(flags.file);
   if (!chain) return std::unexpected(chain.error());
@@ -60,7 +61,8 @@ Result<Revoked> revoked_by(const RevokeFlags& flags) {
   return Revoked{{.node = keel::NodeId(flags.node), .user = flags.user}};
 }
 
-// A certificate from an unknown authority causes only a warning, because the nodes may trust more authorities than --tls-dir does.
+// A certificate from an unknown authority causes only a warning, because the nodes may trust more authorities than
+// --tls-dir does.
 void warn_of_other_authority(const RevokeFlags& flags) {
   if (flags.file.empty() || flags.admin.tls_directory.empty()) return;
   const auto chain = certificates_in(flags.file);

@@ -14,7 +14,8 @@ namespace keelctl {
 // Parses a lifetime from 1 second to 100 years: "2y", "90d", "12h", or a plain number of days.
 [[nodiscard]] keel::Result<std::chrono::seconds> parse_lifetime(std::string_view text);
 
-// Parses a list of host names and addresses, each with an optional scheme, brackets and port. Appends the names of the local machine, and removes duplicates.
+// Parses a list of host names and addresses, each with an optional scheme, brackets and port. Appends the names of the
+// local machine, and removes duplicates.
 [[nodiscard]] keel::Result<std::vector<std::string>> parse_hosts(std::string_view list);
 [[nodiscard]] std::vector<std::string> hosts_of(const keel::net::Certificate& certificate);
 

@@ -40,7 +40,8 @@ std::string_view bytes_of(const keel::Payload& payload) {
   return {reinterpret_cast<const char*>(payload.bytes().data()), payload.size()};
 }
 
-// Decodes the entry if it is a keelkv command, and returns false otherwise. Other programs' commands are unlikely to match keelkv's format by chance.
+// Decodes the entry if it is a keelkv command, and returns false otherwise. Other programs' commands are unlikely to
+// match keelkv's format by chance.
 bool is_of_keelkv(const Entry& entry, DecodedEntry& decoded) {
   return entry.kind == EntryKind::command && decoded.decode(entry.payload.bytes()).has_value();
 }

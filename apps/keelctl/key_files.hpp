@@ -21,14 +21,16 @@ struct KeyFile {
   std::string text;
   bool is_secret = false;  // only its owner may read it
 };
-// Makes all files durable under temporary names, and then renames them in order. A file that replaces another inherits its owner, its group and the group's read permission, so that a service can still read it.
+// Makes all files durable under temporary names, and then renames them in order. A file that replaces another inherits
+// its owner, its group and the group's read permission, so that a service can still read it.
 [[nodiscard]] keel::Result<void> write_key_files(std::span<const KeyFile> files);
 // Renames a file durably, within one directory.
 [[nodiscard]] keel::Result<void> rename_key_file(const std::filesystem::path& from, const std::filesystem::path& to);
 
 // Creates the directory and its missing parents, accessible only to the owner. An existing directory is not changed.
 [[nodiscard]] keel::Result<void> make_private_directory(const std::filesystem::path& path);
-// Waits for an exclusive lock on the directory, which keeps other keelctl processes from changing it while the result lives.
+// Waits for an exclusive lock on the directory, which keeps other keelctl processes from changing it while the result
+// lives.
 [[nodiscard]] keel::Result<std::unique_ptr<keel::Descriptor>> lock_key_directory(const std::filesystem::path& path);
 
 }  // namespace keelctl

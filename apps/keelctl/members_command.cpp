@@ -1,4 +1,5 @@
-// keelctl members shows the members of a running cluster; remove, promote, demote, move and priority change them. New members add themselves: keelkv --join.
+// keelctl members shows the members of a running cluster; remove, promote, demote, move and priority change them. New
+// members add themselves: keelkv --join.
 #include <algorithm>
 
 #include <fmt/format.h>
@@ -43,7 +44,8 @@ int show(const AdminFlags& flags) {
   return 0;
 }
 
-// Returns when the changes are in force. A role for an unknown id is refused, because it would add a member without an address.
+// Returns when the changes are in force. A role for an unknown id is refused, because it would add a member without an
+// address.
 int change(const MembersFlags& asked, const std::string& changes) {
   const AdminFlags& flags = asked.admin;
   const auto nodes = AdminNodes::of(flags);

@@ -18,7 +18,8 @@ void add_node_tls_flags(CLI::App& command, NodeTlsFlags& flags);
 
 // Whether the node could start with these certificates. Errors: `invalid`, `unsupported`.
 [[nodiscard]] keel::Result<void> check_node_tls(const NodeTlsFlags& flags, const keel::ReplicaOptions& node);
-// A revoked certificate causes only a warning, because the new directory is valid: the node just needs another certificate.
+// A revoked certificate causes only a warning, because the new directory is valid: the node just needs another
+// certificate.
 void warn_if_revoked(const NodeTlsFlags& flags, const keel::ReplicaOptions& node, const keel::Configuration& old);
 // Prints what the new cluster has inherited, if anything: users, revocations and the TLS requirement.
 void explain_access(const keel::AccessList& access);

@@ -31,7 +31,8 @@ int show(const AdminNodes& nodes, std::size_t member, bool json) {
   return 0;
 }
 
-// Joins the words into a comma-separated list of changes, because the shell splits "election_timeout = 500 ms" into several words.
+// Joins the words into a comma-separated list of changes, because the shell splits "election_timeout = 500 ms" into
+// several words.
 std::string changes_in(const std::vector<std::string>& words) {
   std::string text;
   for (std::size_t i = 0; i < words.size(); ++i) {

@@ -73,7 +73,8 @@ void print_table(const Nodes& nodes) {
   }
 }
 
-// Returns a host other than `id` that has unavailable groups and may therefore need host `id`; 0 if there is none. The leader knows only whether hosts are up, not whether their groups can serve.
+// Returns a host other than `id` that has unavailable groups and may therefore need host `id`; 0 if there is none. The
+// leader knows only whether hosts are up, not whether their groups can serve.
 std::uint64_t host_that_needs(std::uint64_t id, const std::vector<std::uint64_t>& not_serving) {
   const auto other = std::ranges::find_if(not_serving, [id](std::uint64_t host) { return host != id; });
   return other == not_serving.end() ? 0 : *other;

@@ -1,4 +1,5 @@
-// keelctl log groups, salvage, and the part of verify for hosts: the groups in the directory of a host that does not run.
+// keelctl log groups, salvage, and the part of verify for hosts: the groups in the directory of a host that does not
+// run.
 #include "keelctl/stopped_groups.hpp"
 
 #include <algorithm>

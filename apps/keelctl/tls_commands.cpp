@@ -105,7 +105,8 @@ int show_tls(const AdminNodes& admin, const AdminFlags& flags) {
   return std::ranges::all_of(nodes, is_well) ? 0 : found_problem;
 }
 
-// Asks every node whether all its connections use TLS, because the node that takes the change knows only its own connections.
+// Asks every node whether all its connections use TLS, because the node that takes the change knows only its own
+// connections.
 Result<void> await_all_encrypted(const AdminNodes& admin) {
   const auto deadline = std::chrono::steady_clock::now() + reconnect_patience;
   while (true) {

@@ -46,7 +46,8 @@ class Inside {
 // Throws a Refusal inside a callback.
 void check_may_block();
 
-// Calls a user's function that returns nothing. The function may be written in C++. Its exceptions are dropped, because no caller could handle them.
+// Calls a user's function that returns nothing. The function may be written in C++. Its exceptions are dropped, because
+// no caller could handle them.
 template <class... Parameters, class... Arguments>
 void notify(void (*function)(Parameters...), Arguments... arguments) noexcept {
   const Inside inside(Place::callback);

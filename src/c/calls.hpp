@@ -1,4 +1,5 @@
-// The two forms of each call of keel.h. A call is written once, as a function that takes a handle, its arguments and a Completion.
+// The two forms of each call of keel.h. A call is written once, as a function that takes a handle, its arguments and a
+// Completion.
 #pragma once
 
 #include <cstdint>
@@ -58,7 +59,8 @@ const T* const* point_to(const std::vector<T>& elements, std::vector<const T*>& 
 [[nodiscard]] Duration timeout_of(const keel_call_options* options, Duration otherwise = CallOptions().timeout);
 [[nodiscard]] ReadOptions read_options_of(const keel_call_options* options);
 
-// A scope guard that marks this thread as starting a call. If an exception destroys the Completion then, the caller gets the error.
+// A scope guard that marks this thread as starting a call. If an exception destroys the Completion then, the caller
+// gets the error.
 class Starting {
  public:
   Starting() noexcept;

@@ -1,4 +1,5 @@
-// What operators do: changes of members and users, backup and restore. Replica has only futures for changes of members and users, so those calls go to the replica's host.
+// What operators do: changes of members and users, backup and restore. Replica has only futures for changes of members
+// and users, so those calls go to the replica's host.
 #include "c/calls.hpp"
 #include "c/handles.hpp"
 #include "c/options.hpp"

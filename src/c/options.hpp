@@ -1,4 +1,5 @@
-// Converts the options of keel.h to their C++ form, except for the callbacks. Each function throws a Refusal for an invalid option.
+// Converts the options of keel.h to their C++ form, except for the callbacks. Each function throws a Refusal for an
+// invalid option.
 #pragma once
 
 #include "keel/client.hpp"

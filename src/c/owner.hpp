@@ -14,8 +14,8 @@
 
 namespace keel::c {
 
-// What a replica and a client have in common behind their handles: any thread may close one while others call it, and handles may
-// outlive it. The C++ objects allow neither, so each use of them needs a Pass.
+// What a replica and a client have in common behind their handles: any thread may close one while others call it, and
+// handles may outlive it. The C++ objects allow neither, so each use of them needs a Pass.
 class Owner {
  public:
   // The fields that keel_replica_options and keel_client_options have in common.
@@ -48,7 +48,8 @@ class Owner {
   // Throws a Refusal if too many results wait for their callbacks.
   void check_room() const;
 
-  // Holds a session or a task, which must not outlive the C++ object, until `drop` or `close`. Lock the result only with a Pass.
+  // Holds a session or a task, which must not outlive the C++ object, until `drop` or `close`. Lock the result only
+  // with a Pass.
   template <class T>
   [[nodiscard]] std::weak_ptr<T> keep(std::shared_ptr<T> part) {
     const std::scoped_lock lock(mutex_);
@@ -85,7 +86,7 @@ class Owner {
   std::atomic<std::size_t> dropped_lines_ = 0;
   std::optional<CallbackThread> thread_;
 
-  std::mutex closing_;                   // held during `close`
+  std::mutex closing_;  // held during `close`
   // The number of Pass objects, plus `closed_mark` once closed. From then on, the value changes only under `mutex_`.
   std::atomic<std::size_t> passes_ = 0;
   std::mutex mutex_;

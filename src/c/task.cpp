@@ -83,7 +83,8 @@ extern "C" int keel_leadership_wait(keel_leadership* leadership, int64_t timeout
   return leadership->stop.stop_requested() ? 1 : 0;
 }
 
-// A callback must not wait for the task, which may itself be waiting for the callback's thread. In that case the owner keeps the task, and waits for it in `close`.
+// A callback must not wait for the task, which may itself be waiting for the callback's thread. In that case the owner
+// keeps the task, and waits for it in `close`.
 extern "C" void keel_task_free(keel_task* task) {
   if (task == nullptr) return;
   if (const auto functions = task->functions.lock()) functions->end();

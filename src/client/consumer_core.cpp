@@ -205,8 +205,8 @@ bool ConsumerCore::refuses_older_history() {
   return true;
 }
 
-// `found` is what the new history has at the consumer's position. The consumer goes on after its last command, because the new
-// history may have commands where the old one had other entries.
+// `found` is what the new history has at the consumer's position. The consumer goes on after its last command, because
+// the new history may have commands where the old one had other entries.
 void ConsumerCore::compare_histories(const Result<LogPart>& found) {
   Error other = other_history_error(answered_in_, history_, position());
   if (!found) other.first_available = std::max(other.first_available, found.error().first_available);

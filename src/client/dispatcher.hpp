@@ -16,8 +16,8 @@ namespace keel::client {
 // Decides when a client's calls are sent again, and which outcome is reported for them. Uses no sockets or threads, so
 // that the simulator can run it.
 //
-// A call that surely changed nothing is sent again until its timeout. One whose outcome is unknown is sent again only if
-// that is safe: a read, or a command of a session.
+// A call that surely changed nothing is sent again until its timeout. One whose outcome is unknown is sent again only
+// if that is safe: a read, or a command of a session.
 class Dispatcher : private Router::Owner {
  public:
   struct Options {

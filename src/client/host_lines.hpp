@@ -9,8 +9,8 @@
 
 namespace keel::client {
 
-// A client's connections to hosts, which all groups share. Each is made when it is first wanted. Calls go only to a server that has
-// answered, so one that is down or silent holds up nothing.
+// A client's connections to hosts, which all groups share. Each is made when it is first wanted. Calls go only to a
+// server that has answered, so one that is down or silent holds up nothing.
 class HostLines {
  public:
   static constexpr Duration dial_pause = std::chrono::milliseconds(250);  // after a failed connection attempt

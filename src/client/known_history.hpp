@@ -35,8 +35,8 @@ namespace keel::client {
 //   older, or one that the client has left                  never uses it
 //   any other: another restore, or one that began empty     moves to it only if a search finds no leader of its own history
 //
-// The last kind is often a mistake, such as a server whose disk was not mounted, or a directory that was abandoned. A HistorySearch
-// asks the servers meanwhile.
+// The last kind is often a mistake, such as a server whose disk was not mounted, or a directory that was abandoned. A
+// HistorySearch asks the servers meanwhile.
 class KnownHistory {
  public:
   static constexpr Duration search_time = std::chrono::seconds(2);
@@ -60,7 +60,8 @@ class KnownHistory {
   // A server of the current history has answered a request without an error.
   void mark_used() { is_used_ = true; }
   // Whether a majority of the current history has answered, as for a command or a linearizable read. Only that
-  // ends the earlier history for good: a single node that was left behind must not shut a client out of a working cluster.
+  // ends the earlier history for good: a single node that was left behind must not shut a client out of a working
+  // cluster.
   [[nodiscard]] bool is_confirmed() const { return confirmed_ == number(); }
   void confirm();
 

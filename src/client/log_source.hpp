@@ -16,7 +16,8 @@ struct LogPart {
   Index next;  // where the next part begins
 };
 
-// A place in the state machine's own bytes of one snapshot. Members whose snapshots have the same index and checksum can serve it.
+// A place in the state machine's own bytes of one snapshot. Members whose snapshots have the same index and checksum
+// can serve it.
 struct SnapshotPlace {
   Index index;  // 0: no snapshot was chosen yet
   std::uint64_t checksum = 0;
@@ -31,8 +32,8 @@ struct SnapshotBytes {
   std::string bytes = {};
 };
 
-// Where a consumer gets its commands: a node, or the servers of a cluster. Lives on an executor. A completion may run before the
-// call returns, and must not call the source. A source that can ask elsewhere does so until `timeout`.
+// Where a consumer gets its commands: a node, or the servers of a cluster. Lives on an executor. A completion may run
+// before the call returns, and must not call the source. A source that can ask elsewhere does so until `timeout`.
 class LogSource {
  public:
   virtual ~LogSource() = default;

@@ -34,7 +34,8 @@ LogPart part_of(AppliedEntries applied) {
 
 }  // namespace
 
-// One call of `read_snapshot`. A stored snapshot has the timers, a host's bytes, the sessions, and then the state machine's own bytes.
+// One call of `read_snapshot`. A stored snapshot has the timers, a host's bytes, the sessions, and then the state
+// machine's own bytes.
 class NodeSource::SnapshotRead : public std::enable_shared_from_this<SnapshotRead> {
  public:
   SnapshotRead(const NodeSource& source, std::size_t max_bytes, Completion<SnapshotBytes> done)

@@ -10,7 +10,8 @@ namespace keel::client {
 // The log and the snapshots of a node on this executor. May be destroyed while calls are pending.
 class NodeSource final : public LogSource {
  public:
-  // `has_sessions`: the state machine is a SessionMachine. `host_bytes`: what a keel::Host puts before the sessions in a snapshot.
+  // `has_sessions`: the state machine is a SessionMachine. `host_bytes`: what a keel::Host puts before the sessions in
+  // a snapshot.
   NodeSource(Node& node, bool has_sessions, std::size_t host_bytes = 0);
 
   void read(Index from, std::size_t max_bytes, Duration wait, Duration timeout, Completion<LogPart> done) override;

@@ -8,8 +8,8 @@
 
 namespace keel::client {
 
-// The log of a cluster, through a connection of its own: so batches delay no other call of the client, and the consumer can stay
-// with any server.
+// The log of a cluster, through a connection of its own: so batches delay no other call of the client, and the consumer
+// can stay with any server.
 class RemoteSource final : public LogSource {
  public:
   // `group`: 0 unless the servers are hosts.

@@ -151,7 +151,8 @@ void Router::close_if_unused(std::size_t server) {
 }
 
 // Looks for the leader while the chosen server goes on serving: where it answered last, then where nobody has answered
-// yet, then everywhere else, because nodes can move. Each server that was dialled in vain is left alone for a growing time.
+// yet, then everywhere else, because nodes can move. Each server that was dialled in vain is left alone for a growing
+// time.
 void Router::follow(NodeId leader) {
   if (leader == nobody) return;
   if (const NodeId before = std::exchange(leader_, leader); before != leader && before != nobody) {

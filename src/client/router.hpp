@@ -22,8 +22,8 @@ class Connections {
 };
 
 // Decides which server a client talks to. That is the leader if the client knows where it is, else any server that
-// answers: every replica forwards commands. A connection that is not used for new requests any more stays open until the
-// earlier ones are answered.
+// answers: every replica forwards commands. A connection that is not used for new requests any more stays open until
+// the earlier ones are answered.
 //
 // No server can hold the client up. A connection attempt that hangs does not delay the next one for long. A server that
 // owes an answer and ignores a ping is silent: the client asks the others, and goes on with the first that answers.

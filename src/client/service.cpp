@@ -115,7 +115,8 @@ void Service::serve_consumer(const Request& request, Reply reply) {
   }
 }
 
-// "Nothing new" from a node that is cut off or lags would keep the consumer here. A leader with a full log lacks nothing.
+// "Nothing new" from a node that is cut off or lags would keep the consumer here. A leader with a full log lacks
+// nothing.
 Result<void> Service::check_is_current(Index from, const LogPart& part) const {
   if (part.next > std::max(from, Index(1))) return {};
   const std::optional<Error> why = node_.status().not_ready;

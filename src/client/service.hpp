@@ -18,7 +18,8 @@ class Responder {
   using Reply = std::move_only_function<void(Answer)>;
 
   virtual ~Responder() = default;
-  // Each attempt is made once: if it cannot be served now, the client knows best where to try next. `reply` may be called at once.
+  // Each attempt is made once: if it cannot be served now, the client knows best where to try next. `reply` may be
+  // called at once.
   virtual void handle(Request request, Reply reply) = 0;
   [[nodiscard]] virtual NodeId leader() const = 0;
   // Whether a host leads one of its groups. Such a cluster serves, even if its catalogue has no leader.

@@ -7,8 +7,8 @@
 
 namespace keel {
 
-// Runs a node's turns: all input that the event loop has delivered goes to Raft first; then Raft's output is carried out once,
-// each job runs, and callers and observers get their results.
+// Runs a node's turns: all input that the event loop has delivered goes to Raft first; then Raft's output is carried
+// out once, each job runs, and callers and observers get their results.
 struct Node::Impl final : Runtime {
  public:
   Impl(NodeOptions options, Pilot pilot, Executor& executor, Raft raft, FoundAtStart found);

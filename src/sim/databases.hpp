@@ -22,8 +22,8 @@ class KeyValues {
 
 using ExecuteOnKeys = std::function<Reply(KeyValues&, const Command&)>;
 
-// Makes a store that keeps all its files in this existing directory, and passes each command to `execute`. Its files must not
-// change between two calls of the store, because the simulator copies them while the store is open.
+// Makes a store that keeps all its files in this existing directory, and passes each command to `execute`. Its files
+// must not change between two calls of the store, because the simulator copies them while the store is open.
 using MakeDatabase =
     std::function<std::unique_ptr<DatabaseStore>(const std::filesystem::path& directory, ExecuteOnKeys execute)>;
 

@@ -12,8 +12,7 @@ namespace keel::sim {
 namespace {
 
 constexpr std::size_t max_in_flight = 1u << 16;  // per connection; more messages are lost, as from a full queue
-constexpr Duration max_queued =
-    std::chrono::seconds(1);  // a message that would wait longer for bandwidth is lost
+constexpr Duration max_queued = std::chrono::seconds(1);  // a message that would wait longer for bandwidth is lost
 
 std::size_t payload_bytes(const PeerMessage& message) {
   std::size_t bytes = 64;

@@ -20,8 +20,8 @@ struct MachineCounts {
   std::uint64_t lost = 0;       // crashes that lost some of the persistent state
 };
 
-// The persistent state of a state machine: a snapshot, if it was restored from one, and all commands that it has applied
-// since. Outlives the process.
+// The persistent state of a state machine: a snapshot, if it was restored from one, and all commands that it has
+// applied since. Outlives the process.
 class MachineImage {
  public:
   void restored(Index index, std::vector<std::byte> snapshot);

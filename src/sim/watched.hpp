@@ -38,7 +38,8 @@ class WatchedLog final : public LogStore {
   Watcher watcher_;
 };
 
-// Reports to a watcher which snapshots are durable. Reads sources in small pieces, so that a transfer takes many messages.
+// Reports to a watcher which snapshots are durable. Reads sources in small pieces, so that a transfer takes many
+// messages.
 class WatchedSnapshots final : public SnapshotStore {
  public:
   struct Watcher {
@@ -89,8 +90,8 @@ class BareGate final : public AppendGate {
   std::unique_ptr<AppendGate> inner_;
 };
 
-// Reports each command of a state machine and its reply to a watcher, and when the machine has reached a new state: after
-// a batch, or from a snapshot.
+// Reports each command of a state machine and its reply to a watcher, and when the machine has reached a new state:
+// after a batch, or from a snapshot.
 class WatchedMachine final : public ForwardingMachine {
  public:
   struct Watcher {

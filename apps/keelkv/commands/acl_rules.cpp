@@ -187,7 +187,8 @@ bool AclRules::allows(const CommandSpec& command) const {
   return has_all_commands_ || allowed_.test(position_of(command)) || is_open_to_all(command);
 }
 
-// As in Redis, one pattern must allow all that the command does with a key. A key that takes too long to match is refused.
+// As in Redis, one pattern must allow all that the command does with a key. A key that takes too long to match is
+// refused.
 std::optional<AclRules::Denial> AclRules::denial(const CommandSpec& command, Args args) const {
   if (!allows(command)) return Denial();
   if (has_all_keys_ || !command.has_keys()) return std::nullopt;

@@ -15,7 +15,8 @@
 
 namespace keelkv {
 
-// What a user may do, in the syntax of Redis's ACL SETUSER. User::rules holds the result of `text`. A new object allows nothing.
+// What a user may do, in the syntax of Redis's ACL SETUSER. User::rules holds the result of `text`. A new object allows
+// nothing.
 class AclRules {
  public:
   // The limit for all key patterns together. Channel patterns have a separate limit of the same size.
@@ -43,7 +44,8 @@ class AclRules {
 
   [[nodiscard]] bool allows_everything() const { return has_all_keys_ && has_all_commands_; }
   [[nodiscard]] bool allows(const CommandSpec& command) const;
-  // Why the command is denied; none if it is allowed. The number of `args` must be valid. The result may point into `args`.
+  // Why the command is denied; none if it is allowed. The number of `args` must be valid. The result may point into
+  // `args`.
   [[nodiscard]] std::optional<Denial> denial(const CommandSpec& command, Args args) const;
 
   [[nodiscard]] Passwords passwords() const { return passwords_; }

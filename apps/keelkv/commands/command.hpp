@@ -75,7 +75,8 @@ struct CommandSpec {
   std::string_view summary;
   Cost cost = Cost::arguments;
   std::span<const CommandSpec> subcommands = {};
-  // The state machine version that introduced the command or its newest argument. Give a new command or argument the next number: the command is then refused until every member has that version.
+  // The state machine version that introduced the command or its newest argument. Give a new command or argument the
+  // next number: the command is then refused until every member has that version.
   std::uint32_t since = 1;
 
   [[nodiscard]] bool takes(std::size_t args) const {
@@ -114,7 +115,8 @@ inline constexpr std::size_t max_value_bytes = 8u << 20;
 
 // Whether `number` is the number of the only database; if not, replies with the error.
 [[nodiscard]] bool is_our_database(std::string_view number, RespWriter& reply);
-// Why `name` is not a valid name for a connection or a library, as text to append to "ERR <what> "; empty if it is valid. Names must fit into a line of CLIENT LIST.
+// Why `name` is not a valid name for a connection or a library, as text to append to "ERR <what> "; empty if it is
+// valid. Names must fit into a line of CLIENT LIST.
 [[nodiscard]] std::string_view wrong_with_name(std::string_view name);
 
 }  // namespace keelkv

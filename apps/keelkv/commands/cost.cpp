@@ -137,7 +137,8 @@ std::uint64_t steps_of(const CommandSpec& command, Args args, const KvStore& sto
 }
 
 AdmissionCost admission_cost_of(const CommandSpec& command, Args args, const KvStore& store) {
-  // The minimum for commands that read whole values: writes in flight may put a large value in a key that is still empty.
+  // The minimum for commands that read whole values: writes in flight may put a large value in a key that is still
+  // empty.
   constexpr std::uint64_t least_steps = 1u << 15;
   const std::uint64_t growth = command.is_write() ? growth_of(command, args, store) : 0;
   switch (command.cost) {

@@ -19,11 +19,12 @@ namespace keelkv {
 // logs to replay: a transaction that was executed must not be refused during replay.
 [[nodiscard]] std::uint64_t steps_of(const CommandSpec& command, Args args, const KvStore& store);
 
-// What a node estimates before it submits a command. Replicas never use it, so it may differ between nodes and versions.
+// What a node estimates before it submits a command. Replicas never use it, so it may differ between nodes and
+// versions.
 struct AdmissionCost {
   std::uint64_t growth = 0;  // growth_of a write
-  // Bytes by which RENAME makes a name longer. growth_of must not count them, because existing logs contain renames that
-  // were executed beyond the limit.
+  // Bytes by which RENAME makes a name longer. growth_of must not count them, because existing logs contain renames
+  // that were executed beyond the limit.
   std::uint64_t name_growth = 0;
   std::uint64_t steps = 0;  // 0 if the work is proportional to the size of the request
 

@@ -178,7 +178,8 @@ void KvMachine::run_transaction(const DecodedEntry& entry, RespWriter& reply) {
   KvView view(store_, store_.now(), applied_.value(), GlobSteps::for_transaction());
   std::uint64_t steps = 0;
   for (std::size_t i = 0; i < specs_.size(); ++i) {
-    // The transaction can still exceed the limit here, if its earlier commands have enlarged the values that later ones read.
+    // The transaction can still exceed the limit here, if its earlier commands have enlarged the values that later ones
+    // read.
     if (is_limited && steps > max_transaction_steps) {
       reply.error(too_much_work);
       continue;

@@ -24,7 +24,9 @@ class KvMachine final : public StateMachine {
   KvMachine();
   ~KvMachine() override;
 
-  // Lets `apply` split a batch that takes longer than a few milliseconds into several tasks of `executor`, so that it does not delay heartbeats and other clients. Without an executor a batch is applied in one go. The machine and the executor must live until the last task has run.
+  // Lets `apply` split a batch that takes longer than a few milliseconds into several tasks of `executor`, so that it
+  // does not delay heartbeats and other clients. Without an executor a batch is applied in one go. The machine and the
+  // executor must live until the last task has run.
   void take_breaks(Executor& executor) { executor_ = &executor; }
   // The memory limit of this process, whatever limit the entries carry: beyond it this node stops with an error, before
   // the kernel kills it.
@@ -37,12 +39,14 @@ class KvMachine final : public StateMachine {
 
   // The format is described in data/snapshot_format.hpp. Equal states give equal bytes.
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
-  // Splits the work into several tasks if `take_breaks` was called. Errors: the source's; `corrupt` or `wrong_version` if the bytes are not a snapshot that this build can read.
+  // Splits the work into several tasks if `take_breaks` was called. Errors: the source's; `corrupt` or `wrong_version`
+  // if the bytes are not a snapshot that this build can read.
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
 
   // True for the commands that are also allowed above the memory limit because they remove data.
   [[nodiscard]] bool frees_space(ByteView command) const override;
-  // `machine_version` is the highest CommandSpec::since of all commands, and `version_needed_for` the highest in one entry. An entry that this build could not apply needs a version that it does not have.
+  // `machine_version` is the highest CommandSpec::since of all commands, and `version_needed_for` the highest in one
+  // entry. An entry that this build could not apply needs a version that it does not have.
   [[nodiscard]] std::uint32_t machine_version() const override;
   [[nodiscard]] std::uint32_t version_needed_for(ByteView command) const override;
   [[nodiscard]] std::optional<StateDigest> quick_digest() const override { return StateDigest{.value = store_.hash()}; }

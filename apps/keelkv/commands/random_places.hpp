@@ -55,7 +55,8 @@ void reply_random(const Map* map, std::int64_t count, bool with_values, KvView& 
     write(map->at(view.random() % size));
 }
 
-// Parses the count of HRANDFIELD and similar commands; none if an error was replied. With values, twice the count must not overflow.
+// Parses the count of HRANDFIELD and similar commands; none if an error was replied. With values, twice the count must
+// not overflow.
 inline std::optional<std::int64_t> read_random_count(std::string_view text, bool with_values, RespWriter& reply) {
   const auto count = parse_integer(text);
   if (count && *count < -never) return reply.error(errors::no_magnitude), std::nullopt;

@@ -27,7 +27,8 @@ struct MemberBound {
 [[nodiscard]] std::optional<MemberBound> parse_member_bound(std::string_view text);
 
 [[nodiscard]] Slice ranks_between(const SortedSetValue& set, const ScoreBound& min, const ScoreBound& max);
-// A lexicographic range is meaningful only if all members have the same score. Otherwise the result is the same as Redis's, which depends on `downwards`.
+// A lexicographic range is meaningful only if all members have the same score. Otherwise the result is the same as
+// Redis's, which depends on `downwards`.
 [[nodiscard]] Slice ranks_between(const SortedSetValue& set, const MemberBound& min, const MemberBound& max,
                                   bool downwards);
 // The ranks between two member bounds, computed as if all members had the same score.

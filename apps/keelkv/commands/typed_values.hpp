@@ -23,7 +23,8 @@ template <class T>
   return entry == nullptr ? nullptr : value_as<T>(entry->second.value.value);
 }
 
-// The result of `look_up`, the first step of most reads. False, with an error replied, if the key has another type. `value` is null if there is no such key.
+// The result of `look_up`, the first step of most reads. False, with an error replied, if the key has another type.
+// `value` is null if there is no such key.
 template <class T>
 struct Looked {
   bool good = false;
@@ -37,7 +38,8 @@ template <class T>
   return {.good = true, .value = value_of<T>(entry)};
 }
 
-// The result of `find_value`, for writes that need the existing value. False, with an error replied, if the key has another type. `entry` is null if there is no such key.
+// The result of `find_value`, for writes that need the existing value. False, with an error replied, if the key has
+// another type. `entry` is null if there is no such key.
 template <class T>
 struct Found {
   bool good = false;
@@ -67,7 +69,8 @@ struct Slice {
   return {static_cast<std::size_t>(first), static_cast<std::size_t>(last - first + 1)};
 }
 
-// Like `slice_of`, for the bytes of a string, where a range that ends before the beginning still contains the first byte.
+// Like `slice_of`, for the bytes of a string, where a range that ends before the beginning still contains the first
+// byte.
 [[nodiscard]] inline Slice text_slice_of(std::int64_t first, std::int64_t last, std::size_t size) {
   if (first < 0 && last < 0 && first > last) return {};
   return slice_of(first, last < 0 ? std::max<std::int64_t>(last + as_integer(size), 0) : last, size);

@@ -107,8 +107,9 @@ std::string literal(std::string_view text) {
   return escape_controls(out) + '"';
 }
 
-// Version 0.3 printed every default, and so tls-mode = "required" even without TLS. A file in which a person asks for TLS lacks some of
-// these settings, or mentions tls-dir at least in a comment, as the example file and `show_config` do.
+// Version 0.3 printed every default, and so tls-mode = "required" even without TLS. A file in which a person asks for
+// TLS lacks some of these settings, or mentions tls-dir at least in a comment, as the example file and `show_config`
+// do.
 bool is_plain_print_of_030(const toml::table& table, std::string_view toml) {
   std::string_view names =
       "tls-mode on-follower name election-timeout heartbeat disk-stall-timeout "

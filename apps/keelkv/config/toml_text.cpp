@@ -11,7 +11,8 @@
 namespace keelkv {
 namespace {
 
-// The length of the string at the beginning of `text`, with its quotes. A string with triple quotes may have several lines, and may end with further quotes.
+// The length of the string at the beginning of `text`, with its quotes. A string with triple quotes may have several
+// lines, and may end with further quotes.
 std::size_t toml_string_length(std::string_view text) {
   const char quote = text.front();
   const std::string triple(3, quote);

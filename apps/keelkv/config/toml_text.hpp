@@ -8,8 +8,8 @@
 
 namespace keelkv {
 
-// Each dot or opening bracket outside of strings and comments can nest a table or an array. toml++ recurses once per level, and
-// takes quadratic time for many tables.
+// Each dot or opening bracket outside of strings and comments can nest a table or an array. toml++ recurses once per
+// level, and takes quadratic time for many tables.
 inline constexpr std::size_t max_toml_nestings = 128;
 // The line, counted from 1, in which the text exceeds `max_toml_nestings`; none if it never does.
 [[nodiscard]] std::optional<std::size_t> line_of_excess_nesting(std::string_view toml);
@@ -17,8 +17,8 @@ inline constexpr std::size_t max_toml_nestings = 128;
 // The text from `line` and `column` to the end of that line. Both count from 1, and columns count characters.
 [[nodiscard]] std::string_view line_from(std::string_view toml, std::size_t line, std::size_t column = 1);
 
-// What to do about a line that is not TOML, as the end of a message; empty if there is no advice. It shows no value, because
-// that may be a password.
+// What to do about a line that is not TOML, as the end of a message; empty if there is no advice. It shows no value,
+// because that may be a password.
 [[nodiscard]] std::string advice_for_line(std::string_view line);
 
 }  // namespace keelkv

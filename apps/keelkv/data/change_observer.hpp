@@ -5,7 +5,8 @@
 
 namespace keelkv {
 
-// An observer is notified before a collection changes, so that it can read the collection as it was. `Elements` is the container of the elements.
+// An observer is notified before a collection changes, so that it can read the collection as it was. `Elements` is the
+// container of the elements.
 template <class Elements>
 class ChangeObserver {
  public:

@@ -21,7 +21,9 @@ struct HashedKey {
   std::uint64_t table_hash;  // differs between processes
 };
 
-// A hash table of elements whose `first` is their key. Its buckets are called places. The table holds hashes and pointers, uses linear probing, and is at most two thirds full: a lookup rarely touches memory other than one place of the table and its element, and growing touches no element.
+// A hash table of elements whose `first` is their key. Its buckets are called places. The table holds hashes and
+// pointers, uses linear probing, and is at most two thirds full: a lookup rarely touches memory other than one place of
+// the table and its element, and growing touches no element.
 template <class Element>
 class ElementTable {
  public:
@@ -55,7 +57,8 @@ class ElementTable {
     ++used_;
   }
 
-  // The key must exist. Shrinks a large table that is nearly empty, because KvStore::memory does not count unused places.
+  // The key must exist. Shrinks a large table that is nearly empty, because KvStore::memory does not count unused
+  // places.
   void erase(const HashedKey& key) {
     empty_place(place_of(key));
     --used_;

@@ -10,7 +10,8 @@ namespace {
 // The maximum number of expired keys removed to free memory for one entry. Removing them takes about 20 ms.
 constexpr std::size_t most_dead_removed = 1u << 14;
 constexpr std::size_t dead_removed_for_room = 1u << 10;  // per call
-// The memory for each key, in addition to its bytes: its element, its slots in the table, and one among the expiries. See memory_of.
+// The memory for each key, in addition to its bytes: its element, its slots in the table, and one among the expiries.
+// See memory_of.
 constexpr std::uint64_t key_overhead = 180;
 constexpr std::uint64_t expiry_overhead = 80;
 // If the log's time goes back by this much, the log was repaired (NodeOptions::let_time_go_back).
@@ -81,7 +82,8 @@ void KvStore::join_sums(std::uint64_t key_hash, const Entry& entry) {
   contents_ += entry.first.size() + memory_of(entry.second.value.value);
 }
 
-// Finds or creates the key's entry, leaves it out of the store's hash and memory count, and marks it as changed now. The entry still has its old value, if any.
+// Finds or creates the key's entry, leaves it out of the store's hash and memory count, and marks it as changed now.
+// The entry still has its old value, if any.
 KvStore::Entry& KvStore::replace(const HashedKey& key) {
   const auto [entry, is_new] = keys_.make(key);
   if (!is_new) {

@@ -30,7 +30,8 @@ class KvStore {
   // Call this before each entry is applied, with its index and the log's time. Removes a few expired keys, so that no
   // command is delayed for long; the others stay until later, but count as expired.
   void begin(Index index, std::int64_t now);
-  // Selects the rules of version 0.1 for the entry being applied: see `has_rules_of_0_1`. The flag is not part of the state.
+  // Selects the rules of version 0.1 for the entry being applied: see `has_rules_of_0_1`. The flag is not part of the
+  // state.
   void use_rules_of_0_1(bool uses) { uses_rules_of_0_1_ = uses; }
   [[nodiscard]] bool uses_rules_of_0_1() const { return uses_rules_of_0_1_; }
   static constexpr std::size_t dead_removed_at_once = 64;
@@ -51,7 +52,8 @@ class KvStore {
   // The number of keys that will have expired at `time`.
   [[nodiscard]] std::size_t count_dead(std::int64_t time) const { return expiries_.order_of_key(Expiry(time + 1, {})); }
 
-  // Looks up a key for a write. Pointers to entries are valid until the entry is removed. Looking up an expired key removes it.
+  // Looks up a key for a write. Pointers to entries are valid until the entry is removed. Looking up an expired key
+  // removes it.
   [[nodiscard]] Entry* find(const HashedKey& key);
   // The key must hold a T or not exist. In the latter case it gets an empty T, which must then be filled by an Edit.
   template <class T>
@@ -76,9 +78,11 @@ class KvStore {
 
   // The last entry for which `begin` was called.
   [[nodiscard]] Index index() const { return index_; }
-  // Appends the store's history for a snapshot: the state other than the keys that depends on past commands and affects later ones.
+  // Appends the store's history for a snapshot: the state other than the keys that depends on past commands and affects
+  // later ones.
   void append_history(std::string& out) const;
-  // Reads and removes the history from the front of `bytes`. False if the history is invalid; then the store must be cleared.
+  // Reads and removes the history from the front of `bytes`. False if the history is invalid; then the store must be
+  // cleared.
   [[nodiscard]] bool restore_history(std::string_view& bytes);
   // Adds a key from a snapshot. False if the key already exists.
   [[nodiscard]] bool restore(const HashedKey& key, KvValue value, std::int64_t expiry, Index changed);
@@ -123,7 +127,8 @@ class KvStore {
   Index cleared_;
 };
 
-// A value that a command is changing. The destructor updates the store's hash and memory count, and removes a collection that has become empty.
+// A value that a command is changing. The destructor updates the store's hash and memory count, and removes a
+// collection that has become empty.
 template <class T>
 class Edit {
  public:

@@ -31,7 +31,8 @@ constexpr std::size_t overhead_of(const SortedSetValue&) { return 200; }
 
 KvValue copy_of(const StringValue& value) { return value; }
 
-// A copy keeps the positions of the elements, so that what depends on them, such as the choice of SPOP, stays the same on every node.
+// A copy keeps the positions of the elements, so that what depends on them, such as the choice of SPOP, stays the same
+// on every node.
 KvValue copy_of(const ListValue& value) { return std::make_unique<ListValue>(value); }
 
 KvValue copy_of(const SetValue& value) {

@@ -42,8 +42,8 @@ class KvView {
   [[nodiscard]] std::uint64_t random() { return mix(random_++); }
   // Shared by all commands that read through this view.
   [[nodiscard]] GlobSteps& pattern_steps() { return pattern_steps_; }
-  // Counts random elements that may repeat, whose number no stored value limits. False if all commands that read through
-  // this view would have more than `max_repeating`.
+  // Counts random elements that may repeat, whose number no stored value limits. False if all commands that read
+  // through this view would have more than `max_repeating`.
   [[nodiscard]] bool take_repeating(std::size_t count) {
     if (count > max_repeating - repeating_) return false;
     repeating_ += count;

@@ -21,7 +21,8 @@ struct Remains {
   bool free_some(std::size_t most);
 };
 
-// Frees `remains` in tasks of a few milliseconds each. Only a collection with very many elements, which is freed as a whole, takes longer. The executor must outlive the tasks.
+// Frees `remains` in tasks of a few milliseconds each. Only a collection with very many elements, which is freed as a
+// whole, takes longer. The executor must outlive the tasks.
 void free_in_steps(std::unique_ptr<Remains> remains, Executor& executor);
 
 }  // namespace keelkv

@@ -17,8 +17,8 @@ namespace keelkv {
 //   Of the keys a b c d, only a has been read. DEL b moves d to b's position, so b and d are kept. DEL a then keeps c.
 //
 // A large collection among the elements gets a reader of its own when it is about to change, or when its turn comes. So
-// a change copies what it changes, as much again if it removes, and at most `copied_at_once` bytes or one string (8 MiB)
-// besides; only changes in the middle of a list, which take time in proportion to the list anyway, copy all of it.
+// a change copies what it changes, as much again if it removes, and at most `copied_at_once` bytes or one string (8
+// MiB) besides; only changes in the middle of a list, which take time in proportion to the list anyway, copy all of it.
 class RowReader {
  public:
   static constexpr std::size_t copied_at_once = 1u << 16;
@@ -35,7 +35,8 @@ class RowReader {
   void keep(std::uint64_t position);
 
  private:
-  // Appends the record of the element that is now at the position. Returns a reader for the element's nested records, if any.
+  // Appends the record of the element that is now at the position. Returns a reader for the element's nested records,
+  // if any.
   virtual std::unique_ptr<RowReader> write(std::uint64_t position, std::string& out) = 0;
 
   struct Kept {

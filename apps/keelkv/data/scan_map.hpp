@@ -36,8 +36,9 @@ inline void prefetch_bytes(const void* begin, std::size_t size) {
 // The row depends only on the order of insertions and erasures, so it is the same on every node. Elements do not move
 // in memory.
 //
-// A map with very many elements has several hash tables (a power of two): one for all would take seconds to grow, and all
-// nodes would stand still at the same entry. The table is chosen by a hash's first bits, the place in it by the last.
+// A map with very many elements has several hash tables (a power of two): one for all would take seconds to grow, and
+// all nodes would stand still at the same entry. The table is chosen by a hash's first bits, the place in it by the
+// last.
 template <class T, std::size_t tables = 1>
 class ScanMap {
   struct Slot {
@@ -69,7 +70,8 @@ class ScanMap {
   [[nodiscard]] const Element* find(const HashedKey& key) const { return table_of(key.table_hash).find(key); }
   [[nodiscard]] Element* find(const HashedKey& key) { return table_of(key.table_hash).find(key); }
 
-  // Prefetches what a lookup of keys with these table hashes will touch, so that all of them together wait for memory about as long as one. `held` prefetches what an element holds.
+  // Prefetches what a lookup of keys with these table hashes will touch, so that all of them together wait for memory
+  // about as long as one. `held` prefetches what an element holds.
   template <class Held>
   void prefetch(std::span<const std::uint64_t> hashes, Held held) const {
     for (const std::uint64_t hash : hashes)
@@ -112,7 +114,8 @@ class ScanMap {
     if (row_.capacity() > smallest_shrunk && 4 * row_.size() < row_.capacity()) row_.shrink_to_fit();
   }
 
-  // Returns the elements instead of freeing them, which can take long. If there is an observer, it gets the elements instead.
+  // Returns the elements instead of freeing them, which can take long. If there is an observer, it gets the elements
+  // instead.
   Row clear() {
     observer_.before_clear(row_);
     tables_ = {};

@@ -13,8 +13,8 @@
 
 namespace keelkv {
 
-// Fills an empty store from the bytes of a snapshot, which come in pieces of any size and may be damaged. Uses memory in
-// proportion to the bytes it was given.
+// Fills an empty store from the bytes of a snapshot, which come in pieces of any size and may be damaged. Uses memory
+// in proportion to the bytes it was given.
 class SnapshotLoader {
  public:
   explicit SnapshotLoader(KvStore& store) : store_(store) {}
@@ -49,7 +49,8 @@ class SnapshotLoader {
     KvValue value;
   };
   [[nodiscard]] Key& key() { return keys_[complete_]; }  // the key that is being read
-  // Keys are added several at a time, so that their cache misses overlap: each key needs another part of the hash table.
+  // Keys are added several at a time, so that their cache misses overlap: each key needs another part of the hash
+  // table.
   std::array<Key, 32> keys_;
   std::size_t complete_ = 0;
   std::uint64_t missing_ = 0;  // elements of the current key that are still to be read

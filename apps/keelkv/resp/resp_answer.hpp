@@ -21,7 +21,8 @@ struct RespAnswer {
 
 inline constexpr std::size_t max_answer_bytes = 64u << 20;
 
-// Removes one answer from the front of `bytes`. None if it is not complete yet; `bytes` is then unchanged. Error: `corrupt`: the bytes are not RESP, or a reply is larger than max_answer_bytes.
+// Removes one answer from the front of `bytes`. None if it is not complete yet; `bytes` is then unchanged. Error:
+// `corrupt`: the bytes are not RESP, or a reply is larger than max_answer_bytes.
 [[nodiscard]] Result<std::optional<RespAnswer>> take_answer(std::string_view& bytes);
 
 }  // namespace keelkv

@@ -12,7 +12,8 @@ namespace keelkv {
 // acknowledged before, by any node; with LOCAL only what this node has applied, which needs no leader.
 void begin_backup(KvConnection& connection, Args args, RespWriter& reply);
 
-// KEEL BACKUP-PART index offset: bytes of the snapshot at `index` from `offset` on; none at its end. The error NOSNAPSHOT says that newer snapshots have replaced it: begin again.
+// KEEL BACKUP-PART index offset: bytes of the snapshot at `index` from `offset` on; none at its end. The error
+// NOSNAPSHOT says that newer snapshots have replaced it: begin again.
 void read_backup(KvConnection& connection, Args args, RespWriter& reply);
 
 }  // namespace keelkv

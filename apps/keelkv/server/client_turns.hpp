@@ -9,8 +9,9 @@
 
 namespace keelkv {
 
-// Limits how long the requests of all clients together hold the event loop. After `longest_turn`, and the request that has
-// begun by then, timers and peers are served. Clients that found no time left continue in the order in which they asked.
+// Limits how long the requests of all clients together hold the event loop. After `longest_turn`, and the request that
+// has begun by then, timers and peers are served. Clients that found no time left continue in the order in which they
+// asked.
 class ClientTurns {
  public:
   static constexpr Duration longest_turn = std::chrono::milliseconds(5);

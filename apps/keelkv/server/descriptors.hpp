@@ -16,9 +16,11 @@ void raise_descriptor_limit();
 // The maximum number of connections to the Redis port that may wait for their TLS handshake.
 [[nodiscard]] std::uint64_t max_client_handshakes();
 
-// The number of descriptors reserved for peers, for handshakes, and for a log of maximum size: each segment stays open. Existing segments are counted as they are, because they may have been written with another segment size.
+// The number of descriptors reserved for peers, for handshakes, and for a log of maximum size: each segment stays open.
+// Existing segments are counted as they are, because they may have been written with another segment size.
 [[nodiscard]] std::uint64_t reserved_descriptors(const KvSettings& settings);
-// The number of descriptors left for clients; 0 if the limit of open files does not even cover the reserved descriptors.
+// The number of descriptors left for clients; 0 if the limit of open files does not even cover the reserved
+// descriptors.
 [[nodiscard]] std::uint64_t client_capacity(const KvSettings& settings);
 
 }  // namespace keelkv

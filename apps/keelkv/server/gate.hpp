@@ -10,8 +10,8 @@ namespace keelkv {
 class KvServer;
 struct KvSession;
 
-// Decides whether a command that its user may run is accepted, given the state of its connection and of this node. A refused command has had
-// no effect.
+// Decides whether a command that its user may run is accepted, given the state of its connection and of this node. A
+// refused command has had no effect.
 class KvGate {
  public:
   explicit KvGate(const KvServer& server) : server_(server) {}

@@ -51,7 +51,8 @@ void KvConnection::become(Credentials given, Authorization authorization) {
   list_version_ = server_.users().guard().list_version();
 }
 
-// A connection whose requests are held is authorized again only when they resume, because it may be changing its own user.
+// A connection whose requests are held is authorized again only when they resume, because it may be changing its own
+// user.
 void KvConnection::judge_again() {
   if (held_ || expulsion_) return;
   const auto good = present(session_.credentials);
@@ -76,10 +77,12 @@ bool KvConnection::enters_log(const CommandSpec& command) const {
   return transaction_.is_open() ? command.name == "exec" && !transaction_.is_broken() : command.is_write();
 }
 
-// Whether the leader must confirm the access list before the command runs. A read normally needs no confirmation: it is authorized again when it runs, and the list is as new as the store.
+// Whether the leader must confirm the access list before the command runs. A read normally needs no confirmation: it is
+// authorized again when it runs, and the list is as new as the store.
 bool KvConnection::needs_newer_list(const CommandSpec& command) const {
   const ListState state = server_.replica().list_state();
-  // A client that sets or reads requirepass under a stale access list could still sign in as `default` afterwards, and even an empty list may be stale. The password does not go through the log, so a leader needs the confirmation too.
+  // A client that sets or reads requirepass under a stale access list could still sign in as `default` afterwards, and
+  // even an empty list may be stale. The password does not go through the log, so a leader needs the confirmation too.
   const bool learns_password = asks_for_requirepass(command, parser_.args()) &&
                                !server_.users().requirepass().empty() &&
                                session_.credentials.way != Credentials::Way::requirepass;
@@ -94,7 +97,8 @@ bool KvConnection::needs_newer_list(const CommandSpec& command) const {
          !server_.users().guard().access().users.empty();
 }
 
-// One confirmation of the access list covers all requests that have arrived completely. They are authorized again when they resume.
+// One confirmation of the access list covers all requests that have arrived completely. They are authorized again when
+// they resume.
 bool KvConnection::confirm_list(const CommandSpec& command) {
   if (has_asked_for_list() && list_error_) {
     const bool is_write = enters_log(command);
@@ -183,7 +187,8 @@ void KvConnection::release_requests(std::string reply) {
   server_.touched(*this);
 }
 
-// The wait for a password hash has a timeout. Otherwise clients that send a password and disconnect would still count towards max-clients.
+// The wait for a password hash has a timeout. Otherwise clients that send a password and disconnect would still count
+// towards max-clients.
 void KvConnection::await_hash(net::Worker::Ticket ticket) {
   Executor& executor = server_.executor();
   executor.cancel(std::exchange(hash_timer_, TimerId()));

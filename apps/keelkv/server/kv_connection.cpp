@@ -75,7 +75,8 @@ void KvConnection::on_readable() {
   close();
 }
 
-// Whether the client has begun a TLS handshake on a plain connection. Such a client could not read an error reply, and would keep waiting for its handshake.
+// Whether the client has begun a TLS handshake on a plain connection. Such a client could not read an error reply, and
+// would keep waiting for its handshake.
 bool KvConnection::has_begun_tls() const {
   if (consumed_ > 0 || session_.credentials.login.proof.is_encrypted) return false;
   const ByteView first = std::as_bytes(std::span(input_.readable()));

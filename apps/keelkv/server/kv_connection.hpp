@@ -25,7 +25,8 @@ namespace keelkv {
 class KvServer;
 struct KvCounters;
 
-// Ends writing and discards unread input. Call this function before closing: a socket with unread bytes sends a reset, which may cost the client the last reply.
+// Ends writing and discards unread input. Call this function before closing: a socket with unread bytes sends a reset,
+// which may cost the client the last reply.
 void end_after_reply(net::Stream& stream);
 
 // What the client has told about itself, and what the server knows about it.
@@ -50,8 +51,8 @@ struct KvSession {
 
 // One client connection. Requests take effect in order: consecutive writes are in flight together; anything else waits
 // until they are answered, and a write waits for the reads before it. Replies that do not depend on the store, such as
-// those to commands queued by MULTI, wait for nothing. While a connection waits it does not read from its socket. Requests
-// that this node executes itself share their time with those of all other connections: see ClientTurns.
+// those to commands queued by MULTI, wait for nothing. While a connection waits it does not read from its socket.
+// Requests that this node executes itself share their time with those of all other connections: see ClientTurns.
 //
 // Kept alive by the server until it is closed, and by its operations in flight.
 class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boost::thread_unsafe_counter> {
@@ -64,8 +65,8 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   void close();
   // Called when this connection's write has waited in the WriteLine for command-timeout.
   void refuse_late_write();
-  // Called when users, certificates or settings have changed. A client that is refused now gets the replies that are due, and is
-  // then disconnected.
+  // Called when users, certificates or settings have changed. A client that is refused now gets the replies that are
+  // due, and is then disconnected.
   void judge_again();
 
   // The following functions are for command handlers.
@@ -75,10 +76,12 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   void close_after_reply() { ending_ = true; }
   // For a command that is answered later: returns the function to call with its reply. The handler then writes none.
   [[nodiscard]] std::move_only_function<void(std::string)> reply_later();
-  // Defers the reply to the current command. No further request is processed until `release_requests` has given the reply.
+  // Defers the reply to the current command. No further request is processed until `release_requests` has given the
+  // reply.
   void hold_requests();
   void release_requests(std::string reply);
-  // Stores the password hashing job that a held request waits for, in place of the previous job. Closing the connection cancels the job. A timeout also cancels it, and the reply is then an error.
+  // Stores the password hashing job that a held request waits for, in place of the previous job. Closing the connection
+  // cancels the job. A timeout also cancels it, and the reply is then an error.
   void await_hash(net::Worker::Ticket ticket);
   // Replaces the client's credentials, unless they are refused. Errors: those of KvUsers::judge.
   Result<void> present(Credentials given);
@@ -208,17 +211,17 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   std::optional<ReplyQueue::Place> held_;  // the place of the reply that all further requests wait for
   net::Worker::Ticket hash_;
   TimerId hash_timer_;
-  std::uint64_t list_version_ = 0;      // the version of the access list that authorized the client
+  std::uint64_t list_version_ = 0;  // the version of the access list that authorized the client
   // Confirming the access list has finished for all requests that end by this stream offset.
   std::uint64_t list_asked_until_ = 0;
-  std::optional<Error> list_error_;     // set if the last confirmation of the access list failed
+  std::optional<Error> list_error_;  // set if the last confirmation of the access list failed
 
   std::shared_ptr<ReplyTarget> target_;  // receives the replies of writes
   ReplyQueue replies_;                   // replies to writes in flight, and later replies that wait for them
   KvTransaction transaction_;
   // Requests that begin before this stream offset may read, unless `read_error_` is set.
   std::uint64_t reads_confirmed_ = 0;
-  std::optional<Error> read_error_;    // set if the last confirmation of a read failed
+  std::optional<Error> read_error_;  // set if the last confirmation of a read failed
   // Set when an entry was written to advance the log's time for the next read, which then uses the log's time.
   std::optional<Result<void>> time_committed_;
 

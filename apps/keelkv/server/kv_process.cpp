@@ -247,7 +247,8 @@ void KvProcess::tune(TcpOptions& options) {
   options.max_queued_messages = std::max<std::size_t>(options.max_queued_messages, 2 * settings_.max_waiting_commands);
 }
 
-// Advice on joining this node's cluster. Empty on a new node: only a node that has been part of the cluster can give it.
+// Advice on joining this node's cluster. Empty on a new node: only a node that has been part of the cluster can give
+// it.
 std::string KvProcess::how_to_join() const {
   if (!replica_ || replica_->node().raft().commit() <= Index(1)) return {};
   return fmt::format(
@@ -353,7 +354,8 @@ void KvProcess::end(int status, const std::string& why) {
   executor_.post([this, latest = executor_.now() + longest_farewell] { stop_when_sent(latest); });
 }
 
-// Stops when the send queues are empty, or at `latest`. A failed node's last message asks another node to lead, and may still be queued.
+// Stops when the send queues are empty, or at `latest`. A failed node's last message asks another node to lead, and may
+// still be queued.
 void KvProcess::stop_when_sent(Instant latest) {
   const auto peers = replica_ ? replica_->transport().stats().peers : std::vector<TcpPeerStats>();
   const bool is_sent = std::ranges::all_of(peers, [](const TcpPeerStats& peer) { return peer.queued_messages == 0; });

@@ -25,9 +25,10 @@ enum class ListState : std::uint8_t {
   incomplete,   // see `has_incomplete_list`
   leaderless,   // a write would wait, and the list may change meanwhile
   unconfirmed,  // no read has been confirmed by the current leader
-  // The current leader has confirmed a read. That leader refuses this node's writes while this node lacks the first user.
+  // The current leader has confirmed a read. That leader refuses this node's writes while this node lacks the first
+  // user.
   follows,
-  leads,        // this node's entries are committed only if no other leader has changed the list
+  leads,  // this node's entries are committed only if no other leader has changed the list
 };
 
 // The part of a replica that KvServer uses: a Node, or a scripted fake in tests.

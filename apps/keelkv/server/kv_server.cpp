@@ -12,7 +12,9 @@ namespace keelkv {
 
 namespace {
 
-// The write window stays below the node's own limits, so that clients wait instead of getting an error: a leader takes what all nodes forward, and a follower forwards at most NodeOptions::max_forwarded_bytes. One command is reserved for ReadClock.
+// The write window stays below the node's own limits, so that clients wait instead of getting an error: a leader takes
+// what all nodes forward, and a follower forwards at most NodeOptions::max_forwarded_bytes. One command is reserved for
+// ReadClock.
 WriteWindow make_window(const KvSettings& settings) {
   constexpr std::uint64_t most = 24u << 20;
   const std::uint64_t nodes = std::max<std::size_t>(1, settings.cluster.size());

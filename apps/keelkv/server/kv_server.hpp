@@ -44,7 +44,8 @@ struct KvCounters {
   std::uint64_t refused_for_memory = 0;  // writes refused for maxmemory, before they were submitted
 };
 
-// Serves Redis clients on the node's event loop: accepts connections and, once per turn, calls KvConnection::settle for each connection that had activity.
+// Serves Redis clients on the node's event loop: accepts connections and, once per turn, calls KvConnection::settle for
+// each connection that had activity.
 class KvServer {
  public:
   using Connections = std::map<std::uint64_t, boost::intrusive_ptr<KvConnection>>;  // by id

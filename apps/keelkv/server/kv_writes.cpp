@@ -25,7 +25,8 @@ std::uint64_t freed_by_next_entry(const KvStore& store) {
 // Writes in flight may still add to the data, so the entry carries the limit with it (see command_bytes.hpp). While
 // there are expired keys the replicas decide, because they remove those keys to free memory.
 //
-// Replicas do not count a key name that RENAME makes longer, so that growth is checked here, as if every byte in flight were part of a name.
+// Replicas do not count a key name that RENAME makes longer, so that growth is checked here, as if every byte in flight
+// were part of a name.
 bool KvConnection::fits_memory(const AdmissionCost& cost) const {
   const KvStore& store = server_.machine().store();
   if (cost.name_growth > 0 && cost.name_growth > freed_by_next_entry(store)) {

@@ -9,7 +9,8 @@ void LeaderLine::wait(Instant ends, Call call) {
   if (calls_.size() == 1) await_end();
 }
 
-// The waiting calls run in a later task, because the node is still inside the turn that has found the leader. New calls queue after them.
+// The waiting calls run in a later task, because the node is still inside the turn that has found the leader. New calls
+// queue after them.
 void LeaderLine::leader_known() {
   if (calls_.empty()) return;
   executor_.cancel(timer_);

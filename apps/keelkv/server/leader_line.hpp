@@ -8,8 +8,8 @@
 
 namespace keelkv {
 
-// The calls that wait until this node knows a leader, so that clients see an election as a delay and not as an error. They
-// continue in their order, which is that of each client's commands.
+// The calls that wait until this node knows a leader, so that clients see an election as a delay and not as an error.
+// They continue in their order, which is that of each client's commands.
 class LeaderLine {
  public:
   // Called once: with true when there is a leader, with false when `ends` has passed first.
@@ -34,7 +34,8 @@ class LeaderLine {
 
   Executor& executor_;
   std::deque<Waiting> calls_;
-  // Fires at the deadline of the first call, which is the earliest because all calls have the same timeout. After `leader_known`, the timer runs all calls instead.
+  // Fires at the deadline of the first call, which is the earliest because all calls have the same timeout. After
+  // `leader_known`, the timer runs all calls instead.
   TimerId timer_;
 };
 

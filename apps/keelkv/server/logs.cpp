@@ -14,7 +14,8 @@ namespace keelkv {
 
 namespace {
 
-// A sink that writes through a LineWriter. spdlog's own asynchronous logger would block at exit until a slow reader has read everything.
+// A sink that writes through a LineWriter. spdlog's own asynchronous logger would block at exit until a slow reader has
+// read everything.
 class LineSink final : public spdlog::sinks::base_sink<spdlog::details::null_mutex> {
  public:
   explicit LineSink(LineWriter& writer) : writer_(writer) {}

@@ -53,7 +53,8 @@ void ReadClock::submitted(std::int64_t when, Result<Applied> result) {
     ahead_ = std::max<std::int64_t>(0, when - machine_.store().now());
     ahead_until_ = executor_.now() + known_for;
   }
-  // After `overloaded`, which a full log causes permanently, the read uses the log's time as it is. All nodes use that time, so none has seen the key expired before this read was confirmed, and reads continue to work.
+  // After `overloaded`, which a full log causes permanently, the read uses the log's time as it is. All nodes use that
+  // time, so none has seen the key expired before this read was confirmed, and reads continue to work.
   const bool known = result || result.error().code == ErrorCode::overloaded;
   const Result<void> outcome = known ? Result<void>() : std::unexpected(std::move(result.error()));
   for (Callback& done : std::exchange(in_flight_, {}))

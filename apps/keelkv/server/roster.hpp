@@ -42,7 +42,8 @@ struct RosterEntry {
   bool is_self = false;
   bool leads = false;
   Index replicated;  // last replicated entry; known for all nodes on the leader, elsewhere only for this node
-  // On the leader: the node has answered within an election timeout. Elsewhere: the node is the leader or is connected to this one.
+  // On the leader: the node has answered within an election timeout. Elsewhere: the node is the leader or is connected
+  // to this one.
   bool alive = true;
   std::chrono::seconds silent{};  // on the leader: time since the node last answered
 

@@ -17,7 +17,8 @@ constexpr std::size_t digest_digits = 64;
 
 std::unexpected<Error> refused_edit(std::string why) { return fail(ErrorCode::denied, std::move(why)); }
 
-// The message hides everything after the first password marker, because a selector, or several rules in one argument, may contain a password.
+// The message hides everything after the first password marker, because a selector, or several rules in one argument,
+// may contain a password.
 std::unexpected<Error> refused_rule(std::string_view rule, std::string_view why) {
   const std::size_t secret = rule.find_first_of("><#!");
   const std::string shown =
@@ -30,7 +31,8 @@ bool is_about_passwords_or_state(std::string_view rule) {
   return std::ranges::any_of(words, [&](std::string_view word) { return equal_ignoring_case(word, rule); });
 }
 
-// Lowers the role to match the rules. The admin port checks only the role, and must not allow what the rules forbid: backups and changes, or the status.
+// Lowers the role to match the rules. The admin port checks only the role, and must not allow what the rules forbid:
+// backups and changes, or the status.
 UserRole role_within(UserRole role, const AclRules& rules) {
   const auto is_forbidden = [&, admin = *find_category("admin")](const CategorizedCommand& each) {
     return (each.categories & admin) != 0 && !rules.allows(*each.spec);
@@ -40,7 +42,8 @@ UserRole role_within(UserRole role, const AclRules& rules) {
   return role == UserRole::admin ? UserRole::read : role;
 }
 
-// Whether any user can run ACL SETUSER. Users who have only a certificate are not in the access list, but the caller may be such a user.
+// Whether any user can run ACL SETUSER. Users who have only a certificate are not in the access list, but the caller
+// may be such a user.
 bool has_manager(const AccessList& access, const KvUsers& users, const Authorization* caller) {
   if (caller != nullptr && caller->is_by_certificate) {
     const User* listed = access.find(caller->user);
@@ -58,7 +61,8 @@ bool only_takes_away(std::string_view rule) {
          std::ranges::any_of(words, [&](std::string_view word) { return equal_ignoring_case(word, rule); });
 }
 
-// The user with all rights removed, for when its narrower rules do not fit the access list. The user `default` keeps a rule, because without rules it could do everything.
+// The user with all rights removed, for when its narrower rules do not fit the access list. The user `default` keeps a
+// rule, because without rules it could do everything.
 User without_rights(User user) {
   if (user.name == default_user) return {.name = user.name, .is_enabled = user.is_enabled, .rules = "resetpass"};
   user.role = UserRole::none;
@@ -143,7 +147,8 @@ void UserEdit::compare_with(std::vector<std::string> hashes) {
     password.hash.clear();
 }
 
-// A new user is off and may do nothing, as in Redis. But a caller who has only a certificate and edits itself starts enabled, with the certificate's role.
+// A new user is off and may do nothing, as in Redis. But a caller who has only a certificate and edits itself starts
+// enabled, with the certificate's role.
 Result<void> UserEdit::apply(AccessList& access, const KvUsers& users, const Authorization& caller) const {
   const User* known = KvUsers::find(access, name_);
   const bool is_own = caller.is_by_certificate && caller.user == name_;

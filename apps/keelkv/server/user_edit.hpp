@@ -14,7 +14,8 @@
 
 namespace keelkv {
 
-// The arguments of ACL SETUSER. It keeps passwords only as digests, and needs their slow hashes before it can be applied.
+// The arguments of ACL SETUSER. It keeps passwords only as digests, and needs their slow hashes before it can be
+// applied.
 class UserEdit {
  public:
   static constexpr std::size_t max_rules = 2048;
@@ -23,14 +24,16 @@ class UserEdit {
   struct Password {
     std::string digest;
     bool is_added = false;
-    // The user's stored hash that matches this password. Without a match: a new hash if the password is added, otherwise empty.
+    // The user's stored hash that matches this password. Without a match: a new hash if the password is added,
+    // otherwise empty.
     std::string hash = {};
   };
 
   [[nodiscard]] static Result<UserEdit> parse(std::string_view name, Args rules);
   [[nodiscard]] const std::string& name() const { return name_; }
 
-  // Clears every Password::hash. The caller must then compare each password with `hashes`, the user's stored hashes, and set its Password::hash.
+  // Clears every Password::hash. The caller must then compare each password with `hashes`, the user's stored hashes,
+  // and set its Password::hash.
   void compare_with(std::vector<std::string> hashes);
   [[nodiscard]] const std::vector<std::string>& compared() const { return compared_; }
   [[nodiscard]] std::span<Password> passwords() { return passwords_; }
@@ -55,10 +58,12 @@ class UserEdit {
   std::vector<std::string> compared_;
 };
 
-// The UserPolicy for `keelctl user`: removing a password or a role has the same effect as in ACL SETUSER, and never grants access. Error: `invalid`.
+// The UserPolicy for `keelctl user`: removing a password or a role has the same effect as in ACL SETUSER, and never
+// grants access. Error: `invalid`.
 [[nodiscard]] Result<void> complete_user_change(const UserChange& change, const AccessList& before, AccessList& after);
 
-// Deletes the named users, and returns how many were in the access list. With TLS, the certificates of all named users are revoked.
+// Deletes the named users, and returns how many were in the access list. With TLS, the certificates of all named users
+// are revoked.
 [[nodiscard]] Result<std::size_t> delete_users(AccessList& access, std::span<const std::string> names, WallTime now,
                                                const KvUsers& users, const Authorization& caller);
 

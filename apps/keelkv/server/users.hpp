@@ -14,14 +14,16 @@
 
 namespace keelkv {
 
-// The default user always exists. Unless it is in the access list, it may do everything, and its password is requirepass.
+// The default user always exists. Unless it is in the access list, it may do everything, and its password is
+// requirepass.
 inline constexpr std::string_view default_user = "default";
 inline constexpr std::string_view redis_port_name = "the Redis port";
 
 using keel::locked_hash;
 using keel::stored_passwords;
 
-// All that a client has presented to authenticate. Credentials are checked again whenever the users, certificates or settings change.
+// All that a client has presented to authenticate. Credentials are checked again whenever the users, certificates or
+// settings change.
 struct Credentials {
   enum class Way : std::uint8_t {
     none,         // no AUTH: a certificate counts, or else the default user if that needs no password
@@ -49,7 +51,8 @@ class KvUsers {
   // Both arguments must outlive this object.
   KvUsers(Guard& guard, const KvSettings& settings) : guard_(guard), settings_(settings) {}
 
-  // Determines who the client is and what it may do. Errors, after which the connection is closed: those of Guard::identify, and `denied`.
+  // Determines who the client is and what it may do. Errors, after which the connection is closed: those of
+  // Guard::identify, and `denied`.
   [[nodiscard]] Result<Authorization> judge(const Credentials& given);
   // Whether protected mode refuses the connection, because there is nobody that it could sign in as.
   [[nodiscard]] bool turns_away(const Login& login) const;

@@ -54,7 +54,8 @@ class WriteLine {
   void await_end();
   void refuse_late();
 
-  // How many bytes may overtake the first in line. Without this limit, clients that come and go could keep it waiting forever.
+  // How many bytes may overtake the first in line. Without this limit, clients that come and go could keep it waiting
+  // forever.
   static constexpr std::size_t most_passed = 1u << 20;
 
   KvServer& server_;

@@ -10,7 +10,8 @@
 
 namespace keel {
 
-// Limits repeated log lines. Lines with the same key are of one kind, and of each kind only `lines` pass in ten seconds.
+// Limits repeated log lines. Lines with the same key are of one kind, and of each kind only `lines` pass in ten
+// seconds.
 class RepeatLimit {
  public:
   explicit RepeatLimit(unsigned lines) : lines_(lines) {}

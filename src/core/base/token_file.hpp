@@ -14,7 +14,8 @@ namespace keel {
 inline constexpr std::size_t max_secret_file_bytes = 4096;  // no more of such a file is used
 
 struct SecretLine {
-  // The first line that is not blank, without what editors add: a byte order mark, blanks around it, any kind of line end.
+  // The first line that is not blank, without what editors add: a byte order mark, blanks around it, any kind of line
+  // end.
   std::string tidy;
   std::string exact;      // all bytes before the first line end: a password may begin or end with a blank
   bool is_alone = false;  // the file has nothing else but blanks

@@ -52,7 +52,8 @@ std::string_view stem_of(const Revocation& revocation) {
   return std::string_view(revocation.user).substr(0, revocation.user.size() - (is_merged(revocation) ? 1 : 0));
 }
 
-// Each prefix joins two names that are neighbours in alphabetical order. The longest prefixes cover the fewest other users.
+// Each prefix joins two names that are neighbours in alphabetical order. The longest prefixes cover the fewest other
+// users.
 std::set<std::string> prefixes_to_merge(std::vector<std::string_view> names, const std::set<std::string>& spared) {
   std::ranges::sort(names);
   std::vector<std::tuple<bool, bool, std::size_t, std::string>> ranked;

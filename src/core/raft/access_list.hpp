@@ -21,8 +21,8 @@ void revoke(AccessList& access, Revocation revocation);
 // Revokes the certificates of a member that the entry at `index` begins to remove.
 void revoke_leaving(AccessList& access, const Member& member, WallTime issued_until, Index index);
 
-// A removal must not fail, and no revoked certificate may become valid again. So a full list merges revocations into wider ones, which
-// can also refuse old certificates of others:
+// A removal must not fail, and no revoked certificate may become valid again. So a full list merges revocations into
+// wider ones, which can also refuse old certificates of others:
 //   * The users job-17 and job-18 become "job-1*". A `removed_at` of 1 tells that from a user with this name.
 //   * The earliest revocations of nodes that are not members become one of `all_non_members`.
 // Below format level 3 nothing is merged, because servers of 0.3 would admit those certificates again.

@@ -17,8 +17,8 @@ Cluster::Cluster(const Configuration& configuration) {
     // A directory that is being replaced keeps its seat in the old half, but the new directory must not take that seat:
     // it has none of the old directory's entries and votes.
     if (configuration.joint && counts(member.old_role)) outgoing_.push_back(member.replaced ? nobody : member.id);
-    // While joint, voters of either half may lead (thesis 4.3). A leader that is only in the old half hands over or steps
-    // down: see membership.cpp.
+    // While joint, voters of either half may lead (thesis 4.3). A leader that is only in the old half hands over or
+    // steps down: see membership.cpp.
     const bool old_voter = configuration.joint && member.old_role == MemberRole::voter && !member.replaced;
     if (member.role == MemberRole::voter) {
       leaders_.push_back(member.id);

@@ -204,8 +204,8 @@ Result<void> apply(Configuration& next, const MemberChange& change, Index index)
   return {};
 }
 
-// One machine that counts as two members makes the cluster look safer than it is. A pair that shares an address already may
-// still lose a vote or leave.
+// One machine that counts as two members makes the cluster look safer than it is. A pair that shares an address already
+// may still lose a vote or leave.
 Result<void> check_address(const Configuration& next, const MemberChange& change) {
   const Member& member = *next.find(change.id);
   const bool gains_vote = has_vote(member.role) && !has_vote(member.old_role);

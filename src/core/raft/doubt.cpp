@@ -1,8 +1,8 @@
 // Elections with voters that do not know how far their logs reached (Doubt). Deviation: in Raft a disk loses nothing.
 //
-// A vote says two things: "I vote for nobody else in this term", and "you have all that I acknowledged". A voter in doubt can
-// only say the first, so it votes under reservation. A candidate needs a quorum of votes of either kind, and proof that it
-// has all committed entries. Any of these is proof:
+// A vote says two things: "I vote for nobody else in this term", and "you have all that I acknowledged". A voter in
+// doubt can only say the first, so it votes under reservation. A candidate needs a quorum of votes of either kind, and
+// proof that it has all committed entries. Any of these is proof:
 //
 //   * Every quorum contains a voter without reservation. Of three voters that takes two, of two voters one.
 //   * The candidate has led the last term that a voter is in doubt about, and has not restarted since. Or it has an entry of a
@@ -56,8 +56,9 @@ void Raft::end_doubt() {
   waits_until_.reset();
 }
 
-// A leader has all that was committed in earlier terms, before the first entry of its own. In its own term it has counted on
-// this node up to the heartbeat's `match`. If the log lacks that entry, `vote_floor_` has just taken over from the doubt.
+// A leader has all that was committed in earlier terms, before the first entry of its own. In its own term it has
+// counted on this node up to the heartbeat's `match`. If the log lacks that entry, `vote_floor_` has just taken over
+// from the doubt.
 void Raft::resolve_doubt(const Heartbeat& heartbeat) {
   if (!doubt_) return;
   const LogPosition counted_on{hard_state_.term, std::max({heartbeat.match.index, heartbeat.commit, Index(1)})};

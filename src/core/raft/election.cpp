@@ -41,16 +41,17 @@ bool Raft::is_loyal_to_other_than(NodeId id) const {
 }
 
 // Deviation: four extra conditions. A node that has lost entries would lead without them, a leader with a hanging disk
-// would delay the whole cluster (H53), a removed node cannot win (H26), and the genesis sets a minimum number of voters for
-// elections.
+// would delay the whole cluster (H53), a removed node cannot win (H26), and the genesis sets a minimum number of voters
+// for elections.
 bool Raft::may_campaign() const {
   const Genesis* genesis = configurations_.genesis().get();
   return !lacks_entries() && !stalled_ && !is_suspended_ && !was_removed() && may_lead() && genesis != nullptr &&
          cluster().incoming().size() >= genesis->min_election_voters;
 }
 
-// A witness, or a node that is being removed, may be the only one with the last entries, and nobody without them can win.
-// It must be able to lead until another node has them (thesis 4.2.2; H23). Then it hands over: see continue_change.
+// A witness, or a node that is being removed, may be the only one with the last entries, and nobody without them can
+// win. It must be able to lead until another node has them (thesis 4.2.2; H23). Then it hands over: see
+// continue_change.
 bool Raft::may_lead() const {
   if (cluster().is_voter(options_.id)) return true;
   const Configuration* before = configurations_.previous();
@@ -65,8 +66,8 @@ void Raft::campaign(bool for_transfer) {
   }
   const bool waits = (is_reluctant() || has_given_way()) && leader() != nobody && !for_transfer;
   if (!may_campaign() || waits) {
-    // This node cannot campaign yet, but it must not keep following a leader that has gone silent. It asks for pre-votes all
-    // the same: from the answers it learns if it was removed. As a follower it does not count them.
+    // This node cannot campaign yet, but it must not keep following a leader that has gone silent. It asks for
+    // pre-votes all the same: from the answers it learns if it was removed. As a follower it does not count them.
     if (!for_transfer) become_follower(hard_state_.term, nobody);
     const bool asks = !for_transfer && !may_campaign() && is_member();
     if (asks) send_vote_requests({.pre_vote = true, .ballots = {}}, hard_state_.term.next());
@@ -81,9 +82,9 @@ void Raft::campaign(bool for_transfer) {
   }
 }
 
-// Deviation: without PreVote, Figure 2 raises the term with every campaign. A node that lacks entries cannot win. But if it
-// campaigns more often than the others, because its log has older settings, their terms are always out of date, and nobody
-// wins. So after a few such terms it asks for pre-votes, until there is a leader again.
+// Deviation: without PreVote, Figure 2 raises the term with every campaign. A node that lacks entries cannot win. But
+// if it campaigns more often than the others, because its log has older settings, their terms are always out of date,
+// and nobody wins. So after a few such terms it asks for pre-votes, until there is a leader again.
 bool Raft::campaigns_in_vain() const {
   constexpr std::uint64_t wasted_terms = 4;
   return behind_since_ != Term() && hard_state_.term >= behind_since_ + wasted_terms;
@@ -136,8 +137,8 @@ void Raft::handle_vote_request(const Message& message, const VoteRequest& reques
   stop_waiting_if_due();
   if (message.term > hard_state_.term && !request.pre_vote) return refuse_vote(message, Refusal::leader_alive);
   // Deviation: in the thesis a server never loses durable state. A node that has lost entries which it may have
-  // acknowledged votes as if it still had them. So it never helps to elect a leader without them, and a cluster of three
-  // with one dead node still gets a leader if the other one has everything.
+  // acknowledged votes as if it still had them. So it never helps to elect a leader without them, and a cluster of
+  // three with one dead node still gets a leader if the other one has everything.
   const bool is_behind = request.last < std::max(log_.last(), vote_floor_);
   const Refusal behind = lacks_entries() ? Refusal::not_ready : Refusal::log_behind;
   if (request.pre_vote) {
@@ -154,9 +155,9 @@ void Raft::handle_vote_request(const Message& message, const VoteRequest& reques
     return refuse_vote(message, Refusal::voted_for_another);
   if (is_behind) {
     refuse_vote(message, behind);
-    // Deviation: thesis 3.10 only asks up-to-date nodes to campaign. But a leader whose disk fails has no time to choose
-    // well, and then it is gone. Without us its successor may be unable to win, so we start an ordinary election, as if
-    // our timer had expired now. That cannot depose a leader that others hear.
+    // Deviation: thesis 3.10 only asks up-to-date nodes to campaign. But a leader whose disk fails has no time to
+    // choose well, and then it is gone. Without us its successor may be unable to win, so we start an ordinary
+    // election, as if our timer had expired now. That cannot depose a leader that others hear.
     if (request.for_transfer && role() == RoleName::follower && leader() == nobody && may_campaign()) campaign(false);
     return;
   }
@@ -174,7 +175,8 @@ void Raft::handle_vote_request(const Message& message, const VoteRequest& reques
 void Raft::refuse_vote(const Message& request, Refusal why) {
   const auto* asked = std::get_if<VoteRequest>(&request.body);
   KEEL_ASSERT(asked != nullptr, "only vote requests are refused here");
-  // The candidate can only use our choice if it is in the same term. Its own name would make this a vote under reservation.
+  // The candidate can only use our choice if it is in the same term. Its own name would make this a vote under
+  // reservation.
   const bool is_of_use = !asked->pre_vote && request.term == hard_state_.term && hard_state_.vote != request.from;
   const NodeId chosen = is_of_use ? hard_state_.vote : nobody;
   send_when_durable(

@@ -1,4 +1,5 @@
-// All that Keel says about one type of event. The protocol's rows are in raft/event_rows.hpp, the node's in events/node_rows.hpp.
+// All that Keel says about one type of event. The protocol's rows are in raft/event_rows.hpp, the node's in
+// events/node_rows.hpp.
 #pragma once
 
 #include <string>

@@ -98,8 +98,8 @@ void Raft::configuration_changed() {
   update_peers(*leader);
 }
 
-// The running timers were set with the options before. With a shorter timeout, a leader must not take its peers for dead,
-// and with a longer heartbeat interval, a follower must not take its leader for dead.
+// The running timers were set with the options before. With a shorter timeout, a leader must not take its peers for
+// dead, and with a longer heartbeat interval, a follower must not take its leader for dead.
 void Raft::apply_settings() {
   if (!configurations_.has_any()) return;
   const RaftOptions before =

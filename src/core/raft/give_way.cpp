@@ -1,5 +1,5 @@
-// A leader whose heartbeats are answered, but whose entries do not arrive, gives way. Deviation: CheckQuorum (thesis 6.2)
-// counts any answer, so a link that drops only large packets would keep a leader that commits nothing.
+// A leader whose heartbeats are answered, but whose entries do not arrive, gives way. Deviation: CheckQuorum (thesis
+// 6.2) counts any answer, so a link that drops only large packets would keep a leader that commits nothing.
 //
 // Slow is not stuck. A peer stands still only if its match index does not move at all, and
 //   * the same entries were sent again and again, which happens only when they are known to be lost; or

@@ -1,8 +1,8 @@
 // Elections that do not wait for the timeout, because the leader is known to be gone.
 //
 // Deviation: in the thesis only silence starts an election. But a process that ends closes its connections, which the
-// followers notice within milliseconds. A proxy can close connections too, so this only makes them ask earlier: always for
-// pre-votes, which members that hear the leader refuse, and never before a promise for a lease has ended.
+// followers notice within milliseconds. A proxy can close connections too, so this only makes them ask earlier: always
+// for pre-votes, which members that hear the leader refuse, and never before a promise for a lease has ended.
 #include <algorithm>
 
 #include "keel/raft/raft.hpp"

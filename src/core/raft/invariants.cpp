@@ -11,7 +11,8 @@ using Broken = std::optional<std::string>;
 std::string node(const Raft& raft) { return "node " + std::to_string(raft.options().id.value()); }
 std::string at(Index index) { return " at index " + std::to_string(index.value()); }
 
-// Voters change only by way of a joint configuration, so that majorities before and after each step overlap (thesis 4.3).
+// Voters change only by way of a joint configuration, so that majorities before and after each step overlap (thesis
+// 4.3).
 Broken check_members(const Raft& raft) {
   const Configuration* previous = raft.configurations().previous();
   if (previous == nullptr) return {};
@@ -183,8 +184,8 @@ Broken check_step(const Remembered& before, const Raft& after) {
   if (leads && after.commit() > before.committed.index && after.log().term_at(after.commit()) != now.term) {
     return node(after) + " committed an entry of an earlier term by counting replicas" + at(after.commit());
   }
-  // A leader never forgets what a peer acknowledged in its term (H6), unless the peer reports that its disk lost it, or has
-  // left the cluster.
+  // A leader never forgets what a peer acknowledged in its term (H6), unless the peer reports that its disk lost it, or
+  // has left the cluster.
   const auto* leader = std::get_if<Leader>(&after.role_state());
   const bool keeps = leads && leader->losses == before.losses;
   if (keeps && acknowledged(*leader) < before.acknowledged) {

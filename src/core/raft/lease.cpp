@@ -1,15 +1,15 @@
-// Leases: a leader that has the promise of a quorum not to elect another one answers reads without asking anybody (thesis
-// 6.4.1).
+// Leases: a leader that has the promise of a quorum not to elect another one answers reads without asking anybody
+// (thesis 6.4.1).
 //
 //   leader     sends heartbeat 7 at 100 ms ─────────────── lease ends at 1000 ms
 //   follower        receives it at 102 ms, promises 1000 ms ────────── votes for others again at 1102 ms
 //
-// The lease begins when the heartbeat was sent, not when the promise arrived, and is a tenth shorter than the promise. So it
-// ends first, whatever the network does, as long as no clock runs more than a tenth faster than another (H37).
+// The lease begins when the heartbeat was sent, not when the promise arrived, and is a tenth shorter than the promise.
+// So it ends first, whatever the network does, as long as no clock runs more than a tenth faster than another (H37).
 //
-// A promise is never taken back: not by a later, shorter one, not by other settings, and not by a restart. A voter does not
-// write each promise down, only how long they can be (Raft::limit_promises). After a restart it votes for nobody for that time
-// (H39), whatever its log says by then. The leader's lease ends with each new configuration.
+// A promise is never taken back: not by a later, shorter one, not by other settings, and not by a restart. A voter does
+// not write each promise down, only how long they can be (Raft::limit_promises). After a restart it votes for nobody
+// for that time (H39), whatever its log says by then. The leader's lease ends with each new configuration.
 #include <algorithm>
 
 #include "keel/raft/raft.hpp"
@@ -25,8 +25,9 @@ Duration Raft::promise_to(NodeId leader, Duration wanted) {
   return granted;
 }
 
-// Without a record, a promise of the last run may follow from any setting in the log. If the log has lost entries, the one
-// that switched leases on may be among them, and all that is left is that a lease should not exceed the election timeout.
+// Without a record, a promise of the last run may follow from any setting in the log. If the log has lost entries, the
+// one that switched leases on may be among them, and all that is left is that a lease should not exceed the election
+// timeout.
 void Raft::recall_promise(const Recovered& recovered) {
   Duration longest = std::max(options_.lease, recovered.longest_promise.value_or(Duration()));
   if (!recovered.longest_promise) {
@@ -70,8 +71,8 @@ void Raft::extend_lease(Leader& leader) {
   leader.lease.round = 0;
 }
 
-// Before a successor is asked to campaign: the voters will elect it in spite of their promises, perhaps much later. So there is
-// no lease any more in this term (H36).
+// Before a successor is asked to campaign: the voters will elect it in spite of their promises, perhaps much later. So
+// there is no lease any more in this term (H36).
 void Raft::give_up_lease(Leader& leader) { leader.lease = {.given_up = true}; }
 
 std::optional<Index> Raft::lease_index(Instant now) const {

@@ -1,5 +1,5 @@
-// Membership changes by joint consensus (thesis 4.3). A change appends a joint configuration, which is in force at once.
-// When that is committed, the leader of the moment appends the new half alone.
+// Membership changes by joint consensus (thesis 4.3). A change appends a joint configuration, which is in force at
+// once. When that is committed, the leader of the moment appends the new half alone.
 #include <algorithm>
 
 #include "core/base/try.hpp"
@@ -116,8 +116,8 @@ Result<void> Raft::check_new_voters(const Leader& leader, const Configuration& j
     return fail(ErrorCode::no_quorum,
                 "too few voters answer: the change needs a majority of the voters before and after it");
   }
-  // A full node drops the commands that it lacks, and the change comes after them. Only `fit` says that a node has space.
-  // If the majority needs such a node already, the change makes nothing worse, and may be the way out.
+  // A full node drops the commands that it lacks, and the change comes after them. Only `fit` says that a node has
+  // space. If the majority needs such a node already, the change makes nothing worse, and may be the way out.
   const auto loses_majority = [&](const auto& counts) {
     return cluster().is_quorum(counts) && !after.is_quorum(counts);
   };

@@ -66,7 +66,8 @@ RaftOptions with_settings(RaftOptions own, const ClusterSettings& settings) {
   return own;
 }
 
-// The options' own rules apply. Without an election timeout, a heartbeat interval is only checked against the longest one.
+// The options' own rules apply. Without an election timeout, a heartbeat interval is only checked against the longest
+// one.
 Result<void> validate(const ClusterSettings& settings) {
   const RaftOptions any{.id = NodeId(1), .seed = 0, .election_timeout = std::chrono::hours(1)};
   return validate(with_settings(any, settings));

@@ -260,9 +260,9 @@ bool Raft::should_adopt_term(const Message& message) const {
   return reply == nullptr || !(reply->pre_vote && reply->granted);
 }
 
-// A witness that campaigns or leads has already given the others time to campaign. If it must stop only because its term is
-// old, it tries again soon. Otherwise a node that lacks entries, but campaigns more often, could keep the cluster without a
-// leader.
+// A witness that campaigns or leads has already given the others time to campaign. If it must stop only because its
+// term is old, it tries again soon. Otherwise a node that lacks entries, but campaigns more often, could keep the
+// cluster without a leader.
 void Raft::adopt_term(const Message& message) {
   const bool was_active = role() != RoleName::follower && !std::holds_alternative<VoteRequest>(message.body);
   become_follower(message.term, nobody);

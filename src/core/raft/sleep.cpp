@@ -1,8 +1,8 @@
 // An idle group that sends nothing, for hosts with thousands of groups.
 //
-// Deviation: in the thesis only a leader's heartbeats keep its followers quiet. Here whoever runs a sleeping Raft vouches for its
-// peers. So the timers that measure silence stand still during the sleep. Leases and promises do not, and run out as usual: a
-// leader that was deposed meanwhile can neither commit nor serve a read.
+// Deviation: in the thesis only a leader's heartbeats keep its followers quiet. Here whoever runs a sleeping Raft
+// vouches for its peers. So the timers that measure silence stand still during the sleep. Leases and promises do not,
+// and run out as usual: a leader that was deposed meanwhile can neither commit nor serve a read.
 #include "keel/raft/raft.hpp"
 
 namespace keel {

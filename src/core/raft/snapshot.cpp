@@ -1,5 +1,5 @@
-// Snapshots: the log drops what a snapshot covers, or starts again after a snapshot that was received. How snapshots are
-// taken, stored and sent is the node's business.
+// Snapshots: the log drops what a snapshot covers, or starts again after a snapshot that was received. How snapshots
+// are taken, stored and sent is the node's business.
 #include "keel/base/assert.hpp"
 #include "keel/raft/raft.hpp"
 
@@ -27,8 +27,8 @@ void Raft::compact(const LogBase& base) {
   }
 }
 
-// A snapshot has only committed entries. A log that contains the last of them contains them all, and keeps what follows;
-// any other log is replaced as a whole, because its end may contradict the snapshot (H46).
+// A snapshot has only committed entries. A log that contains the last of them contains them all, and keeps what
+// follows; any other log is replaced as a whole, because its end may contradict the snapshot (H46).
 bool Raft::install(const LogBase& base) {
   const Index index = base.position.index;
   if (index <= commit_ || base.position.term > hard_state_.term || role() == RoleName::leader) return false;

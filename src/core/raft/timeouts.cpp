@@ -1,5 +1,6 @@
-// Keeps the cluster's timeouts long enough for its network and disks. A leader refuses settings that its measurements rule
-// out. Conditions change, and earlier versions accepted anything, so there is also a way back without a leader: Fallback.
+// Keeps the cluster's timeouts long enough for its network and disks. A leader refuses settings that its measurements
+// rule out. Conditions change, and earlier versions accepted anything, so there is also a way back without a leader:
+// Fallback.
 #include <algorithm>
 #include <string>
 
@@ -52,8 +53,8 @@ void Raft::measure_write() {
   if (const auto since = writes_.current_since()) add_sample(write_time_, now_ - *since);
 }
 
-// An election takes two round trips and two writes in a row. Only what gets shorter is checked, so that nothing stands in
-// the way of a step towards better settings.
+// An election takes two round trips and two writes in a row. Only what gets shorter is checked, so that nothing stands
+// in the way of a step towards better settings.
 Result<void> Raft::check_timeouts(const Leader& leader, const ClusterSettings& settings) const {
   const RaftOptions before = with_settings(own_options_, configurations_.current()->settings);
   const RaftOptions after = with_settings(own_options_, settings);

@@ -46,16 +46,16 @@ void Raft::end_transfer(Leader& leader, TransferEnd end) {
   emit(TransferEnded{target, end});
 }
 
-// Whether a peer that is asked to take over would lead soon, and for long: it is alive, has the log up to a moment ago, and
-// its disk has room.
+// Whether a peer that is asked to take over would lead soon, and for long: it is alive, has the log up to a moment ago,
+// and its disk has room.
 bool Raft::can_take_over(const Progress& peer) const {
   const auto is_recent = [&](Instant moment) { return now_ < moment + options_.election_timeout; };
   return cluster().can_still_lead(peer.id) && peer.is_fit && is_recent(peer.last_heard) && peer.synced_at &&
          is_recent(*peer.synced_at);
 }
 
-// Hands over to the member with the highest priority. A leader stays for a while first, so that a member that often fails
-// cannot keep the cluster busy with transfers.
+// Hands over to the member with the highest priority. A leader stays for a while first, so that a member that often
+// fails cannot keep the cluster busy with transfers.
 void Raft::hand_to_preferred(Leader& leader) {
   if (leader.next_preference == Instant()) leader.next_preference = now_ + preference_pause * options_.election_timeout;
   if (now_ < leader.next_preference || leader.transfer || !leader.ready || cluster().joint()) return;

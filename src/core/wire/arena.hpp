@@ -2,12 +2,12 @@
 
 #include "keel/base/payload.hpp"
 
-// Memory for small log entries. They leave the log's cache in the order in which they came, so each thread puts them one
-// after the other into a block, which is reused when its last entry is gone. That needs no allocation per entry, and the
-// blocks are cut from huge pages, so a growing cache causes almost no page faults.
+// Memory for small log entries. They leave the log's cache in the order in which they came, so each thread puts them
+// one after the other into a block, which is reused when its last entry is gone. That needs no allocation per entry,
+// and the blocks are cut from huge pages, so a growing cache causes almost no page faults.
 //
-// One entry keeps its whole block alive, and the arena never shrinks. So it is bounded: when it is full, entries are allocated
-// one by one, as large ones always are. Thread-safe.
+// One entry keeps its whole block alive, and the arena never shrinks. So it is bounded: when it is full, entries are
+// allocated one by one, as large ones always are. Thread-safe.
 namespace keel::wire {
 
 inline constexpr std::size_t max_arena_bytes = 128u << 20;  // for the whole process

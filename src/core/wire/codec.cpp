@@ -57,7 +57,8 @@ struct Head {
   Sender sender;
 };
 
-// Passes the fields of a message's head to a Reader or Writer. Entries and bytes are left out, because they form the tail.
+// Passes the fields of a message's head to a Reader or Writer. Entries and bytes are left out, because they form the
+// tail.
 template <class Io>
 struct FixedFields {
   template <class T>

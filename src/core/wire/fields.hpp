@@ -1,5 +1,5 @@
-// Values as bytes, for messages and for stored records. Numbers are little-endian, a bool or an enum has one byte, and a string or a
-// container begins with its length. A format is a struct that says the rest, with static members:
+// Values as bytes, for messages and for stored records. Numbers are little-endian, a bool or an enum has one byte, and
+// a string or a container begins with its length. A format is a struct that says the rest, with static members:
 //
 //   Length                            the type of those lengths
 //   parts(value)                      the members of a struct in their order, as std::tie returns them
@@ -22,8 +22,8 @@
 
 namespace keel::wire {
 
-// One function lists the fields of a type for both directions. It takes an `Of<Body> auto&`: a Body to read into, or a const
-// Body to write.
+// One function lists the fields of a type for both directions. It takes an `Of<Body> auto&`: a Body to read into, or a
+// const Body to write.
 template <class T, class Body>
 concept Of = std::same_as<std::remove_const_t<T>, Body>;
 

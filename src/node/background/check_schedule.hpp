@@ -12,8 +12,8 @@ class CheckSchedule {
  public:
   CheckSchedule(Duration interval, Instant now) : interval_(interval), regular_(after(now, interval)) {}
 
-  // This node has finished a digest. Regular checks use at most a hundredth of its time, and stop its loop for at most a
-  // ten-thousandth.
+  // This node has finished a digest. Regular checks use at most a hundredth of its time, and stop its loop for at most
+  // a ten-thousandth.
   void finished(Instant now, Duration total, Duration blocking) {
     regular_ = after(now, std::max({interval_, 100 * total, 10'000 * blocking}));
   }

@@ -65,7 +65,8 @@ class Checker : private CheckerNeeds {
   // The latest check for which no more digests are expected.
   [[nodiscard]] std::optional<StateCheck> latest() const { return results_.latest(checked_members()); }
 
-  // Whether the check entry that comes next must wait for a snapshot. Then `resume_applying` tells the applier when it may go on.
+  // Whether the check entry that comes next must wait for a snapshot. Then `resume_applying` tells the applier when it
+  // may go on.
   [[nodiscard]] bool waits_for_snapshot();
   void resume_applying();
   // The machine is idle, and has the state at this check entry.

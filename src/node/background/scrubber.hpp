@@ -22,8 +22,8 @@ struct ScrubberNeeds {
   const NodeOptions& options = node.options();
 };
 
-// Reads through the node's own log and snapshots, in small pieces, so that it finds damage while the other nodes still have what is
-// lost. A pass takes NodeOptions::scrub_interval, however much there is to read.
+// Reads through the node's own log and snapshots, in small pieces, so that it finds damage while the other nodes still
+// have what is lost. A pass takes NodeOptions::scrub_interval, however much there is to read.
 class Scrubber : private ScrubberNeeds {
  public:
   explicit Scrubber(const ScrubberNeeds& needs) : ScrubberNeeds(needs) {}

@@ -7,8 +7,8 @@
 
 namespace keel {
 
-// Notices a chain of timers, each set by the one before, that will never reach the present. In the strict order of their times,
-// all later timers would wait for that chain forever. There are two kinds:
+// Notices a chain of timers, each set by the one before, that will never reach the present. In the strict order of
+// their times, all later timers would wait for that chain forever. There are two kinds:
 //
 //   a timer sets itself for the same time, or for the past            the chain stands still
 //   a timer repeats every 10 ms of log time, and a round takes 15 ms   the chain falls further and further behind
@@ -46,7 +46,7 @@ class TimerChains {
   Index reached_after_;                 // timers of entries after this one were set after `reached_` was reached
   // Rounds whose first timer was set after `reached_after_`, for no later than `reached_`.
   int standing_rounds_ = 0;
-  Span lost_{};                         // how much further the chain is behind the clock than at its best
+  Span lost_{};  // how much further the chain is behind the clock than at its best
   WallTime last_round_at_;
 };
 

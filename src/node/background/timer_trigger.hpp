@@ -30,9 +30,10 @@ struct TimerTriggerNeeds {
 // On a leader: appends an entry for each of the state machine's timers that is due. The entries are appended in rounds.
 // A round begins when the previous one is applied, so the trigger need not remember which timers are in flight.
 //
-// An entry does not fire if an earlier timer was set meanwhile (TimerTable::is_overtaken). Then the rounds change until no timer is
-// due any more. They shrink to what has fired and grow again from there, so that few entries are in vain. And only timers that the
-// round itself sets can overtake it: commands that keep setting timers in the past must not starve the others.
+// An entry does not fire if an earlier timer was set meanwhile (TimerTable::is_overtaken). Then the rounds change until
+// no timer is due any more. They shrink to what has fired and grow again from there, so that few entries are in vain.
+// And only timers that the round itself sets can overtake it: commands that keep setting timers in the past must not
+// starve the others.
 class TimerTrigger : private TimerTriggerNeeds {
  public:
   explicit TimerTrigger(const TimerTriggerNeeds& needs) : TimerTriggerNeeds(needs) {}
@@ -50,7 +51,7 @@ class TimerTrigger : private TimerTriggerNeeds {
   // The last entry of the current round. At the start of a term this is the end of the log, which may have entries for
   // the same timers.
   LogPosition round_end_;
-  TimerChains chains_;     // follows the rounds while `max_round_` is limited
+  TimerChains chains_;  // follows the rounds while `max_round_` is limited
   std::vector<TimerRef> round_;
   std::size_t max_round_ = unlimited;  // timers per round; limited once a round was overtaken
   std::optional<Instant> look_at_;

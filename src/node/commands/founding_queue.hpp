@@ -9,7 +9,8 @@
 
 namespace keel {
 
-// Commands that reach the first leader of a cluster before it has recorded the format level, one round trip after its election.
+// Commands that reach the first leader of a cluster before it has recorded the format level, one round trip after its
+// election.
 class FoundingQueue {
  public:
   [[nodiscard]] bool empty() const { return waiting_.empty(); }

@@ -51,8 +51,8 @@ void AppliedReader::end_all(const Error& why) {
     node.completions().add<AppliedEntries>(std::move(call.done), std::unexpected(why));
 }
 
-// While a snapshot replaces the state, the machine cannot say which entries it has executed. A durable machine may be ahead of
-// the position, but the log's entries there are not known to be the committed ones yet.
+// While a snapshot replaces the state, the machine cannot say which entries it has executed. A durable machine may be
+// ahead of the position, but the log's entries there are not known to be the committed ones yet.
 Index AppliedReader::last_readable() const {
   return restorer.has_state() ? std::min(applier.position(), raft.log().last().index) : Index();
 }

@@ -32,8 +32,8 @@ struct AppliedReaderNeeds {
   const Raft& raft = node.raft();
 };
 
-// Serves Node::read_applied, from Raft's cache or from the log store. It keeps nothing for a consumer between two calls, and does
-// a bounded amount of work in each turn.
+// Serves Node::read_applied, from Raft's cache or from the log store. It keeps nothing for a consumer between two
+// calls, and does a bounded amount of work in each turn.
 class AppliedReader : private AppliedReaderNeeds {
  public:
   static constexpr std::size_t max_calls = 4096;

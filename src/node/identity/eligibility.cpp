@@ -1,4 +1,5 @@
-// Whether this directory may take part: founding a cluster, and what to do when other nodes know another directory under this id.
+// Whether this directory may take part: founding a cluster, and what to do when other nodes know another directory
+// under this id.
 //
 //   this directory                        who refuses it                                      then the node
 //   ------------------------------------  --------------------------------------------------  -----------------------------

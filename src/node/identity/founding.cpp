@@ -68,8 +68,8 @@ void Founding::learn_from_leader(const PeerMessage& message) {
   if (!metadata.proposal()) learn(leaders_founding_);
 }
 
-// A durable state machine or a snapshot may have come past the entry with the founding before the notes had it. That entry is
-// then never applied again.
+// A durable state machine or a snapshot may have come past the entry with the founding before the notes had it. That
+// entry is then never applied again.
 void Founding::recall(Index snapshot) {
   if (is_provisional(metadata.notes().founding)) return recall_proposal();
   const bool is_passed = std::max(applier.applied(), snapshot) >= founding_index;
@@ -107,8 +107,8 @@ std::uint32_t Founding::founded_level() const {
   return std::min<std::uint32_t>(level_of_founding(metadata.notes().founding), formats.common());
 }
 
-// A new cluster takes its first command only when it has the level that it was founded with. Otherwise the machine's rules for
-// that command would depend on a race.
+// A new cluster takes its first command only when it has the level that it was founded with. Otherwise the machine's
+// rules for that command would depend on a race.
 bool Founding::is_in_progress() const {
   if (!options.start || has_level_two(raft)) return false;
   const std::uint64_t founding = metadata.notes().founding;

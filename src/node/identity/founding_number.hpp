@@ -4,17 +4,18 @@
 
 #include "keel/raft/configuration.hpp"
 
-// The founding is the random number in a cluster's second entry (Sender::founding). It also records the format level that the
-// cluster was founded with, in a way that every version carries along. The genesis cannot: it must come out the same from
-// the same options in every version, or a member with an empty directory would not recognize its cluster.
+// The founding is the random number in a cluster's second entry (Sender::founding). It also records the format level
+// that the cluster was founded with, in a way that every version carries along. The genesis cannot: it must come out
+// the same from the same options in every version, or a member with an empty directory would not recognize its cluster.
 //
 //   level 1        64 random bits
 //   later levels   16 bits 0x4b4c, 8 bits level, 40 random bits
 //   restored       40 bits that follow from the backup, 24 random bits
 //
 // The members of a restored cluster are made separately, so they can agree only on the first 40 bits. Their founding is
-// provisional, with zeros for the rest, until the first leader has drawn those bits and committed them in its first entry. Two
-// restores of one backup therefore become two histories, and each member that has no entries yet can join either.
+// provisional, with zeros for the rest, until the first leader has drawn those bits and committed them in its first
+// entry. Two restores of one backup therefore become two histories, and each member that has no entries yet can join
+// either.
 namespace keel {
 
 inline constexpr std::uint64_t founding_mark = 0x4b4c;
@@ -27,7 +28,8 @@ inline constexpr std::uint64_t drawn_after_restore = 0xff'ffff;
   return (founding_mark << 8 | level) << founding_random_bits | drawn % (std::uint64_t{1} << founding_random_bits);
 }
 
-// One in 2^24 foundings of level 1 looks like one of level 2. Such a cluster raises its level when all members can read it.
+// One in 2^24 foundings of level 1 looks like one of level 2. Such a cluster raises its level when all members can read
+// it.
 [[nodiscard]] constexpr std::uint32_t level_of_founding(std::uint64_t founding) {
   const auto level = static_cast<std::uint8_t>(founding >> founding_random_bits);
   const bool is_marked = founding >> (founding_random_bits + 8) == founding_mark;

@@ -1,8 +1,8 @@
 // How histories are ordered (HistoryId::rank).
 //
-// From format level 3 on, the rank is the time at which the history got its first leader, so that the later of two restores of one
-// backup is the newer. It is always above the source's rank, whatever the clocks say. Below that level only the term shows how often a
-// cluster was restored or recovered.
+// From format level 3 on, the rank is the time at which the history got its first leader, so that the later of two
+// restores of one backup is the newer. It is always above the source's rank, whatever the clocks say. Below that level
+// only the term shows how often a cluster was restored or recovered.
 #pragma once
 
 #include <algorithm>

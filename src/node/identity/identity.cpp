@@ -123,8 +123,8 @@ bool Identity::admits(const PeerMessage& message, const Route* route) {
   return !is_early;
 }
 
-// Whether this node's log may be the one that is out of date, when it names another directory than the sender's. The log can
-// only catch up if it listens to the present members (thesis 4.1).
+// Whether this node's log may be the one that is out of date, when it names another directory than the sender's. The
+// log can only catch up if it listens to the present members (thesis 4.1).
 bool Identity::knows_later_members(const PeerMessage& message) const {
   if (peers.named(message.from) == Incarnation()) return false;
   if (message.sender.added > raft.configurations().current()->find(message.from)->added) return true;
@@ -137,8 +137,8 @@ bool Identity::knows_later_members(const PeerMessage& message) const {
   return message.from == raft.leader() && peers.is_successor(message);
 }
 
-// Whether a majority of this cluster has elected the sender, and no later term is known. A node without data has no founding to
-// compare, and nothing to lose.
+// Whether a majority of this cluster has elected the sender, and no later term is known. A node without data has no
+// founding to compare, and nothing to lose.
 bool Identity::is_from_elected(const PeerMessage& message) const {
   const std::uint64_t founding = message.sender.founding;
   const std::uint64_t own = metadata.notes().founding;

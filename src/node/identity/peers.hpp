@@ -44,8 +44,8 @@ struct Notes {
   std::vector<std::uint32_t> draws;
   static constexpr std::uint32_t max_draws = 8192;
   RecoveryState recovery_state = {};
-  // The log may have entries of format level 2. The notes then have a version that 0.2 refuses before it touches the log,
-  // where it would take those entries for damage.
+  // The log may have entries of format level 2. The notes then have a version that 0.2 refuses before it touches the
+  // log, where it would take those entries for damage.
   bool has_level_two = false;
   // The following fields are stored only with `has_level_two`.
   Index differs_at = {};  // the check that has found this node's state to differ from the majority's
@@ -114,8 +114,8 @@ class Peers {
   // The directories that this node has met, itself included, and that the configuration should name but does not.
   [[nodiscard]] std::vector<Records::Directory> unrecorded(NodeId self) const;
 
-  // The sender is not the directory that the configuration names, but knows a later configuration. Messages to its id are for
-  // this sender now, until the named directory is heard, or `forget_successors`.
+  // The sender is not the directory that the configuration names, but knows a later configuration. Messages to its id
+  // are for this sender now, until the named directory is heard, or `forget_successors`.
   void accept_successor(const PeerMessage& message) { successors_[message.from] = message.sender.incarnation; }
   [[nodiscard]] bool is_successor(const PeerMessage& message) const;
   void forget_successor(NodeId peer) { successors_.erase(peer); }
@@ -130,8 +130,8 @@ class Peers {
   // Stores the incarnation and run of the sender, a member of `configuration`, in the notes. At `max_peers`, peers that
   // are no longer members are forgotten.
   void remember(const PeerMessage& message, const Configuration& configuration);
-  // Forgets peers that were removed and added again since they were remembered: they may have another directory. Returns
-  // whether there were any.
+  // Forgets peers that were removed and added again since they were remembered: they may have another directory.
+  // Returns whether there were any.
   bool forget_replaced(const Configuration& configuration);
   // Forgets the sender if its message shows that it was removed and added again, which the sender may learn before this
   // node. Returns whether the sender was forgotten.

@@ -29,8 +29,8 @@ struct StoredRecoveryState {
       0;  // Notes::starts: if that differs, version 0.2 has run since, and this record is out of date
   std::uint32_t bits =
       0;  // 0 to 15: the longest promise in ms; 16: it is set; 17: alone; 18, 19: the LogEnd; 20, 21: distrust
-  // With LogEnd::lost, Notes::acknowledged is stored as the end of the doubted term, which version 0.2 understands. This is
-  // its index if it lies in that term. Without LogEnd::lost it is RecoveryState::distrusted_index.
+  // With LogEnd::lost, Notes::acknowledged is stored as the end of the doubted term, which version 0.2 understands.
+  // This is its index if it lies in that term. Without LogEnd::lost it is RecoveryState::distrusted_index.
   Index acknowledged;
 };
 
@@ -39,8 +39,8 @@ struct StoredRecoveryState {
                                        LogPosition& acknowledged);
 [[nodiscard]] RecoveryState unpack(const StoredRecoveryState& stored, std::uint32_t starts, LogPosition& acknowledged);
 
-// Whether the node is a majority by itself, so that no other has everything that it acknowledged. The members in a log that
-// was cut back say nothing about that.
+// Whether the node is a majority by itself, so that no other has everything that it acknowledged. The members in a log
+// that was cut back say nothing about that.
 [[nodiscard]] bool is_alone(const Raft& raft);
 
 // The RecoveryState that must be stored for this Raft now, given the `recorded` one. `has_met_others`: the notes name a

@@ -40,7 +40,8 @@ struct MachineFeedNeeds {
   const NodeOptions& options = node.options();
 };
 
-// Tells the state machine of appended and truncated entries, has the Applier apply committed ones, and passes on what follows.
+// Tells the state machine of appended and truncated entries, has the Applier apply committed ones, and passes on what
+// follows.
 class MachineFeed final : private MachineFeedNeeds, private ApplySink {
  public:
   explicit MachineFeed(const MachineFeedNeeds& needs);

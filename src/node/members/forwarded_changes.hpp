@@ -18,11 +18,11 @@ struct RequestedChange {
 [[nodiscard]] Payload encode(const RequestedChange& change);
 [[nodiscard]] Result<RequestedChange> decode_requested_change(ByteView bytes);
 
-// The changes of the members or the leadership that this node has forwarded to the leader for its own callers. A request
-// is repeated until the leader replies, with the same tag.
+// The changes of the members or the leadership that this node has forwarded to the leader for its own callers. A
+// request is repeated until the leader replies, with the same tag.
 //
-// What the leader has answered is certain. If its term ends first, it may still answer for a while; after that the outcome
-// is unknown.
+// What the leader has answered is certain. If its term ends first, it may still answer for a while; after that the
+// outcome is unknown.
 class ForwardedChanges {
  public:
   static constexpr std::size_t max_waiting = 64;

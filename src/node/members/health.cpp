@@ -13,8 +13,8 @@ constexpr const char* machine_hangs = "this node's state machine makes no progre
 // A leader counts as full only when it must refuse commands, but other nodes count as full earlier, so that a new
 // leader can serve for a while. Otherwise leadership would alternate between nodes whose disks fill alike.
 //
-// Likewise a leader whose machine hangs ranks as loading, and other nodes do so earlier and for longer. A command that is slow
-// everywhere then moves no leadership, although the members begin and end it at different times.
+// Likewise a leader whose machine hangs ranks as loading, and other nodes do so earlier and for longer. A command that
+// is slow everywhere then moves no leadership, although the members begin and end it at different times.
 Fitness Health::fitness() {
   if (state.is_broken() || raft.is_stalled()) return Fitness::broken;
   const bool leads = raft.role() == RoleName::leader;
@@ -34,7 +34,8 @@ Fitness Health::fitness() {
   return is_poor_source || lacks_snapshot || lacks_gate ? Fitness::damaged : Fitness::fit;
 }
 
-// A new replica on a host, until its machine has applied all that came before it joined. The move that brings it waits for that.
+// A new replica on a host, until its machine has applied all that came before it joined. The move that brings it waits
+// for that.
 bool Health::is_unproven_replica() const {
   if (!options.shares_space || raft.cluster().is_voter(options.raft.id) || space.drops_entries()) return false;
   return !raft.is_member() || applier.position() < raft.configurations().changed_at();

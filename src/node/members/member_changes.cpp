@@ -44,7 +44,8 @@ bool have_answered(const Raft& raft, const MembershipChange& change) {
   });
 }
 
-// Whether a removal would leave a majority that needs a lagging voter, whose last report may be from before its disk was full.
+// Whether a removal would leave a majority that needs a lagging voter, whose last report may be from before its disk
+// was full.
 bool awaits_report(const Raft& raft, const MembershipChange& change) {
   const auto stays = [&](NodeId id) {
     return raft.cluster().is_voter(id) && std::ranges::none_of(change.changes, [id](const MemberChange& one) {
@@ -60,8 +61,8 @@ bool awaits_report(const Raft& raft, const MembershipChange& change) {
   return staying < std::ssize(voters) && doubtful > 0 && 2 * doubtful >= staying + std::ssize(change.promoted);
 }
 
-// Followers confirm their access list before they forward, unless they know no users or run an earlier release. Only then must the
-// leader refuse those that lag, which also refuses callers whom the change does not concern.
+// Followers confirm their access list before they forward, unless they know no users or run an earlier release. Only
+// then must the leader refuse those that lag, which also refuses callers whom the change does not concern.
 bool may_go_unnoticed(const Configuration& current, const AccessList& next) {
   if (current.format_level < format_with_histories) return true;
   return (current.access.users.empty() && !next.users.empty()) || (!current.access.requires_tls && next.requires_tls);

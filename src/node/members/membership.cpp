@@ -84,8 +84,8 @@ void Membership::set_contacts(std::vector<Member> members) {
   node.guard([this] { connect_members(); });
 }
 
-// What the configuration should say and does not: the level that the cluster was founded with, the directories that this
-// node has met, and what the members' reports call for.
+// What the configuration should say and does not: the level that the cluster was founded with, the directories that
+// this node has met, and what the members' reports call for.
 Records Membership::records() {
   metadata.follow_directories();
   const Configuration& current = *raft.configurations().current();
@@ -126,8 +126,8 @@ void Membership::connect_members() {
   const auto add = [&](const Member& member) {
     if (std::ranges::find(all, member.id, &Member::id) == all.end()) all.push_back(member);
   };
-  // The contacts' addresses are newer than those of the first members. The log may bring older ones while it is replayed, and
-  // newer ones at its end.
+  // The contacts' addresses are newer than those of the first members. The log may bring older ones while it is
+  // replayed, and newer ones at its end.
   const bool is_new = metadata.notes().joining || !raft.cluster().is_member(options.raft.id);
   const bool has_only_founders = raft.configurations().changed_at() == Index(1);
   if (is_new && has_only_founders) std::ranges::for_each(contacts_, add);

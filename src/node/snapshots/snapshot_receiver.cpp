@@ -43,8 +43,8 @@ void SnapshotReceiver::ask_for_snapshot() {
   messenger.send(leader, SnapshotRequest{.id = {.position = raft.log().base(), .checksum = 0}});
 }
 
-// The restore of a hung machine may never end. Without a newer snapshot, this node would store no more entries, and be missing in
-// each majority.
+// The restore of a hung machine may never end. Without a newer snapshot, this node would store no more entries, and be
+// missing in each majority.
 bool SnapshotReceiver::waits_for_restore(Index offered) const {
   return restorer.is_installing() && !(progress.is_hung() && offered > raft.commit());
 }

@@ -25,8 +25,8 @@
 
 namespace keel {
 
-// A snapshot that another member sends. The store saves it like any other source, whose reads are served from the window.
-// So it arrives no faster than it can be stored, and needs memory for one window.
+// A snapshot that another member sends. The store saves it like any other source, whose reads are served from the
+// window. So it arrives no faster than it can be stored, and needs memory for one window.
 struct SnapshotTransfer {
   SnapshotOffer offer;
   NodeId from;

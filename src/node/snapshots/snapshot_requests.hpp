@@ -12,8 +12,9 @@
 
 namespace keel {
 
-// The sender's side of snapshot transfers: the requests that wait for the store or for the limit on bytes per second. Peers
-// take turns. Each gets its answers in the order of its requests, because it repeats a request that was overtaken.
+// The sender's side of snapshot transfers: the requests that wait for the store or for the limit on bytes per second.
+// Peers take turns. Each gets its answers in the order of its requests, because it repeats a request that was
+// overtaken.
 class SnapshotRequests {
  public:
   struct Due {

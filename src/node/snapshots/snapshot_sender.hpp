@@ -35,8 +35,8 @@ struct SnapshotSenderNeeds {
 //
 // A node that has lost its state, but not its log, asks for an offer first: with a request for no bytes.
 //
-// The receiver decides the pace and remembers how far it got, so the sender keeps only open requests, any number of peers can
-// read the same snapshot, and a transfer continues after a broken connection.
+// The receiver decides the pace and remembers how far it got, so the sender keeps only open requests, any number of
+// peers can read the same snapshot, and a transfer continues after a broken connection.
 class SnapshotSender : private SnapshotSenderNeeds {
  public:
   explicit SnapshotSender(const SnapshotSenderNeeds& needs) : SnapshotSenderNeeds(needs) {}

@@ -46,7 +46,8 @@ std::vector<SnapshotWindow::Request> SnapshotWindow::take_requests(Instant now) 
 void SnapshotWindow::receive(std::uint64_t offset, ByteView bytes, Instant now) {
   auto at = pieces_.find(offset);
   if (at == pieces_.end() || at->second.state == State::arrived) return;
-  // An answer that is too large or too early for a repeated request belongs to the request before, and measures nothing.
+  // An answer that is too large or too early for a repeated request belongs to the request before, and measures
+  // nothing.
   const Piece& first = at->second;
   const Duration round_trip = now - first.requested_at;
   const bool is_too_early = first.is_repeated && round_trip < shortest_round_trip_.value_or(Duration());

@@ -13,8 +13,9 @@ namespace keel {
 
 // The receiver's side of a snapshot transfer: decides which pieces to request, and puts the answers back in order.
 //
-// The window is the number of bytes that are requested and not yet answered. It doubles with each round trip until answers
-// begin to queue, and shrinks while they queue for long. With a timeout of 1 s and a shortest round trip of 150 ms:
+// The window is the number of bytes that are requested and not yet answered. It doubles with each round trip until
+// answers begin to queue, and shrinks while they queue for long. With a timeout of 1 s and a shortest round trip of 150
+// ms:
 //
 //   an answer takes less than 400 ms    the window grows by the size of the answer
 //   it takes more than 650 ms           the window shrinks by half of that size

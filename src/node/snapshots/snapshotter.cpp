@@ -63,8 +63,8 @@ bool Snapshotter::keeps_for_consumers(Index damaged) const {
   return repair.seeks_copies() && snapshot_set.is_needed(damaged);
 }
 
-// After a restart a durable machine has entries that Raft does not yet know to be committed, and no leader may come to say so.
-// The machine has applied only committed entries, so it is proof enough, unless this log has lost some.
+// After a restart a durable machine has entries that Raft does not yet know to be committed, and no leader may come to
+// say so. The machine has applied only committed entries, so it is proof enough, unless this log has lost some.
 void Snapshotter::commit_applied() {
   const Index index = applier.applied();
   if (index <= raft.commit() || index > raft.log().stable() || raft.lacks_entries() || raft.doubt()) return;

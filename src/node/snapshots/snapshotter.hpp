@@ -54,12 +54,14 @@ class Snapshotter : private SnapshotterNeeds {
   void end_all(const Error& why);
   // A peer needs a snapshot at this entry or later.
   void want(Index index) { wanted_ = index; }
-  // A skipped command is dropped from the log as soon as possible: a member that got it before the decision to skip it would crash.
+  // A skipped command is dropped from the log as soon as possible: a member that got it before the decision to skip it
+  // would crash.
   void command_skipped(Index index) { skipped_in_log_ = index; }
   // Abandons the node's own snapshot, because the store is needed for a snapshot from the leader.
   void abandon_save();
   [[nodiscard]] Instant did_not_fit(const Error& why, bool is_own);
-  // The store still has a snapshot at this index, so no other can be saved there. Returns whether that fails any callers.
+  // The store still has a snapshot at this index, so no other can be saved there. Returns whether that fails any
+  // callers.
   bool removal_failed(Index index, const Error& why);
 
  private:

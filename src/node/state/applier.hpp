@@ -90,8 +90,8 @@ class Applier {
   // The next entry was not ready, and may be now.
   void data_arrived() { lacks_data_ = false; }
 
-  // For restoring the machine from a snapshot. From `hold` to `restored` no batch begins. Entries that are being read are
-  // not used, because the log may have been replaced.
+  // For restoring the machine from a snapshot. From `hold` to `restored` no batch begins. Entries that are being read
+  // are not used, because the log may have been replaced.
   void hold();
   // The log was replaced by a snapshot up to `index`: the next range to apply starts after it.
   void skip_to(Index index) { target_ = index; }

@@ -8,8 +8,8 @@ namespace keel {
 
 // Whether a follower is so close to its leader that a command submitted there is answered soon.
 //
-// A follower has caught up when it has applied what the leader had committed a moment ago. After that only its log must keep
-// up: under load all state machines may lag alike, and clients must not lose all nodes at once.
+// A follower has caught up when it has applied what the leader had committed a moment ago. After that only its log must
+// keep up: under load all state machines may lag alike, and clients must not lose all nodes at once.
 class CatchUp {
  public:
   // A message of the leader has arrived. A heartbeat's commit index is capped at the entries that the follower has, so

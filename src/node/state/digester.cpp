@@ -58,7 +58,8 @@ void MachineDigester::ask_machine(const std::shared_ptr<Job>& job, std::uint32_t
   read_more();
 }
 
-// Each piece is a task of its own, so that the node goes on meanwhile, and the source is not destroyed inside its own call.
+// Each piece is a task of its own, so that the node goes on meanwhile, and the source is not destroyed inside its own
+// call.
 void MachineDigester::read_more() {
   const auto take = [this, weak = std::weak_ptr(job_)](Result<std::vector<std::byte>> piece) {
     if (weak.expired()) return;

@@ -11,7 +11,8 @@ namespace keel {
 
 using DigestAt = MachineReport::Digest;
 
-// Computes one digest of the state machine at a time, beside normal work: the machine's own, or else the hash of its snapshot.
+// Computes one digest of the state machine at a time, beside normal work: the machine's own, or else the hash of its
+// snapshot.
 class MachineDigester {
  public:
   // What the last digest has cost.

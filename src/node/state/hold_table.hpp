@@ -13,7 +13,8 @@
 
 namespace keel {
 
-// The named consumers of the log, each with the first entry that it needs. In a request for a change, 0 removes the name.
+// The named consumers of the log, each with the first entry that it needs. In a request for a change, 0 removes the
+// name.
 using HoldTable = std::map<std::string, Index>;
 
 inline constexpr std::size_t max_consumer_names = 64;

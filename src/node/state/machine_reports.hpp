@@ -22,7 +22,8 @@ class MachineReports {
 
   // Sets this node's own facts.
   void publish(const MachineFacts& facts);
-  // Says whom to inform. With `keep_others`, the facts of other nodes stay: a joining node does not know the members yet.
+  // Says whom to inform. With `keep_others`, the facts of other nodes stay: a joining node does not know the members
+  // yet.
   void set_members(const Configuration& configuration, NodeId self, bool keep_others);
   // Returns whether the report has news.
   bool receive(NodeId from, const Sender& sender, const MachineReport& report);

@@ -1,4 +1,5 @@
-// Log stores that were written for 0.1. They report `room`, and keep no notes: as in 0.1, only a PeerBook is sure to notice a lost disk.
+// Log stores that were written for 0.1. They report `room`, and keep no notes: as in 0.1, only a PeerBook is sure to
+// notice a lost disk.
 #pragma once
 
 #include <string_view>

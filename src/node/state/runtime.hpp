@@ -26,9 +26,11 @@ inline constexpr std::size_t background_piece = 256u << 10;
   return raft.configurations().current()->format_level >= format_with_directories;
 }
 
-// What every job of a node works with: Raft, time, events, completions, and whether the node still runs. It knows no job.
+// What every job of a node works with: Raft, time, events, completions, and whether the node still runs. It knows no
+// job.
 //
-// A shared_ptr holds it, so that posted tasks and outstanding completions can outlive the Node and find out that it is gone.
+// A shared_ptr holds it, so that posted tasks and outstanding completions can outlive the Node and find out that it is
+// gone.
 class Runtime : public std::enable_shared_from_this<Runtime> {
  public:
   Runtime(NodeOptions options, Executor& executor, Raft raft);
@@ -72,8 +74,8 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
 
   // There is work to do: runs a turn soon.
   virtual void wake() = 0;
-  // Calls Raft, or code that carries out its output. An exception means that an invariant is violated: it fails the node,
-  // never the process.
+  // Calls Raft, or code that carries out its output. An exception means that an invariant is violated: it fails the
+  // node, never the process.
   template <class Input>
   void guard(Input input);
   // Gives Raft one input. Its output is carried out when the turn's other inputs are in.

@@ -15,8 +15,8 @@ namespace keel {
 //   a snapshot does not fit    make room, and try again with the reserve that the store keeps for the log
 //   make room                  read the newest snapshot through; if it is intact, drop the older ones and the log before it
 //
-// A log that took the space for the next snapshot could never shrink again. So while a snapshot is saved to a disk that also
-// limits the log, and as long as one does not fit, the log may grow only by an allowance.
+// A log that took the space for the next snapshot could never shrink again. So while a snapshot is saved to a disk that
+// also limits the log, and as long as one does not fit, the log may grow only by an allowance.
 class SnapshotSpace {
  public:
   // A snapshot that is being read through, and how far that has come.
@@ -26,7 +26,8 @@ class SnapshotSpace {
   };
 
   void log_refused(Instant now) { is_log_full_ = is_log_full_ || now >= settles_at_; }
-  // A follower has refused a command that frees space. It gets a new allowance if the next snapshot does not fit either.
+  // A follower has refused a command that frees space. It gets a new allowance if the next snapshot does not fit
+  // either.
   void deletion_refused() { is_deletion_waiting_ = true; }
   void log_grew(std::uint64_t bytes) {
     if (allowance_) *allowance_ -= std::min(*allowance_, bytes);

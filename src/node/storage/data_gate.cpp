@@ -1,13 +1,13 @@
-// A follower gives Raft the beginning of an append request, up to the first entry without data, and holds back the rest. So
-// what it acknowledges is true, and its leader goes on:
+// A follower gives Raft the beginning of an append request, up to the first entry without data, and holds back the
+// rest. So what it acknowledges is true, and its leader goes on:
 //
 //   leader    entries 8 to 12, after 7           entries 13 to 15, after 12      "do you have 15?"
 //   follower  stores 8 and 9, acknowledges 9;    holds them back, no answer      no answer
 //             10 has no data: holds back 10-12
 //             the data of 10 arrives: stores 10 to 15, acknowledges 15
 //
-// A refusal would make the leader send the same entries with every heartbeat. It is given only when the data has failed to come
-// many times: by now a snapshot may have replaced the entry, and nobody needs the data any more.
+// A refusal would make the leader send the same entries with every heartbeat. It is given only when the data has failed
+// to come many times: by now a snapshot may have replaced the entry, and nobody needs the data any more.
 #include "node/storage/data_gate.hpp"
 
 #include <string>

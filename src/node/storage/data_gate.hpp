@@ -26,8 +26,8 @@ struct DataGateNeeds {
   const NodeOptions& options = node.options();
 };
 
-// Makes entries wait for their data outside the log (AppendGate): on their way into the log or the state machine, and before a
-// leader appends them. On a node without a gate, everything passes.
+// Makes entries wait for their data outside the log (AppendGate): on their way into the log or the state machine, and
+// before a leader appends them. On a node without a gate, everything passes.
 class DataGate : private DataGateNeeds {
  public:
   // Takes an append request that was held back, as if it arrived now.

@@ -6,8 +6,9 @@
 
 #include "keel/raft/raft.hpp"
 
-// Replacing single damaged entries by a peer's copy. The log keeps all its other entries, which may be the last intact copies.
-// Equal index and term mean equal entries (Log Matching), so any member's copy will do, and no leader is needed.
+// Replacing single damaged entries by a peer's copy. The log keeps all its other entries, which may be the last intact
+// copies. Equal index and term mean equal entries (Log Matching), so any member's copy will do, and no leader is
+// needed.
 //
 //   node 1   1 2 x 4 5 6      gets 3 from node 2 or 3
 //   node 2   1 2 3 x 5 6      gets 4 from node 1 or 3

@@ -9,8 +9,8 @@
 
 namespace keel {
 
-// Which members have an AppendGate. A leader without one cannot tell whether anybody has the data of a command. If nobody
-// has, the members with a gate would wait at that entry forever, so such a leader accepts no commands.
+// Which members have an AppendGate. A leader without one cannot tell whether anybody has the data of a command. If
+// nobody has, the members with a gate would wait at that entry forever, so such a leader accepts no commands.
 //
 // A node with a gate announces it with a DataPart that answers no request. Releases that do not know this ignore it.
 class GateCensus {

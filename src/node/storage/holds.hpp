@@ -16,8 +16,9 @@ struct HoldsNeeds {
   const Raft& raft = node.raft();
 };
 
-// Knows the named consumers. A caller asks for one change, and the leader appends the whole table that results. So a node that
-// has missed entries needs only the latest one. The table is in the notes, because snapshots belong to the state machine.
+// Knows the named consumers. A caller asks for one change, and the leader appends the whole table that results. So a
+// node that has missed entries needs only the latest one. The table is in the notes, because snapshots belong to the
+// state machine.
 class Holds : private HoldsNeeds {
  public:
   explicit Holds(const HoldsNeeds& needs) : HoldsNeeds(needs) {}
@@ -28,7 +29,8 @@ class Holds : private HoldsNeeds {
   // The entry with the latest table that this node has applied or proposed; 0: there has never been one.
   [[nodiscard]] Index latest_entry() const;
 
-  // On a leader: the table after the changes in `request`. Errors: `no_leader`, `wrong_version`, `invalid`, `too_large`.
+  // On a leader: the table after the changes in `request`. Errors: `no_leader`, `wrong_version`, `invalid`,
+  // `too_large`.
   [[nodiscard]] Result<HoldTable> table_after(ByteView request) const;
   void proposed(LogPosition position, HoldTable table);
 

@@ -1,5 +1,5 @@
-// A request for an entry travels as a DataRequest without a name and for no bytes, whose offset is the index. The answer is a
-// DataPart with the entry's frame. If it is `gone`, a size of 1 says that the entry was compacted.
+// A request for an entry travels as a DataRequest without a name and for no bytes, whose offset is the index. The
+// answer is a DataPart with the entry's frame. If it is `gone`, a size of 1 says that the entry was compacted.
 #include "node/storage/log_repair.hpp"
 
 #include <algorithm>
@@ -56,9 +56,9 @@ void LogRepair::begin(const std::optional<Error>& damage) {
   node.record(RepairStarted{damage.value_or(lost), raft.lacks_entries() || damaged_.has_uncommitted(raft)});
 }
 
-// The leader relies on entries that this node's disk has lost. The notes keep this across restarts; they are written before
-// anything is removed from the log. The node may have applied entries whose acknowledgement never reached the leader. They are
-// committed, so every later leader has them too.
+// The leader relies on entries that this node's disk has lost. The notes keep this across restarts; they are written
+// before anything is removed from the log. The node may have applied entries whose acknowledgement never reached the
+// leader. They are committed, so every later leader has them too.
 void LogRepair::entries_lost(const EntriesLost& event) {
   metadata.edit().acknowledged = {event.acknowledged.term, std::max(event.acknowledged.index, applier.applied())};
   metadata.write();

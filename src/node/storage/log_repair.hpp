@@ -34,7 +34,8 @@ struct LogRepairNeeds {
   const NodeOptions& options = node.options();
 };
 
-// Gets back what this node's log has lost, entry by entry (EntryRepair) or from the leader, and helps peers to do the same.
+// Gets back what this node's log has lost, entry by entry (EntryRepair) or from the leader, and helps peers to do the
+// same.
 class LogRepair : private LogRepairNeeds {
  public:
   explicit LogRepair(const LogRepairNeeds& needs) : LogRepairNeeds(needs) {}

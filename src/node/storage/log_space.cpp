@@ -103,14 +103,16 @@ void LogSpace::appended(std::uint64_t bytes) {
 bool LogSpace::admits(Message& message) {
   auto* append = std::get_if<AppendRequest>(&message.body);
   if (append == nullptr) return true;
-  // Only Raft's refusal tells the leader to send a snapshot. If the leader still has the entries, its next probe goes unanswered.
+  // Only Raft's refusal tells the leader to send a snapshot. If the leader still has the entries, its next probe goes
+  // unanswered.
   if (append->entries.empty() && append->previous.index > raft.commit() && !raft.log().has(append->previous))
     return true;
   std::uint64_t bytes = bytes_beyond_reserve(*append);
   for (const Entry& entry : append->entries)
     bytes += is_for_raft(entry.kind) ? 0 : wire::frame_size(entry);
   if (bytes == 0 && !append->entries.empty()) return true;
-  // Small commands after a dropped one may fit, but cannot be stored. An answer would bring the dropped one again at once.
+  // Small commands after a dropped one may fit, but cannot be stored. An answer would bring the dropped one again at
+  // once.
   if (drops_entries() && append->previous.index > raft.log().last().index) bytes = 0;
   if (bytes == 0 && !drops_entries()) return true;
   const std::uint64_t wanted = bytes == 0 ? free_bytes_wanted_ : free_bytes_for(*append, bytes);
@@ -142,8 +144,8 @@ bool LogSpace::drops_entries() const {
   return free_bytes_wanted_ != 0 && refused_at_ == std::pair(raft.term(), raft.log().last());
 }
 
-// Only committed entries can be compacted, so the commit index must get through. Returns whether the request, which has no
-// entries afterwards, raises it.
+// Only committed entries can be compacted, so the commit index must get through. Returns whether the request, which has
+// no entries afterwards, raises it.
 bool LogSpace::refuse_entries(AppendRequest& append) {
   room.log_refused(node.now());
   if (has_deletion(append)) room.deletion_refused();

@@ -59,7 +59,7 @@ class LogSpace : private LogSpaceNeeds {
   std::optional<std::uint64_t> free_bytes_left_;  // in this turn
   // The free bytes that the last dropped append request needs; no request is answered before they are free.
   std::uint64_t free_bytes_wanted_ = 0;
-  std::pair<Term, LogPosition> refused_at_;       // this node's term and last entry when it dropped a request
+  std::pair<Term, LogPosition> refused_at_;  // this node's term and last entry when it dropped a request
   bool disk_full_ = false;
 };
 

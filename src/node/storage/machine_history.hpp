@@ -6,8 +6,9 @@
 //   restored or recovered, at its first   loads the directory's snapshot. Without one it is trusted, like any below
 //   any other                             is trusted, unless it has stored the number of another history: then it is refused
 //
-// An index alone proves nothing: the files may be from before a recovery, where that index had another command. A machine
-// need not sync, so a later start that finds the old index again, or one below the snapshot, loads the snapshot again.
+// An index alone proves nothing: the files may be from before a recovery, where that index had another command. A
+// machine need not sync, so a later start that finds the old index again, or one below the snapshot, loads the snapshot
+// again.
 #pragma once
 
 #include <cstdint>
@@ -28,7 +29,8 @@ struct MachineAtStart {
   bool joins = false;
 };
 
-// Sets RecoveryState::distrusts_machine if a snapshot must replace the machine's state. Error: `wrong_cluster`. The machine may throw.
+// Sets RecoveryState::distrusts_machine if a snapshot must replace the machine's state. Error: `wrong_cluster`. The
+// machine may throw.
 [[nodiscard]] Result<void> judge_machine_history(const MachineAtStart& found, Notes& notes);
 // The error for Restorer::lose_state if the node has no snapshot to replace a distrusted machine's state.
 [[nodiscard]] Error distrusted_machine_error();

@@ -24,8 +24,9 @@ struct ProgressWatchNeeds {
 
 // Notices a state machine that has work, and has finished none of it for NodeOptions::max_machine_stall.
 //
-// The node sees batches and restores end. It does not see queries, and a snapshot or a digest may rightly take long beside the
-// commands. What counts for those is whether they block the machine, so the watch then sends an empty query after them: a probe.
+// The node sees batches and restores end. It does not see queries, and a snapshot or a digest may rightly take long
+// beside the commands. What counts for those is whether they block the machine, so the watch then sends an empty query
+// after them: a probe.
 class ProgressWatch : private ProgressWatchNeeds {
  public:
   explicit ProgressWatch(const ProgressWatchNeeds& needs) : ProgressWatchNeeds(needs) {}

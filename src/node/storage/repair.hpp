@@ -41,8 +41,8 @@ Result<FoundLog> open_log(LogStore& store);
 // nothing to start with.
 Result<void> give_up_damaged(FoundLog& found, const std::vector<SnapshotInfo>& snapshots, const Notes& notes);
 
-// Adds what the notes know about the log and the node's promises. `applied`: the state machine's last entry. Fails with the
-// damage if the node was a majority by itself.
+// Adds what the notes know about the log and the node's promises. `applied`: the state machine's last entry. Fails with
+// the damage if the node was a majority by itself.
 Result<void> apply_recovery_state(FoundLog& found, const Notes& notes, NodeId self, Index applied);
 
 // The damaged entries that copies from peers are to replace, which the log then keeps. Empty if there are too many.

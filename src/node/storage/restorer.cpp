@@ -35,8 +35,8 @@ bool Restorer::must_record_reload() const {
          raft.configurations().current()->format_level >= format_with_histories && !metadata.notes().stack.is_reloading;
 }
 
-// Once the new log is durable, it does not continue from older snapshots; until then, a crash would have brought the old log back,
-// which needs them.
+// Once the new log is durable, it does not continue from older snapshots; until then, a crash would have brought the
+// old log back, which needs them.
 void Restorer::written(WriteId write) {
   if (!reset_ || *reset_ > write) return;
   reset_.reset();
@@ -131,8 +131,8 @@ void Restorer::restore_failed(const Attempt& attempt, const Error& why) {
                        {why.code, "cannot restore the state machine from its snapshot: " + why.message + advice});
 }
 
-// The log is intact, so this node goes on voting and storing entries. Nothing is applied until a snapshot has come from the
-// leader.
+// The log is intact, so this node goes on voting and storing entries. Nothing is applied until a snapshot has come from
+// the leader.
 void Restorer::lose_state(const Error& why) {
   state.lose();
   applier.hold();

@@ -68,7 +68,8 @@ void Retention::forget_compacted() {
   configurations_.forget_before(std::max(marks_.front().index, raft.log().base().index));
 }
 
-// The earliest base after which the entries up to `last` fit the bound. Between two marks, entries count as equally large.
+// The earliest base after which the entries up to `last` fit the bound. Between two marks, entries count as equally
+// large.
 Index Retention::first_affordable(Index last, std::uint64_t max_bytes) const {
   const auto after = [this](auto is_before) {
     const auto found = std::ranges::partition_point(marks_, is_before);

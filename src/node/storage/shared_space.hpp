@@ -7,8 +7,8 @@
 
 namespace keel {
 
-// A log store also implements this if other nodes spend the same space, as the groups of a host do. A node accepts entries some time
-// before it writes them, so each node would otherwise promise all of that space to its own entries.
+// A log store also implements this if other nodes spend the same space, as the groups of a host do. A node accepts
+// entries some time before it writes them, so each node would otherwise promise all of that space to its own entries.
 class SharedSpace {
  public:
   virtual ~SharedSpace() = default;

@@ -42,7 +42,8 @@ void SnapshotSet::mark_unloadable(Index index) {
   unloadable_.insert(index);
 }
 
-// After a restart no entry before a snapshot is read again, so the consumers' names must be durable before the snapshot is.
+// After a restart no entry before a snapshot is read again, so the consumers' names must be durable before the snapshot
+// is.
 void SnapshotSet::save(Origin origin, LogBase base, FunctionSource::Read source, Completion<SnapshotInfo> done) {
   saving_ = origin;
   auto read = node.while_running(
@@ -74,7 +75,8 @@ void SnapshotSet::read(Index index, std::uint64_t offset, std::size_t max_bytes,
               }));
 }
 
-// Only a damaged snapshot is dropped at once. Other errors may pass, and this node may need the snapshot at its next start.
+// Only a damaged snapshot is dropped at once. Other errors may pass, and this node may need the snapshot at its next
+// start.
 void SnapshotSet::read_failed(Index index, const Error& why) {
   if (!has(index)) return;
   const bool is_damaged = why.code == ErrorCode::corrupt;
@@ -152,8 +154,8 @@ bool SnapshotSet::is_in_use(Index index) const {
   return served != served_.end() && node.now() < served->second + 4 * raft.options().election_timeout;
 }
 
-// A peer that has received an older snapshot continues from the log. Under full load it may lag for long, so the log keeps only
-// what the peer still lacks, and the snapshot itself can go.
+// A peer that has received an older snapshot continues from the log. Under full load it may lag for long, so the log
+// keeps only what the peer still lacks, and the snapshot itself can go.
 std::optional<Index> SnapshotSet::first_needed_by_receivers() const {
   const auto* leader = std::get_if<Leader>(&raft.role_state());
   if (leader == nullptr || stored_.size() < kept_snapshots) return std::nullopt;
@@ -201,8 +203,8 @@ bool SnapshotSet::compact_past(Index entry) {
   return true;
 }
 
-// Even a snapshot that is damaged or does not fit the log may be the last copy of its state. So it is removed only when the
-// state up to `up_to` is known to exist elsewhere: in the state machine, or on a leader that offers it.
+// Even a snapshot that is damaged or does not fit the log may be the last copy of its state. So it is removed only when
+// the state up to `up_to` is known to exist elsewhere: in the state machine, or on a leader that offers it.
 void SnapshotSet::remove_obsolete(Index up_to) {
   while (!obsolete_.empty() && *obsolete_.begin() <= up_to)
     remove_from_store(obsolete_.extract(obsolete_.begin()).value());

@@ -27,8 +27,8 @@ struct VersionsNeeds {
   const NodeOptions& options = node.options();
 };
 
-// What all members must agree on before they apply a command: the version of the state machine, and entries to skip. A leader
-// records both in the configuration, from what the members report (MachineReports).
+// What all members must agree on before they apply a command: the version of the state machine, and entries to skip. A
+// leader records both in the configuration, from what the members report (MachineReports).
 class Versions : private VersionsNeeds {
  public:
   Versions(const VersionsNeeds& needs, std::uint32_t own) : VersionsNeeds(needs), own_(own) {}

@@ -54,8 +54,8 @@ struct LineWriter::Queue {
   Queue(const Queue&) = delete;
   Queue& operator=(const Queue&) = delete;
 
-  // If the program has closed standard error, its number may now be a segment of the log. Keel's descriptors are close-on-exec,
-  // and an inherited one cannot be.
+  // If the program has closed standard error, its number may now be a segment of the log. Keel's descriptors are
+  // close-on-exec, and an inherited one cannot be.
   [[nodiscard]] bool is_replaced() const { return is_borrowed && ::fcntl(descriptor, F_GETFD) != 0; }
 
   const int descriptor;

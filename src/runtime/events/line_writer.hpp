@@ -17,7 +17,8 @@ struct LineWriterOptions {
   // Creates the line that replaces dropped ones. Called from `write` and from the destructor.
   std::function<std::string(std::uint64_t dropped)> gap = {};
   std::function<void()> before_write = {};  // called on the writing thread; for tests
-  // The descriptor is the standard error of a program that embeds Keel. It is not closed, and the thread exists only while lines wait.
+  // The descriptor is the standard error of a program that embeds Keel. It is not closed, and the thread exists only
+  // while lines wait.
   bool is_borrowed = false;
 };
 

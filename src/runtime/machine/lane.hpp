@@ -13,8 +13,9 @@
 
 namespace keel {
 
-// Carries one node's calls to the executor of a ThreadedMachine, in order, and the answers back. The executors get only weak
-// references, so nothing of the node is left in them after `close`. Safe from any thread. Tasks for the worker must not throw.
+// Carries one node's calls to the executor of a ThreadedMachine, in order, and the answers back. The executors get only
+// weak references, so nothing of the node is left in them after `close`. Safe from any thread. Tasks for the worker
+// must not throw.
 class Lane : public std::enable_shared_from_this<Lane> {
  public:
   Lane(Executor& node, Executor& worker) : node_(node), worker_(worker) {}
@@ -31,7 +32,8 @@ class Lane : public std::enable_shared_from_this<Lane> {
   // Runs `task` on the node's executor.
   void answer(Task task);
 
-  // Empty if the worker is inside a call, or between `begin` and `end`. Otherwise the result of `question`, which runs here.
+  // Empty if the worker is inside a call, or between `begin` and `end`. Otherwise the result of `question`, which runs
+  // here.
   template <class Question>
   std::optional<bool> if_idle(Question question) {
     const std::scoped_lock lock(mutex_);

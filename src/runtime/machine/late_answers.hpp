@@ -10,8 +10,8 @@
 
 namespace keel {
 
-// Remembers which commands free space, for a machine whose thread was busy when the node asked. The command is refused then, and
-// finds the answer here when it is repeated. Safe from any thread.
+// Remembers which commands free space, for a machine whose thread was busy when the node asked. The command is refused
+// then, and finds the answer here when it is repeated. Safe from any thread.
 class LateAnswers {
  public:
   // Whether the thread should be asked about this command. If so, `answered` must follow.

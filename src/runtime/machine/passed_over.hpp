@@ -12,9 +12,9 @@
 
 namespace keel {
 
-// The latest entries that are committed, but that the state machine did not get: a session's command that came again, a timer
-// that was cancelled while its entry was on the way. The log does not show that, and consumers that follow it must leave them
-// out too. Replicated state. Safe from any thread.
+// The latest entries that are committed, but that the state machine did not get: a session's command that came again, a
+// timer that was cancelled while its entry was on the way. The log does not show that, and consumers that follow it
+// must leave them out too. Replicated state. Safe from any thread.
 class PassedOver {
  public:
   static constexpr std::size_t capacity = 1u << 16;
@@ -35,7 +35,8 @@ class PassedOver {
   // Invalid bytes make `in` fail.
   void load(ByteReader& in);
 
-  // For a DurableMachine: adds all values, or those that have changed since the last call. Their names begin with `prefix`.
+  // For a DurableMachine: adds all values, or those that have changed since the last call. Their names begin with
+  // `prefix`.
   void add_values(std::string_view prefix, DurableMachine::Values& values) const;
   void take_changes(std::string_view prefix, DurableMachine::Values& values);
   // Loads one stored value, named without the prefix. Values may come in any order. Returns false if the value is

@@ -1,5 +1,5 @@
-// Passes batches on to the inner machine, without the commands that the table of sessions can answer, and puts the table in
-// front of the inner machine's snapshots.
+// Passes batches on to the inner machine, without the commands that the table of sessions can answer, and puts the
+// table in front of the inner machine's snapshots.
 #include "keel/port/session_machine.hpp"
 
 #include <algorithm>
@@ -23,15 +23,15 @@ namespace {
 
 using Bytes = std::vector<std::byte>;
 
-// A snapshot begins with this head: u64 magic, u32 format, u64 size of the table, u64 checksum (XXH3-64) of the table. The
-// table follows, and then the inner machine's snapshot.
+// A snapshot begins with this head: u64 magic, u32 format, u64 size of the table, u64 checksum (XXH3-64) of the table.
+// The table follows, and then the inner machine's snapshot.
 constexpr std::uint64_t magic = 0x31534553'4c45454bULL;  // "KEELSES1"
 constexpr std::uint32_t format = 1;
 constexpr std::uint64_t head_size = sessions_head_size;
 constexpr std::uint64_t max_table_size = 4ull << 30;
 
-// A durable machine commits what it gets as a whole, with the table. If a command rolls that transaction back, as SQLite's can,
-// those before it run again. Without a limit, many such commands would take quadratic time.
+// A durable machine commits what it gets as a whole, with the table. If a command rolls that transaction back, as
+// SQLite's can, those before it run again. Without a limit, many such commands would take quadratic time.
 constexpr std::size_t max_in_transaction = 256;
 
 struct Head {
@@ -133,8 +133,8 @@ void SessionMachine::apply(std::span<Command> commands, Index up_to, Completion<
   resume();
 }
 
-// Many machines answer before `apply` returns. Then the next commands follow here and not in the completion, which would
-// need more stack for each part of the batch.
+// Many machines answer before `apply` returns. Then the next commands follow here and not in the completion, which
+// would need more stack for each part of the batch.
 void SessionMachine::resume() {
   do {
     collect();

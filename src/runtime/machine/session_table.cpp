@@ -226,9 +226,9 @@ void SessionTable::begin_block(std::uint64_t block) {
     drop(sessions_.begin());
 }
 
-// u64 sessions, u64 reply bytes, u64 idle nanoseconds: the limits; u64 block, u64 number of sessions. Each session: u64 id,
-// u64 time of its last command, u64 oldest, u64 number of replies; each reply: u64 number, u32 size, bytes. From format
-// level 2 on, the commands that were passed over follow.
+// u64 sessions, u64 reply bytes, u64 idle nanoseconds: the limits; u64 block, u64 number of sessions. Each session: u64
+// id, u64 time of its last command, u64 oldest, u64 number of replies; each reply: u64 number, u32 size, bytes. From
+// format level 2 on, the commands that were passed over follow.
 std::vector<std::byte> SessionTable::save() const {
   std::vector<std::byte> bytes;
   ByteWriter out(bytes);

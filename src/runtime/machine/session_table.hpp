@@ -19,9 +19,9 @@ namespace keel {
 // sessions, whether the command has a session or not.
 inline constexpr std::uint64_t entries_per_session_block = 256;
 
-// The sessions of a SessionMachine and the replies that their clients may ask for again. Depends on the log alone, however
-// it is divided into batches: for each command in order `answer`, and if that returns nothing, `keep`. Several commands may
-// be answered before their replies are kept, as long as `must_wait` is false.
+// The sessions of a SessionMachine and the replies that their clients may ask for again. Depends on the log alone,
+// however it is divided into batches: for each command in order `answer`, and if that returns nothing, `keep`. Several
+// commands may be answered before their replies are kept, as long as `must_wait` is false.
 class SessionTable {
  public:
   // `is_durable`: notes what changes, for `take_changes`.

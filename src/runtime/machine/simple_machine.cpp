@@ -15,8 +15,9 @@ struct PlainMachine final : SimpleMachine {
   Reply execute(const Command& /*command*/) override { return {}; }
 };
 
-// The function that a call of `apply` reaches. C++ cannot tell whether a function is overridden, but the Itanium ABI, which all
-// compilers for Linux follow, can: a pointer to a virtual function begins with its offset in the object's table, plus 1 on x86.
+// The function that a call of `apply` reaches. C++ cannot tell whether a function is overridden, but the Itanium ABI,
+// which all compilers for Linux follow, can: a pointer to a virtual function begins with its offset in the object's
+// table, plus 1 on x86.
 const void* apply_function_of(const SimpleMachine& machine) {
   const auto member = std::bit_cast<std::array<std::uintptr_t, 2>>(&SimpleMachine::apply);
   const void* const* table = nullptr;

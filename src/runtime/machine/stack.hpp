@@ -1,5 +1,5 @@
-// What a state machine is made of. A wrapper that derives from StateMachine itself hides the parts inside it, but it must pass on
-// `applied`. So Keel's own parts report themselves during that call.
+// What a state machine is made of. A wrapper that derives from StateMachine itself hides the parts inside it, but it
+// must pass on `applied`. So Keel's own parts report themselves during that call.
 #pragma once
 
 #include "keel/port/durable_machine.hpp"

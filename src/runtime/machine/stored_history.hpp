@@ -11,8 +11,8 @@
 
 namespace keel {
 
-// The number of the history that a DurableMachine's state belongs to, as one of its values. So such a machine need not implement
-// StateMachine::applied_history itself.
+// The number of the history that a DurableMachine's state belongs to, as one of its values. So such a machine need not
+// implement StateMachine::applied_history itself.
 class StoredHistory {
  public:
   // On the node's executor.

@@ -21,8 +21,8 @@ namespace {
 // `appended` skips entries while this much waits for the thread. The machine gets them when they are committed.
 constexpr std::size_t max_announced_bytes = 64u << 20;
 
-// The node asks for the quick digest when it takes a snapshot, and cannot wait. So it is computed ahead, after each batch, as long
-// as that takes no more than a fiftieth of the time. Otherwise a snapshot is stored without one.
+// The node asks for the quick digest when it takes a snapshot, and cannot wait. So it is computed ahead, after each
+// batch, as long as that takes no more than a fiftieth of the time. Otherwise a snapshot is stored without one.
 constexpr int time_per_digest_time = 50;
 constexpr Duration digest_credit = std::chrono::milliseconds(500);
 
@@ -261,8 +261,8 @@ class ThreadedMachine::Impl {
     bool is_digesting = false;
   };
 
-  // Runs a batch or a restore, during which all other calls wait. `start` may complete on any thread. Then `note` gets the result
-  // on the worker, and returns the new quick digest.
+  // Runs a batch or a restore, during which all other calls wait. `start` may complete on any thread. Then `note` gets
+  // the result on the worker, and returns the new quick digest.
   template <class T, class Start, class Note>
   void change(Start start, Note note, Completion<T> done) {
     probe();

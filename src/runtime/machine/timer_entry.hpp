@@ -11,8 +11,8 @@
 
 namespace keel {
 
-// The payload of an entry that fires a timer: u64 serial, u16 size of the id, the id, the data. The serial tells this timer from
-// earlier and later ones with its id. Id and data are there for consumers that follow the log.
+// The payload of an entry that fires a timer: u64 serial, u16 size of the id, the id, the data. The serial tells this
+// timer from earlier and later ones with its id. Id and data are there for consumers that follow the log.
 struct TimerEntry {
   std::uint64_t serial = 0;
   std::string_view id;

@@ -15,7 +15,8 @@
 
 namespace keel {
 
-// A speculative machine gets no timers: it would have them for some commands only, and not for the same ones on every node.
+// A speculative machine gets no timers: it would have them for some commands only, and not for the same ones on every
+// node.
 Index TimerMachine::applied() {
   DurableMachine* const durable = inner().durable_part();
   if (table_ == nullptr) table_ = std::make_shared<TimerTable>(durable != nullptr);
@@ -35,7 +36,8 @@ Index TimerMachine::applied() {
   return applied;
 }
 
-// The machine has a state, and no SessionMachine has loaded the timers with its table. After an exception the node does not start.
+// The machine has a state, and no SessionMachine has loaded the timers with its table. After an exception the node does
+// not start.
 void TimerMachine::load_stored(DurableMachine* durable) {
   if (durable == nullptr && stack_.offers_timers) table_->mark_lost();
   // A wrapper may hide the database from `durable_part`.

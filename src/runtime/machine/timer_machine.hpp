@@ -14,18 +14,20 @@ namespace keel {
 
 // Gives a state machine its timers. Every node puts one around the machine that it is given.
 //
-// A timer fires through an entry of its own, which the leader appends when the timer is due. By the time that entry is applied,
-// the timer may be gone: a command has cancelled it, or an earlier leader's entry has fired it. Then the machine does not get it.
+// A timer fires through an entry of its own, which the leader appends when the timer is due. By the time that entry is
+// applied, the timer may be gone: a command has cancelled it, or an earlier leader's entry has fired it. Then the
+// machine does not get it.
 //
 //   10  command  schedule("a", 12:00)
 //   11  command  cancel("a")           appended, but not yet applied, when the leader sees that "a" is due
 //   12  timer    "a" of entry 10       passed over
 //
-// A machine that takes batches of timers asks for that verdict itself, right before each one (Command::claim). For any other, each
-// timer entry begins a part of the batch, and is judged here when the part before it is done.
+// A machine that takes batches of timers asks for that verdict itself, right before each one (Command::claim). For any
+// other, each timer entry begins a part of the batch, and is judged here when the part before it is done.
 class TimerMachine final : public ForwardingMachine, public std::enable_shared_from_this<TimerMachine> {
  public:
-  // `table`: the timers that belong to the machine's present state, if an earlier node of this process has run it. Otherwise null.
+  // `table`: the timers that belong to the machine's present state, if an earlier node of this process has run it.
+  // Otherwise null.
   TimerMachine(StateMachine& inner, std::shared_ptr<TimerTable> table)
       : ForwardingMachine(inner), table_(std::move(table)) {}
 

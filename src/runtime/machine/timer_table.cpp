@@ -140,8 +140,8 @@ TimerRef TimerTable::take(const Command& entry) {
   return timer;
 }
 
-// The leader may have seen a timer in the middle of a command that has then set it again, so time and data are compared too. An
-// entry has no data if that would have made it too large.
+// The leader may have seen a timer in the middle of a command that has then set it again, so time and data are compared
+// too. An entry has no data if that would have made it too large.
 TimerRef TimerTable::timer_to_fire(const TimerEntry& named, const Command& entry) const {
   TimerRef timer = find(named.id);
   if (timer == nullptr || timer->set_by != Index(named.serial) || timer->when > entry.time()) return nullptr;
@@ -149,8 +149,8 @@ TimerRef TimerTable::timer_to_fire(const TimerEntry& named, const Command& entry
   return is_overtaken(timer, entry) ? nullptr : timer;
 }
 
-// Whether an earlier timer was set while the entry was on its way. The leader then appends both, in their order. Release 0.3 fires
-// the entry's timer in any case, so this rule begins with the format level that 0.3 cannot read.
+// Whether an earlier timer was set while the entry was on its way. The leader then appends both, in their order.
+// Release 0.3 fires the entry's timer in any case, so this rule begins with the format level that 0.3 cannot read.
 //
 //   20  timer "a", due at 1   sets "b" for the time 2
 //   21  timer "c", due at 3   overtaken

@@ -27,8 +27,8 @@ struct PendingTimer {
 };
 using TimerRef = std::shared_ptr<const PendingTimer>;
 
-// The timers of a state machine, by id and by time. Depends on the log alone, however that is divided into batches. Safe from any
-// thread: commands may run on the machine's own, while the node looks for the next timer.
+// The timers of a state machine, by id and by time. Depends on the log alone, however that is divided into batches.
+// Safe from any thread: commands may run on the machine's own, while the node looks for the next timer.
 class TimerTable {
   struct ByTime {
     bool operator()(const TimerRef& a, const TimerRef& b) const {
@@ -59,14 +59,17 @@ class TimerTable {
   // The machine has kept its state over a restart, without the timers. Commands that use timers throw, until `clear`.
   void mark_lost();
 
-  // Removes the timer that this entry names and returns it. Null if that is gone, not due at the entry's time, or overtaken.
+  // Removes the timer that this entry names and returns it. Null if that is gone, not due at the entry's time, or
+  // overtaken.
   TimerRef take(const Command& entry);
 
   // For timer entries in the middle of a batch, whose fate depends on the commands before them.
   //
-  // Turns the entry into the command that it may become. Call it in the order of the log. False if the entry is malformed.
+  // Turns the entry into the command that it may become. Call it in the order of the log. False if the entry is
+  // malformed.
   [[nodiscard]] bool offer(Command& entry);
-  // For Command::claim: takes the timer of an offered entry. May be repeated. True for a timer that was taken before the batch.
+  // For Command::claim: takes the timer of an offered entry. May be repeated. True for a timer that was taken before
+  // the batch.
   [[nodiscard]] bool claim(Command& command);
   // Returns what `claim` has returned or would return, for callers that only observe the command.
   [[nodiscard]] bool recall(Command& command);

@@ -21,7 +21,8 @@ using Ipv6 = std::array<std::uint8_t, 16>;
 constexpr std::array<std::uint8_t, 12> ipv4_prefix{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff};
 constexpr Ipv6 ipv6_loopback{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1};
 
-// 10.0.0.1 becomes ::ffff:10.0.0.1, as it does on a socket that serves both families. "%eth0" may follow an IPv6 address.
+// 10.0.0.1 becomes ::ffff:10.0.0.1, as it does on a socket that serves both families. "%eth0" may follow an IPv6
+// address.
 std::optional<Ipv6> as_ipv6(const std::string& host) {
   Ipv6 bytes{};
   if (::inet_pton(AF_INET6, host.substr(0, host.find('%')).c_str(), bytes.data()) == 1) return bytes;

@@ -10,11 +10,11 @@
 
 namespace keel::net {
 
-// The base of a protocol's connection: the loops that read and write a Stream, and one timer. One read and one write may be in
-// progress, and their memory must stay valid until they end or the connection is closed.
+// The base of a protocol's connection: the loops that read and write a Stream, and one timer. One read and one write
+// may be in progress, and their memory must stay valid until they end or the connection is closed.
 //
-// Hold it in a shared_ptr, which a callback may drop. No callback runs from inside a call, or after `close`. A closed connection
-// ignores all calls, and may outlive its executor.
+// Hold it in a shared_ptr, which a callback may drop. No callback runs from inside a call, or after `close`. A closed
+// connection ignores all calls, and may outlive its executor.
 class Connection : public std::enable_shared_from_this<Connection> {
  public:
   virtual ~Connection() { close(); }
@@ -39,8 +39,8 @@ class Connection : public std::enable_shared_from_this<Connection> {
   // Fills `into`, and reads nothing beyond.
   void read_all(std::span<std::byte> into, Task then);
 
-  // Begins at once; there must be at least one byte. `then` runs in a later turn of the loop, so what the protocol gathers
-  // until then leaves in one write.
+  // Begins at once; there must be at least one byte. `then` runs in a later turn of the loop, so what the protocol
+  // gathers until then leaves in one write.
   void write_all(std::span<const ByteView> pieces, Task then);
   void write_all(ByteView bytes, Task then);
 

@@ -8,8 +8,8 @@
 
 namespace keel::net {
 
-// Collects the bytes of a stream in one piece of memory, until a protocol finds a whole frame in them. Memory grows only with
-// what has arrived, whatever size a frame claims to have; the protocol limits how much that may be.
+// Collects the bytes of a stream in one piece of memory, until a protocol finds a whole frame in them. Memory grows
+// only with what has arrived, whatever size a frame claims to have; the protocol limits how much that may be.
 class Framer {
  public:
   // Where to put the next bytes of the stream; never empty. Invalidates what `arrived` and `take` have returned.

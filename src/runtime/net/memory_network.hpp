@@ -13,10 +13,12 @@
 
 namespace keel::net {
 
-// What lies between the MemoryNetworks of one thread: routes, listeners and names. It is deterministic, and behaves like TCP: a
-// port without a listener refuses, a reader that stalls holds up its writer, and bytes for a closed stream bring a reset.
+// What lies between the MemoryNetworks of one thread: routes, listeners and names. It is deterministic, and behaves
+// like TCP: a port without a listener refuses, a reader that stalls holds up its writer, and bytes for a closed stream
+// bring a reset.
 //
-// It must outlive its networks, their streams and their listeners, and its executor must run no task after it is destroyed.
+// It must outlive its networks, their streams and their listeners, and its executor must run no task after it is
+// destroyed.
 class MemoryFabric final : public Resolver {
  public:
   struct Options {
@@ -62,7 +64,8 @@ class MemoryFabric final : public Resolver {
   std::uint16_t last_port_ = 0;
 };
 
-// The network of one machine on a MemoryFabric. It has the numeric address `machine`, and loopback addresses of its own.
+// The network of one machine on a MemoryFabric. It has the numeric address `machine`, and loopback addresses of its
+// own.
 class MemoryNetwork final : public Network {
  public:
   MemoryNetwork(MemoryFabric& fabric, Executor& executor, std::string machine)

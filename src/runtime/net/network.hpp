@@ -15,8 +15,8 @@ class Resolver {
  public:
   virtual ~Resolver() = default;
 
-  // The addresses that are known now; never empty. A numeric address is its own result. Returns nullopt while the first lookup
-  // is in progress. Error: `not_found`, with the reason.
+  // The addresses that are known now; never empty. A numeric address is its own result. Returns nullopt while the first
+  // lookup is in progress. Error: `not_found`, with the reason.
   [[nodiscard]] virtual std::optional<Result<Addresses>> find(const Address& address) = 0;
   // Like `find`, but blocks until the first lookup has ended, or for `longest`. For the start of a program.
   [[nodiscard]] virtual Result<Addresses> wait_for(const Address& address, Duration longest) = 0;
@@ -39,8 +39,8 @@ class Listener {
   [[nodiscard]] virtual Address address() const = 0;
 };
 
-// All that protocol code knows about the network: SystemNetwork in a server, MemoryNetwork on virtual time. Use it on its
-// executor. Streams and listeners may outlive it.
+// All that protocol code knows about the network: SystemNetwork in a server, MemoryNetwork on virtual time. Use it on
+// its executor. Streams and listeners may outlive it.
 class Network {
  public:
   virtual ~Network() = default;
@@ -48,12 +48,13 @@ class Network {
   [[nodiscard]] virtual Executor& executor() = 0;
   [[nodiscard]] virtual Resolver& resolver() = 0;
 
-  // Listens at a numeric address; port 0 picks a free port. Error: `io`, with the reason and advice, but without the address.
+  // Listens at a numeric address; port 0 picks a free port. Error: `io`, with the reason and advice, but without the
+  // address.
   [[nodiscard]] virtual Result<std::unique_ptr<Listener>> listen(const Address& address,
                                                                  Listener::Callbacks callbacks) = 0;
 
-  // Tries the numeric addresses in turn until one answers, without a time limit. Until then the stream has no bytes and no
-  // room. If none answers, `read` and `write` return the last error.
+  // Tries the numeric addresses in turn until one answers, without a time limit. Until then the stream has no bytes and
+  // no room. If none answers, `read` and `write` return the last error.
   [[nodiscard]] virtual std::unique_ptr<Stream> connect(Addresses addresses) = 0;
 };
 

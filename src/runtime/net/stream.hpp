@@ -22,11 +22,11 @@ inline constexpr std::size_t max_gathered = 64;
 }
 [[nodiscard]] inline bool is_end_of_stream(const Error& error) { return error.code == ErrorCode::stopping; }
 
-// Bytes in both directions, in order. No call blocks. Use and destroy it on its network's executor, which must outlive it.
-// Destroying it closes it; that is allowed inside its tasks, and no task runs afterwards.
+// Bytes in both directions, in order. No call blocks. Use and destroy it on its network's executor, which must outlive
+// it. Destroying it closes it; that is allowed inside its tasks, and no task runs afterwards.
 //
-// Errors of `read` and `write`: `io`; `not_found` if the other machine says that nobody listens there; `overloaded` if a limit
-// of this machine has ended the stream; with TLS also `denied` and `unsupported` (tls/handshake.hpp).
+// Errors of `read` and `write`: `io`; `not_found` if the other machine says that nobody listens there; `overloaded` if
+// a limit of this machine has ended the stream; with TLS also `denied` and `unsupported` (tls/handshake.hpp).
 class Stream {
  public:
   virtual ~Stream() = default;
@@ -52,11 +52,11 @@ class Stream {
   [[nodiscard]] virtual Address local() const = 0;
   [[nodiscard]] virtual Address remote() const = 0;
 
-  // A hint for bulk data, before the stream is connected: keep so little in flight that other streams on a slow link wait
-  // at most this long.
+  // A hint for bulk data, before the stream is connected: keep so little in flight that other streams on a slow link
+  // wait at most this long.
   virtual void limit_queueing(Duration /*most_delay*/) {}
-  // A hint for protocols without keepalives: after `idle` without traffic, probe the other side, and fail after as long again
-  // without an answer.
+  // A hint for protocols without keepalives: after `idle` without traffic, probe the other side, and fail after as long
+  // again without an answer.
   virtual void probe_when_idle(Duration /*idle*/) {}
 
   // The proof is complete once a byte was read, or the stream was accepted.

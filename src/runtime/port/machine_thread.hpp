@@ -2,8 +2,8 @@
 
 namespace keel {
 
-// Marks the calling thread, while this object exists, as one that runs a state machine beside its node. The node waits for that
-// thread when it stops, so nothing there may wait for the node to stop.
+// Marks the calling thread, while this object exists, as one that runs a state machine beside its node. The node waits
+// for that thread when it stops, so nothing there may wait for the node to stop.
 class MachineThread {
  public:
   MachineThread();

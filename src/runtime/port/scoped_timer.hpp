@@ -6,7 +6,8 @@
 
 namespace keel {
 
-// At most one timer of an executor. Destroying this object cancels the timer, so its task may refer to the object's owner.
+// At most one timer of an executor. Destroying this object cancels the timer, so its task may refer to the object's
+// owner.
 class ScopedTimer {
  public:
   explicit ScopedTimer(Executor& executor) : executor_(executor) {}

@@ -1,4 +1,5 @@
-// Each wrapper of a state machine puts its own bytes before the snapshot of the machine below it. From the first byte on:
+// Each wrapper of a state machine puts its own bytes before the snapshot of the machine below it. From the first byte
+// on:
 //
 //   timers          only if there are any       TimerMachine
 //   the last split  only in a group of a Host   SplitMachine

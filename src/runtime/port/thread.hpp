@@ -8,7 +8,8 @@
 
 namespace keel {
 
-// Blocks signals on the calling thread while it exists. A thread that is started meanwhile, also by a library, inherits that.
+// Blocks signals on the calling thread while it exists. A thread that is started meanwhile, also by a library, inherits
+// that.
 class BlockedSignals {
  public:
   BlockedSignals() {
@@ -27,8 +28,9 @@ class BlockedSignals {
   sigset_t before_{};
 };
 
-// The only way in which Keel starts a thread. The kernel gives a process's signal to any thread that does not block it, so a
-// program that waits with `sigwait` would be killed through one of ours. Throws std::system_error, as std::thread does.
+// The only way in which Keel starts a thread. The kernel gives a process's signal to any thread that does not block it,
+// so a program that waits with `sigwait` would be killed through one of ours. Throws std::system_error, as std::thread
+// does.
 template <class Thread = std::thread, class Function>
 [[nodiscard]] Thread start_thread(Function function) {
   const BlockedSignals blocked;

@@ -16,7 +16,8 @@ namespace keel {
 // An Executor that is one thread, without sockets. Every call is safe from any thread.
 class ThreadExecutor final : public Executor {
  public:
-  // `run` calls each task on the thread, and must catch what it throws. Throws std::system_error if no thread is available.
+  // `run` calls each task on the thread, and must catch what it throws. Throws std::system_error if no thread is
+  // available.
   explicit ThreadExecutor(std::function<void(Task&)> run);
   // Waits for the task that runs, and destroys the others.
   ~ThreadExecutor() override;

@@ -32,9 +32,9 @@ class Acceptor : public std::enable_shared_from_this<Acceptor> {
     Executor& executor;
     std::shared_ptr<net::Worker> worker;
     std::string lane;
-    std::size_t max_connections;        // limits the connections not passed on yet; the oldest makes room
-    bool needs_certificate = false;     // every TLS client must present a certificate
-    bool is_busy = false;               // as in SessionOptions
+    std::size_t max_connections;     // limits the connections not passed on yet; the oldest makes room
+    bool needs_certificate = false;  // every TLS client must present a certificate
+    bool is_busy = false;            // as in SessionOptions
     // Whether a connection that stays silent is passed on as plain instead of closed.
     std::function<bool()> takes_plain;
     std::function<std::shared_ptr<const Context>()> context;

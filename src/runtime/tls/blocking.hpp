@@ -18,15 +18,15 @@ namespace keel::tls {
   return WallTime(std::chrono::floor<WallTime::duration>(std::chrono::system_clock::now().time_since_epoch()));
 }
 
-// A client's connection, encrypted or not. `Wire` is like net::BlockingStream, which lies in a layer beside this one. Errors: those of
-// the wire and of Session.
+// A client's connection, encrypted or not. `Wire` is like net::BlockingStream, which lies in a layer beside this one.
+// Errors: those of the wire and of Session.
 template <class Wire>
 class Blocking {
  public:
   using Deadline = typename Wire::Deadline;
 
-  // Plain text without a context. Otherwise the server must be a node of this side's cluster, with a certificate for `host`.
-  // Also fails with `unsupported`, if the server does not speak TLS.
+  // Plain text without a context. Otherwise the server must be a node of this side's cluster, with a certificate for
+  // `host`. Also fails with `unsupported`, if the server does not speak TLS.
   [[nodiscard]] static Result<Blocking> over(Wire wire, const Context* context, const std::string& host,
                                              Deadline deadline) {
     Blocking made(std::move(wire));

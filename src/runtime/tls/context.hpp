@@ -1,5 +1,5 @@
-// Keys and sessions. With authority.hpp and password.hpp, this is all that Keel asks of OpenSSL: tls/openssl implements it, and
-// tls/absent refuses it with `unsupported`.
+// Keys and sessions. With authority.hpp and password.hpp, this is all that Keel asks of OpenSSL: tls/openssl implements
+// it, and tls/absent refuses it with `unsupported`.
 #pragma once
 
 #include <chrono>
@@ -36,8 +36,8 @@ struct Files {
   bool operator==(const Files&) const = default;
 };
 
-// Encrypts one connection, from bytes to bytes. One thread at a time may use it. Each call takes what it can from the start of
-// `in`, and appends what is to be sent to `out`, also if it fails.
+// Encrypts one connection, from bytes to bytes. One thread at a time may use it. Each call takes what it can from the
+// start of `in`, and appends what is to be sent to `out`, also if it fails.
 //
 // Errors: `denied` if either side refuses the other, with the reason; `io` for damaged bytes.
 class Session {
@@ -67,7 +67,8 @@ struct SessionOptions {
   std::string host = {};           // the host that a client requires in the server's certificate; empty: any
   WallTime now = {};
   bool expects_client = false;  // the server shows a client's certificate, because a client is trying its own files
-  // Between peers: this node's earlier certificates, which count from 1. Only their keys are used, never their authorities.
+  // Between peers: this node's earlier certificates, which count from 1. Only their keys are used, never their
+  // authorities.
   std::vector<std::shared_ptr<const Context>> older = {};
   std::size_t shows_older = 0;  // which certificate of `older` a client presents; 0: its current one
   std::size_t asks_for_older =
@@ -84,8 +85,8 @@ struct Verification {
 // One checked set of files. It never changes, and any thread may use it.
 class Context {
  public:
-  // Checks that the key fits the certificate, and that the authorities vouch for that now, for a client and perhaps for a
-  // server. Then tries a handshake with these files on both sides. Error: `invalid`, naming the file.
+  // Checks that the key fits the certificate, and that the authorities vouch for that now, for a client and perhaps for
+  // a server. Then tries a handshake with these files on both sides. Error: `invalid`, naming the file.
   [[nodiscard]] static Result<std::shared_ptr<const Context>> make(Files files, bool serves, WallTime now);
   virtual ~Context() = default;
 

@@ -13,7 +13,7 @@ namespace keel::tls {
 // Whose certificate to use.
 struct Holder {
   std::filesystem::path directory;
-  std::string cluster = {};   // the cluster that the certificate must name; empty: any
+  std::string cluster = {};  // the cluster that the certificate must name; empty: any
   // Selects the files node-ID, node or tls, each with .crt and .key. `nobody` means a client.
   NodeId node = nobody;
   // Selects the files user-NAME, user or tls. If empty: the only user-* files, else user or tls, else no certificate.
@@ -37,8 +37,8 @@ struct Renewal {
   }
 };
 
-// Reads the files again. The certificate in use stays while the new one is bad, or for a node, not yet valid. Changes to ca.crt
-// and `identities` do not wait for that, because they may take access away. Blocks.
+// Reads the files again. The certificate in use stays while the new one is bad, or for a node, not yet valid. Changes
+// to ca.crt and `identities` do not wait for that, because they may take access away. Blocks.
 [[nodiscard]] Renewal renew(const Holder& holder, WallTime now, const Renewal& last);
 
 }  // namespace keel::tls

@@ -9,7 +9,8 @@ namespace {
 
 constexpr std::size_t record_header_bytes = 5;
 
-// The length of the whole records that `bytes` begin with, so that a trickle of bytes costs no work. Nothing if they are not TLS.
+// The length of the whole records that `bytes` begin with, so that a trickle of bytes costs no work. Nothing if they
+// are not TLS.
 std::optional<std::size_t> whole_records(ByteView bytes) {
   std::size_t whole = 0;
   for (ByteView rest = bytes; !rest.empty(); rest = bytes.subspan(whole)) {

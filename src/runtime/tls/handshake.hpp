@@ -18,7 +18,8 @@ struct Established {
 
 // Carries a handshake's bytes between a stream and a session, which computes on a worker. It has no time limit.
 //
-// Errors: those of the session; `unsupported` if the other side does not speak TLS; those of the stream before it is connected.
+// Errors: those of the session; `unsupported` if the other side does not speak TLS; those of the stream before it is
+// connected.
 class Handshake {
  public:
   static constexpr std::size_t max_bytes = 48u << 10;  // from the other side

@@ -117,7 +117,8 @@ Result<std::string> parse_name(std::string_view text) {
   return "ip:" + address.host;
 }
 
-// What the pattern's star stands for; the whole name if it has none. A star never stands for a separator, or for a wildcard.
+// What the pattern's star stands for; the whole name if it has none. A star never stands for a separator, or for a
+// wildcard.
 std::optional<std::string> match(std::string_view pattern, const std::string& name) {
   const std::size_t star = pattern.find('*');
   if (star == std::string_view::npos) return pattern == name ? std::optional(name) : std::nullopt;

@@ -12,8 +12,8 @@ namespace keel::tls {
 
 // A stream that runs TLS over an inner stream.
 //
-// `write` reports bytes as taken only when the inner stream has taken their whole record, so closing loses nothing that was
-// taken. The next `write` must therefore begin with the bytes that were offered and not taken.
+// `write` reports bytes as taken only when the inner stream has taken their whole record, so closing loses nothing that
+// was taken. The next `write` must therefore begin with the bytes that were offered and not taken.
 class TlsStream final : public net::Stream {
  public:
   // Judges the other side after the handshake.
@@ -71,8 +71,8 @@ class TlsStream final : public net::Stream {
   bool has_ended_ = false;         // this side has ended its writing
 };
 
-// Whether a verified certificate is that of a node of the `wanted` cluster; empty: of this side's. One that names nobody is
-// enough if the handshake has checked its host. Error: `denied`.
+// Whether a verified certificate is that of a node of the `wanted` cluster; empty: of this side's. One that names
+// nobody is enough if the handshake has checked its host. Error: `denied`.
 [[nodiscard]] Result<void> check_server(const Context& context, const net::Certificate& certificate, bool has_host,
                                         const std::string& wanted);
 

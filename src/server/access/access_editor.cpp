@@ -76,7 +76,8 @@ Result<void> apply(AccessList& access, const UserChange& change, const std::stri
     }
     const bool shuts_out = known == nullptr && (!user.is_enabled || (has_tls && user == User{.name = change.name}));
     put_user(access, std::move(user));
-    // If the list has no space for the entry, the user's certificates are revoked instead, so that the user still loses access.
+    // If the list has no space for the entry, the user's certificates are revoked instead, so that the user still loses
+    // access.
     if (shuts_out && !validate(AccessList{.users = access.users})) remove_user(access, change.name, issued_until);
   }
   if (change.force || !had_administrator || has_administrator(access)) return {};

@@ -13,7 +13,8 @@
 
 namespace keel {
 
-// Writes the log lines with the subject `audit`. Changes and refusals have separate rate limits, so that unauthenticated callers cannot hide a change. Suppressed lines are counted in a line at the end of the window.
+// Writes the log lines with the subject `audit`. Changes and refusals have separate rate limits, so that
+// unauthenticated callers cannot hide a change. Suppressed lines are counted in a line at the end of the window.
 class AuditLog {
  public:
   static constexpr Duration window = std::chrono::seconds(10);

@@ -19,8 +19,8 @@
 
 namespace keel {
 
-// What all ports of a host share to let callers in: the certificates, the access list in force, the workers and the audit log.
-// Lives on the platform's executor, and must outlive the ports.
+// What all ports of a host share to let callers in: the certificates, the access list in force, the workers and the
+// audit log. Lives on the platform's executor, and must outlive the ports.
 class Guard final : public Observer {
  public:
   // The subscriber's callback is no longer called once its Subscription is dropped.
@@ -32,7 +32,8 @@ class Guard final : public Observer {
   Guard(const Guard&) = delete;
   Guard& operator=(const Guard&) = delete;
 
-  // Starts to use the node's configuration; add this object to the node's observers. Error: `invalid` if the configuration requires TLS, and this node has none.
+  // Starts to use the node's configuration; add this object to the node's observers. Error: `invalid` if the
+  // configuration requires TLS, and this node has none.
   Result<void> follow(std::shared_ptr<const Configuration> configuration, std::string cluster);
   void stop();
 
@@ -46,7 +47,8 @@ class Guard final : public Observer {
   [[nodiscard]] Trust trust() const { return trust_by(*configuration_); }
   [[nodiscard]] Trust trust_by(const Configuration& members) const;
   [[nodiscard]] const AccessList& access() const { return configuration_->access; }
-  // A counter that changes with the access list. Subscribers are called later, so compare it before relying on an earlier access decision.
+  // A counter that changes with the access list. Subscribers are called later, so compare it before relying on an
+  // earlier access decision.
   [[nodiscard]] std::uint64_t list_version() const { return list_version_; }
   [[nodiscard]] const SeenCertificates& seen() const { return seen_; }
 
@@ -55,7 +57,8 @@ class Guard final : public Observer {
     std::size_t max_connections;  // limit on connections that wait for their handshake
     bool is_for_peers = false;
   };
-  // The callback for a listener. With TLS, `accepted` gets a connection only after its handshake, or its first bytes of plain text.
+  // The callback for a listener. With TLS, `accepted` gets a connection only after its handshake, or its first bytes of
+  // plain text.
   [[nodiscard]] net::Accepted accepting(Port port, net::Accepted accepted);
   // Adds TLS to an outgoing connection to a peer. The peer's certificate is checked with its Hello.
   [[nodiscard]] std::unique_ptr<net::Stream> dial_peer(std::unique_ptr<net::Stream> stream,
@@ -65,11 +68,13 @@ class Guard final : public Observer {
   // How a joining node encrypts its connection to a member's admin port; empty without TLS.
   [[nodiscard]] net::Protect joining();
 
-  // Returns a port's rules, whose tokens are reloaded from `token_file`; there are no tokens without a file. The result lives as long as this object. Error: `invalid`.
+  // Returns a port's rules, whose tokens are reloaded from `token_file`; there are no tokens without a file. The result
+  // lives as long as this object. Error: `invalid`.
   [[nodiscard]] Result<const PortRules*> rules_for(const std::string& token_file, UserRole token_role, bool is_local);
   // Identifies the caller with `caller_of`. Subscribers are called when the caller's certificate expires.
   [[nodiscard]] Result<Caller> identify(const Login& login, const PortRules& rules);
-  // Checks a password, and returns `login` with its user. Error: `denied`, the same for an unknown user. `done` runs later.
+  // Checks a password, and returns `login` with its user. Error: `denied`, the same for an unknown user. `done` runs
+  // later.
   [[nodiscard]] net::Worker::Ticket sign_in(Login login, std::string user, std::string_view password,
                                             Completion<Login> done);
   // Checks the role, and then asks ReplicaOptions::authorize. Error: `denied`.

@@ -11,9 +11,9 @@ namespace keel {
 // Whether the node knows that its access list may lack changes: it is joining, or has lost the end of its log.
 [[nodiscard]] inline bool has_incomplete_list(const Node& node) { return node.raft().lacks_entries(); }
 
-// Waits until this node's access list has every change that was complete when the call began. A linearizable read shows that, but
-// needs a state machine that works. Administrators must be able to act without one, so a leader also accepts a later round of
-// heartbeats. Lives on the group's executor. Its owner bounds the number of calls.
+// Waits until this node's access list has every change that was complete when the call began. A linearizable read shows
+// that, but needs a state machine that works. Administrators must be able to act without one, so a leader also accepts
+// a later round of heartbeats. Lives on the group's executor. Its owner bounds the number of calls.
 class ListConfirmer {
  public:
   ListConfirmer(Executor& executor, GroupCore& group) : executor_(executor), group_(group) {}

@@ -22,7 +22,8 @@ Result<std::unique_ptr<NodeCertificates>> NodeCertificates::open(const ReplicaOp
   if (options.tls.directory.empty() || options.tls.mode == TlsMode::off) return nullptr;
   tls::Holder holder{.directory = options.tls.directory, .cluster = options.cluster, .node = NodeId(options.id)};
   KEEL_ASSIGN(auto first, tls::load(holder, parts.executor.wall_now()));
-  // A node that joins may not know its cluster's name yet. Renewed certificates must then name the same cluster as the first.
+  // A node that joins may not know its cluster's name yet. Renewed certificates must then name the same cluster as the
+  // first.
   if (holder.cluster.empty()) holder.cluster = first->identities().of(*first->own()).cluster;
   return std::unique_ptr<NodeCertificates>(new NodeCertificates(std::move(parts), holder, std::move(first)));
 }

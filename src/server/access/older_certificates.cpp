@@ -20,8 +20,8 @@ bool is_same_certificate(const tls::Context& one, const tls::Context& other) {
 
 }  // namespace
 
-// Many renewals must not push out the certificate that a peer needs. A peer that has not connected yet most likely needs
-// the last certificate of some authority.
+// Many renewals must not push out the certificate that a peer needs. A peer that has not connected yet most likely
+// needs the last certificate of some authority.
 void OlderCertificates::replaced(const Keys& before, const Trust& trust) {
   const Configuration& members = trust.configuration;
   kept_.insert(kept_.begin(), before);

@@ -10,8 +10,8 @@
 
 namespace keel {
 
-// The certificates that a node had before its newest, and the peers that still depend on them. Only the certificates and
-// keys of these contexts are used: the current files alone say whom the node trusts.
+// The certificates that a node had before its newest, and the peers that still depend on them. Only the certificates
+// and keys of these contexts are used: the current files alone say whom the node trusts.
 class OlderCertificates {
  public:
   using Keys = std::shared_ptr<const tls::Context>;

@@ -8,7 +8,9 @@
 
 namespace keel {
 
-// Computes password hashes on a worker. Each remote host has its own lane there, so a host that guesses passwords delays the others by only one hash. Correct passwords are cached as salted digests, so a pool of connections costs one hash.
+// Computes password hashes on a worker. Each remote host has its own lane there, so a host that guesses passwords
+// delays the others by only one hash. Correct passwords are cached as salted digests, so a pool of connections costs
+// one hash.
 //
 // A password is given as its `tls::digest_of`. Dropping a ticket cancels the call.
 class Passwords {
@@ -18,8 +20,8 @@ class Passwords {
 
   explicit Passwords(net::Worker& worker);
 
-  // `done` gets the hash that matches, or an empty text. Without hashes this takes as long as with one, so that its time does not
-  // tell which users exist.
+  // `done` gets the hash that matches, or an empty text. Without hashes this takes as long as with one, so that its
+  // time does not tell which users exist.
   [[nodiscard]] net::Worker::Ticket find_match(std::vector<std::string> hashes, std::string digest,
                                                const std::string& host,
                                                std::move_only_function<void(std::string)> done);

@@ -12,8 +12,8 @@ namespace keel {
 // A Guard with TLS, for the connections between members.
 class PeerAccess final : public PeerGuard {
  public:
-  // A configuration that is newer than the node's own, or null. A joining node replays old lists, which may refuse its leader
-  // and admit revoked nodes.
+  // A configuration that is newer than the node's own, or null. A joining node replays old lists, which may refuse its
+  // leader and admit revoked nodes.
   using Newer = std::function<const Configuration*()>;
 
   PeerAccess(Guard& guard, Executor& executor, Newer newer = {})
@@ -25,7 +25,8 @@ class PeerAccess final : public PeerGuard {
   // Has the hub check its connections every second, and when something changes, until `stop`.
   void watch(TcpHub& hub);
   void stop();
-  // For NodeOptions::revoke_until. The authority's clock may be ahead of this one, so the member's own certificate counts too.
+  // For NodeOptions::revoke_until. The authority's clock may be ahead of this one, so the member's own certificate
+  // counts too.
   [[nodiscard]] WallTime revoke_until(NodeId member) const;
 
   [[nodiscard]] bool requires_tls() const override { return newest_trust().requires_tls; }

@@ -9,8 +9,9 @@
 
 namespace keel {
 
-// A value from files, which are read again every second. Polling by name notices every way of replacing them, also a symbolic
-// link that is swapped. A new value or an error counts only when two reads in a row agree, because files may be half written.
+// A value from files, which are read again every second. Polling by name notices every way of replacing them, also a
+// symbolic link that is swapped. A new value or an error counts only when two reads in a row agree, because files may
+// be half written.
 template <class Value>
 class Reloaded {
  public:
@@ -25,7 +26,8 @@ class Reloaded {
     std::function<Result<Value>(const Value& known, WallTime now)> read;
     std::function<void()> changed = [] {};
     std::function<void(const Error&)> failed;  // the old value stays
-    // Called with the value whenever two reads agree, and may amend the value for the next read. An error of `offer` counts as an error of `read`.
+    // Called with the value whenever two reads agree, and may amend the value for the next read. An error of `offer`
+    // counts as an error of `read`.
     std::function<Result<void>(Value&)> offer = [](Value&) { return Result<void>(); };
   };
 

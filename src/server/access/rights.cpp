@@ -19,7 +19,8 @@ Result<void> check_encrypted(const net::Proof& proof, const Trust& trust) {
   return fail(ErrorCode::unsupported, "plain text on a TLS port: connect with TLS");
 }
 
-// Indexes cannot tell whether a member is the one that is being removed: after a restore, all members are first members.
+// Indexes cannot tell whether a member is the one that is being removed: after a restore, all members are first
+// members.
 bool applies_to(const Revocation& revocation, const tls::Identity& identity, const Trust& trust, bool is_leaving) {
   if (identity.node == nobody) return covers_user(revocation, identity.user);
   if (revocation.node != identity.node && revocation.node != all_non_members) return false;

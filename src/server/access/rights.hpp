@@ -1,7 +1,8 @@
-// Who the other side of a connection is, and what it may do. These functions only decide: they keep no state, and log nothing.
+// Who the other side of a connection is, and what it may do. These functions only decide: they keep no state, and log
+// nothing.
 //
-// Errors: `unsupported` for plain text where TLS is required; otherwise `denied`. Their messages are for both sides, and hold no
-// secret.
+// Errors: `unsupported` for plain text where TLS is required; otherwise `denied`. Their messages are for both sides,
+// and hold no secret.
 #pragma once
 
 #include <string>
@@ -39,7 +40,8 @@ struct Login {
   [[nodiscard]] bool is_revocable() const { return proof.certificate != nullptr || !user.empty(); }
 };
 
-// No password matches this hash. In every release, it locks a user whom a program would otherwise admit without a password.
+// No password matches this hash. In every release, it locks a user whom a program would otherwise admit without a
+// password.
 inline constexpr std::string_view locked_hash = "!";
 // How many passwords the access list has for the user.
 [[nodiscard]] std::size_t stored_passwords(const User& user);
@@ -51,11 +53,14 @@ struct PortRules {
   bool is_local = false;
 };
 
-// Checks that `proof` belongs to the member `claimed`; with `nobody`, to any member. `is_leaving` means that the member was just removed, and is still being told so.
+// Checks that `proof` belongs to the member `claimed`; with `nobody`, to any member. `is_leaving` means that the member
+// was just removed, and is still being told so.
 [[nodiscard]] Result<void> check_peer(const net::Proof& proof, NodeId claimed, const Trust& trust,
                                       bool is_leaving = false);
 
-// A password takes precedence over a token, and a token over a certificate. But a refused certificate overrides all credentials, and a node's certificate allows only joining. Without credentials the caller is anonymous, and may have the role `none`.
+// A password takes precedence over a token, and a token over a certificate. But a refused certificate overrides all
+// credentials, and a node's certificate allows only joining. Without credentials the caller is anonymous, and may have
+// the role `none`.
 [[nodiscard]] Result<Caller> caller_of(const Login& login, const PortRules& rules, const Trust& trust);
 
 // Whether the caller's role is enough.

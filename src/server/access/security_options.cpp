@@ -4,7 +4,8 @@
 
 namespace keel {
 
-// TlsMode::required is the default, so only callers that know what a person has typed can refuse it without a directory.
+// TlsMode::required is the default, so only callers that know what a person has typed can refuse it without a
+// directory.
 Result<void> check_security_options(const ReplicaOptions& options) {
   const auto needs = [](std::string_view option, std::string_view other) {
     return fail(ErrorCode::invalid, fmt::format("{} needs {} to have any effect: set both, or neither", option, other));

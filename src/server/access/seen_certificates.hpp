@@ -8,11 +8,11 @@
 
 namespace keel {
 
-// The newest certificate that each user has shown to this node. A revocation names a time, and misses a certificate from an authority
-// whose clock is ahead, unless some node knows that the certificate existed already.
+// The newest certificate that each user has shown to this node. A revocation names a time, and misses a certificate
+// from an authority whose clock is ahead, unless some node knows that the certificate existed already.
 //
-// Example: this node sees a certificate at 12:00 that claims to be from 12:05. At 12:01 another node removes the user, and revokes
-// until 12:01. This node then refuses the certificate, and has the revocation extended to 12:05.
+// Example: this node sees a certificate at 12:00 that claims to be from 12:05. At 12:01 another node removes the user,
+// and revokes until 12:01. This node then refuses the certificate, and has the revocation extended to 12:05.
 class SeenCertificates {
  public:
   static constexpr std::size_t max_users = 4096;

@@ -21,8 +21,8 @@ struct AdminTarget {
   net::Protect protect = {};
 };
 
-// One request to an admin port, on an event loop: what `ask_admin` does without waiting. If this object is destroyed first,
-// `done` is never called; `done` may destroy it.
+// One request to an admin port, on an event loop: what `ask_admin` does without waiting. If this object is destroyed
+// first, `done` is never called; `done` may destroy it.
 class AdminCall {
  public:
   AdminCall(net::Network& network, const AdminTarget& port, std::string_view target,

@@ -23,7 +23,8 @@ class CommandBody {
   static Result<CommandBody> parse(std::string_view text, std::initializer_list<std::string_view> known);
 
   [[nodiscard]] bool has(std::string_view name) const { return fields_.contains(name); }
-  // `node`, `number` and `text` return nothing if there is no such field. A number or a flag may be in quotes, as shell scripts write them.
+  // `node`, `number` and `text` return nothing if there is no such field. A number or a flag may be in quotes, as shell
+  // scripts write them.
   [[nodiscard]] Result<std::optional<NodeId>> node(std::string_view name) const;
   [[nodiscard]] Result<std::optional<std::uint64_t>> number(std::string_view name) const;
   [[nodiscard]] Result<std::optional<std::string>> text(std::string_view name) const;

@@ -11,8 +11,9 @@
 
 namespace keel {
 
-// Gives Beast's parser the bytes that have arrived, up to the end of its message. Returns no error if the message is complete or
-// needs more bytes; `parser.is_done()` tells which. At most `most_waiting` bytes may wait for the end of a line.
+// Gives Beast's parser the bytes that have arrived, up to the end of its message. Returns no error if the message is
+// complete or needs more bytes; `parser.is_done()` tells which. At most `most_waiting` bytes may wait for the end of a
+// line.
 template <class Parser>
 boost::beast::error_code parse_arrived(Parser& parser, net::Framer& input, std::size_t most_waiting) {
   namespace http = boost::beast::http;

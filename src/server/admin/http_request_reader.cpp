@@ -1,4 +1,5 @@
-// Beast parses the fields and the body. RequestReader adds what Beast leaves to a server. Section numbers refer to RFC 9112.
+// Beast parses the fields and the body. RequestReader adds what Beast leaves to a server. Section numbers refer to RFC
+// 9112.
 //
 // Only Beast's parser is used. Its streams would tie the admin port to Asio's sockets.
 #include "server/admin/http_request_reader.hpp"
@@ -23,7 +24,8 @@ bool is_unreserved(char c) {
   return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || is_http_digit(c) || std::string_view("-._~").contains(c);
 }
 
-// An escape of a letter or digit means that character (RFC 9110, 4.2.3). No path or number of the admin port needs other escapes.
+// An escape of a letter or digit means that character (RFC 9110, 4.2.3). No path or number of the admin port needs
+// other escapes.
 std::string without_needless_escapes(std::string_view target) {
   std::string plain;
   while (!target.empty()) {

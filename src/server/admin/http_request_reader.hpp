@@ -11,7 +11,8 @@
 
 namespace keel {
 
-// Reads one request of HTTP/1.0 or 1.1 (RFC 9112) from bytes that arrive in any pieces. It takes no byte of the next request.
+// Reads one request of HTTP/1.0 or 1.1 (RFC 9112) from bytes that arrive in any pieces. It takes no byte of the next
+// request.
 class RequestReader {
  public:
   struct Limits {

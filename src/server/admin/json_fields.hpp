@@ -22,8 +22,8 @@ namespace keel {
 //   template <SameAs<Point> P, class Field>
 //   void for_each_field(P& point, Field&& field) { field("x", point.x); field("y", point.y); }
 //
-// A field is a number, a boolean, a text, a map of texts, another such struct, a vector of these, or an optional one, which is
-// left out if it is empty.
+// A field is a number, a boolean, a text, a map of texts, another such struct, a vector of these, or an optional one,
+// which is left out if it is empty.
 
 template <class T, class U>
 concept SameAs = std::same_as<std::remove_const_t<T>, U>;

@@ -1,6 +1,6 @@
-// Boost.JSON's own sources, compiled into the namespace keel::bundled. A program that embeds Keel then needs only Boost's headers,
-// and may have a Boost.JSON of its own. No other header of Boost may be included here, so this file is in no unity build and uses no
-// precompiled header.
+// Boost.JSON's own sources, compiled into the namespace keel::bundled. A program that embeds Keel then needs only
+// Boost's headers, and may have a Boost.JSON of its own. No other header of Boost may be included here, so this file is
+// in no unity build and uses no precompiled header.
 #include "server/admin/json_value.hpp"
 
 #include <boost/config.hpp>  // it includes files by macros that contain the word `boost`

@@ -39,7 +39,8 @@ std::string label_name(std::string_view given) {
   return name;
 }
 
-// The format has an escape for a line feed, and for the characters in `special`. Other control characters become visible.
+// The format has an escape for a line feed, and for the characters in `special`. Other control characters become
+// visible.
 std::string escaped_for_metrics(std::string_view text, std::string_view special) {
   std::string out;
   while (true) {
@@ -65,7 +66,8 @@ std::string labels_text(MetricsText::Labels labels) {
   return text.empty() ? text : text + '}';
 }
 
-// Returns a key that identifies the series, or nothing if a label is repeated. Prometheus ignores the order of labels, and treats an empty label as absent.
+// Returns a key that identifies the series, or nothing if a label is repeated. Prometheus ignores the order of labels,
+// and treats an empty label as absent.
 std::optional<std::string> series_of(MetricsText::Labels labels) {
   std::map<std::string, std::string_view> sorted;
   for (const auto& [name, value] : labels)

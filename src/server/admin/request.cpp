@@ -29,7 +29,8 @@ bool ends_with_port(std::string_view host) {
   return rest.empty() || (rest.front() == ':' && rest.find_first_not_of("0123456789", 1) == std::string_view::npos);
 }
 
-// Guards against DNS rebinding: a web page can point its own host name at any address, but cannot make Host a numeric address or a name that it does not own.
+// Guards against DNS rebinding: a web page can point its own host name at any address, but cannot make Host a numeric
+// address or a name that it does not own.
 bool names_this_server(std::string_view host, const std::vector<std::string>& names) {
   const bool is_printable = std::ranges::all_of(host, [](char c) { return c > ' ' && c < '\x7f'; });
   if (!is_printable || !ends_with_port(host)) return false;

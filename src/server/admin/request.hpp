@@ -57,12 +57,14 @@ struct Presented {
 [[nodiscard]] std::string basic_authorization(std::string_view user, std::string_view password);
 
 struct AdminPolicy {
-  // The sender has a token or a password, or has checked this server's certificate. A web page that was directed here by DNS rebinding does neither.
+  // The sender has a token or a password, or has checked this server's certificate. A web page that was directed here
+  // by DNS rebinding does neither.
   bool is_known = false;
   std::vector<std::string> host_names = {};  // see AdminOptions
 };
 
-// Why this request must not be served; nothing if it may be. Keeps out every web page, even one in a browser on this machine:
+// Why this request must not be served; nothing if it may be. Keeps out every web page, even one in a browser on this
+// machine:
 //   * its name is not one of this server's (Host, unless it is known), or it comes from elsewhere (Origin);
 //   * a change must be JSON and have a header of our own, which browsers send for no other site without asking it first.
 [[nodiscard]] std::optional<AdminAnswer> refusal_of(const AdminRequest& request, const AdminPolicy& policy);

@@ -26,7 +26,8 @@ Result<void> Admission::enter(std::size_t bytes, std::size_t calls) {
                   pending - calls, held - bytes, calls, bytes, most_calls_, most_bytes_));
 }
 
-// A group that cannot serve keeps its calls until they time out. One such group gets half of the whole, and two get a third each.
+// A group that cannot serve keeps its calls until they time out. One such group gets half of the whole, and two get a
+// third each.
 Result<void> Admission::check_share(std::size_t calls, std::size_t bytes) const {
   if (calls_ + calls <= most_calls_ && bytes_ + bytes <= most_bytes_) return {};
   return fail(ErrorCode::overloaded,

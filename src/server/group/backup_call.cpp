@@ -40,7 +40,8 @@ void take_snapshot_for_backup(Node& node, CallQueue& calls, const BackupOptions&
         if (!point) return done(std::unexpected(std::move(point).error()));
         node.take_snapshot([&node, done = std::move(done)](const Result<Index>& saved) mutable {
           Result<BackupInfo> backup = saved ? backup_at(node, *saved) : std::unexpected(saved.error());
-          // A snapshot that is being read stays. Under load, newer ones could replace it before the backup's first read.
+          // A snapshot that is being read stays. Under load, newer ones could replace it before the backup's first
+          // read.
           if (backup) node.read_snapshot(*saved, backup->snapshot.bytes, 1, {});
           done(std::move(backup));
         });

@@ -198,8 +198,8 @@ class CallQueue::ReadCall final : public Call {
   Completion<ReadPoint> done_;
 };
 
-// A read whose query may have to wait for the machine's thread. It counts as pending until the machine lets go of it, also after its
-// timeout, so the machine's queue is bounded too.
+// A read whose query may have to wait for the machine's thread. It counts as pending until the machine lets go of it,
+// also after its timeout, so the machine's queue is bounded too.
 class CallQueue::QueryCall final : public Call {
  public:
   QueryCall(CallQueue& queue, const ReadOptions& options, std::move_only_function<void(ReadPoint)> query,
@@ -223,7 +223,8 @@ class CallQueue::QueryCall final : public Call {
   void give_up(std::unique_ptr<Retry>) override { answer<void>(done_, std::unexpected(last_refusal())); }
 
  private:
-  // Most machines run the query at once. They need no timer, and the caller's callback is not timed as a part of the query.
+  // Most machines run the query at once. They need no timer, and the caller's callback is not timed as a part of the
+  // query.
   void ask_machine(std::unique_ptr<Retry> self, ReadPoint point) {
     const auto run = [this](ReadPoint reached) {
       if (!is_claimed_.exchange(true)) query_(reached);

@@ -13,8 +13,8 @@
 
 namespace keel {
 
-// The calls of a group's users: accepted from any thread, bounded, repeated on the node while that is safe, and answered on the
-// executor. Tasks on the executor refer to this object, so they must be destroyed before it.
+// The calls of a group's users: accepted from any thread, bounded, repeated on the node while that is safe, and
+// answered on the executor. Tasks on the executor refer to this object, so they must be destroyed before it.
 class CallQueue {
  public:
   // A session is closed when its last reference is released, which must be before the queue is destroyed.
@@ -38,8 +38,8 @@ class CallQueue {
   void submit_all(std::vector<std::string> commands, Duration timeout, Completion<Results> done);
   void open_session(Duration timeout, Completion<std::shared_ptr<Session>> done);
   void read(ReadOptions options, Completion<ReadPoint> done);
-  // A read, and then `query` where the state may be read. `query` must not throw. It has run if `done` gets no error, and it never runs
-  // during or after `done`.
+  // A read, and then `query` where the state may be read. `query` must not throw. It has run if `done` gets no error,
+  // and it never runs during or after `done`.
   void query(ReadOptions options, std::move_only_function<void(ReadPoint)> query, Completion<void> done);
   void wait_for_room(Completion<void> done);
   void change_members(std::vector<MemberChange> changes, ChangeOptions options, Completion<Index> done);

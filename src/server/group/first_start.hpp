@@ -1,5 +1,5 @@
-// What a restore or a recovery leaves to the first start, because only the program has the log store and the state machine.
-// Files in the data directory say how far that is (docs/guide/backup-and-recovery.md):
+// What a restore or a recovery leaves to the first start, because only the program has the log store and the state
+// machine. Files in the data directory say how far that is (docs/guide/backup-and-recovery.md):
 //
 //   unstarted    the log is a write-ahead log that no node has used. It moves into the store from `make_log`, if there is one
 //   moved-log    it has moved: a log store without data is the wrong one
@@ -34,8 +34,8 @@ class StartingDirectory {
   [[nodiscard]] const RunUntil& run() const { return run_; }
   [[nodiscard]] const LogIdentity& owner() const { return owner_; }
   Result<void> remove(std::string_view name);
-  // Call this between closing a store and opening the next. A closed store may leave writes, renames and removals in progress, which
-  // end only with their Disk.
+  // Call this between closing a store and opening the next. A closed store may leave writes, renames and removals in
+  // progress, which end only with their Disk.
   Result<void> reopen();
 
  private:
@@ -46,8 +46,8 @@ class StartingDirectory {
   LogIdentity owner_;
 };
 
-// Opens the store from `make_log` for a new member. It must be empty, or have these notes, which only an interrupted move of
-// this member's log can have written. Errors: `exists`, and those of LogStore::open.
+// Opens the store from `make_log` for a new member. It must be empty, or have these notes, which only an interrupted
+// move of this member's log can have written. Errors: `exists`, and those of LogStore::open.
 Result<void> open_unused_store(LogStore& store, ByteView own_notes = {});
 
 // Moves the log of a restored or recovered directory into the store from `options.make_log`. Does nothing for other

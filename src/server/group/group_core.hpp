@@ -19,8 +19,8 @@
 
 namespace keel {
 
-// One Raft group on a host: its stores, its node, its users' calls, its joining and its health. It owns no thread, port or disk.
-// Lives on the platform's executor.
+// One Raft group on a host: its stores, its node, its users' calls, its joining and its health. It owns no thread, port
+// or disk. Lives on the platform's executor.
 class GroupCore {
  public:
   // What the host has opened for the group. Disk, transport and machine must outlive the group.

@@ -18,7 +18,8 @@ struct Invitation {
   Genesis genesis;        // the first entry of every log
   Configuration members;  // the current members. The JSON leaves out their access list
   NodeId leader{};        // as far as the answering member knows; `nobody`: the cluster cannot change now
-  // The JSON keeps what the access list says about peers. Version 0.3 neither sends nor accepts that, so a node asks for it.
+  // The JSON keeps what the access list says about peers. Version 0.3 neither sends nor accepts that, so a node asks
+  // for it.
   bool has_restrictions = false;
 
   [[nodiscard]] std::string json() const;
@@ -26,8 +27,8 @@ struct Invitation {
   static Result<Invitation> parse(std::string_view json);
 };
 
-// The admin ports in ReplicaOptions::join_through, with the token in AdminOptions::token_file. While TLS is optional, each
-// comes twice: with `protect`, and without. Error: `invalid`.
+// The admin ports in ReplicaOptions::join_through, with the token in AdminOptions::token_file. While TLS is optional,
+// each comes twice: with `protect`, and without. Error: `invalid`.
 [[nodiscard]] Result<std::vector<AdminTarget>> ports_to_join(Platform& platform, const ReplicaOptions& options,
                                                              const net::Protect& protect);
 

@@ -91,8 +91,8 @@ void Joiner::take_step() {
   if (!runs()) return;
   const NodeStatus status = parts_.node.status();
   const Member* self = status.members->find(id_);
-  // The answer to the request may have been lost. But a leader also records the directory of a first member that had none, unasked,
-  // and keeps that member's address.
+  // The answer to the request may have been lost. But a leader also records the directory of a first member that had
+  // none, unasked, and keeps that member's address.
   if (self != nullptr && self->directory == status.directory && status.raft.commit >= status.members_index)
     is_added_ = self->added != Index() || self->address == address_;
   if (may_be_added_ && self == nullptr && has_log(parts_.node)) is_added_ = true;  // added, and perhaps removed since
@@ -130,9 +130,9 @@ void Joiner::request_invitation() {
   });
 }
 
-// A node that is cut off may pass the request on much later, when this node has joined through another one and was removed again. So
-// the request holds only for the members that the invitation has named. That is in the query, because version 0.3 refuses any further
-// field in the body from a node's certificate.
+// A node that is cut off may pass the request on much later, when this node has joined through another one and was
+// removed again. So the request holds only for the members that the invitation has named. That is in the query, because
+// version 0.3 refuses any further field in the body from a node's certificate.
 void Joiner::request_join() {
   const std::string role = promotion_ ? fmt::format(" {}", name_of(*promotion_->role)) : "";
   ask(fmt::format("/members?expected={}", members_index_.value()),

@@ -13,11 +13,12 @@
 
 namespace keel {
 
-// Asks the cluster's admin ports to let this replica join, and reports how far it is. The request is one change of the members,
-// which may be repeated; the leaders do the rest (MemberChange::directory).
+// Asks the cluster's admin ports to let this replica join, and reports how far it is. The request is one change of the
+// members, which may be repeated; the leaders do the rest (MemberChange::directory).
 //
-// A cluster at format level 1 cannot record a join. There this object takes the steps itself: it removes a member with its id,
-// adds the replica as a learner, and gives it that member's role when it has the log. Lives on the replica's thread.
+// A cluster at format level 1 cannot record a join. There this object takes the steps itself: it removes a member with
+// its id, adds the replica as a learner, and gives it that member's role when it has the log. Lives on the replica's
+// thread.
 class Joiner {
  public:
   struct Parts {

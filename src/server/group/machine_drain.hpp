@@ -8,7 +8,8 @@
 
 namespace keel {
 
-// Lets a machine on another thread finish its call before the node stops. The node would wait for that, and block the executor.
+// Lets a machine on another thread finish its call before the node stops. The node would wait for that, and block the
+// executor.
 class MachineDrain final : public ForwardingMachine {
  public:
   static constexpr Duration longest_wait = std::chrono::seconds(30);

@@ -28,7 +28,8 @@ Result<T> wait_for(const RunUntil& run, Begin begin) {
   return outcome ? std::move(*outcome) : fail(ErrorCode::io, "the disk does not answer");
 }
 
-// All that a host and its groups use of the machine that they run on: SystemPlatform in a server, SimPlatform in the simulator.
+// All that a host and its groups use of the machine that they run on: SystemPlatform in a server, SimPlatform in the
+// simulator.
 class Platform {
  public:
   virtual ~Platform() = default;
@@ -39,7 +40,8 @@ class Platform {
   // Creates the directory if it does not exist. Error: `io`.
   [[nodiscard]] virtual Result<std::unique_ptr<Disk>> open_directory(const std::filesystem::path& directory) = 0;
   [[nodiscard]] virtual bool has_file(const std::filesystem::path& file) = 0;
-  // Text that differs for every copy of this file, and after each start of the machine. Empty if the file system cannot tell.
+  // Text that differs for every copy of this file, and after each start of the machine. Empty if the file system cannot
+  // tell.
   [[nodiscard]] virtual std::optional<std::string> origin_of(const std::filesystem::path& file) = 0;
   // Whether a program has read the file since it was last written. False if the file system keeps no record of that.
   [[nodiscard]] virtual bool was_read(const std::filesystem::path& file) = 0;

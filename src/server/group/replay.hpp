@@ -1,8 +1,8 @@
 // The first start of a recovered cluster.
 //
-// The old entries must be applied with their own indexes: replies and session ids depend on them. But new ones need much higher
-// indexes, and a log has no gaps. So a node without a network applies the old entries and takes a snapshot. A copy of that gets
-// the higher index, and replaces the log:
+// The old entries must be applied with their own indexes: replies and session ids depend on them. But new ones need
+// much higher indexes, and a log has no gaps. So a node without a network applies the old entries and takes a snapshot.
+// A copy of that gets the higher index, and replaces the log:
 //
 //   recovered    snapshot at 70, entries 71 to 90
 //   replayed     snapshots at 70 and 91, entries 71 to 91
@@ -23,8 +23,9 @@ namespace keel {
 // The contents of the file `next-index`.
 [[nodiscard]] std::vector<std::byte> encode_next_index(Index index);
 
-// Replays the log if the directory was recovered, and runs the platform's loop meanwhile: the state machine may complete its calls there. Returns
-// what the replica's node must use in place of `machine`; null if the machine was not called.
+// Replays the log if the directory was recovered, and runs the platform's loop meanwhile: the state machine may
+// complete its calls there. Returns what the replica's node must use in place of `machine`; null if the machine was not
+// called.
 [[nodiscard]] Result<std::unique_ptr<ResumedMachine>> replay_recovered_log(const ReplicaOptions& options,
                                                                            const ReplicaSettings& settings,
                                                                            StateMachine& machine, Platform& platform,

@@ -4,7 +4,8 @@
 
 namespace keel {
 
-// Hands a state machine from one Node to the next. The machine sees a single run, in which `applied` is called only once.
+// Hands a state machine from one Node to the next. The machine sees a single run, in which `applied` is called only
+// once.
 class ResumedMachine final : public ForwardingMachine {
  public:
   // `applied`: how far the first node has come. `timers`: its Pilot::timers.

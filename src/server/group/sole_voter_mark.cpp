@@ -24,7 +24,8 @@ SoleVoterMark::SoleVoterMark(Platform& platform, Disk& disk, const std::filesyst
   update();
 }
 
-// A node that has met a cluster with an older claim must listen for it again, even if it is started as `new`. This write blocks, because the program is about to end.
+// A node that has met a cluster with an older claim must listen for it again, even if it is started as `new`. This
+// write blocks, because the program is about to end.
 void SoleVoterMark::on_event(const Event& event) {
   const auto* const failed = std::get_if<NodeFailed>(&event.what);
   if (failed == nullptr) return update();

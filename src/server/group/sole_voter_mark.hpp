@@ -18,8 +18,8 @@ class SoleVoterMark final : private Observer {
  public:
   static constexpr std::string_view file_name = "alone";
 
-  // Reads the mark, which blocks, and lets the node campaign if it is valid. The disk must be stopped, and the node too, before
-  // this object is destroyed.
+  // Reads the mark, which blocks, and lets the node campaign if it is valid. The disk must be stopped, and the node
+  // too, before this object is destroyed.
   SoleVoterMark(Platform& platform, Disk& disk, const std::filesystem::path& directory, Node& node);
 
  private:

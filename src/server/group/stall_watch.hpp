@@ -11,8 +11,8 @@
 
 namespace keel {
 
-// Warns when a call of the state machine has kept the executor from its heartbeats. It uses the executor's clock, so in the
-// simulator no call takes any time.
+// Warns when a call of the state machine has kept the executor from its heartbeats. It uses the executor's clock, so in
+// the simulator no call takes any time.
 class StallWatch final : public ForwardingMachine {
  public:
   // At most one warning in this time, unless a call takes twice as long as the last one that was reported.
@@ -54,8 +54,8 @@ class StallWatch final : public ForwardingMachine {
   mutable std::uint64_t unreported_ = 0;
 };
 
-// The types of a machine, without Keel's own wrappers: "Bank", or "Bank inside Audit". What is inside a ThreadedMachine does not run on
-// the node's executor, and is named only if there is nothing else.
+// The types of a machine, without Keel's own wrappers: "Bank", or "Bank inside Audit". What is inside a ThreadedMachine
+// does not run on the node's executor, and is named only if there is nothing else.
 [[nodiscard]] std::string name_of_machine(StateMachine& machine);
 
 }  // namespace keel

@@ -8,8 +8,8 @@
 
 namespace keel::multi {
 
-// Notices that a loop is too busy for more leaderships: its ticks come late, or one of its groups is working through a backlog, as
-// after a restart. A group that applies nothing at all costs the others no time, and does not count.
+// Notices that a loop is too busy for more leaderships: its ticks come late, or one of its groups is working through a
+// backlog, as after a restart. A group that applies nothing at all costs the others no time, and does not count.
 class BacklogWatch {
  public:
   explicit BacklogWatch(const HostOptions& options) : options_(options) {}

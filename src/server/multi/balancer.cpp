@@ -29,7 +29,8 @@ bool Balancer::takes_more(const PeerState& peer, std::uint64_t own) const {
   return peer.rank > 0 || (peer.rank == 0 && expected_leads(peer) + std::max(tolerance, own / 20) < own);
 }
 
-// Only a peer that has every committed entry is chosen, because it can take over at once. A busy group often has no such peer, and is tried again on a later tick.
+// Only a peer that has every committed entry is chosen, because it can take over at once. A busy group often has no
+// such peer, and is tried again on a later tick.
 NodeId Balancer::successor_in(const Raft& raft, std::uint64_t own) const {
   const auto& leader = std::get<Leader>(raft.role_state());
   if (!leader.ready || leader.transfer || raft.cluster().joint()) return nobody;

@@ -8,10 +8,12 @@
 
 namespace keel::multi {
 
-// Transfers the leaderships of one loop, a few per tick, to hosts that have a higher priority, or the same priority and fewer leaderships. A draining host transfers all its leaderships.
+// Transfers the leaderships of one loop, a few per tick, to hosts that have a higher priority, or the same priority and
+// fewer leaderships. A draining host transfers all its leaderships.
 class Balancer {
  public:
-  // A host may lead this many more groups than another host, or 5% more. A lower tolerance would pass a leadership back and forth.
+  // A host may lead this many more groups than another host, or 5% more. A lower tolerance would pass a leadership back
+  // and forth.
   static constexpr std::uint64_t tolerance = 2;
   static constexpr std::size_t transfers_per_tick = 32;
   static constexpr std::size_t transfers_per_tick_of_drain = 512;

@@ -29,7 +29,8 @@ bool lacks_catalogue(const std::vector<std::string>& names) {
   return std::ranges::any_of(names, is_of_groups) && std::ranges::none_of(names, is_of_catalogue);
 }
 
-// Returns the name of the newest segment of the catalogue's log if that file is missing. A repair would count the end of the log as lost, even after the file is back. With two such hosts the catalogue has no leader.
+// Returns the name of the newest segment of the catalogue's log if that file is missing. A repair would count the end
+// of the log as lost, even after the file is back. With two such hosts the catalogue has no leader.
 std::optional<std::string> missing_segment_of_catalogue(Disk& disk, const LogIdentity& owner,
                                                         const std::vector<std::string>& names) {
   const auto votes = recover_votes(disk, owner);

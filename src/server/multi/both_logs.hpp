@@ -1,6 +1,7 @@
-// A host's directory has two logs: the catalogue's, and the one that its groups share. A start that found only one would make the other
-// again, and the host would then take its replicas for lost or unknown. With an older copy of the shared log, they would forget votes
-// and entries. So a mark among the catalogue's files records which shared log belongs here, and how far it has reached.
+// A host's directory has two logs: the catalogue's, and the one that its groups share. A start that found only one
+// would make the other again, and the host would then take its replicas for lost or unknown. With an older copy of the
+// shared log, they would forget votes and entries. So a mark among the catalogue's files records which shared log
+// belongs here, and how far it has reached.
 #pragma once
 
 #include <filesystem>
@@ -13,13 +14,15 @@
 
 namespace keel::multi {
 
-// Checks that both logs are present, without writing. Call before either is opened. Errors: `corrupt`, and those of `of_shared_log`.
+// Checks that both logs are present, without writing. Call before either is opened. Errors: `corrupt`, and those of
+// `of_shared_log`.
 [[nodiscard]] Result<void> check_both_logs(Platform& platform, const std::filesystem::path& directory);
 [[nodiscard]] Error from_another_directory();
 // Adds the file names, and advice on recovery, to an error that keeps the shared log from opening.
 [[nodiscard]] Error of_shared_log(Error error, const std::filesystem::path& directory);
 
-// Opens the shared log, and keeps its mark up to date. No completion of the disk may run after this object is destroyed.
+// Opens the shared log, and keeps its mark up to date. No completion of the disk may run after this object is
+// destroyed.
 class MarkKeeper {
  public:
   static constexpr Duration interval = std::chrono::seconds(1);
@@ -28,7 +31,8 @@ class MarkKeeper {
   MarkKeeper(Disk& directory, ClusterId cluster, shared::SharedLog& log, std::function<void(const Error&)> failed)
       : directory_(directory), cluster_(cluster), log_(log), failed_(std::move(failed)) {}
 
-  // As SharedLog::open. Afterwards, every earlier copy of the log ends before the mark. `incarnation` is the catalogue's.
+  // As SharedLog::open. Afterwards, every earlier copy of the log ends before the mark. `incarnation` is the
+  // catalogue's.
   void open_log(Incarnation incarnation, Completion<void> done);
   // `log_id` is 0 until the shared log's id is durable. No write of a group waits for the mark.
   void tick(std::uint64_t log_id);

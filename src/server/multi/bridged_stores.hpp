@@ -14,7 +14,8 @@ using shared::LogGauge;
 
 // A replica's part of the shared log. Lives on the host's executor; once it is closed there, any thread may destroy it.
 struct GroupStores {
-  // What the stores contained when they were created. Only the replica writes to them, so this is accurate until the replica starts.
+  // What the stores contained when they were created. Only the replica writes to them, so this is accurate until the
+  // replica starts.
   struct Contents {
     Result<Recovered> log;
     Result<FoundSnapshots> snapshots;
@@ -56,7 +57,8 @@ class HeldCompletions {
   std::list<std::shared_ptr<void>> held_;
 };
 
-// Returns a source for the host's executor that reads `source` on the loop. The owner of `source` can end the reading by destroying it.
+// Returns a source for the host's executor that reads `source` on the loop. The owner of `source` can end the reading
+// by destroying it.
 [[nodiscard]] std::unique_ptr<SnapshotSource> source_across(Bridge& bridge, std::weak_ptr<SnapshotSource> source);
 
 // Forwards a replica's log calls to its GroupStores on the host's executor. Lives on the loop.

@@ -41,7 +41,8 @@ const Leader* BudgetedLog::leader() const {
 
 std::uint64_t BudgetedLog::free_bytes() const { return std::min(gauge_.free_bytes(), free_bytes_of_majority()); }
 
-// If no majority has space, a follower is shown enough bytes for any entry but too few to lead. Otherwise the leader would transfer its leadership in vain.
+// If no majority has space, a follower is shown enough bytes for any entry but too few to lead. Otherwise the leader
+// would transfer its leadership in vain.
 std::uint64_t BudgetedLog::free_bytes_of_majority() const {
   const std::uint64_t reserve = SpaceBudget::min_free_bytes(segment_bytes_);
   const Capacity capacity = raft_ == nullptr ? Capacity::all : peers_.capacity_of(raft_->cluster());

@@ -10,11 +10,13 @@
 
 namespace keel::multi {
 
-// A group's log as its node sees it. Its space is what the other groups leave, on this host and on a majority of the group.
-// A command that no majority can store would stay in the leader's log, and hold up the deletion or the move after it.
+// A group's log as its node sees it. Its space is what the other groups leave, on this host and on a majority of the
+// group. A command that no majority can store would stay in the leader's log, and hold up the deletion or the move
+// after it.
 class BudgetedLog final : public LogStore, public SharedSpace {
  public:
-  // A leader accepts a command of any size while its uncommitted bytes are below this limit, so a large command need not wait until the group is idle.
+  // A leader accepts a command of any size while its uncommitted bytes are below this limit, so a large command need
+  // not wait until the group is idle.
   [[nodiscard]] static std::size_t max_backlog(std::uint64_t segment_bytes) {
     return std::min<std::size_t>(8u << 20, segment_bytes / 2);
   }

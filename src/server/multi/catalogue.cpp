@@ -188,7 +188,8 @@ Result<void> Catalogue::carry_out(const Request& request) {
   return {};
 }
 
-// A host that enrols a different log has lost its replicas. Their replacements join like new members, so none votes a second time.
+// A host that enrols a different log has lost its replicas. Their replacements join like new members, so none votes a
+// second time.
 void Catalogue::enrol(NodeId host, std::uint64_t log) {
   const auto [known, is_first] = state_.logs.try_emplace(host, log);
   const bool has_lost = std::exchange(known->second, log) != log;
@@ -203,7 +204,8 @@ void Catalogue::enrol(NodeId host, std::uint64_t log) {
   }
 }
 
-// The catalogue's state machine does not see changes of its own members. So only this request orders a host's removal relative to the requests that give the host new replicas.
+// The catalogue's state machine does not see changes of its own members. So only this request orders a host's removal
+// relative to the requests that give the host new replicas.
 Result<void> Catalogue::retire(const Hosts& hosts) {
   KEEL_TRY(check_removal(hosts));
   for (const NodeId host : hosts) {
@@ -301,7 +303,8 @@ Result<void> Catalogue::split(const Request& request) {
 Result<void> Catalogue::move(Listing& listing, NodeId from, NodeId to) {
   const std::uint64_t id = listing.origin.group.value();
   if (from != nobody && listing.moved_from == from && listing.moved_to == to) return {};
-  // A new move replaces the move in progress if it moves the group away from the current target. Without a move in progress, a replica that was lost may be moved instead of being rebuilt.
+  // A new move replaces the move in progress if it moves the group away from the current target. Without a move in
+  // progress, a replica that was lost may be moved instead of being rebuilt.
   if (listing.child != GroupId() || listing.is_unborn || (listing.is_moving() && from != listing.moved_to))
     return busy(listing);
   if (!has_host(listing.voters, from))

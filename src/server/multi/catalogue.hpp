@@ -7,8 +7,9 @@
 
 namespace keel::multi {
 
-// The state machine that all hosts replicate: which groups there are, where each should be, and what is unfinished. It only says what
-// should be. Each host makes its own replicas agree (ReplicaReconciler), and each leader its group (ChangeDriver).
+// The state machine that all hosts replicate: which groups there are, where each should be, and what is unfinished. It
+// only says what should be. Each host makes its own replicas agree (ReplicaReconciler), and each leader its group
+// (ChangeDriver).
 class Catalogue final : public SimpleMachine {
  public:
   static constexpr std::size_t max_data_bytes = 1u << 10;

@@ -9,9 +9,9 @@
 
 namespace keel::multi {
 
-// Says when a sleeping leader tries again to catch up a follower whose host is short of space. Nobody can predict what will fit
-// there, so each wake-up is an attempt, and the pauses between failed attempts double. A snapshot may take several
-// attempts, because the follower first makes room. Entries that were refused twice more just need space.
+// Says when a sleeping leader tries again to catch up a follower whose host is short of space. Nobody can predict what
+// will fit there, so each wake-up is an attempt, and the pauses between failed attempts double. A snapshot may take
+// several attempts, because the follower first makes room. Entries that were refused twice more just need space.
 class CatchUpRetries {
  public:
   static constexpr int first_pause = 4;  // ticks

@@ -7,7 +7,8 @@
 namespace keel::multi {
 namespace {
 
-// In election timeouts: how long a split stays open if too few founders are left, and if they are up but report nothing.
+// In election timeouts: how long a split stays open if too few founders are left, and if they are up but report
+// nothing.
 constexpr int patience_without_founders = 10;
 constexpr int patience_with_founders = 120;
 constexpr int patience_without_reports = 600;  // all state machines may have failed, or still be saving a large child
@@ -28,7 +29,10 @@ bool has_working_machine(NodeId host, const Node& leader) {
   return reports.contains(host) && reports.at(host) > Fitness::loading;
 }
 
-// Whether a learner might fail to store the entry that promotes it. A learner with a full disk may drop the commands that it lacks, and a fitness report that is missing or names a worse problem says nothing about space. Under load a slow learner always lacks some entries. Keeping up is enough if the learner replaces no voter, and does not enlarge the majority.
+// Whether a learner might fail to store the entry that promotes it. A learner with a full disk may drop the commands
+// that it lacks, and a fitness report that is missing or names a worse problem says nothing about space. Under load a
+// slow learner always lacks some entries. Keeping up is enough if the learner replaces no voter, and does not enlarge
+// the majority.
 bool may_miss_promotion(NodeId host, bool is_target, const Node& leader) {
   const std::map<NodeId, Fitness> reports = leader.status().peer_fitness;
   if (reports.contains(host) && reports.at(host) > Fitness::full) return false;
@@ -46,8 +50,8 @@ bool all_replicas_serve(const ReplicaReconciler& reconciler) {
   return each == nullptr;
 }
 
-// A cancelled move returns to a replica that is older than the change. If no member is left to be replaced, that replica was being
-// rebuilt before, and the group is as it was.
+// A cancelled move returns to a replica that is older than the change. If no member is left to be replaced, that
+// replica was being rebuilt before, and the group is as it was.
 bool is_cancelled(const Listing& listing, const Configuration& now) {
   const auto stays = [&](const Member& member) { return std::ranges::binary_search(listing.voters, member.id); };
   return listing.holders.at(listing.moved_to) < listing.changed_at && std::ranges::all_of(now.members, stays);
@@ -65,12 +69,13 @@ struct MemberStep {
   Agreement reached = Agreement::changed;
 };
 
-// The next short step towards the listed voters, for a leader. It is an error while the leader must wait, so that nothing is held
-// while a learner catches up. `unready`: hosts that cannot be added yet.
+// The next short step towards the listed voters, for a leader. It is an error while the leader must wait, so that
+// nothing is held while a learner catches up. `unready`: hosts that cannot be added yet.
 //
-// A member whose replica was lost is removed first, because its replacement has the same id. Then learners are added and removed, and last the voters.
-// A voter that leaves waits only for the target of its move, because a replica that is being rebuilt may never catch up.
-// The target needs a working state machine too, because the replica that it replaces is deleted.
+// A member whose replica was lost is removed first, because its replacement has the same id. Then learners are added
+// and removed, and last the voters. A voter that leaves waits only for the target of its move, because a replica that
+// is being rebuilt may never catch up. The target needs a working state machine too, because the replica that it
+// replaces is deleted.
 // The host that has imported a group stays its only voter, and so takes no commands, until a majority can vote.
 Result<MemberStep> next_step(const Listing& listing, const Hosts& unready, const Node& node) {
   const Raft& raft = node.raft();
@@ -113,7 +118,8 @@ Result<MemberStep> next_step(const Listing& listing, const Hosts& unready, const
   return MemberStep{{}, Agreement::move_is_done};
 }
 
-// Only the reply to a heartbeat carries a fitness report, and the group may have gone to sleep before the move's target got a heartbeat.
+// Only the reply to a heartbeat carries a fitness report, and the group may have gone to sleep before the move's target
+// got a heartbeat.
 void ask_target_for_report(const Listing& listing, const Hosts& unready, Node& node) {
   const NodeId target = listing.moved_to;
   if (!listing.is_moving() || std::ranges::binary_search(unready, target)) return;
@@ -157,7 +163,8 @@ void ChangeDriver::run() {
   }
 }
 
-// The cluster's SessionChoice is final. After an upgrade or a salvage it must fit the existing replicas, so this host declares its choice only when all its replicas serve.
+// The cluster's SessionChoice is final. After an upgrade or a salvage it must fit the existing replicas, so this host
+// declares its choice only when all its replicas serve.
 void ChangeDriver::declare_sessions() {
   const Listings& state = needs_.catalogue.state();
   if (needs_.format.level() < format_with_histories || state.sessions != SessionChoice::unknown) return;
@@ -176,7 +183,8 @@ void ChangeDriver::declare_sessions() {
   });
 }
 
-// Records in the catalogue that a retired host is no longer a member. The configuration alone cannot distinguish a host that has returned from a host that got a new disk while its removal was waiting.
+// Records in the catalogue that a retired host is no longer a member. The configuration alone cannot distinguish a host
+// that has returned from a host that got a new disk while its removal was waiting.
 void ChangeDriver::confirm_removals() {
   const Raft& raft = needs_.catalogue_raft;
   if (!raft.is_member() || raft.commit() < raft.configurations().current_index()) return;
@@ -222,8 +230,9 @@ void ChangeDriver::report(const Goal& goal, const Request& request) {
                                 [this, goal](const Result<Applied>& applied) { end(goal, applied.has_value()); });
 }
 
-// This copy of the catalogue may lag, and this leader may be deposed. Either could undo a later move, or report members that the group
-// no longer has, and so have a voter deleted. So both are confirmed first, in this order: any later leader then reads the same goal.
+// This copy of the catalogue may lag, and this leader may be deposed. Either could undo a later move, or report members
+// that the group no longer has, and so have a voter deleted. So both are confirmed first, in this order: any later
+// leader then reads the same goal.
 void ChangeDriver::check_members(const Goal& goal, Term term) {
   needs_.catalogue_calls.read({}, [this, goal, term](const Result<ReadPoint>& fresh) {
     if (!fresh) return end(goal, false);
@@ -253,7 +262,8 @@ void ChangeDriver::change_members(const Goal& goal, Term term, const Listing& li
       });
 }
 
-// A host that lags may still have an earlier replica of the group, which would answer as the new member, and be deleted afterwards.
+// A host that lags may still have an earlier replica of the group, which would answer as the new member, and be deleted
+// afterwards.
 Hosts ChangeDriver::unready_in(const Listing& listing) const {
   Hosts unready = listing.voters;
   std::erase_if(unready, [&](NodeId host) {

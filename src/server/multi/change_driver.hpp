@@ -6,7 +6,9 @@
 
 namespace keel::multi {
 
-// Drives the changes that the catalogue lists as unfinished, where this host has a part in them: as a group's leader, or as a founder of a child. The driver keeps no state that another host would need to take over. Lives on the host's executor.
+// Drives the changes that the catalogue lists as unfinished, where this host has a part in them: as a group's leader,
+// or as a founder of a child. The driver keeps no state that another host would need to take over. Lives on the host's
+// executor.
 class ChangeDriver {
  public:
   static constexpr std::size_t max_steps = 64;  // limit on steps in progress

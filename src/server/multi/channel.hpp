@@ -7,8 +7,8 @@
 
 namespace keel::multi {
 
-// Carries tasks from one executor to another, in order. All tasks of one round of the sender's loop travel together, so threads meet
-// once per batch. Use it on the sender's executor, whose tasks must be destroyed before it.
+// Carries tasks from one executor to another, in order. All tasks of one round of the sender's loop travel together, so
+// threads meet once per batch. Use it on the sender's executor, whose tasks must be destroyed before it.
 class Channel {
  public:
   Channel(Executor& from, Executor& to) : from_(from), to_(to) {}

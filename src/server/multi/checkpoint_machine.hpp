@@ -9,12 +9,14 @@
 
 namespace keel::multi {
 
-// Can keep one snapshot of a state machine in memory, and roll the machine back to it. No completion runs once the node has stopped.
+// Can keep one snapshot of a state machine in memory, and roll the machine back to it. No completion runs once the node
+// has stopped.
 class CheckpointMachine final : public ForwardingMachine {
  public:
   using ForwardingMachine::ForwardingMachine;
 
-  // Call this between two commands, and apply nothing until `then`. If the machine gives no snapshot, only `roll_back` says so.
+  // Call this between two commands, and apply nothing until `then`. If the machine gives no snapshot, only `roll_back`
+  // says so.
   void take_checkpoint(Task then);
   // `roll_back` and `drop_checkpoint` both consume the checkpoint. `index` is the last entry before the checkpoint.
   void roll_back(Index index, Completion<void> done);
@@ -38,7 +40,8 @@ class CheckpointMachine final : public ForwardingMachine {
 
   Executor* executor_ = nullptr;
   std::shared_ptr<Checkpoint> checkpoint_;
-  // Shared with each snapshot and digest in progress. A machine has one source at a time, and a restore would spoil a digest.
+  // Shared with each snapshot and digest in progress. A machine has one source at a time, and a restore would spoil a
+  // digest.
   const std::shared_ptr<void> readers_ = std::make_shared<bool>();
 };
 

@@ -17,8 +17,9 @@ struct BackupInMemory {
   std::vector<std::byte> state;
 };
 
-// Applies a copy of a replica's log to a machine of its own, and takes a snapshot of that. The copy's node is the only voter, so all its
-// entries are committed. Nothing of this reaches the replica, the disk or another host. Lives on the group's loop.
+// Applies a copy of a replica's log to a machine of its own, and takes a snapshot of that. The copy's node is the only
+// voter, so all its entries are committed. Nothing of this reaches the replica, the disk or another host. Lives on the
+// group's loop.
 class CopyReplay final : private SplitMachine::SplitListener {
  public:
   CopyReplay(Executor& executor, LogCopy copy);

@@ -7,8 +7,8 @@
 
 namespace keel::multi {
 
-// Notices that the disk of the shared log hangs. Sleeping groups write nothing, so an idle disk gets a write now and then. Time is counted
-// in ticks, so that a pause of the whole process does not count.
+// Notices that the disk of the shared log hangs. Sleeping groups write nothing, so an idle disk gets a write now and
+// then. Time is counted in ticks, so that a pause of the whole process does not count.
 class DiskWatch {
  public:
   static constexpr Duration probe_interval = std::chrono::seconds(5);

@@ -11,8 +11,8 @@ namespace keel::multi {
 // The approximate size of a message in bytes, on the wire and in memory.
 [[nodiscard]] std::size_t weight_of(const PeerMessage& message);
 
-// The messages that wait for one connection, in a queue for each group. The groups take turns by bytes (deficit round robin), so a
-// message waits for one turn of each other group, however much those have to send.
+// The messages that wait for one connection, in a queue for each group. The groups take turns by bytes (deficit round
+// robin), so a message waits for one turn of each other group, however much those have to send.
 class FairQueue {
  public:
   static constexpr std::size_t bytes_per_turn = 16u << 10;

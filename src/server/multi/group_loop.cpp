@@ -145,7 +145,8 @@ void GroupLoop::on_group_message(PeerMessage&& message) {
     bridge_.to_host.send([&owner = owner_] { owner.on_room_for_starts(); });
 }
 
-// The bytes that a snapshot adds to its group must not come out of the reserve. The store would detect the shortage only while receiving the snapshot.
+// The bytes that a snapshot adds to its group must not come out of the reserve. The store would detect the shortage
+// only while receiving the snapshot.
 bool GroupLoop::has_disk_space_for(const SnapshotOffer& offer, const HostedGroup& group) const {
   const std::uint64_t reserve = shared::SpaceBudget::min_free_bytes(options_.segment_bytes);
   const std::uint64_t free_bytes = shared_.gauge.free_bytes();
@@ -165,7 +166,8 @@ bool GroupLoop::has_room_for(const SnapshotOffer& offer, GroupId id) {
   return receiving_.size() < max_receiving && receiving_.emplace(id, Transfer{0, shared_.executor.now()}).second;
 }
 
-// A transfer without progress loses its slot: the sender may be dead, and the group may have no leader to end the transfer.
+// A transfer without progress loses its slot: the sender may be dead, and the group may have no leader to end the
+// transfer.
 bool GroupLoop::keeps_place(GroupId id, Transfer& transfer) const {
   const HostedGroup* const group = find_in(groups_, id);
   if (group == nullptr || group->raft() == nullptr) return false;
@@ -230,7 +232,8 @@ void GroupLoop::on_event(HostedGroup& group, const NodeEvent& event) {
   warn(fmt::format("group {}: {}", group.id().value(), what));
 }
 
-// A group gets less of the connections, the disk and a turn than a Replica has, so that a busy one leaves room for the others.
+// A group gets less of the connections, the disk and a turn than a Replica has, so that a busy one leaves room for the
+// others.
 NodeOptions GroupLoop::node_options() {
   NodeOptions node{.raft = {.id = NodeId(options_.id),
                             .seed = random_.next(),

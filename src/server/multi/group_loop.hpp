@@ -26,11 +26,13 @@ struct AppliedSplit {
   Result<std::unique_ptr<SnapshotSource>> state;  // or the machine's refusal
 };
 
-// The replicas that run on one executor, with their sleep and their leaderships. Lives on that executor, and reaches the rest of its host only through a bridge.
+// The replicas that run on one executor, with their sleep and their leaderships. Lives on that executor, and reaches
+// the rest of its host only through a bridge.
 class GroupLoop final : private HostedGroup::Listener {
  public:
   static constexpr std::size_t max_lines_per_tick = 4;
-  // At most this many groups at a time receive a snapshot of more than one piece. Leaders repeat the offers that are ignored.
+  // At most this many groups at a time receive a snapshot of more than one piece. Leaders repeat the offers that are
+  // ignored.
   static constexpr std::size_t max_receiving = 4;
 
   // What a loop tells its host. All calls run on the host's executor.
@@ -143,7 +145,7 @@ class GroupLoop final : private HostedGroup::Listener {
   SpaceReclaimer reclaimer_{groups_, shared_.executor};
   BacklogWatch backlog_{options_};
   std::deque<GroupId> unstarted_;
-  std::set<GroupId> unpublished_;                            // replicas whose published state may be out of date
+  std::set<GroupId> unpublished_;  // replicas whose published state may be out of date
   // The groups that have begun to receive a large snapshot; some may have finished.
   std::map<GroupId, Transfer> receiving_;
   std::map<GroupId, std::shared_ptr<Delivery>> deliveries_;  // by parent

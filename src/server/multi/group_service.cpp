@@ -36,7 +36,8 @@ void GroupService::handle(client::Request request, Reply reply) {
       });
 }
 
-// This copy of the catalogue may lag, so a group that it has never listed is reported as missing only after a linearizable read.
+// This copy of the catalogue may lag, so a group that it has never listed is reported as missing only after a
+// linearizable read.
 void GroupService::send_elsewhere(std::uint64_t id, GroupId group, Duration timeout, Reply reply) {
   if (host_ == nullptr) return reply(host_is_away(id));
   if (host_->catalogue.find(group) != nullptr || host_->catalogue.state().removed.contains(group))

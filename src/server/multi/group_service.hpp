@@ -5,8 +5,8 @@
 
 namespace keel::multi {
 
-// Brings the requests of clients to this host's replicas. For a group that is elsewhere it names a host to try. Lives on the host's
-// executor.
+// Brings the requests of clients to this host's replicas. For a group that is elsewhere it names a host to try. Lives
+// on the host's executor.
 class GroupService final : public client::Responder {
  public:
   // `host` is null while the host does not run.

@@ -51,7 +51,8 @@ GroupStatus GroupStatusView::status_of(const Listing& listing, const std::option
   return status;
 }
 
-// Also visits local replicas that the catalogue does not list, because it lags or has forgotten why a split was refused.
+// Also visits local replicas that the catalogue does not list, because it lags or has forgotten why a split was
+// refused.
 template <class Visit>
 void GroupStatusView::for_each_after(GroupId after, Visit visit) const {
   const Listings& listed = catalogue_.state();

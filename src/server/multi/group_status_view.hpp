@@ -7,7 +7,8 @@
 
 namespace keel::multi {
 
-// The groups as the catalogue lists them, with the states that this host's replicas have published. Lives on the host's executor.
+// The groups as the catalogue lists them, with the states that this host's replicas have published. Lives on the host's
+// executor.
 class GroupStatusView {
  public:
   static constexpr std::size_t max_listed = 10'000;

@@ -24,8 +24,8 @@ struct PeerHost {
   std::deque<Instant> handed_at = {};
 };
 
-// Carries the messages of all groups of a host over the connections of its catalogue, and the beats between the hosts. The beats stand in
-// for the heartbeats of all sleeping groups. Lives on the host's executor.
+// Carries the messages of all groups of a host over the connections of its catalogue, and the beats between the hosts.
+// The beats stand in for the heartbeats of all sleeping groups. Lives on the host's executor.
 class HostLinks final : public TransportReceiver {
  public:
   // A connection gets no more than this at a time. The rest waits here, where a quiet group can pass a busy one.
@@ -48,7 +48,8 @@ class HostLinks final : public TransportReceiver {
   HostLinks(Executor& executor, Listener& listener, std::size_t max_queued_bytes)
       : executor_(executor), listener_(listener), max_queued_bytes_(max_queued_bytes) {}
 
-  // Nothing is delivered before `start`. `cluster` and `directory` are those of the catalogue, and `run` is a new random number.
+  // Nothing is delivered before `start`. `cluster` and `directory` are those of the catalogue, and `run` is a new
+  // random number.
   void start(TcpHub& connections, NodeId self, ClusterId cluster, Incarnation directory, std::uint64_t run);
   void stop() { connections_ = nullptr; }
 
@@ -62,7 +63,8 @@ class HostLinks final : public TransportReceiver {
   void beat(const Beat& own, std::uint64_t free_bytes);
   void tell_to_sleep(NodeId host, const Beat::Sleeper& group) { peers_[host].next.sleep.push_back(group); }
   void tell_to_wake(NodeId host, GroupId group) { peers_[host].next.wake.push_back(group); }
-  // Makes the other hosts wake the sleeping groups that this host leads. Call when a group that this host may have led has stopped.
+  // Makes the other hosts wake the sleeping groups that this host leads. Call when a group that this host may have led
+  // has stopped.
   void lapse();
 
   [[nodiscard]] NodeId self() const { return self_; }
@@ -93,7 +95,8 @@ class HostLinks final : public TransportReceiver {
   const std::size_t max_queued_bytes_;
   TcpHub* connections_ = nullptr;
   NodeId self_;
-  // Identifies this host in its beats. Two followers of the catalogue exchange nothing else that names their directories.
+  // Identifies this host in its beats. Two followers of the catalogue exchange nothing else that names their
+  // directories.
   Sender sender_;
   std::uint64_t run_ = 0;
   std::map<NodeId, PeerHost> peers_;

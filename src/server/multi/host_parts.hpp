@@ -9,7 +9,8 @@
 
 namespace keel::multi {
 
-// The parts of a host that exist once its shared log is open, and how they are connected. Each uses only what is declared above it.
+// The parts of a host that exist once its shared log is open, and how they are connected. Each uses only what is
+// declared above it.
 struct HostParts {
   // As Host::groups, without a survey of the loops.
   [[nodiscard]] GroupList list(const GroupQuery& query) const;

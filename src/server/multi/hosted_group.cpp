@@ -129,7 +129,8 @@ bool HostedGroup::is_worth_a_snapshot(const SnapshotSituation& now) {
   const std::uint64_t enough =
       is_short_of_space ? now.snapshot_bytes / 2 : std::max(now.snapshot_bytes, shared_.listener.share_of_log());
   if (now.log_bytes >= std::max(least_bytes, enough)) return true;
-  // After a split, a snapshot saves a restart from replaying the split, which could need the catalogue. It also begins to free the space of the child's keys.
+  // After a split, a snapshot saves a restart from replaying the split, which could need the catalogue. It also begins
+  // to free the space of the child's keys.
   return std::exchange(saved_split_, machine_->split_at()) != machine_->split_at();
 }
 
@@ -198,7 +199,8 @@ ReplicaState HostedGroup::published() const {
   return published_ ? *published_ : ReplicaState{.problem = not_started()};
 }
 
-// One founder campaigns as soon as it has met a majority. The group's id selects that founder, which spreads the leaders over the hosts.
+// One founder campaigns as soon as it has met a majority. The group's id selects that founder, which spreads the
+// leaders over the hosts.
 void HostedGroup::hurry_first_election() {
   const Raft* const raft = this->raft();
   if (raft == nullptr || !label_.is_founder() || raft->leader() != nobody) return;
@@ -210,7 +212,8 @@ void HostedGroup::hurry_first_election() {
     node_->expire(Timer::election);
 }
 
-// A new group is left to record the level that it was founded with. The node refuses to raise the level until every member has reported which formats it reads. The pause after each attempt lets such a group sleep.
+// A new group is left to record the level that it was founded with. The node refuses to raise the level until every
+// member has reported which formats it reads. The pause after each attempt lets such a group sleep.
 void HostedGroup::raise_format(std::uint32_t level) {
   if (!leads()) return;
   const Configurations& known = raft()->configurations();

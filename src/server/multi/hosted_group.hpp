@@ -23,8 +23,8 @@ struct ReplicaState {
   std::optional<Error> problem = {};
 };
 
-// One replica on a host: its machine, its part of the shared log, its node and its callers. It owns no thread, descriptor or file.
-// Lives on its loop's executor. Users' handles share it, so it outlives its node.
+// One replica on a host: its machine, its part of the shared log, its node and its callers. It owns no thread,
+// descriptor or file. Lives on its loop's executor. Users' handles share it, so it outlives its node.
 class HostedGroup final : private Observer {
  public:
   static constexpr std::string_view pause_of_split =

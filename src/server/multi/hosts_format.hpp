@@ -7,8 +7,8 @@
 
 namespace keel::multi {
 
-// The format level of a cluster of hosts, which is that of its catalogue. No group gets a higher one: the members of a group do
-// not know all hosts that it may move to, nor whether the operator still wants a way back to an older version.
+// The format level of a cluster of hosts, which is that of its catalogue. No group gets a higher one: the members of a
+// group do not know all hosts that it may move to, nor whether the operator still wants a way back to an older version.
 class HostsFormat {
  public:
   // Call on the host's executor. Only a committed level counts, because an uncommitted one may still be rolled back.
@@ -24,7 +24,8 @@ class HostsFormat {
   std::atomic<std::uint16_t> level_ = format_with_directories;  // every version with hosts reads this level
 };
 
-// Hosts of version 0.3 serve a child before its split is decided, so at their level only a state machine can refuse a split.
+// Hosts of version 0.3 serve a child before its split is decided, so at their level only a state machine can refuse a
+// split.
 [[nodiscard]] inline bool may_abandon_splits(const HostsFormat& format) {
   return format.level() >= format_with_histories;
 }

@@ -18,8 +18,8 @@ namespace keel::multi {
 //   imported       timers  0        [sessions]  the machine's bytes
 class ImportedState {
  public:
-  // Reads and checks the whole file, unless `is_cancelled` is set meanwhile. `sessions`: HostOptions::sessions. Errors: those of
-  // SnapshotFile; `unsupported` if the file has sessions and the host has none; `stopping`.
+  // Reads and checks the whole file, unless `is_cancelled` is set meanwhile. `sessions`: HostOptions::sessions. Errors:
+  // those of SnapshotFile; `unsupported` if the file has sessions and the host has none; `stopping`.
   static Result<std::shared_ptr<ImportedState>> open(const std::filesystem::path& path,
                                                      const std::optional<SessionLimits>& sessions,
                                                      const std::atomic<bool>& is_cancelled);

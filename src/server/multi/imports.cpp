@@ -63,7 +63,8 @@ Result<LogPosition> Imports::first_position(const LogBase& backup, const Fencing
   return fenced_position(backup.position, fencing);
 }
 
-// However long the check has taken, the catalogue gets at least an election timeout. Otherwise a large file could never be imported with the usual timeout.
+// However long the check has taken, the catalogue gets at least an election timeout. Otherwise a large file could never
+// be imported with the usual timeout.
 void Imports::checked(Jobs::iterator job, const Result<std::shared_ptr<ImportedState>>& state) {
   Completion<void> done = std::exchange(job->done, nullptr);
   const auto position = state ? first_position((*state)->base(), job->fencing) : std::unexpected(state.error());
@@ -78,7 +79,8 @@ void Imports::checked(Jobs::iterator job, const Result<std::shared_ptr<ImportedS
       [this, job, state = *state](const Listing* listing) { save(job, listing, state); }, std::move(done));
 }
 
-// A repeated import may find that the group has its state already, or that its first replica was lost with this host's disk.
+// A repeated import may find that the group has its state already, or that its first replica was lost with this host's
+// disk.
 void Imports::save(Jobs::iterator job, const Listing* listing, std::shared_ptr<ImportedState> state) {
   if (listing == nullptr || !listing->is_unborn) return end(job);
   const Origin origin = listing->origin;

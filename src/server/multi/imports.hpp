@@ -9,8 +9,8 @@
 
 namespace keel::multi {
 
-// The calls of Host::import_group. A worker checks the file before anything changes. Then the catalogue lists the group as unborn, this
-// host saves its state, and the ChangeDriver does the rest. Lives on the host's executor.
+// The calls of Host::import_group. A worker checks the file before anything changes. Then the catalogue lists the group
+// as unborn, this host saves its state, and the ChangeDriver does the rest. Lives on the host's executor.
 class Imports {
  public:
   static constexpr std::size_t max_active = 8;  // each active import has a file open

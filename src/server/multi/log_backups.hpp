@@ -7,8 +7,9 @@
 
 namespace keel::multi {
 
-// Makes the backups with BackupOptions::whole_log, one at a time. Such a state may have entries that were never committed, so it must
-// not be among the replica's snapshots. It stays in memory until it was read. Lives on the host's executor.
+// Makes the backups with BackupOptions::whole_log, one at a time. Such a state may have entries that were never
+// committed, so it must not be among the replica's snapshots. It stays in memory until it was read. Lives on the host's
+// executor.
 class LogBackups {
  public:
   // A backup is dropped after this long without a read, because its reader may have gone.

@@ -19,8 +19,8 @@ struct LogCopy {
   LogPosition last;
 };
 
-// Reads a replica's newest intact snapshot, and the entries after it. The replica may go on writing, or may have failed. Lives on the
-// host's executor.
+// Reads a replica's newest intact snapshot, and the entries after it. The replica may go on writing, or may have
+// failed. Lives on the host's executor.
 class LogCopier {
  public:
   struct Wish {
@@ -36,8 +36,8 @@ class LogCopier {
   // `log` must have the group.
   LogCopier(shared::SharedLog& log, Wish wish);
 
-  // `done` may run at once, and may destroy this object. Errors: `corrupt`, `compacted`, `no_data`, `io`; `not_found` if the replica has
-  // changed its stores meanwhile.
+  // `done` may run at once, and may destroy this object. Errors: `corrupt`, `compacted`, `no_data`, `io`; `not_found`
+  // if the replica has changed its stores meanwhile.
   void start(Completion<LogCopy> done);
 
  private:

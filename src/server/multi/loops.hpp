@@ -7,7 +7,8 @@
 
 namespace keel::multi {
 
-// A host's interface to the loops that run its groups. It delivers their messages and ticks, and detects a stalled loop. Lives on the host's executor. If that executor is the only loop, every call runs at once.
+// A host's interface to the loops that run its groups. It delivers their messages and ticks, and detects a stalled
+// loop. Lives on the host's executor. If that executor is the only loop, every call runs at once.
 class Loops {
  public:
   // `executors` must outlive this object.
@@ -27,8 +28,8 @@ class Loops {
     for (Lane& lane : lanes_)
       tell(lane, call);
   }
-  // Runs `call(HostedGroup&, Completion<T>)` on the replica's loop, where it has a node, and then `done` here, perhaps at once. Errors:
-  // `not_found`; `no_leader` if the loop is stalled; why the replica has stopped.
+  // Runs `call(HostedGroup&, Completion<T>)` on the replica's loop, where it has a node, and then `done` here, perhaps
+  // at once. Errors: `not_found`; `no_leader` if the loop is stalled; why the replica has stopped.
   template <class T, class Call>
   void ask(GroupId group, Call call, Completion<T> done);
 
@@ -36,8 +37,8 @@ class Loops {
   void deliver_notes(NodeId host, const Beat& beat);
   // Call once per heartbeat interval.
   void tick(bool is_draining);
-  // Brings `totals` up to date, and with `publishes` the replicas' states too. Then runs `then`, perhaps at once. It does not wait for a
-  // stalled loop.
+  // Brings `totals` up to date, and with `publishes` the replicas' states too. Then runs `then`, perhaps at once. It
+  // does not wait for a stalled loop.
   void survey(bool publishes, Task then);
   [[nodiscard]] GroupLoop::Totals totals() const;
   [[nodiscard]] std::uint64_t leads() const;
@@ -48,7 +49,8 @@ class Loops {
   [[nodiscard]] static Error stall_error();
   [[nodiscard]] static Error missing_error(GroupId group);
 
-  // `stop` and `release` follow the rules of HostedGroup::stop and HostedGroup::release. `then` runs when all loops have released their replicas.
+  // `stop` and `release` follow the rules of HostedGroup::stop and HostedGroup::release. `then` runs when all loops
+  // have released their replicas.
   void stop();
   void release(Task then);
 

@@ -77,7 +77,8 @@ void Management::create(NewGroup group, Duration timeout, Completion<void> done)
   postponed_.push_back(std::move(call));
 }
 
-// A host's Beat::followed is 0 until it has enrolled its log. A host that seems down may just have been opened, and be about to join.
+// A host's Beat::followed is 0 until it has enrolled its log. A host that seems down may just have been opened, and be
+// about to join.
 bool Management::may_have_new_log(NodeId host, bool is_patient) const {
   const Member* const member = needs_.catalogue_raft.configurations().current()->find(host);
   if (member == nullptr || host == needs_.links.self() || !needs_.catalogue.state().logs.contains(host)) return false;
@@ -85,8 +86,8 @@ bool Management::may_have_new_log(NodeId host, bool is_patient) const {
   return needs_.links.peers().at(host).last.followed == Index();
 }
 
-// When a host enrols a new log, all replicas that are listed for it count as lost. A group that was created just before could so
-// lose its majority, and never elect a leader.
+// When a host enrols a new log, all replicas that are listed for it count as lost. A group that was created just before
+// could so lose its majority, and never elect a leader.
 bool Management::awaits_founders(const Call& call) const {
   if (!call.request || needs_.catalogue.find(call.request->group) != nullptr) return false;
   const Hosts& founders = call.request->voters;
@@ -167,7 +168,8 @@ bool Management::is_host(NodeId id) const {
   return member != nullptr && member->role != MemberRole::none;
 }
 
-// Begins with a linearizable read of the catalogue, because a host that lags, or has just restarted, would overlook replicas.
+// Begins with a linearizable read of the catalogue, because a host that lags, or has just restarted, would overlook
+// replicas.
 void Management::prepare_removal(Hosts hosts, Completion<Hosts> done) {
   needs_.catalogue_calls.read(
       {}, [this, hosts = std::move(hosts), done = std::move(done)](const Result<ReadPoint>& fresh) mutable {
@@ -207,7 +209,8 @@ Result<void> Management::stamp_and_check(Call& call, bool is_fresh) const {
   return check(*call.request);
 }
 
-// A new group with the same id would replace a replica that the catalogue has lost. Only a group that came from `create` can be created again, and its replica then stays.
+// A new group with the same id would replace a replica that the catalogue has lost. Only a group that came from
+// `create` can be created again, and its replica then stays.
 Result<void> Management::check(const Request& request) const {
   const bool is_move = request.kind == Request::Kind::move;
   for (const NodeId host : request.targets()) {
@@ -279,7 +282,8 @@ std::optional<Result<void>> Management::outcome_of(const Request& request) const
   return listing->is_unborn || listing->changed_at != Index() ? std::nullopt : std::optional(Result<void>());
 }
 
-// A finished change also waits until the other hosts have followed it, because the caller's next step may be on one of them. The wait is limited, so that a host that is up but lags does not hold up every call.
+// A finished change also waits until the other hosts have followed it, because the caller's next step may be on one of
+// them. The wait is limited, so that a host that is up but lags does not hold up every call.
 std::optional<Result<void>> Management::result_of(Call& call) const {
   const Instant now = needs_.executor.now();
   if (!call.request) {

@@ -33,7 +33,8 @@ class Management {
   // Implements GroupAdmin::prepare_removal.
   void prepare_removal(Hosts hosts, Completion<Hosts> done);
   [[nodiscard]] bool is_draining() const { return is_draining_; }
-  // `listed` gets the group's listing when the catalogue has it. If the call fails earlier, `listed` gets null before `done` gets the error.
+  // `listed` gets the group's listing when the catalogue has it. If the call fails earlier, `listed` gets null before
+  // `done` gets the error.
   using Listed = std::move_only_function<void(const Listing*)>;
   void import_backup(NewGroup group, const Birth& birth, Duration timeout, Listed listed, Completion<void> done);
   // Aborts an import, so that its caller gets this error.

@@ -69,7 +69,8 @@ Result<void> MultiHost::open_catalogue() {
   KEEL_TRY(check(options_));
   KEEL_TRY(check_both_logs(platform_, options_.directory));
   const auto tune = [](ReplicaSettings& settings) {
-    // A log always has its next file ready. With this reserve, that is enough to remove and move groups on a disk that is full.
+    // A log always has its next file ready. With this reserve, that is enough to remove and move groups on a disk that
+    // is full.
     settings.log.segment_bytes = 1u << 20;
     settings.log.first_segment_bytes = 512u << 10;
     settings.node.min_free_bytes = 64u << 10;
@@ -181,8 +182,8 @@ void MultiHost::watch_catalogue() {
   }
 }
 
-// Votes and Raft's own entries are never refused, and a write that finds no space stops the host. So its groups are cut off before
-// that, as by a partition, in which they write nothing. The catalogue goes on, and can take groups away.
+// Votes and Raft's own entries are never refused, and a write that finds no space stops the host. So its groups are cut
+// off before that, as by a partition, in which they write nothing. The catalogue goes on, and can take groups away.
 void MultiHost::watch_space() {
   const bool is_exhausted = log_->spare_bytes() == 0;
   if (is_exhausted && !links_.is_cut_off())

@@ -13,9 +13,9 @@
 
 namespace keel::multi {
 
-// A whole keel::Host but for the threads, on any platform. Its catalogue is a replica like any other, whose directory, connections, TLS
-// and ports all groups share. Lives on the platform's executor. The tasks of all its executors must be destroyed after `release` and
-// before this object.
+// A whole keel::Host but for the threads, on any platform. Its catalogue is a replica like any other, whose directory,
+// connections, TLS and ports all groups share. Lives on the platform's executor. The tasks of all its executors must be
+// destroyed after `release` and before this object.
 class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
  public:
   static constexpr std::size_t max_threads = 256;
@@ -25,19 +25,21 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   // Error: `invalid`.
   [[nodiscard]] static Result<void> check(const HostOptions& options);
 
-  // `loops` run the groups: one for each of HostOptions::threads, or none if the platform's executor does that too. `stopped` is called
-  // once, when the host has stopped.
+  // `loops` run the groups: one for each of HostOptions::threads, or none if the platform's executor does that too.
+  // `stopped` is called once, when the host has stopped.
   MultiHost(Platform& platform, HostOptions options, std::vector<Executor*> loops = {},
             std::function<void()> stopped = {});
   ~MultiHost() override = default;
   MultiHost(const MultiHost&) = delete;
   MultiHost& operator=(const MultiHost&) = delete;
 
-  // Blocks like HostCore::open, and then reads the shared log on the executor. `done` may run at once. After an error, call `stop`.
+  // Blocks like HostCore::open, and then reads the shared log on the executor. `done` may run at once. After an error,
+  // call `stop`.
   void open(Completion<void> done);
   // Hands over the leaderships, and stops.
   void close();
-  // Stops the host at once, though groups on other loops stop later. May be called from any callback, because it destroys nothing.
+  // Stops the host at once, though groups on other loops stop later. May be called from any callback, because it
+  // destroys nothing.
   void stop();
   // Destroys the machines, and then runs `then`, perhaps at once. Call after `stop`, and not from a callback.
   void release(Task then = {});

@@ -20,7 +20,8 @@ const Error* OpenSplits::refusal_of(const Origin& child) const {
   return refusal ? &*refusal : nullptr;
 }
 
-// A completion resumes its parent, which may at once add its next split to `waiting_`. So the answers are collected first.
+// A completion resumes its parent, which may at once add its next split to `waiting_`. So the answers are collected
+// first.
 void OpenSplits::run() {
   read_catalogue();
   std::vector<std::pair<Completion<SplitOutcome>, SplitOutcome>> answers;

@@ -8,13 +8,15 @@
 
 namespace keel::multi {
 
-// The replicas of this host that wait for the catalogue's decision on a split: see SplitMachine. Lives on the host's executor.
+// The replicas of this host that wait for the catalogue's decision on a split: see SplitMachine. Lives on the host's
+// executor.
 class OpenSplits {
  public:
   OpenSplits(const Catalogue& catalogue, CallQueue& catalogue_calls)
       : catalogue_(catalogue), catalogue_calls_(catalogue_calls) {}
 
-  // `run` calls `done` when this copy of the catalogue has reached the split (`when_reached`), or has decided it (`when_decided`).
+  // `run` calls `done` when this copy of the catalogue has reached the split (`when_reached`), or has decided it
+  // (`when_decided`).
   void when_reached(const Origin& child, Completion<SplitOutcome> done);
   void when_decided(const Origin& child, std::optional<Error> refusal, Completion<SplitOutcome> done);
   // Why this host could not create `child`; null if it has not refused.

@@ -66,7 +66,8 @@ void PeerSpace::begin_tick() {
     sent.since_tick_before = std::exchange(sent.since_last_tick, 0);
 }
 
-// An unfit peer may be dropping the uncommitted entries, so they do not count against its space. Otherwise they would block the deletions of other groups.
+// An unfit peer may be dropping the uncommitted entries, so they do not count against its space. Otherwise they would
+// block the deletions of other groups.
 void PeerSpace::count_backlog(const Raft& raft) {
   const auto* leader = std::get_if<Leader>(&raft.role_state());
   if (leader == nullptr) return;

@@ -7,11 +7,13 @@
 
 namespace keel::multi {
 
-// Estimates the disk space of the other hosts, for the groups of one loop: what their beats have reported, less what this loop's
-// leaders may have sent them since. Without any majority, space is not a group's problem, and counts as unlimited.
+// Estimates the disk space of the other hosts, for the groups of one loop: what their beats have reported, less what
+// this loop's leaders may have sent them since. Without any majority, space is not a group's problem, and counts as
+// unlimited.
 class PeerSpace {
  public:
-  // Other loops and other hosts send entries too, so each byte of this loop counts for all `threads` of all other hosts.
+  // Other loops and other hosts send entries too, so each byte of this loop counts for all `threads` of all other
+  // hosts.
   PeerSpace(const LoopLinks& links, std::size_t threads, std::uint64_t reserve)
       : links_(links), threads_(threads), reserve_(reserve) {}
 
@@ -24,11 +26,14 @@ class PeerSpace {
   // On each tick, call `begin_tick`, and then `count_backlog` for each group that is awake.
   void begin_tick();
   void count_backlog(const Raft& raft);
-  // Call on each tick. The estimate of space can be wrong, and then a leader has entries that no follower can store, which hold up the deletion or the move after them. Returns whether the leader should step down, so that its successor drops those entries.
+  // Call on each tick. The estimate of space can be wrong, and then a leader has entries that no follower can store,
+  // which hold up the deletion or the move after them. Returns whether the leader should step down, so that its
+  // successor drops those entries.
   [[nodiscard]] bool is_blocked(GroupId group, const Raft& leader, Instant now);
 
  private:
-  // The bytes sent to a peer that its reported space may not reflect. The loop gets a report with its own tick, when the report is up to a tick old.
+  // The bytes sent to a peer that its reported space may not reflect. The loop gets a report with its own tick, when
+  // the report is up to a tick old.
   struct Unreported {
     std::uint64_t since_last_tick = 0;
     std::uint64_t since_tick_before = 0;

@@ -5,8 +5,8 @@
 namespace keel::multi {
 namespace {
 
-// A group that is busy, or stuck, must not keep the others waiting forever. But one that is only slow shows that some host is overloaded,
-// and more groups would make that worse.
+// A group that is busy, or stuck, must not keep the others waiting forever. But one that is only slow shows that some
+// host is overloaded, and more groups would make that worse.
 constexpr int longest_settling_ticks = 200;
 constexpr int ticks_without_hope = 10;  // a tick with new entries, or without a quorum, counts as this many ticks
 constexpr int ticks_to_trust_space = 10;
@@ -35,8 +35,9 @@ void Quiescence::after_message(const HostedGroup& group) {
   load_ -= std::min(load_, load_of_election - 1);
 }
 
-// A leader answers a restarted replica at once. If none has, then probably all hosts have restarted, and each batch of groups would
-// wait for an election timeout. So the last leader asks for pre-votes at every other tick, unless it has much to replay.
+// A leader answers a restarted replica at once. If none has, then probably all hosts have restarted, and each batch of
+// groups would wait for an election timeout. So the last leader asks for pre-votes at every other tick, unless it has
+// much to replay.
 void Quiescence::recall_leaders() {
   std::erase_if(restarted_, [this](const auto& each) {
     const Raft* const raft = groups_.at(each.first)->raft();
@@ -88,8 +89,8 @@ void Quiescence::tick() {
   }
 }
 
-// Among thousands of elections some votes split, and Raft would wait a whole timeout for the hosts that are down. The candidates take
-// turns instead, two ticks apart.
+// Among thousands of elections some votes split, and Raft would wait a whole timeout for the hosts that are down. The
+// candidates take turns instead, two ticks apart.
 void Quiescence::break_tie(HostedGroup& group, Awake& seen) {
   const Raft& raft = *group.raft();
   const auto* candidate = std::get_if<Candidate>(&raft.role_state());
@@ -119,7 +120,8 @@ bool Quiescence::is_short_of_space(const Progress& peer, const HostedGroup& grou
   return status.peer_fitness.contains(peer.id) && status.peer_fitness.at(peer.id) == Fitness::full;
 }
 
-// The balancer relies on the peers' last fitness reports, so a group stays awake until a restarted peer has reported that it is fit again.
+// The balancer relies on the peers' last fitness reports, so a group stays awake until a restarted peer has reported
+// that it is fit again.
 bool Quiescence::may_sleep(const HostedGroup& group) const {
   const Raft& raft = *group.raft();
   const auto* leader = std::get_if<Leader>(&raft.role_state());
@@ -139,7 +141,8 @@ void Quiescence::schedule_retry(const HostedGroup& group) {
   retries_.forget(group.id());
 }
 
-// The leaders of groups that are awake now may still go to sleep on an old report, so more space counts only after a while.
+// The leaders of groups that are awake now may still go to sleep on an old report, so more space counts only after a
+// while.
 void Quiescence::set_space(Space space) {
   ticks_with_more_space_ = space > space_ ? ticks_with_more_space_ + 1 : 0;
   if (space > space_ && ticks_with_more_space_ < ticks_to_trust_space) return;
@@ -173,7 +176,8 @@ void Quiescence::ring(GroupId id, Alarm alarm) {
   if (alarm == Alarm::check && leader != links_.self() && leader != nobody) links_.tell_to_wake(leader, id);
 }
 
-// A pending alarm rings before a Raft message is delivered. Another follower may have woken first, and need this replica's vote. Any other message may be from a new leader, to which the alarm must not apply.
+// A pending alarm rings before a Raft message is delivered. Another follower may have woken first, and need this
+// replica's vote. Any other message may be from a new leader, to which the alarm must not apply.
 void Quiescence::before_message(HostedGroup& group, const PeerMessage& message) {
   if (alarms_.empty() || !std::holds_alternative<Message>(message.body)) return;
   if (const auto alarm = alarms_.extract(group.id())) ring(group.id(), alarm.mapped());
@@ -186,7 +190,8 @@ bool Quiescence::sleep_as_follower(HostedGroup& group, NodeId leader, LogPositio
     offered_.erase(group.id());
     return raft.is_asleep() || sleep(group);
   }
-  // A replica that lags although it has space and was offered no snapshot has lost entries, and its leader does not know yet.
+  // A replica that lags although it has space and was offered no snapshot has lost entries, and its leader does not
+  // know yet.
   if (space_ == Space::to_lead && !offered_.contains(group.id())) return false;
   if (raft.is_asleep()) return true;
   return group.node()->sleep_while_lagging(last.index, [this, id = group.id()] { woken(id); });

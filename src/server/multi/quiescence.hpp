@@ -12,11 +12,12 @@ namespace keel::multi {
 
 // Puts idle groups to sleep, and wakes those that Raft::sleep asks to be woken.
 //
-// A leader sleeps at once, and only notifies its followers. A follower that misses the note, or cannot sleep, wakes the leader again, at the latest by its pre-vote. So a lost note costs a few messages, and no note needs an answer.
+// A leader sleeps at once, and only notifies its followers. A follower that misses the note, or cannot sleep, wakes the
+// leader again, at the latest by its pre-vote. So a lost note costs a few messages, and no note needs an answer.
 class Quiescence {
  public:
-  // No more groups are started or woken for an election while this many have not gone back to sleep. Otherwise their messages would
-  // delay the heartbeats of the others, and cause more elections.
+  // No more groups are started or woken for an election while this many have not gone back to sleep. Otherwise their
+  // messages would delay the heartbeats of the others, and cause more elections.
   static constexpr std::size_t max_settling = 512;
 
   // What the space on this host's disk is enough for.

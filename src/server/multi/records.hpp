@@ -1,5 +1,5 @@
-// What hosts write down about groups: in the catalogue, in a parent's log, and beside each replica. The bytes are described in
-// docs/internals/formats-storage.md.
+// What hosts write down about groups: in the catalogue, in a parent's log, and beside each replica. The bytes are
+// described in docs/internals/formats-storage.md.
 #pragma once
 
 #include <cstdint>
@@ -29,8 +29,8 @@ struct Origin {
   bool operator==(const Origin&) const = default;
 };
 
-// The entry of the parent's log that has made a child. The child's log continues after it, so the ids of its sessions stay unique.
-// An imported group has a Birth too.
+// The entry of the parent's log that has made a child. The child's log continues after it, so the ids of its sessions
+// stay unique. An imported group has a Birth too.
 struct Birth {
   LogPosition position;
   WallTime time{};
@@ -39,7 +39,8 @@ struct Birth {
   bool operator==(const Birth&) const = default;
 };
 
-// A replica's label in the shared log. The label stays when the replica is removed, so that the same replica cannot be created again without its vote.
+// A replica's label in the shared log. The label stays when the replica is removed, so that the same replica cannot be
+// created again without its vote.
 struct Label {
   enum class State : std::uint8_t { unborn, live, removed };  // unborn: the child's state is being saved
 
@@ -47,8 +48,8 @@ struct Label {
   Index since;  // the entry of the catalogue that has put this replica here
   Origin origin = {};
   Birth birth = {};  // only of a child's first replicas
-  // This replica has imported a group of several voters, and takes no commands while it is the only one. From format level 3 on,
-  // and stored only if it is set.
+  // This replica has imported a group of several voters, and takes no commands while it is the only one. From format
+  // level 3 on, and stored only if it is set.
   bool needs_other_voters = false;
 
   [[nodiscard]] bool is_founder() const { return since == origin.created; }
@@ -84,14 +85,15 @@ struct Request {
     settle,  // the members are those of `version`
     split,   // `group` is the child; `number` as for `create`
     born,    // host `from` has the child that was created at `version`
-    // A state machine has refused to give or take the state of `group`. `number` is the error's code, and `data` its message. `from` names the host if other hosts may have another result.
+    // A state machine has refused to give or take the state of `group`. `number` is the error's code, and `data` its
+    // message. `from` names the host if other hosts may have another result.
     refuse,
     remove,
     import_backup,  // as `create`, but host `from` alone begins the group, at `birth`
     declare,  // from format level 3 on: host `from` has the SessionChoice `number`; `voters` are those of the catalogue
     end_move,  // from format level 3 on: as `settle`, but other replicas are still being rebuilt
-    // From format level 3 on: the hosts in `voters` are about to be removed. Only a creation, import or move whose `version` is at
-    // least this entry's index can give them a replica.
+    // From format level 3 on: the hosts in `voters` are about to be removed. Only a creation, import or move whose
+    // `version` is at least this entry's index can give them a replica.
     retire,
     confirm_removal,  // from format level 3 on: host `from`, which was retired at `version`, is no longer a member
   };
@@ -156,10 +158,12 @@ struct Listings {
   std::map<GroupId, Listing> groups;
   std::set<GroupId> removed;
   std::map<GroupId, Refusal> refusals;  // the last few, by child
-  // `refused_on` and `removed_origins` are used from format level 3 on, and stored only if they or a later field have an element.
+  // `refused_on` and `removed_origins` are used from format level 3 on, and stored only if they or a later field have
+  // an element.
   std::map<GroupId, Hosts> refused_on = {};       // for an unborn child, the founders that have refused it
   std::map<GroupId, Index> removed_origins = {};  // Origin::created of each group that was removed
-  // `declared` and `sessions` are used from format level 3 on, and stored only if `declared` or `retired` has an element. The first choice that a majority of the hosts has declared is the cluster's, permanently.
+  // `declared` and `sessions` are used from format level 3 on, and stored only if `declared` or `retired` has an
+  // element. The first choice that a majority of the hosts has declared is the cluster's, permanently.
   std::map<NodeId, SessionChoice> declared = {};
   SessionChoice sessions = SessionChoice::unknown;
   std::map<NodeId, Retirement> retired = {};  // used from format level 3 on, and stored only if not empty

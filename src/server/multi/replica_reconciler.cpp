@@ -23,8 +23,8 @@ std::vector<std::byte> label_bytes(const Label& label) {
   return {bytes.begin(), bytes.end()};
 }
 
-// Until its split is decided, a child has a vote in the term of its birth. No election uses that term, and version 0.3, which reads
-// no further state of a label, is not disturbed by it.
+// Until its split is decided, a child has a vote in the term of its birth. No election uses that term, and version 0.3,
+// which reads no further state of a label, is not disturbed by it.
 HardState mark_of_undecided(const Label& child, NodeId self) { return {child.birth.position.term, self}; }
 
 Result<Configurations> configurations_of(const shared::StoredGroup& group) {
@@ -47,7 +47,8 @@ bool has_left(const Label& child, const Listing* listing, NodeId self) {
 
 }  // namespace
 
-// The label of the catalogue's group, which has nothing else here, is the log's id and then perhaps the cluster's SessionChoice.
+// The label of the catalogue's group, which has nothing else here, is the log's id and then perhaps the cluster's
+// SessionChoice.
 Result<void> ReplicaReconciler::open() {
   for (const auto& [id, stored] : log_.groups()) {
     if (id == catalogue_group) {
@@ -137,7 +138,8 @@ void ReplicaReconciler::cancel_birth(GroupId id) {
   due_.insert(id);
 }
 
-// Saving a child's first state holds up the parent and `followed`. Once a majority has the child, this host can get the state from its peers instead.
+// Saving a child's first state holds up the parent and `followed`. Once a majority has the child, this host can get the
+// state from its peers instead.
 void ReplicaReconciler::cancel_stalled_births() {
   const Instant now = log_.executor().now();
   for (auto each = births_.begin(); each != births_.end();) {
@@ -149,7 +151,8 @@ void ReplicaReconciler::cancel_stalled_births() {
   }
 }
 
-// A refused child can be deleted: it has never run, so its parent has all its keys. The child is kept if the catalogue is of another history and knows neither group.
+// A refused child can be deleted: it has never run, so its parent has all its keys. The child is kept if the catalogue
+// is of another history and knows neither group.
 void ReplicaReconciler::start_decided() {
   for (auto each = undecided_.begin(); each != undecided_.end() && !is_stopped_;) {
     const GroupId id = *each++;
@@ -168,7 +171,8 @@ void ReplicaReconciler::start_decided() {
   }
 }
 
-// Stores the cluster's SessionChoice in the shared log, so that the next start can refuse other options before it has the catalogue.
+// Stores the cluster's SessionChoice in the shared log, so that the next start can refuse other options before it has
+// the catalogue.
 void ReplicaReconciler::record_sessions() {
   const SessionChoice choice = catalogue_.state().sessions;
   if (choice == SessionChoice::unknown || is_stopped_ || std::exchange(recorded_sessions_, choice) == choice) return;
@@ -210,7 +214,8 @@ const Label* ReplicaReconciler::find_unknown(GroupId group) const {
 void ReplicaReconciler::follow(GroupId id) {
   const std::optional<Label> label = label_of(id);
   if (births_.contains(id)) {
-    // A child that was given up or moved away may wait forever, for space or for its state. A birth that ends is due again.
+    // A child that was given up or moved away may wait forever, for space or for its state. A birth that ends is due
+    // again.
     const bool is_wanted = !catalogue_.state().removed.contains(id) &&
                            catalogue_.outcome_of(id, label->since) != SplitOutcome::refused &&
                            !has_left(*label, catalogue_.find(id), needs_.self);
@@ -223,7 +228,8 @@ void ReplicaReconciler::follow(GroupId id) {
   const Index wanted = listing != nullptr && listing->holders.contains(self) ? listing->holders.at(self) : Index();
   if (label && label->state != Label::State::removed && label->since != wanted) {
     if (listing == nullptr && !is_given_up(*label)) return;
-    // Only a split or an import can be refused, and free its id. So this catalogue has lost the group that the replica belongs to.
+    // Only a split or an import can be refused, and free its id. So this catalogue has lost the group that the replica
+    // belongs to.
     if (listing != nullptr && listing->origin.created != label->origin.created && label->birth == Birth()) return;
     if (is_salvaged(*label, log_, needs_.cluster)) return;
     remove(id, label->since);
@@ -234,7 +240,9 @@ void ReplicaReconciler::follow(GroupId id) {
   log_.room_for_snapshots() > 0 ? create(*listing, wanted) : void(postponed_.insert(id));
 }
 
-// A child's founder normally gets the state from its own replica of the parent. If a majority was faster, the founder gets the state from its peers. Its log still begins at the position of the birth, so it never mistakes the child for an empty group.
+// A child's founder normally gets the state from its own replica of the parent. If a majority was faster, the founder
+// gets the state from its peers. Its log still begins at the position of the birth, so it never mistakes the child for
+// an empty group.
 void ReplicaReconciler::create(const Listing& listing, Index since) {
   const Label label{.since = since, .origin = listing.origin};
   if ((!listing.is_unborn && listing.birth == Birth()) || !label.is_founder()) {
@@ -280,7 +288,8 @@ void ReplicaReconciler::ask_to_split(const Origin& child, Completion<SplitOutcom
   needs_.moved_on();
 }
 
-// A replica of the parent that came here after the split only replays it. This host's part in the child, if any, is in the past.
+// A replica of the parent that came here after the split only replays it. This host's part in the child, if any, is in
+// the past.
 void ReplicaReconciler::deliver(AppliedSplit split, Completion<SplitOutcome> done) {
   const Origin& child = split.child;
   if (runs_here(child)) return done(SplitOutcome::made);
@@ -309,7 +318,8 @@ bool ReplicaReconciler::was_made(const Origin& child) const {
   return runs_here(child) || outcome == SplitOutcome::made || outcome == SplitOutcome::forgotten;
 }
 
-// A replica that gets the state from its peers has no snapshot until the state arrives. A removed replica may belong to a split that was refused.
+// A replica that gets the state from its peers has no snapshot until the state arrives. A removed replica may belong to
+// a split that was refused.
 bool ReplicaReconciler::has_had_state_of(const Origin& child) const {
   if (runs_here(child)) return !log_.groups().at(child.group).snapshots().empty();
   const std::optional<Label> label = label_of(child.group);

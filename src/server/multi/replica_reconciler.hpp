@@ -9,12 +9,12 @@
 
 namespace keel::multi {
 
-// The replicas of one host. It creates and removes them as the catalogue says, and those of a child when its parent splits. No message
-// of a group ever creates one. Lives on the host's executor.
+// The replicas of one host. It creates and removes them as the catalogue says, and those of a child when its parent
+// splits. No message of a group ever creates one. Lives on the host's executor.
 //
-// The catalogue is replayed after each restart, and may then say what is long past. So each replica has a label with the entry that has
-// put it here, which outlasts the replica. Only a later entry than that can remove it, or create another. A replica that the catalogue
-// does not know stays: it may be the last copy.
+// The catalogue is replayed after each restart, and may then say what is long past. So each replica has a label with
+// the entry that has put it here, which outlasts the replica. Only a later entry than that can remove it, or create
+// another. A replica that the catalogue does not know stays: it may be the last copy.
 class ReplicaReconciler {
  public:
   struct Needs {
@@ -48,12 +48,15 @@ class ReplicaReconciler {
   [[nodiscard]] LogPosition last_entry_of(GroupId group) const { return log_.groups().at(group).last_position(); }
   [[nodiscard]] Hosts voters_of(const HostedGroup& replica) const;
   [[nodiscard]] std::size_t replicas() const { return replicas_.size(); }
-  // The id of the shared log; 0 until the id is durable. The catalogue must have it before this host creates any replica.
+  // The id of the shared log; 0 until the id is durable. The catalogue must have it before this host creates any
+  // replica.
   [[nodiscard]] std::uint64_t log_id() const { return log_id_; }
   [[nodiscard]] bool is_enrolled() const;
-  // Enrolling in place of another log deletes this host's listed replicas, so only a log without listed replicas may do that.
+  // Enrolling in place of another log deletes this host's listed replicas, so only a log without listed replicas may do
+  // that.
   [[nodiscard]] bool may_enrol() const;
-  // Whether the catalogue is known to name another log for this host, although the open log has replicas of listed groups.
+  // Whether the catalogue is known to name another log for this host, although the open log has replicas of listed
+  // groups.
   [[nodiscard]] bool is_log_replaced() const;
   // The label of a replica here that the catalogue does not know, as after a salvage; null if there is none.
   [[nodiscard]] const Label* find_unknown(GroupId group) const;
@@ -61,7 +64,8 @@ class ReplicaReconciler {
   [[nodiscard]] bool has_old_replicas() const { return has_old_replicas_; }
   // Empty until the first state of this child or imported group is durable here.
   [[nodiscard]] std::optional<Birth> birth_of(const Origin& origin) const;
-  // The catalogue entry up to which this host's replicas agree with the catalogue, even after a crash. The replicas removed up to that entry have stopped, unless their loop is stalled.
+  // The catalogue entry up to which this host's replicas agree with the catalogue, even after a crash. The replicas
+  // removed up to that entry have stopped, unless their loop is stalled.
   [[nodiscard]] Index followed() const { return followed_; }
 
   // `ask_to_split` and `deliver` are the host's side of SplitMachine::SplitListener.

@@ -82,7 +82,8 @@ bool SpaceReclaimer::is_due(const HostedGroup& group, std::uint64_t share_of_log
   return true;
 }
 
-// A node keeps its last two snapshots, so a large snapshot is dropped only with the second small one. Each snapshot needs a new entry, which an idle group gets from Node::verify.
+// A node keeps its last two snapshots, so a large snapshot is dropped only with the second small one. Each snapshot
+// needs a new entry, which an idle group gets from Node::verify.
 void SpaceReclaimer::reclaim(const HostedGroup& group) {
   Node& node = *group.node();
   const std::vector<SnapshotInfo> stored = node.snapshots();

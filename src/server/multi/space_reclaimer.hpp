@@ -7,14 +7,15 @@
 
 namespace keel::multi {
 
-// Takes snapshots of the groups of one loop whose states may have shrunk. A group takes its regular snapshot when the log has grown by
-// the size of the last one, which a state that was deleted may never reach.
+// Takes snapshots of the groups of one loop whose states may have shrunk. A group takes its regular snapshot when the
+// log has grown by the size of the last one, which a state that was deleted may never reach.
 //
-// Only a snapshot shows the size of a state. So each attempt that frees little doubles the group's next wait, and all groups together
-// write at a bounded rate.
+// Only a snapshot shows the size of a state. So each attempt that frees little doubles the group's next wait, and all
+// groups together write at a bounded rate.
 class SpaceReclaimer {
  public:
-  // The first wait before a snapshot. A deletion is a command for which StateMachine::frees_space holds; a change is any other command.
+  // The first wait before a snapshot. A deletion is a command for which StateMachine::frees_space holds; a change is
+  // any other command.
   static constexpr Duration wait_after_deletion = std::chrono::seconds(2);
   static constexpr Duration wait_after_change = std::chrono::minutes(1);
   static constexpr int max_doublings = 9;

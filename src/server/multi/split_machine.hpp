@@ -13,8 +13,9 @@ namespace keel::multi {
 //
 // A split entry may be in the log twice, so the last one that was applied is part of the state.
 //
-// The catalogue decides each split from the results of the founders' machines. Until then the parent applies nothing more, and so saves
-// no snapshot, and the child does not start. No caller has therefore seen a split that is still open, and it can always be given up.
+// The catalogue decides each split from the results of the founders' machines. Until then the parent applies nothing
+// more, and so saves no snapshot, and the child does not start. No caller has therefore seen a split that is still
+// open, and it can always be given up.
 //
 //   the split was  and this machine    so the replica
 //   -------------  ------------------  ----------------------------------------
@@ -30,12 +31,13 @@ class SplitMachine final : public ForwardingMachine {
   class SplitListener {
    public:
     virtual ~SplitListener() = default;
-    // Whether a refusal is only one vote. This depends on the format level of the hosts: a group's own level may be lower.
+    // Whether a refusal is only one vote. This depends on the format level of the hosts: a group's own level may be
+    // lower.
     [[nodiscard]] virtual bool counts_refusals() const = 0;
     // Asks what is known of the split, before the machine is called. `done` may run at once.
     virtual void ask_to_split(GroupId parent, const Origin& child, Completion<SplitOutcome> done) = 0;
-    // Gives this host's replica of the child its state, unless it has or had one. An error in place of the state is the machine's
-    // refusal. `done` runs when the split is decided, perhaps at once.
+    // Gives this host's replica of the child its state, unless it has or had one. An error in place of the state is the
+    // machine's refusal. `done` runs when the split is decided, perhaps at once.
     virtual void deliver(GroupId parent, const Origin& child, const Birth& birth,
                          Result<std::unique_ptr<SnapshotSource>> state, Completion<SplitOutcome> done) = 0;
   };
@@ -53,7 +55,8 @@ class SplitMachine final : public ForwardingMachine {
   [[nodiscard]] Result<void> check_splittable() const;
   // Origin::created of the last child.
   [[nodiscard]] Index last_split() const { return last_split_; }
-  // The last entry since the start that may have changed the state (`changed_at`), that may have made the state smaller (`shrunk_at`), and that was a split, made or refused (`split_at`).
+  // The last entry since the start that may have changed the state (`changed_at`), that may have made the state smaller
+  // (`shrunk_at`), and that was a split, made or refused (`split_at`).
   [[nodiscard]] Index changed_at() const { return changed_at_; }
   [[nodiscard]] Index shrunk_at() const { return shrunk_at_; }
   [[nodiscard]] Index split_at() const { return split_at_; }

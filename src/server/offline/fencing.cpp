@@ -24,14 +24,16 @@ std::uint64_t steps_beyond(std::uint64_t from, std::uint64_t other, std::uint64_
 
 }  // namespace
 
-// With a step of 1000: the source 70 continues at 1070. If that cluster has given out 1085, the same source continues at 2070.
+// With a step of 1000: the source 70 continues at 1070. If that cluster has given out 1085, the same source continues
+// at 2070.
 Result<LogPosition> fenced_position(LogPosition source, const FencingOptions& options) {
   if (options.keep_position && (options.above != Index() || options.above_term != Term()))
     return fail(ErrorCode::invalid, "a cluster cannot both keep its position and begin above another: choose one");
   if (options.keep_position) return source;
   const Index highest = std::max(source.index, options.above);
   const Term highest_term = std::max(source.term, options.above_term);
-  // After a recovery without snapshots the terms are some steps ahead. The index catches up, so that `above` covers the terms too.
+  // After a recovery without snapshots the terms are some steps ahead. The index catches up, so that `above` covers the
+  // terms too.
   const std::uint64_t term_steps = std::min(source.term.value(), highest_first_term) / fencing_term_step;
   const std::uint64_t index_steps = std::min(term_steps, source.index.value() / fencing_index_step);
   const Index level = source.index + ((term_steps - index_steps) * fencing_index_step);

@@ -30,7 +30,8 @@ std::string range_text(Index first, Index last) {
                        : fmt::format("entries {} to {}", first.value(), last.value());
 }
 
-// Only the members and the history are replaced. Each command must be applied with the format level and machine version that it had.
+// Only the members and the history are replaced. Each command must be applied with the format level and machine version
+// that it had.
 Configuration with_members_of(const Genesis& genesis, const HistoryRecord& history, const Configuration& old) {
   Configuration configuration = old;
   if (old.format_level >= format_with_histories) configuration.history = history;

@@ -122,7 +122,8 @@ Result<void> AccessRoutes::check_unused(const Revocation& revocation) const {
   return {};
 }
 
-// Only a certificate's holder knows which peers still depend on it. Other nodes do not refuse the revocation on suspicion, because the key may have leaked.
+// Only a certificate's holder knows which peers still depend on it. Other nodes do not refuse the revocation on
+// suspicion, because the key may have leaked.
 Result<void> AccessRoutes::check_fallbacks(const Revocation& revocation) const {
   if (!guard_.has_tls() || revocation.node != self_) return {};
   for (const Member& peer : guard_.trust().configuration.members) {

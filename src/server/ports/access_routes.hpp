@@ -19,7 +19,8 @@ class AccessRoutes {
   void revoke(std::string_view body, Permit permit, Completion<bool> done);
   void require_tls(std::string_view body, Permit permit, Completion<bool> done);
 
-  // Revokes the certificates of nodes that were to be removed, but were not members. A restore, a recovery or a failed addition leaves such nodes behind, with certificates that let them join.
+  // Revokes the certificates of nodes that were to be removed, but were not members. A restore, a recovery or a failed
+  // addition leaves such nodes behind, with certificates that let them join.
   void revoke_left_behind(std::vector<NodeId> nodes, Completion<bool> done);
 
  private:

@@ -14,7 +14,8 @@ AdminAnswer refuse_as_denied(unsigned status, std::string_view why) { return ref
 
 }  // namespace
 
-// No password is hashed for a caller who is refused anyway. In a cluster without users, a password is meant for a proxy.
+// No password is hashed for a caller who is refused anyway. In a cluster without users, a password is meant for a
+// proxy.
 void AdminAuth::admit(const AdminRequest& request, Need need, Then then) {
   Presented presented = presented_in(request);
   Login login{.proof = request.proof, .from = request.from, .token = std::move(presented.token)};

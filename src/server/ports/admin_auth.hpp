@@ -36,7 +36,8 @@ class AdminAuth {
         host_names_(std::move(host_names)),
         confirmer_(executor, group) {}
 
-  // `then` runs at once, unless there is a password to check or a list to confirm. The request must stay valid until then.
+  // `then` runs at once, unless there is a password to check or a list to confirm. The request must stay valid until
+  // then.
   void admit(const AdminRequest& request, Need need, Then then);
   // Writes the refusal to the audit log, and returns the answer with status 403.
   [[nodiscard]] AdminAnswer deny(const AdminRequest& request, const Caller& caller, const Error& why);

@@ -119,7 +119,8 @@ std::string json_of(const ChangeDone& done, bool names_revoked) {
   return json.text();
 }
 
-// A request that waits keeps its connection, so there are limits in tiers. Commands leave some connections for changes of access, changes of access leave some for requests that need no leader, and all leave some for health checks.
+// A request that waits keeps its connection, so there are limits in tiers. Commands leave some connections for changes
+// of access, changes of access leave some for requests that need no leader, and all leave some for health checks.
 std::size_t connections_for(const AdminAuth::Need& need, bool changes_access) {
   constexpr std::size_t reserve = 2;
   if (need.role == UserRole::none) return HttpServer::max_connections;
@@ -129,7 +130,8 @@ std::size_t connections_for(const AdminAuth::Need& need, bool changes_access) {
 
 }  // namespace
 
-// One row for each path. A query answers at once; a command changes something or reveals the state, and may take its time.
+// One row for each path. A query answers at once; a command changes something or reveals the state, and may take its
+// time.
 struct Admin::Route {
   std::string_view path;
   UserRole role = UserRole::admin;

@@ -56,7 +56,8 @@ class ClientPort::Connection final : public client::FrameConnection {
   Connection(ClientPort& port, std::unique_ptr<net::Stream> stream)
       : FrameConnection(port.parts_.platform.executor(), std::move(stream)), port_(port) {}
   void start() { receive(); }
-  // Checks the client's credentials again. A client that is refused now gets its pending answers, and is then disconnected.
+  // Checks the client's credentials again. A client that is refused now gets its pending answers, and is then
+  // disconnected.
   void recheck();
 
   [[nodiscard]] bool is_known() const { return is_known_; }
@@ -247,10 +248,11 @@ void ClientPort::Connection::handle(client::Request request) {
                [this, pending, request = std::move(request)]() mutable { serve(std::move(request), pending); });
 }
 
-// The options for the read after which this node's access list is new enough to authorize the request; empty if the list is new enough already.
+// The options for the read after which this node's access list is new enough to authorize the request; empty if the
+// list is new enough already.
 //
-// A replica has the list in the same log as the commands. So its list is as new as any state that it shows, and what a deposed leader
-// appends is never committed. A host has the list in its catalogue, which may lag behind a group.
+// A replica has the list in the same log as the commands. So its list is as new as any state that it shows, and what a
+// deposed leader appends is never committed. A host has the list in its catalogue, which may lag behind a group.
 std::optional<ReadOptions> ClientPort::Connection::confirmation_for(const client::Request& request) const {
   using Kind = client::RequestKind;
   if (!may_lose_access() || request.kind == Kind::ping) return std::nullopt;

@@ -9,8 +9,8 @@
 
 namespace keel {
 
-// Keeps a node's latest events as text, for GET /events, and counts elections. Leaves out what happens with every command
-// or message.
+// Keeps a node's latest events as text, for GET /events, and counts elections. Leaves out what happens with every
+// command or message.
 class EventRecord final : public Observer {
  public:
   static constexpr std::size_t most_events = 512;

@@ -27,7 +27,8 @@ class GroupAdmin {
   virtual void limit(Redundancy& redundancy) const = 0;
   // Why the groups make this host unready; empty if they do not.
   [[nodiscard]] virtual std::string why_not_ready() const = 0;
-  // Keeps new replicas off these hosts for a while, and returns the hosts that are not members. Error: `conflict` if a group needs one of the hosts.
+  // Keeps new replicas off these hosts for a while, and returns the hosts that are not members. Error: `conflict` if a
+  // group needs one of the hosts.
   virtual void prepare_removal(std::vector<NodeId> hosts, Completion<std::vector<NodeId>> done) = 0;
 
   // A POST to a path below /groups/.

@@ -53,7 +53,8 @@ void change_unless_in_force(GroupCore& group, const Executor& clock, std::vector
   group.calls().change_members(std::move(changes), options, std::move(then));
 }
 
-// A removal must reach the leader only while its host is retired. So the timeout counts from before the retirement, and the removal of an absent host is not sent: it could arrive after the host has joined.
+// A removal must reach the leader only while its host is retired. So the timeout counts from before the retirement, and
+// the removal of an absent host is not sent: it could arrive after the host has joined.
 void change_hosts(GroupAdmin& groups, GroupCore& catalogue, const Executor& clock, std::vector<MemberChange> changes,
                   ChangeOptions options, Completion<ChangeDone> done) {
   std::vector<NodeId> leaving;

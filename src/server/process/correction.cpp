@@ -47,8 +47,8 @@ std::optional<UnusedLog> read_unused_log(StartingDirectory& directory) {
     return std::nullopt;
   auto notes = found->notes.empty() ? Notes() : decode_notes(found->notes);
   if (!notes || notes->founding != 0 || notes->outdated) return std::nullopt;
-  // A write that a power cut has torn cannot have been acknowledged to a peer that was never met. An intact log that ends
-  // at a sector's boundary is in doubt too, but shows no such write.
+  // A write that a power cut has torn cannot have been acknowledged to a peer that was never met. An intact log that
+  // ends at a sector's boundary is in doubt too, but shows no such write.
   if ((found->torn_tail || found->doubt.end == LogEnd::lost) && !notes->peers.empty()) return std::nullopt;
   if (!notes->joining && notes->acknowledged.index > Index(1)) return std::nullopt;
   if (found->configurations.empty()) return UnusedLog{std::nullopt, std::move(*notes)};

@@ -1,8 +1,8 @@
 // Correcting a mistyped address in the list of first members.
 //
-// The list decides the cluster's id, so members with different lists refuse each other, and the first start records that id. A
-// directory that has never had an entry after the genesis, and has voted for no other node, has promised nothing. It may begin
-// again with a corrected list, exactly as an empty one would.
+// The list decides the cluster's id, so members with different lists refuse each other, and the first start records
+// that id. A directory that has never had an entry after the genesis, and has voted for no other node, has promised
+// nothing. It may begin again with a corrected list, exactly as an empty one would.
 //
 // But the other members may have founded the cluster with the earlier list. So they are asked first.
 #pragma once
@@ -15,7 +15,8 @@
 
 namespace keel {
 
-// Names the file that exists while a correction resets the directory. If the directory has it but no identity, the log is being removed.
+// Names the file that exists while a correction resets the directory. If the directory has it but no identity, the log
+// is being removed.
 inline constexpr std::string_view correcting_file = "correcting";
 
 // Names the file with the ids of the first members, because a first start may end before its genesis is written.
@@ -37,7 +38,9 @@ struct EarlierList {
 // Call this at a founder's first start with a write-ahead log, before the log is created.
 Result<void> record_first_ids(Disk& disk, const Genesis& genesis);
 
-// Resets a directory that has promised nothing, if `options` has the same ids at other addresses; leaves every other directory alone. Blocks, and waits at most a second for the other members. After a crash at any point, the next call completes the correction.
+// Resets a directory that has promised nothing, if `options` has the same ids at other addresses; leaves every other
+// directory alone. Blocks, and waits at most a second for the other members. After a crash at any point, the next call
+// completes the correction.
 Result<void> correct_first_members(Platform& platform, const ReplicaOptions& options, GroupId group,
                                    const TcpOptions& tcp, const EventLog& log);
 

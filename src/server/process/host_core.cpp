@@ -124,9 +124,9 @@ Result<void> HostCore::start_group(ReplicaOptions& options, ReplicaSettings& set
   return group_.start(options, settings, {*disk_, *identity, std::move(genesis), transport, machine});
 }
 
-// An address that was changed here since the cluster was founded takes precedence over the one in the log. But one that was
-// left as it was must not hide that the member has moved by `change_members`. For members that came later nothing says which
-// of the two is newer, so the one given here is only a fallback.
+// An address that was changed here since the cluster was founded takes precedence over the one in the log. But one that
+// was left as it was must not hide that the member has moved by `change_members`. For members that came later nothing
+// says which of the two is newer, so the one given here is only a fallback.
 void HostCore::prefer_changed_addresses(const MemberAddresses& given) {
   std::map<NodeId, std::string> changed;
   for (const auto& [id, address] : given) {

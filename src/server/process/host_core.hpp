@@ -23,9 +23,9 @@
 
 namespace keel {
 
-// What a process owns for its group: the data directory, the connections to peers, and the ports for operators and clients. It
-// is a whole replica but for the thread, on any platform. Lives on the platform's executor, whose tasks must be destroyed after
-// `stop` and before this object.
+// What a process owns for its group: the data directory, the connections to peers, and the ports for operators and
+// clients. It is a whole replica but for the thread, on any platform. Lives on the platform's executor, whose tasks
+// must be destroyed after `stop` and before this object.
 class HostCore {
  public:
   // The connections to the other members.

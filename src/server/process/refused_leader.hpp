@@ -5,9 +5,12 @@
 
 namespace keel {
 
-// Transfers the leadership while a member keeps refusing this node. That member may still enforce a revocation or a requirement of TLS that has been lifted, and must not trust the refused node to tell it so. Any leader that the member accepts brings it the newer access list.
+// Transfers the leadership while a member keeps refusing this node. That member may still enforce a revocation or a
+// requirement of TLS that has been lifted, and must not trust the refused node to tell it so. Any leader that the
+// member accepts brings it the newer access list.
 //
-// The other voters get their turns in the order of their ids. The member may refuse them all, so each attempt doubles the wait.
+// The other voters get their turns in the order of their ids. The member may refuse them all, so each attempt doubles
+// the wait.
 class RefusedLeader {
  public:
   RefusedLeader(Node& node, Executor& executor, const EventLog& log) : node_(node), executor_(executor), log_(log) {}

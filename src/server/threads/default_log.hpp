@@ -20,10 +20,12 @@ class DefaultLog {
   static constexpr std::size_t max_lines = 100;  // in each `period`
   static constexpr Duration period = std::chrono::minutes(1);
 
-  // Each line begins with `prefix`. The destructor waits up to 100 ms for the last lines, which often say why the program ends.
+  // Each line begins with `prefix`. The destructor waits up to 100 ms for the last lines, which often say why the
+  // program ends.
   explicit DefaultLog(std::string prefix, int descriptor = STDERR_FILENO);
 
-  // From one thread at a time. A line beyond the limits is dropped, and the next one that is written says how many were.
+  // From one thread at a time. A line beyond the limits is dropped, and the next one that is written says how many
+  // were.
   void write(const LogLine& line, Instant now);
 
  private:

@@ -12,8 +12,8 @@
 
 namespace keel {
 
-// The tasks of `while_leading` of one server. Handles and threads share this object, because they may outlive the server.
-// It is safe from any thread.
+// The tasks of `while_leading` of one server. Handles and threads share this object, because they may outlive the
+// server. It is safe from any thread.
 class LeaderThreads : public std::enable_shared_from_this<LeaderThreads> {
  public:
   // `is_on_loop`: whether the caller is, or takes the place of, a thread that runs one of the server's executors.

@@ -28,7 +28,8 @@ void announce_entry(Index index) {
 }
 
 // Lets an operator find and skip a command that crashes every replica, whatever the program. Sets `skip_entry` or
-// NodeOptions::before_command from the environment variable KEEL_SKIP_ENTRY, unless that is absent or empty. Error: `invalid`.
+// NodeOptions::before_command from the environment variable KEEL_SKIP_ENTRY, unless that is absent or empty. Error:
+// `invalid`.
 Result<void> read_skip_variable(ReplicaOptions& options) {
   const char* const set = std::getenv("KEEL_SKIP_ENTRY");
   const std::string_view text = typed::trimmed(set == nullptr ? "" : set);

@@ -39,8 +39,8 @@ Result<void> check_is_data_directory(const std::filesystem::path& directory) {
               error ? error.message() : "not a data directory of Keel: it has no file 'identity'");
 }
 
-// A service runs as a user of its own, and root converts its directory. The lock file stays, so it still shows that user
-// after an interruption.
+// A service runs as a user of its own, and root converts its directory. The lock file stays, so it still shows that
+// user after an interruption.
 Result<void> give_files_back(const std::filesystem::path& directory) {
   if (::geteuid() != 0) return {};
   struct stat owner{};

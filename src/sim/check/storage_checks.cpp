@@ -153,8 +153,8 @@ void SafetyChecks::wrote(NodeId node) {
     store.missing = LostEntries::known;
 }
 
-// From now on the node lacks entries that it has promised to keep, and knows it. They still count for commits, because the
-// node votes for nobody who lacks them.
+// From now on the node lacks entries that it has promised to keep, and knows it. They still count for commits, because
+// the node votes for nobody who lacks them.
 void SafetyChecks::give_up(View& store) {
   store.missing = LostEntries::known;
   store.acknowledged = std::max(store.acknowledged, store.durable.end());

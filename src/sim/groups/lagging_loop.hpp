@@ -6,7 +6,8 @@
 
 namespace keel::sim {
 
-// Another thread of a simulated process. Its tasks run in order, but a little late, and now and then much later than the host's.
+// Another thread of a simulated process. Its tasks run in order, but a little late, and now and then much later than
+// the host's.
 class LaggingLoop final : public Executor {
  public:
   explicit LaggingLoop(Computer& computer)

@@ -15,8 +15,8 @@
 
 namespace keel::sim {
 
-// Callers in the members' own programs, who submit one large command after the other, each time at the next member. Every answer
-// goes to the ledger. Only for the simulator's own machine.
+// Callers in the members' own programs, who submit one large command after the other, each time at the next member.
+// Every answer goes to the ledger. Only for the simulator's own machine.
 //
 // While the load lasts, commands are slow, so that few of them saturate a machine that has a thread: 16 callers ask for
 // 80 commands per second, and the machine applies 50.
@@ -110,8 +110,8 @@ class LogWatch {
     }
   }
 
-  // A snapshot that a backup or a consumer has read keeps the log for four more election timeouts. Before that, it may have been
-  // the newest for a while.
+  // A snapshot that a backup or a consumer has read keeps the log for four more election timeouts. Before that, it may
+  // have been the newest for a while.
   [[nodiscard]] Duration longest_life_of_entry() const { return 4 * site_.election_timeout() + longest_snapshot_pause; }
 
   static constexpr Duration longest_snapshot_pause = std::chrono::seconds(2);

@@ -15,7 +15,8 @@ namespace {
 
 constexpr double chance_of_sync = 0.1;
 
-// A sixth of the commands set one of four timers, which may be overdue already, and a few cancel one. The result shows in the reply.
+// A sixth of the commands set one of four timers, which may be overdue already, and a few cancel one. The result shows
+// in the reply.
 bool change_timer(const Command& command, Random random) {
   const std::string id = fmt::format("t{}", random.below(4));
   const std::uint64_t choice = random.below(30);

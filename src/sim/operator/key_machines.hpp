@@ -17,8 +17,9 @@
 
 namespace keel::sim {
 
-// Executes "KEY+=TEXT", or a timer. The key's new value, which is also the reply, is a hash of the old value and the command. So
-// each reply shows whether all earlier commands of that key were applied once and in order, and the state stays small.
+// Executes "KEY+=TEXT", or a timer. The key's new value, which is also the reply, is a hash of the old value and the
+// command. So each reply shows whether all earlier commands of that key were applied once and in order, and the state
+// stays small.
 [[nodiscard]] Reply execute_on_keys(KeyValues& keys, const Command& command, bool sets_timers);
 
 // Keys and values in memory. Neither contains a line break.
@@ -85,7 +86,8 @@ class MachineFiles {
   std::filesystem::path directory_;  // empty until `directory` is first called
 };
 
-// StoreKind::files: a machine as a user would write it. It commits a batch at once, syncs now and then, and replies from `thread`.
+// StoreKind::files: a machine as a user would write it. It commits a batch at once, syncs now and then, and replies
+// from `thread`.
 class FileKeyMachine final : public DurableMachine {
  public:
   FileKeyMachine(MachineFiles& files, Executor& thread, Random random, ExecuteOnKeys execute)

@@ -10,8 +10,8 @@
 
 namespace keel::sim {
 
-// A client and its consumer that keep running while their cluster is restored or recovered under its name. The operator drives
-// them, so every call lets time pass.
+// A client and its consumer that keep running while their cluster is restored or recovered under its name. The operator
+// drives them, so every call lets time pass.
 class LastingClient {
  public:
   // The client knows the current members and `later_hosts`, where the next cluster will run.

@@ -8,7 +8,8 @@
 namespace keel::sim {
 namespace {
 
-// Hides that a machine is a DurableMachine. A user who needs neither sessions nor timers derives from StateMachine itself.
+// Hides that a machine is a DurableMachine. A user who needs neither sessions nor timers derives from StateMachine
+// itself.
 class PlainMachine final : public ForwardingMachine {
  public:
   explicit PlainMachine(StateMachine& inner) : ForwardingMachine(inner) {}
@@ -72,8 +73,8 @@ void MachineStack::add_store(const MachineRecipe& recipe, Needs& needs) {
   }
 }
 
-// The results of a round pass through the store's thread too. So they come late, and a process can end between a commit and its
-// result.
+// The results of a round pass through the store's thread too. So they come late, and a process can end between a commit
+// and its result.
 decltype(ReplicaOptions::make_log) MachineStack::make_log() {
   if (database_ == nullptr) return {};
   return [this](Executor& /*executor*/, const LogIdentity& owner) {

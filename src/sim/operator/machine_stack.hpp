@@ -26,8 +26,8 @@ struct MachineRecipe {
 
 [[nodiscard]] MachineRecipe recipe_of(const Schedule& schedule, const RunOptions& options);
 
-// The state machine of one process, as an application would put it together, with its threads. From the inside: the store, a
-// ThreadedMachine, a SessionMachine, a wrapper, a ThreadedMachine.
+// The state machine of one process, as an application would put it together, with its threads. From the inside: the
+// store, a ThreadedMachine, a SessionMachine, a wrapper, a ThreadedMachine.
 class MachineStack {
  public:
   struct Needs {

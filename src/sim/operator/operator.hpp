@@ -15,8 +15,8 @@
 
 namespace keel::sim {
 
-// What an operator knows about the cluster, and the small steps of which procedures and mistakes are made. The operator sees the
-// servers only through their admin ports, and repeats what has not worked. Every call may let time pass.
+// What an operator knows about the cluster, and the small steps of which procedures and mistakes are made. The operator
+// sees the servers only through their admin ports, and repeats what has not worked. Every call may let time pass.
 class Operator {
  public:
   static constexpr std::size_t most_members = 5;

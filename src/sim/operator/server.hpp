@@ -25,9 +25,9 @@ enum class Purpose : std::uint8_t {
   stray,   // a replaced or removed server, or one started by mistake; the cluster may refuse it
 };
 
-// A computer with a data directory and a program that opens a replica there: the code of keel::Replica, without its thread. While
-// it is switched on, a supervisor starts the program again whenever it has ended. Several servers may have one address, as disks
-// that are put into one machine; only one of them may be on.
+// A computer with a data directory and a program that opens a replica there: the code of keel::Replica, without its
+// thread. While it is switched on, a supervisor starts the program again whenever it has ended. Several servers may
+// have one address, as disks that are put into one machine; only one of them may be on.
 class Server final : private Observer {
  public:
   struct Parts {

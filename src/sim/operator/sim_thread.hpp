@@ -7,8 +7,9 @@
 
 namespace keel::sim {
 
-// Stands for a thread beside a process's event loop: it runs its tasks in order, as tasks of that loop, so it pauses and ends with
-// the process. It can be slow, and can hang. The loop's tasks must be dropped before this object is destroyed.
+// Stands for a thread beside a process's event loop: it runs its tasks in order, as tasks of that loop, so it pauses
+// and ends with the process. It can be slow, and can hang. The loop's tasks must be dropped before this object is
+// destroyed.
 class SimThread final : public Executor {
  public:
   // Each task waits up to `latency` before it runs.

@@ -1,5 +1,5 @@
-// What an operator does: one function for each StepKind. Each begins and ends with a cluster whose members are all voters and
-// ready. A function returns false if the cluster is too small or too large for its step.
+// What an operator does: one function for each StepKind. Each begins and ends with a cluster whose members are all
+// voters and ready. A function returns false if the cluster is too small or too large for its step.
 #pragma once
 
 #include "sim/operator/operator.hpp"

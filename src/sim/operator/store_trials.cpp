@@ -1,4 +1,5 @@
-// Steps in which a store is ahead of what the node has recorded, or does not fit the rest of the directory or the program.
+// Steps in which a store is ahead of what the node has recorded, or does not fit the rest of the directory or the
+// program.
 #include <algorithm>
 #include <string>
 #include <vector>
@@ -55,8 +56,8 @@ void hold_log_at(Operator& admin, Server& member, const std::string& name, Index
 
 }  // namespace
 
-// The snapshot often ends with the entry of a check, after the last command. Without other members to help, only a database is sure
-// to have the state.
+// The snapshot often ends with the entry of a check, after the last command. Without other members to help, only a
+// database is sure to have the state.
 bool damage_snapshot(Operator& admin) {
   Site& site = admin.site();
   if (site.recipe().make_users_machine || !(admin.has_spare() || site.recipe().make_database)) return false;

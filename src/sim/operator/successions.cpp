@@ -1,4 +1,5 @@
-// Restores and recoveries. Each ends one cluster and begins another, which clients, members and files of the old one may meet.
+// Restores and recoveries. Each ends one cluster and begins another, which clients, members and files of the old one
+// may meet.
 #include <algorithm>
 #include <optional>
 
@@ -45,8 +46,7 @@ class Succession {
   // only with `shares_ledger`.
   void begin_again(Server& kept, bool shares_ledger) {
     retire_members(&kept);
-    admin_
-        .forget_retired();  // both attempts have the same name and addresses, so a new client cannot tell them apart
+    admin_.forget_retired();  // both attempts have the same name and addresses, so a new client cannot tell them apart
     admin_.begin_cluster(shares_ledger ? kept.ledger() : site_.add_ledger(*start_), admin_.cluster(), hosts_);
     admin_.users().stop();
   }

@@ -8,8 +8,9 @@
 
 namespace keel::sim {
 
-// The batch that a server's store is applying. If the process ends, the store may have committed some of it, and then never gets
-// those commands again. The ledger must hear of them all the same, because no other server may have applied them yet.
+// The batch that a server's store is applying. If the process ends, the store may have committed some of it, and then
+// never gets those commands again. The ledger must hear of them all the same, because no other server may have applied
+// them yet.
 class UnansweredBatch {
  public:
   void begin(std::span<const Command> commands);

@@ -15,8 +15,8 @@ enum class EndDamage : std::uint8_t {
 };
 inline constexpr std::uint64_t end_damages = 3;
 
-// Destroys the last record, and with it about `bytes` before it. False if nothing was changed: there is no record, or the
-// damage would leave no trace at all, like a disk that has ignored its syncs.
+// Destroys the last record, and with it about `bytes` before it. False if nothing was changed: there is no record, or
+// the damage would leave no trace at all, like a disk that has ignored its syncs.
 bool destroy_log_end(SimMedia& disk, EndDamage how, std::uint64_t bytes);
 
 // Damage to a file's last record may look like a torn write.

@@ -140,8 +140,8 @@ bool Losses::leader_has_all_of(NodeId leader, NodeId node) const {
          peer != status.peers.end() && peer->match == durable.last();
 }
 
-// A node that lost entries also waits for an entry of the term in which it noticed: acknowledgements of more may have been
-// on their way.
+// A node that lost entries also waits for an entry of the term in which it noticed: acknowledgements of more may have
+// been on their way.
 bool Losses::votes_again(NodeId node) const {
   const auto notes = notes_of(node);
   return world_.is_up(node) && notes && world_.raft(node).log().last() >= notes->acknowledged;

@@ -1,5 +1,5 @@
-// Machines that come and go in a random run: one that replaces a member by a join, the old one that returns, and a founder that
-// starts without its disk. A World has one host for each id, so two machines with one id take turns.
+// Machines that come and go in a random run: one that replaces a member by a join, the old one that returns, and a
+// founder that starts without its disk. A World has one host for each id, so two machines with one id take turns.
 #include <algorithm>
 
 #include "sim/random/member_changes.hpp"

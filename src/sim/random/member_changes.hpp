@@ -29,8 +29,8 @@ class MemberChanges {
   // Asks `node` for the roles that the fault gives to each node.
   void change(const PlannedFault& fault, NodeId node);
   // The node gets an empty disk, and may return under the same id. If it is a member, it loses its disk, and is removed
-  // first or replaced by a join; later its old machine comes back for a while. A founder may instead start without its disk,
-  // and get it back.
+  // first or replaced by a join; later its old machine comes back for a while. A founder may instead start without its
+  // disk, and get it back.
   void renew(const PlannedFault& fault, NodeId node);
   // Whether the node runs on a disk that is not the member's.
   [[nodiscard]] bool has_other_disk(NodeId node) const { return own_disks_.contains(node); }

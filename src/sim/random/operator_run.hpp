@@ -1,4 +1,5 @@
-// Runs of whole replicas and their operator. Their code is in src/sim/operator, which needs Boost and is left out without it.
+// Runs of whole replicas and their operator. Their code is in src/sim/operator, which needs Boost and is left out
+// without it.
 #pragma once
 
 #include "keel/sim/random_run.hpp"

@@ -130,8 +130,8 @@ class Run {
     const std::uint64_t transfers = count("event: TransferStarted");
     const bool changes = leader_changes();
     world_.run_for(peace_time);
-    // A leader that now finds a bit that was flipped earlier hands over while it is repaired. A witness hands over to a voter
-    // once that has caught up, and a voter, after a while, to the one with the highest priority.
+    // A leader that now finds a bit that was flipped earlier hands over while it is repaired. A witness hands over to a
+    // voter once that has caught up, and a voter, after a while, to the one with the highest priority.
     const std::uint64_t explained = count("repairs: begun") - repairs + (changes ? 1 : 0) +
                                     std::min<std::uint64_t>(count("event: TransferStarted") - transfers, 2);
     if (world_.leaderships() > before + explained)

@@ -23,7 +23,8 @@ class Storm {
 
   // Faults that are active at the end of the schedule's storm last until `calm`.
   void start();
-  // Heals partitions, links, clocks and disks, and starts or resumes all nodes, except those with lost promises. Nodes may still report effects of the faults until SafetyChecks::expect_nothing.
+  // Heals partitions, links, clocks and disks, and starts or resumes all nodes, except those with lost promises. Nodes
+  // may still report effects of the faults until SafetyChecks::expect_nothing.
   void calm();
   // Makes all nodes voters again by the time `bound`. Call this after `calm`.
   void restore_members(SimTime bound) { members_.end(bound); }

@@ -11,8 +11,8 @@
 
 namespace keel::sim {
 
-// The clients of a schedule. Each has one operation at a time and records its result. Unless the options have commands of
-// their own, they read and write the keys of a RegisterMachine, or of SessionRegisters if the schedule has sessions.
+// The clients of a schedule. Each has one operation at a time and records its result. Unless the options have commands
+// of their own, they read and write the keys of a RegisterMachine, or of SessionRegisters if the schedule has sessions.
 class Workload {
  public:
   Workload(World& world, const Schedule& schedule, const RunOptions& options);

@@ -32,8 +32,8 @@ LmdbFile::LmdbFile(const std::filesystem::path& path, std::uint64_t map_bytes) {
   // LMDB has no flag to open its data file close-on-exec.
   if (int data = -1; mdb_env_get_fd(env_, &data) == 0) ::fcntl(data, F_SETFD, FD_CLOEXEC);
 
-  // LMDB need not have written unused pages at the end. The file is extended, so that if used pages were cut off, LMDB finds zeros there instead of ending the
-  // process.
+  // LMDB need not have written unused pages at the end. The file is extended, so that if used pages were cut off, LMDB
+  // finds zeros there instead of ending the process.
   const std::uint64_t size = page_bytes();
   std::error_code failed;
   if (std::filesystem::file_size(path, failed) < size) std::filesystem::resize_file(path, size, failed);

@@ -32,13 +32,15 @@ class LmdbFile {
   [[nodiscard]] int error() const { return error_; }
 
   void begin();
-  // Call this in the first transaction. In an empty file, creates both databases and returns true. Fails with MDB_INCOMPATIBLE if the file has only other data.
+  // Call this in the first transaction. In an empty file, creates both databases and returns true. Fails with
+  // MDB_INCOMPATIBLE if the file has only other data.
   bool open_databases();
   void commit();
   void abort();  // also forgets the error
   [[nodiscard]] Usage usage();
   [[nodiscard]] std::uint64_t page_bytes() const;  // of all pages up to the last one that was ever committed
-  // Preallocates disk space for further pages, if possible. A vote or a removal needs those pages when other files have filled the disk.
+  // Preallocates disk space for further pages, if possible. A vote or a removal needs those pages when other files have
+  // filled the disk.
   void reserve_pages();
 
   void append(Index index, ByteView frame);

@@ -16,9 +16,10 @@ namespace keel {
 
 // A log in an LMDB file of limited size.
 //
-// LMDB can be full with most of its pages free: a large entry needs adjacent ones, freed pages can be reused only two commits
-// later, and even a removal needs some. So a transaction that does not fit is repeated in a copy of the file, without gaps and
-// without the entries that it removes. The copy replaces the file at the commit. A copy also gives free pages back to the disk.
+// LMDB can be full with most of its pages free: a large entry needs adjacent ones, freed pages can be reused only two
+// commits later, and even a removal needs some. So a transaction that does not fit is repeated in a copy of the file,
+// without gaps and without the entries that it removes. The copy replaces the file at the commit. A copy also gives
+// free pages back to the disk.
 class LmdbDatabase final : public LogDatabase {
  public:
   explicit LmdbDatabase(LmdbOptions options) : options_(std::move(options)) {}
@@ -241,7 +242,8 @@ void LmdbDatabase::drop_copy() {
   if (!real_path_.empty()) std::filesystem::remove(copy_path(), none);
 }
 
-// Frees unused pages after a removal. LMDB's file never shrinks, but the limit may have been lowered, or snapshots may need the disk.
+// Frees unused pages after a removal. LMDB's file never shrinks, but the limit may have been lowered, or snapshots may
+// need the disk.
 void LmdbDatabase::release_pages() {
   const std::uint64_t needed = usage_.used_bytes + spare_bytes;
   const std::uint64_t disk = 2 * disk_space(real_path_).bytes;

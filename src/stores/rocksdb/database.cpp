@@ -23,7 +23,8 @@ ByteView bytes(const rocksdb::Slice& slice) { return std::as_bytes(std::span(sli
 
 }  // namespace
 
-// Flushes the memtables, because RocksDB reports damage in its tables, while damage in its write-ahead log looks like an interrupted write. If the flush fails, the write-ahead log still has everything.
+// Flushes the memtables, because RocksDB reports damage in its tables, while damage in its write-ahead log looks like
+// an interrupted write. If the flush fails, the write-ahead log still has everything.
 RocksdbDatabase::~RocksdbDatabase() {
   if (open_ != nullptr && !error_) open_->flush().PermitUncheckedError();
 }
@@ -156,8 +157,8 @@ Reply RocksdbDatabase::run(const Command& command) {
   return reply ? std::move(*reply) : std::move(reply.error().message);
 }
 
-// Deleting files frees their space for the new state at once. That ignores snapshots, and is not undone by a crash: so nobody
-// may be reading, and what the transaction did before is synced first.
+// Deleting files frees their space for the new state at once. That ignores snapshots, and is not undone by a crash: so
+// nobody may be reading, and what the transaction did before is synced first.
 void RocksdbDatabase::begin_restore() {
   open_->is_restoring = true;
   write_pending(true);

@@ -38,8 +38,8 @@ class RocksdbDatabase final : public StateDatabase {
   [[nodiscard]] std::unique_ptr<Digester> digester() override;
   [[nodiscard]] bool has_digest() const override { return true; }
 
-  // Deletes everything that the application has, after what the current transaction did before. Until `end_restore`, readers
-  // find nothing, and the memtables are kept small.
+  // Deletes everything that the application has, after what the current transaction did before. Until `end_restore`,
+  // readers find nothing, and the memtables are kept small.
   void begin_restore();
   void end_restore() { open_->is_restoring = false; }
 

@@ -71,7 +71,8 @@ std::optional<std::uint64_t> wal_bytes_in(rocksdb::Env& env, const std::string& 
   return bytes;
 }
 
-// RocksDB does not notice that its write-ahead log is missing from `wal_dir`: it would start without the newest votes and entries.
+// RocksDB does not notice that its write-ahead log is missing from `wal_dir`: it would start without the newest votes
+// and entries.
 Result<void> check_wal_is_found(const std::string& directory, const rocksdb::Options& options) {
   const std::string now = options.wal_dir.empty() ? directory : options.wal_dir;
   if (wal_bytes_in(*options.env, now).value_or(0) > 0) return {};
@@ -118,7 +119,8 @@ Result<FamilyNames> check_existing(const RocksdbOptions& wanted, const rocksdb::
   return found_if(is_ours ? check_wal_is_found(path, options) : check_empty(wanted.directory, options));
 }
 
-// Raft's column family comes before the application's, so that a crash during their creation never leaves the application's families without Raft's.
+// Raft's column family comes before the application's, so that a crash during their creation never leaves the
+// application's families without Raft's.
 FamilyNames names_to_open(const FamilyNames& listed, const FamilyNames& found) {
   std::set<std::string> others(listed.begin(), listed.end());
   if (std::ranges::count(found, rocksdb::kPersistentStatsColumnFamilyName) != 0)

@@ -17,8 +17,9 @@ namespace keel {
 // RocksDB's error as one of ours. `path` is the database.
 [[nodiscard]] Error error_of(const rocksdb::Status& status, const std::filesystem::path& path);
 
-// Where the keys of one of the application's column families are. A family that this replica does not list has no column family in
-// RocksDB. Its keys are in `default`, each after the family's name and a zero byte, and stay there if it is listed later.
+// Where the keys of one of the application's column families are. A family that this replica does not list has no
+// column family in RocksDB. Its keys are in `default`, each after the family's name and a zero byte, and stay there if
+// it is listed later.
 struct RocksdbFamily {
   rocksdb::ColumnFamilyHandle* handle = nullptr;
   std::string prefix;

@@ -7,8 +7,8 @@
 
 namespace keel {
 
-// The last argument of DB::Open, which is a raw pointer in older versions of RocksDB and an owning one in newer ones. The owner
-// has the database at the end of the expression.
+// The last argument of DB::Open, which is a raw pointer in older versions of RocksDB and an owning one in newer ones.
+// The owner has the database at the end of the expression.
 class OpenedInto {
  public:
   explicit OpenedInto(std::unique_ptr<rocksdb::DB>& owner) : owner_(owner) {}

@@ -38,7 +38,8 @@ rocksdb::Options default_options() {
   options.stats_persist_period_sec = 0;
   options.allow_fallocate = false;
   options.max_bgerror_resume_count = 0;
-  // A partitioned index lives in the block cache. An unpartitioned index stays in memory, which then grows with the state.
+  // A partitioned index lives in the block cache. An unpartitioned index stays in memory, which then grows with the
+  // state.
   rocksdb::BlockBasedTableOptions tables;
   tables.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
   options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(tables));
@@ -66,7 +67,8 @@ void keep_durable(rocksdb::Options& options, const Override& set) {
   set("allow_mmap_reads", options.allow_mmap_reads, false);
 }
 
-// Each of the options overridden here drops or changes values at a time of RocksDB's choosing, or lets a snapshot see later writes.
+// Each of the options overridden here drops or changes values at a time of RocksDB's choosing, or lets a snapshot see
+// later writes.
 void keep_values(rocksdb::Options& options, const Override& set) {
   set("compaction_filter", options.compaction_filter, nullptr);
   set("compaction_filter_factory", options.compaction_filter_factory, nullptr);
@@ -81,7 +83,8 @@ void keep_values(rocksdb::Options& options, const Override& set) {
   set("row_cache", options.row_cache, nullptr);  // a row cache does not work with DeleteRange
 }
 
-// With prefixes, a seek finds keys of another prefix only while they are in certain files. Filters work on whole keys instead.
+// With prefixes, a seek finds keys of another prefix only while they are in certain files. Filters work on whole keys
+// instead.
 void keep_total_order(rocksdb::Options& options, const Override& set) {
   using Tables = rocksdb::BlockBasedTableOptions;
   set("prefix_extractor", options.prefix_extractor, nullptr);
@@ -109,7 +112,8 @@ void keep_writable(rocksdb::Options& options, const Override& set) {
   options.hard_pending_compaction_bytes_limit = 0;
 }
 
-// The comparator also orders Raft's column family. Entries must be in the order of their indexes, with no value among them.
+// The comparator also orders Raft's column family. Entries must be in the order of their indexes, with no value among
+// them.
 bool can_order_log(const rocksdb::Comparator& order) {
   if (order.timestamp_size() != 0) return false;
   const std::string first = entry_key(Index(0));

@@ -14,7 +14,8 @@ namespace keel {
 struct SafeOptions {
   rocksdb::Options options;
   std::vector<std::string> ignored;  // the names of the application's options that were overridden
-  // Set if the application asked for another table format: these options can also read the files that 0.2.0 wrote in that format.
+  // Set if the application asked for another table format: these options can also read the files that 0.2.0 wrote in
+  // that format.
   std::optional<rocksdb::Options> for_old_tables;
 };
 

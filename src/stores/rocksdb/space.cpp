@@ -56,7 +56,8 @@ rocksdb::Status RocksdbSpace::written(std::uint64_t bytes) {
   return status.ok() ? compact_what_fits() : status;
 }
 
-// Turns off automatic compaction of the log while space is short: RocksDB would copy all entries, and could fill the disk.
+// Turns off automatic compaction of the log while space is short: RocksDB would copy all entries, and could fill the
+// disk.
 rocksdb::Status RocksdbSpace::set_short(bool is_short) {
   if (std::exchange(is_short_, is_short) == is_short) return {};
   return open_.db->SetOptions(open_.raft, {{"disable_auto_compactions", is_short ? "true" : "false"}});

@@ -7,13 +7,14 @@
 
 namespace keel {
 
-// The disk space of a database. RocksDB frees space only in flushes and compactions, which further writes set off. A node that
-// is short of space stops writing, so this class then starts flushes and compactions itself.
+// The disk space of a database. RocksDB frees space only in flushes and compactions, which further writes set off. A
+// node that is short of space stops writing, so this class then starts flushes and compactions itself.
 class RocksdbSpace {
  public:
   explicit RocksdbSpace(const OpenRocksdb& open);
 
-  // The space for log entries. What the memtables need for their flush is kept back: without it, the database could not even be opened.
+  // The space for log entries. What the memtables need for their flush is kept back: without it, the database could not
+  // even be opened.
   [[nodiscard]] Space space() const;  // any thread may call this
 
   void count_removed_entries(std::uint64_t bytes);

@@ -112,7 +112,8 @@ Result<void> RocksdbTables::status() const {
   return failure_ ? Result<void>(std::unexpected(failure_->error)) : Result<void>();
 }
 
-// A restore that begins after the second check of `is_restoring` finds this view's snapshot, and keeps the snapshot's data.
+// A restore that begins after the second check of `is_restoring` finds this view's snapshot, and keeps the snapshot's
+// data.
 RocksdbView::RocksdbView(std::shared_ptr<OpenRocksdb> open) : open_(std::move(open)) {
   const bool was_restoring = open_->is_restoring;
   options_.snapshot = open_->db->GetSnapshot();

@@ -56,7 +56,8 @@ class RocksdbView final : public RocksdbReader {
   [[nodiscard]] Result<void> status() const override;
 
  private:
-  // Within a command, what is committed depends on how this replica groups commands into rounds. So reads within a command go to the command's batch.
+  // Within a command, what is committed depends on how this replica groups commands into rounds. So reads within a
+  // command go to the command's batch.
   [[nodiscard]] bool is_in_command() const { return open_->command_thread == std::this_thread::get_id(); }
   std::optional<RocksdbFamily> find(std::string_view name);
   void check(const rocksdb::Status& status);

@@ -6,8 +6,8 @@
 
 namespace keel {
 
-// Visits the application's state as it was at the construction, ordered by family and key, in steps of about a millisecond.
-// Between steps it holds no iterator, which would keep memtables in memory and old files on the disk.
+// Visits the application's state as it was at the construction, ordered by family and key, in steps of about a
+// millisecond. Between steps it holds no iterator, which would keep memtables in memory and old files on the disk.
 class RocksdbWalk {
  public:
   using Visit = std::function<void(std::string_view family, std::string_view key, std::string_view value)>;

@@ -38,7 +38,8 @@ class PageCursor {
   std::uint64_t offset_;
 };
 
-// How much of a row is in its cell. With pages of 4096 bytes, a table's row of up to 4061 bytes is there completely. A row of 5000 bytes has 908 in its cell, so that the rest fills an overflow page.
+// How much of a row is in its cell. With pages of 4096 bytes, a table's row of up to 4061 bytes is there completely. A
+// row of 5000 bytes has 908 in its cell, so that the rest fills an overflow page.
 std::uint64_t bytes_in_cell(std::uint64_t row, std::uint64_t page, PageType type) {
   const std::uint64_t most = type == PageType::table_leaf ? page - 35 : (page - 12) * 64 / 255 - 23;
   if (row <= most) return row;

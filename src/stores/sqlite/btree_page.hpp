@@ -14,7 +14,8 @@ namespace keel {
 // The number of another page, within a page.
 struct PageLink {
   std::uint32_t offset = 0;
-  // For an overflow page: how many bytes of its row are in that page and the following overflow pages. 0 for a page of the tree.
+  // For an overflow page: how many bytes of its row are in that page and the following overflow pages. 0 for a page of
+  // the tree.
   std::uint64_t overflow_bytes = 0;
 };
 
@@ -29,15 +30,16 @@ struct PageLayout {
   std::vector<PageRange> unused;  // the first is the gap in the middle, or the rest of an overflow page
 };
 
-// `overflow_bytes` is from the link to this page. Empty if the page is malformed. Not for page 1, which has the file's header.
+// `overflow_bytes` is from the link to this page. Empty if the page is malformed. Not for page 1, which has the file's
+// header.
 [[nodiscard]] std::optional<PageLayout> layout_of(ByteView page, std::uint64_t overflow_bytes);
 
 // SQLite's numbers have their highest byte first.
 [[nodiscard]] std::uint32_t load_big_endian(ByteView bytes);
 void store_big_endian(std::span<std::byte> bytes, std::uint32_t value);
 
-// A walk through a tree that visits each page before those to which it links, in the order of `layout_of`. Its memory depends
-// on the depth of the tree, not on its size.
+// A walk through a tree that visits each page before those to which it links, in the order of `layout_of`. Its memory
+// depends on the depth of the tree, not on its size.
 class TreeWalk {
  public:
   // A page whose links are not all followed yet.

@@ -19,7 +19,8 @@ std::vector<SchemaObject> application_objects(Connection& db) {
   return objects;
 }
 
-// SQLite's modules are recognized by the names of their shadow tables. With the option `content`, the rows are in a table of the application.
+// SQLite's modules are recognized by the names of their shadow tables. With the option `content`, the rows are in a
+// table of the application.
 std::vector<ShadowTable> shadow_tables(const std::vector<SchemaObject>& objects) {
   std::set<std::string> stored;
   for (const SchemaObject& object : objects) {

@@ -50,8 +50,8 @@ Result<void> SqliteCommands::run_schema(const std::string& sql) {
               fmt::format("{}: SqliteOptions::schema: {}", db_.name(), result.reply.error().message));
 }
 
-// RAISE(ROLLBACK) and its like end the whole transaction, and SQLite cannot be kept from it. Then the commands before run
-// again, except those that have failed. If they cannot be committed right away, the next such failure repeats them.
+// RAISE(ROLLBACK) and its like end the whole transaction, and SQLite cannot be kept from it. Then the commands before
+// run again, except those that have failed. If they cannot be committed right away, the next such failure repeats them.
 Replies SqliteCommands::run(std::span<const Command> commands, const Execute& execute,
                             const StateDatabase::CommitThrough& commit_through) {
   struct Progress {
@@ -118,7 +118,8 @@ SqliteCommands::Attempt SqliteCommands::attempt(const Command& command, const Ex
   if (result.lost_transaction) {
     db_.execute("BEGIN IMMEDIATE");
   } else {
-    // A virtual table writes what it has buffered at the next savepoint, and a new virtual table is not told of earlier savepoints.
+    // A virtual table writes what it has buffered at the next savepoint, and a new virtual table is not told of earlier
+    // savepoints.
     if (traces.changes_schema) db_.execute("SAVEPOINT keel_flush; RELEASE keel_flush");
     if (result.reply) check_constraints(traces, earlier_changes, result.reply);
     if (!result.reply) undo_.with().run();
@@ -176,7 +177,8 @@ CommandTraces SqliteCommands::execute_guarded(const Command& command, const Exec
   return traces;
 }
 
-// Checks for violations that SQLite would never notice, or only at the commit, where they would fail the whole transaction.
+// Checks for violations that SQLite would never notice, or only at the commit, where they would fail the whole
+// transaction.
 void SqliteCommands::check_constraints(const CommandTraces& traces, std::int64_t earlier_changes,
                                        Result<Reply>& reply) {
   int unresolved = 0;
@@ -252,7 +254,8 @@ void SqliteCommands::drop_temporary_objects() {
   db_.turn(SQLITE_DBCONFIG_ENABLE_FKEY, options_.enforces_foreign_keys());
 }
 
-// A connection that has changed the schema or its statistics can plan queries in another way than one that has read them.
+// A connection that has changed the schema or its statistics can plan queries in another way than one that has read
+// them.
 void SqliteCommands::reload_schema() {
   db_.execute("PRAGMA writable_schema = RESET; SELECT 1 FROM sqlite_schema LIMIT 0");
   schema_version_ = db_.number("PRAGMA schema_version");

@@ -16,8 +16,8 @@
 
 namespace keel {
 
-// Runs the application's commands, each in a savepoint. Every command finds the connection as if it had just been opened, so
-// its result depends neither on restarts nor on the other commands of its transaction.
+// Runs the application's commands, each in a savepoint. Every command finds the connection as if it had just been
+// opened, so its result depends neither on restarts nor on the other commands of its transaction.
 class SqliteCommands {
  public:
   using Execute = std::function<Result<Reply>(const Command&)>;
@@ -25,7 +25,8 @@ class SqliteCommands {
   explicit SqliteCommands(Connection& db) : db_(db) {}
   // Call once, when the connection is open. `prepare` lets the application set up the connection.
   void install(const std::function<void()>& prepare);
-  // Forgets what the connection knows about the database. Call it when the state was replaced or rolled back. `refresh`, `run_schema` and `run` need a transaction.
+  // Forgets what the connection knows about the database. Call it when the state was replaced or rolled back.
+  // `refresh`, `run_schema` and `run` need a transaction.
   void refresh();
 
   // Creates the first tables. After an error, the transaction must not be committed.

@@ -11,8 +11,9 @@ namespace {
 
 constexpr std::chrono::seconds usual_patience(5);
 
-// The bit of an optimization that each connection turns off. With ENABLE_STAT4, ANALYZE would store samples, which change plans and with them the order of rows. Other builds of SQLite
-// have none. SQLite's sources call this bit SQLITE_Stat4, and say that its value must not change.
+// The bit of an optimization that each connection turns off. With ENABLE_STAT4, ANALYZE would store samples, which
+// change plans and with them the order of rows. Other builds of SQLite have none. SQLite's sources call this bit
+// SQLITE_Stat4, and say that its value must not change.
 constexpr unsigned samples_of_indexes = 0x800;
 
 Error error_of(int code, std::string_view file, std::string_view message) {

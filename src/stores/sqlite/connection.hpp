@@ -16,8 +16,8 @@
 
 namespace keel {
 
-// A connection to a SQLite database, for one thread at a time. It keeps its first error, and after that its statements do
-// nothing: a sequence of statements needs a single check, at its end.
+// A connection to a SQLite database, for one thread at a time. It keeps its first error, and after that its statements
+// do nothing: a sequence of statements needs a single check, at its end.
 class Connection {
  public:
   Connection() = default;
@@ -34,7 +34,8 @@ class Connection {
   // One of the switches of sqlite3_db_config. A change makes SQLite compile all statements again.
   [[nodiscard]] bool is_on(int option) const;
   void turn(int option, bool on) { sqlite3_db_config(handle_, option, on ? 1 : 0, nullptr); }
-  // SQLite's handle of the database file, or of its write-ahead log. To open them again would drop this process's locks.
+  // SQLite's handle of the database file, or of its write-ahead log. To open them again would drop this process's
+  // locks.
   [[nodiscard]] sqlite3_file* file(int which = SQLITE_FCNTL_FILE_POINTER) const;
 
   // For how long a statement waits for a lock that another program holds.
@@ -48,16 +49,19 @@ class Connection {
   void fail(Error error);
   // Keeps the error if `code`, the result of a call to SQLite, is an error. Returns false in that case.
   bool check(int code);
-  // Like `check`, for a code that is not the connection's latest: the result of a file operation or of an earlier statement.
+  // Like `check`, for a code that is not the connection's latest: the result of a file operation or of an earlier
+  // statement.
   bool check_code(int code);
   // Forgets an error of a statement, and returns it.
   Result<void> take_status();
-  // Like `take_status`, but returns only SQLite's message, which is equal on all replicas. Empty unless the error is a statement's.
+  // Like `take_status`, but returns only SQLite's message, which is equal on all replicas. Empty unless the error is a
+  // statement's.
   std::optional<std::string> take_statement_error();
   // Resets the statements that somebody left unfinished. An open blob is such a statement.
   void reset_statements();
-  // Like `reset_statements`, but skips the blobs that are open for reading. FTS5 keeps such a blob until it has written what it buffers. If the blob was
-  // reset and has expired, FTS5 drops the buffer and returns SQLITE_SCHEMA, which SQLite answers by trying again.
+  // Like `reset_statements`, but skips the blobs that are open for reading. FTS5 keeps such a blob until it has written
+  // what it buffers. If the blob was reset and has expired, FTS5 drops the buffer and returns SQLITE_SCHEMA, which
+  // SQLite answers by trying again.
   void reset_statements_but_blobs();
   [[nodiscard]] bool has_unfinished_statement() const;
 

@@ -14,11 +14,12 @@
 
 namespace keel {
 
-// A hash of the schema, the rows with their rowids, and user_version. It is the sum of the hashes of these, so no order matters.
+// A hash of the schema, the rows with their rowids, and user_version. It is the sum of the hashes of these, so no order
+// matters.
 //
-// A difference takes a member out of service. So the digest leaves out what can differ between correct replicas: the layout of
-// full-text indexes and R-trees, which depends on SQLite's version and on where transactions end, and what the snapshots of
-// older releases lose: statistics, application_id, pragmas, and the order of the schema.
+// A difference takes a member out of service. So the digest leaves out what can differ between correct replicas: the
+// layout of full-text indexes and R-trees, which depends on SQLite's version and on where transactions end, and what
+// the snapshots of older releases lose: statistics, application_id, pragmas, and the order of the schema.
 class SqliteDigester final : public Digester {
  public:
   explicit SqliteDigester(const std::filesystem::path& file);

@@ -64,8 +64,8 @@ SqlDump::SqlDump(const std::filesystem::path& file, const ReplicatedPragmas& pra
   if (status_ && db_.ok()) try_statements();
 }
 
-// Objects are dumped in the order of creation, in which triggers fire and indexes are considered. Rows follow their table at once, so no trigger
-// sees them.
+// Objects are dumped in the order of creation, in which triggers fire and indexes are considered. Rows follow their
+// table at once, so no trigger sees them.
 void SqlDump::plan(const ReplicatedPragmas& pragmas) {
   for (const char* const pragma : {"user_version", "application_id"})
     add(fmt::format("PRAGMA {} = {}", pragma, db_.number(fmt::format("PRAGMA {}", pragma))));

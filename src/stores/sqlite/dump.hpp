@@ -38,7 +38,8 @@ class SqlDump final : public Dump {
   std::unique_ptr<Statement> rows_;  // of the first step
 };
 
-// Runs the statements of a SqlDump on a database that has only Keel's tables. While the SqlLoad exists, the connection is not fit for commands.
+// Runs the statements of a SqlDump on a database that has only Keel's tables. While the SqlLoad exists, the connection
+// is not fit for commands.
 class SqlLoad {
  public:
   SqlLoad(Connection& db, bool ignores_checks);

@@ -8,7 +8,8 @@ namespace {
 
 thread_local ErrorWatch* current_watch = nullptr;
 
-// Runs before all other code, because SQLite accepts an error log only until its first use. A program that sets its own error log replaces Keel's.
+// Runs before all other code, because SQLite accepts an error log only until its first use. A program that sets its own
+// error log replaces Keel's.
 [[gnu::constructor(101)]] void set_error_log() {
   void (*const log)(void*, int, const char*) = [](void*, int code, const char*) {
     ErrorWatch::note_on_this_thread(code);
@@ -80,7 +81,8 @@ void ErrorWatch::note(int code) {
     case SQLITE_FULL: seen_.explains_rollback = seen_.explains_rollback || code != SQLITE_CONSTRAINT_COMMITHOOK; break;
     case SQLITE_INTERRUPT: is_local = !seen_.is_cut_off; break;
     case SQLITE_CORRUPT:
-      // FTS5 passes on the error of an inner query without its extended code. After that, each write fails with SQLITE_CORRUPT.
+      // FTS5 passes on the error of an inner query without its extended code. After that, each write fails with
+      // SQLITE_CORRUPT.
       is_local = !seen_.expects_damage && !seen_.is_read_only && code != SQLITE_CORRUPT_VTAB &&
                  (code != SQLITE_CORRUPT || (seen_.last_error & 0xff) != SQLITE_CORRUPT);
       seen_.is_read_only = seen_.is_read_only || code == SQLITE_CORRUPT;

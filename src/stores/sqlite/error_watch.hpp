@@ -6,11 +6,12 @@
 
 namespace keel {
 
-// Sees the errors of a command's calls to SQLite, whatever the command makes of them, and tells this node's failures from
-// the command's own.
+// Sees the errors of a command's calls to SQLite, whatever the command makes of them, and tells this node's failures
+// from the command's own.
 //
-// SQLite's error log reports the errors of statements, but belongs to the whole process, and a program may take it over. So
-// the connection's latest error is also read whenever SQLite calls back, which is before most calls would overwrite it.
+// SQLite's error log reports the errors of statements, but belongs to the whole process, and a program may take it
+// over. So the connection's latest error is also read whenever SQLite calls back, which is before most calls would
+// overwrite it.
 class ErrorWatch {
  public:
   explicit ErrorWatch(Connection& db) : db_(db) {}
@@ -18,7 +19,8 @@ class ErrorWatch {
   void install(std::function<void(sqlite3_stmt*)> ended);
   void enter();
   void leave();
-  // The command will be undone whatever follows, and may have spoiled a virtual table: SQLITE_CORRUPT is no local failure.
+  // The command will be undone whatever follows, and may have spoiled a virtual table: SQLITE_CORRUPT is no local
+  // failure.
   void expect_damage() { seen_.expects_damage = true; }
 
   // Reads the connection's latest error.
@@ -32,9 +34,11 @@ class ErrorWatch {
   [[nodiscard]] int last_error() const { return seen_.last_error; }
   // Whether the command had an error of its own after which SQLite may roll back the whole transaction.
   [[nodiscard]] bool explains_rollback() const { return seen_.explains_rollback; }
-  // After a rollback all statements fail: they would see the state before the round, and rounds differ between replicas.
+  // After a rollback all statements fail: they would see the state before the round, and rounds differ between
+  // replicas.
   [[nodiscard]] bool is_cut_off() const { return seen_.is_cut_off; }
-  // Whether the command has tried a statement after a rollback. The error of such a statement can differ between replicas.
+  // Whether the command has tried a statement after a rollback. The error of such a statement can differ between
+  // replicas.
   [[nodiscard]] bool went_on() const { return seen_.went_on; }
   // After SQLITE_CORRUPT, SQLite refuses all writes until the transaction ends.
   [[nodiscard]] bool is_read_only() const { return seen_.is_read_only; }

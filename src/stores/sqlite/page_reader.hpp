@@ -9,8 +9,9 @@
 
 namespace keel {
 
-// Reads pages as a connection's read transaction sees them. SQLite has no function for that in every build, so this class follows
-// "WAL-mode File Format" in its manual. The transaction keeps SQLite from overwriting any of those pages, in either file.
+// Reads pages as a connection's read transaction sees them. SQLite has no function for that in every build, so this
+// class follows "WAL-mode File Format" in its manual. The transaction keeps SQLite from overwriting any of those pages,
+// in either file.
 class PageReader {
  public:
   // Nobody may have committed since the transaction began. Errors are kept by the connection.

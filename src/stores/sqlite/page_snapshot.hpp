@@ -12,8 +12,8 @@
 #include "stores/storage/database/snapshot_records.hpp"
 
 // The snapshot from format level 2 on: the pages of the application's tables and indexes, tree by tree. No SQL of the
-// application runs on either side. Keel's tables, free pages and unused bytes are left out, and so are the numbers of the
-// pages: the order implies them. docs/internals/formats-storage.md describes the bytes.
+// application runs on either side. Keel's tables, free pages and unused bytes are left out, and so are the numbers of
+// the pages: the order implies them. docs/internals/formats-storage.md describes the bytes.
 namespace keel {
 
 // What a database has besides its schema and its trees.

@@ -53,7 +53,8 @@ Result<void> SqliteRestore::drop_state() {
   return emptied;
 }
 
-// Replaces the state by an empty database. Dropping the old tables would need the application's modules, and would leave SQLite's own tables.
+// Replaces the state by an empty database. Dropping the old tables would need the application's modules, and would
+// leave SQLite's own tables.
 Result<void> SqliteRestore::replace_by_nothing() {
   auto emptied = replace({}, {});
   if (emptied) commands_.pragmas().set({});

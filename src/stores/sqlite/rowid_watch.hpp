@@ -18,15 +18,16 @@ struct InsertedRowids {
   bool operator==(const InsertedRowids&) const = default;
 };
 
-// Once a table has the largest possible rowid, SQLite picks further ones at random, with a generator that cannot be seeded.
-// Nothing shows whether a rowid was picked or given. So a command that inserts into such a table runs twice, and is refused
-// if the rowids differ.
+// Once a table has the largest possible rowid, SQLite picks further ones at random, with a generator that cannot be
+// seeded. Nothing shows whether a rowid was picked or given. So a command that inserts into such a table runs twice,
+// and is refused if the rowids differ.
 class RowidWatch {
  public:
   explicit RowidWatch(Connection& db) : db_(db) {}
   // Call once, when the connection is open.
   void install();
-  // Finds the tables that have the largest possible rowid. No table is ever forgotten, because watching too many costs only time.
+  // Finds the tables that have the largest possible rowid. No table is ever forgotten, because watching too many costs
+  // only time.
   void scan();
   [[nodiscard]] bool knows_any() const { return !tables_.empty(); }
 

@@ -94,14 +94,16 @@ void CommandRules::enter(bool is_schema) {
   statements_.enter(level_);
 }
 
-// All statements are recompiled after a change of the schema. A kept statement would notice the change only once it runs, or never, and would then count as having run where a new statement does not compile.
+// All statements are recompiled after a change of the schema. A kept statement would notice the change only once it
+// runs, or never, and would then count as having run where a new statement does not compile.
 void CommandRules::note_ended(sqlite3_stmt* statement) {
   statements_.note(statement, traces_.changes_schema);
   if (!statements_.refusal().empty()) errors_.expect_damage();
   if (std::exchange(is_defining_, false)) install();
 }
 
-// The command may have set an authorizer of its own. A probe detects that, because setting Keel's authorizer each time would expire every compiled statement.
+// The command may have set an authorizer of its own. A probe detects that, because setting Keel's authorizer each time
+// would expire every compiled statement.
 CommandTraces CommandRules::leave() {
   is_running_ = false;
   was_asked_ = false;
@@ -134,7 +136,8 @@ int CommandRules::authorize(int action, const char* first, const char* second, c
   return action == SQLITE_PRAGMA ? pragma(first, second, database) : change(action, first, second, database);
 }
 
-// A command is a transaction already. SQLite's recipe for a migration has its own BEGIN and COMMIT, which then do nothing.
+// A command is a transaction already. SQLite's recipe for a migration has its own BEGIN and COMMIT, which then do
+// nothing.
 int CommandRules::transaction(const char* verb) {
   if (!is_schema_ && !traces_.suspends_foreign_keys) return refuse({});
   if (!is_same_name(verb, "ROLLBACK")) return SQLITE_IGNORE;
@@ -216,8 +219,9 @@ int CommandRules::replicated_pragma(const char* name, const char* value) {
   return refuse("a command cannot change trusted_schema: set it in SqliteOptions::prepare");
 }
 
-// The pragma replaces LIKE for the connection's life, by a function that is neither deterministic nor trusted. Beside an
-// unfinished statement or an open blob that fails, and SQLite 3.40 then changes how all connections of the process use indexes for LIKE.
+// The pragma replaces LIKE for the connection's life, by a function that is neither deterministic nor trusted. Beside
+// an unfinished statement or an open blob that fails, and SQLite 3.40 then changes how all connections of the process
+// use indexes for LIKE.
 int CommandRules::case_sensitive_like(bool on) {
   if (level_ < 2) return case_sensitive_like_at_level_1(on);
   const char* why = nullptr;
@@ -237,8 +241,9 @@ int CommandRules::case_sensitive_like(bool on) {
   return on || has_replaced_like_ ? refuse(fmt::format("case_sensitive_like cannot be set {}", why)) : SQLITE_IGNORE;
 }
 
-// Older releases never refuse the pragma. There it does nothing beside an unfinished statement. If an index uses LIKE, it
-// leaves a connection that cannot load the schema again, so this release acts like an older one that restarts right away.
+// Older releases never refuse the pragma. There it does nothing beside an unfinished statement. If an index uses LIKE,
+// it leaves a connection that cannot load the schema again, so this release acts like an older one that restarts right
+// away.
 int CommandRules::case_sensitive_like_at_level_1(bool on) {
   if (db_.has_unfinished_statement()) return SQLITE_IGNORE;
   if (!statements_.stores_like()) return SQLITE_OK;
@@ -246,7 +251,8 @@ int CommandRules::case_sensitive_like_at_level_1(bool on) {
   return SQLITE_IGNORE;
 }
 
-// In a transaction SQLite ignores PRAGMA foreign_keys, but not the switch SQLITE_DBCONFIG_ENABLE_FKEY. Like a pragma, the switch takes effect when a statement is compiled.
+// In a transaction SQLite ignores PRAGMA foreign_keys, but not the switch SQLITE_DBCONFIG_ENABLE_FKEY. Like a pragma,
+// the switch takes effect when a statement is compiled.
 int CommandRules::foreign_keys(const char* value) {
   if (value == nullptr || level_ < 2) return SQLITE_OK;
   traces_.sets_passing_pragma = true;

@@ -101,7 +101,8 @@ std::uint32_t ReplicatedPragmas::read() {
   return found;
 }
 
-// Any use of case_sensitive_like replaces like() by one that trusted_schema = OFF forbids in views. So it counts as a change.
+// Any use of case_sensitive_like replaces like() by one that trusted_schema = OFF forbids in views. So it counts as a
+// change.
 bool ReplicatedPragmas::has_own_like() {
   return db_.number("SELECT 1 FROM pragma_function_list WHERE name = 'like' AND NOT builtin") != 0;
 }

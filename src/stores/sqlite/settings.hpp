@@ -18,14 +18,15 @@ struct PragmaChanges {
   bool operator==(const PragmaChanges&) const = default;
 };
 
-// The pragmas that change what SQL means, such as case_sensitive_like. SQLite keeps them in the connection. Here they are
-// part of the replicated state: stored in the database, and in snapshots.
+// The pragmas that change what SQL means, such as case_sensitive_like. SQLite keeps them in the connection. Here they
+// are part of the replicated state: stored in the database, and in snapshots.
 class ReplicatedPragmas {
  public:
   explicit ReplicatedPragmas(Connection& db) : db_(db) {}
   [[nodiscard]] static bool includes(const char* pragma);
 
-  // Takes the connection's current values as the defaults. Call once, after the application has prepared the connection.
+  // Takes the connection's current values as the defaults. Call once, after the application has prepared the
+  // connection.
   void note_defaults();
   // Gives the connection the stored values. `load`, `capture` and `set` need a transaction.
   void load();
@@ -34,8 +35,8 @@ class ReplicatedPragmas {
   // Gives the connection these values, and stores them.
   void set(PragmaChanges changes);
 
-  // Stores that case_sensitive_like can no longer be used. That pragma replaces SQLite's LIKE for the connection's life by
-  // one that indexes cannot use, so a command that has needed the original could not be repeated after a rollback.
+  // Stores that case_sensitive_like can no longer be used. That pragma replaces SQLite's LIKE for the connection's life
+  // by one that indexes cannot use, so a command that has needed the original could not be repeated after a rollback.
   void keep_builtin_like();
 
   [[nodiscard]] bool keeps_builtin_like() const;

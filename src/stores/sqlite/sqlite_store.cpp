@@ -89,7 +89,8 @@ namespace {
 // One statement for this many entries takes half the time of one statement per entry.
 constexpr std::size_t appended_at_once = 16;
 
-// Passes a snapshot's records to SqliteRestore. This class has no state that uses the connection, because any thread may destroy it.
+// Passes a snapshot's records to SqliteRestore. This class has no state that uses the connection, because any thread
+// may destroy it.
 class RecordsToRestore final : public Load {
  public:
   explicit RecordsToRestore(SqliteRestore& restore) : restore_(restore) {}
@@ -147,7 +148,8 @@ Result<bool> SqliteDatabase::open() {
   return is_new;
 }
 
-// SqliteOptions::prepare may not write: its writes would not be replicated, and a TEMP table would carry rows from one command to the next.
+// SqliteOptions::prepare may not write: its writes would not be replicated, and a TEMP table would carry rows from one
+// command to the next.
 void SqliteDatabase::prepare(Connection& connection) {
   if (!options_.prepare) return;
   connection.execute("PRAGMA query_only = ON");

@@ -9,8 +9,8 @@
 
 namespace keel {
 
-// A new database in a file of its own, which is filled with a snapshot's pages, and then replaces the content of the real one.
-// Nothing is lost if the process ends before: the file is never synced, and is removed at the next start.
+// A new database in a file of its own, which is filled with a snapshot's pages, and then replaces the content of the
+// real one. Nothing is lost if the process ends before: the file is never synced, and is removed at the next start.
 class StagingDatabase final : public PageSink {
  public:
   [[nodiscard]] static std::filesystem::path file_beside(const std::filesystem::path& database);
@@ -26,7 +26,8 @@ class StagingDatabase final : public PageSink {
 
   // Enters the trees into the schema, and adds Keel's tables as they are in `real`.
   Result<void> complete(const PageSnapshotHead& head, std::span<const SchemaObject> objects, Connection& real);
-  // Replaces the contents of `real` in one transaction, so `real` must have no open transaction. Errors are kept by `real`.
+  // Replaces the contents of `real` in one transaction, so `real` must have no open transaction. Errors are kept by
+  // `real`.
   void copy_to(Connection& real);
 
  private:

@@ -37,7 +37,8 @@ bool creates_virtual_table(std::string_view sql) {
   return words.next().is("CREATE") && words.next().is("VIRTUAL");
 }
 
-// Excludes the statements that a module runs when it connects, because modules connect at different times on each replica.
+// Excludes the statements that a module runs when it connects, because modules connect at different times on each
+// replica.
 bool may_use_virtual_table(std::string_view sql) {
   return !SqlWords(sql).next().is("PRAGMA") && !sql.contains("'main'.");
 }
@@ -79,8 +80,8 @@ bool creates_trigger_or_view(std::string_view sql) {
 
 enum class TableUse : std::uint8_t { none, read, write };
 
-// What a statement does with a name after these words, the last of which comes first. SQLite's modules name their tables
-// with a quoted schema before them, which gives `none`.
+// What a statement does with a name after these words, the last of which comes first. SQLite's modules name their
+// tables with a quoted schema before them, which gives `none`.
 TableUse use_after(const std::array<SqlWord, 4>& before) {
   const std::size_t at = before[0].is(".") && before[1].kind == SqlWord::Kind::bare ? 2 : 0;
   const SqlWord& verb = before.at(at);

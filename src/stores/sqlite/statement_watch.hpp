@@ -24,7 +24,8 @@ class StatementWatch {
   void note(sqlite3_stmt* statement, bool may_define);
   // Why the command must be undone. Empty if it need not.
   [[nodiscard]] const std::string& refusal() const { return refusal_; }
-  // Whether an index or a generated column uses LIKE: one that `scan` has found, or one that the command has defined since.
+  // Whether an index or a generated column uses LIKE: one that `scan` has found, or one that the command has defined
+  // since.
   [[nodiscard]] bool stores_like() const { return schema_stores_like_ || command_stores_like_; }
   // Sets whether LIKE is refused for the rest of a command that has asked for a case-sensitive LIKE and cannot have it.
   void refuse_like(bool refuses) { refuses_like_ = refuses; }

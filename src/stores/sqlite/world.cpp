@@ -19,7 +19,8 @@ thread_local const Command* current_command = nullptr;
 
 bool is_at_level_2() { return current_command != nullptr && current_command->format_level >= 2; }
 
-// SQLite asks for the time twice per statement, because statements are traced. The coarse clock is much cheaper than the exact one.
+// SQLite asks for the time twice per statement, because statements are traced. The coarse clock is much cheaper than
+// the exact one.
 std::chrono::milliseconds real_time() {
   std::timespec now{};
   ::clock_gettime(CLOCK_REALTIME_COARSE, &now);
@@ -37,8 +38,8 @@ int local_time(const void* seconds, void* parts) {
   return convert(static_cast<const std::time_t*>(seconds), static_cast<std::tm*>(parts)) == nullptr ? 1 : 0;
 }
 
-// SQLite has one way to replace localtime(), for the whole process, since 3.38. To replace the date functions instead would
-// lose their refusal of 'now' in indexes. This runs before main, while no other thread can use SQLite.
+// SQLite has one way to replace localtime(), for the whole process, since 3.38. To replace the date functions instead
+// would lose their refusal of 'now' in indexes. This runs before main, while no other thread can use SQLite.
 [[maybe_unused]] const bool is_local_time_replaced =
     sqlite3_libversion_number() >= 3'038'000 &&
     sqlite3_test_control(SQLITE_TESTCTRL_LOCALTIME_FAULT, 2, local_time) == SQLITE_OK;

@@ -6,9 +6,11 @@
 
 namespace keel {
 
-// The group that owns the directory of a keel::Host. Its id is not 0, so that no release takes that directory for a Replica's.
+// The group that owns the directory of a keel::Host. Its id is not 0, so that no release takes that directory for a
+// Replica's.
 inline constexpr GroupId catalogue_group{~std::uint64_t{0}};
-// In a host's directory, the file names of the groups' shared log begin with this prefix. The other files are the catalogue's.
+// In a host's directory, the file names of the groups' shared log begin with this prefix. The other files are the
+// catalogue's.
 inline constexpr std::string_view prefix_of_shared_log = "groups.";
 
 }  // namespace keel

@@ -63,7 +63,8 @@ Result<std::optional<DirectoryIdentity>> decode_copy(ByteView bytes) {
   return identity;
 }
 
-// Nothing if there is no such file. A damaged copy is repaired from the other. Errors: `io`, `corrupt`, `wrong_version`.
+// Nothing if there is no such file. A damaged copy is repaired from the other. Errors: `io`, `corrupt`,
+// `wrong_version`.
 Result<std::optional<DirectoryIdentity>> read_identity(Disk& disk) {
   auto file = disk.open(identity_file_name);
   if (!file && file.error().code == ErrorCode::not_found) return std::nullopt;

@@ -23,8 +23,8 @@ Result<std::vector<std::byte>> read_part(Disk& disk, std::string_view name, std:
   return disk.read_now(**file, offset, size);
 }
 
-// Whether the segment's first record was written by release 0.1; empty if that record is missing or damaged. Salt, size and checksum of a head have
-// kept their places, but the fixed part had no checksum of its own in 0.1.
+// Whether the segment's first record was written by release 0.1; empty if that record is missing or damaged. Salt, size
+// and checksum of a head have kept their places, but the fixed part had no checksum of its own in 0.1.
 Result<std::optional<bool>> begins_as_in_0_1(Disk& disk, std::string_view segment) {
   KEEL_ASSIGN(const auto bytes, read_part(disk, segment, 0, segment_prefix + longest_first_head));
   const auto header = decode_segment_header(bytes);
@@ -90,7 +90,8 @@ Result<bool> has_log_of_0_1(Disk& disk) {
     KEEL_ASSIGN(const auto is_old, begins_as_in_0_1(disk, name));
     if (const std::optional<bool>& known = is_old) return *known;
   }
-  // No segment has an intact first record, so the log may never have been written to. Release 0.1 fills only one slot of a new `vote`, and later releases fill both.
+  // No segment has an intact first record, so the log may never have been written to. Release 0.1 fills only one slot
+  // of a new `vote`, and later releases fill both.
   KEEL_ASSIGN(const auto bytes, read_part(disk, vote_file_name, 0, vote_file_size));
   const auto vote = decode_vote_slot(bytes);
   return vote && vote->counter == 1 && vote->segment == 0 && bytes.size() == vote_file_size &&

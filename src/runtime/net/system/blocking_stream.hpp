@@ -8,8 +8,8 @@
 
 namespace keel::net {
 
-// A TCP connection for tools, which wait for each reply and have no event loop. Errors: `timed_out` at the deadline, and those
-// of Stream. A host that disappears is noticed after half a minute, however late the deadline.
+// A TCP connection for tools, which wait for each reply and have no event loop. Errors: `timed_out` at the deadline,
+// and those of Stream. A host that disappears is noticed after half a minute, however late the deadline.
 class BlockingStream {
  public:
   using Deadline = std::chrono::steady_clock::time_point;

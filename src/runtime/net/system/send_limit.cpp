@@ -62,9 +62,9 @@ void SendLimit::adjust(int socket, Instant now, std::size_t written, bool more) 
 
   const auto in_flight = static_cast<std::int64_t>(info.tcpi_unacked) * info.tcpi_snd_mss;
   const bool in_use = 2 * in_flight >= buffer_ || round_trip < 1ms;  // too short to see anything in flight
-  // The kernel's round trip is an average, and stays short for a while after a queue has formed. So what is in flight must also be
-  // no more than the link has lately delivered in a short round trip. The same goes for the buffer, because a thread that
-  // seldom runs finds nothing in flight even on a slow link.
+  // The kernel's round trip is an average, and stays short for a while after a queue has formed. So what is in flight
+  // must also be no more than the link has lately delivered in a short round trip. The same goes for the buffer,
+  // because a thread that seldom runs finds nothing in flight even on a slow link.
   const Duration short_round_trip = least_round_trip_ + most_delay_ / 2;
   const std::chrono::duration<double> elapsed = now - std::exchange(last_look_, now);
   const std::int64_t acknowledged = take_acknowledged(socket);

@@ -17,8 +17,8 @@ class SendLimit {
   explicit SendLimit(Duration most_delay) : most_delay_(most_delay) {}
 
   void begin(int socket);
-  // Maximum bytes of the next write; with 0, wait until the socket is writable. The buffer size alone does not limit them: a
-  // socket accepts a large write whole.
+  // Maximum bytes of the next write; with 0, wait until the socket is writable. The buffer size alone does not limit
+  // them: a socket accepts a large write whole.
   [[nodiscard]] std::size_t room(int socket) const;
   // Call after each write. `more`: there is more to send.
   void adjust(int socket, Instant now, std::size_t written, bool more);

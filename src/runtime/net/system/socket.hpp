@@ -10,9 +10,9 @@
 
 namespace keel::net {
 
-// A TCP socket: the system calls, with Keel's errors. It never blocks, sends small writes at once, and is close-on-exec from
-// its creation, because a child process that kept a port would prevent the program's restart. Addresses are numeric, and
-// errors are `io`.
+// A TCP socket: the system calls, with Keel's errors. It never blocks, sends small writes at once, and is close-on-exec
+// from its creation, because a child process that kept a port would prevent the program's restart. Addresses are
+// numeric, and errors are `io`.
 class Socket {
  public:
   [[nodiscard]] static Result<Socket> listen(const Address& address);

@@ -30,7 +30,8 @@ class SocketListener final : public Listener {
     watch_->when_readable([this] { accept(); });
   }
 
-  // One connection per turn of the loop, so that a flood of new ones cannot push out those whose request has just arrived.
+  // One connection per turn of the loop, so that a flood of new ones cannot push out those whose request has just
+  // arrived.
   void accept() {
     const auto callbacks = callbacks_;  // a copy, because a callback may destroy this object
     auto socket = socket_.accept();

@@ -8,8 +8,8 @@
 
 namespace keel::net {
 
-// TCP and name lookup of this machine. The executor must be able to watch descriptors. Without streams and listeners the network
-// holds no descriptor, and gives the loop no work.
+// TCP and name lookup of this machine. The executor must be able to watch descriptors. Without streams and listeners
+// the network holds no descriptor, and gives the loop no work.
 class SystemNetwork final : public Network {
  public:
   explicit SystemNetwork(Executor& executor, Polling polling = Polling::each, SystemResolver::Options names = {})

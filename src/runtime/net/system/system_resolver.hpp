@@ -12,14 +12,15 @@
 
 namespace keel::net {
 
-// Asks the system for the numeric addresses of a host, and blocks meanwhile. Error: `not_found`, with the system's reason.
+// Asks the system for the numeric addresses of a host, and blocks meanwhile. Error: `not_found`, with the system's
+// reason.
 [[nodiscard]] Result<std::vector<std::string>> look_up(const std::string& host);
 // The TCP port with this name, such as "http"; nothing if the system knows none. May block.
 [[nodiscard]] std::optional<std::uint16_t> port_of_service(const std::string& name);
 
-// A lookup can block for many seconds when a name server is down, so each runs on a separate thread: names do not wait for each
-// other, and threads that are still blocked when the resolver is destroyed are left to end by themselves. If a name can no
-// longer be resolved, its last known addresses are kept.
+// A lookup can block for many seconds when a name server is down, so each runs on a separate thread: names do not wait
+// for each other, and threads that are still blocked when the resolver is destroyed are left to end by themselves. If a
+// name can no longer be resolved, its last known addresses are kept.
 class SystemResolver final : public Resolver {
  public:
   using Lookup = std::function<Result<std::vector<std::string>>(const std::string& host)>;

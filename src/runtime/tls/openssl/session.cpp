@@ -176,7 +176,8 @@ class OpensslSession final : public Session {
     return 0;
   }
 
-  // SSL_get_error would take an error that the program has left on this thread for ours. Looking is cheaper than clearing.
+  // SSL_get_error would take an error that the program has left on this thread for ours. Looking is cheaper than
+  // clearing.
   static void forget_errors() {
     if (ERR_peek_error() != 0) ERR_clear_error();
   }

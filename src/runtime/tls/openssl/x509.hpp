@@ -46,8 +46,8 @@ void use_openssl();
 [[nodiscard]] net::Certificate describe(X509_STORE_CTX* check);
 // The trust anchor: the certificate in ca.crt that has made the check pass.
 [[nodiscard]] X509* anchor_of(X509_STORE_CTX* check);
-// For X509_STORE_set_get_issuer. Among authorities of one name, OpenSSL takes the first that is valid, even if it has another
-// key or its renewal follows. This takes the one that has signed and stays valid longest.
+// For X509_STORE_set_get_issuer. Among authorities of one name, OpenSSL takes the first that is valid, even if it has
+// another key or its renewal follows. This takes the one that has signed and stays valid longest.
 int find_best_issuer(X509** issuer, X509_STORE_CTX* check, X509* certificate);
 
 // For OpenSSL's verify callback, after a failed check: whether only the clocks differ a little.

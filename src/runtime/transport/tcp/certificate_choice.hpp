@@ -19,8 +19,8 @@ enum class RefusedCertificate : std::uint8_t { none, own, theirs };
   return has_written ? RefusedCertificate::own : RefusedCertificate::theirs;
 }
 
-// The certificates of a connection: 0 is a node's newest, 1 the one before. The side that dials chooses both, because the
-// other must show its certificate before it knows who is calling.
+// The certificates of a connection: 0 is a node's newest, 1 the one before. The side that dials chooses both, because
+// the other must show its certificate before it knows who is calling.
 struct CertificateChoice {
   std::size_t own = 0;
   std::size_t theirs = 0;

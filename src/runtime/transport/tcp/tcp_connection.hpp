@@ -11,8 +11,8 @@
 
 namespace keel {
 
-// What both directions of a connection between peers need: the handshake and its deadline, and keepalives. After `close` the
-// hub may be gone.
+// What both directions of a connection between peers need: the handshake and its deadline, and keepalives. After
+// `close` the hub may be gone.
 class TcpConnection : public net::Connection {
  public:
   // Call this when the hub's silence timeout has changed. Most likely the peer's has changed too.

@@ -75,7 +75,8 @@ void TcpHub::set_silence_timeout(Duration timeout) {
     connection->restart_keepalives();
 }
 
-// Half the silence timeout, so that a second attempt ends within it too. TLS needs another round trip, and two threads' time.
+// Half the silence timeout, so that a second attempt ends within it too. TLS needs another round trip, and two threads'
+// time.
 Duration TcpHub::handshake_timeout() const {
   const Duration silence = std::max(options_.silence_timeout, first_silence_timeout_);
   return guard_ == nullptr ? silence / 2 : std::max<Duration>(silence, std::chrono::milliseconds(500));

@@ -20,8 +20,8 @@ namespace keel {
 class TcpInbound;
 class TcpPeer;
 
-// The implementation of TcpTransport, on any network: its receivers, its peers, the connections it has accepted, and what they
-// share. Hold it in a shared_ptr.
+// The implementation of TcpTransport, on any network: its receivers, its peers, the connections it has accepted, and
+// what they share. Hold it in a shared_ptr.
 class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHub> {
  public:
   // Names are looked up by the network, not by TcpOptions::lookup.
@@ -34,7 +34,8 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   void recheck();
   // The issue time of the certificate on this peer's incoming connection; nullopt if there is none.
   [[nodiscard]] std::optional<WallTime> certificate_issued(NodeId peer) const;
-  // `tell` is called, in a later task, whenever a peer that this node accepts refuses this node's certificate or plain text.
+  // `tell` is called, in a later task, whenever a peer that this node accepts refuses this node's certificate or plain
+  // text.
   void on_shut_out(std::function<void(NodeId)> tell) { tell_shut_out_ = std::move(tell); }
   // Called by an outgoing connection.
   void refused_by(NodeId peer, const net::Proof& proof, ErrorCode why);
@@ -43,9 +44,9 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   Result<void> listen(std::string_view address);
   [[nodiscard]] std::string listening_at() const;
   void attach(GroupId group, TransportReceiver& receiver) override { receivers_[group] = &receiver; }
-  // Gives `receiver` all hints, and the messages of the groups that are not attached. Each of those has its own genesis and directories,
-  // so only messages of the transport's own cluster identify a peer, and `receiver` gets none from a machine that is known not to be
-  // the member. Call it before `listen`.
+  // Gives `receiver` all hints, and the messages of the groups that are not attached. Each of those has its own genesis
+  // and directories, so only messages of the transport's own cluster identify a peer, and `receiver` gets none from a
+  // machine that is known not to be the member. Call it before `listen`.
   void attach_others(TransportReceiver& receiver) { other_groups_ = &receiver; }
   [[nodiscard]] bool has_other_groups() const { return other_groups_ != nullptr; }
   [[nodiscard]] bool identifies(const PeerMessage& message) const {
@@ -87,7 +88,8 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   [[nodiscard]] Result<void> check_proof(const net::Proof& proof, NodeId claimed) const;
   // Whether to accept the node that sent this Hello. `expected`: the node that we dialled, or `nobody`.
   [[nodiscard]] Result<void> check(const wire::Hello& theirs, NodeId expected) const;
-  // Whether the machine that has answered at `dialled`, and says that it is reached at `claimed`, is known not to be this member.
+  // Whether the machine that has answered at `dialled`, and says that it is reached at `claimed`, is known not to be
+  // this member.
   [[nodiscard]] bool is_other_machine(const TcpPeer& peer, const std::string& dialled,
                                       const std::string& claimed) const;
   // The counters of a peer. All nodes that no configuration names share one set.

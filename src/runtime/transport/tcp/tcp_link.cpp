@@ -17,8 +17,8 @@ namespace keel {
 class TcpLink;
 
 // Finds out whether this node and a peer accept each other's certificates, while the link keeps its working connection.
-// The Hello of a trial expects its own sender. Every version judges the certificate first and then refuses such a Hello, so
-// any answer but `denied` means that the certificate is good.
+// The Hello of a trial expects its own sender. Every version judges the certificate first and then refuses such a
+// Hello, so any answer but `denied` means that the certificate is good.
 class TcpTrial final : public TcpConnection {
  public:
   TcpTrial(TcpHub& hub, TcpLink& link, std::unique_ptr<net::Stream> dialled);
@@ -75,8 +75,8 @@ constexpr Duration trial_interval = std::chrono::seconds(2);
 // The pause after all certificates were refused, because each of them costs both nodes a handshake.
 constexpr Duration fallback_backoff = std::chrono::seconds(10);
 
-// The backoff doubles after each attempt, up to this limit. A member that comes back with an empty directory must be reached
-// before it founds a cluster (Start::automatic), whatever timeout this cluster has.
+// The backoff doubles after each attempt, up to this limit. A member that comes back with an empty directory must be
+// reached before it founds a cluster (Start::automatic), whatever timeout this cluster has.
 Duration longest_backoff(const TcpOptions& options) {
   return std::min<Duration>(options.silence_timeout / 4, std::chrono::milliseconds(500));
 }
@@ -113,7 +113,8 @@ void TcpLink::restart_keepalives() {
   if (connection_ != nullptr) connection_->restart_keepalives();
 }
 
-// An encrypted connection to a peer that is still trusted is given up only when a trial has shown that the next will work.
+// An encrypted connection to a peer that is still trusted is given up only when a trial has shown that the next will
+// work.
 void TcpLink::recheck() {
   if (!up_) return;
   const PeerGuard& guard = *hub_.guard();

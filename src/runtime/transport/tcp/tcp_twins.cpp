@@ -1,5 +1,5 @@
-// Two machines with one id: a clone, or one that was replaced and has come back. A handshake does not tell them apart, but each
-// message names its sender's directory, and the configuration names the member's.
+// Two machines with one id: a clone, or one that was replaced and has come back. A handshake does not tell them apart,
+// but each message names its sender's directory, and the configuration names the member's.
 #include <algorithm>
 #include <tuple>
 
@@ -16,7 +16,8 @@ constexpr std::size_t max_twins = 4;  // connections with the same id and purpos
 
 using AcceptedConnections = std::vector<std::shared_ptr<TcpInbound>>;
 
-// The clone of a sole voter elects itself, so leading proves nothing for a directory that may have an original elsewhere.
+// The clone of a sole voter elects itself, so leading proves nothing for a directory that may have an original
+// elsewhere.
 bool is_proven_leader(const TcpInbound& connection, const Member* member, const AcceptedConnections& all) {
   if (!connection.has_led() || member == nullptr || connection.directory() == member->directory) return false;
   return std::ranges::none_of(all, [&](const auto& each) {
@@ -143,8 +144,8 @@ void TcpHub::mark_strays(const TcpPeer& peer) {
   }
 }
 
-// A machine that was replaced may answer at a second address of the member, and never connect to this node. It differs from the
-// member in the address that it claims.
+// A machine that was replaced may answer at a second address of the member, and never connect to this node. It differs
+// from the member in the address that it claims.
 bool TcpHub::is_other_machine(const TcpPeer& peer, const std::string& dialled, const std::string& claimed) const {
   if (const TcpInbound* leader = leader_among(peer.id()))
     return !claimed.empty() && claimed != leader->reached_at() && dialled != leader->reached_at();
@@ -162,9 +163,10 @@ bool TcpHub::is_other_machine(const TcpPeer& peer, const std::string& dialled, c
 
 void TcpHub::identified(const TcpInbound& connection) { choose_machine(connection.peer()); }
 
-// A machine that was replaced accepts connections like the member, so a link that has reached it would stay there. While two
-// directories with one id are connected, the links avoid all but the one that was added last. That one's address still comes after
-// the configured one: the connection may be from a clone, and a clone that is taken for the member shuts the original out.
+// A machine that was replaced accepts connections like the member, so a link that has reached it would stay there.
+// While two directories with one id are connected, the links avoid all but the one that was added last. That one's
+// address still comes after the configured one: the connection may be from a clone, and a clone that is taken for the
+// member shuts the original out.
 void TcpHub::choose_machine(NodeId node) {
   const auto peer = peers_.find(node);
   const Member* member = find_member(node);

@@ -92,8 +92,8 @@ class GroupCopier {
   const std::shared_ptr<shared::SharedLog> log_;
 };
 
-// The catalogue is empty, and a host keeps replicas that its catalogue does not know. Its log ends in a change of members, because
-// a start then accepts any list of hosts.
+// The catalogue is empty, and a host keeps replicas that its catalogue does not know. Its log ends in a change of
+// members, because a start then accepts any list of hosts.
 Result<void> write_lone_catalogue(NewDirectory& made, const Genesis& genesis, const Configuration* old) {
   Configuration members = genesis.configuration;
   members.changed_at = founding_index.next();

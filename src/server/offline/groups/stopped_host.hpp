@@ -32,8 +32,8 @@ struct StoppedGroup {
 // The directory of a keel::Host that does not run, and perhaps cannot. Blocks, and changes nothing there.
 class StoppedHost {
  public:
-  // Reads the whole shared log. `directory` must outlive the result. Errors: those of LogSurvey::run and read_data_directory;
-  // `unsupported` if this is a Replica's directory.
+  // Reads the whole shared log. `directory` must outlive the result. Errors: those of LogSurvey::run and
+  // read_data_directory; `unsupported` if this is a Replica's directory.
   [[nodiscard]] static Result<std::unique_ptr<StoppedHost>> open(Disk& directory);
   StoppedHost(Disk& directory, const DirectoryIdentity& identity)
       : identity_(identity), survey_(directory, {identity.cluster, identity.group, identity.node}) {}
@@ -54,9 +54,9 @@ class StoppedHost {
   std::shared_ptr<const Configuration> configuration_;
 };
 
-// Copies all that can be read of the groups to a new directory, on which the host starts with its old options. The copy may lack
-// votes. So it is the only host of a cluster with a random id, which no other host accepts; its groups are there to be backed up with
-// their whole logs. Errors: `exists`, `io`, `overloaded`.
+// Copies all that can be read of the groups to a new directory, on which the host starts with its old options. The copy
+// may lack votes. So it is the only host of a cluster with a random id, which no other host accepts; its groups are
+// there to be backed up with their whole logs. Errors: `exists`, `io`, `overloaded`.
 [[nodiscard]] Result<void> salvage_host(Platform& platform, StoppedHost& host, const std::filesystem::path& directory);
 
 }  // namespace keel

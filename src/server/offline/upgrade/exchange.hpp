@@ -1,5 +1,5 @@
-// Puts a staged log in the place of the old one. The file `vote` records how far that is, because every release reads it
-// before anything else of a log, and refuses it while it has a format that the release does not know.
+// Puts a staged log in the place of the old one. The file `vote` records how far that is, because every release reads
+// it before anything else of a log, and refuses it while it has a format that the release does not know.
 //
 //   `vote` has       the log is                                  the next call
 //   ---------------  ------------------------------------------  ------------------------------

@@ -94,7 +94,8 @@ Result<void> LogCopy::write() {
   return written ? read_back() : written;
 }
 
-// Small records fill the segments well, so that the new log takes no more of the program's `max_log_bytes` than the old.
+// Small records fill the segments well, so that the new log takes no more of the program's `max_log_bytes` than the
+// old.
 Result<void> LogCopy::write_entries(WriteAheadLog& log) {
   KEEL_TRY(log.open());
   const auto store = [&](WriteBatch batch) {

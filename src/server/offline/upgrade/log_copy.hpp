@@ -8,7 +8,8 @@
 
 namespace keel {
 
-// Writes an old log again as a staged one. Its entries get the cluster id that follows from `genesis`, as a new cluster's do.
+// Writes an old log again as a staged one. Its entries get the cluster id that follows from `genesis`, as a new
+// cluster's do.
 class LogCopy {
  public:
   struct Needs {
@@ -25,7 +26,8 @@ class LogCopy {
 
   // Reads every entry and writes nothing. Errors: those of the old log; `overloaded` if the copy would not fit.
   Result<void> check();
-  // After `check`. Returns when the copy is durable and has been read back. No operation is left running, even after an error.
+  // After `check`. Returns when the copy is durable and has been read back. No operation is left running, even after an
+  // error.
   Result<void> write();
 
  private:

@@ -16,7 +16,8 @@ namespace keel {
 // The inverse of `staged_name`; nullopt for a file that is not staged.
 [[nodiscard]] std::optional<std::string> unstaged_name(std::string_view name);
 
-// Shows only the staged files of a directory, under their final names, so that a second log can be written beside the first.
+// Shows only the staged files of a directory, under their final names, so that a second log can be written beside the
+// first.
 class StagedDisk final : public Disk {
  public:
   // `disk` must outlive this object.

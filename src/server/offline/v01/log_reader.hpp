@@ -9,8 +9,8 @@
 
 namespace keel::v01 {
 
-// Reads a write-ahead log of 0.1, and finds in it what 0.1 would find. Writes nothing, has one file open at a time, and keeps
-// a few numbers for each segment and each truncation.
+// Reads a write-ahead log of 0.1, and finds in it what 0.1 would find. Writes nothing, has one file open at a time, and
+// keeps a few numbers for each segment and each truncation.
 class LogReader {
  public:
   // Without an `owner`, the files say whose they are.
@@ -27,8 +27,8 @@ class LogReader {
   // The size of the smallest segment, which is the one that the program asked for.
   [[nodiscard]] std::uint64_t segment_bytes() const;
 
-  // At least one entry from `first` on, which must be in the log, and more while their frames fit into `max_bytes`. They are
-  // not framed; configurations have today's bytes. Fast if it continues the last call. Errors: as `open`.
+  // At least one entry from `first` on, which must be in the log, and more while their frames fit into `max_bytes`.
+  // They are not framed; configurations have today's bytes. Fast if it continues the last call. Errors: as `open`.
   Result<std::vector<Entry>> read(Index first, std::size_t max_bytes);
 
  private:

@@ -88,8 +88,8 @@ Result<Entry> SegmentFile::entry_at(std::uint64_t offset, const RecordHead& head
   return entry;
 }
 
-// The rule of 0.1: what is invalid and not known to have been synced is a torn write. Each record says how much was synced
-// before it, also one that follows a damaged record.
+// The rule of 0.1: what is invalid and not known to have been synced is a torn write. Each record says how much was
+// synced before it, also one that follows a damaged record.
 Result<SegmentFile::Tail> SegmentFile::find_tail(const SegmentHeader& header, std::uint64_t confirmed) {
   std::uint64_t synced = confirmed;
   std::uint64_t end = segment_prefix;

@@ -48,8 +48,8 @@ void check_whole_log(HostSite& site, const KeyRange& group) {
   }
 }
 
-// A group keeps two snapshots and the log since the older one, and the shared log takes up to twice what the groups need.
-// Segments that are spare, partly used or not yet worth cleaning come on top.
+// A group keeps two snapshots and the log since the older one, and the shared log takes up to twice what the groups
+// need. Segments that are spare, partly used or not yet worth cleaning come on top.
 std::string why_too_large(HostSite& site, std::uint64_t id) {
   std::uint64_t allowed = 10 * site.server(id).options.segment_bytes;
   for (const auto& group : site.replicas_on(id))
@@ -75,7 +75,8 @@ std::uint64_t sum_of_terms(HostSite& site) {
   return sum;
 }
 
-// A host without any space cuts its groups off. They know no leader and cannot sleep, but must not wake those on other hosts.
+// A host without any space cuts its groups off. They know no leader and cannot sleep, but must not wake those on other
+// hosts.
 std::string who_is_awake(HostSite& site) {
   for (const std::uint64_t id : site.all_hosts()) {
     if (site.runs(id) && site.host(id).parts().links.is_cut_off()) continue;

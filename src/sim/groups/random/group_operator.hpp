@@ -13,7 +13,8 @@ struct KeyRange {
   std::vector<std::string> keys;  // ascending; the first is GroupInfo::data
 };
 
-// Creates, splits, moves and removes the groups of a run. A new group 7 has the keys "7a" to "7h", which splits pass on.
+// Creates, splits, moves and removes the groups of a run. A new group 7 has the keys "7a" to "7h", which splits pass
+// on.
 class GroupOperator {
  public:
   // A change that has begun. Empty until it is answered.

@@ -11,7 +11,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// A write may get lost with its leader, and a full follower serves nobody, so each further attempt goes to the next voter.
+// A write may get lost with its leader, and a full follower serves nobody, so each further attempt goes to the next
+// voter.
 void write_to_each_key(HostsScene& scene, const KeyRange& group, KeyWrite::Kind kind, std::size_t padding = 0) {
   for (const std::string& key : group.keys) {
     std::size_t turn = scene.random.below(group.voters.size());

@@ -18,8 +18,8 @@ struct HostsShape {
   bool has_threaded_machines = false;
 };
 
-// The hosts of one random run, with its journal and ledger. Functions that let time pass throw Failed once a rule is broken, so
-// callbacks must not call them.
+// The hosts of one random run, with its journal and ledger. Functions that let time pass throw Failed once a rule is
+// broken, so callbacks must not call them.
 class HostSite : public HostFarm {
  public:
   // Says what is still wrong, or returns an empty string.

@@ -1,4 +1,5 @@
-// One host has a fault that nobody repairs. The others are a majority of every group, so all work must go on without that host.
+// One host has a fault that nobody repairs. The others are a majority of every group, so all work must go on without
+// that host.
 #include <algorithm>
 #include <array>
 

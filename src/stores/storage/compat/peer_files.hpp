@@ -17,7 +17,8 @@ using PeerIncarnations = std::map<NodeId, Incarnation>;
 // Errors, with the file's name: `corrupt`, `wrong_version`.
 [[nodiscard]] Result<PeerIncarnations> decode_peer_file(std::string_view name, ByteView bytes);
 
-// The peers that PeerBook::forget has named, and that have not been admitted again. Empty if the file cannot be read: those peers then stay refused.
+// The peers that PeerBook::forget has named, and that have not been admitted again. Empty if the file cannot be read:
+// those peers then stay refused.
 [[nodiscard]] std::vector<NodeId> forgotten_peers(Disk& disk);
 
 }  // namespace keel

@@ -1,5 +1,6 @@
-// Getting contents from other members. The receiver asks for one piece after the other, at the speed at which they arrive. If a
-// member does not answer, or does not have the content, the next one continues where it stopped: equal names mean equal bytes.
+// Getting contents from other members. The receiver asks for one piece after the other, at the speed at which they
+// arrive. If a member does not answer, or does not have the content, the next one continues where it stopped: equal
+// names mean equal bytes.
 #include "stores/storage/content/content_arrival.hpp"
 
 #include <algorithm>

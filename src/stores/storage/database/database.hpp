@@ -19,7 +19,8 @@
 // What a database must be able to do to keep a log, and an application's state beside it.
 namespace keel {
 
-// The two roles of a store. Each role has its own transactions, so that no reply waits for the sync of later entries. Committing a transaction of the log makes it durable, together with all earlier transactions of the machine.
+// The two roles of a store. Each role has its own transactions, so that no reply waits for the sync of later entries.
+// Committing a transaction of the log makes it durable, together with all earlier transactions of the machine.
 enum class Face : std::uint8_t { machine, log };
 
 // How many bytes of entries are certain to fit. Either the disk sets the limit, or a setting does.
@@ -28,15 +29,16 @@ struct Space {
   bool disk_limits = true;
 };
 
-// A database with a log, for one thread at a time. It keeps its first error, and after that its calls do nothing: a sequence
-// of calls needs a single check, of `status`.
+// A database with a log, for one thread at a time. It keeps its first error, and after that its calls do nothing: a
+// sequence of calls needs a single check, of `status`.
 class LogDatabase {
  public:
   virtual ~LogDatabase() = default;
 
   [[nodiscard]] virtual const std::filesystem::path& path() const = 0;
-  // Opens the database, or creates it, and begins a transaction. True if it is new: then it exists only once this transaction
-  // is committed. Everything found is durable afterwards: the process before may have been killed before its last sync.
+  // Opens the database, or creates it, and begins a transaction. True if it is new: then it exists only once this
+  // transaction is committed. Everything found is durable afterwards: the process before may have been killed before
+  // its last sync.
   virtual Result<bool> open() = 0;
   [[nodiscard]] virtual Result<void> status() const = 0;
   virtual void fail(Error error) = 0;
@@ -61,8 +63,8 @@ class LogDatabase {
   virtual std::vector<std::byte> load(std::string_view name) = 0;
 };
 
-// Computes the digest of the application's state in steps. It shows the state at its construction, whatever is committed
-// meanwhile. Made, used and destroyed between other work on the database, which outlives it.
+// Computes the digest of the application's state in steps. It shows the state at its construction, whatever is
+// committed meanwhile. Made, used and destroyed between other work on the database, which outlives it.
 class Digester {
  public:
   virtual ~Digester() = default;
@@ -77,7 +79,8 @@ class StateDatabase : public LogDatabase {
   [[nodiscard]] virtual Reply run(const Command& command) = 0;
   // Commits the commands up to this index, and begins another transaction.
   using CommitThrough = std::function<void(Index)>;
-  // Runs a batch, which is all that the transaction has changed. `commit_through` is empty if the batch must not be split.
+  // Runs a batch, which is all that the transaction has changed. `commit_through` is empty if the batch must not be
+  // split.
   [[nodiscard]] virtual Replies run_batch(std::span<const Command> commands, const CommitThrough& commit_through);
   // `names` lists the saved values whose names begin with `prefix`. `erase` removes one saved value.
   [[nodiscard]] virtual std::vector<std::string> names(std::string_view prefix) = 0;
@@ -97,7 +100,8 @@ class StateDatabase : public LogDatabase {
  protected:
   // A dump may contain only what every release that reads this level can load.
   [[nodiscard]] std::uint32_t format_level() const { return format_level_; }
-  // Calls the application's function. An exception becomes the error of the command. But std::bad_alloc stops this node, because other replicas may have enough memory.
+  // Calls the application's function. An exception becomes the error of the command. But std::bad_alloc stops this
+  // node, because other replicas may have enough memory.
   [[nodiscard]] Result<Reply> call(const std::function<Result<Reply>()>& execute);
 
  private:

@@ -199,7 +199,8 @@ void LogTable::set_unapplied(Unapplied state) {
   save("applied", std::move(value));
 }
 
-// The state is not reset if the log lacks its beginning, because then only a snapshot can rebuild the state. Until a snapshot arrives, what is left may be the last copy of the data.
+// The state is not reset if the log lacks its beginning, because then only a snapshot can rebuild the state. Until a
+// snapshot arrives, what is left may be the last copy of the data.
 bool LogTable::must_reset_state() const {
   if (applied_ != Index(0) || base_.position.index > Index(1)) return false;
   return unapplied_ == Unapplied::unknown ? found_commands_ : unapplied_ != Unapplied::empty;

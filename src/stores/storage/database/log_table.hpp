@@ -10,8 +10,9 @@
 
 namespace keel {
 
-// Raft's persistent state in a database: the entries as they came, with their checksums, and the values `owner`, `raft`,
-// `genesis`, `configuration`, `notes` and `applied`, each with a checksum. The LogDatabase keeps its own errors: see its `status`.
+// Raft's persistent state in a database: the entries as they came, with their checksums, and the values `owner`,
+// `raft`, `genesis`, `configuration`, `notes` and `applied`, each with a checksum. The LogDatabase keeps its own
+// errors: see its `status`.
 class LogTable {
  public:
   explicit LogTable(LogDatabase& db) : db_(db) {}
@@ -29,8 +30,8 @@ class LogTable {
   void remove_compacted();
   [[nodiscard]] bool has_compacted() const { return stored_first_ <= base_.position.index; }
   void set_applied(Index index);
-  // What the application's state is while the applied index is 0. It is stored as a byte after that index, which releases up to 0.3
-  // neither read nor keep.
+  // What the application's state is while the applied index is 0. It is stored as a byte after that index, which
+  // releases up to 0.3 neither read nor keep.
   enum class Unapplied : std::uint8_t { unknown, empty, loading };
   void set_unapplied(Unapplied state);
   // After `recover`: whether a node could apply the whole log to a state that is not known to be empty.

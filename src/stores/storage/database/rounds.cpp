@@ -173,8 +173,8 @@ void LogRounds::run_jobs(std::vector<Job> machine, std::vector<Job> log) {
   if (!log.empty()) run_round(Face::log, std::move(log));
 }
 
-// A node that finds the log full stops writing. So no write would remove compacted entries, or notice that there is space
-// again.
+// A node that finds the log full stops writing. So no write would remove compacted entries, or notice that there is
+// space again.
 void LogRounds::run_idle_round() {
   if (!db_->status()) return;
   if (log_.has_compacted()) {
@@ -230,7 +230,8 @@ struct StateRounds::Restore {
   std::unique_ptr<Load> load;
 };
 
-// Resets the state that an interrupted restore has left, because the snapshot may be gone. The state is marked as empty last, so a crash leads to another reset.
+// Resets the state that an interrupted restore has left, because the snapshot may be gone. The state is marked as empty
+// last, so a crash leads to another reset.
 void StateRounds::prepare_state() {
   if (!log().must_reset_state()) return;
   state_->reset_state();
@@ -326,7 +327,8 @@ void StateRounds::digest_more(bool is_first, Completion<StateDigest> done) {
       });
 }
 
-// The state is marked as being loaded until the restore ends. After a crash or an error during the restore, no command is applied to that state: it is restored again, or reset when the database is opened.
+// The state is marked as being loaded until the restore ends. After a crash or an error during the restore, no command
+// is applied to that state: it is restored again, or reset when the database is opened.
 void StateRounds::restore(std::unique_ptr<SnapshotSource> source, Index index, DurableMachine::Values values,
                           Completion<void> done) {
   restore_ = std::make_shared<Restore>(

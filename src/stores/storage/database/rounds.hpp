@@ -16,7 +16,8 @@
 
 namespace keel {
 
-// An open database with a log, and the thread that works on it. The destructor waits for the current round, and drops the jobs that still wait.
+// An open database with a log, and the thread that works on it. The destructor waits for the current round, and drops
+// the jobs that still wait.
 class LogRounds : public std::enable_shared_from_this<LogRounds> {
  public:
   LogRounds(std::shared_ptr<LogDatabase> database, Executor& executor)
@@ -25,7 +26,8 @@ class LogRounds : public std::enable_shared_from_this<LogRounds> {
   LogRounds(const LogRounds&) = delete;
   LogRounds& operator=(const LogRounds&) = delete;
 
-  // Call this before `open`. Unless `worker` is null, its tasks take the place of the thread: see DatabaseStore::log_on.
+  // Call this before `open`. Unless `worker` is null, its tasks take the place of the thread: see
+  // DatabaseStore::log_on.
   void use_worker(Executor* worker) { worker_ = worker; }
   Result<Recovered> open(const LogIdentity& owner);
 

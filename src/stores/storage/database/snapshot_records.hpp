@@ -41,7 +41,8 @@ class Dump {
 class Load {
  public:
   virtual ~Load() = default;
-  // `begin`, `take` and `end` are each called in a transaction. The state is not complete before `end` has succeeded. Errors: `corrupt`.
+  // `begin`, `take` and `end` are each called in a transaction. The state is not complete before `end` has succeeded.
+  // Errors: `corrupt`.
   virtual Result<void> begin() = 0;
   virtual Result<void> take(ByteView piece);
   virtual Result<void> end();

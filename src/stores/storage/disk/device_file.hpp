@@ -28,7 +28,8 @@ class DeviceFile {
   explicit DeviceFile(int number);
 
   [[nodiscard]] int number() const { return descriptor_.number; }
-  // Whether the file bypasses the cache, on a file system whose writes and locks are known not to block the submitting thread.
+  // Whether the file bypasses the cache, on a file system whose writes and locks are known not to block the submitting
+  // thread.
   [[nodiscard]] bool suits_io_uring() const { return direct_ && is_ext4_or_xfs_; }
   // Like pread and pwrite, for whole blocks.
   [[nodiscard]] ssize_t read(std::byte* at, std::size_t size, std::uint64_t offset) const;
@@ -36,8 +37,9 @@ class DeviceFile {
   // Like `write`, but durable on return: a write and an fdatasync in one call.
   [[nodiscard]] ssize_t write_durably(const std::byte* at, std::size_t size, std::uint64_t offset) const;
 
-  // A write in an io_uring outlives a process that is killed, and could overwrite what the next process writes. But it keeps
-  // its file open, and with it this mark. So the writer marks the file first, and the next process waits for the mark to go.
+  // A write in an io_uring outlives a process that is killed, and could overwrite what the next process writes. But it
+  // keeps its file open, and with it this mark. So the writer marks the file first, and the next process waits for the
+  // mark to go.
   [[nodiscard]] bool mark_in_use() const;
   void remove_mark() const;
   void wait_until_unmarked() const;
@@ -90,8 +92,8 @@ class BlockWriter {
  public:
   int write(const std::shared_ptr<DeviceFile>& file, std::span<const DiskBuffer> buffers, std::uint64_t offset);
 
-  // For a caller that does the write itself: the blocks to write, valid until the next call. Empty if they would be more than
-  // `max_bytes`, or the first one would have to be read. Call `written` if the write succeeds.
+  // For a caller that does the write itself: the blocks to write, valid until the next call. Empty if they would be
+  // more than `max_bytes`, or the first one would have to be read. Call `written` if the write succeeds.
   struct Blocks {
     ByteView bytes;
     std::uint64_t offset = 0;

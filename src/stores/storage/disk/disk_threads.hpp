@@ -13,8 +13,9 @@
 
 namespace keel {
 
-// Runs the calls of a disk that may block. Each lane runs its own calls in order, and does not wait for another lane. One thread
-// always exists, and others only while several lanes have work. If the system refuses a new thread, the lanes share the existing threads.
+// Runs the calls of a disk that may block. Each lane runs its own calls in order, and does not wait for another lane.
+// One thread always exists, and others only while several lanes have work. If the system refuses a new thread, the
+// lanes share the existing threads.
 class DiskThreads {
  public:
   enum class Lane : std::uint8_t { writes, reads, files };

@@ -162,7 +162,8 @@ class PosixDisk::Lane {
   const std::shared_ptr<Directory> directory_;
 };
 
-// The lane of durable writes. One write is in progress at a time, in the ring or on the thread, and has `writer_` to itself.
+// The lane of durable writes. One write is in progress at a time, in the ring or on the thread, and has `writer_` to
+// itself.
 class PosixDisk::Writes {
  public:
   struct Request {

@@ -7,7 +7,8 @@
 
 namespace keel::shared {
 
-// Finds the entries of a shared log by their frames, whichever files and record heads are lost. Blocks, and writes nothing.
+// Finds the entries of a shared log by their frames, whichever files and record heads are lost. Blocks, and writes
+// nothing.
 class EntrySearch {
  public:
   struct Found {

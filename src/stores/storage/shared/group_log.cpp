@@ -9,7 +9,8 @@
 namespace keel::shared {
 namespace {
 
-// One read covers several runs if their carriers are at most this many entries apart. Other groups' carriers between them are read and discarded.
+// One read covers several runs if their carriers are at most this many entries apart. Other groups' carriers between
+// them are read and discarded.
 constexpr std::uint64_t widest_gap = 16;
 constexpr std::size_t read_at_once = 1u << 20;
 constexpr std::size_t cached_at_once = 64;  // carriers in one task
@@ -125,7 +126,8 @@ void GroupLog::took(std::unique_ptr<Reading> reading, const Result<std::vector<E
   reading->done(std::move(reading->entries));
 }
 
-// Copies the intact entries out of a damaged carrier. One flipped bit must cost only one entry, because the peers may have lost other entries of this carrier.
+// Copies the intact entries out of a damaged carrier. One flipped bit must cost only one entry, because the peers may
+// have lost other entries of this carrier.
 void GroupLog::rescue(std::unique_ptr<Reading> reading, const PlacedRun& run) {
   log_.read_damaged(run.place.carrier, [this, run, is_open = is_open_,
                                         reading = std::move(reading)](const Result<std::vector<Entry>>& found) mutable {

@@ -58,7 +58,8 @@ void GroupSnapshots::save(LogBase base, std::unique_ptr<SnapshotSource> source, 
   save_ = std::make_unique<Save>(Save{{.base = std::move(base)}, std::move(source), std::move(done)});
   const std::uint64_t last = group_.snapshots().empty() ? 0 : group_.snapshots().back().bytes;
   const std::uint64_t expected = std::exchange(measured_, std::nullopt).value_or(last);
-  // A snapshot may make its group larger for good, as the first snapshot of a child group does. Such growth must not use the reserves.
+  // A snapshot may make its group larger for good, as the first snapshot of a child group does. Such growth must not
+  // use the reserves.
   save_->max_bytes = if_full_ == IfFull::wait ? unknown_size : group_.live_bytes() + log_.room_to_grow();
   is_measuring_ = expected > std::min(log_.room_for_snapshots(), save_->max_bytes);
   claimed_ = is_measuring_ ? 0 : expected;

@@ -8,11 +8,11 @@
 
 namespace keel::shared {
 
-// One group's snapshots, in pieces in a shared log, which must outlive this object and have the group. A save has one piece in
-// flight, so it delays other groups' writes by at most one piece. Damage is found when a piece is read.
+// One group's snapshots, in pieces in a shared log, which must outlive this object and have the group. A save has one
+// piece in flight, so it delays other groups' writes by at most one piece. Damage is found when a piece is read.
 //
-// The pieces of a save that fails take space until the cleaner has gone through the whole log. So a save that is unlikely to fit only
-// measures the state, and fails with `overloaded`. The next snapshot is written if that size fits.
+// The pieces of a save that fails take space until the cleaner has gone through the whole log. So a save that is
+// unlikely to fit only measures the state, and fails with `overloaded`. The next snapshot is written if that size fits.
 class GroupSnapshots final : public SnapshotStore {
  public:
   // What a save does when the disk is full.
@@ -48,8 +48,8 @@ class GroupSnapshots final : public SnapshotStore {
   std::unique_ptr<Save> save_;
   // The size that the last save measured, if its snapshot did not fit; max() if that save did not reach the end.
   std::optional<std::uint64_t> measured_;
-  std::uint64_t claimed_ = 0;              // bytes claimed from the SpaceBudget
-  std::uint64_t margin_ = 1;  // sixteenths that are added to a measured size; doubles when a save has written in vain
+  std::uint64_t claimed_ = 0;  // bytes claimed from the SpaceBudget
+  std::uint64_t margin_ = 1;   // sixteenths that are added to a measured size; doubles when a save has written in vain
   bool is_measuring_ = false;
   const std::shared_ptr<bool> is_open_ = std::make_shared<bool>(true);
 };

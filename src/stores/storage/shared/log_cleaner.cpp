@@ -7,7 +7,8 @@
 namespace keel::shared {
 namespace {
 
-// The bytes that the cleaner copies between two waits for the disk. The limit lets the groups' own writes share the disk.
+// The bytes that the cleaner copies between two waits for the disk. The limit lets the groups' own writes share the
+// disk.
 constexpr std::size_t cleaned_at_once = 256u << 10;
 constexpr std::size_t usual_summary_bytes = 2048;
 constexpr std::size_t carrier_overhead = 160;

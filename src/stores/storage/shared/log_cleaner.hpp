@@ -11,13 +11,16 @@ namespace keel::shared {
 
 class SharedLog;
 
-// Copies what the groups still need from the beginning of a shared log to its end, so that the beginning can be compacted. Cleaning wakes no group.
+// Copies what the groups still need from the beginning of a shared log to its end, so that the beginning can be
+// compacted. Cleaning wakes no group.
 //
-// The groups go on writing meanwhile. So what is still needed of a carrier is looked up after it was read, in the same step that
-// writes the copy. Otherwise the copy could bring back entries that were truncated, or a group that was removed.
+// The groups go on writing meanwhile. So what is still needed of a carrier is looked up after it was read, in the same
+// step that writes the copy. Otherwise the copy could bring back entries that were truncated, or a group that was
+// removed.
 class LogCleaner : public std::enable_shared_from_this<LogCleaner> {
  public:
-  // `done` runs when the entries up to `until` may be compacted, unless the cleaner is destroyed first. If the log fails, `done` gets the error.
+  // `done` runs when the entries up to `until` may be compacted, unless the cleaner is destroyed first. If the log
+  // fails, `done` gets the error.
   LogCleaner(SharedLog& log, Index until, Completion<void> done) : log_(log), until_(until), done_(std::move(done)) {}
 
   // Call this first. Returns about how much will be written.

@@ -9,7 +9,8 @@
 
 namespace keel::shared {
 
-// The mark's file name lacks the prefix of the shared log's files, so that the mark stays when those files are lost or replaced.
+// The mark's file name lacks the prefix of the shared log's files, so that the mark stays when those files are lost or
+// replaced.
 inline constexpr std::string_view mark_file = "shared-log";
 
 // What a host's directory records about its shared log. The mark may lag behind the log, but is never ahead.

@@ -35,7 +35,8 @@ Result<void> LogSurvey::run() {
   return {};
 }
 
-// Opening the log does not report a missing file `vote` or a missing unused segment, because a start creates them again.
+// Opening the log does not report a missing file `vote` or a missing unused segment, because a start creates them
+// again.
 Result<void> LogSurvey::check_files() {
   KEEL_ASSIGN(const auto names, log_.disk().list());
   std::vector expected{std::string(vote_file_name)};
@@ -94,7 +95,8 @@ void LogSurvey::note_gap(Index last) {
 void LogSurvey::check_log_id() {
   const auto own = groups_.extract(catalogue_group);
   const std::uint64_t id = own ? ByteReader(own.mapped().stored.label()).take<std::uint64_t>() : 0;
-  // Release 0.3 wrote no mark. The label has more than the id only from format level 3 on, which that release cannot open.
+  // Release 0.3 wrote no mark. The label has more than the id only from format level 3 on, which that release cannot
+  // open.
   if (own && own.mapped().stored.label().size() > sizeof id && log_.mark().reached == Index()) {
     problems_.push_back(
         fmt::format("{}: this file is missing or damaged, so a loss of the log's end may go unnoticed", mark_file));

@@ -146,7 +146,8 @@ Result<std::vector<Entry>> decode_frames(ByteView frames) {
   return entries;
 }
 
-// Stops at a header that cannot be corrected, because a search for the next header could be misled by the bytes of a command.
+// Stops at a header that cannot be corrected, because a search for the next header could be misled by the bytes of a
+// command.
 std::vector<Entry> intact_frames(ByteView frames) {
   const BlockPtr block(Block::make(frames.size()));
   std::ranges::copy(frames, block->data());

@@ -8,7 +8,8 @@
 #include "keel/port/snapshot_store.hpp"
 #include "keel/raft/write.hpp"
 
-// What a SharedLog keeps in the entries of its write-ahead log. A batch is any number of carriers, and then its head twice:
+// What a SharedLog keeps in the entries of its write-ahead log. A batch is any number of carriers, and then its head
+// twice:
 //
 //   41  carrier  entries 7 to 9 of group 5, as frames
 //   42  carrier  a piece of a snapshot of group 8
@@ -67,7 +68,8 @@ struct Change {
 struct Head {
   Index first;  // the first entry of the batch
   Index at;     // the first copy of this head
-  // The write-ahead log has cut off a write, which may have been acknowledged. Each group must record this doubt in its notes.
+  // The write-ahead log has cut off a write, which may have been acknowledged. Each group must record this doubt in its
+  // notes.
   bool casts_doubt = false;
   std::vector<Change> changes = {};
 };
@@ -80,7 +82,8 @@ void encode(const Change& change, std::vector<std::byte>& out);
 
 // The entries of consecutive frames, in memory of their own. Errors: as for wire::decode_frame.
 [[nodiscard]] Result<std::vector<Entry>> decode_frames(ByteView frames);
-// Like decode_frames, for frames that may be damaged. Leaves out each damaged frame, and all frames after a header with more than one flipped bit.
+// Like decode_frames, for frames that may be damaged. Leaves out each damaged frame, and all frames after a header with
+// more than one flipped bit.
 [[nodiscard]] std::vector<Entry> intact_frames(ByteView frames);
 
 }  // namespace keel::shared

@@ -38,7 +38,8 @@ auto SharedLog::guarded(F f) {
   };
 }
 
-// The last segment is checked against its parity first, because damage there could pass for a torn write. The replay finds damage in the other segments.
+// The last segment is checked against its parity first, because damage there could pass for a torn write. The replay
+// finds damage in the other segments.
 void SharedLog::open(Completion<void> done, ByteView spare_trailer) {
   if (auto checked = disk_->restore(SealedSegments::trust, spare_trailer); !checked) return done(std::move(checked));
   auto found = log_.open();
@@ -59,7 +60,8 @@ void SharedLog::open(Completion<void> done, ByteView spare_trailer) {
          }));
 }
 
-// A single write both completes the last batch and records any doubt about the log's end, because any write destroys the evidence for that doubt.
+// A single write both completes the last batch and records any doubt about the log's end, because any write destroys
+// the evidence for that doubt.
 void SharedLog::start(const Recovered& found, Replayed replayed, Completion<void> done) {
   groups_ = std::move(replayed.groups);
   stretches_ = std::move(replayed.stretches);
@@ -236,7 +238,8 @@ void SharedLog::write_next() {
   stretches_.add_batch(at.next(), batch.bytes + 2 * head.payload.frame().size());
   (batch.has_promise ? second : first)
       .entries.push_back(framed(at.next(), head_kind, encode(batch.head, batch.changes)));
-  // `second` waits for `first`, because a busy write-ahead log would put both into one record. From now on, reads find the batch's carriers in `log_`.
+  // `second` waits for `first`, because a busy write-ahead log would put both into one record. From now on, reads find
+  // the batch's carriers in `log_`.
   log_.write(std::move(first), guarded([this, second = std::move(second)](const Result<void>& result) mutable {
                if (!result || second.empty()) return written(result);
                log_.write(std::move(second), guarded([this](const Result<void>& confirmed) { written(confirmed); }));
@@ -268,7 +271,8 @@ void SharedLog::fail_all(const Error& why) {
   if (is_first && is_open_ && failed_) failed_(why);
 }
 
-// Completes a read that begins with this carrier. Damage may have hit the last copy of an entry, so parity is tried first.
+// Completes a read that begins with this carrier. Damage may have hit the last copy of an entry, so parity is tried
+// first.
 void SharedLog::restore_if_damaged(Index carrier, Result<std::vector<Entry>> found,
                                    Completion<std::vector<Entry>> done) {
   auto file = !found && found.error().code == ErrorCode::corrupt ? DamagedEntry::file_of(log_, carrier) : nullptr;

@@ -20,12 +20,12 @@ namespace keel::shared {
 
 class LogCleaner;
 
-// The logs, votes, notes and snapshots of many groups in one write-ahead log, so that one sync serves all waiting groups. Each group uses
-// it through a GroupLog and a GroupSnapshots. Lives on the executor; hold it in a shared_ptr.
+// The logs, votes, notes and snapshots of many groups in one write-ahead log, so that one sync serves all waiting
+// groups. Each group uses it through a GroupLog and a GroupSnapshots. Lives on the executor; hold it in a shared_ptr.
 //
-// Changes take effect in memory at once, and on disk in the same order. One batch is being written, and the next gathers what comes
-// meanwhile. A batch with a vote, notes or a label is done when a second record has the copy of its head, because damage to a log's
-// last record can look like a write that was never finished.
+// Changes take effect in memory at once, and on disk in the same order. One batch is being written, and the next
+// gathers what comes meanwhile. A batch with a vote, notes or a label is done when a second record has the copy of its
+// head, because damage to a log's last record can look like a write that was never finished.
 class SharedLog : public std::enable_shared_from_this<SharedLog> {
  public:
   static constexpr std::size_t max_carrier_bytes = 128u << 10;
@@ -37,8 +37,8 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   SharedLog(const SharedLog&) = delete;
   SharedLog& operator=(const SharedLog&) = delete;
 
-  // Reads the whole log. Call it once, before anything else; `done` may run at once. Errors: those of WriteAheadLog::open and `replay`.
-  // Damaged sectors are restored from parity; `spare_trailer` is LogMark::trailer.
+  // Reads the whole log. Call it once, before anything else; `done` may run at once. Errors: those of
+  // WriteAheadLog::open and `replay`. Damaged sectors are restored from parity; `spare_trailer` is LogMark::trailer.
   void open(Completion<void> done, ByteView spare_trailer = {});
   // A line for each place that parity has restored since the last call.
   [[nodiscard]] std::vector<std::string> take_restored();
@@ -48,7 +48,8 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   void close();
 
   [[nodiscard]] const StoredGroups& groups() const { return groups_; }
-  // Drops all that the group has, and gives it a label: a few bytes of its owner's. A group exists from its first label on.
+  // Drops all that the group has, and gives it a label: a few bytes of its owner's. A group exists from its first label
+  // on.
   void begin_group(GroupId group, std::vector<std::byte> label, Completion<void> done = {});
   void relabel(GroupId group, std::vector<std::byte> label, Completion<void> done = {});
 
@@ -64,7 +65,8 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   // The following functions are for GroupLog, GroupSnapshots and LogCleaner.
 
   [[nodiscard]] Executor& executor() const { return executor_; }
-  // A carrier has at most this many bytes, unless one entry is larger. Larger carriers would leave much of each segment empty.
+  // A carrier has at most this many bytes, unless one entry is larger. Larger carriers would leave much of each segment
+  // empty.
   [[nodiscard]] std::size_t carrier_bytes() const {
     return std::min<std::size_t>(max_carrier_bytes, std::max<std::size_t>(segment_bytes_ / 32, 8u << 10));
   }
@@ -72,16 +74,19 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   [[nodiscard]] Place carry(Payload bytes);
   // Puts the entries into new carriers and adds their runs to `change`, which must be the log's next change.
   void carry(std::span<const Entry> entries, Change& change);
-  // Writes again what the group still has of the run in this carrier, which began with entry `first`. `bytes` are the carrier's, and
-  // may be damaged: entries that they lack count as lost from now on, until GroupLog::replace brings them back.
+  // Writes again what the group still has of the run in this carrier, which began with entry `first`. `bytes` are the
+  // carrier's, and may be damaged: entries that they lack count as lost from now on, until GroupLog::replace brings
+  // them back.
   void carry_again(GroupId group, Index first, Index carrier, ByteView bytes);
   // `done` runs when the change is durable, unless `is_wanted` is false by then. Both may be empty. An error is final.
   void change(const Change& change, Completion<void> done, std::shared_ptr<const bool> is_wanted = {});
   // `done` runs when all changes so far are durable.
   void when_durable(Completion<void> done);
-  // Reads carriers, and the heads between them, like LogStore::read. The error `compacted` means that the cleaner has moved their live data.
+  // Reads carriers, and the heads between them, like LogStore::read. The error `compacted` means that the cleaner has
+  // moved their live data.
   void read(IndexRange carriers, std::size_t max_bytes, Completion<std::vector<Entry>> done);
-  // Reads one carrier. A small carrier may come from the cache. The error `compacted` means that the cleaner has moved its live data.
+  // Reads one carrier. A small carrier may come from the cache. The error `compacted` means that the cleaner has moved
+  // its live data.
   void read(const Place& place, Completion<std::vector<Entry>> done);
   [[nodiscard]] SmallCarriers& cache() { return small_; }
   // Reads a carrier without checking its payload: see DamagedEntry::read.
@@ -96,7 +101,8 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   [[nodiscard]] std::uint64_t spare_bytes() const { return budget_.spare_bytes(bytes_left()); }
   [[nodiscard]] SpaceBudget& budget() { return budget_; }
   [[nodiscard]] LogGauge& gauge() { return gauge_; }
-  // Updates the gauge, and cleans if that is due. Each write does this. Call it now and then too, because other programs take and free space.
+  // Updates the gauge, and cleans if that is due. Each write does this. Call it now and then too, because other
+  // programs take and free space.
   void look_at_space();
   // The number of reads that wait for the disk, which serves one at a time.
   [[nodiscard]] std::size_t reads_waiting() const { return reads_waiting_ + small_.reads_waiting(); }

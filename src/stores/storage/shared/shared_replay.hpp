@@ -48,8 +48,9 @@ struct Replayed {
   Payload lone_head = {};  // the last head, if its second copy is not written yet; the log then ends before `end`
 };
 
-// Reads `entries` of an open log, which begin with a batch. The log must not be destroyed while it is open. `small` keeps
-// the carriers, which the groups read next. `restore` is called once if there is damage, and may repair the damage.
+// Reads `entries` of an open log, which begin with a batch. The log must not be destroyed while it is open. `small`
+// keeps the carriers, which the groups read next. `restore` is called once if there is damage, and may repair the
+// damage.
 // Errors: `corrupt` if both copies of a head are damaged, `wrong_version`, `io`.
 void replay(LogStore& log, IndexRange entries, std::uint64_t stretch_bytes, SmallCarriers& small,
             std::function<Result<void>()> restore, Completion<Replayed> done);

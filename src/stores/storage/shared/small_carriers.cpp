@@ -81,8 +81,9 @@ void SmallCarriers::read_next() {
             [this, first](const Result<std::vector<Entry>>& entries) { took(first, entries); });
 }
 
-// A completion may close or destroy this object, so each runs in a task of its own. The next read is chosen after those tasks, when
-// their groups have asked for more: otherwise the read would serve other groups, and each set of groups would go through the log by itself.
+// A completion may close or destroy this object, so each runs in a task of its own. The next read is chosen after those
+// tasks, when their groups have asked for more: otherwise the read would serve other groups, and each set of groups
+// would go through the log by itself.
 void SmallCarriers::took(Index first, const Result<std::vector<Entry>>& entries) {
   read_until_ = entries ? entries->back().index : first;
   if (entries) keep(*entries);

@@ -13,9 +13,9 @@ namespace keel::shared {
 
 // Reads the small carriers of a shared log ahead, and keeps them for a while.
 //
-// When many groups write in turns, each carrier has one small entry, and its neighbours belong to other groups. Groups that replay or
-// lag would need a read of the disk for each entry. They need the same part of the log at about the same time, though. So one read at a
-// time goes through the log in order, and serves all that wait for a carrier in it.
+// When many groups write in turns, each carrier has one small entry, and its neighbours belong to other groups. Groups
+// that replay or lag would need a read of the disk for each entry. They need the same part of the log at about the same
+// time, though. So one read at a time goes through the log in order, and serves all that wait for a carrier in it.
 class SmallCarriers {
  public:
   static constexpr std::size_t max_carrier_bytes = 8u << 10;

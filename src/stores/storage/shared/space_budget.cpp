@@ -11,8 +11,8 @@ std::uint64_t without(std::uint64_t bytes, std::uint64_t taken) { return bytes -
 
 }  // namespace
 
-// Only the log's `free_bytes`, which is half of its space, leaves out the write in progress. A log that has failed claims to have
-// space, so that a write comes and gets the error.
+// Only the log's `free_bytes`, which is half of its space, leaves out the write in progress. A log that has failed
+// claims to have space, so that a write comes and gets the error.
 std::uint64_t SpaceBudget::left_in(const LogStats& log, std::uint64_t waiting_bytes) const {
   if (log.free_bytes == std::numeric_limits<std::uint64_t>::max()) return log.free_bytes;
   return without(std::min(log.left, (2 * log.free_bytes) + (segment_ / 2)), waiting_bytes);
@@ -46,7 +46,8 @@ void SpaceBudget::find_large_carriers(GroupId id, const StoredGroup& group) {
   }
 }
 
-// The last four steps of space together count as `min_free_bytes`. Any further space counts half, because a large batch may leave half a segment empty.
+// The last four steps of space together count as `min_free_bytes`. Any further space counts half, because a large batch
+// may leave half a segment empty.
 std::uint64_t SpaceBudget::free_bytes(std::uint64_t left) const {
   left = without(left, largest_carrier_);
   const std::uint64_t steps = 4 * step();
@@ -67,9 +68,9 @@ std::uint64_t SpaceBudget::spare_bytes(std::uint64_t left) const {
   return without(left, std::min(segment_ * 3 / 4, (256u << 10) + (live_ / 4)));
 }
 
-// Cleaning when a third of the log is garbage writes each byte three times at most. A disk that is filling up cannot afford so much
-// garbage. A disk so full that commands are refused gets a pass through the whole log, but only for what the groups have freed: each pass leaves a
-// little garbage of its own, and would otherwise start the next.
+// Cleaning when a third of the log is garbage writes each byte three times at most. A disk that is filling up cannot
+// afford so much garbage. A disk so full that commands are refused gets a pass through the whole log, but only for what
+// the groups have freed: each pass leaves a little garbage of its own, and would otherwise start the next.
 bool SpaceBudget::wants_cleaning(std::uint64_t left, const Contents& log) {
   if (left < needed_to_copy_) return false;
   const std::uint64_t garbage = without(log.bytes, live_);

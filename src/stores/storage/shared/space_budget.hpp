@@ -9,7 +9,8 @@
 
 namespace keel::shared {
 
-// Divides the space that a shared log has left, so that each way to free space works after the uses above it in this table have stopped:
+// Divides the space that a shared log has left, so that each way to free space works after the uses above it in this
+// table have stopped:
 //
 //   segments left  are needed by
 //   4              commands
@@ -19,23 +20,26 @@ namespace keel::shared {
 //   1.5            snapshots
 //   the rest       the cleaner, votes, and the removal of groups
 //
-// The steps are so wide because space comes back in whole segments. They grow a little with the live data, whose copies may fill
-// their segments less well than the originals, so that the cleaner loses space on its way to the garbage.
+// The steps are so wide because space comes back in whole segments. They grow a little with the live data, whose copies
+// may fill their segments less well than the originals, so that the cleaner loses space on its way to the garbage.
 class SpaceBudget {
  public:
   explicit SpaceBudget(std::uint64_t segment_bytes) : segment_(segment_bytes) {}
 
-  // The value for NodeOptions::min_free_bytes. A node applies the first four limits of the class's table at fractions of this value: see SharedSpace.
+  // The value for NodeOptions::min_free_bytes. A node applies the first four limits of the class's table at fractions
+  // of this value: see SharedSpace.
   [[nodiscard]] static std::uint64_t min_free_bytes(std::uint64_t segment_bytes) { return segment_bytes / 2; }
 
-  // The bytes that the write-ahead log can still take after `waiting_bytes`. Pass the result to the functions that have a parameter `left`.
+  // The bytes that the write-ahead log can still take after `waiting_bytes`. Pass the result to the functions that have
+  // a parameter `left`.
   [[nodiscard]] std::uint64_t left_in(const LogStats& log, std::uint64_t waiting_bytes) const;
   [[nodiscard]] std::uint64_t free_bytes(std::uint64_t left) const;
   [[nodiscard]] std::uint64_t room_for_snapshots(std::uint64_t left, std::uint64_t own_claim) const;
   [[nodiscard]] std::uint64_t room_to_grow(std::uint64_t left) const;
   // The free bytes above the reserve that are needed for `room_to_grow` to reach `bytes`.
   [[nodiscard]] static std::uint64_t free_bytes_to_grow(std::uint64_t bytes) { return bytes / 7 * 4; }
-  // When no spare bytes are left, the groups must not even vote. What is left then is for starts, removals and the cleaner.
+  // When no spare bytes are left, the groups must not even vote. What is left then is for starts, removals and the
+  // cleaner.
   [[nodiscard]] std::uint64_t spare_bytes(std::uint64_t left) const;
 
   struct Contents {
@@ -48,7 +52,8 @@ class SpaceBudget {
     std::uint64_t bytes = 0;
     std::uint64_t gaps = 0;  // the sum of `gap_before` for all carriers
   };
-  // The bytes that a large carrier may leave empty at the end of a segment, because the carrier goes into the next segment.
+  // The bytes that a large carrier may leave empty at the end of a segment, because the carrier goes into the next
+  // segment.
   [[nodiscard]] std::uint64_t gap_before(std::uint64_t carrier_bytes) const {
     return is_large(carrier_bytes, segment_) ? std::min(carrier_bytes, segment_) : 0;
   }

@@ -8,7 +8,8 @@
 
 namespace keel::shared {
 
-// An error's message, beginning with the file's name in the host's directory. The log itself knows its files without their prefix.
+// An error's message, beginning with the file's name in the host's directory. The log itself knows its files without
+// their prefix.
 [[nodiscard]] std::string with_file_name(std::string_view message);
 
 // The files of the shared log in a host's directory, as a start would find them. Blocks, and writes nothing.
@@ -18,8 +19,8 @@ class StoppedLog {
   StoppedLog(Disk& directory, const LogIdentity& host)
       : owner_{host.cluster, GroupId(), host.node}, directory_(directory) {}
 
-  // Call `open` once, before anything else. Errors: as WriteAheadLog::open; also `corrupt` if the log ends before its mark, or its end is lost.
-  // The other functions work after `corrupt` too.
+  // Call `open` once, before anything else. Errors: as WriteAheadLog::open; also `corrupt` if the log ends before its
+  // mark, or its end is lost. The other functions work after `corrupt` too.
   [[nodiscard]] Result<Recovered> open(SealedSegments sealed);
 
   [[nodiscard]] const LogIdentity& owner() const { return owner_; }

@@ -8,7 +8,8 @@
 namespace keel::shared {
 namespace {
 
-// The disk space of a carrier: its frame, its field in a record's head, and its place in both copies of the batch's head.
+// The disk space of a carrier: its frame, its field in a record's head, and its place in both copies of the batch's
+// head.
 std::uint64_t cost_of(const Place& place) { return place.bytes + 160; }
 
 Index index_of_snapshot(const SnapshotInfo& info) { return info.base.position.index; }

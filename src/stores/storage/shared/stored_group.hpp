@@ -10,8 +10,8 @@ namespace keel::shared {
 
 // What the shared log has of one group. Writing and replaying both go through `apply`, so they cannot disagree.
 //
-// A replay may begin in the middle of a group's life. The state is then meaningless until the replay reaches a summary, and the places of
-// what was copied forward. So `apply` takes any change in any state.
+// A replay may begin in the middle of a group's life. The state is then meaningless until the replay reaches a summary,
+// and the places of what was copied forward. So `apply` takes any change in any state.
 class StoredGroup {
  public:
   using Runs = std::map<Index, PlacedRun>;                                // by their last entry

@@ -41,7 +41,8 @@ bool take_snapshot_base(FieldReader& in, LogBase& base) {
   return in.ok();
 }
 
-// Another format may keep its checksum elsewhere. The head counts as damaged if only the magic or the format's number has changed.
+// Another format may keep its checksum elsewhere. The head counts as damaged if only the magic or the format's number
+// has changed.
 bool has_other_layout(ByteView head) {
   if (claimed_format(head, snapshot_magic) <= snapshot_format) return false;
   std::vector<std::byte> mended;

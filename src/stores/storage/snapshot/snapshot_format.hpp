@@ -29,7 +29,8 @@ struct SnapshotHead {
 // Accepts any bytes. Errors: `corrupt`, `wrong_version`.
 [[nodiscard]] Result<SnapshotHead> decode_snapshot_head(ByteView bytes);
 
-// The files of a snapshot have its number in their names. Each save gets a new number, so the names of different saves never collide. `part` counts from 1.
+// The files of a snapshot have its number in their names. Each save gets a new number, so the names of different saves
+// never collide. `part` counts from 1.
 [[nodiscard]] std::string snapshot_name(std::uint64_t number);             // the head
 [[nodiscard]] std::string unfinished_snapshot_name(std::uint64_t number);  // the head until it is durable
 [[nodiscard]] std::string snapshot_part_name(std::uint64_t number, std::uint64_t part);

@@ -11,8 +11,8 @@
 
 namespace keel {
 
-// Reads snapshots by whole parts, checks them, and keeps the last two for the reads that follow. Also reads the next part
-// ahead, so that a reader in sequence need not wait for the disk.
+// Reads snapshots by whole parts, checks them, and keeps the last two for the reads that follow. Also reads the next
+// part ahead, so that a reader in sequence need not wait for the disk.
 class SnapshotReader : public std::enable_shared_from_this<SnapshotReader> {
  public:
   SnapshotReader(Disk& disk, Executor& executor) : disk_(disk), executor_(executor) {}

@@ -11,8 +11,8 @@
 
 namespace keel {
 
-// Writes one snapshot: its parts, then the head that makes it complete. One part is filled from the source while the one
-// before it is written. Destroying the writer abandons the snapshot; its files stay.
+// Writes one snapshot: its parts, then the head that makes it complete. One part is filled from the source while the
+// one before it is written. Destroying the writer abandons the snapshot; its files stay.
 class SnapshotWriter : public std::enable_shared_from_this<SnapshotWriter> {
  public:
   // `done` runs once: with the complete snapshot, or with an error when the files are removed. The source is destroyed

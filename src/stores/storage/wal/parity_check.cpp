@@ -58,7 +58,8 @@ class ParityChecker {
     return trailer->end <= sealed_at_.value_or(reader_.size()) ? trailer : std::nullopt;
   }
 
-  // Each write overwrites the previous trailer, so the first trailer in the file belongs to the newest complete write. The blocks that precede the trailer are added to `before`, so that they are read only once.
+  // Each write overwrites the previous trailer, so the first trailer in the file belongs to the newest complete write.
+  // The blocks that precede the trailer are added to `before`, so that they are read only once.
   std::optional<Trailer> search(SegmentParity& before) {
     for (std::uint64_t at = parity_bytes; at + trailer_bytes <= reader_.size(); at += parity_bytes) {
       const auto bytes = reader_.at(at - parity_bytes, parity_bytes + trailer_bytes);
@@ -78,7 +79,8 @@ class ParityChecker {
     return has_worked(file) ? accept(read(**file, 0, trailer_bytes)) : std::nullopt;
   }
 
-  // Accepts the trailer if it covers more than the trailers accepted so far, and the segment matches it or can be restored to match.
+  // Accepts the trailer if it covers more than the trailers accepted so far, and the segment matches it or can be
+  // restored to match.
   bool try_trailer(const Trailer& trailer, SegmentParity parity) {
     if (trailer.end <= found_.protected_end) return false;
     if (!trusts_records_) {

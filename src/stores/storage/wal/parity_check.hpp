@@ -24,8 +24,8 @@ struct ParityCheck {
 // Whether a check reads the records of a segment whose header and footer are intact.
 enum class SealedSegments : std::uint8_t { trust, read };
 
-// Blocks, and writes nothing. `spare` is a trailer that was kept elsewhere, perhaps of another segment. Damage that parity cannot
-// undo is left for the log to find. Errors: `io`, `not_found`.
+// Blocks, and writes nothing. `spare` is a trailer that was kept elsewhere, perhaps of another segment. Damage that
+// parity cannot undo is left for the log to find. Errors: `io`, `not_found`.
 [[nodiscard]] Result<ParityCheck> check_parity(Disk& disk, File& segment, SealedSegments sealed, ByteView spare);
 
 }  // namespace keel

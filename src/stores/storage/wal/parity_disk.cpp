@@ -45,7 +45,8 @@ Result<void> ParityDisk::restore(SealedSegments sealed, ByteView spare) {
   return {};
 }
 
-// The log would take a trailer for the rest of a torn write, and close the segment at each start. So `read_now` shows zeros in place of the trailer.
+// The log would take a trailer for the rest of a torn write, and close the segment at each start. So `read_now` shows
+// zeros in place of the trailer.
 Result<void> ParityDisk::restore_segment(const std::string& name, SealedSegments sealed, ByteView spare) {
   KEEL_ASSIGN(const auto file, open(name));
   KEEL_ASSIGN(const auto found, check_parity(disk_, *file, sealed, spare));
@@ -73,7 +74,8 @@ Result<void> ParityDisk::overwrite(File& file, const Patch& patch) {
   return write_now(file, offset, block);
 }
 
-// A missing trailer goes to a file of its own: the segment may have no room, or the evidence of a torn write in that place.
+// A missing trailer goes to a file of its own: the segment may have no room, or the evidence of a torn write in that
+// place.
 Result<void> ParityDisk::protect(const Segment& segment, bool is_open) {
   File& file = *segment.file;
   ParityCheck found = std::move(checked_[file.name()]);

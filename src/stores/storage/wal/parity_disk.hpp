@@ -20,15 +20,17 @@ struct RestoredRange {
   std::uint64_t bytes = 0;
 };
 
-// A disk for a write-ahead log that must survive a damaged block in each segment, because no peer has its contents. Each write of a
-// record ends in a trailer with the parity of the whole segment so far, and the next write overwrites that trailer:
+// A disk for a write-ahead log that must survive a damaged block in each segment, because no peer has its contents.
+// Each write of a record ends in a trailer with the parity of the whole segment so far, and the next write overwrites
+// that trailer:
 //
 //   block       0                1              2          3
 //   one write   header, 1, 2     trailer ..............
 //   the next    header, 1, 2, 3 ........, 0s    trailer ..............
 //
-// So the newest record is protected by its own sync. All segments are marked as recycled, which tells every release that the bytes
-// after the last record mean nothing. A log on this disk leaves room for the trailer, and cannot `replace` an entry.
+// So the newest record is protected by its own sync. All segments are marked as recycled, which tells every release
+// that the bytes after the last record mean nothing. A log on this disk leaves room for the trailer, and cannot
+// `replace` an entry.
 class ParityDisk final : public Disk {
  public:
   // With `pretend`, what is written with `write_now` stays in memory, where `read_now` finds it.
@@ -36,8 +38,8 @@ class ParityDisk final : public Disk {
 
   explicit ParityDisk(Disk& disk, Writes writes = Writes::real) : disk_(disk), writes_(writes) {}
 
-  // Restores damaged sectors. Call it before the log is opened, and perhaps again before its first write. The arguments are those
-  // of check_parity. Blocks. Errors: `io`, `locked`.
+  // Restores damaged sectors. Call it before the log is opened, and perhaps again before its first write. The arguments
+  // are those of check_parity. Blocks. Errors: `io`, `locked`.
   Result<void> restore(SealedSegments sealed, ByteView spare = {});
   [[nodiscard]] const std::vector<RestoredRange>& restored() const { return restored_; }
   [[nodiscard]] std::vector<RestoredRange> take_restored() { return std::exchange(restored_, {}); }
@@ -45,7 +47,8 @@ class ParityDisk final : public Disk {
   void restore_for_reads(std::shared_ptr<File> segment, Task then) {
     reads_->restore(std::move(segment), std::move(then));
   }
-  // The log calls this for each of its segments after recovery. `is_open` means that the log may append to the segment. Blocks. Errors: `io`.
+  // The log calls this for each of its segments after recovery. `is_open` means that the log may append to the segment.
+  // Blocks. Errors: `io`.
   Result<void> protect(const Segment& segment, bool is_open);
 
   // The trailer of the last durable record; empty before the first write.

@@ -10,7 +10,9 @@
 
 namespace keel {
 
-// Restores damaged sectors from parity while the log runs, without blocking. The sectors stay in memory, where reads find them: writing them back could race with the log's own writes, or hit a file that was recycled. The next start repairs the file. Hold this object in a shared_ptr.
+// Restores damaged sectors from parity while the log runs, without blocking. The sectors stay in memory, where reads
+// find them: writing them back could race with the log's own writes, or hit a file that was recycled. The next start
+// repairs the file. Hold this object in a shared_ptr.
 class ReadRepair : public std::enable_shared_from_this<ReadRepair> {
  public:
   using Report = std::function<void(const std::string& file, const Patch&)>;

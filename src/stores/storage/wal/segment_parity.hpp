@@ -6,9 +6,10 @@
 
 #include "stores/storage/wal/wal_scan.hpp"
 
-// The parity of a segment's header and records. Think of them as rows of eight sectors, so that a row is a block of 4 KiB. For each
-// column there is the XOR of its sectors, and the sum of their checksums. If one sector of a column is damaged, the XOR shows which
-// bits have changed, and the sum shows where: it fits again only if those bits are flipped in the right sector.
+// The parity of a segment's header and records. Think of them as rows of eight sectors, so that a row is a block of 4
+// KiB. For each column there is the XOR of its sectors, and the sum of their checksums. If one sector of a column is
+// damaged, the XOR shows which bits have changed, and the sum shows where: it fits again only if those bits are flipped
+// in the right sector.
 namespace keel {
 
 inline constexpr std::size_t parity_columns = 8;
@@ -83,7 +84,8 @@ class SectorSearch {
   std::vector<Patch> patches_;
 };
 
-// Runs a whole SectorSearch and returns its patches. Blocks. Errors: `corrupt` if a column has more than one damaged sector, `io`.
+// Runs a whole SectorSearch and returns its patches. Blocks. Errors: `corrupt` if a column has more than one damaged
+// sector, `io`.
 [[nodiscard]] Result<std::vector<Patch>> restore_sectors(FileReader& reader, const Trailer& stored,
                                                          const SegmentParity& found);
 

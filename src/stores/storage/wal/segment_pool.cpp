@@ -95,7 +95,9 @@ void SegmentPool::discard(std::vector<std::string> names) {
 
 void SegmentPool::work() {
   if (working_ || closed_) return;
-  // The log may be waiting for a segment just after a compaction has freed many. Removing those first could take long, so the log gets one of them, or a new segment if there is space. Orphans are still removed first, because one may have the new segment's name.
+  // The log may be waiting for a segment just after a compaction has freed many. Removing those first could take long,
+  // so the log gets one of them, or a new segment if there is space. Orphans are still removed first, because one may
+  // have the new segment's name.
   const bool is_urgent = wanted_ && wanted_->needed && (!ready_ || ready_->header.size < wanted_->size);
   const bool helps = is_urgent && !spares_.empty() && wanted_->size == options_.segment_bytes &&
                      spares_.back().header.size == wanted_->size;
@@ -220,7 +222,8 @@ void SegmentPool::look_again() {
   }));
 }
 
-// Checks again later when space is low: a node that sees too little room stops writing, so no write would trigger a check.
+// Checks again later when space is low: a node that sees too little room stops writing, so no write would trigger a
+// check.
 void SegmentPool::see(std::uint64_t free) {
   free_ = free;
   if (free_ < low_space + options_.segment_bytes) look_again_later();

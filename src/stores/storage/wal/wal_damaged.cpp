@@ -122,8 +122,8 @@ Result<LogEnd> judge_open_segment(Disk& disk, const Surveyed& tail, std::uint64_
                         .has_more = tail.last_salt >= end || (!tail.header->recycled && !is_zero(after))});
 }
 
-// The surveys show how far the log reached only if its newest records are among them. At most one segment follows the one
-// that was written last, and a segment always follows a footer.
+// The surveys show how far the log reached only if its newest records are among them. At most one segment follows the
+// one that was written last, and a segment always follows a footer.
 Result<LogEnd> judge_surveyed_end(Disk& disk, const std::map<std::uint64_t, Surveyed>& segments, const VoteSlot& vote) {
   std::uint64_t last = vote.segment;
   for (const auto& [sequence, each] : segments) {

@@ -8,8 +8,8 @@ namespace keel {
 struct SeenEnd {
   std::uint64_t offset = 0;
   bool is_confirmed = false;  // the file `vote` has recorded that the log reached this place
-  bool is_damaged = false;  // the bytes before `offset` were synced, and damage may include the last of them
-  bool has_more = false;    // parts of a record follow
+  bool is_damaged = false;    // the bytes before `offset` were synced, and damage may include the last of them
+  bool has_more = false;      // parts of a record follow
 };
 
 // Decides whether acknowledged records may have followed the visible end of the log.

@@ -50,8 +50,8 @@ Result<RecoveredNotes> recover_notes(Disk& disk, const LogIdentity& identity, bo
       return wrong(notes_file_name, known.error());
     return corrupt(notes_file_name, 0, "both copies of this node's notes are damaged");
   }
-  // The newest copy is rewritten first: after a failed write it may be readable but not durable, and then only the other copy is
-  // safe.
+  // The newest copy is rewritten first: after a failed write it may be readable but not durable, and then only the
+  // other copy is safe.
   const std::vector<std::byte> bytes = encode(newest);
   for (const std::size_t each : {place, 1 - place}) {
     auto written = disk.write_now(**file, each * notes_copy_distance, bytes);

@@ -195,7 +195,9 @@ class WriteAheadLog::Log::Reading : public std::enable_shared_from_this<Reading>
     return true;
   }
 
-  // A damaged frame header before the first entry hides where the next frame begins. The record's head has the frame's size, and is found by walking from the segment's start, one record per call. A search for the next header could be misled by the bytes of a command.
+  // A damaged frame header before the first entry hides where the next frame begins. The record's head has the frame's
+  // size, and is found by walking from the segment's start, one record per call. A search for the next header could be
+  // misled by the bytes of a command.
   bool pass_obstacle() {
     if (!have(record_fixed)) return false;
     const auto extent = corrected_extent(rest(), salt_);

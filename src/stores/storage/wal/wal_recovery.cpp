@@ -529,7 +529,8 @@ class Recovery {
 
 }  // namespace
 
-// A log of release 0.1 never opens, because it has no notes. Recovery may fail earlier with any error, though, so the format is checked after every failure except `io`.
+// A log of release 0.1 never opens, because it has no notes. Recovery may fail earlier with any error, though, so the
+// format is checked after every failure except `io`.
 Result<RecoveredLog> recover_log(Disk& disk, const LogIdentity& identity) {
   auto log = Recovery(disk, identity).run();
   if (log || log.error().code == ErrorCode::io) return log;

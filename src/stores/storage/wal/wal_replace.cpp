@@ -1,5 +1,5 @@
-// Writing an intact copy over a damaged entry. The blocks around it are written with the bytes that they have, so a torn write
-// harms no neighbour, and the file is afterwards what it was before the damage.
+// Writing an intact copy over a damaged entry. The blocks around it are written with the bytes that they have, so a
+// torn write harms no neighbour, and the file is afterwards what it was before the damage.
 #include <algorithm>
 
 #include <fmt/format.h>

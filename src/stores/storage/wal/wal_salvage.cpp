@@ -57,7 +57,8 @@ void LogSalvage::take(const RecordHead& head, std::uint64_t offset) {
   chain_ = head.checksum;
   if (head.base) bases_.push_back(head.base->base.position);
   if (head.resets) places_.clear();
-  // Entries from `head.first` on are dropped even if this record has no truncation, because a missing record may have had one.
+  // Entries from `head.first` on are dropped even if this record has no truncation, because a missing record may have
+  // had one.
   while (!places_.empty() && places_.back().entry.index >= head.first) {
     has_gap_ = has_gap_ || !places_.back().follows;
     places_.pop_back();
@@ -71,8 +72,8 @@ void LogSalvage::take(const RecordHead& head, std::uint64_t offset) {
   }
 }
 
-// A record that is missing may have replaced the entries before it. So an entry after a gap is only known to continue the
-// one before if both have the same term: then one leader made both.
+// A record that is missing may have replaced the entries before it. So an entry after a gap is only known to continue
+// the one before if both have the same term: then one leader made both.
 LogPosition LogSalvage::last_after(LogPosition start) const {
   auto next = std::ranges::upper_bound(places_, start.index, {}, [](const Place& each) { return each.entry.index; });
   const bool is_stored = next != places_.begin() && std::prev(next)->entry.index == start.index;

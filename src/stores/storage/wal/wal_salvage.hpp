@@ -17,7 +17,8 @@ class LogSalvage {
   // The last entry that certainly continues the history up to `start` without a gap; `start` if there is none. Its
   // contents, or those of earlier ones, may still be damaged.
   [[nodiscard]] LogPosition last_after(LogPosition start) const;
-  // As LogStore::read, for entries up to `last_after`. Stops before a damaged entry. Errors: `corrupt` if the first entry is damaged, `io`.
+  // As LogStore::read, for entries up to `last_after`. Stops before a damaged entry. Errors: `corrupt` if the first
+  // entry is damaged, `io`.
   Result<std::vector<Entry>> read(IndexRange range, std::size_t max_bytes);
 
  private:

@@ -35,8 +35,8 @@ struct ScannedRecord {
 struct Scan {
   std::vector<ScannedRecord> records;  // each has an intact head and is chained to the one before
   std::uint64_t end = segment_prefix;  // the end of the last record
-  // Everything below this offset was durable at some time, or all its sectors were written. So a checksum mismatch below it is
-  // damage, not a torn write.
+  // Everything below this offset was durable at some time, or all its sectors were written. So a checksum mismatch
+  // below it is damage, not a torn write.
   std::uint64_t synced = 0;
   bool torn_tail = false;  // parts of a torn write may follow `end`: do not append to this segment
   // Bytes after `end` that certainly belong to a torn write, from the first to the last; both 0 if there are none.
@@ -46,8 +46,8 @@ struct Scan {
 
 // `chain`: checksum of the record head before this segment's first; without it, the first record's own value is
 // trusted.
-// Errors: `io`, `corrupt` (the file is shorter than its header says), `wrong_version` (an intact head or frame that this
-// build cannot read).
+// Errors: `io`, `corrupt` (the file is shorter than its header says), `wrong_version` (an intact head or frame that
+// this build cannot read).
 Result<Scan> scan_segment(Disk& disk, File& file, const SegmentHeader& header, std::optional<std::uint64_t> chain);
 
 }  // namespace keel

@@ -14,8 +14,8 @@ struct RecoveredVotes {
   bool complete = false;       // both slots are intact, so `newest` is the last vote that was reported as durable
 };
 
-// Reads the file `vote`. A slot is one sector, so a power cut never leaves a part of it. Errors: as WriteAheadLog::open,
-// but damage is no error.
+// Reads the file `vote`. A slot is one sector, so a power cut never leaves a part of it. Errors: as
+// WriteAheadLog::open, but damage is no error.
 Result<RecoveredVotes> recover_votes(Disk& disk, const LogIdentity& identity);
 
 }  // namespace keel

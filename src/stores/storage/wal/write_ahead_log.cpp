@@ -465,8 +465,8 @@ void WriteAheadLog::Log::drop_segments() {
   }
 }
 
-// The log continues without the damaged segments. They are kept until the log is next compacted: if no other node has their entries,
-// an expert may still find them there. If a segment cannot be renamed, the next `open` removes it.
+// The log continues without the damaged segments. They are kept until the log is next compacted: if no other node has
+// their entries, an expert may still find them there. If a segment cannot be renamed, the next `open` removes it.
 void WriteAheadLog::Log::set_damaged_aside() {
   pool_->discard(std::exchange(set_aside_, {}));
   for (const std::shared_ptr<File>& file : std::exchange(damaged_, {})) {
@@ -511,7 +511,8 @@ LogStats WriteAheadLog::Log::stats() const {
   if (failure_) stats.free_bytes = std::numeric_limits<std::uint64_t>::max();
   if (failure_) stats.disk_limits = failure_->code == ErrorCode::overloaded;
   if (failure_ || pool_ == nullptr) return stats;
-  // Only half of the space counts as free, because in the worst case each batch is slightly larger than half a segment. A reserve for votes is subtracted too.
+  // Only half of the space counts as free, because in the worst case each batch is slightly larger than half a segment.
+  // A reserve for votes is subtracted too.
   std::uint64_t free_bytes = pool_->free_bytes();
   if (!segments_.empty() && !segments_.back().sealed && !segments_.back().torn_tail) {
     const Segment& active = segments_.back();
