@@ -9,7 +9,7 @@
 
 #include "keel-bench/allocations.hpp"
 #include "keel-bench/bench.hpp"
-#include "keel-bench/cpu_time.hpp"
+#include "keel-bench/machine.hpp"
 #include "keel/base/json.hpp"
 #include "keel/raft/raft.hpp"
 

@@ -1,12 +1,20 @@
 #pragma once
 
 #include <sys/types.h>
+#include <time.h>
 
 #include <chrono>
 #include <string>
 #include <vector>
 
 namespace bench {
+
+// CPU time of this thread, in seconds.
+[[nodiscard]] inline double cpu_seconds() {
+  timespec now{};
+  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
+  return static_cast<double>(now.tv_sec) + static_cast<double>(now.tv_nsec) * 1e-9;
+}
 
 // CPU time of processes since their start, in seconds.
 struct CpuTime {

@@ -1,15 +1,76 @@
 #include "keel-bench/member_load.hpp"
 
 #include <algorithm>
+#include <atomic>
+#include <chrono>
 #include <condition_variable>
+#include <deque>
 #include <fstream>
+#include <optional>
+#include <thread>
+#include <vector>
 
 #include <fmt/format.h>
 
-#include "keel-bench/consumers.hpp"
 #include "keel/client.hpp"
+#include "keel/replica.hpp"
 
 namespace bench {
+namespace {
+
+// Ten consumers that follow a replica's log from its present end, each on a thread of its own. Not for the replica's
+// thread.
+class TenConsumers {
+ public:
+  TenConsumers(keel::Replica& replica, bool use_client);
+  ~TenConsumers();
+  TenConsumers(const TenConsumers&) = delete;
+  TenConsumers& operator=(const TenConsumers&) = delete;
+
+  // Waits a second at most. A run counts only if each consumer has got all that the replica has applied.
+  [[nodiscard]] bool have_kept_up() const;
+
+ private:
+  [[nodiscard]] keel::Index applied() const;
+
+  keel::Replica& replica_;
+  std::optional<keel::Client> client_;
+  std::deque<keel::Consumer> consumers_;
+  std::atomic<std::size_t> bytes_ = 0;  // so that the commands are looked at
+  std::vector<std::jthread> threads_;
+};
+
+TenConsumers::TenConsumers(keel::Replica& replica, bool use_client) : replica_(replica) {
+  if (use_client) client_ = keel::Client::open({.servers = {replica.client_address()}, .cluster = "bench"}).value();
+  const keel::Index from = applied().next();
+  while (consumers_.size() < 10) {
+    keel::Consumer& consumer = consumers_.emplace_back(client_ ? client_->follow(from) : replica.follow(from));
+    threads_.emplace_back([this, &consumer] {
+      while (const auto batch = consumer.next().get()) {
+        std::size_t bytes = 0;
+        for (const keel::FollowedCommand& command : *batch)
+          bytes += command.bytes.size();
+        bytes_ += bytes;
+      }
+    });
+  }
+}
+
+TenConsumers::~TenConsumers() {
+  for (keel::Consumer& consumer : consumers_)
+    consumer.close();
+}
+
+bool TenConsumers::have_kept_up() const {
+  const auto is_done = [last = applied()](const keel::Consumer& each) { return each.position() > last; };
+  for (int tries = 0; tries < 1000 && !std::ranges::all_of(consumers_, is_done); ++tries)
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  return std::ranges::all_of(consumers_, is_done);
+}
+
+keel::Index TenConsumers::applied() const { return replica_.status().get().value().raft.applied; }
+
+}  // namespace
 
 using keel::Applied;
 using keel::Result;

@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 
 #include "keel-bench/bench.hpp"
-#include "keel-bench/cpu_time.hpp"
+#include "keel-bench/machine.hpp"
 #include "keel/base/json.hpp"
 #include "keel/sim/random_run.hpp"
 

@@ -192,7 +192,6 @@ class Explorer {
   [[nodiscard]] static Broken judge_pair(const Node& a, const Node& b);
   void violate(const World& from, std::uint16_t action, const std::string& sentence);
 
-  // path.cpp
   [[nodiscard]] std::vector<Taken> path();
 
   Bounds bounds_;

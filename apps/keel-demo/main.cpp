@@ -1,6 +1,5 @@
 // keel-demo: runs three keelkv processes under load, kills the leader, and checks that no acknowledged write is lost.
 #include "keel-demo/demo.hpp"
-#include "keel-demo/flags.hpp"
 #include "keel-demo/registry.hpp"
 
 int main(int argc, char** argv) {

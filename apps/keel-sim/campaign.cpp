@@ -11,7 +11,6 @@
 
 #include "commands.hpp"
 #include "output.hpp"
-#include "report.hpp"
 #include "sim/hosts_run.hpp"
 #include "twice.hpp"
 

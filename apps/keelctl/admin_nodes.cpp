@@ -14,7 +14,7 @@
 #include "keelctl/output.hpp"
 #include "keelkv/config/addresses.hpp"
 #include "runtime/tls/blocking.hpp"
-#include "server/admin/refusal.hpp"
+#include "server/admin/admin_call.hpp"
 
 namespace keelctl {
 

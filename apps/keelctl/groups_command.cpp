@@ -11,7 +11,7 @@
 #include "common/command_line.hpp"
 #include "keel/base/json.hpp"
 #include "keelctl/commands.hpp"
-#include "keelctl/fencing_flags.hpp"
+#include "keelctl/new_cluster_flags.hpp"
 #include "keelctl/output.hpp"
 
 namespace keelctl {

@@ -10,11 +10,10 @@
 #include "keel/replica/recover.hpp"
 #include "keelctl/commands.hpp"
 #include "keelctl/entry_text.hpp"
-#include "keelctl/fencing_flags.hpp"
-#include "keelctl/node_tls_flags.hpp"
+#include "keelctl/new_cluster_flags.hpp"
 #include "keelctl/output.hpp"
 #include "keelkv/config/settings.hpp"
-#include "server/offline/recovery_fencing.hpp"
+#include "server/offline/fencing.hpp"
 
 namespace keelctl {
 namespace {

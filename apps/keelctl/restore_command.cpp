@@ -3,8 +3,7 @@
 
 #include "keel/replica/restore.hpp"
 #include "keelctl/commands.hpp"
-#include "keelctl/fencing_flags.hpp"
-#include "keelctl/node_tls_flags.hpp"
+#include "keelctl/new_cluster_flags.hpp"
 #include "keelctl/output.hpp"
 #include "keelkv/config/settings.hpp"
 

@@ -5,7 +5,7 @@
 #include "keelctl/commands.hpp"
 #include "keelctl/output.hpp"
 #include "keelkv/config/addresses.hpp"
-#include "keelkv/resp/rules_of_0_1.hpp"
+#include "keelkv/resp/command_bytes.hpp"
 
 namespace keelctl {
 namespace {

@@ -9,6 +9,9 @@
 
 #include "c/errors.hpp"
 #include "keel/base/time.hpp"
+#include "keel/client.hpp"
+#include "keel/keel.h"
+#include "keel/replica/options.hpp"
 
 namespace keel::c {
 
@@ -52,5 +55,12 @@ template <class Struct>
   if (given != nullptr) copy_sized(given, &known, sizeof known, name);
   return known;
 }
+
+// Converts the options of keel.h to their C++ form, except for the callbacks. Each function throws a Refusal for an
+// invalid option.
+
+[[nodiscard]] ReplicaOptions options_of(const keel_replica_options& given);
+[[nodiscard]] ClientOptions options_of(const keel_client_options& given);
+[[nodiscard]] FollowOptions options_of(const keel_follow_options& given);
 
 }  // namespace keel::c

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "c/arguments.hpp"
-#include "c/owner.hpp"
+#include "c/handles.hpp"
 #include "keel/node/node.hpp"
 #include "keel/port/call_options.hpp"
 #include "keel/port/future.hpp"

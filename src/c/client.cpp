@@ -1,6 +1,6 @@
+#include "c/arguments.hpp"
 #include "c/calls.hpp"
 #include "c/handles.hpp"
-#include "c/options.hpp"
 
 namespace keel::c {
 namespace {

@@ -1,8 +1,8 @@
 #include <vector>
 
+#include "c/arguments.hpp"
 #include "c/calls.hpp"
 #include "c/handles.hpp"
-#include "c/options.hpp"
 
 struct keel_consumer {
   static constexpr std::string_view name = "consumer";

@@ -1,17 +1,103 @@
 // What the handles of a replica and a client point to.
 #pragma once
 
+#include <atomic>
+#include <condition_variable>
+#include <cstddef>
+#include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string_view>
 
+#include "c/callbacks.hpp"
 #include "c/machine.hpp"
-#include "c/owner.hpp"
+#include "keel/base/log_level.hpp"
 #include "keel/client.hpp"
 #include "keel/port/threaded_machine.hpp"
 #include "keel/replica.hpp"
 
 namespace keel::c {
+
+// What a replica and a client have in common behind their handles: any thread may close one while others call it, and
+// handles may outlive it. The C++ objects allow neither, so each use of them needs a Pass.
+class Owner {
+ public:
+  // The fields that keel_replica_options and keel_client_options have in common.
+  struct Hooks {
+    bool has_thread = false;
+    keel_log log = nullptr;
+    void (*closed)(void*) = nullptr;
+    void* user = nullptr;
+  };
+
+  // Keeps the C++ object from being destroyed. Hold a Pass to start a call, but never while waiting for a result.
+  class Pass {
+   public:
+    // Throws a Refusal if the owner is closed.
+    explicit Pass(Owner& owner);
+    ~Pass() { owner_.leave(); }
+    Pass(const Pass&) = delete;
+    Pass& operator=(const Pass&) = delete;
+
+   private:
+    Owner& owner_;
+  };
+
+  virtual ~Owner() = default;
+  Owner(const Owner&) = delete;
+  Owner& operator=(const Owner&) = delete;
+
+  // Null if callbacks run where their results arrive.
+  [[nodiscard]] CallbackThread* callback_thread() { return thread_ ? &*thread_ : nullptr; }
+  // Throws a Refusal if too many results wait for their callbacks.
+  void check_room() const;
+
+  // Holds a session or a task, which must not outlive the C++ object, until `drop` or `close`. Lock the result only
+  // with a Pass.
+  template <class T>
+  [[nodiscard]] std::weak_ptr<T> keep(std::shared_ptr<T> part) {
+    const std::scoped_lock lock(mutex_);
+    if (!is_closed()) parts_.emplace(part.get(), part);
+    return part;
+  }
+  void drop(const std::weak_ptr<void>& part) noexcept;
+
+  // Throws a Refusal inside a callback or a task.
+  void close();
+  // Called when the handle is freed. Closes the owner on this thread, or on a new thread if this thread may not wait.
+  static void abandon(std::shared_ptr<Owner> owner) noexcept;
+
+ protected:
+  // `name` is a literal.
+  Owner(std::string_view name, const Hooks& hooks);
+  // Called on the event loop.
+  void log(LogLevel level, LogSubject subject, std::string_view text);
+
+ private:
+  // The steps of `close`: `stop` runs while calls are still accepted, and `destroy` when no Pass is left.
+  virtual void stop() {}
+  virtual void destroy() = 0;
+
+  [[nodiscard]] bool is_closed() const { return passes_ >= closed_mark; }
+  [[nodiscard]] bool enter() noexcept;
+  void leave() noexcept;
+
+  static constexpr std::size_t closed_mark = std::size_t{1} << 30;
+
+  const std::string_view name_;
+  const Hooks hooks_;
+  std::atomic<std::size_t> waiting_lines_ = 0;
+  std::atomic<std::size_t> dropped_lines_ = 0;
+  std::optional<CallbackThread> thread_;
+
+  std::mutex closing_;  // held during `close`
+  // The number of Pass objects, plus `closed_mark` once closed. From then on, the value changes only under `mutex_`.
+  std::atomic<std::size_t> passes_ = 0;
+  std::mutex mutex_;
+  std::condition_variable left_;
+  std::map<const void*, std::shared_ptr<void>> parts_;  // guarded by `mutex_`
+};
 
 // A Replica with its machines.
 class ReplicaOwner final : public Owner {

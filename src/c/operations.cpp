@@ -1,8 +1,8 @@
 // What operators do: changes of members and users, backup and restore. Replica has only futures for changes of members
 // and users, so those calls go to the replica's host.
+#include "c/arguments.hpp"
 #include "c/calls.hpp"
 #include "c/handles.hpp"
-#include "c/options.hpp"
 #include "keel/replica/restore.hpp"
 #include "server/process/host_core.hpp"
 

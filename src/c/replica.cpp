@@ -1,7 +1,7 @@
 // A replica's life, its commands and its reads.
+#include "c/arguments.hpp"
 #include "c/calls.hpp"
 #include "c/handles.hpp"
-#include "c/options.hpp"
 
 namespace keel::c {
 namespace {

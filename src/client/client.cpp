@@ -7,7 +7,7 @@
 #include <boost/asio/post.hpp>
 
 #include "client/connector.hpp"
-#include "client/consumer_hub.hpp"
+#include "client/consumer_core.hpp"
 #include "client/group_router.hpp"
 #include "client/remote_source.hpp"
 #include "core/base/try.hpp"

@@ -3,11 +3,72 @@
 #include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
+#include "core/wire/checksum.hpp"
 #include "keel/raft/log.hpp"
 #include "node/identity/history_rank.hpp"
 #include "node/state/hold_table.hpp"
 
 namespace keel::client {
+
+Consumer ConsumerHub::follow(Index from, FollowOptions options, MakeSource make_source) {
+  if (!make_source) make_source = make_source_;
+  auto consumer = std::make_shared<ConsumerCore>(shared_from_this(), from, std::move(options), std::move(make_source));
+  const std::scoped_lock lock(mutex_);
+  if (!is_stopped_) places_[consumer.get()] = consumers_.insert(consumers_.end(), consumer);
+  return Consumer(std::move(consumer));
+}
+
+bool ConsumerHub::post(Task& task) {
+  const std::scoped_lock lock(mutex_);
+  if (!is_stopped_) executor_.post(std::move(task));
+  return !is_stopped_;
+}
+
+void ConsumerHub::stop() {
+  std::unique_lock lock(mutex_);
+  is_stopped_ = true;
+  const auto consumers = std::exchange(consumers_, {});
+  places_.clear();
+  lock.unlock();
+  for (const auto& consumer : consumers)
+    consumer->end();
+}
+
+void ConsumerHub::remove(const std::shared_ptr<ConsumerCore>& consumer) {
+  const std::scoped_lock lock(mutex_);
+  if (const auto place = places_.extract(consumer.get())) consumers_.erase(place.mapped());
+}
+
+ConsumerPast::Fingerprint ConsumerPast::fingerprint_of(const FollowedCommand& command) {
+  return {{command.term, command.index}, command.time, wire::checksum_of(command.bytes)};
+}
+
+void ConsumerPast::got(const FollowedCommand& last) { last_ = fingerprint_of(last); }
+
+std::optional<Index> ConsumerPast::last_index() const {
+  return last_ ? std::optional(last_->position.index) : std::nullopt;
+}
+
+bool ConsumerPast::is_in(const HistoryRecord& next, HistoryId own, const Result<LogPart>& read) const {
+  if (!last_) return false;
+  if (next.taken_until != Index() && last_->position.index > next.taken_until) return false;
+  if (read) return !read->commands.empty() && fingerprint_of(read->commands.front()) == *last_;
+  return next.parent == own.number && last_->position.index <= next.shared_until;
+}
+
+// Following from `first_available` misses no command that the new history has added.
+Error other_history_error(const HistoryRecord& next, HistoryId own, Index position) {
+  const Index first = next.parent == own.number ? std::min(position, next.shared_until.next()) : Index(1);
+  return {.code = ErrorCode::compacted,
+          .message = fmt::format("entry {} is a position from before the cluster was restored or recovered, and the "
+                                 "cluster may lack commands that this consumer has got: start from a snapshot",
+                                 position.value()),
+          .first_available = first.value(),
+          .other_history = true};
+}
+
 namespace {
 
 constexpr Duration longest_option = std::chrono::hours(24 * 365);  // so that no sum overflows

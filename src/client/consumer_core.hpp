@@ -2,15 +2,84 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
+#include <list>
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <unordered_map>
 #include <variant>
 
-#include "client/consumer_hub.hpp"
-#include "client/consumer_past.hpp"
+#include "client/log_source.hpp"
+#include "keel/port/executor.hpp"
 
 namespace keel::client {
+
+// Tracks the consumers of one replica or client, and gives them access to its executor. The consumers share ownership
+// of the hub, and so may outlive the replica or client.
+class ConsumerHub : public std::enable_shared_from_this<ConsumerHub> {
+ public:
+  // Called on the executor, at a consumer's first call.
+  using MakeSource = std::function<std::unique_ptr<LogSource>()>;
+  // The hub must be owned by a shared_ptr.
+  explicit ConsumerHub(Executor& executor, MakeSource make_source = {})
+      : executor_(executor), make_source_(std::move(make_source)) {}
+
+  // From any thread. `make_source` replaces the hub's own.
+  [[nodiscard]] Consumer follow(Index from, FollowOptions options = {}, MakeSource make_source = {});
+  // From any thread. False if the hub has stopped; `task` is then left as it is.
+  [[nodiscard]] bool post(Task& task);
+
+  // On the executor. Ends the calls of all consumers, and destroys their sources. The owner must call this.
+  void stop();
+
+  // For consumers, on the executor and before `stop`.
+  [[nodiscard]] Executor& executor() const { return executor_; }
+  void remove(const std::shared_ptr<ConsumerCore>& consumer);
+
+ private:
+  using Consumers = std::list<std::shared_ptr<ConsumerCore>>;
+
+  Executor& executor_;
+  const MakeSource make_source_;
+
+  std::mutex mutex_;  // guards the members below
+  bool is_stopped_ = false;
+  Consumers consumers_;  // the oldest first, so that they end in the same order in every run
+  std::unordered_map<const ConsumerCore*, Consumers::iterator> places_;
+};
+
+// Decides whether a new history contains all commands that a consumer has received.
+//
+// The consumer reads its last command again in the new history. If the history has inherited that entry from its
+// source, and index, term, time and bytes are equal, all earlier commands are equal too. If a snapshot has replaced the
+// entry, the history's record says up to which index it shares the log of its source.
+class ConsumerPast {
+ public:
+  void got(const FollowedCommand& last);
+  // A snapshot has replaced all that the consumer had got.
+  void forget() { last_.reset(); }
+
+  // The command to read again; empty if the consumer has got none since it began or read a snapshot.
+  [[nodiscard]] std::optional<Index> last_index() const;
+  // Whether the history `next` has all received commands. `read` is the result of reading `next` from `last_index` on;
+  // `own` is the consumer's history.
+  [[nodiscard]] bool is_in(const HistoryRecord& next, HistoryId own, const Result<LogPart>& read) const;
+
+ private:
+  struct Fingerprint {
+    LogPosition position;
+    WallTime time;
+    std::uint64_t checksum = 0;
+    bool operator==(const Fingerprint&) const = default;
+  };
+  [[nodiscard]] static Fingerprint fingerprint_of(const FollowedCommand& command);
+
+  std::optional<Fingerprint> last_;
+};
+
+// The error for a consumer at `position` of the history `own`, which cannot go on in the history `next`.
+[[nodiscard]] Error other_history_error(const HistoryRecord& next, HistoryId own, Index position);
 
 // Implements Consumer, for replicas and clients alike. Accepts one call at a time from any thread, and runs the call on
 // the hub's executor.

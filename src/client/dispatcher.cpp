@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "client/retry_rules.hpp"
+#include "client/pending_calls.hpp"
 
 namespace keel::client {
 namespace {

@@ -7,8 +7,7 @@
 #include "core/base/byte_text.hpp"
 #include "keel/wire/envelope.hpp"
 #include "runtime/machine/session_snapshot.hpp"
-#include "runtime/machine/timer_entry.hpp"
-#include "runtime/machine/timer_snapshot.hpp"
+#include "runtime/machine/timer_format.hpp"
 
 namespace keel::client {
 namespace {

@@ -4,8 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "client/retry_rules.hpp"
-
 namespace keel::client {
 
 Duration PendingCall::time_for_attempt(Instant now) const {

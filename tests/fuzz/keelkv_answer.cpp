@@ -2,7 +2,7 @@
 #include <cstdint>
 #include <cstdlib>
 
-#include "keelkv/resp/resp_answer.hpp"
+#include "keelkv/resp/resp_client.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string_view all(reinterpret_cast<const char*>(data), size);

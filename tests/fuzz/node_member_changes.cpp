@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "keel/base/assert.hpp"
-#include "node/members/forwarded_changes.hpp"
+#include "node/members/change_forwarder.hpp"
 #include "replay/accepted.hpp"
 
 namespace {

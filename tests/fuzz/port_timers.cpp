@@ -4,8 +4,7 @@
 
 #include "core/wire/checksum.hpp"
 #include "keel/port/snapshot_source.hpp"
-#include "runtime/machine/timer_entry.hpp"
-#include "runtime/machine/timer_snapshot.hpp"
+#include "runtime/machine/timer_format.hpp"
 #include "runtime/machine/timer_table.hpp"
 
 namespace {

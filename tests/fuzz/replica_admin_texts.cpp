@@ -5,8 +5,7 @@
 
 #include "keel/base/assert.hpp"
 #include "replay/accepted.hpp"
-#include "server/admin/member_changes.hpp"
-#include "server/admin/settings_text.hpp"
+#include "server/admin/configuration_text.hpp"
 
 namespace {
 

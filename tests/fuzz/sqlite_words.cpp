@@ -2,7 +2,7 @@
 #include <cstdint>
 
 #include "keel/base/assert.hpp"
-#include "stores/sqlite/sql_words.hpp"
+#include "stores/sqlite/statement_watch.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string_view sql(reinterpret_cast<const char*>(data), size);

@@ -10,7 +10,7 @@
 #include "keel/sim/register_machine.hpp"
 #include "keel/sim/world.hpp"
 #include "keelkv/commands/kv_machine.hpp"
-#include "keelkv/data/kv_view.hpp"
+#include "keelkv/data/kv_store.hpp"
 #include "keelkv/resp/command_bytes.hpp"
 
 namespace keelkv {

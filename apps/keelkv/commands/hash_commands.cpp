@@ -5,7 +5,7 @@
 
 #include "keelkv/commands/command_table.hpp"
 #include "keelkv/commands/random_places.hpp"
-#include "keelkv/commands/scanning.hpp"
+#include "keelkv/commands/scan_commands.hpp"
 #include "keelkv/commands/typed_values.hpp"
 
 namespace keelkv {

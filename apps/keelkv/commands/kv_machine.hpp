@@ -13,7 +13,7 @@
 #include "keelkv/data/kv_store.hpp"
 #include "keelkv/namespace.hpp"
 #include "keelkv/resp/command_bytes.hpp"
-#include "keelkv/resp/reply_target.hpp"
+#include "keelkv/resp/pending_replies.hpp"
 
 namespace keelkv {
 

@@ -8,7 +8,7 @@
 #include <fmt/format.h>
 
 #include "keelkv/commands/typed_values.hpp"
-#include "keelkv/data/kv_view.hpp"
+#include "keelkv/data/kv_store.hpp"
 
 namespace keelkv {
 

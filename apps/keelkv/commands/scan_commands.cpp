@@ -1,9 +1,10 @@
 // KEYS and SCAN.
+#include "keelkv/commands/scan_commands.hpp"
+
 #include <charconv>
 #include <string>
 
 #include "keelkv/commands/command_table.hpp"
-#include "keelkv/commands/scanning.hpp"
 
 namespace keelkv {
 

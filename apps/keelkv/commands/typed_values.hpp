@@ -4,7 +4,6 @@
 
 #include "keelkv/commands/command.hpp"
 #include "keelkv/data/kv_store.hpp"
-#include "keelkv/data/kv_view.hpp"
 #include "keelkv/resp/resp_writer.hpp"
 
 namespace keelkv {

@@ -1,21 +1,37 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <limits>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <variant>
 
 #include "keel/base/ids.hpp"
-#include "keelkv/data/hash_value.hpp"
-#include "keelkv/data/list_value.hpp"
+#include "keelkv/data/collections.hpp"
 #include "keelkv/data/scan_map.hpp"
-#include "keelkv/data/set_value.hpp"
-#include "keelkv/data/sorted_set_value.hpp"
-#include "keelkv/data/string_value.hpp"
 #include "keelkv/namespace.hpp"
 
 namespace keelkv {
+
+// A string that is hashed in blocks, so that the cost of a change depends on the changed bytes, not on the string's
+// length.
+class StringValue {
+ public:
+  [[nodiscard]] const std::string& text() const { return text_; }
+  [[nodiscard]] std::uint64_t hash() const { return hash_; }
+  [[nodiscard]] std::size_t bytes() const { return text_.size(); }
+
+  void assign(std::string_view text);
+  void append(std::string_view tail) { write(text_.size(), tail); }
+  // Overwrites the string from `at` on. A gap between its end and `at` is filled with zeros.
+  void write(std::size_t at, std::string_view bytes);
+
+ private:
+  std::string text_;
+  std::uint64_t hash_ = 0;  // the sum over all blocks
+};
 
 // The value of a key. Strings, the most frequent type, are stored inline.
 using KvValue = std::variant<StringValue, std::unique_ptr<ListValue>, std::unique_ptr<SetValue>,
@@ -63,5 +79,9 @@ struct KvEntry {
 };
 
 using Keys = ScanMap<KvEntry, 256>;
+
+// The encoding that Redis with default settings would use for this value, for OBJECT ENCODING. keelkv itself does not
+// use these encodings.
+[[nodiscard]] std::string_view encoding_name(const KvValue& value);
 
 }  // namespace keelkv

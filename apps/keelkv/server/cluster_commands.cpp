@@ -4,7 +4,7 @@
 #include <fmt/format.h>
 
 #include "keelkv/commands/command_table.hpp"
-#include "keelkv/data/kv_view.hpp"
+#include "keelkv/data/kv_store.hpp"
 #include "keelkv/server/key_slot.hpp"
 #include "keelkv/server/kv_connection.hpp"
 #include "keelkv/server/kv_server.hpp"

@@ -4,6 +4,9 @@
 #include <string>
 #include <string_view>
 
+#include "keel/replica/metrics.hpp"
+#include "keelkv/namespace.hpp"
+
 namespace keelkv {
 
 class KvServer;
@@ -13,5 +16,10 @@ class KvServer;
 
 // The reply to KEEL STATUS: the node's status as one line of JSON, for programs.
 [[nodiscard]] std::string status_json(const KvServer& server);
+
+class KvServer;
+
+// The metrics of the data and its clients, for the admin port.
+void add_metrics(const KvServer& server, MetricsText& out);
 
 }  // namespace keelkv

@@ -11,13 +11,11 @@
 #include "keelkv/commands/command.hpp"
 #include "keelkv/commands/kv_transaction.hpp"
 #include "keelkv/namespace.hpp"
-#include "keelkv/resp/input_buffer.hpp"
-#include "keelkv/resp/reply_queue.hpp"
-#include "keelkv/resp/reply_target.hpp"
+#include "keelkv/resp/pending_replies.hpp"
 #include "keelkv/resp/resp_parser.hpp"
 #include "keelkv/resp/resp_writer.hpp"
 #include "keelkv/server/users.hpp"
-#include "keelkv/server/write_line.hpp"
+#include "keelkv/server/write_admission.hpp"
 #include "runtime/net/stream.hpp"
 
 namespace keelkv {

@@ -10,8 +10,8 @@
 #include "core/base/text.hpp"
 #include "keel/asio/run.hpp"
 #include "keelkv/config/token_credential.hpp"
-#include "keelkv/server/descriptors.hpp"
-#include "keelkv/server/kv_metrics.hpp"
+#include "keelkv/server/info.hpp"
+#include "keelkv/server/resource_limits.hpp"
 #include "runtime/net/system/system_resolver.hpp"
 #include "server/process/host_core.hpp"
 

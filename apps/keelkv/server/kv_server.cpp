@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "keelkv/server/descriptors.hpp"
 #include "keelkv/server/kv_connection.hpp"
+#include "keelkv/server/resource_limits.hpp"
 
 namespace keelkv {
 

@@ -16,11 +16,11 @@
 #include "keelkv/server/client_turns.hpp"
 #include "keelkv/server/gate.hpp"
 #include "keelkv/server/kv_replica.hpp"
-#include "keelkv/server/machine_memory.hpp"
 #include "keelkv/server/read_clock.hpp"
+#include "keelkv/server/resource_limits.hpp"
 #include "keelkv/server/roster.hpp"
 #include "keelkv/server/users.hpp"
-#include "keelkv/server/write_line.hpp"
+#include "keelkv/server/write_admission.hpp"
 #include "runtime/net/system/system_network.hpp"
 
 namespace keelkv {

@@ -3,7 +3,7 @@
 
 #include "keelkv/commands/command_table.hpp"
 #include "keelkv/commands/cost.hpp"
-#include "keelkv/data/kv_view.hpp"
+#include "keelkv/data/kv_store.hpp"
 #include "keelkv/server/kv_connection.hpp"
 #include "keelkv/server/kv_server.hpp"
 

@@ -1,7 +1,6 @@
 // Text forms of messages: a short line for traces, and all fields with their names.
 #include <string>
 
-#include "core/raft/message_text.hpp"
 #include "core/raft/overloaded.hpp"
 #include "core/raft/text.hpp"
 #include "keel/raft/message.hpp"

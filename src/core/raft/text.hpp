@@ -5,6 +5,7 @@
 
 #include "keel/base/time.hpp"
 #include "keel/raft/entry.hpp"
+#include "keel/raft/message.hpp"
 
 namespace keel {
 
@@ -22,5 +23,11 @@ std::string text(Number<Tag> value) {
 inline std::string text(LogPosition position) { return text(position.index) + "@" + text(position.term); }
 inline std::string text(IndexRange range) { return text(range.first) + ".." + text(range.last); }
 inline std::string text(Duration value) { return std::to_string(value.count()) + "ns"; }
+
+// Words for the fields of messages, the same in all their forms.
+
+[[nodiscard]] std::string text_of(Refusal why);
+[[nodiscard]] std::string text_of(Fitness fitness);
+[[nodiscard]] std::string text_of(WallTime time);
 
 }  // namespace keel

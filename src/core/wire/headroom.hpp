@@ -1,6 +1,7 @@
 #pragma once
 
 #include "core/wire/bytes.hpp"
+#include "keel/wire/envelope.hpp"
 #include "keel/wire/frame.hpp"
 
 namespace keel::wire {
@@ -49,6 +50,35 @@ inline constexpr std::uint16_t flag_long_envelope = 1;  // session, sequence, or
   return !frame.empty() && load<std::uint64_t>(header + at_index) == entry.index.value() &&
          load<std::uint64_t>(header + at_term) == entry.term.value() &&
          load<std::uint8_t>(header + at_kind) == static_cast<std::uint8_t>(entry.kind);
+}
+
+// Layout: u64 wall time [u64 session, u64 sequence, u64 origin node, u64 origin tag].
+
+[[nodiscard]] inline bool is_long(const Envelope& envelope) {
+  return (envelope.session | envelope.sequence | envelope.origin.value() | envelope.origin_tag) != 0;
+}
+
+inline void store_wall_time(std::byte* at, const Envelope& envelope) {
+  store(at, static_cast<std::uint64_t>(envelope.wall_time.time_since_epoch().count()));
+}
+
+inline void store_rest(std::byte* at, const Envelope& envelope) {
+  store(at + 8, envelope.session);
+  store(at + 16, envelope.sequence);
+  store(at + 24, envelope.origin.value());
+  store(at + 32, envelope.origin_tag);
+}
+
+[[nodiscard]] inline Envelope load_envelope(const std::byte* at, bool with_rest) {
+  Envelope envelope;
+  envelope.wall_time = WallTime(WallTime::duration(static_cast<std::int64_t>(load<std::uint64_t>(at))));
+  if (with_rest) {
+    envelope.session = load<std::uint64_t>(at + 8);
+    envelope.sequence = load<std::uint64_t>(at + 16);
+    envelope.origin = NodeId(load<std::uint64_t>(at + 24));
+    envelope.origin_tag = load<std::uint64_t>(at + 32);
+  }
+  return envelope;
 }
 
 }  // namespace keel::wire

@@ -7,7 +7,6 @@
 
 #include <fmt/format.h>
 
-#include "core/raft/message_text.hpp"
 #include "core/raft/text.hpp"
 #include "core/wire/message_fields.hpp"
 #include "keel/base/json.hpp"

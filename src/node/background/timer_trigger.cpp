@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "core/wire/arena.hpp"
-#include "runtime/machine/timer_entry.hpp"
+#include "runtime/machine/timer_format.hpp"
 
 namespace keel {
 namespace {

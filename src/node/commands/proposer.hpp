@@ -1,10 +1,13 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
+#include <utility>
+#include <vector>
 
-#include "node/commands/backlog.hpp"
-#include "node/commands/founding_queue.hpp"
+#include "keel/port/executor.hpp"
+#include "keel/raft/entry.hpp"
 #include "node/identity/founding.hpp"
 #include "node/state/applier.hpp"
 #include "node/state/log_clock.hpp"
@@ -14,6 +17,69 @@
 #include "node/storage/log_space.hpp"
 
 namespace keel {
+
+// About how many bytes a leader has appended in its term that its own state machine has not applied.
+class Backlog {
+ public:
+  void appended(LogPosition entry, std::uint64_t bytes) {
+    if (entry.term != term_) *this = Backlog();
+    term_ = entry.term;
+    if (runs_.empty() || runs_.back().bytes >= bytes_per_run) runs_.emplace_back();
+    runs_.back() = {entry.index, runs_.back().bytes + bytes};
+    bytes_ += bytes;
+  }
+  [[nodiscard]] std::uint64_t bytes_after(Term term, Index applied) {
+    for (; !runs_.empty() && runs_.front().last <= applied; runs_.erase(runs_.begin()))
+      bytes_ -= runs_.front().bytes;
+    return term == term_ ? bytes_ : 0;
+  }
+
+ private:
+  struct Run {
+    Index last;
+    std::uint64_t bytes = 0;
+  };
+  static constexpr std::uint64_t bytes_per_run = 1u << 20;
+
+  Term term_;
+  std::vector<Run> runs_;  // runs of consecutive entries, oldest first
+  std::uint64_t bytes_ = 0;
+};
+
+// Commands that reach the first leader of a cluster before it has recorded the format level, one round trip after its
+// election.
+class FoundingQueue {
+ public:
+  [[nodiscard]] bool empty() const { return waiting_.empty(); }
+  [[nodiscard]] bool accepts() const { return !is_releasing_ && waiting_.size() < max_commands && bytes_ < max_bytes; }
+  [[nodiscard]] bool is_late(Instant now) const { return now >= deadline_; }
+  [[nodiscard]] std::optional<Instant> next_deadline() const {
+    return empty() ? std::nullopt : std::optional(deadline_);
+  }
+
+  // `resume` submits the command again. The deadline of the first command applies to the whole queue.
+  void add(Instant deadline, std::size_t bytes, Task resume) {
+    if (waiting_.empty()) deadline_ = deadline;
+    bytes_ += bytes;
+    waiting_.push_back(std::move(resume));
+  }
+  void release() {
+    is_releasing_ = true;
+    bytes_ = 0;
+    for (Task& resume : std::exchange(waiting_, {}))
+      resume();
+    is_releasing_ = false;
+  }
+
+ private:
+  static constexpr std::size_t max_commands = 1u << 16;
+  static constexpr std::size_t max_bytes = 64u << 20;
+
+  std::vector<Task> waiting_;
+  std::size_t bytes_ = 0;
+  Instant deadline_{};
+  bool is_releasing_ = false;
+};
 
 struct ProposerNeeds {
   Runtime& node;

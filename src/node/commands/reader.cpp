@@ -2,11 +2,115 @@
 // heartbeat would say nothing about the age of this node's state, because it may be late, or from a deposed leader.
 #include "node/commands/reader.hpp"
 
+#include <iterator>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "keel/base/assert.hpp"
+
 namespace keel {
+
+void Reads::add(Completion<Index> done, std::optional<Instant> deadline) {
+  ++last_number_;
+  new_.waiting.push_back({std::move(done), deadline.has_value()});
+  ++new_.live;
+  ++live_;
+  if (deadline) deadlines_.add(*deadline, last_number_);
+}
+
+void Reads::add_confirmed(Index index, Completion<Index> done, std::optional<Instant> deadline) {
+  KEEL_ASSERT(!has_new(), "the reads of a batch have consecutive numbers");
+  add(std::move(done), deadline);
+  new_.index = index;
+  confirmed_.emplace_hint(confirmed_.end(), last_number_, std::exchange(new_, {}));
+}
+
+std::optional<Index> Reads::known_since(Instant oldest) const {
+  return newest_ && newest_->asked >= oldest ? std::optional(newest_->index) : std::nullopt;
+}
+
+ReadId Reads::start_batch(Instant now) {
+  const std::uint64_t first = first_new();
+  new_.asked = now;
+  asked_.emplace_hint(asked_.end(), first, std::exchange(new_, {}));
+  return ReadId(first);
+}
+
+void Reads::confirmed(ReadId id, Index index) {
+  auto batch = asked_.extract(id.value());
+  if (batch.empty()) return;
+  batch.mapped().index = index;
+  if (!newest_ || newest_->asked < batch.mapped().asked) newest_ = {index, batch.mapped().asked};
+  confirmed_.insert(std::move(batch));
+}
+
+void Reads::refused(ReadId id, const Error& why, CompletionQueue& completions) {
+  auto batch = asked_.extract(id.value());
+  if (!batch.empty()) end(batch.mapped(), std::unexpected(why), completions);
+}
+
+void Reads::applied(Index index, CompletionQueue& completions) {
+  while (!confirmed_.empty() && confirmed_.begin()->second.index <= index) {
+    auto batch = confirmed_.extract(confirmed_.begin());
+    end(batch.mapped(), index, completions);
+  }
+}
+
+void Reads::end(Batch& batch, const Result<Index>& result, CompletionQueue& completions) {
+  for (Waiting& read : batch.waiting) {
+    if (!read.done) continue;
+    completions.add(std::exchange(read.done, nullptr), result);
+    --live_;
+    if (read.has_deadline) {
+      deadlines_.removed([this](std::uint64_t number) { return find(number).has_value(); });
+    }
+  }
+}
+
+// The read with this number, if it is still waiting.
+std::optional<Reads::Place> Reads::find(std::uint64_t number) {
+  const auto in = [&](Batch& batch, std::uint64_t first) -> Waiting* {
+    if (number < first || number - first >= batch.waiting.size()) return nullptr;
+    Waiting& read = batch.waiting[number - first];
+    return read.done ? &read : nullptr;
+  };
+  if (Waiting* read = in(new_, first_new())) return Place{nullptr, {}, read};
+  for (Batches* batches : {&asked_, &confirmed_}) {
+    const auto after = batches->upper_bound(number);
+    if (after == batches->begin()) continue;
+    const auto at = std::prev(after);
+    if (Waiting* read = in(at->second, at->first)) return Place{batches, at, read};
+  }
+  return std::nullopt;
+}
+
+void Reads::expire(Instant now, CompletionQueue& completions) {
+  deadlines_.expire(now, [&](std::uint64_t number) {
+    const auto place = find(number);
+    if (!place) return false;
+    completions.add<Index>(std::exchange(place->read->done, nullptr),
+                           fail(ErrorCode::timed_out, "the read was not confirmed in time; try again"));
+    --live_;
+    if (place->batches == nullptr) {
+      if (--new_.live == 0) new_ = {};
+    } else if (--place->at->second.live == 0) {
+      place->batches->erase(place->at);
+    }
+    return true;
+  });
+}
+
+void Reads::end_all(const Error& why, CompletionQueue& completions) {
+  for (Batches* batches : {&confirmed_, &asked_}) {
+    for (auto& [first, batch] : *batches)
+      end(batch, std::unexpected(why), completions);
+    batches->clear();
+  }
+  end(new_, std::unexpected(why), completions);
+  new_ = {};
+  deadlines_.clear();
+}
 
 void Reader::read(const ReadOptions& wanted, Completion<Index> done) {
   node.wake();

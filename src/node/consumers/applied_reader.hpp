@@ -7,7 +7,7 @@
 #include <span>
 #include <vector>
 
-#include "node/consumers/executed.hpp"
+#include "keel/raft/entry.hpp"
 #include "node/identity/metadata_store.hpp"
 #include "node/members/health.hpp"
 #include "node/state/applier.hpp"
@@ -15,9 +15,30 @@
 #include "node/storage/log_repair.hpp"
 #include "node/storage/machine_state.hpp"
 #include "node/storage/restorer.hpp"
+#include "runtime/machine/passed_over.hpp"
 #include "runtime/machine/timer_machine.hpp"
 
 namespace keel {
+
+// Tells which applied entries the state machine has executed. The log alone does not show that.
+class Executed {
+ public:
+  // `commands` and `timers` may be null. `skipped`: Configuration::skipped. All three must outlive this object.
+  Executed(const PassedOver* commands, const PassedOver* timers, const std::vector<Index>& skipped)
+      : commands_(commands), timers_(timers), skipped_(skipped) {}
+
+  enum class Verdict : std::uint8_t { yes, no, forgotten };
+  [[nodiscard]] Verdict judge(const Entry& entry) const;
+  // The first entry from which on `judge` never returns `forgotten`.
+  [[nodiscard]] Index first_certain() const;
+
+ private:
+  [[nodiscard]] Index first_with_known_skips() const;
+
+  const PassedOver* commands_;
+  const PassedOver* timers_;
+  const std::vector<Index>& skipped_;
+};
 
 struct AppliedReaderNeeds {
   Runtime& node;

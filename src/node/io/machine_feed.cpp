@@ -8,8 +8,8 @@
 #include "keel/wire/envelope.hpp"
 #include "node/state/call_machine.hpp"
 #include "node/storage/repair.hpp"
-#include "runtime/machine/has_sessions.hpp"
 #include "runtime/machine/session_table.hpp"
+#include "runtime/machine/stack.hpp"
 
 namespace keel {
 

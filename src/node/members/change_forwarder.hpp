@@ -1,13 +1,89 @@
 #pragma once
 
+#include <cstdint>
 #include <optional>
+#include <vector>
 
+#include "keel/wire/peer_message.hpp"
 #include "node/identity/messenger.hpp"
 #include "node/identity/metadata_store.hpp"
-#include "node/members/forwarded_changes.hpp"
+#include "node/state/completion_queue.hpp"
 #include "node/state/runtime.hpp"
 
 namespace keel {
+
+// What a ChangeRequest asks for. Decoding accepts any bytes. Error: `corrupt`.
+struct RequestedChange {
+  std::vector<MemberChange> members;
+  ClusterChange cluster;
+  bool operator==(const RequestedChange&) const = default;
+};
+[[nodiscard]] Payload encode(const RequestedChange& change);
+[[nodiscard]] Result<RequestedChange> decode_requested_change(ByteView bytes);
+
+// The changes of the members or the leadership that this node has forwarded to the leader for its own callers. A
+// request is repeated until the leader replies, with the same tag.
+//
+// What the leader has answered is certain. If its term ends first, it may still answer for a while; after that the
+// outcome is unknown.
+class ForwardedChanges {
+ public:
+  static constexpr std::size_t max_waiting = 64;
+
+  struct Repeated {
+    NodeId leader;
+    ChangeRequest request;
+  };
+
+  // `drawn`: see Forwards. `patience`: how long to wait before the first repetition, and for replies from a leader
+  // whose term is over.
+  ForwardedChanges(std::uint64_t drawn, Duration patience);
+  void set_patience(Duration patience) { patience_ = patience; }
+
+  [[nodiscard]] bool is_full() const { return waiting_.size() >= max_waiting; }
+  // Sets the request's tag. Returns the request, to be sent.
+  ChangeRequest add(NodeId leader, Incarnation directory, ChangeRequest request, Completion<Index> done, Instant now);
+  // The leader's reply. It is ignored unless it comes from the node and directory that were asked.
+  void answered(NodeId from, Incarnation directory, const ChangeReply& reply, CompletionQueue& completions);
+  // Called once a turn: a transfer ends when the new leader is heard.
+  void leader_is(NodeId leader, Term term, Instant now, CompletionQueue& completions);
+  // Ends the changes that have waited for too long, and returns the requests that are to be sent again now.
+  [[nodiscard]] std::vector<Repeated> due(Instant now, CompletionQueue& completions);
+  [[nodiscard]] std::optional<Instant> next_deadline() const;
+  void end_all(const Error& why, CompletionQueue& completions);
+
+ private:
+  struct Waiting {
+    NodeId leader;
+    Incarnation directory;
+    ChangeRequest request;
+    Completion<Index> done;
+    Instant deadline;
+    Duration pause;  // before the next repetition
+    Instant repeat_at;
+    bool is_term_over = false;
+  };
+
+  Duration patience_;
+  std::uint64_t next_tag_;
+  std::vector<Waiting> waiting_;
+};
+
+// A leader's latest replies, for requests that are repeated because a reply was lost.
+class SentChangeReplies {
+ public:
+  static constexpr std::size_t max_kept = 16;
+
+  void add(NodeId to, ChangeReply reply);
+  [[nodiscard]] const ChangeReply* find(NodeId to, std::uint64_t tag) const;
+
+ private:
+  struct Sent {
+    NodeId to;
+    ChangeReply reply;
+  };
+  std::vector<Sent> sent_;  // oldest first
+};
 
 struct ChangeForwarderNeeds {
   Runtime& node;

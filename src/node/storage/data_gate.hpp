@@ -8,13 +8,90 @@
 #include <optional>
 #include <utility>
 
+#include "keel/base/time.hpp"
+#include "keel/raft/cluster.hpp"
+#include "keel/raft/message.hpp"
+#include "keel/wire/peer_message.hpp"
 #include "node/identity/messenger.hpp"
 #include "node/state/applier.hpp"
 #include "node/state/runtime.hpp"
-#include "node/storage/gate_census.hpp"
-#include "node/storage/held_appends.hpp"
 
 namespace keel {
+
+// Which members have an AppendGate. A leader without one cannot tell whether anybody has the data of a command. If
+// nobody has, the members with a gate would wait at that entry forever, so such a leader accepts no commands.
+//
+// A node with a gate announces it with a DataPart that answers no request. Releases that do not know this ignore it.
+class GateCensus {
+ public:
+  [[nodiscard]] static DataPart announcement() { return {.tag = 0, .size = 0, .gone = true, .bytes = {}}; }
+
+  // Call this for every message of a peer. An announcement holds until the peer restarts.
+  void observe(const PeerMessage& message) {
+    const auto* part = std::get_if<DataPart>(&message.body);
+    if (part != nullptr && *part == announcement()) {
+      gated_[message.from] = message.sender.run;
+    } else if (const auto known = gated_.find(message.from); known != gated_.end()) {
+      if (known->second != message.sender.run) gated_.erase(known);
+    }
+  }
+  // A voter with a gate that can lead, or `nobody`.
+  [[nodiscard]] NodeId gated_voter(const Cluster& cluster) const {
+    for (const auto& [peer, run] : gated_) {
+      if (cluster.can_lead(peer)) return peer;
+    }
+    return nobody;
+  }
+
+  // Whether this node's own announcement is due. If so, the next one is due after `interval`.
+  [[nodiscard]] bool take_announcement(Instant now, Duration interval) {
+    if (now < next_announcement_) return false;
+    next_announcement_ = now + interval;
+    return true;
+  }
+  [[nodiscard]] Instant next_announcement() const { return next_announcement_; }
+  void announce_soon() { next_announcement_ = {}; }
+
+ private:
+  std::map<NodeId, Run> gated_;  // the start in which each peer has announced its gate
+  Instant next_announcement_{};
+};
+
+// The append requests, or their remainders, whose first entry has no data here or follows such an entry. A request
+// beyond the limits is dropped, and the leader sends it again.
+class HeldAppends {
+ public:
+  struct Held {
+    Message message;
+    std::size_t bytes = 0;
+    [[nodiscard]] const Entries& entries() const { return std::get<AppendRequest>(message.body).entries; }
+  };
+
+  // Holds a request. A repeated request replaces the earlier one only if it is larger.
+  void hold(Message message);
+  // Drops the requests whose sender does not lead any more.
+  void drop_before(Term term);
+  void clear();
+  [[nodiscard]] bool holds(LogPosition position) const;
+  [[nodiscard]] bool empty() const { return held_.empty(); }
+  // The held requests, by the index before their first entry.
+  [[nodiscard]] const std::map<Index, Held>& all() const { return held_; }
+
+  // The next three functions require that a request is held.
+  [[nodiscard]] Index first_previous() const { return held_.begin()->first; }
+  [[nodiscard]] const Entry& first_entry() const { return held_.begin()->second.entries().front(); }
+  [[nodiscard]] Message take_first() { return take(held_.begin()); }
+
+  // The limits match how much a leader sends without an acknowledgement.
+  static constexpr std::size_t max_held = 64;
+  static constexpr std::size_t max_held_bytes = 32u << 20;
+
+ private:
+  Message take(std::map<Index, Held>::iterator at);
+
+  std::map<Index, Held> held_;
+  std::size_t held_bytes_ = 0;
+};
 
 struct DataGateNeeds {
   Runtime& node;

@@ -6,7 +6,7 @@
 
 #include "core/base/try.hpp"
 #include "core/raft/sole_voter.hpp"
-#include "node/storage/entry_repair.hpp"
+#include "node/storage/log_repair.hpp"
 
 namespace keel {
 namespace {

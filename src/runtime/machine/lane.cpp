@@ -1,8 +1,12 @@
 #include "runtime/machine/lane.hpp"
 
+#include <chrono>
+#include <optional>
 #include <utility>
+#include <vector>
 
-#include "runtime/port/machine_thread.hpp"
+#include "runtime/machine/catching.hpp"
+#include "runtime/port/thread.hpp"
 
 namespace keel {
 
@@ -83,6 +87,151 @@ void Lane::close() {
   const auto urgent = std::exchange(urgent_, {});
   const auto answers = std::exchange(answers_, {});
   lock.unlock();  // their destructors may add tasks
+}
+
+namespace {
+
+using Piece = std::vector<std::byte>;
+
+// Each read waits for a whole batch, so a source with small pieces is read many times in a row, for up to this long.
+constexpr Duration longest_gathering = std::chrono::milliseconds(10);
+
+// Used on the worker.
+struct TakenSource {
+  Result<std::unique_ptr<SnapshotSource>> source;
+  bool has_ended = false;
+};
+
+// Serves one read of the node by collecting pieces from the machine's source, on the worker.
+class Gathering : public std::enable_shared_from_this<Gathering> {
+ public:
+  Gathering(std::shared_ptr<Lane> lane, const Executor& worker, std::weak_ptr<TakenSource> taken, std::size_t max_bytes,
+            Completion<Piece> done)
+      : lane_(std::move(lane)),
+        worker_(worker),
+        taken_(std::move(taken)),
+        max_bytes_(max_bytes),
+        done_(std::move(done)) {}
+
+  void read() {
+    const auto taken = taken_.lock();
+    if (taken == nullptr) return;
+    if (!taken->source) return answer(std::unexpected(taken->source.error()));
+    const Instant now = worker_.now();
+    if (!begun_) begun_ = now;
+    if (taken->has_ended || bytes_.size() >= max_bytes_ || now - *begun_ >= longest_gathering)
+      return answer(std::move(bytes_));
+    const auto asked = catching([&] {
+      (*taken->source)
+          ->read(max_bytes_ - bytes_.size(), [self = shared_from_this(), number = reads_](Result<Piece> piece) {
+            self->lane_->resume([self, number, piece = std::move(piece)]() mutable {
+              if (number == self->reads_) self->take(std::move(piece));
+            });
+          });
+    });
+    if (!asked) take(std::unexpected(asked.error()));
+  }
+
+ private:
+  void take(Result<Piece> piece) {
+    ++reads_;
+    if (!piece) return answer(std::move(piece));
+    if (const auto taken = taken_.lock()) taken->has_ended = piece->empty();
+    if (bytes_.empty()) {
+      bytes_ = std::move(*piece);
+    } else {
+      bytes_.insert(bytes_.end(), piece->begin(), piece->end());
+    }
+    read();
+  }
+  void answer(Result<Piece> piece) {
+    lane_->answer([done = std::move(done_), piece = std::move(piece)]() mutable { done(std::move(piece)); });
+  }
+
+  const std::shared_ptr<Lane> lane_;
+  const Executor& worker_;
+  const std::weak_ptr<TakenSource> taken_;
+  const std::size_t max_bytes_;
+  Completion<Piece> done_;
+  Piece bytes_;
+  std::optional<Instant> begun_;
+  std::uint64_t reads_ = 0;  // the number of completed reads; a second answer to a read is ignored
+};
+
+class WorkersSource final : public SnapshotSource {
+ public:
+  WorkersSource(std::shared_ptr<Lane> lane, const Executor& worker, std::shared_ptr<TakenSource> taken)
+      : lane_(std::move(lane)), worker_(worker), taken_(std::move(taken)) {}
+  ~WorkersSource() override {
+    lane_->call([taken = std::move(taken_)] {});
+  }
+  WorkersSource(const WorkersSource&) = delete;
+  WorkersSource& operator=(const WorkersSource&) = delete;
+
+  void read(std::size_t max_bytes, Completion<Piece> done) override {
+    auto if_alive = [alive = std::weak_ptr(alive_), done = std::move(done)](Result<Piece> piece) mutable {
+      if (!alive.expired()) done(std::move(piece));
+    };
+    lane_->call([gathering = std::make_shared<Gathering>(lane_, worker_, taken_, max_bytes, std::move(if_alive))] {
+      gathering->read();
+    });
+  }
+
+ private:
+  const std::shared_ptr<Lane> lane_;
+  const Executor& worker_;
+  std::shared_ptr<TakenSource> taken_;
+  const std::shared_ptr<const void> alive_ = std::make_shared<char>();
+};
+
+class NodesSource final : public SnapshotSource {
+ public:
+  NodesSource(std::shared_ptr<Lane> lane, std::weak_ptr<SnapshotSource> source, std::function<void(Error)> failed)
+      : lane_(std::move(lane)),
+        source_(std::move(source)),
+        failed_(std::make_shared<std::function<void(Error)>>(std::move(failed))) {}
+
+  void read(std::size_t max_bytes, Completion<Piece> done) override {
+    Completion<Piece> on_worker = [weak = std::weak_ptr(failed_), done = std::move(done)](Result<Piece> piece) mutable {
+      const auto failed = weak.lock();
+      if (failed == nullptr) return;
+      if (auto taken = catching([&] { done(std::move(piece)); }); !taken) (*failed)(std::move(taken).error());
+    };
+    lane_->answer([lane = lane_, weak = source_, max_bytes, on_worker = std::move(on_worker)]() mutable {
+      const auto source = weak.lock();
+      if (source == nullptr) return;
+      source->read(max_bytes, [lane, on_worker = std::move(on_worker)](Result<Piece> piece) mutable {
+        if (!on_worker) return;
+        lane->resume(
+            [done = std::exchange(on_worker, nullptr), piece = std::move(piece)]() mutable { done(std::move(piece)); });
+      });
+    });
+  }
+
+ private:
+  const std::shared_ptr<Lane> lane_;
+  const std::weak_ptr<SnapshotSource> source_;
+  const std::shared_ptr<std::function<void(Error)>> failed_;  // also tells completions that this source exists
+};
+
+}  // namespace
+
+std::unique_ptr<SnapshotSource> source_on_worker(
+    std::shared_ptr<Lane> lane, const Executor& worker,
+    std::move_only_function<Result<std::unique_ptr<SnapshotSource>>()> take) {
+  auto taken = std::make_shared<TakenSource>();
+  lane->call([taken, take = std::move(take)]() mutable {
+    const auto asked = catching([&] { taken->source = take(); });
+    if (!asked) taken->source = std::unexpected(asked.error());
+    if (taken->source && *taken->source == nullptr)
+      taken->source = fail(ErrorCode::failed, "the state machine returned a null snapshot source");
+  });
+  return std::make_unique<WorkersSource>(std::move(lane), worker, std::move(taken));
+}
+
+std::unique_ptr<SnapshotSource> source_on_node(std::shared_ptr<Lane> lane, std::weak_ptr<SnapshotSource> source,
+                                               std::function<void(Error)> failed) {
+  return std::make_unique<NodesSource>(std::move(lane), std::move(source), std::move(failed));
 }
 
 }  // namespace keel

@@ -3,8 +3,12 @@
 #pragma once
 
 #include "keel/port/durable_machine.hpp"
+#include "keel/port/state_machine.hpp"
 
 namespace keel {
+
+// Whether the machine is a SessionMachine, or wraps one.
+[[nodiscard]] inline bool has_sessions(const StateMachine& machine) { return !machine.session_terms().empty(); }
 
 struct MachineStack {
   bool has_sessions = false;

@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "runtime/machine/catching.hpp"
-#include "runtime/machine/lane_sources.hpp"
+#include "runtime/machine/lane.hpp"
 #include "runtime/machine/late_answers.hpp"
-#include "runtime/port/machine_thread.hpp"
+#include "runtime/port/thread.hpp"
 #include "runtime/port/thread_executor.hpp"
 
 namespace keel {

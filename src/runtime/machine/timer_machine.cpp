@@ -9,9 +9,9 @@
 
 #include "core/base/byte_text.hpp"
 #include "runtime/machine/catching.hpp"
-#include "runtime/machine/has_sessions.hpp"
 #include "runtime/machine/session_table.hpp"
-#include "runtime/machine/timer_snapshot.hpp"
+#include "runtime/machine/stack.hpp"
+#include "runtime/machine/timer_format.hpp"
 
 namespace keel {
 

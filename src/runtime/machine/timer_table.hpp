@@ -15,7 +15,7 @@
 #include "keel/port/durable_machine.hpp"
 #include "runtime/machine/passed_over.hpp"
 #include "runtime/machine/stored_history.hpp"
-#include "runtime/machine/timer_entry.hpp"
+#include "runtime/machine/timer_format.hpp"
 
 namespace keel {
 

@@ -26,7 +26,7 @@ inline constexpr std::size_t max_gathered = 64;
 // it. Destroying it closes it; that is allowed inside its tasks, and no task runs afterwards.
 //
 // Errors of `read` and `write`: `io`; `not_found` if the other machine says that nobody listens there; `overloaded` if
-// a limit of this machine has ended the stream; with TLS also `denied` and `unsupported` (tls/handshake.hpp).
+// a limit of this machine has ended the stream; with TLS also `denied` and `unsupported` (tls/tls_stream.hpp).
 class Stream {
  public:
   virtual ~Stream() = default;

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "keel/port/executor.hpp"
-#include "runtime/tls/handshake.hpp"
+#include "runtime/tls/tls_stream.hpp"
 
 namespace keel::tls {
 

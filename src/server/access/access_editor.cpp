@@ -9,7 +9,7 @@
 #include "core/base/words.hpp"
 #include "core/raft/access_list.hpp"
 #include "runtime/tls/password.hpp"
-#include "server/access/parked_revocations.hpp"
+#include "server/access/revocations.hpp"
 
 namespace keel {
 namespace {

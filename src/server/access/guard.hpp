@@ -8,13 +8,13 @@
 #include <vector>
 
 #include "keel/replica/options.hpp"
-#include "runtime/transport/tcp/certificate_choice.hpp"
+#include "runtime/transport/tcp/peer_guard.hpp"
 #include "server/access/audit_log.hpp"
 #include "server/access/node_certificates.hpp"
 #include "server/access/passwords.hpp"
 #include "server/access/reloaded.hpp"
+#include "server/access/revocations.hpp"
 #include "server/access/rights.hpp"
-#include "server/access/seen_certificates.hpp"
 #include "server/group/platform.hpp"
 
 namespace keel {
@@ -121,5 +121,9 @@ class Guard final : public Observer {
   TimerId notify_timer_;
   bool is_stopped_ = false;
 };
+
+// Refuses a security option that would have no effect, because its user believes that it protects something. Error:
+// `invalid`.
+[[nodiscard]] Result<void> check_security_options(const ReplicaOptions& options);
 
 }  // namespace keel

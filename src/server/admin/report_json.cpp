@@ -7,11 +7,9 @@
 #include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "keel/replica/report.hpp"
-#include "server/admin/directory_text.hpp"
+#include "server/admin/configuration_text.hpp"
 #include "server/admin/hex.hpp"
 #include "server/admin/json_fields.hpp"
-#include "server/admin/role_names.hpp"
-#include "server/admin/settings_text.hpp"
 
 namespace keel {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "core/base/try.hpp"
-#include "runtime/machine/has_sessions.hpp"
+#include "runtime/machine/stack.hpp"
 #include "server/group/first_start.hpp"
 #include "server/group/genesis.hpp"
 #include "server/group/invitation.hpp"

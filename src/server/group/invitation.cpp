@@ -12,7 +12,6 @@
 #include "server/admin/admin_call.hpp"
 #include "server/admin/command_body.hpp"
 #include "server/admin/hex.hpp"
-#include "server/admin/refusal.hpp"
 
 namespace keel {
 namespace {

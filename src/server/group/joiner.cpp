@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 
 #include "keel/base/json.hpp"
-#include "server/admin/directory_text.hpp"
-#include "server/admin/refusal.hpp"
-#include "server/admin/role_names.hpp"
+#include "server/admin/admin_call.hpp"
+#include "server/admin/configuration_text.hpp"
+#include "server/admin/hex.hpp"
 #include "server/group/invitation.hpp"
 
 namespace keel {

@@ -11,7 +11,7 @@
 #include "server/process/correction.hpp"
 #include "stores/storage/shared/stopped_log.hpp"
 #include "stores/storage/wal/wal_recovery.hpp"
-#include "stores/storage/wal/wal_votes.hpp"
+#include "stores/storage/wal/wal_votes_and_notes.hpp"
 
 namespace keel::multi {
 namespace {

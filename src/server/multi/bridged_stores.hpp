@@ -5,8 +5,7 @@
 #include <memory>
 
 #include "server/multi/channel.hpp"
-#include "stores/storage/shared/group_log.hpp"
-#include "stores/storage/shared/group_snapshots.hpp"
+#include "stores/storage/shared/group_stores.hpp"
 
 namespace keel::multi {
 

@@ -1,8 +1,96 @@
 #include "server/multi/budgeted_log.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace keel::multi {
+namespace {
+
+// This host counts in any case: its own space is checked by the node.
+bool has_majority_with(const Cluster& group, const LoopLinks& links, const auto& has_space) {
+  return group.is_quorum([&](NodeId host) {
+    const auto peer = links.peers().find(host);
+    return host == links.self() || (peer != links.peers().end() && peer->second.is_up && has_space(host, peer->second));
+  });
+}
+
+const Progress* progress_of(NodeId host, const Raft& leader) {
+  const auto& peers = std::get<Leader>(leader.role_state()).peers;
+  const auto peer = std::ranges::find(peers, host, &Progress::id);
+  return peer == peers.end() ? nullptr : &*peer;
+}
+
+}  // namespace
+
+Capacity PeerSpace::capacity_of(const Cluster& group) const {
+  if (!links_.has_full_peer()) return Capacity::all;
+  for (const Capacity least : {Capacity::only_commands, Capacity::only_deletions, Capacity::none}) {
+    if (has_majority_with(group, links_, [least](NodeId, const PeerState& peer) { return peer.capacity <= least; }))
+      return least;
+  }
+  return Capacity::all;
+}
+
+bool PeerSpace::is_nearly_full(const Progress& peer, const Raft& leader) const {
+  if (peer.is_fit) return false;
+  const auto host = links_.peers().find(peer.id);
+  return host != links_.peers().end() && host->second.free_bytes < reserve_ + leader.options().max_entry_bytes;
+}
+
+// A follower that lacks committed entries needs its last space for those.
+bool PeerSpace::majority_has(const Raft& leader, std::uint64_t free_bytes) const {
+  const Cluster& group = leader.cluster();
+  const auto has_space = [&](NodeId host, const PeerState& peer) {
+    const Progress* const progress = progress_of(host, leader);
+    if (progress != nullptr && progress->match < leader.commit() && is_nearly_full(*progress, leader)) return false;
+    const auto sent = unreported_.find(host);
+    return peer.free_bytes >=
+           free_bytes + (sent == unreported_.end() ? 0 : senders() * threads_ * sent->second.since_tick_before);
+  };
+  return has_majority_with(group, links_, has_space) ||
+         !group.is_quorum([this](NodeId host) { return links_.is_up(host); });
+}
+
+void PeerSpace::count_proposed(const Leader& leader, std::uint64_t bytes) {
+  for (const Progress& peer : leader.peers) {
+    Unreported& sent = unreported_[peer.id];
+    sent.since_last_tick += bytes;
+    sent.since_tick_before += bytes;
+  }
+}
+
+void PeerSpace::begin_tick() {
+  last_blockages_ = std::exchange(blockages_, {});
+  std::erase_if(unreported_, [](const auto& each) { return each.second.since_last_tick == 0; });
+  for (auto& [host, sent] : unreported_)
+    sent.since_tick_before = std::exchange(sent.since_last_tick, 0);
+}
+
+// An unfit peer may be dropping the uncommitted entries, so they do not count against its space. Otherwise they would
+// block the deletions of other groups.
+void PeerSpace::count_backlog(const Raft& raft) {
+  const auto* leader = std::get_if<Leader>(&raft.role_state());
+  if (leader == nullptr) return;
+  for (const Progress& peer : leader->peers) {
+    if (peer.is_fit && peer.match < raft.log().last().index)
+      unreported_[peer.id].since_last_tick += leader->uncommitted_bytes;
+  }
+}
+
+// The successor must win without this leader's vote, and a host without any space does not vote.
+bool PeerSpace::is_blocked(GroupId group, const Raft& leader, Instant now) {
+  if (leader.commit() == leader.log().last().index) return false;
+  const Progress* const best = progress_of(leader.best_successor(), leader);
+  if (best == nullptr || best->match == leader.log().last().index || !is_nearly_full(*best, leader)) return false;
+  const auto votes = [this](NodeId host) {
+    return host != links_.self() && links_.is_up(host) && links_.peers().at(host).free_bytes >= reserve_ / 4;
+  };
+  if (!votes(best->id) || !leader.cluster().is_quorum(votes)) return false;
+  const auto before = last_blockages_.find(group);
+  const bool is_same = before != last_blockages_.end() && before->second.stored_until == best->match;
+  const Blockage& blockage = blockages_[group] = is_same ? before->second : Blockage{best->match, now};
+  return now >= blockage.since + 3 * leader.options().election_timeout;
+}
 
 using shared::SpaceBudget;
 

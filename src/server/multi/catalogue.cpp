@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "core/base/try.hpp"
-#include "core/wire/error_code.hpp"
+#include "core/wire/fields.hpp"
 
 namespace keel::multi {
 namespace {

@@ -4,10 +4,9 @@
 #include <set>
 
 #include "keel/raft/random.hpp"
-#include "server/multi/backlog_watch.hpp"
 #include "server/multi/balancer.hpp"
+#include "server/multi/catalogue.hpp"
 #include "server/multi/copy_replay.hpp"
-#include "server/multi/hosts_format.hpp"
 #include "server/multi/quiescence.hpp"
 #include "server/multi/space_reclaimer.hpp"
 

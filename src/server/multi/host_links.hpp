@@ -1,14 +1,73 @@
 #pragma once
 
+#include <algorithm>
+#include <cstddef>
 #include <deque>
 #include <map>
 
+#include "keel/base/time.hpp"
+#include "keel/wire/peer_message.hpp"
 #include "runtime/transport/tcp/tcp_hub.hpp"
-#include "server/multi/fair_queue.hpp"
-#include "server/multi/probation.hpp"
 #include "server/multi/records.hpp"
 
 namespace keel::multi {
+
+// The approximate size of a message in bytes, on the wire and in memory.
+[[nodiscard]] std::size_t weight_of(const PeerMessage& message);
+
+// The messages that wait for one connection, in a queue for each group. The groups take turns by bytes (deficit round
+// robin), so a message waits for one turn of each other group, however much those have to send.
+class FairQueue {
+ public:
+  static constexpr std::size_t bytes_per_turn = 16u << 10;
+
+  void push(PeerMessage message);
+  // `pop` and `drop_largest` require that the queue is not empty.
+  [[nodiscard]] PeerMessage pop();
+  // Drops the messages of the group that has the most bytes, and returns that group.
+  GroupId drop_largest();
+
+  [[nodiscard]] bool empty() const { return turns_.empty(); }
+  [[nodiscard]] std::size_t bytes() const { return bytes_; }
+
+ private:
+  struct Queue {
+    std::deque<PeerMessage> messages;
+    std::size_t bytes = 0;
+    std::size_t credit = bytes_per_turn;
+  };
+
+  std::map<GroupId, Queue> queues_;  // none is empty
+  std::deque<GroupId> turns_;
+  std::size_t bytes_ = 0;
+};
+
+// Decides when a host that has failed may get leaderships again: after a time of good health, which grows with each
+// relapse. With an election timeout of 1 s that time is 1 s, 4 s, 16 s and then 64 s. A host that has stayed well for
+// 128 s begins again at 1 s.
+class Probation {
+ public:
+  // Call when the host has been silent for an election timeout, or has restarted.
+  void fail(Instant now) {
+    const bool was_long_well = now >= unwell_at_ + 2 * longest * timeout_;
+    timeouts_ = was_long_well ? 1 : std::clamp(4 * timeouts_, 1, longest);
+    unwell_at_ = now;
+  }
+  // Call when the host's beat has arrived, `silence` after its previous beat. A host whose beats come late is too busy
+  // to lead.
+  void hear(Instant now, Duration silence) {
+    if (silence > timeout_ / 2 && timeouts_ > 0 && !is_over(now - silence)) unwell_at_ = now;
+  }
+  [[nodiscard]] bool is_over(Instant now) const { return now >= unwell_at_ + timeouts_ * timeout_; }
+  void set_election_timeout(Duration timeout) { timeout_ = timeout; }
+
+ private:
+  static constexpr int longest = 64;
+
+  Duration timeout_{};
+  Instant unwell_at_{};
+  int timeouts_ = 0;
+};
 
 // What a host knows of another one, from its beats.
 struct PeerHost {

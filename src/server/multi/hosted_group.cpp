@@ -5,7 +5,7 @@
 #include "client/node_source.hpp"
 #include "core/base/try.hpp"
 #include "keel/port/call_options.hpp"
-#include "runtime/machine/has_sessions.hpp"
+#include "runtime/machine/stack.hpp"
 
 namespace keel::multi {
 namespace {

@@ -5,7 +5,7 @@
 #include <memory>
 #include <mutex>
 
-#include "client/consumer_hub.hpp"
+#include "client/consumer_core.hpp"
 #include "client/service.hpp"
 #include "server/group/call_queue.hpp"
 #include "server/group/leader_work.hpp"

@@ -7,8 +7,7 @@
 #include "keel/raft/log.hpp"
 #include "keel/storage/memory_snapshot_store.hpp"
 #include "server/multi/records.hpp"
-#include "stores/storage/shared/group_log.hpp"
-#include "stores/storage/shared/group_snapshots.hpp"
+#include "stores/storage/shared/group_stores.hpp"
 
 namespace keel::multi {
 

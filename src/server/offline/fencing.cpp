@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "node/identity/history_rank.hpp"
-#include "server/offline/recovery_fencing.hpp"
+#include "server/offline/fencing.hpp"
 
 namespace keel {
 namespace {

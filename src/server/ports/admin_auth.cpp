@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include "core/base/text.hpp"
-#include "server/ports/may_be_shut_out.hpp"
+#include "server/ports/port_access.hpp"
 
 namespace keel {
 namespace {

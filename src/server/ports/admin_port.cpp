@@ -9,11 +9,10 @@
 #include "keel/base/json.hpp"
 #include "server/admin/backup_offer.hpp"
 #include "server/admin/command_body.hpp"
-#include "server/admin/member_changes.hpp"
-#include "server/admin/settings_text.hpp"
+#include "server/admin/configuration_text.hpp"
 #include "server/group/invitation.hpp"
-#include "server/ports/guarded_address.hpp"
 #include "server/ports/page.hpp"
+#include "server/ports/port_access.hpp"
 #include "server/ports/repeated_change.hpp"
 
 namespace keel {

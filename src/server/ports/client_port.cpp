@@ -13,8 +13,7 @@
 #include "core/base/text.hpp"
 #include "core/base/try.hpp"
 #include "server/access/list_confirmer.hpp"
-#include "server/ports/guarded_address.hpp"
-#include "server/ports/may_be_shut_out.hpp"
+#include "server/ports/port_access.hpp"
 
 namespace keel {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/admin/member_changes.hpp"
+#include "server/admin/configuration_text.hpp"
 
 namespace keel {
 namespace {

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "core/base/try.hpp"
-#include "server/access/security_options.hpp"
+#include "server/access/guard.hpp"
 #include "server/process/correction.hpp"
 #include "stores/storage/wal/wal_recovery.hpp"
 

@@ -6,8 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "client/consumer_hub.hpp"
+#include "client/consumer_core.hpp"
 #include "client/node_source.hpp"
+#include "keel/node/node.hpp"
 #include "runtime/transport/tcp/tcp_hub.hpp"
 #include "server/access/access_editor.hpp"
 #include "server/access/peer_access.hpp"
@@ -19,9 +20,30 @@
 #include "server/ports/admin_port.hpp"
 #include "server/ports/client_port.hpp"
 #include "server/process/refused_leader.hpp"
-#include "server/process/shared_timeout.hpp"
 
 namespace keel {
+
+// Keeps a transport's silence timeout at the election timeout that the members share, or at `own` if they share none.
+class SharedTimeout final : public Observer {
+ public:
+  SharedTimeout(TcpHub& transport, Duration own, const Configuration& current) : transport_(transport), own_(own) {
+    follow(current);
+  }
+
+  [[nodiscard]] EventMask wants() const override { return bit_of<ConfigurationInForce>(); }
+  void on_event(const Event& event) override {
+    if (const auto* changed = std::get_if<ConfigurationInForce>(std::get_if<RaftEvent>(&event.what)))
+      follow(*changed->configuration);
+  }
+
+ private:
+  void follow(const Configuration& configuration) {
+    transport_.set_silence_timeout(configuration.settings.election_timeout.value_or(own_));
+  }
+
+  TcpHub& transport_;
+  Duration own_;
+};
 
 // What a process owns for its group: the data directory, the connections to peers, and the ports for operators and
 // clients. It is a whole replica but for the thread, on any platform. Lives on the platform's executor, whose tasks

@@ -7,8 +7,8 @@
 #include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "keel/base/json.hpp"
+#include "server/admin/admin_call.hpp"
 #include "server/admin/backup_offer.hpp"
-#include "server/admin/refusal.hpp"
 #include "server/group/invitation.hpp"
 #include "server/threads/system_platform.hpp"
 

@@ -7,7 +7,6 @@
 #include <boost/asio/post.hpp>
 
 #include "runtime/asio/callbacks.hpp"
-#include "runtime/port/machine_thread.hpp"
 #include "runtime/port/thread.hpp"
 
 namespace keel {

@@ -11,7 +11,7 @@
 #include "core/base/try.hpp"
 #include "keel/replica/upgrade.hpp"
 #include "keel/storage/posix_disk.hpp"
-#include "server/offline/upgrade/staged_disk.hpp"
+#include "server/offline/upgrade/staged_log.hpp"
 #include "server/offline/upgrade/upgrade.hpp"
 #include "server/threads/system_platform.hpp"
 #include "stores/storage/other_formats.hpp"

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "client/consumer_hub.hpp"
+#include "client/consumer_core.hpp"
 #include "client/group_router.hpp"
 #include "client/remote_source.hpp"
 #include "sim/operator/sim_platform.hpp"

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/byte_text.hpp"
 #include "keel/port/session_machine.hpp"
 #include "sim/watched.hpp"
 
@@ -150,6 +151,38 @@ void Ledger::read(Index index, Index earlier) {
 Index Ledger::command_up_to(Index index) const {
   const auto after = lines_.upper_bound(index);
   return after == lines_.begin() ? Index() : std::prev(after)->first;
+}
+
+void UnansweredBatch::begin(std::span<const Command> commands) {
+  commands_.clear();
+  for (const Command& each : commands) {
+    const Command bare{.index = each.index,
+                       .term = each.term,
+                       .kind = each.kind,
+                       .bytes = {},
+                       .envelope = each.envelope,
+                       .context = {}};
+    commands_.push_back({bare, std::string(each.text().substr(0, command_mark_size))});
+  }
+}
+
+void UnansweredBatch::executed(Index index) {
+  const auto found =
+      std::ranges::lower_bound(commands_, index, {}, [](const Kept& kept) { return kept.command.index; });
+  if (found != commands_.end()) found->is_executed = true;
+}
+
+bool UnansweredBatch::report(Index applied, Ledger& ledger) {
+  std::vector<Kept> committed = std::exchange(commands_, {});
+  std::erase_if(committed, [applied](const Kept& kept) {
+    const bool has_not_fired = kept.command.is_timer() && !kept.is_executed;
+    return kept.command.index > applied || has_not_fired;
+  });
+  for (Kept& kept : committed) {
+    kept.command.bytes = as_bytes(kept.mark);
+    ledger.applied_without_reply(kept.command, kept.is_executed);
+  }
+  return !committed.empty();
 }
 
 }  // namespace keel::sim

@@ -4,8 +4,10 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "keel/follow.hpp"
 #include "keel/node/node.hpp"
@@ -68,6 +70,29 @@ class Ledger {
   std::map<Term, std::string> leaders_;
   Index answered_;
   LogPosition given_out_;  // the previous cluster's last position, which new commands must exceed; see Raised
+};
+
+// The batch that a server's store is applying. If the process ends, the store may have committed some of it, and then
+// never gets those commands again. The ledger must hear of them all the same, because no other server may have applied
+// them yet.
+class UnansweredBatch {
+ public:
+  void begin(std::span<const Command> commands);
+  // Notes that the command has reached the store, instead of being answered by its session.
+  void executed(Index index);
+  void answered() { commands_.clear(); }
+
+  // Call this at the next start, when the store has all commands up to `applied`. Reports the unanswered ones to the
+  // ledger, and returns false if there are none.
+  bool report(Index applied, Ledger& ledger);
+
+ private:
+  struct Kept {
+    Command command;  // without its bytes
+    std::string mark;
+    bool is_executed = false;
+  };
+  std::vector<Kept> commands_;
 };
 
 }  // namespace keel::sim

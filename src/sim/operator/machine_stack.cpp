@@ -1,11 +1,165 @@
 #include "sim/operator/machine_stack.hpp"
 
+#include <cerrno>
+#include <cstdlib>
+#include <system_error>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "keel/port/session_machine.hpp"
+#include "keel/port/snapshot_source.hpp"
 #include "keel/port/threaded_machine.hpp"
+#include "sim/digest.hpp"
 
 namespace keel::sim {
+namespace {
+
+constexpr double chance_of_sync = 0.1;
+
+// A sixth of the commands set one of four timers, which may be overdue already, and a few cancel one. The result shows
+// in the reply.
+bool change_timer(const Command& command, Random random) {
+  const std::string id = fmt::format("t{}", random.below(4));
+  const std::uint64_t choice = random.below(30);
+  if (choice == 0) return command.cancel(id);
+  if (choice > 5) return false;
+  const std::chrono::milliseconds delay(static_cast<std::int64_t>(random.below(2500)) - 500);
+  return command.schedule(id, command.time() + delay, std::to_string(choice)).has_value();
+}
+
+// A store behaves differently when it is short of space, and containers often have a tiny /dev/shm.
+std::filesystem::path place_for_databases() {
+  constexpr std::uintmax_t ample_bytes = std::uintmax_t{4} << 30;
+  std::error_code failed;
+  const std::filesystem::space_info memory = std::filesystem::space("/dev/shm", failed);
+  return !failed && memory.available >= ample_bytes ? "/dev/shm" : std::filesystem::temp_directory_path();
+}
+
+}  // namespace
+
+Reply execute_on_keys(KeyValues& keys, const Command& command, bool sets_timers) {
+  const std::string_view text = command.text();
+  const std::string_view key = command.is_timer() ? command.timer_id : text.substr(0, text.find_first_of("+\n"));
+  std::uint64_t hash = mix(digest_of(keys.get(key)), digest_of(key) + digest_of(text));
+  if (sets_timers && change_timer(command, Random(hash))) ++hash;
+  std::string value = fmt::format("{:016x}", hash);
+  keys.put(key, value);
+  return value;
+}
+
+std::string KeyMap::get(std::string_view key) {
+  const auto found = values_.find(key);
+  return found == values_.end() ? std::string() : found->second;
+}
+
+void KeyMap::put(std::string_view key, std::string_view value) {
+  const auto [place, is_new] = values_.try_emplace(std::string(key));
+  if (!is_new) digest_ -= mix(digest_of(key), digest_of(place->second));
+  place->second = value;
+  digest_ += mix(digest_of(key), digest_of(value));
+}
+
+std::string KeyMap::save() const {
+  std::string saved;
+  for (const auto& [key, value] : values_)
+    saved.append(key).append("\n").append(value).append("\n");
+  return saved;
+}
+
+bool KeyMap::load(std::string_view saved) {
+  *this = {};
+  while (!saved.empty()) {
+    const std::size_t key_end = saved.find('\n');
+    const std::size_t end = saved.find('\n', key_end + 1);
+    if (end == std::string_view::npos) return false;
+    put(saved.substr(0, key_end), saved.substr(key_end + 1, end - key_end - 1));
+    saved.remove_prefix(end + 1);
+  }
+  return true;
+}
+
+const std::filesystem::path& MachineFiles::directory() {
+  if (!directory_.empty()) return directory_;
+  std::string name = place_for_databases() / "keel-sim-XXXXXX";
+  if (::mkdtemp(name.data()) == nullptr) throw std::system_error(errno, std::generic_category(), "create " + name);
+  return directory_ = name;
+}
+
+void MachineFiles::copy_from(const MachineFiles& other) {
+  erase();
+  contents_ = synced_ = other.contents_;
+  if (!other.directory_.empty())
+    std::filesystem::copy(other.directory_, directory(), std::filesystem::copy_options::recursive);
+}
+
+// The directory's name stays, because a store may have been made for it.
+void MachineFiles::erase() {
+  contents_ = synced_ = {};
+  if (directory_.empty()) return;
+  std::filesystem::remove_all(directory_);
+  std::filesystem::create_directory(directory_);
+}
+
+MachineFiles::~MachineFiles() {
+  std::error_code ignored;
+  if (!directory_.empty()) std::filesystem::remove_all(directory_, ignored);
+}
+
+Result<DurableMachine::Values> FileKeyMachine::values() {
+  const auto& stored = files_.contents().values;
+  return Values(stored.begin(), stored.end());
+}
+
+void FileKeyMachine::apply_with(std::span<Command> commands, Index up_to, Finish finish, Completion<Replies> done) {
+  Replies replies;
+  for (const Command& command : commands)
+    replies.push_back(execute_(files_.contents().keys, command));
+  commit(up_to, finish ? finish(replies) : Values());
+  if (random_.chance(chance_of_sync)) files_.sync();
+  thread_.post([this, node = node_, replies = std::move(replies), done = std::move(done)]() mutable {
+    if (node == node_) done(std::move(replies));
+  });
+}
+
+Result<std::unique_ptr<SnapshotSource>> FileKeyMachine::snapshot() {
+  return make_snapshot_source([saved = files_.contents().keys.save()]() mutable { return std::exchange(saved, {}); });
+}
+
+// The old state stays until the new one is complete.
+void FileKeyMachine::restore_with(std::unique_ptr<SnapshotSource> source, Index index, Values values,
+                                  Completion<void> done) {
+  const auto saved = std::make_shared<std::string>();
+  const auto take = [saved](std::string_view piece) -> Result<void> {
+    saved->append(piece);
+    return {};
+  };
+  read_snapshot(std::move(source), take,
+                [this, saved, index, values = std::move(values), done = std::move(done)](Result<void> read) mutable {
+                  if (!read) return done(std::move(read));
+                  KeyMap keys;
+                  if (!keys.load(*saved)) return done(fail(ErrorCode::invalid, "the snapshot has no keys"));
+                  files_.contents().keys = std::move(keys);
+                  files_.contents().values.clear();
+                  commit(index, values);
+                  files_.sync();
+                  done({});
+                });
+}
+
+void FileKeyMachine::commit(Index applied, const Values& values) {
+  MachineFiles::Contents& contents = files_.contents();
+  for (const auto& [name, value] : values) {
+    if (value.empty()) {
+      contents.values.erase(name);
+    } else {
+      contents.values[name] = value;
+    }
+  }
+  contents.applied = applied;
+  contents.history = history_.value_or(contents.history);
+}
+
 namespace {
 
 // Hides that a machine is a DurableMachine. A user who needs neither sessions nor timers derives from StateMachine

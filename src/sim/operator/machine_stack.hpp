@@ -1,15 +1,124 @@
 #pragma once
 
+#include <cstdint>
+#include <filesystem>
 #include <functional>
+#include <map>
 #include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
 #include <vector>
 
+#include "keel/port/durable_machine.hpp"
+#include "keel/port/executor.hpp"
+#include "keel/port/simple_machine.hpp"
 #include "keel/replica/options.hpp"
+#include "keel/sim/random.hpp"
 #include "keel/sim/random_run.hpp"
-#include "sim/operator/key_machines.hpp"
-#include "sim/operator/sim_thread.hpp"
+#include "sim/databases.hpp"
+#include "sim/operator/sim_platform.hpp"
 
 namespace keel::sim {
+
+// The simulator's own state machine for whole replicas: its commands, and its two stores that are not databases.
+
+// Executes "KEY+=TEXT", or a timer. The key's new value, which is also the reply, is a hash of the old value and the
+// command. So each reply shows whether all earlier commands of that key were applied once and in order, and the state
+// stays small.
+[[nodiscard]] Reply execute_on_keys(KeyValues& keys, const Command& command, bool sets_timers);
+
+// Keys and values in memory. Neither contains a line break.
+class KeyMap final : public KeyValues {
+ public:
+  [[nodiscard]] std::string get(std::string_view key) override;
+  void put(std::string_view key, std::string_view value) override;
+
+  [[nodiscard]] std::string save() const;
+  [[nodiscard]] bool load(std::string_view saved);
+  [[nodiscard]] StateDigest digest() const { return {.value = digest_}; }
+
+ private:
+  std::map<std::string, std::string, std::less<>> values_;
+  std::uint64_t digest_ = 0;  // a sum over all keys
+};
+
+// The state machine for StoreKind::memory.
+class MemoryKeyMachine final : public SimpleMachine {
+ public:
+  explicit MemoryKeyMachine(ExecuteOnKeys execute) : execute_(std::move(execute)) {}
+
+  Reply execute(const Command& command) override { return execute_(keys_, command); }
+  [[nodiscard]] std::optional<std::string> save() const override { return keys_.save(); }
+  bool load(std::string_view state) override { return keys_.load(state); }
+  [[nodiscard]] std::optional<StateDigest> quick_digest() const override { return keys_.digest(); }
+
+ private:
+  ExecuteOnKeys execute_;
+  KeyMap keys_;
+};
+
+// What the state machine of a server keeps beside the replica's directory. It outlives the process.
+class MachineFiles {
+ public:
+  // The simulated files of a FileKeyMachine. Each batch changes them as a whole.
+  struct Contents {
+    KeyMap keys;
+    std::map<std::string, std::string> values;  // DurableMachine::Values
+    Index applied;
+    std::uint64_t history = 0;
+  };
+
+  MachineFiles() = default;
+  ~MachineFiles();
+  MachineFiles(const MachineFiles&) = delete;
+  MachineFiles& operator=(const MachineFiles&) = delete;
+
+  [[nodiscard]] Contents& contents() { return contents_; }
+  void sync() { synced_ = contents_; }
+  void lose_unsynced() { contents_ = synced_; }
+
+  // A real directory for a database, made at the first call, in memory if the system allows it. Simulated power cuts do
+  // not affect it.
+  [[nodiscard]] const std::filesystem::path& directory();
+
+  // No machine may be using these files. `other` may be in use.
+  void copy_from(const MachineFiles& other);
+  void erase();
+
+ private:
+  Contents contents_;
+  Contents synced_;
+  std::filesystem::path directory_;  // empty until `directory` is first called
+};
+
+// StoreKind::files: a machine as a user would write it. It commits a batch at once, syncs now and then, and replies
+// from `thread`.
+class FileKeyMachine final : public DurableMachine {
+ public:
+  FileKeyMachine(MachineFiles& files, Executor& thread, Random random, ExecuteOnKeys execute)
+      : files_(files), thread_(thread), random_(random), execute_(std::move(execute)) {}
+
+  Index applied() override { return files_.contents().applied; }
+  Result<Values> values() override;
+  void apply_with(std::span<Command> commands, Index up_to, Finish finish, Completion<Replies> done) override;
+  Result<std::unique_ptr<SnapshotSource>> snapshot() override;
+  void restore_with(std::unique_ptr<SnapshotSource> source, Index index, Values values, Completion<void> done) override;
+  [[nodiscard]] std::optional<StateDigest> quick_digest() const override { return files_.contents().keys.digest(); }
+  void use_node_executor(Executor* /*executor*/) override { ++node_; }
+  void use_history(std::uint64_t number) override { history_ = number; }
+  [[nodiscard]] std::uint64_t applied_history() override { return files_.contents().history; }
+
+ private:
+  void commit(Index applied, const Values& values);
+
+  MachineFiles& files_;
+  Executor& thread_;
+  Random random_;
+  ExecuteOnKeys execute_;
+  std::optional<std::uint64_t> history_;
+  std::uint64_t node_ = 0;  // changes when a node starts or stops; a node that has stopped gets no reply
+};
 
 // What the state machines of a run are made of: the schedule's plan, as far as the program allows it.
 struct MachineRecipe {

@@ -8,12 +8,39 @@
 #include <string_view>
 #include <vector>
 
+#include "keel/base/json.hpp"
+#include "keel/replica/admin_client.hpp"
+#include "keel/replica/report.hpp"
 #include "server/group/genesis.hpp"
-#include "sim/operator/console.hpp"
 #include "sim/operator/fault_injector.hpp"
+#include "sim/operator/site.hpp"
 #include "sim/operator/users.hpp"
 
 namespace keel::sim {
+
+// Calls the servers' admin ports from the operator's own computer. Every call waits for its result.
+class Console {
+ public:
+  struct Backup {
+    BackupInfo info;
+    std::string state;
+  };
+
+  explicit Console(Site& site) : site_(site), platform_(site.add_computer()) {}
+
+  [[nodiscard]] bool is_ready(const Server& server);
+  [[nodiscard]] Result<NodeReport> status(const Server& server);
+  // The body of the reply. Errors: those of the connection; `unsupported`; `failed` for any other refusal.
+  Result<std::string> post(const Server& server, std::string_view target, const JsonObject& body);
+  [[nodiscard]] Result<Backup> back_up(const Server& server);
+
+ private:
+  Result<std::string> ask(const Server& server, std::string_view target, std::optional<std::string_view> body,
+                          Duration timeout);
+
+  Site& site_;
+  SimPlatform platform_;
+};
 
 // What an operator knows about the cluster, and the small steps of which procedures and mistakes are made. The operator
 // sees the servers only through their admin ports, and repeats what has not worked. Every call may let time pass.

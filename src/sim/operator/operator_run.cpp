@@ -6,7 +6,7 @@
 
 #include "sim/judged.hpp"
 #include "sim/operator/steps.hpp"
-#include "sim/operator/subscribers.hpp"
+#include "sim/operator/users.hpp"
 
 namespace keel::sim {
 namespace {

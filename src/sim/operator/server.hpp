@@ -5,12 +5,11 @@
 #include <optional>
 #include <string>
 
-#include "client/consumer_hub.hpp"
+#include "client/consumer_core.hpp"
 #include "keel/replica/options.hpp"
 #include "sim/operator/ledger.hpp"
 #include "sim/operator/machine_stack.hpp"
 #include "sim/operator/sim_platform.hpp"
-#include "sim/operator/unanswered_batch.hpp"
 
 namespace keel::sim {
 

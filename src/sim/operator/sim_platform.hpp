@@ -1,14 +1,51 @@
 #pragma once
 
+#include <chrono>
+#include <deque>
+#include <functional>
 #include <memory>
 #include <string>
 
+#include "keel/port/executor.hpp"
 #include "keel/sim/executor.hpp"
+#include "keel/sim/random.hpp"
 #include "keel/sim/sim_disk.hpp"
 #include "runtime/net/memory_network.hpp"
 #include "server/group/platform.hpp"
 
 namespace keel::sim {
+
+// Stands for a thread beside a process's event loop: it runs its tasks in order, as tasks of that loop, so it pauses
+// and ends with the process. It can be slow, and can hang. The loop's tasks must be dropped before this object is
+// destroyed.
+class SimThread final : public Executor {
+ public:
+  // Each task waits up to `latency` before it runs.
+  SimThread(Executor& loop, Duration latency, Random random) : loop_(loop), latency_(latency), random_(random) {}
+
+  void post(Task task) override;
+  TimerId at(Instant when, Task task) override;
+  void cancel(TimerId timer) override { loop_.cancel(timer); }
+  [[nodiscard]] Instant now() const override { return loop_.now(); }
+  [[nodiscard]] WallTime wall_now() const override { return loop_.wall_now(); }
+
+  // The task that is running takes this much longer, which delays the next ones.
+  void spend(Duration time) { busy_until_ = std::max(busy_until_, now()) + time; }
+  // While `on`, no task runs.
+  void hang(bool on);
+
+ private:
+  void schedule();
+  void run_first();
+
+  Executor& loop_;
+  const Duration latency_;
+  Random random_;
+  std::deque<Task> tasks_;
+  Instant busy_until_;
+  bool is_scheduled_ = false;  // a call of `run_first` is pending or running
+  bool is_hung_ = false;
+};
 
 // The token of all admin and client ports.
 inline constexpr std::string_view simulated_token = "token-of-the-simulator";
@@ -69,6 +106,43 @@ class SimPlatform final : public Platform {
   SimExecutor executor_;
   net::MemoryNetwork network_;
   SimDisk* disk_ = nullptr;
+};
+
+// The time and the network of a simulated cluster. A derived class adds the computers and their processes.
+class SimCluster {
+ public:
+  // A process that blocks, and `await`, give up after `longest_block`.
+  explicit SimCluster(net::MemoryFabric::Options network = {}, Duration longest_block = std::chrono::minutes(10))
+      : fabric_(wires_, network),
+        surroundings_{timeline_, fabric_,
+                      [this, longest_block](const std::function<bool()>& ended) { run_until(ended, longest_block); }} {}
+  SimCluster(const SimCluster&) = delete;
+  SimCluster& operator=(const SimCluster&) = delete;
+
+  bool run_until(const std::function<bool()>& ended, Duration longest = std::chrono::minutes(1)) {
+    const SimTime end = timeline_.now() + longest;
+    timeline_.post(0, end, [] {});
+    while (!ended() && timeline_.now() < end && timeline_.step()) {
+    }
+    return ended();
+  }
+  void run_for(Duration time) {
+    run_until([] { return false; }, time);
+  }
+  // Gives `begin` a Completion<T>, and lets time pass until that is called.
+  template <class T, class Begin>
+  Result<T> await(Begin begin) {
+    return wait_for<T>(surroundings_.run, begin);
+  }
+
+ protected:
+  ~SimCluster() = default;
+
+  Timeline timeline_;
+  Clock wires_clock_{timeline_, Instant(), WallTime()};
+  SimExecutor wires_{timeline_, wires_clock_, 0};
+  net::MemoryFabric fabric_;
+  Surroundings surroundings_;
 };
 
 }  // namespace keel::sim

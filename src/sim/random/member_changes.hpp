@@ -50,7 +50,6 @@ class MemberChanges {
   void replace(NodeId node, Duration pause);
   void restart_failed();
 
-  // Defined in machines.cpp.
   [[nodiscard]] bool is_recorded(NodeId node) const;
   [[nodiscard]] bool may_swap_disk(NodeId node) const;
   void keep_old_machine(NodeId node, Duration pause);

@@ -8,7 +8,6 @@
 #include "keel/sim/register_machine.hpp"
 #include "sim/judged.hpp"
 #include "sim/random/operator_run.hpp"
-#include "sim/random/session_registers.hpp"
 #include "sim/random/storm.hpp"
 #include "sim/random/workload.hpp"
 

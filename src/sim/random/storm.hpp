@@ -72,7 +72,7 @@ class Storm {
   void break_disk(const PlannedFault& fault, NodeId node);
   void fill_disk(const PlannedFault& fault, NodeId node);
   void rot(const PlannedFault& fault, NodeId node);
-  // cut_logs.cpp
+  // log_faults.cpp
   void cut_log(const PlannedFault& fault, NodeId node);
   void cut_log_now(const PlannedFault& fault, NodeId node);
   void watch_cut_log(NodeId node);

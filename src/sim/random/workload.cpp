@@ -6,8 +6,7 @@
 #include <fmt/format.h>
 
 #include "keel/port/session_machine.hpp"
-#include "runtime/machine/has_sessions.hpp"
-#include "sim/random/session_registers.hpp"
+#include "runtime/machine/stack.hpp"
 
 namespace keel::sim {
 namespace {

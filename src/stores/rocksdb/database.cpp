@@ -6,6 +6,7 @@
 
 #include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
+#include "keel/rocksdb/rocksdb_store.hpp"
 #include "runtime/machine/timer_table.hpp"
 #include "stores/rocksdb/keys.hpp"
 #include "stores/rocksdb/snapshot.hpp"
@@ -191,5 +192,18 @@ void RocksdbDatabase::clear(rocksdb::ColumnFamilyHandle* family, bool may_delete
 std::unique_ptr<Dump> RocksdbDatabase::dump() { return std::make_unique<RocksdbDump>(open_, format_level()); }
 std::unique_ptr<Load> RocksdbDatabase::load_snapshot() { return std::make_unique<RocksdbLoad>(*this, *tables_); }
 std::unique_ptr<Digester> RocksdbDatabase::digester() { return std::make_unique<RocksdbDigester>(open_); }
+
+RocksdbStore::RocksdbStore(RocksdbOptions options) : DatabaseStore(options.versions), options_(std::move(options)) {}
+RocksdbStore::~RocksdbStore() = default;
+
+std::unique_ptr<StateDatabase> RocksdbStore::make_database() const {
+  return std::make_unique<RocksdbDatabase>(options_);
+}
+
+std::unique_ptr<RocksdbReader> RocksdbStore::reader() {
+  const auto open = std::static_pointer_cast<RocksdbDatabase>(database());
+  if (open == nullptr || open->open_database() == nullptr) return nullptr;
+  return std::make_unique<RocksdbView>(open->open_database());
+}
 
 }  // namespace keel

@@ -7,7 +7,7 @@
 
 #include "stores/sqlite/connection.hpp"
 #include "stores/sqlite/settings.hpp"
-#include "stores/storage/database/snapshot_records.hpp"
+#include "stores/storage/database/database.hpp"
 
 // The snapshot of format level 1: SQL statements with parameters, to be run in order. docs/internals/formats-storage.md
 // describes the bytes.

@@ -4,12 +4,11 @@
 #include <optional>
 #include <vector>
 
-#include "stores/sqlite/btree_page.hpp"
 #include "stores/sqlite/catalog.hpp"
 #include "stores/sqlite/connection.hpp"
-#include "stores/sqlite/page_reader.hpp"
+#include "stores/sqlite/pages.hpp"
 #include "stores/sqlite/settings.hpp"
-#include "stores/storage/database/snapshot_records.hpp"
+#include "stores/storage/database/database.hpp"
 
 // The snapshot from format level 2 on: the pages of the application's tables and indexes, tree by tree. No SQL of the
 // application runs on either side. Keel's tables, free pages and unused bytes are left out, and so are the numbers of

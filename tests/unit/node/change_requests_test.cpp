@@ -1,6 +1,6 @@
 // Changes of the members and the leadership that are asked of a node which does not lead.
 #include "cluster.hpp"
-#include "node/members/forwarded_changes.hpp"
+#include "node/members/change_forwarder.hpp"
 
 namespace keel::test {
 namespace {

@@ -1,8 +1,8 @@
-#include "node/io/commit_times.hpp"
-
 #include <numeric>
 
 #include <gtest/gtest.h>
+
+#include "node/io/raft_output.hpp"
 
 namespace keel {
 namespace {

@@ -1,5 +1,5 @@
 #include "cluster.hpp"
-#include "node/commands/reads.hpp"
+#include "node/commands/reader.hpp"
 
 namespace keel::test {
 namespace {

@@ -1,6 +1,5 @@
-#include "node/members/transfers.hpp"
-
 #include "cluster.hpp"
+#include "node/members/hand_over.hpp"
 
 namespace keel::test {
 namespace {

@@ -9,7 +9,7 @@
 #include "keel/transport/tcp_options.hpp"
 #include "keel/wire/codec.hpp"
 #include "runtime/net/stream.hpp"
-#include "runtime/transport/tcp/certificate_choice.hpp"
+#include "runtime/transport/tcp/peer_guard.hpp"
 
 namespace keel {
 

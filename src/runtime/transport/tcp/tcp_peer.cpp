@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "runtime/transport/tcp/bulk.hpp"
 #include "runtime/transport/tcp/tcp_hub.hpp"
 
 namespace keel {

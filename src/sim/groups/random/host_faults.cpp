@@ -1,4 +1,7 @@
 // Faults that destroy no data.
+#include <algorithm>
+#include <array>
+
 #include <fmt/format.h>
 
 #include "sim/groups/random/host_steps.hpp"
@@ -96,6 +99,187 @@ void change_host_clock(HostsScene& scene, std::uint64_t id) {
 void change_host_priority(HostsScene& scene, std::uint64_t id) {
   const MemberChange change{.id = NodeId(id), .priority = scene.random.chance(0.5) ? 50 : 200};
   scene.site.host(id).core().group().calls().change_members({change}, {}, [](const Result<Index>&) {});
+}
+
+// One host has a fault that nobody repairs. The others are a majority of every group, so all work must go on without
+// that host.
+
+namespace {
+
+class WorkBesideFault {
+ public:
+  // `faulty`: one host, or both ends of a broken link.
+  WorkBesideFault(HostsScene& scene, const std::set<std::uint64_t>& faulty) : scene_(scene), faulty_(faulty) {
+    admin_.avoid(faulty);
+  }
+  ~WorkBesideFault() { admin_.avoid({}); }
+  WorkBesideFault(const WorkBesideFault&) = delete;
+  WorkBesideFault& operator=(const WorkBesideFault&) = delete;
+
+  void run() {
+    using Work = WorkBesideFault;
+    constexpr std::array steps{&Work::store, &Work::erase, &Work::replace,  &Work::split,
+                               &Work::move,  &Work::move,  &Work::interrupt};
+    for (std::uint64_t count = random_.between(1, 3); count > 0; --count) {
+      await_service();
+      const KeyRange group = random_.pick(admin_.groups());
+      (this->*random_.pick(steps))(group);
+      site_.pass_up_to(random_.chance(0.7) ? 10ms : 2s);
+    }
+    await_service();
+  }
+
+  void store(const KeyRange& group) {
+    const std::size_t keys = random_.between(1, group.keys.size());
+    const std::size_t bytes = random_.between(100'000, 500'000) / keys;
+    for (std::size_t key = 0; key < keys; ++key)
+      write(group, {KeyWrite::Kind::store, group.keys[key], 0, bytes});
+  }
+  void erase(const KeyRange& group) {
+    for (const std::string& key : group.keys)
+      write(group, {KeyWrite::Kind::erase, key});
+  }
+
+ private:
+  [[nodiscard]] std::vector<std::uint64_t> healthy(std::vector<std::uint64_t> hosts) const {
+    std::erase_if(hosts, [this](std::uint64_t id) { return faulty_.contains(id); });
+    return hosts;
+  }
+
+  void write(const KeyRange& group, const KeyWrite& command) {
+    site_.await("availability", [&] {
+      const auto reply = scene_.users.write(random_.pick(healthy(group.voters)), group.info.id, command, 2s);
+      return reply ? "" : fmt::format("group {} takes no write ({})", group.info.id, reply.error().message);
+    });
+  }
+
+  void await_service() {
+    for (const std::uint64_t id : healthy(site_.all_hosts()))
+      site_.revive(id);
+    for (const std::uint64_t id : healthy(site_.all_hosts())) {
+      site_.await("availability", [&] {
+        const auto read = site_.wait<ReadPoint>(
+            [&](Completion<ReadPoint> done) { site_.host(id).core().group().calls().read({}, std::move(done)); });
+        return read ? "" : fmt::format("host {} cannot read the catalogue ({})", id, read.error().message);
+      });
+    }
+    for (const KeyRange& group : admin_.groups())
+      write(group, {.key = group.info.data});
+  }
+
+  void replace(const KeyRange& group) {
+    admin_.must_succeed("creating a group beside a faulty host", admin_.create());
+    admin_.must_succeed("removing a group beside a faulty host", admin_.remove(group));
+  }
+  void split(const KeyRange& group) {
+    if (!admin_.can_split(group)) return;
+    const Result<void> result = admin_.result_of(admin_.split(group));
+    // One end of a broken link may miss the catalogue's entries, and the other the group's.
+    if (faulty_.size() == 1) site_.require("changes end", "a split beside a faulty host", result);
+    const auto is_open = [&, id = healthy(group.voters).front()] {
+      return site_.catalogue(id).groups.at(GroupId(group.info.id)).is_changing() ? "a split is not abandoned" : "";
+    };
+    if (!result) site_.await("changes end", is_open, 3min);
+  }
+  std::optional<GroupMove> any_move(const KeyRange& group) {
+    const std::uint64_t to = admin_.host_outside(group);
+    if (to == 0 || faulty_.contains(to)) return std::nullopt;
+    return GroupMove{random_.pick(group.voters), to};
+  }
+  void move(const KeyRange& group) {
+    if (const auto moved = any_move(group))
+      admin_.must_succeed("a move beside a faulty host", admin_.move(group, *moved));
+  }
+  // A second fault takes the majority away for a moment, in the middle of a large write or of a move.
+  void interrupt(const KeyRange& group) {
+    const std::uint64_t id = random_.pick(healthy(group.voters));
+    const std::optional<GroupMove> moved = any_move(group);
+    if (moved) (void)admin_.move(group, *moved, 1s);
+    site_.pass_up_to(random_.chance(0.5) ? 5ms : 500ms);
+    const KeyWrite large{KeyWrite::Kind::store, group.info.data, 0, random_.below(200'000)};
+    scene_.users.begin_write(id, group.info.id, large, 1s, [](const Result<Reply>&) {});
+    site_.pass_up_to(1ms);
+    site_.tell(id, "loses power");
+    site_.cut_power(id);
+    site_.pass_up_to(3s);
+    site_.revive(id);
+    if (moved) admin_.must_succeed("repeating a move beside a faulty host", admin_.move(group, *moved));
+  }
+
+  HostsScene& scene_;
+  const std::set<std::uint64_t> faulty_;
+  HostSite& site_ = scene_.site;
+  GroupOperator& admin_ = scene_.admin;
+  Random& random_ = scene_.random;
+};
+
+// A replica that waits for its first state, as the child of a split does on a full disk, keeps its group awake.
+void rest_without_calls(HostsScene& scene, std::uint64_t full) {
+  scene.users.set_paused(true);
+  scene.site.pass(3s);
+  const auto lacks_state = [](const auto& group) {
+    return group->node() != nullptr && group->label().birth != multi::Birth() && group->node()->snapshots().empty();
+  };
+  if (std::ranges::none_of(scene.site.replicas_on(full), lacks_state)) check_hosts_rest(scene.site);
+  scene.users.set_paused(false);
+}
+
+void await_catch_up(HostsScene& scene, std::uint64_t id) {
+  for (const KeyRange& group : scene.admin.groups()) {
+    if (std::ranges::count(group.voters, id) == 0) continue;
+    scene.site.await("recovery", [&] {
+      const auto reply = scene.users.read(id, group.info.id, group.info.data);
+      return reply ? ""
+                   : fmt::format("host {} has space, and lags in group {} ({})", id, group.info.id,
+                                 reply.error().message);
+    });
+  }
+}
+
+}  // namespace
+
+void work_beside_faulty_host(HostsScene& scene) {
+  HostSite& site = scene.site;
+  (void)scene.admin.splittable_group();
+  const std::uint64_t id = site.any_host();
+  if (scene.random.chance(0.2)) {
+    SimExecutor& hanging = any_thread_of(scene, id);
+    hanging.pause();
+    WorkBesideFault(scene, {id}).run();
+    return hanging.resume();
+  }
+  if (scene.random.chance(0.3)) {
+    const std::uint64_t other = site.any_host();
+    cut_link_between(site, id, other);
+    return WorkBesideFault(scene, {id, other}).run();
+  }
+  constexpr std::array faults{crash_host, hang_host_machines, slow_host_disk, fail_host_disk, fill_host_disk};
+  scene.random.pick(faults)(scene, id);
+  WorkBesideFault(scene, {id}).run();
+}
+
+// The host fills its disk itself, so it must keep running, and catch up without a restart when there is space again.
+void work_beside_small_disk(HostsScene& scene) {
+  HostSite& site = scene.site;
+  const KeyRange first = scene.admin.splittable_group();
+  const std::uint64_t id = scene.random.pick(first.voters);
+  restart_on_small_disk(site, id, scene.random.between(400'000, 900'000));
+  WorkBesideFault work(scene, {id});
+  work.store(first);
+  work.run();
+  if (scene.random.chance(0.2)) site.require("recovery", "a start on a full disk", site.try_start(id));
+  if (scene.random.chance(0.4)) rest_without_calls(scene, id);
+  scene.users.set_paused(scene.random.chance(0.5));
+  if (scene.random.chance(0.3)) {
+    site.tell(id, "gets a larger disk");
+    site.disk(id).heal();
+  } else {
+    site.tell(0, "all data is deleted");
+    for (const KeyRange& group : scene.admin.groups())
+      work.erase(group);
+  }
+  await_catch_up(scene, id);
+  scene.users.set_paused(false);
 }
 
 }  // namespace keel::sim

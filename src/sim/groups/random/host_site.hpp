@@ -5,7 +5,7 @@
 
 #include "sim/groups/host_farm.hpp"
 #include "sim/groups/random/key_ledger.hpp"
-#include "sim/operator/sim_thread.hpp"
+#include "sim/operator/sim_platform.hpp"
 
 namespace keel::sim {
 

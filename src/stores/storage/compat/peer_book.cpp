@@ -9,7 +9,8 @@
 #include <fmt/format.h>
 
 #include "core/base/try.hpp"
-#include "stores/storage/compat/peer_files.hpp"
+#include "keel/storage/admission.hpp"
+#include "stores/storage/compat/peer_book.hpp"
 #include "stores/storage/fields.hpp"
 
 namespace keel {
@@ -109,6 +110,18 @@ std::vector<NodeId> forgotten_peers(Disk& disk) {
   for (const auto& [id, incarnation] : read_peer_file(disk, forgotten_peers_file).value_or(PeerIncarnations()))
     ids.push_back(id);
   return ids;
+}
+
+Result<void> admit(const Raft& raft, PeerBook& book, NodeId peer, Incarnation incarnation) {
+  const auto self = raft.options().id.value();
+  if (raft.log().stable() == Index()) {
+    return fail(ErrorCode::not_found,
+                fmt::format("node {} is starting for the first time: its log is not on disk yet", self));
+  }
+  if (!raft.cluster().is_member(peer)) {
+    return fail(ErrorCode::wrong_node, fmt::format("node {} is not a member of node {}'s cluster", peer.value(), self));
+  }
+  return book.admit(peer, incarnation);
 }
 
 }  // namespace keel

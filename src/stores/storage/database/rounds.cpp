@@ -11,7 +11,6 @@
 #include "core/base/byte_text.hpp"
 #include "core/base/try.hpp"
 #include "runtime/machine/timer_table.hpp"
-#include "runtime/port/machine_thread.hpp"
 #include "runtime/port/thread.hpp"
 
 namespace keel {

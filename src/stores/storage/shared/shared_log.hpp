@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "keel/storage/write_ahead_log.hpp"
-#include "stores/storage/shared/log_gauge.hpp"
 #include "stores/storage/shared/log_mark.hpp"
 #include "stores/storage/shared/shared_replay.hpp"
 #include "stores/storage/shared/small_carriers.hpp"

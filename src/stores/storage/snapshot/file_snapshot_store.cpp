@@ -5,8 +5,7 @@
 #include "core/base/try.hpp"
 #include "keel/base/assert.hpp"
 #include "stores/storage/snapshot/snapshot_errors.hpp"
-#include "stores/storage/snapshot/snapshot_reader.hpp"
-#include "stores/storage/snapshot/snapshot_writer.hpp"
+#include "stores/storage/snapshot/snapshot_files.hpp"
 
 namespace keel {
 

@@ -7,11 +7,9 @@
 #include "core/wire/bytes.hpp"
 #include "keel/wire/frame.hpp"
 #include "stores/storage/fields.hpp"
-#include "stores/storage/wal/wal_end.hpp"
 #include "stores/storage/wal/wal_errors.hpp"
-#include "stores/storage/wal/wal_notes.hpp"
 #include "stores/storage/wal/wal_scan.hpp"
-#include "stores/storage/wal/wal_votes.hpp"
+#include "stores/storage/wal/wal_votes_and_notes.hpp"
 
 namespace keel {
 namespace {

@@ -11,11 +11,9 @@
 #include "stores/storage/fields.hpp"
 #include "stores/storage/log_base.hpp"
 #include "stores/storage/other_formats.hpp"
-#include "stores/storage/wal/wal_end.hpp"
 #include "stores/storage/wal/wal_errors.hpp"
-#include "stores/storage/wal/wal_notes.hpp"
 #include "stores/storage/wal/wal_scan.hpp"
-#include "stores/storage/wal/wal_votes.hpp"
+#include "stores/storage/wal/wal_votes_and_notes.hpp"
 
 namespace keel {
 namespace {

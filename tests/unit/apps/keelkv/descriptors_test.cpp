@@ -1,10 +1,9 @@
-#include "keelkv/server/descriptors.hpp"
-
 #include <filesystem>
 #include <fstream>
 
 #include <gtest/gtest.h>
 
+#include "keelkv/server/resource_limits.hpp"
 #include "temporary_directory.hpp"
 
 namespace keelkv {

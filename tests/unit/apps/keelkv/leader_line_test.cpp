@@ -1,9 +1,8 @@
-#include "keelkv/server/leader_line.hpp"
-
 #include <string>
 
 #include <gtest/gtest.h>
 
+#include "keelkv/server/kv_replica.hpp"
 #include "test_executor.hpp"
 
 namespace keelkv {

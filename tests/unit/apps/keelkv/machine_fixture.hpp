@@ -9,9 +9,9 @@
 
 #include "keelkv/commands/command_table.hpp"
 #include "keelkv/commands/kv_machine.hpp"
-#include "keelkv/data/kv_view.hpp"
+#include "keelkv/data/kv_store.hpp"
 #include "keelkv/resp/command_bytes.hpp"
-#include "keelkv/resp/reply_target.hpp"
+#include "keelkv/resp/pending_replies.hpp"
 
 namespace keelkv {
 

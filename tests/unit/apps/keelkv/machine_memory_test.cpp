@@ -1,10 +1,9 @@
-#include "keelkv/server/machine_memory.hpp"
-
 #include <algorithm>
 #include <fstream>
 
 #include <gtest/gtest.h>
 
+#include "keelkv/server/resource_limits.hpp"
 #include "temporary_directory.hpp"
 
 namespace keelkv {

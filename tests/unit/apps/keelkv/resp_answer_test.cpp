@@ -1,6 +1,6 @@
-#include "keelkv/resp/resp_answer.hpp"
-
 #include <gmock/gmock.h>
+
+#include "keelkv/resp/resp_client.hpp"
 
 namespace keelkv {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "keelkv/resp/reply_queue.hpp"
+#include "keelkv/resp/pending_replies.hpp"
 
 namespace keelkv {
 namespace {

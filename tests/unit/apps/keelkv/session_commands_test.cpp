@@ -4,7 +4,7 @@
 #include <gmock/gmock.h>
 
 #include "keelkv/commands/command_table.hpp"
-#include "keelkv/server/descriptors.hpp"
+#include "keelkv/server/resource_limits.hpp"
 #include "server_fixture.hpp"
 
 namespace keelkv {

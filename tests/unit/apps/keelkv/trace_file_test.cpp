@@ -1,11 +1,10 @@
-#include "keelkv/server/trace_file.hpp"
-
 #include <fstream>
 #include <future>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "keelkv/server/node_trace.hpp"
 #include "temporary_directory.hpp"
 
 namespace keelkv {

@@ -1,11 +1,10 @@
 // What the state machine has not got, and how that is remembered.
-#include "node/consumers/executed.hpp"
-
 #include <map>
 
 #include <gtest/gtest.h>
 
 #include "keel/wire/envelope.hpp"
+#include "node/consumers/applied_reader.hpp"
 #include "runtime/machine/session_table.hpp"
 
 namespace keel {

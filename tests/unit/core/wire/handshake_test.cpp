@@ -7,7 +7,6 @@
 #include <gtest/gtest.h>
 
 #include "core/wire/checksum.hpp"
-#include "core/wire/error_code.hpp"
 #include "core/wire/fields.hpp"
 #include "keel/base/assert.hpp"
 #include "samples.hpp"

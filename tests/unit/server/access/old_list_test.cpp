@@ -1,7 +1,7 @@
 // A node whose access list is old lets nobody through who has lost the right.
 #include "revoking_cluster.hpp"
 #include "server/admin/admin_call.hpp"
-#include "server/ports/may_be_shut_out.hpp"
+#include "server/ports/port_access.hpp"
 
 namespace keel::test {
 namespace {

@@ -15,7 +15,7 @@
 #include "keel/port/simple_machine.hpp"
 #include "server/group/invitation.hpp"
 #include "server/process/host_core.hpp"
-#include "sim/operator/sim_cluster.hpp"
+#include "sim/operator/sim_platform.hpp"
 #include "temporary_directory.hpp"
 
 namespace keel::test {

@@ -10,7 +10,7 @@
 #include "keel/port/threaded_machine.hpp"
 #include "machines.hpp"
 #include "server/process/host_core.hpp"
-#include "sim/operator/sim_cluster.hpp"
+#include "sim/operator/sim_platform.hpp"
 
 namespace keel::test {
 

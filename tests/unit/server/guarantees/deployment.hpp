@@ -9,7 +9,7 @@
 #include "sim/groups/group_client.hpp"
 #include "sim/groups/host_farm.hpp"
 #include "sim/groups/random/range_machine.hpp"
-#include "sim/operator/sim_thread.hpp"
+#include "sim/operator/sim_platform.hpp"
 
 namespace keel::test {
 

@@ -1,5 +1,5 @@
 // Clients and consumers that keep running while their cluster is restored or recovered.
-#include "client/consumer_past.hpp"
+#include "client/consumer_core.hpp"
 #include "histories.hpp"
 
 namespace keel::test {

@@ -12,7 +12,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "client/consumer_hub.hpp"
+#include "client/consumer_core.hpp"
 #include "client/remote_source.hpp"
 #include "keel/port/session_machine.hpp"
 #include "keel/port/snapshot_source.hpp"
@@ -20,7 +20,7 @@
 #include "server/offline/restore.hpp"
 #include "server/offline/survivor.hpp"
 #include "server/process/host_core.hpp"
-#include "sim/operator/sim_cluster.hpp"
+#include "sim/operator/sim_platform.hpp"
 
 namespace keel::test {
 

@@ -1,6 +1,6 @@
 // What busy groups leave for the others, and what more hosts cost.
 #include "seeds.hpp"
-#include "server/multi/fair_queue.hpp"
+#include "server/multi/host_links.hpp"
 #include "virtual_hosts.hpp"
 
 namespace keel::test {

@@ -1,8 +1,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "server/admin/member_changes.hpp"
-#include "server/admin/settings_text.hpp"
+#include "server/admin/configuration_text.hpp"
 
 namespace keel::test {
 namespace {

@@ -15,7 +15,7 @@
 #include "keel/storage/posix_disk.hpp"
 #include "keel/transport/in_process.hpp"
 #include "node/identity/founding_number.hpp"
-#include "server/offline/upgrade/old_log.hpp"
+#include "server/offline/upgrade/log_copy.hpp"
 #include "server/offline/upgrade/upgrade.hpp"
 #include "stores/storage/wal/wal_format.hpp"
 #include "temporary_directory.hpp"

@@ -10,7 +10,7 @@
 #include "alarms.hpp"
 #include "keel/port/session_machine.hpp"
 #include "keel/sim/world.hpp"
-#include "runtime/machine/timer_entry.hpp"
+#include "runtime/machine/timer_format.hpp"
 #include "runtime/machine/timer_machine.hpp"
 
 namespace keel::sim {

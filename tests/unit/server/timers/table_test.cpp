@@ -6,8 +6,7 @@
 
 #include "keel/port/snapshot_source.hpp"
 #include "keel/sim/random.hpp"
-#include "runtime/machine/timer_entry.hpp"
-#include "runtime/machine/timer_snapshot.hpp"
+#include "runtime/machine/timer_format.hpp"
 #include "runtime/machine/timer_table.hpp"
 
 namespace keel {

@@ -5,8 +5,7 @@
 #include <optional>
 
 #include "keel/sim/sim_disk.hpp"
-#include "stores/storage/shared/group_log.hpp"
-#include "stores/storage/shared/group_snapshots.hpp"
+#include "stores/storage/shared/group_stores.hpp"
 #include "test_executor.hpp"
 
 namespace keel::test {

@@ -1,9 +1,8 @@
 // The end of a log: torn writes are cut, damage is reported, and the records that tell the two apart.
-#include "stores/storage/wal/wal_end.hpp"
-
 #include <gtest/gtest.h>
 
 #include "stores/storage/wal/wal_format.hpp"
+#include "stores/storage/wal/wal_scan.hpp"
 #include "wal_life.hpp"
 
 namespace keel {

@@ -1,0 +1,109 @@
+#include "c/handles.hpp"
+
+#include <fmt/format.h>
+
+#include "c/errors.hpp"
+#include "keel/port/event_log.hpp"
+#include "runtime/port/thread.hpp"
+
+namespace keel::c {
+namespace {
+
+constexpr std::size_t max_waiting_results = 1u << 16;
+constexpr std::size_t max_waiting_lines = 10'000;
+
+}  // namespace
+
+Owner::Owner(std::string_view name, const Hooks& hooks) : name_(name), hooks_(hooks) {
+  if (hooks.has_thread) thread_.emplace();
+}
+
+Owner::Pass::Pass(Owner& owner) : owner_(owner) {
+  if (!owner.enter()) refuse(ErrorCode::stopping, fmt::format("this {} is closed", owner.name_));
+}
+
+bool Owner::enter() noexcept {
+  for (std::size_t passes = passes_; passes < closed_mark;) {
+    if (passes_.compare_exchange_weak(passes, passes + 1)) return true;
+  }
+  return false;
+}
+
+// The last caller to leave must not touch the owner after `close` has seen the count drop.
+void Owner::leave() noexcept {
+  for (std::size_t passes = passes_; passes < closed_mark;) {
+    if (passes_.compare_exchange_weak(passes, passes - 1)) return;
+  }
+  const std::scoped_lock lock(mutex_);
+  --passes_;
+  left_.notify_all();
+}
+
+void Owner::check_room() const {
+  if (!thread_ || thread_->waiting() < max_waiting_results) return;
+  refuse(ErrorCode::overloaded,
+         fmt::format("{} results wait for their callbacks: a callback is slow or stuck", max_waiting_results));
+}
+
+void Owner::drop(const std::weak_ptr<void>& part) noexcept {
+  if (!enter()) return;
+  if (const std::shared_ptr<void> last = part.lock()) {  // `last` destroys the part after the mutex is released
+    const std::scoped_lock lock(mutex_);
+    parts_.erase(last.get());
+  }
+  leave();
+}
+
+void Owner::close() {
+  if (Inside::here() != Place::outside) {
+    refuse(ErrorCode::invalid,
+           fmt::format("closing a {} inside a callback or a task could wait for itself: use another thread", name_));
+  }
+  const std::scoped_lock closing(closing_);
+  if (is_closed()) return;
+  stop();
+  std::unique_lock lock(mutex_);
+  passes_ += closed_mark;
+  left_.wait(lock, [this] { return passes_ == closed_mark; });
+  auto parts = std::exchange(parts_, {});
+  lock.unlock();
+  parts.clear();
+  destroy();
+  if (thread_) thread_->finish();
+  notify(hooks_.closed, hooks_.user);
+}
+
+void Owner::abandon(std::shared_ptr<Owner> owner) noexcept {
+  // The holder is leaked if there is no thread or no memory to close with: the owner's threads still use the owner.
+  keel_error_free(guarded([&] {
+    if (Inside::here() == Place::outside) return owner->close();
+    auto* holder = std::make_unique<std::shared_ptr<Owner>>(std::move(owner)).release();
+    start_thread([holder] {
+      abandon(std::move(*holder));
+      delete holder;
+    }).detach();
+  }));
+}
+
+void Owner::log(LogLevel level, LogSubject subject, std::string_view text) {
+  static_assert(static_cast<int>(LogLevel::error) == KEEL_LOG_ERROR);
+  const auto write = [this, subject](LogLevel at, const std::string& line) {
+    // The subject's name is a literal, so it is null-terminated.
+    notify(hooks_.log, hooks_.user, static_cast<int>(at), to_string(subject).data(), line.c_str());
+  };
+  if (!thread_) return write(level, std::string(text));
+  if (waiting_lines_ >= max_waiting_lines) {
+    ++dropped_lines_;
+    return;
+  }
+  ++waiting_lines_;
+  thread_->post([this, write, level, line = std::string(text)] {
+    write(level, line);
+    if (--waiting_lines_ > 0 || dropped_lines_ == 0) return;
+    keel_error_free(guarded([&] {
+      write(LogLevel::warn, fmt::format("dropped {} lines: the log callback is too slow", dropped_lines_.exchange(0)));
+    }));
+  });
+}
+
+}  // namespace keel::c

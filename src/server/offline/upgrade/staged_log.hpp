@@ -1,0 +1,86 @@
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "keel/port/disk.hpp"
+#include "keel/storage/data_directory.hpp"
+#include "server/group/platform.hpp"
+
+namespace keel {
+
+// "upgrade-vote" for "vote": where a file of the new log waits until the old log is gone.
+[[nodiscard]] std::string staged_name(std::string_view name);
+// The inverse of `staged_name`; nullopt for a file that is not staged.
+[[nodiscard]] std::optional<std::string> unstaged_name(std::string_view name);
+
+// Shows only the staged files of a directory, under their final names, so that a second log can be written beside the
+// first.
+class StagedDisk final : public Disk {
+ public:
+  // `disk` must outlive this object.
+  explicit StagedDisk(Disk& disk) : disk_(disk) {}
+
+  // Whether all operations have ended. A log that was closed does not wait for its last ones.
+  [[nodiscard]] bool is_idle() const { return running_.use_count() == 1; }
+
+  Result<void> lock() override;
+  Result<std::vector<std::string>> list() override;
+  Result<std::unique_ptr<File>> open(std::string_view name) override;
+  Result<std::uint64_t> size(File& file) override;
+  Result<std::vector<std::byte>> read_now(File& file, std::uint64_t offset, std::size_t size) override;
+  Result<std::uint64_t> free_bytes_now() override;
+  Result<void> sync_now(File& file) override;
+  Result<void> write_now(File& file, std::uint64_t offset, ByteView bytes) override;
+  Result<void> replace_now(std::string_view name, ByteView contents) override;
+
+  void create(std::string name, std::uint64_t size, Completion<std::unique_ptr<File>> done) override;
+  void create_with(std::string name, std::vector<DiskBuffer> contents, Completion<std::unique_ptr<File>> done) override;
+  void rename(File& file, std::string to, Completion<void> done) override;
+  void remove(std::string name, Completion<void> done) override;
+  void write_sync(File& file, std::uint64_t offset, std::vector<DiskBuffer> buffers, Completion<void> done) override;
+  void read(File& file, std::uint64_t offset, std::size_t size, Completion<BlockPtr> done) override;
+  void read_file(std::string name, std::size_t size, Completion<BlockPtr> done) override;
+  void free_bytes(Completion<std::uint64_t> done) override;
+
+  void stop() override;
+
+ private:
+  template <class T>
+  Completion<T> counted(Completion<T> done);
+
+  Disk& disk_;
+  const std::shared_ptr<void> running_ = std::make_shared<bool>();  // each operation holds a copy
+};
+
+// Puts a staged log in the place of the old one. The file `vote` records how far that is, because every release reads
+// it before anything else of a log, and refuses it while it has a format that the release does not know.
+//
+//   `vote` has       the log is                                  the next call
+//   ---------------  ------------------------------------------  ------------------------------
+//   the old vote     the old one                                 discards what was staged
+//   step `remove`    the staged one; old files may be left       removes those
+//   step `rename`    the staged one; some files have their name  renames the rest, `vote` last
+//   the new vote     the new one                                 removes the staged `vote`
+
+// What the directory becomes.
+struct FileExchange {
+  enum class Step : std::uint8_t { remove, rename };
+  DirectoryIdentity owner;
+  bool has_identity = false;  // whether there is a file `identity`; a program need not use one
+  bool has_log = false;       // false if the old log was empty; then no file remains
+  Step step = Step::remove;
+};
+
+// The exchange that was interrupted, if any. Errors: `io`.
+[[nodiscard]] Result<std::optional<FileExchange>> find_exchange(Disk& disk);
+// Begins or continues the exchange. The staged log must be durable. From this call on the staged log must not be
+// discarded, whatever the result.
+Result<void> exchange_files(Disk& disk, const RunUntil& run, FileExchange exchange);
+Result<void> discard_staged(Disk& disk, const RunUntil& run);
+
+}  // namespace keel
