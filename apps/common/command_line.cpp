@@ -181,7 +181,7 @@ Result<std::vector<std::string>> arrange_words(const CLI::App& app, std::span<co
 
 // Normalizes the text of a number; none if the text is invalid. CLI11 gets only normalized numbers, because it reads
 // 010 as 8, -1 as the largest number, and lets "nan" pass every range.
-using Plainer = std::optional<std::string> (*)(std::string_view text);
+using NumberNormalizer = std::optional<std::string> (*)(std::string_view text);
 
 std::optional<std::string> plain_unsigned(std::string_view text) {
   const auto number = units::parse_number(text);
@@ -223,7 +223,7 @@ std::string invalid_value(std::string_view text, std::string_view expected) {
 
 // Adds a transform that normalizes the number, and a check that refuses other text. The flag's own check runs between
 // the two, because its message can name the range.
-void read_number_with(CLI::Option& option, Plainer plainer, std::string_view expected) {
+void read_number_with(CLI::Option& option, NumberNormalizer plainer, std::string_view expected) {
   option.transform(validator([plainer](std::string& text) {
     text = plainer(text).value_or(text);
     return std::string();

@@ -46,14 +46,14 @@ class Campaign {
     for (std::uint64_t i = next_++; i < options_.seeds; i = next_++) {
       const Runner runner = runner_of(options_.from + i);
       RunTwice ran = options_.twice ? run_twice(runner, options_.run) : RunTwice{runner(options_.run)};
-      if (ran.report.failed && ran.report.check != differing) ran.report = look_closer(ran.report, runner);
+      if (ran.report.failed && ran.report.check != differing) ran.report = rerun_with_tail(ran.report, runner);
       take(ran);
     }
   }
 
   // Repeats a failed run to record its last events. A run that does not fail again is not determined by its seed, which
   // is a worse error.
-  [[nodiscard]] RunReport look_closer(const RunReport& failed, const Runner& runner) const {
+  [[nodiscard]] RunReport rerun_with_tail(const RunReport& failed, const Runner& runner) const {
     RunOptions options = options_.run;
     options.tail = tail_lines;
     RunReport again = runner(options);

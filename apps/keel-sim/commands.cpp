@@ -26,7 +26,7 @@ class OneRun {
 
   int go() {
     if (auto found = find_schedule(); !found) return print_error(found.error().message);
-    if (flags_.shrink && !make_smaller()) return 0;
+    if (flags_.shrink && !shrink_schedule()) return 0;
     if (!save_.empty()) {
       if (auto saved = save(); !saved) return print_error(saved.error().message);
     }
@@ -68,7 +68,7 @@ class OneRun {
   }
 
   // Shrinks the schedule and prints the result. False if the schedule does not fail.
-  bool make_smaller() {
+  bool shrink_schedule() {
     const bool terminal = isatty(STDERR_FILENO) != 0;
     ShrinkOptions options{.run = run_options(flags_),
                           .max_runs = flags_.shrink_runs,

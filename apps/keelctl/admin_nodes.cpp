@@ -296,12 +296,12 @@ Result<std::size_t> AdminNodes::look_for_member() const {
   if (member != nodes.end()) return static_cast<std::size_t>(member - nodes.begin());
   const auto down = std::ranges::find_if(nodes, [](const auto& node) { return !node; });
   if (std::ranges::none_of(nodes, [](const auto& node) { return node.has_value(); }))
-    return std::unexpected(most_telling_error(nodes));
+    return std::unexpected(most_useful_error(nodes));
   return keel::fail(ErrorCode::no_leader,
                     "the cluster has no leader now" + (down == nodes.end() ? "" : "; " + down->error().message));
 }
 
-keel::Error most_telling_error(const std::vector<Result<keel::NodeReport>>& nodes) {
+keel::Error most_useful_error(const std::vector<Result<keel::NodeReport>>& nodes) {
   const auto denied =
       std::ranges::find_if(nodes, [](const auto& node) { return node.error().code == ErrorCode::denied; });
   return (denied == nodes.end() ? nodes.front() : *denied).error();

@@ -85,7 +85,7 @@ class AdminNodes {
   [[nodiscard]] keel::Result<keel::NodeReport> report(std::size_t node) const;
   [[nodiscard]] std::vector<keel::Result<keel::NodeReport>> reports() const;
   // The position of a node that accepts changes to the cluster: preferably the leader, otherwise any node that knows a
-  // leader. Waits for an election. Errors: `no_leader`; the result of `most_telling_error` if no node answers.
+  // leader. Waits for an election. Errors: `no_leader`; the result of `most_useful_error` if no node answers.
   [[nodiscard]] keel::Result<std::size_t> find_member() const;
   [[nodiscard]] const keel::AdminAddress& address(std::size_t node) const { return nodes_[node].address; }
   [[nodiscard]] std::size_t size() const { return nodes_.size(); }
@@ -103,7 +103,7 @@ class AdminNodes {
 };
 
 // The error to report when all nodes have failed. Prefers `denied`, which tells the user more than a node that is down.
-[[nodiscard]] keel::Error most_telling_error(const std::vector<keel::Result<keel::NodeReport>>& nodes);
+[[nodiscard]] keel::Error most_useful_error(const std::vector<keel::Result<keel::NodeReport>>& nodes);
 // The position of the leader of the highest term; none if no node leads.
 [[nodiscard]] std::optional<std::size_t> leader_among(const std::vector<keel::Result<keel::NodeReport>>& nodes);
 

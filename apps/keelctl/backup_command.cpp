@@ -188,7 +188,7 @@ Result<std::size_t> choose_node(const AdminNodes& nodes, bool local) {
     if (!node) return std::tuple(false, false, std::uint64_t{0}, false, false);
     return std::tuple(true, !was_outvoted(*node), local ? node->applied : 0, node->ready, node->role != "leader");
   });
-  if (!*best && best->error().code != ErrorCode::timed_out) return std::unexpected(most_telling_error(reports));
+  if (!*best && best->error().code != ErrorCode::timed_out) return std::unexpected(most_useful_error(reports));
   if (*best && was_outvoted(**best)) {
     say_line(fmt::format(
         "warning: the state of node {} differed from the majority's at the latest check; back up another node",

@@ -38,7 +38,7 @@ Result<void> outcome(std::string_view verb, const fs::path& path, int reason) {
 
 int sync_directory(const fs::path& path) {
   const Descriptor directory(::open(path.empty() ? "." : path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  return directory.number < 0 ? errno : keel::until_done([&] { return ::fsync(directory.number); });
+  return directory.number < 0 ? errno : keel::retry_on_eintr([&] { return ::fsync(directory.number); });
 }
 
 fs::path draft_of(const fs::path& path) { return path.parent_path() / ("." + path.filename().string() + ".part"); }
@@ -58,7 +58,7 @@ int write_draft(const KeyFile& file) {
   const int reason = keel::write_all(std::span(&whole, 1), 0, [&](const iovec* pieces, int count, std::uint64_t at) {
     return ::pwritev(draft.number, pieces, count, static_cast<off_t>(at));
   });
-  return reason != 0 ? reason : keel::until_done([&] { return ::fsync(draft.number); });
+  return reason != 0 ? reason : keel::retry_on_eintr([&] { return ::fsync(draft.number); });
 }
 
 }  // namespace
@@ -105,7 +105,7 @@ Result<std::unique_ptr<Descriptor>> lock_key_directory(const fs::path& path) {
   if (number < 0 && errno == ENOENT) return cannot("open", path, "no such directory; 'keelctl cert init' makes it");
   if (number < 0) return cannot("open", path, std::generic_category().message(errno));
   // Some network file systems cannot lock a directory. That only matters to two commands at the same time.
-  (void)keel::until_done([&] { return ::flock(number, LOCK_EX); });
+  (void)keel::retry_on_eintr([&] { return ::flock(number, LOCK_EX); });
   return std::make_unique<Descriptor>(number);
 }
 

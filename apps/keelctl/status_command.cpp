@@ -162,7 +162,7 @@ int show(const AdminNodes& admin, const StatusFlags& flags) {
   const bool has_gaps = !std::ranges::all_of(nodes, [](const auto& node) { return node.has_value(); });
   if (const auto leader = leader_among(nodes); leader && has_gaps) nodes[*leader] = admin.report(*leader);
   if (std::ranges::none_of(nodes, [](const auto& node) { return node.has_value(); }))
-    return print_error(most_telling_error(nodes));
+    return print_error(most_useful_error(nodes));
   warn_of_bad_files(admin, nodes);
   const auto not_serving = best_informed(nodes).groups ? hosts_that_cannot_serve(admin) : std::vector<std::uint64_t>();
   if (flags.can_stop != 0) return say_if_can_stop(best_informed(nodes), not_serving, flags.can_stop, flags.admin.json);

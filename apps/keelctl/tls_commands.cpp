@@ -82,7 +82,7 @@ void print_access(const AdminAnswer& access) {
 int show_tls(const AdminNodes& admin, const AdminFlags& flags) {
   const auto nodes = admin.reports();
   const auto answered = std::ranges::find_if(nodes, [](const auto& node) { return node.has_value(); });
-  if (answered == nodes.end()) return print_error(most_telling_error(nodes));
+  if (answered == nodes.end()) return print_error(most_useful_error(nodes));
   warn_of_bad_files(admin, nodes);
   const auto access = admin.ask_all("/access");
   constexpr std::string_view row = "{:>5}  {:<9} {:<24} {:>11}  {}";

@@ -25,10 +25,6 @@
 namespace keelctl {
 namespace {
 
-// Reads a password from the first line of a file, without surrounding whitespace. "-" is standard input; on a terminal,
-// the user is asked twice with echo turned off. Error: `invalid`, which never quotes the password.
-[[nodiscard]] keel::Result<std::string> read_new_password(const std::string& file);
-
 using keel::ErrorCode;
 using keel::Result;
 
@@ -89,6 +85,8 @@ Result<std::string> password_in(const std::string& file) {
   return line->tidy;
 }
 
+// Reads a password from the first line of a file, without surrounding whitespace. "-" is standard input; on a terminal,
+// the user is asked twice with echo turned off. Error: `invalid`, which never quotes the password.
 Result<std::string> read_new_password(const std::string& file) {
   auto password = password_in(file);
   if (!password) return password;

@@ -41,17 +41,17 @@ void ConsumerHub::remove(const std::shared_ptr<ConsumerCore>& consumer) {
   if (const auto place = places_.extract(consumer.get())) consumers_.erase(place.mapped());
 }
 
-ConsumerPast::Fingerprint ConsumerPast::fingerprint_of(const FollowedCommand& command) {
+ConsumerCheckpoint::Fingerprint ConsumerCheckpoint::fingerprint_of(const FollowedCommand& command) {
   return {{command.term, command.index}, command.time, wire::checksum_of(command.bytes)};
 }
 
-void ConsumerPast::got(const FollowedCommand& last) { last_ = fingerprint_of(last); }
+void ConsumerCheckpoint::got(const FollowedCommand& last) { last_ = fingerprint_of(last); }
 
-std::optional<Index> ConsumerPast::last_index() const {
+std::optional<Index> ConsumerCheckpoint::last_index() const {
   return last_ ? std::optional(last_->position.index) : std::nullopt;
 }
 
-bool ConsumerPast::is_in(const HistoryRecord& next, HistoryId own, const Result<LogPart>& read) const {
+bool ConsumerCheckpoint::is_in(const HistoryRecord& next, HistoryId own, const Result<LogPart>& read) const {
   if (!last_) return false;
   if (next.taken_until != Index() && last_->position.index > next.taken_until) return false;
   if (read) return !read->commands.empty() && fingerprint_of(read->commands.front()) == *last_;

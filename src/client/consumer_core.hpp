@@ -54,7 +54,7 @@ class ConsumerHub : public std::enable_shared_from_this<ConsumerHub> {
 // The consumer reads its last command again in the new history. If the history has inherited that entry from its
 // source, and index, term, time and bytes are equal, all earlier commands are equal too. If a snapshot has replaced the
 // entry, the history's record says up to which index it shares the log of its source.
-class ConsumerPast {
+class ConsumerCheckpoint {
  public:
   void got(const FollowedCommand& last);
   // A snapshot has replaced all that the consumer had got.
@@ -154,7 +154,7 @@ class ConsumerCore : public std::enable_shared_from_this<ConsumerCore> {
   Instant hold_at_;                   // `needed_` is not recorded before this time
   SnapshotPlace snapshot_;
   HistoryRecord answered_in_;  // the history of the source's latest result
-  ConsumerPast past_;
+  ConsumerCheckpoint past_;
   Index first_available_;  // the highest Error::first_available seen in this history
 };
 

@@ -13,7 +13,7 @@ namespace {
 constexpr int failures_to_leave = 3;
 
 // Members differ in how much of the log they have, and in what they can read.
-bool is_lack_of_one_server(RequestKind kind, ErrorCode code) {
+bool is_server_specific_error(RequestKind kind, ErrorCode code) {
   return (kind == RequestKind::follow || kind == RequestKind::snapshot) &&
          (code == ErrorCode::compacted || code == ErrorCode::corrupt || code == ErrorCode::unsupported);
 }
@@ -110,7 +110,7 @@ void Dispatcher::on_answer(std::size_t server, Answer answer) {
       found->second.was_expelled = true;
       why.code = ErrorCode::no_leader;
     }
-    if (is_lack_of_one_server(found->second.request.kind, why.code)) {
+    if (is_server_specific_error(found->second.request.kind, why.code)) {
       ask_another(found, server, std::move(why));
     } else {
       if (is_for_consumer_ && is_temporary(why.code)) router_.leave();

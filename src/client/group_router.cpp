@@ -6,14 +6,14 @@
 
 namespace keel::client {
 
-HostLines::HostLines(Connector& client, Executor& executor, std::function<void()> dialled)
+HostConnections::HostConnections(Connector& client, Executor& executor, std::function<void()> dialled)
     : executor_(executor), dialled_(std::move(dialled)) {
   for (std::size_t server = 0; server < client.servers(); ++server)
     lines_.push_back({client.make_for_host(server)});
 }
 
 // Whether the server is connected and responsive. If not, dials the server once `dial_at` is reached.
-bool HostLines::answers(Line& line) {
+bool HostConnections::answers(Line& line) {
   if (const auto host = line.connector->answering()) {
     line.host = *host;
     line.refuses = false;
@@ -32,7 +32,7 @@ bool HostLines::answers(Line& line) {
 }
 
 // A host that has answered nowhere yet may be at any address that is not connected.
-std::optional<std::size_t> HostLines::choose(NodeId host, std::size_t start) {
+std::optional<std::size_t> HostConnections::choose(NodeId host, std::size_t start) {
   if (host != nobody) {
     const auto known = std::ranges::find(lines_, host, &Line::host);
     if (known != lines_.end() && answers(*known)) return known - lines_.begin();
@@ -47,15 +47,15 @@ std::optional<std::size_t> HostLines::choose(NodeId host, std::size_t start) {
   return std::nullopt;
 }
 
-void HostLines::call(std::size_t server, Request request, Duration timeout, Completion<Answer> done) {
+void HostConnections::call(std::size_t server, Request request, Duration timeout, Completion<Answer> done) {
   lines_[server].connector->call(std::move(request), timeout, std::move(done));
 }
 
-bool HostLines::all_refuse() const {
+bool HostConnections::all_refuse() const {
   return std::ranges::all_of(lines_, [](const Line& line) { return line.refuses && line.dial_at != Instant::max(); });
 }
 
-void HostLines::close() {
+void HostConnections::close() {
   for (Line& line : lines_)
     line.connector->close();
 }
@@ -121,7 +121,7 @@ void GroupRouter::proceed(GroupId group) {
     if (!server) {
       unconnected_.insert(group);
       if (resume_ == TimerId())
-        resume_ = executor_.at(executor_.now() + HostLines::dial_pause, [this] { resume_unconnected(); });
+        resume_ = executor_.at(executor_.now() + HostConnections::dial_pause, [this] { resume_unconnected(); });
       return;
     }
     if (route.session.needs_number(call) && route.session.begin_opening()) open_session(group);

@@ -14,12 +14,12 @@ namespace keel::client {
 
 // A client's connections to hosts, which all groups share. Each is made when it is first wanted. Calls go only to a
 // server that has answered, so one that is down or silent holds up nothing.
-class HostLines {
+class HostConnections {
  public:
   static constexpr Duration dial_pause = std::chrono::milliseconds(250);  // after a failed connection attempt
 
   // `dialled` is called when an attempt to connect has ended, and must not call this object.
-  HostLines(Connector& client, Executor& executor, std::function<void()> dialled);
+  HostConnections(Connector& client, Executor& executor, std::function<void()> dialled);
 
   // Returns the server of `host` if it is responsive, otherwise the first responsive server from `start` on. Dials the
   // servers that had to be skipped.
@@ -98,7 +98,7 @@ class GroupRouter {
   Executor& executor_;
   const bool exactly_once_;
   Random random_;
-  HostLines lines_;
+  HostConnections lines_;
   std::map<GroupId, Route> routes_;
   std::set<GroupId> unconnected_;  // groups that wait for any server
   TimerId resume_;

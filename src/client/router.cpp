@@ -129,15 +129,15 @@ void Router::connect(std::size_t server) {
   it.state = State::connecting;
   it.silence = {};
   it.dialled = executor_.now();
-  it.dial_at = it.dialled + std::min(follow_interval * (2 << it.vain_dials), longest_dial_pause);
-  it.vain_dials = std::min(it.vain_dials + 1, 10);
+  it.dial_at = it.dialled + std::min(follow_interval * (2 << it.unsuccessful_dials), longest_dial_pause);
+  it.unsuccessful_dials = std::min(it.unsuccessful_dials + 1, 10);
   start_ticking();
   connections_.connect(server);
 }
 
 void Router::switch_to(std::size_t server) {
   last_ = server;
-  servers_[server].vain_dials = 0;
+  servers_[server].unsuccessful_dials = 0;
   servers_[server].dial_at = {};
   const auto before = std::exchange(chosen_, server);
   if (before && *before != server) close_if_unused(*before);
@@ -157,7 +157,7 @@ void Router::follow(NodeId leader) {
   if (leader == nobody) return;
   if (const NodeId before = std::exchange(leader_, leader); before != leader && before != nobody) {
     for (Server& it : servers_) {
-      it.vain_dials = 0;
+      it.unsuccessful_dials = 0;
       it.dial_at = {};
     }
   }
@@ -185,7 +185,7 @@ void Router::tick() {
     if (servers_[i].state != State::closed) watch(i);
   }
   for (std::size_t i = 0; i < servers_.size(); ++i) {
-    if (servers_[i].is_silent()) get_around(i);
+    if (servers_[i].is_silent()) bypass_silent_server(i);
   }
   owner_.on_tick();
 }
@@ -207,7 +207,7 @@ void Router::watch(std::size_t server) {
 
 // A command that cannot be repeated is worth waiting for while its server may only be slow. That ends when the cluster
 // has replaced the server as its leader.
-void Router::get_around(std::size_t silent) {
+void Router::bypass_silent_server(std::size_t silent) {
   if (!chosen_ || servers_[*chosen_].is_silent()) return try_next(false);
   Server& it = servers_[silent];
   const NodeId leader = servers_[*chosen_].leader;

@@ -99,8 +99,8 @@ class Router {
     int greeting_ticks = 0;  // how long it took to connect
     bool refuses = false;
     Instant dialled = Instant::min();
-    int vain_dials = 0;    // dials since this server was chosen or the leader changed
-    Instant dial_at = {};  // before this time, the server is dialled only as a last resort
+    int unsuccessful_dials = 0;  // dials since this server was chosen or the leader changed
+    Instant dial_at = {};        // before this time, the server is dialled only as a last resort
 
     [[nodiscard]] bool is_silent() const { return state == State::connected && silence.is_too_long; }
     [[nodiscard]] bool answers() const { return state == State::connected && !silence.is_too_long; }
@@ -115,7 +115,7 @@ class Router {
   void start_ticking();
   void tick();
   void watch(std::size_t server);
-  void get_around(std::size_t silent);
+  void bypass_silent_server(std::size_t silent);
   void ping(std::size_t server);
   void give_up(std::size_t server, std::string why);
   [[nodiscard]] bool is_any(State state) const;

@@ -62,7 +62,7 @@ namespace {
 
 constexpr Duration longest_follow_wait = std::chrono::seconds(10);  // the node keeps a call whose client has left
 
-Result<std::string> ask_user(const Service::AnswerQuery& answer, std::string_view query) {
+Result<std::string> run_user_query(const Service::AnswerQuery& answer, std::string_view query) {
   try {
     return answer(query);
   } catch (const std::exception& thrown) {
@@ -135,7 +135,7 @@ void Service::read(Request request, Reply reply) {
 
 void Service::run_query(ReadPoint point, std::uint64_t id, std::string query, Reply reply) {
   queries_->run(
-      point, [answer = answer_, query = std::move(query)] { return ask_user(*answer, query); },
+      point, [answer = answer_, query = std::move(query)] { return run_user_query(*answer, query); },
       [this, id, reply = std::move(reply)](Result<std::string> body) mutable {
         reply(answer_of(id, std::move(body)));
       });

@@ -153,7 +153,7 @@ Result<FoundSnapshots> open_snapshots(SnapshotStore* store) {
 
 // Removes from the list the snapshots that this log does not continue from, and returns their indexes. They belong to a
 // log that was replaced, or were never installed.
-std::vector<Index> take_useless(std::vector<SnapshotInfo>& snapshots, const Log& log) {
+std::vector<Index> take_orphan_snapshots(std::vector<SnapshotInfo>& snapshots, const Log& log) {
   std::vector<Index> useless;
   std::erase_if(snapshots, [&](const SnapshotInfo& each) {
     if (!log.has(each.base.position)) useless.push_back(each.base.position.index);
@@ -219,7 +219,8 @@ Result<Raft> make_raft(const RaftOptions& options, const Genesis* genesis, bool 
   if (!raft) return raft;
   if (found.new_base) raft->install(*found.new_base);
   if (raft->genesis() == nullptr) {
-    return std::unexpected(lost_for_good({ErrorCode::corrupt, "the log does not start with a cluster's first entry"}));
+    return std::unexpected(
+        unrecoverable_error({ErrorCode::corrupt, "the log does not start with a cluster's first entry"}));
   }
   return raft;
 }
@@ -297,7 +298,7 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   if (!notes->recovery_state.distrusts_machine && *applied > notes->recovery_state.distrusted_index) {
     if (auto good = check_applied(*applied, found->recovered); !good) return refuse(good.error());
   }
-  const std::vector<Index> useless = take_useless(snapshots->snapshots, raft->log());
+  const std::vector<Index> useless = take_orphan_snapshots(snapshots->snapshots, raft->log());
   // If the pilot brings timers, this start is a replay or follows one, and the record is of the same machine.
   if (pilot.timers == nullptr) {
     if (auto good = check_stack(notes->stack, timed->stack(), !snapshots->snapshots.empty()); !good)
@@ -316,7 +317,7 @@ Result<std::unique_ptr<Node>> Node::open(FirstStart first, const NodeOptions& op
   if (!lost_state)
     lost_state = check_reload_ended(*notes, *applied, *snapshots, !is_alone(*raft) && pilot.snapshots != nullptr);
   if (lost_state && (is_alone(*raft) || pilot.snapshots == nullptr))
-    return refuse(lost_state->code == ErrorCode::wrong_cluster ? *lost_state : lost_for_good(*lost_state));
+    return refuse(lost_state->code == ErrorCode::wrong_cluster ? *lost_state : unrecoverable_error(*lost_state));
 
   const Index known = last_known(*applied, raft->log().base().index, snapshots->snapshots);
   auto impl = std::make_shared<Impl>(

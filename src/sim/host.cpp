@@ -114,7 +114,7 @@ Result<std::unique_ptr<Node>> Host::start_node() {
   Transport& transport = transport_ != nullptr ? *transport_ : network;
   StateMachine& machine = slow_machine_ != nullptr ? static_cast<StateMachine&>(*slow_machine_) : *machine_;
   auto gate = world_.options_.make_gate ? world_.options_.make_gate(id_) : nullptr;
-  gate_ = gate == nullptr ? nullptr : std::make_unique<BareGate>(std::move(gate));
+  gate_ = gate == nullptr ? nullptr : std::make_unique<MarkStrippingGate>(std::move(gate));
   const auto pilot = [&] { return Pilot{transport, *log_, machine, snapshots_.get(), this, gate_.get()}; };
   if (joins_) options_.asks_to_join = true;
   make_stores();

@@ -108,8 +108,8 @@ class Host final : private Observer {
   std::unique_ptr<WatchedMachine> machine_;
   // Sits between `machine_` and the node if WorldOptions::machine_latency or durable_machine is set.
   std::unique_ptr<SlowMachine> slow_machine_;
-  std::unique_ptr<Transport> transport_;  // null: the node uses the network directly
-  std::unique_ptr<BareGate> gate_;        // null: the node has no gate
+  std::unique_ptr<Transport> transport_;     // null: the node uses the network directly
+  std::unique_ptr<MarkStrippingGate> gate_;  // null: the node has no gate
   std::unique_ptr<Node> node_;
 };
 

@@ -113,7 +113,7 @@ WatchedMachine::WatchedMachine(std::unique_ptr<StateMachine> inner, Watcher watc
 
 WatchedMachine::~WatchedMachine() = default;
 
-Entry BareGate::bare(const Entry& entry) {
+Entry MarkStrippingGate::bare(const Entry& entry) {
   const ByteView bytes = entry.payload.bytes();
   if (mark_of(bytes) == 0) return entry;
   return {entry.index, entry.term, entry.kind, Payload::copy_of(bytes.subspan(command_mark_size))};

@@ -71,9 +71,9 @@ inline constexpr std::size_t command_mark_size = 16;
 [[nodiscard]] std::uint64_t mark_of(ByteView command);
 
 // Shows a gate the commands as they were submitted, without marks.
-class BareGate final : public AppendGate {
+class MarkStrippingGate final : public AppendGate {
  public:
-  explicit BareGate(std::unique_ptr<AppendGate> inner) : inner_(std::move(inner)) {}
+  explicit MarkStrippingGate(std::unique_ptr<AppendGate> inner) : inner_(std::move(inner)) {}
   Result<void> started(GateHost& host) override { return inner_->started(host); }
   void stopped() override { inner_->stopped(); }
   bool has(const Entry& entry) override { return inner_->has(bare(entry)); }

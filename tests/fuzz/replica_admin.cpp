@@ -54,8 +54,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   request.body = input;
 
   const keel::AdminPolicy policy{.is_known = flag('t')};
-  if (const keel::Presented given = keel::presented_in(request); given.user) {
-    const auto again = keel::presented_in({.authorization = keel::basic_authorization(*given.user, given.password)});
+  if (const keel::HttpCredentials given = keel::http_credentials_in(request); given.user) {
+    const auto again =
+        keel::http_credentials_in({.authorization = keel::basic_authorization(*given.user, given.password)});
     check(again.user == given.user && again.password == given.password);
   }
   const auto refusal = keel::refusal_of(request, policy);

@@ -61,8 +61,8 @@ enum class Cost : std::uint8_t {
   unites,               // collects everything that its keys hold
   intersects,           // computes an intersection
   looks_at_all_keys,
-  passes_dead_keys,  // may have to skip all expired keys that are not removed yet
-  aligns,            // LCS
+  skips_expired_keys,  // may have to skip all expired keys that are not removed yet
+  aligns,              // LCS
 };
 
 // One row of the command table. A container such as CLIENT has subcommands, and its handler is never called.
@@ -117,6 +117,6 @@ inline constexpr std::size_t max_value_bytes = 8u << 20;
 [[nodiscard]] bool is_our_database(std::string_view number, RespWriter& reply);
 // Why `name` is not a valid name for a connection or a library, as text to append to "ERR <what> "; empty if it is
 // valid. Names must fit into a line of CLIENT LIST.
-[[nodiscard]] std::string_view wrong_with_name(std::string_view name);
+[[nodiscard]] std::string_view client_name_error(std::string_view name);
 
 }  // namespace keelkv

@@ -56,7 +56,7 @@ bool is_our_database(std::string_view number, RespWriter& reply) {
   return false;
 }
 
-std::string_view wrong_with_name(std::string_view name) {
+std::string_view client_name_error(std::string_view name) {
   constexpr std::size_t max_name_size = 128;
   if (name.size() > max_name_size) return "cannot be longer than 128 bytes.";
   const bool shows = std::ranges::all_of(name, [](char c) { return c > ' ' && c <= '~'; });

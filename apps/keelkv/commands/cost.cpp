@@ -130,7 +130,7 @@ std::uint64_t steps_of(const CommandSpec& command, Args args, const KvStore& sto
       return made + args.size() * least(store, args.subspan(2), steps_through<to_find>) +
              least(store, args.subspan(2), steps_through<to_add>);
     case Cost::looks_at_all_keys: return made + store.keys().size();
-    case Cost::passes_dead_keys: return made + store.count_dead(store.now());
+    case Cost::skips_expired_keys: return made + store.count_expired(store.now());
     case Cost::aligns: return made + lcs_cells(store, args) / lcs_cells_in_a_step;
     default: return made;
   }

@@ -140,7 +140,7 @@ const CommandSpec key_table[] = {
      "Inspects a key's value.",
      Cost::arguments,
      object_subcommands},
-    {"randomkey", 1, randomkey, {}, "generic", "Returns a random key.", Cost::passes_dead_keys},
+    {"randomkey", 1, randomkey, {}, "generic", "Returns a random key.", Cost::skips_expired_keys},
     {"rename", 3, rename, {1, 2, 1}, "generic", "Renames a key.", Cost::renames},
     {"renamenx", 3, renamenx, {1, 2, 1}, "generic", "Renames a key if the new name does not exist.", Cost::renames},
     {"touch", -2, exists, all_keys, "generic", "Returns how many of the keys exist; key accesses are not tracked."},

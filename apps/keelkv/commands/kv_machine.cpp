@@ -63,7 +63,7 @@ void KvMachine::apply_batch() {
 
 // The completion may call `apply` with the next batch immediately.
 void KvMachine::end_batch(Result<void> result) {
-  free_remains();
+  free_cleared_keys();
   Batch ended = std::exchange(batch_, {});
   if (!result) return ended.done(std::unexpected(std::move(result).error()));
   ended.done(std::move(ended.replies));
@@ -94,8 +94,8 @@ std::uint32_t KvMachine::version_needed_for(ByteView command) const {
 }
 
 // Frees the keys that FLUSHALL or a restore has cleared, in steps if there is an executor.
-void KvMachine::free_remains() {
-  auto remains = store_.take_remains();
+void KvMachine::free_cleared_keys() {
+  auto remains = store_.take_cleared_keys();
   if (remains != nullptr && executor_ != nullptr) free_in_steps(std::move(remains), *executor_);
 }
 
@@ -177,7 +177,7 @@ void KvMachine::run_transaction(const DecodedEntry& entry, RespWriter& reply) {
     if (store_.changed_since(watched.key, watched.unchanged_since)) return reply.null_array();
   }
   const bool is_limited = !store_.uses_rules_of_0_1();
-  if (const auto wrong = is_limited ? wrong_with_transaction(entry) : ""; !wrong.empty()) return reply.error(wrong);
+  if (const auto wrong = is_limited ? transaction_limit_error(entry) : ""; !wrong.empty()) return reply.error(wrong);
   reply.array(specs_.size());
   KvView view(store_, store_.now(), applied_.value(), GlobSteps::for_transaction());
   std::uint64_t steps = 0;
@@ -195,7 +195,7 @@ void KvMachine::run_transaction(const DecodedEntry& entry, RespWriter& reply) {
 
 // The error if the transaction would exceed a limit, as far as that is known before it begins. Then none of it is
 // executed.
-std::string_view KvMachine::wrong_with_transaction(const DecodedEntry& entry) {
+std::string_view KvMachine::transaction_limit_error(const DecodedEntry& entry) {
   std::uint64_t steps = 0;
   std::uint64_t growth = 0;
   for (std::size_t i = 0; i < specs_.size(); ++i) {
@@ -204,7 +204,7 @@ std::string_view KvMachine::wrong_with_transaction(const DecodedEntry& entry) {
     if (specs_[i]->is_write()) growth += growth_of(*specs_[i], entry.command(i), store_);
   }
   while (!fits_memory(growth, store_, entry.max_memory())) {
-    if (!store_.remove_more_dead()) return transaction_out_of_memory;
+    if (!store_.remove_more_expired()) return transaction_out_of_memory;
   }
   return "";
 }
@@ -222,7 +222,7 @@ void KvMachine::run_in_transaction(const CommandSpec& spec, Args args, std::uint
 // Expired keys are removed first to free memory. The command's own keys may be among them, so the check is repeated.
 void KvMachine::write(const CommandSpec& spec, Args args, std::uint64_t max_memory, RespWriter& reply) {
   while (!fits_memory(growth_of(spec, args, store_), store_, max_memory)) {
-    if (!store_.remove_more_dead()) return reply.error(errors::out_of_memory);
+    if (!store_.remove_more_expired()) return reply.error(errors::out_of_memory);
   }
   std::get<WriteHandler>(spec.handler)(store_, args, reply);
 }
@@ -269,9 +269,10 @@ class KvSnapshot final : public SnapshotSource {
     append_number(ready_, count_);
   }
 
-  Executor* executor_;                                              // may be null
-  std::unique_ptr<Remains> cleared_ = std::make_unique<Remains>();  // the store's keys, if it was cleared meanwhile
-  std::unique_ptr<RowReader> keys_;                                 // null after the last key
+  Executor* executor_;  // may be null
+  std::unique_ptr<ClearedKeys> cleared_ =
+      std::make_unique<ClearedKeys>();  // the store's keys, if it was cleared meanwhile
+  std::unique_ptr<RowReader> keys_;     // null after the last key
   std::uint64_t count_;
   std::string ready_;
   std::size_t given_ = 0;  // bytes at the front of `ready_` that were returned
@@ -310,7 +311,7 @@ KvMachine::~KvMachine() = default;
 void KvMachine::restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) {
   is_whole_ = false;
   store_.clear();
-  free_remains();
+  free_cleared_keys();
   applied_ = Index();
   restore_ = std::make_unique<Restore>(Restore{.source = std::move(source),
                                                .index = index,

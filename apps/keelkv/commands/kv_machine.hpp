@@ -27,10 +27,10 @@ class KvMachine final : public StateMachine {
   // Lets `apply` split a batch that takes longer than a few milliseconds into several tasks of `executor`, so that it
   // does not delay heartbeats and other clients. Without an executor a batch is applied in one go. The machine and the
   // executor must live until the last task has run.
-  void take_breaks(Executor& executor) { executor_ = &executor; }
+  void enable_yielding(Executor& executor) { executor_ = &executor; }
   // The memory limit of this process, whatever limit the entries carry: beyond it this node stops with an error, before
   // the kernel kills it.
-  void stop_beyond(std::uint64_t memory) { available_memory_ = memory; }
+  void set_hard_memory_limit(std::uint64_t memory) { available_memory_ = memory; }
 
   // Errors: `corrupt` or `wrong_version` for an entry that this build cannot read; `failed` if out of memory. The entry
   // cannot be skipped, because other nodes may have applied it.
@@ -39,8 +39,8 @@ class KvMachine final : public StateMachine {
 
   // The format is described in data/snapshot_format.hpp. Equal states give equal bytes.
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
-  // Splits the work into several tasks if `take_breaks` was called. Errors: the source's; `corrupt` or `wrong_version`
-  // if the bytes are not a snapshot that this build can read.
+  // Splits the work into several tasks if `enable_yielding` was called. Errors: the source's; `corrupt` or
+  // `wrong_version` if the bytes are not a snapshot that this build can read.
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
 
   // True for the commands that are also allowed above the memory limit because they remove data.
@@ -82,12 +82,12 @@ class KvMachine final : public StateMachine {
   Result<void> resolve(Index index, const DecodedEntry& entry);
   void run(const DecodedEntry& entry, RespWriter& reply);
   void run_transaction(const DecodedEntry& entry, RespWriter& reply);
-  [[nodiscard]] std::string_view wrong_with_transaction(const DecodedEntry& entry);
+  [[nodiscard]] std::string_view transaction_limit_error(const DecodedEntry& entry);
   void run_in_transaction(const CommandSpec& spec, Args args, std::uint64_t max_memory, KvView& view,
                           RespWriter& reply);
   void write(const CommandSpec& spec, Args args, std::uint64_t max_memory, RespWriter& reply);
 
-  void free_remains();
+  void free_cleared_keys();
 
   struct Restore;  // a snapshot that is being restored
   void continue_restore();

@@ -36,7 +36,8 @@ bool is_up_to(const MemberBound& max, std::string_view member) {
 // If scores differ, members are not in lexicographic order and Redis promises nothing. This does what Redis does for a
 // small set: it goes from the first member not below the range as long as members are not above it, or the reverse if
 // `downwards`.
-Slice ranks_in_disorder(const SortedSetValue& set, const MemberBound& min, const MemberBound& max, bool downwards) {
+Slice ranks_with_mixed_scores(const SortedSetValue& set, const MemberBound& min, const MemberBound& max,
+                              bool downwards) {
   const auto from = [&](std::size_t rank) { return is_from(min, set.at(rank).second); };
   const auto up_to = [&](std::size_t rank) { return is_up_to(max, set.at(rank).second); };
   if (!from(set.size() - 1) || !up_to(0)) return {};
@@ -83,7 +84,7 @@ Slice ranks_between(const SortedSetValue& set, const ScoreBound& min, const Scor
 Slice ranks_between(const SortedSetValue& set, const MemberBound& min, const MemberBound& max, bool downwards) {
   constexpr std::size_t small = 128;  // for larger sets Redis's result depends on chance
   const bool in_order = set.empty() || set.at(0).first == set.at(set.size() - 1).first;
-  if (!in_order && set.size() <= small) return ranks_in_disorder(set, min, max, downwards);
+  if (!in_order && set.size() <= small) return ranks_with_mixed_scores(set, min, max, downwards);
   return ranks_in_order(set, min, max);
 }
 

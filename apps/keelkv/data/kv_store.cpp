@@ -14,7 +14,7 @@ constexpr std::size_t freed_at_once = 256;  // between two checks of the clock
 
 }  // namespace
 
-bool Remains::free_some(std::size_t most) {
+bool ClearedKeys::free_some(std::size_t most) {
   for (; most > 0 && !expiries.empty(); --most)
     expiries.erase(expiries.begin());
   for (; most > 0 && !keys.empty(); --most)
@@ -22,7 +22,7 @@ bool Remains::free_some(std::size_t most) {
   return !expiries.empty() || !keys.empty();
 }
 
-void free_in_steps(std::unique_ptr<Remains> remains, Executor& executor) {
+void free_in_steps(std::unique_ptr<ClearedKeys> remains, Executor& executor) {
   executor.post([remains = std::move(remains), &executor]() mutable {
     const Instant end = executor.now() + freeing_turn;
     while (remains->free_some(freed_at_once)) {
@@ -34,8 +34,8 @@ void free_in_steps(std::unique_ptr<Remains> remains, Executor& executor) {
 namespace {
 
 // The maximum number of expired keys removed to free memory for one entry. Removing them takes about 20 ms.
-constexpr std::size_t most_dead_removed = 1u << 14;
-constexpr std::size_t dead_removed_for_room = 1u << 10;  // per call
+constexpr std::size_t max_expired_removed = 1u << 14;
+constexpr std::size_t expired_removed_for_memory = 1u << 10;  // per call
 // The memory for each key, in addition to its bytes: its element, its slots in the table, and one among the expiries.
 // See memory_of.
 constexpr std::uint64_t key_overhead = 180;
@@ -55,12 +55,12 @@ void KvStore::begin(Index index, std::int64_t now) {
   if (times_.empty() || times_.back().first < now_) times_.emplace_back(now_, index_);
   if (times_.size() > times_kept) times_.pop_front();
   random_ = mix(index.value());
-  may_remove_ = most_dead_removed;
-  remove_dead(dead_removed_at_once);
+  may_remove_ = max_expired_removed;
+  remove_expired_keys(expired_removed_at_once);
 }
 
 // Removes expired keys in the order of their expiry, so that every node removes the same keys.
-std::size_t KvStore::remove_dead(std::size_t most) {
+std::size_t KvStore::remove_expired_keys(std::size_t most) {
   std::size_t removed = 0;
   for (; removed < most && !expiries_.empty(); ++removed) {
     const auto [expiry, key] = *expiries_.begin();
@@ -71,8 +71,8 @@ std::size_t KvStore::remove_dead(std::size_t most) {
   return removed;
 }
 
-bool KvStore::remove_more_dead() {
-  const std::size_t removed = remove_dead(std::min(dead_removed_for_room, may_remove_));
+bool KvStore::remove_more_expired() {
+  const std::size_t removed = remove_expired_keys(std::min(expired_removed_for_memory, may_remove_));
   may_remove_ -= removed;
   return removed > 0;
 }
@@ -87,7 +87,7 @@ void KvStore::prefetch(std::span<const std::uint64_t> table_hashes) const {
 
 KvStore::Entry* KvStore::find(const HashedKey& key) {
   Entry* const entry = keys_.find(key);
-  if (entry == nullptr || !is_dead(*entry)) return entry;
+  if (entry == nullptr || !is_expired_key(*entry)) return entry;
   remove(key.hash, *entry);
   return nullptr;
 }
@@ -97,13 +97,13 @@ std::uint64_t KvStore::share(std::uint64_t key_hash, const KvEntry& entry) {
 }
 
 // Subtracts an entry from the store's hash and memory count. Called before each change of an entry.
-void KvStore::leave_sums(std::uint64_t key_hash, const Entry& entry) {
+void KvStore::subtract_from_totals(std::uint64_t key_hash, const Entry& entry) {
   keys_.before_change(entry);
   hash_ -= share(key_hash, entry.second.value);
   contents_ -= entry.first.size() + memory_of(entry.second.value.value);
 }
 
-void KvStore::join_sums(std::uint64_t key_hash, const Entry& entry) {
+void KvStore::add_to_totals(std::uint64_t key_hash, const Entry& entry) {
   hash_ += share(key_hash, entry.second.value);
   contents_ += entry.first.size() + memory_of(entry.second.value.value);
 }
@@ -113,7 +113,7 @@ void KvStore::join_sums(std::uint64_t key_hash, const Entry& entry) {
 KvStore::Entry& KvStore::replace(const HashedKey& key) {
   const auto [entry, is_new] = keys_.make(key);
   if (!is_new) {
-    leave_sums(key.hash, *entry);
+    subtract_from_totals(key.hash, *entry);
     forget_expiry(*entry);
   }
   entry->second.value.changed = index_;
@@ -125,7 +125,7 @@ KvStore::Entry& KvStore::set(const HashedKey& key, std::string_view text) {
   KvValue& value = entry.second.value.value;
   if (!std::holds_alternative<StringValue>(value)) value = StringValue();
   std::get<StringValue>(value).assign(text);
-  join_sums(key.hash, entry);
+  add_to_totals(key.hash, entry);
   return entry;
 }
 
@@ -135,19 +135,19 @@ KvStore::Entry& KvStore::put(const HashedKey& key, KvValue value, std::int64_t e
   std::ignore = std::exchange(entry.second.value.value, std::move(value));
   entry.second.value.expiry = expiry;
   if (expiry != never) expiries_.insert(Expiry(expiry, entry.first));
-  join_sums(key.hash, entry);
+  add_to_totals(key.hash, entry);
   return entry;
 }
 
 void KvStore::set_expiry(Entry& entry, std::int64_t expiry) {
   const std::uint64_t key_hash = hash_bytes(entry.first);
   if (expiry <= now_) return remove(key_hash, entry);
-  leave_sums(key_hash, entry);
+  subtract_from_totals(key_hash, entry);
   forget_expiry(entry);
   entry.second.value.expiry = expiry;
   if (expiry != never) expiries_.insert(Expiry(expiry, entry.first));
   entry.second.value.changed = index_;
-  join_sums(key_hash, entry);
+  add_to_totals(key_hash, entry);
 }
 
 void KvStore::forget_expiry(Entry& entry) {
@@ -159,7 +159,7 @@ void KvStore::forget_expiry(Entry& entry) {
 
 void KvStore::rename(Entry& from, const HashedKey& to) {
   const std::uint64_t key_hash = hash_bytes(from.first);
-  leave_sums(key_hash, from);
+  subtract_from_totals(key_hash, from);
   const std::int64_t expiry = from.second.value.expiry;
   KvValue value = std::move(from.second.value.value);
   drop(key_hash, from);
@@ -169,7 +169,7 @@ void KvStore::rename(Entry& from, const HashedKey& to) {
 void KvStore::erase(Entry& entry) { remove(hash_bytes(entry.first), entry); }
 
 void KvStore::remove(std::uint64_t key_hash, Entry& entry) {
-  leave_sums(key_hash, entry);
+  subtract_from_totals(key_hash, entry);
   drop(key_hash, entry);
 }
 
@@ -177,9 +177,10 @@ Index KvStore::index_at(std::int64_t expiry) const {
   return std::ranges::lower_bound(times_, expiry, {}, [](const auto& time) { return time.first; })->second;
 }
 
-// Removes an entry that `leave_sums` has already subtracted. An expired key counts as removed when it expired, not now.
+// Removes an entry that `subtract_from_totals` has already subtracted. An expired key counts as removed when it
+// expired, not now.
 void KvStore::drop(std::uint64_t key_hash, Entry& entry) {
-  const Index gone = is_dead(entry) ? index_at(entry.second.value.expiry) : index_;
+  const Index gone = is_expired_key(entry) ? index_at(entry.second.value.expiry) : index_;
   forget_expiry(entry);
   if (removed_.empty()) removed_.resize(removal_places);
   Index& last_gone = removed_[key_hash % removal_places];
@@ -188,7 +189,7 @@ void KvStore::drop(std::uint64_t key_hash, Entry& entry) {
 }
 
 void KvStore::clear() {
-  auto remains = std::make_unique<Remains>();
+  auto remains = std::make_unique<ClearedKeys>();
   remains->expiries.swap(expiries_);
   remains->keys = keys_.clear();
   // After an earlier `clear` in the same batch there are only a few new keys, which are freed at once.
@@ -206,7 +207,7 @@ bool KvStore::changed_since(const HashedKey& key, Index index) const {
   const Entry* const entry = look(key);
   if (entry != nullptr) {
     const KvEntry& value = entry->second.value;
-    return value.changed > index || (is_dead(*entry) && index_at(value.expiry) > index);
+    return value.changed > index || (is_expired_key(*entry) && index_at(value.expiry) > index);
   }
   return cleared_ > index || (!removed_.empty() && removed_[key.hash % removal_places] > index);
 }
@@ -298,7 +299,7 @@ bool KvStore::restore(const HashedKey& key, KvValue value, std::int64_t expiry, 
   entry->second.value.expiry = expiry;
   entry->second.value.changed = changed;
   if (expiry != never) expiries_.insert(Expiry(expiry, entry->first));
-  join_sums(key.hash, *entry);
+  add_to_totals(key.hash, *entry);
   return true;
 }
 

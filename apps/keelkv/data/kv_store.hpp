@@ -21,7 +21,7 @@
 namespace keelkv {
 
 // What a cleared store contained. Freeing millions of keys takes seconds, so it is done in steps.
-struct Remains {
+struct ClearedKeys {
   Keys::Row keys;
   OrderedSet<std::pair<std::int64_t, std::string_view>> expiries;  // the strings belong to `keys`
 
@@ -31,7 +31,7 @@ struct Remains {
 
 // Frees `remains` in tasks of a few milliseconds each. Only a collection with very many elements, which is freed as a
 // whole, takes longer. The executor must outlive the tasks.
-void free_in_steps(std::unique_ptr<Remains> remains, Executor& executor);
+void free_in_steps(std::unique_ptr<ClearedKeys> remains, Executor& executor);
 
 // The keys and their values. Everything here depends only on the log, including its time, so that all nodes do the
 // same.
@@ -49,13 +49,13 @@ class KvStore {
   // state.
   void use_rules_of_0_1(bool uses) { uses_rules_of_0_1_ = uses; }
   [[nodiscard]] bool uses_rules_of_0_1() const { return uses_rules_of_0_1_; }
-  static constexpr std::size_t dead_removed_at_once = 64;
+  static constexpr std::size_t expired_removed_at_once = 64;
   // Removes more expired keys to free memory. False if there are none, or if this entry has reached its limit.
-  bool remove_more_dead();
+  bool remove_more_expired();
 
   // The log's time, in milliseconds since 1970.
   [[nodiscard]] std::int64_t now() const { return now_; }
-  [[nodiscard]] bool is_dead(const Entry& entry) const { return entry.second.value.expiry <= now_; }
+  [[nodiscard]] bool is_expired_key(const Entry& entry) const { return entry.second.value.expiry <= now_; }
 
   // All keys, including expired ones that are not removed yet.
   [[nodiscard]] const Keys& keys() const { return keys_; }
@@ -65,7 +65,9 @@ class KvStore {
   // The number of keys with an expiry.
   [[nodiscard]] std::size_t expiring() const { return expiries_.size(); }
   // The number of keys that will have expired at `time`.
-  [[nodiscard]] std::size_t count_dead(std::int64_t time) const { return expiries_.order_of_key(Expiry(time + 1, {})); }
+  [[nodiscard]] std::size_t count_expired(std::int64_t time) const {
+    return expiries_.order_of_key(Expiry(time + 1, {}));
+  }
 
   // Looks up a key for a write. Pointers to entries are valid until the entry is removed. Looking up an expired key
   // removes it.
@@ -83,7 +85,7 @@ class KvStore {
   void erase(Entry& entry);
   void clear();
   // What `clear` has removed but not freed. Null if there is nothing.
-  [[nodiscard]] std::unique_ptr<Remains> take_remains() { return std::move(remains_); }
+  [[nodiscard]] std::unique_ptr<ClearedKeys> take_cleared_keys() { return std::move(remains_); }
   // A different number at each call. It depends only on the log, like everything else here.
   [[nodiscard]] std::uint64_t random() { return mix(random_++); }
 
@@ -114,13 +116,13 @@ class KvStore {
   // The first log entry whose time is not before `expiry`, which has passed; or a later entry.
   [[nodiscard]] Index index_at(std::int64_t expiry) const;
   static std::uint64_t share(std::uint64_t key_hash, const KvEntry& entry);
-  void leave_sums(std::uint64_t key_hash, const Entry& entry);
-  void join_sums(std::uint64_t key_hash, const Entry& entry);
+  void subtract_from_totals(std::uint64_t key_hash, const Entry& entry);
+  void add_to_totals(std::uint64_t key_hash, const Entry& entry);
   Entry& replace(const HashedKey& key);
   void forget_expiry(Entry& entry);
   void remove(std::uint64_t key_hash, Entry& entry);
   void drop(std::uint64_t key_hash, Entry& entry);
-  std::size_t remove_dead(std::size_t most);
+  std::size_t remove_expired_keys(std::size_t most);
   bool restore_times(std::string_view& bytes);
   bool restore_removed(std::string_view& bytes);
 
@@ -133,7 +135,7 @@ class KvStore {
   std::uint64_t random_ = 0;
   std::size_t may_remove_ = 0;  // expired keys that may still be removed for the current entry
   bool uses_rules_of_0_1_ = false;
-  std::unique_ptr<Remains> remains_;
+  std::unique_ptr<ClearedKeys> remains_;
   std::uint64_t hash_ = 0;
   std::uint64_t contents_ = 0;  // bytes of keys and values in memory
   // For each hash slot, the index at which a key was last removed. Empty until the first removal.
@@ -152,11 +154,11 @@ class Edit {
         entry_(entry),
         value_(*value_as<T>(entry.second.value.value)),
         key_hash_(hash_bytes(entry.first)) {
-    store_.leave_sums(key_hash_, entry_);
+    store_.subtract_from_totals(key_hash_, entry_);
   }
   ~Edit() {
     if (changed_) entry_.second.value.changed = store_.index_;
-    store_.join_sums(key_hash_, entry_);
+    store_.add_to_totals(key_hash_, entry_);
     if (is_empty(entry_.second.value.value)) store_.remove(key_hash_, entry_);
   }
   Edit(const Edit&) = delete;
@@ -180,7 +182,7 @@ KvStore::Entry& KvStore::make(const HashedKey& key) {
   const auto [entry, is_new] = keys_.make(key);
   if (is_new) {
     entry->second.value.value = empty_value<T>();
-    join_sums(key.hash, *entry);
+    add_to_totals(key.hash, *entry);
   }
   return *entry;
 }
@@ -211,8 +213,8 @@ class KvView {
   // All keys, including expired ones.
   [[nodiscard]] const Keys& keys() const { return store_.keys(); }
   [[nodiscard]] std::size_t size() {
-    const std::size_t dead = store_.count_dead(store_.now());
-    found_due_ = found_due_ || store_.count_dead(now_) > dead;
+    const std::size_t dead = store_.count_expired(store_.now());
+    found_due_ = found_due_ || store_.count_expired(now_) > dead;
     return store_.keys().size() - dead;
   }
   [[nodiscard]] std::int64_t now() const { return now_; }

@@ -39,7 +39,7 @@ void get_name(KvConnection& connection, Args, RespWriter& reply) {
 }
 
 void set_name(KvConnection& connection, Args args, RespWriter& reply) {
-  const std::string_view wrong = wrong_with_name(args[2]);
+  const std::string_view wrong = client_name_error(args[2]);
   if (!wrong.empty()) return reply.error(fmt::format("ERR Client names {}", wrong));
   connection.session().name = std::string(args[2]);
   reply.ok();
@@ -50,7 +50,7 @@ void set_info(KvConnection& connection, Args args, RespWriter& reply) {
   if (equal_ignoring_case(args[2], "lib-name")) field = &connection.session().library_name;
   if (equal_ignoring_case(args[2], "lib-ver")) field = &connection.session().library_version;
   if (field == nullptr) return reply.error(fmt::format("ERR Unrecognized option '{}'", args[2].substr(0, 128)));
-  const std::string_view wrong = wrong_with_name(args[3]);
+  const std::string_view wrong = client_name_error(args[3]);
   if (!wrong.empty()) return reply.error(fmt::format("ERR {} {}", args[2], wrong));
   *field = std::string(args[3]);
   reply.ok();
@@ -77,7 +77,7 @@ std::string unknown_type(std::string_view type) {
 }
 
 template <class Wanted>
-void list_those(const KvServer& server, Wanted wanted, RespWriter& reply) {
+void list_matching_clients(const KvServer& server, Wanted wanted, RespWriter& reply) {
   const Instant now = server.executor().now();
   std::string lines;
   for (const auto& [number, other] : server.connections()) {
@@ -89,11 +89,11 @@ void list_those(const KvServer& server, Wanted wanted, RespWriter& reply) {
 // CLIENT LIST [TYPE type] [ID id ...]
 void client_list(KvConnection& connection, Args args, RespWriter& reply) {
   const KvServer& server = connection.server();
-  if (args.size() == 2) return list_those(server, [](std::uint64_t) { return true; }, reply);
+  if (args.size() == 2) return list_matching_clients(server, [](std::uint64_t) { return true; }, reply);
   if (args.size() == 4 && equal_ignoring_case(args[2], "type")) {
     const auto normal = is_normal(args[3]);
     if (!normal) return reply.error(unknown_type(args[3]));
-    return list_those(server, [&](std::uint64_t) { return *normal; }, reply);
+    return list_matching_clients(server, [&](std::uint64_t) { return *normal; }, reply);
   }
   if (args.size() == 3 || !equal_ignoring_case(args[2], "id")) return reply.error(errors::syntax);
   std::set<std::uint64_t> wanted;  // each is listed once, even if it is named several times
@@ -102,7 +102,7 @@ void client_list(KvConnection& connection, Args args, RespWriter& reply) {
     if (!number) return reply.error("ERR Invalid client ID");
     wanted.insert(static_cast<std::uint64_t>(*number));
   }
-  list_those(server, [&](std::uint64_t number) { return wanted.contains(number); }, reply);
+  list_matching_clients(server, [&](std::uint64_t number) { return wanted.contains(number); }, reply);
 }
 
 // Selects the connections that CLIENT KILL closes: those that match all given conditions.
@@ -153,7 +153,7 @@ bool is_known_user(KvServer& server, std::string_view name) {
          });
 }
 
-std::int64_t close_those(KvConnection& own, const KillFilter& filter) {
+std::int64_t close_matching_clients(KvConnection& own, const KillFilter& filter) {
   std::vector<boost::intrusive_ptr<KvConnection>> found;  // closing a connection removes it from the server's map
   for (const auto& [number, other] : own.server().connections()) {
     const bool spared = other.get() == &own && filter.skip_self;
@@ -170,7 +170,7 @@ void kill(KvConnection& connection, Args args, RespWriter& reply) {
   if (args.size() == 3) {
     filter.peer = args[2];
     filter.skip_self = false;
-    return close_those(connection, filter) == 0 ? reply.error("ERR No such client") : reply.ok();
+    return close_matching_clients(connection, filter) == 0 ? reply.error("ERR No such client") : reply.ok();
   }
   for (std::size_t i = 2; i < args.size(); i += 2) {
     if (i + 1 == args.size()) return reply.error(errors::syntax);
@@ -178,7 +178,7 @@ void kill(KvConnection& connection, Args args, RespWriter& reply) {
   }
   if (filter.user && !is_known_user(connection.server(), *filter.user))
     return reply.error(fmt::format("ERR No such user '{}'", filter.user->substr(0, 128)));
-  reply.integer(close_those(connection, filter));
+  reply.integer(close_matching_clients(connection, filter));
 }
 
 // Nothing is ever evicted, and key accesses are not tracked. Accepted for clients that expect these commands.

@@ -123,7 +123,7 @@ void reset(KvConnection& connection, Args, RespWriter& reply) {
   connection.forget_transaction();
   session.name.clear();
   session.credentials = {.login = {.proof = session.credentials.login.proof, .from = session.credentials.login.from}};
-  connection.judge_again();
+  connection.reauthorize();
   session.read_only = session.no_evict = session.no_touch = false;
   session.reads = {};
   session.version = RespVersion::resp2;
@@ -164,7 +164,7 @@ std::string read_hello_options(Args options, HelloOptions& read) {
       read.auth = options.subspan(1, 2);
       options = options.subspan(3);
     } else if (equal_ignoring_case(options[0], "setname") && options.size() >= 2) {
-      const std::string_view wrong = wrong_with_name(options[1]);
+      const std::string_view wrong = client_name_error(options[1]);
       if (!wrong.empty()) return fmt::format("ERR Client names {}", wrong);
       read.name = options[1];
       options = options.subspan(2);

@@ -39,7 +39,7 @@ void server_section(const KvServer& server, Text out) {
 void clients_section(const KvServer& server, Text out) {
   fmt::format_to(out, "connected_clients:{}\r\nmaxclients:{}\r\nblocked_clients:0\r\nclient_buffer_bytes:{}\r\n",
                  server.connections().size(), server.settings().max_clients, server.memory());
-  const WriteLine& line = server.write_line();
+  const WriteAdmissionQueue& line = server.write_line();
   fmt::format_to(out, "clients_waiting_to_write:{}\r\nwrite_bytes_under_way:{}\r\nwrite_bytes_allowed:{}\r\n",
                  line.waiting(), line.window().bytes(), line.window().allowed_bytes());
 }

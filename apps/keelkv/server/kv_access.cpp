@@ -16,7 +16,7 @@ namespace {
 
 constexpr Duration longest_wait_for_hash = std::chrono::seconds(10);
 
-bool sets_who_gets_in(const CommandSpec& command, Args args) {
+bool changes_auth_settings(const CommandSpec& command, Args args) {
   if (command.name != "config|set") return false;
   for (std::size_t i = 2; i < args.size(); i += 2) {
     const Setting* setting = find_setting(args[i]);
@@ -53,7 +53,7 @@ void KvConnection::become(Credentials given, Authorization authorization) {
 
 // A connection whose requests are held is authorized again only when they resume, because it may be changing its own
 // user.
-void KvConnection::judge_again() {
+void KvConnection::reauthorize() {
   if (held_ || expulsion_) return;
   const auto good = present(session_.credentials);
   if (good) return;
@@ -86,7 +86,7 @@ bool KvConnection::needs_newer_list(const CommandSpec& command) const {
   const bool learns_password = asks_for_requirepass(command, parser_.args()) &&
                                !server_.users().requirepass().empty() &&
                                session_.credentials.way != Credentials::Way::requirepass;
-  if ((learns_password || sets_who_gets_in(command, parser_.args())) && !transaction_.is_open())
+  if ((learns_password || changes_auth_settings(command, parser_.args())) && !transaction_.is_open())
     return !has_asked_for_list() || list_error_.has_value();
   if (state == ListState::leads) return false;
   const bool is_confirmed = has_asked_for_list() && !list_error_;

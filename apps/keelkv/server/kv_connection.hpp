@@ -61,11 +61,11 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
   // Called once per turn of the event loop after something happened: resumes waiting requests and sends output.
   void settle();
   void close();
-  // Called when this connection's write has waited in the WriteLine for command-timeout.
+  // Called when this connection's write has waited in the WriteAdmissionQueue for command-timeout.
   void refuse_late_write();
   // Called when users, certificates or settings have changed. A client that is refused now gets the replies that are
   // due, and is then disconnected.
-  void judge_again();
+  void reauthorize();
 
   // The following functions are for command handlers.
   [[nodiscard]] KvSession& session() { return session_; }
@@ -167,7 +167,7 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
 
   // Writes: admission, submission and outcome.
   [[nodiscard]] bool fits_memory(const AdmissionCost& cost) const;
-  [[nodiscard]] bool time_may_make_room() const;
+  [[nodiscard]] bool expiry_may_free_memory() const;
   [[nodiscard]] std::string_view out_of_memory();
   bool may_submit(std::size_t bytes, std::uint64_t steps);
   bool run_write(std::uint64_t steps);

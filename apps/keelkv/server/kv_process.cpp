@@ -25,7 +25,7 @@ std::string peer_address(const KvSettings& settings) {
   return std::ranges::find(settings.cluster, settings.id, &Member::id)->address;
 }
 
-constexpr Duration longest_farewell = std::chrono::milliseconds(200);
+constexpr Duration max_final_send_wait = std::chrono::milliseconds(200);
 
 constexpr std::string_view repair_disk = "; replace or repair the disk, then start this node again";
 constexpr std::string_view free_disk = "; make room on the disk, then start this node again";
@@ -48,8 +48,8 @@ KvProcess::KvProcess(KvSettings settings, LineWriter& errors)
       errors_(errors),
       logs_(settings_.id, settings_.log_level, errors),
       failures_([this](const Error& error) { failed(error); }) {
-  machine_.take_breaks(executor_);
-  machine_.stop_beyond(data_memory(settings_).most);
+  machine_.enable_yielding(executor_);
+  machine_.set_hard_memory_limit(data_memory(settings_).most);
 }
 
 KvProcess::~KvProcess() { stop(); }
@@ -57,7 +57,7 @@ KvProcess::~KvProcess() { stop(); }
 // Clients are accepted last, once the node is running.
 Result<void> KvProcess::start() {
   if (auto enough = bound_clients(); !enough) return enough;
-  look_at_memory();
+  warn_if_maxmemory_too_high();
   if (auto known = await_names(); !known) return known;
   if (auto opened = open_trace(); !opened) return opened;
   if (auto opened = open_replica(); !opened) return opened;
@@ -125,7 +125,7 @@ Result<void> KvProcess::bound_clients() {
   return {};
 }
 
-void KvProcess::look_at_memory() {
+void KvProcess::warn_if_maxmemory_too_high() {
   const std::uint64_t most = data_memory(settings_).most;
   if (max_memory(settings_) <= most) return;
   logs_.of(LogSubject::client)
@@ -311,13 +311,13 @@ void KvProcess::await_signal() {
   signals_.add(SIGTERM);
   signals_.add(SIGINT);
   signals_.async_wait([this](const boost::system::error_code& error, int) {
-    if (!error) stop_gently();
+    if (!error) stop_gracefully();
   });
 }
 
 // A leader transfers leadership first, so that clients need not wait for an election. A second signal stops it
 // immediately.
-void KvProcess::stop_gently() {
+void KvProcess::stop_gracefully() {
   signals_.async_wait([this](const boost::system::error_code& error, int) {
     if (!error) stop();
   });
@@ -351,7 +351,7 @@ void KvProcess::end(int status, const std::string& why) {
   status_ = status;
   failure_ = why;
   errors_.write_always(fmt::format("keelkv: {}", escape_controls(keel::apps::with_keelkv_flags(why))));
-  executor_.post([this, latest = executor_.now() + longest_farewell] { stop_when_sent(latest); });
+  executor_.post([this, latest = executor_.now() + max_final_send_wait] { stop_when_sent(latest); });
 }
 
 // Stops when the send queues are empty, or at `latest`. A failed node's last message asks another node to lead, and may

@@ -78,7 +78,7 @@ class KvProcess {
 
  private:
   Result<void> bound_clients();
-  void look_at_memory();
+  void warn_if_maxmemory_too_high();
   Result<void> await_names();
   Result<HostPort> await_name(const HostPort& address);  // returns the address with a numeric host
   Result<void> open_trace();
@@ -90,7 +90,7 @@ class KvProcess {
   [[nodiscard]] bool is_connected(NodeId peer) const;
   [[nodiscard]] std::string how_to_join() const;
   void await_signal();
-  void stop_gently();
+  void stop_gracefully();
   void stop();
   void failed(const Error& error);
   void end(int status, const std::string& why);

@@ -6,14 +6,14 @@
 
 namespace keelkv {
 
-void LeaderLine::wait(Instant ends, Call call) {
+void LeaderWaitQueue::wait(Instant ends, Call call) {
   calls_.push_back({ends, std::move(call)});
   if (calls_.size() == 1) await_end();
 }
 
 // The waiting calls run in a later task, because the node is still inside the turn that has found the leader. New calls
 // queue after them.
-void LeaderLine::leader_known() {
+void LeaderWaitQueue::leader_known() {
   if (calls_.empty()) return;
   executor_.cancel(timer_);
   timer_ = executor_.at(executor_.now(), [this] {
@@ -23,14 +23,14 @@ void LeaderLine::leader_known() {
   });
 }
 
-void LeaderLine::await_end() {
+void LeaderWaitQueue::await_end() {
   timer_ = executor_.at(calls_.front().ends, [this] {
     timer_ = {};
     end_late();
   });
 }
 
-void LeaderLine::end_late() {
+void LeaderWaitQueue::end_late() {
   while (!calls_.empty() && calls_.front().ends <= executor_.now()) {
     Call late = std::move(calls_.front().call);
     calls_.pop_front();

@@ -13,15 +13,15 @@ namespace keelkv {
 
 // The calls that wait until this node knows a leader, so that clients see an election as a delay and not as an error.
 // They continue in their order, which is that of each client's commands.
-class LeaderLine {
+class LeaderWaitQueue {
  public:
   // Called once: with true when there is a leader, with false when `ends` has passed first.
   using Call = std::move_only_function<void(bool leader_known)>;
 
-  explicit LeaderLine(Executor& executor) : executor_(executor) {}
-  ~LeaderLine() { executor_.cancel(timer_); }
-  LeaderLine(const LeaderLine&) = delete;
-  LeaderLine& operator=(const LeaderLine&) = delete;
+  explicit LeaderWaitQueue(Executor& executor) : executor_(executor) {}
+  ~LeaderWaitQueue() { executor_.cancel(timer_); }
+  LeaderWaitQueue(const LeaderWaitQueue&) = delete;
+  LeaderWaitQueue& operator=(const LeaderWaitQueue&) = delete;
 
   [[nodiscard]] bool empty() const { return calls_.empty(); }
   void wait(Instant ends, Call call);
@@ -126,7 +126,7 @@ class NodeReplica final : public KvReplica, Observer {
   AccessEditor& editor_;
   const Executor& executor_;
   KvSaves saves_;
-  LeaderLine line_;
+  LeaderWaitQueue line_;
   bool is_list_confirmed_ = false;  // since the leader last changed
   bool may_find_leader_ = true;     // false once this node has failed, stopped or left the cluster
 };

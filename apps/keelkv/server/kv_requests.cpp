@@ -32,9 +32,9 @@ bool KvConnection::take_request() {
   if (held_) {
     if (!replies_.empty()) return wait(Waiting::for_writes);
     held_.reset();
-    judge_again();
+    reauthorize();
   }
-  if (list_version_ != server_.users().guard().list_version()) judge_again();
+  if (list_version_ != server_.users().guard().list_version()) reauthorize();
   if (expulsion_) return leave(*expulsion_);
   if (output_bytes() > output_pause) return wait(Waiting::for_output);
   parser_.restrict(session_.authorization.rules == nullptr);
@@ -72,7 +72,7 @@ bool KvConnection::dispatch() {
   const AdmissionCost cost =
       command.is_write() ? admission_cost_of(command, parser_.args(), server_.machine().store()) : AdmissionCost();
   if (command.is_write() && !fits_memory(cost)) {
-    if (time_may_make_room()) return advance_log_time();
+    if (expiry_may_free_memory()) return advance_log_time();
     return transaction_.is_open() ? break_transaction(out_of_memory()) : refuse(out_of_memory());
   }
   const auto* const step = std::get_if<TransactionStep>(&command.handler);
@@ -255,7 +255,7 @@ constexpr std::size_t usual_scratch = 1u << 20;
 // A lower bound for the bytes that the next entry frees: each entry removes some expired keys.
 std::uint64_t freed_by_next_entry(const KvStore& store) {
   constexpr std::uint64_t smallest_key = 64;  // bytes, with its expiry
-  return smallest_key * std::min<std::uint64_t>(store.count_dead(store.now()), KvStore::dead_removed_at_once);
+  return smallest_key * std::min<std::uint64_t>(store.count_expired(store.now()), KvStore::expired_removed_at_once);
 }
 
 }  // namespace
@@ -271,12 +271,12 @@ bool KvConnection::fits_memory(const AdmissionCost& cost) const {
     const std::uint64_t growth = cost.growth + cost.name_growth + server_.write_line().window().bytes();
     return keelkv::fits_memory(growth, store, server_.max_memory());
   }
-  return keelkv::fits_memory(cost.growth, store, server_.max_memory()) || store.count_dead(store.now()) > 0;
+  return keelkv::fits_memory(cost.growth, store, server_.max_memory()) || store.count_expired(store.now()) > 0;
 }
 
 // Keys expire by the log's time, which does not advance while every write is refused.
-bool KvConnection::time_may_make_room() const {
-  return !time_committed_ && server_.machine().store().count_dead(server_.read_clock().now()) > 0;
+bool KvConnection::expiry_may_free_memory() const {
+  return !time_committed_ && server_.machine().store().count_expired(server_.read_clock().now()) > 0;
 }
 
 std::string_view KvConnection::out_of_memory() {
@@ -320,7 +320,7 @@ void KvConnection::refuse_late_write() {
   RespWriter(reply, session_.version)
       .error(write_failure(
           {ErrorCode::overloaded, "the write waited for command-timeout because too many writes are in flight"}));
-  // `answer` cannot fail here: a write joins the WriteLine only if the reply queue has space.
+  // `answer` cannot fail here: a write joins the WriteAdmissionQueue only if the reply queue has space.
   answer(reply);
   if (transaction_.is_open()) transaction_.clear();  // the refused command was EXEC
   ++server_.counters().not_appended;

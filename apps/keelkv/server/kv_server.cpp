@@ -56,7 +56,7 @@ Result<void> KvServer::listen(net::Network& network) {
     return fail(ErrorCode::io, fmt::format("cannot listen for clients on {} (choose another --listen): {}",
                                            to_string(wanted), error.message));
   };
-  const auto found = network.resolver().wait_for({wanted.host, wanted.port}, net::whole_lookup);
+  const auto found = network.resolver().wait_for({wanted.host, wanted.port}, net::max_lookup_wait);
   if (!found) return refused(found.error());
   const auto on_accepted =
       replica_.guard().accepting({std::string(redis_port_name), max_client_handshakes()},
@@ -77,7 +77,7 @@ HostPort KvServer::address() const {
 
 std::string_view KvServer::refusal_of(const net::Address& client, const net::Proof& proof) const {
   if (connections_.size() >= settings_.max_clients) return "-ERR max number of clients reached\r\n";
-  return users_.turns_away({.proof = proof, .from = client}) ? protected_mode_error : "";
+  return users_.protected_mode_rejects({.proof = proof, .from = client}) ? protected_mode_error : "";
 }
 
 void KvServer::accepted(std::unique_ptr<net::Stream> stream) {
@@ -86,7 +86,7 @@ void KvServer::accepted(std::unique_ptr<net::Stream> stream) {
   if (const auto refusal = refusal_of(given.login.from, given.login.proof); !refusal.empty()) {
     if (refusal == protected_mode_error)
       audit.refusal(redis_port_name, given.login.from, "protected mode: no password is set");
-    return turn_away(*stream, refusal);
+    return reject_client(*stream, refusal);
   }
   auto authorization = users_.judge(given);
   if (!authorization) {
@@ -94,7 +94,7 @@ void KvServer::accepted(std::unique_ptr<net::Stream> stream) {
     audit.refusal(redis_port_name, given.login.from, why.message);
     std::string reply;
     RespWriter(reply, RespVersion::resp2).error((why.code == ErrorCode::denied ? "NOAUTH " : "ERR ") + why.message);
-    return turn_away(*stream, reply);
+    return reject_client(*stream, reply);
   }
   ++counters_.connections;
   stream->probe_when_idle(idle_before_probes);
@@ -104,7 +104,7 @@ void KvServer::accepted(std::unique_ptr<net::Stream> stream) {
   connection->start(std::move(given), std::move(*authorization));
 }
 
-void KvServer::turn_away(net::Stream& stream, std::string_view reply) {
+void KvServer::reject_client(net::Stream& stream, std::string_view reply) {
   ++counters_.refused_connections;
   const ByteView bytes = std::as_bytes(std::span(reply));
   // The result is ignored: a new stream has buffer space, and a client that has left needs no reply.
@@ -112,9 +112,9 @@ void KvServer::turn_away(net::Stream& stream, std::string_view reply) {
   end_after_reply(stream);
 }
 
-void KvServer::judge_connections() {
+void KvServer::reauthorize_connections() {
   for (const auto& [id, connection] : connections_)
-    connection->judge_again();
+    connection->reauthorize();
 }
 
 void KvServer::stop() {
@@ -182,7 +182,7 @@ void KvServer::settle_touched() {
 void KvServer::settings_changed() {
   (void)reply_budget();  // also updates the limit for clients that are already connected
   watch_idleness();
-  judge_connections();
+  reauthorize_connections();
   if (settings_changed_) settings_changed_();
 }
 

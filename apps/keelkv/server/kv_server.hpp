@@ -102,8 +102,8 @@ class KvServer {
   }
   // The limit for the data, in bytes; 0: none.
   [[nodiscard]] std::uint64_t max_memory() const { return keelkv::max_memory(settings_); }
-  [[nodiscard]] WriteLine& write_line() { return write_line_; }
-  [[nodiscard]] const WriteLine& write_line() const { return write_line_; }
+  [[nodiscard]] WriteAdmissionQueue& write_line() { return write_line_; }
+  [[nodiscard]] const WriteAdmissionQueue& write_line() const { return write_line_; }
   // Reused buffer in which a write is encoded before it is submitted.
   [[nodiscard]] std::string& scratch() { return scratch_; }
   // `told` is called after CONFIG SET has changed a setting.
@@ -112,8 +112,8 @@ class KvServer {
 
  private:
   void accepted(std::unique_ptr<net::Stream> stream);
-  void turn_away(net::Stream& stream, std::string_view reply);
-  void judge_connections();
+  void reject_client(net::Stream& stream, std::string_view reply);
+  void reauthorize_connections();
   void settle_touched();
   void watch_idleness();
   void close_idle();
@@ -128,11 +128,11 @@ class KvServer {
   std::unique_ptr<net::Listener> listener_;
   Instant started_;
   KvUsers users_{replica_.guard(), settings_};
-  const Guard::Subscription subscription_ = replica_.guard().subscribe([this] { judge_connections(); });
+  const Guard::Subscription subscription_ = replica_.guard().subscribe([this] { reauthorize_connections(); });
   KvGate gate_{*this};
   Roster roster_;
   KvCounters counters_;
-  WriteLine write_line_;
+  WriteAdmissionQueue write_line_;
   ClientTurns turns_{executor_};
   Connections connections_;
   std::uint64_t next_id_ = 1;

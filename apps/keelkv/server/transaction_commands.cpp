@@ -104,7 +104,7 @@ bool KvConnection::run_transaction() {
     return answer("-EXECABORT Transaction discarded because of previous errors.\r\n");
   }
   if (!fits_memory(transaction_.cost())) {
-    return time_may_make_room() ? advance_log_time() : abort_transaction(out_of_memory());
+    return expiry_may_free_memory() ? advance_log_time() : abort_transaction(out_of_memory());
   }
   const std::size_t bytes = transaction_.queued_bytes() + parser_.consumed();
   const std::uint64_t steps = transaction_.cost().steps;

@@ -44,7 +44,7 @@ Authorization KvUsers::authorization_of(const User& user) const {
   return {user.name, role_of(user), false, rules_of(user)};
 }
 
-bool KvUsers::turns_away(const Login& login) const {
+bool KvUsers::protected_mode_rejects(const Login& login) const {
   const bool may_sign_in = !guard_.access().users.empty() || login.proof.certificate || guard_.requires_tls();
   return !may_sign_in && is_protected_from(login.from);
 }

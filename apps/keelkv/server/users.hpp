@@ -55,7 +55,7 @@ class KvUsers {
   // Guard::identify, and `denied`.
   [[nodiscard]] Result<Authorization> judge(const Credentials& given);
   // Whether protected mode refuses the connection, because there is nobody that it could sign in as.
-  [[nodiscard]] bool turns_away(const Login& login) const;
+  [[nodiscard]] bool protected_mode_rejects(const Login& login) const;
 
   [[nodiscard]] bool is_requirepass(std::string_view password) const;
   [[nodiscard]] bool needs_no_password(std::string_view name, const net::Address& from) const;

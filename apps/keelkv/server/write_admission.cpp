@@ -59,13 +59,13 @@ void WriteWindow::Measure::adapt(bool waited_too_long) {
   allowed = std::min(std::max(allowed, least), most);
 }
 
-WriteLine::WriteLine(KvServer& server, WriteWindow window) : server_(server), window_(window) {}
+WriteAdmissionQueue::WriteAdmissionQueue(KvServer& server, WriteWindow window) : server_(server), window_(window) {}
 
-WriteLine::~WriteLine() {
+WriteAdmissionQueue::~WriteAdmissionQueue() {
   if (timer_) server_.executor().cancel(*timer_);
 }
 
-bool WriteLine::admits(KvConnection& connection, std::size_t bytes, std::uint64_t steps) {
+bool WriteAdmissionQueue::admits(KvConnection& connection, std::size_t bytes, std::uint64_t steps) {
   const std::size_t weight = bytes + steps / WriteTurn::steps_per_byte;
   WriteTurn& turn = connection.write_turn;
   const bool is_next = line_.empty() || line_.begin()->first == turn.place;
@@ -86,27 +86,27 @@ bool WriteLine::admits(KvConnection& connection, std::size_t bytes, std::uint64_
   return false;
 }
 
-void WriteLine::submitted(std::uint64_t write, std::size_t bytes, std::uint64_t steps, Instant now) {
+void WriteAdmissionQueue::submitted(std::uint64_t write, std::size_t bytes, std::uint64_t steps, Instant now) {
   window_.submitted(write, bytes, now, steps);
 }
 
-void WriteLine::answered(std::uint64_t write, std::size_t bytes, bool succeeded) {
+void WriteAdmissionQueue::answered(std::uint64_t write, std::size_t bytes, bool succeeded) {
   window_.answered(write, bytes, server_.executor().now(), succeeded);
   call_next();
 }
 
-void WriteLine::leave(WriteTurn& turn) {
+void WriteAdmissionQueue::leave(WriteTurn& turn) {
   if (turn.place == 0) return;
   const auto waiting = line_.extract(std::exchange(turn.place, 0));  // this may be the last reference to the connection
   call_next();
 }
 
-void WriteLine::call_next() {
+void WriteAdmissionQueue::call_next() {
   if (!line_.empty() && !server_.stopping()) server_.touched(*line_.begin()->second);
 }
 
 // One timer is enough, because the first in line has waited longest.
-void WriteLine::await_end() {
+void WriteAdmissionQueue::await_end() {
   if (timer_ || line_.empty()) return;
   timer_ = server_.executor().at(line_.begin()->second->write_turn.ends, [this] {
     timer_.reset();
@@ -115,7 +115,7 @@ void WriteLine::await_end() {
   });
 }
 
-void WriteLine::refuse_late() {
+void WriteAdmissionQueue::refuse_late() {
   const Instant now = server_.executor().now();
   while (!line_.empty() && line_.begin()->second->write_turn.ends <= now) {
     const boost::intrusive_ptr late = line_.begin()->second;

@@ -97,12 +97,12 @@ struct WriteTurn {
 // holds. A write that has waited for command-timeout is refused.
 //
 // Only a connection that could write immediately may be in line, because all others wait for the first one.
-class WriteLine {
+class WriteAdmissionQueue {
  public:
-  WriteLine(KvServer& server, WriteWindow window);
-  ~WriteLine();
-  WriteLine(const WriteLine&) = delete;
-  WriteLine& operator=(const WriteLine&) = delete;
+  WriteAdmissionQueue(KvServer& server, WriteWindow window);
+  ~WriteAdmissionQueue();
+  WriteAdmissionQueue(const WriteAdmissionQueue&) = delete;
+  WriteAdmissionQueue& operator=(const WriteAdmissionQueue&) = delete;
 
   // Whether the connection may submit a write of `bytes` bytes now. If not, it joins the line, and KvServer::touched is
   // called for it when it should ask again.

@@ -40,7 +40,7 @@ std::string letters_of(std::string_view name) {
 
 // Ranks a name as a suggestion for `word`; lower is better. The order is: a typo, then the beginning of a name, then
 // any part, then a name with something added.
-std::optional<std::size_t> remoteness(std::string_view word, std::string_view name) {
+std::optional<std::size_t> suggestion_rank(std::string_view word, std::string_view name) {
   const std::size_t edits = edit_distance(word, name);
   if (edits <= (word.size() + 1) / 3 && edits <= 3) return edits;
   if (std::min(word.size(), name.size()) < 3) return std::nullopt;
@@ -97,7 +97,7 @@ std::string suggestion(std::string_view word, std::span<const std::string_view> 
   std::optional<std::size_t> least;
   std::string_view nearest;
   for (const std::string_view name : names) {
-    const auto remote = remoteness(letters, letters_of(name));
+    const auto remote = suggestion_rank(letters, letters_of(name));
     if (!remote || (least && *least <= *remote)) continue;
     least = remote;
     nearest = name;

@@ -19,7 +19,7 @@ constexpr int patience_with_losses = 5;
 constexpr int patience_with_silence = 10;
 constexpr int time_in_the_background = 60;
 
-bool stands_still(const Progress& peer, const RaftOptions& options, Instant now) {
+bool is_replication_stuck(const Progress& peer, const RaftOptions& options, Instant now) {
   const Standstill& standstill = peer.standstill;
   const Duration waited = now - standstill.since;
   if (standstill.attempts >= vain_attempts) return waited >= patience_with_losses * options.election_timeout;
@@ -41,7 +41,7 @@ bool Raft::must_give_way(Leader& leader) {
   }
   const auto helps = [&](NodeId id) {
     const Progress* peer = leader.find(id);
-    return id == options_.id || (peer != nullptr && is_alive(*peer) && !stands_still(*peer, options_, now_));
+    return id == options_.id || (peer != nullptr && is_alive(*peer) && !is_replication_stuck(*peer, options_, now_));
   };
   const auto could_serve = [&](NodeId id) {
     const Progress* peer = leader.find(id);

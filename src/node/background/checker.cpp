@@ -167,14 +167,16 @@ void Checker::verify(Duration timeout, Completion<StateCheck> done) {
 }
 
 void Checker::answer_verifiers() {
-  verifiers_.answer(node.completions(), [this](const Verifiers::Caller& caller) -> std::optional<Result<StateCheck>> {
-    const Index index = results_.first_after(caller.after);
-    const bool is_late = node.now() >= caller.deadline;
-    if (index != Index() && (is_late || results_.is_settled(index, checked_members())))
-      return results_.judge(index, checked_members());
-    if (!is_late) return std::nullopt;
-    return Result<StateCheck>(fail(ErrorCode::timed_out, "no member has finished a check in time: is there a leader?"));
-  });
+  verifiers_.answer(node.completions(),
+                    [this](const VerifyCallers::Caller& caller) -> std::optional<Result<StateCheck>> {
+                      const Index index = results_.first_after(caller.after);
+                      const bool is_late = node.now() >= caller.deadline;
+                      if (index != Index() && (is_late || results_.is_settled(index, checked_members())))
+                        return results_.judge(index, checked_members());
+                      if (!is_late) return std::nullopt;
+                      return Result<StateCheck>(
+                          fail(ErrorCode::timed_out, "no member has finished a check in time: is there a leader?"));
+                    });
 }
 
 }  // namespace keel

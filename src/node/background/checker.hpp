@@ -64,7 +64,7 @@ class CheckSchedule {
 };
 
 // The callers of Node::verify.
-class Verifiers {
+class VerifyCallers {
  public:
   struct Caller {
     Index after;  // waits for a check after this entry
@@ -162,7 +162,7 @@ class Checker : private CheckerNeeds {
 
   CheckSchedule schedule_{options.check_interval, node.now()};
   CheckResults results_;
-  Verifiers verifiers_;
+  VerifyCallers verifiers_;
   std::shared_ptr<const Configuration> reported_to_;  // the configuration whose members get this node's reports
   DigestAt own_digest_;                               // at the latest check that this node has digested
   Index last_skipped_;

@@ -113,10 +113,10 @@ void Eligibility::refused_by(Peers::Verdict verdict, const PeerMessage& message)
   node.record(RefusedByPeer{from, why});
   if (verdict == Peers::Verdict::outdates_us) {
     metadata.edit().outdated = true;
-    return fail_when_noted(why);
+    return fail_after_writing_notes(why);
   }
   if (prevents_founding && is_sole_voter(raft)) {
-    return fail_when_noted(
+    return fail_after_writing_notes(
         {ErrorCode::wrong_incarnation,
          fmt::format("this data directory is new, but node {} belongs to a cluster of which this node "
                      "is a member already, so none was founded: let this node join that cluster "
@@ -126,7 +126,7 @@ void Eligibility::refused_by(Peers::Verdict verdict, const PeerMessage& message)
   // Peers expect the directory that this id had before, until they hear that it was replaced.
   const bool may_be_new = expects_it || (began_joining_ && !metadata.notes().joining) || peers.added() > Index();
   if (!may_be_new && !raft.cluster().is_quorum([&](NodeId id) { return !refusing_.contains(id); }))
-    fail_when_noted(why);
+    fail_after_writing_notes(why);
   node.wake();
 }
 
@@ -141,18 +141,19 @@ void Eligibility::yield_to_earlier_cluster(const PeerMessage& message) {
   const bool had_other = message.sender.peer != Incarnation() && message.sender.peer != metadata.notes().incarnation;
   if (!is_founder || !had_other || !commit_of_leader(message)) return;
   wait_to_be_added();
-  fail_when_noted({ErrorCode::wrong_incarnation,
-                   fmt::format("node {} leads a cluster that began with the same name, members and addresses, and that "
-                               "had another data directory as this member: this node has founded a second cluster, and "
-                               "has stopped. Its files are kept, with writes that the other cluster lacks. Move them "
-                               "aside, and let this node join with an empty directory "
-                               "(docs/guide/troubleshooting.md); or start it with Start::new_cluster if the other "
-                               "cluster is the wrong one",
-                               message.from.value())});
+  fail_after_writing_notes(
+      {ErrorCode::wrong_incarnation,
+       fmt::format("node {} leads a cluster that began with the same name, members and addresses, and that "
+                   "had another data directory as this member: this node has founded a second cluster, and "
+                   "has stopped. Its files are kept, with writes that the other cluster lacks. Move them "
+                   "aside, and let this node join with an empty directory "
+                   "(docs/guide/troubleshooting.md); or start it with Start::new_cluster if the other "
+                   "cluster is the wrong one",
+                   message.from.value())});
 }
 
 // Sends nothing any more, and fails once the notes say why.
-void Eligibility::fail_when_noted(const Error& why) {
+void Eligibility::fail_after_writing_notes(const Error& why) {
   is_failing_ = true;
   outbox.pause();
   metadata.write([this, why] { node.fail_node(why, ErrorCode::failed); });

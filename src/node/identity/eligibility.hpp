@@ -45,7 +45,7 @@ class Eligibility : private EligibilityNeeds {
  private:
   void choose_start();
   void wait_to_be_added();
-  void fail_when_noted(const Error& why);
+  void fail_after_writing_notes(const Error& why);
 
   std::set<NodeId> refusing_;   // peers that refuse this node
   bool began_joining_ = false;  // this start has found the node waiting to be added

@@ -163,7 +163,7 @@ void Identity::meet(const PeerMessage& message, const Route* route) {
   const NodeId from = message.from;
   const auto* introduction = std::get_if<Introduction>(&message.body);
   if (introduction != nullptr && introduction->wants_answer) answer(message, route);
-  if (!peers.is_confirmed(message)) return ask_who(from, message.sender.run);
+  if (!peers.is_confirmed(message)) return request_introduction(from, message.sender.run);
   const bool first = peers.judge(message) == Peers::Verdict::unknown;
   peers.remember(message, *raft.configurations().current());
   met_[from] = node.now();
@@ -176,7 +176,7 @@ void Identity::meet(const PeerMessage& message, const Route* route) {
 
 // The question is sent through the transport, not over the connection the message came from: the answer must come from
 // the address that this node sends to.
-void Identity::ask_who(NodeId peer, Run run) {
+void Identity::request_introduction(NodeId peer, Run run) {
   Question& last = asked_[peer];
   const Instant now = node.now();
   if (last.run == run && now < last.at + raft.options().heartbeat_interval) return;

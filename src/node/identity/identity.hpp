@@ -58,7 +58,7 @@ class Identity : private IdentityNeeds {
   [[nodiscard]] bool is_from_elected(const PeerMessage& message) const;
   void answer(const PeerMessage& message, const Route* route);
   void meet(const PeerMessage& message, const Route* route);
-  void ask_who(NodeId peer, Run run);
+  void request_introduction(NodeId peer, Run run);
   void refuse(Peers::Verdict verdict, const PeerMessage& message, const Route* route);
 
   const Instant started_at_ = node.now();

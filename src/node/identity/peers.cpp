@@ -175,7 +175,7 @@ Sender Peers::sender_to(NodeId peer) const {
   return {cluster_, notes_.incarnation, run_, known->second.incarnation, known->second.run, added_};
 }
 
-Peers::Verdict Peers::judge_memory(const Run& met) const {
+Peers::Verdict Peers::judge_remembered_run(const Run& met) const {
   if (met == Run()) return Verdict::known;  // the peer remembers nothing about this node
   if (met.count > run_.count) return Verdict::outdates_us;
   const std::size_t starts_ago = run_.count - met.count;
@@ -199,7 +199,7 @@ Peers::Verdict Peers::judge(const PeerMessage& message) const {
   }
   if (notes_.incarnation != directory_without_notes) {
     if (sender.peer != Incarnation() && sender.peer != notes_.incarnation) return Verdict::refuses_us;
-    if (const Verdict us = judge_memory(sender.peer_run); us != Verdict::known) return us;
+    if (const Verdict us = judge_remembered_run(sender.peer_run); us != Verdict::known) return us;
   }
   if (sender.incarnation == directory_without_notes) {
     return known != notes_.peers.end() && known->second.run == sender.run ? Verdict::known : Verdict::unknown;

@@ -144,7 +144,7 @@ class Peers {
 
  private:
   // What follows for this directory if a peer remembers `met` as this node's last start; `known` if it is consistent.
-  [[nodiscard]] Verdict judge_memory(const Run& met) const;
+  [[nodiscard]] Verdict judge_remembered_run(const Run& met) const;
   [[nodiscard]] bool has_other_founding(const Sender& sender) const;
 
   ClusterId cluster_;

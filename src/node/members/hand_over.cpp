@@ -147,7 +147,7 @@ void HandOver::hand_over_if_unfit() {
   if (own == Fitness::loading) {  // a short replay takes less time than an election
     if (!loading_since_) loading_since_ = node.now();
     if (node.now() < *loading_since_ + raft.options().election_timeout) return;
-    if (gate.blocks_the_others()) return raft.step_down();
+    if (gate.blocks_followers()) return raft.step_down();
   }
   const RaftStatus status = raft.status();
   if (status.transferring_to != nobody) return;

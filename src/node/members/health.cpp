@@ -19,7 +19,7 @@ Fitness Health::fitness() {
   if (state.is_broken() || raft.is_stalled()) return Fitness::broken;
   const bool leads = raft.role() == RoleName::leader;
   if (progress.is_hung()) return leads ? Fitness::loading : Fitness::broken;
-  if (!leads && progress.is_faltering()) return Fitness::loading;
+  if (!leads && progress.is_nearly_hung()) return Fitness::loading;
   if (!restorer.has_state() || !clock.known() ||
       applier.position() < std::min(node.last_index_at_start(), raft.commit()) || gate.lacks_data(applier.position()))
     return Fitness::loading;

@@ -13,7 +13,7 @@ constexpr std::uint32_t offer_has_names = 1u << 31;
 
 }  // namespace
 
-SnapshotOffer offer_of(const SnapshotInfo& info, const OfferedNames& names) {
+SnapshotOffer offer_of(const SnapshotInfo& info, const OfferedHolds& names) {
   std::vector<std::byte> bytes;
   ByteWriter out(bytes);
   if (names.entry != Index()) {
@@ -34,7 +34,7 @@ SnapshotOffer offer_of(const SnapshotInfo& info, const OfferedNames& names) {
 
 Result<OfferedBase> base_of(const SnapshotOffer& offer) {
   ByteReader in(offer.members.bytes());
-  OfferedNames names;
+  OfferedHolds names;
   if ((offer.genesis_bytes & offer_has_names) != 0) {
     names.entry = in.id<Index>();
     auto table = decode_hold_table(in.bytes(in.take<std::uint32_t>()));

@@ -12,17 +12,17 @@
 
 namespace keel {
 
-struct OfferedNames {
+struct OfferedHolds {
   Index entry;  // the entry that `table` is from; 0: the offer has no table
   HoldTable table = {};
 };
 
 struct OfferedBase {
   LogBase base;
-  OfferedNames names;
+  OfferedHolds names;
 };
 
-[[nodiscard]] SnapshotOffer offer_of(const SnapshotInfo& info, const OfferedNames& names);
+[[nodiscard]] SnapshotOffer offer_of(const SnapshotInfo& info, const OfferedHolds& names);
 // Errors: `corrupt`, `wrong_version`.
 [[nodiscard]] Result<OfferedBase> base_of(const SnapshotOffer& offer);
 

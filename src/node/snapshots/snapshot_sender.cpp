@@ -78,11 +78,11 @@ void SnapshotSender::offer_snapshots() {
     if (peer.state != ReplicationState::snapshot || !is_alive) continue;
     const auto report = has_level_two(raft) ? reports.unconfirmed_by(peer.id) : std::nullopt;
     if (report) messenger.send(peer.id, *report);  // the report has the snapshot's digest
-    messenger.send(peer.id, offer_of(snapshot_set.best_to_send(), names_to_offer()));
+    messenger.send(peer.id, offer_of(snapshot_set.best_to_send(), holds_to_offer()));
   }
 }
 
-OfferedNames SnapshotSender::names_to_offer() const {
+OfferedHolds SnapshotSender::holds_to_offer() const {
   if (raft.configurations().current()->format_level < format_with_histories) return {};
   return {holds.applied_entry(), holds.table()};
 }
@@ -91,7 +91,7 @@ void SnapshotSender::offer_on_request(NodeId peer, Index first_useful) {
   if (snapshot_set.newest() < first_useful || snapshot_set.stored().empty()) {
     return snapshotter.want(std::max(first_useful, Index(1)));  // the peer may have the whole log
   }
-  messenger.send(peer, offer_of(snapshot_set.best_to_send(first_useful), names_to_offer()));
+  messenger.send(peer, offer_of(snapshot_set.best_to_send(first_useful), holds_to_offer()));
 }
 
 void SnapshotSender::handle_request(NodeId from, const SnapshotRequest& request) {

@@ -82,7 +82,7 @@ class SnapshotSender : private SnapshotSenderNeeds {
 
  private:
   void offer_snapshots();
-  [[nodiscard]] OfferedNames names_to_offer() const;
+  [[nodiscard]] OfferedHolds holds_to_offer() const;
   void offer_on_request(NodeId peer, Index first_useful);
   void answer_requests();
   void read_part(NodeId to, const SnapshotRequest& request, Bytes so_far, int reads_left);

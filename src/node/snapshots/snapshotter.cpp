@@ -44,7 +44,7 @@ void Snapshotter::run() {
   pruner.make_room_if_needed(node.now() >= next_try_);
   if (restorer.has_state() && !state.is_broken()) snapshot_set.remove_obsolete(applier.applied());
   answer_callers();
-  end_hopeless_calls();
+  fail_stuck_calls();
   if (!callers_.empty()) commit_applied();
   if (!snapshot_set.is_supported()) warn_of_growth();
   if (!needs_snapshot()) return;
@@ -236,7 +236,7 @@ void Snapshotter::answer_callers() {
 
 // Callers have no deadline, so calls that cannot succeed are ended here. A save in progress is waited for: it may still
 // succeed if it began before the machine failed, or if it only makes the machine seem hung.
-void Snapshotter::end_hopeless_calls() {
+void Snapshotter::fail_stuck_calls() {
   // After a restart without a snapshot there is nothing to save until a leader says what is committed.
   if (!callers_.empty() && applier.position() == Index() && raft.leader() == nobody && !state.is_broken()) {
     if (!patience_ends_) patience_ends_ = node.now() + (timeouts_for_a_leader * raft.options().election_timeout);

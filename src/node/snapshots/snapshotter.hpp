@@ -84,7 +84,7 @@ class Snapshotter : private SnapshotterNeeds {
   void snapshot_saved(const SnapshotInfo& saved);
   void snapshot_failed(const Error& why);
   void answer_callers();
-  void end_hopeless_calls();
+  void fail_stuck_calls();
 
   std::vector<Caller> callers_;
   std::shared_ptr<bool> abandoned_;  // shared with the source of the latest save

@@ -209,14 +209,14 @@ std::optional<Instant> DataGate::next_deadline() const {
 void DataGate::announce_gate() {
   if (!census_.take_announcement(node.now(), raft.options().election_timeout / 2)) return;
   for (const Member& member : raft.configurations().current()->members) {
-    if (member.id != options.raft.id) messenger.send(member.id, GateCensus::announcement());
+    if (member.id != options.raft.id) messenger.send(member.id, GatedPeers::announcement());
   }
 }
 
 // On a node without a gate: a voter that has one. Otherwise `nobody`.
 NodeId DataGate::gated_voter() const { return user_gate == nullptr ? census_.gated_voter(raft.cluster()) : nobody; }
 
-// Why this leader must not append an entry of this kind: see GateCensus.
+// Why this leader must not append an entry of this kind: see GatedPeers.
 std::optional<Error> DataGate::check_command(EntryKind kind) const {
   const NodeId gated = gated_voter();
   if (gated == nobody || !can_have_data(kind)) return std::nullopt;
@@ -297,7 +297,7 @@ bool DataGate::lacks_data(Index after) const {
 
 // A leader whose log has an uncommitted entry without data, which no other member has either, could never commit
 // anything: its followers would wait for that data. Another leader removes the entry.
-bool DataGate::blocks_the_others() const { return lacks_data(raft.commit()) && !is_alone(raft); }
+bool DataGate::blocks_followers() const { return lacks_data(raft.commit()) && !is_alone(raft); }
 
 // A command that is about to be appended, as an entry.
 Entry DataGate::next_entry(EntryKind kind, ByteView command) const {

@@ -22,7 +22,7 @@ namespace keel {
 // nobody has, the members with a gate would wait at that entry forever, so such a leader accepts no commands.
 //
 // A node with a gate announces it with a DataPart that answers no request. Releases that do not know this ignore it.
-class GateCensus {
+class GatedPeers {
  public:
   [[nodiscard]] static DataPart announcement() { return {.tag = 0, .size = 0, .gone = true, .bytes = {}}; }
 
@@ -135,7 +135,7 @@ class DataGate : private DataGateNeeds {
 
   [[nodiscard]] NodeId gated_voter() const;
   [[nodiscard]] bool lacks_data(Index after) const;
-  [[nodiscard]] bool blocks_the_others() const;
+  [[nodiscard]] bool blocks_followers() const;
 
  private:
   // An entry without its data, in the log or held back.
@@ -165,7 +165,7 @@ class DataGate : private DataGateNeeds {
   void end_proposal(std::uint64_t number, Result<void> fetched);
 
   Release release_;
-  GateCensus census_;
+  GatedPeers census_;
   HeldAppends held_;
   std::map<LogPosition, Missing> missing_;
   std::map<std::uint64_t, Proposal> proposals_;

@@ -49,7 +49,7 @@ bool EntryRepair::is_time_to_ask(const Raft& raft) {
   return true;
 }
 
-bool EntryRepair::is_in_vain(const Raft& raft) const {
+bool EntryRepair::should_give_up_on_copy(const Raft& raft) const {
   if (empty() || is_writing_ || !leader_since_) return false;
   const bool follows = raft.role() != RoleName::leader;
   return (follows && damaged_.begin()->second.needs_leader) ||
@@ -174,7 +174,8 @@ void LogRepair::replace_entries() {
   if (damaged_.empty()) return;
   if (damaged_.forget_outside(raft.log())) applier.data_arrived();
   if (damaged_.is_time_to_ask(raft)) ask_for_entry(damaged_.first());
-  if (damaged_.is_in_vain(raft) && !applier.is_applying()) {  // the batch may have the entry, from an earlier read
+  if (damaged_.should_give_up_on_copy(raft) &&
+      !applier.is_applying()) {  // the batch may have the entry, from an earlier read
     const Index first = damaged_.first();
     const Error why = damaged_.why();
     damaged_.give_up_first();

@@ -50,7 +50,7 @@ class EntryRepair {
   // Whether to ask the peers now. Call this once a turn.
   [[nodiscard]] bool is_time_to_ask(const Raft& raft);
   // Whether to stop waiting for a copy: a leader has been known for long enough, or has said that it has none.
-  [[nodiscard]] bool is_in_vain(const Raft& raft) const;
+  [[nodiscard]] bool should_give_up_on_copy(const Raft& raft) const;
   [[nodiscard]] std::optional<Instant> next_deadline() const;
 
   // Whether a copy of this entry is needed now. If so, `replaced` must follow.

@@ -40,7 +40,7 @@ class ProgressWatch : private ProgressWatchNeeds {
   // Whether the state machine is hung in a way that blocks queries too.
   [[nodiscard]] bool blocks_queries() const { return is_hung() && is_probing_; }
   // Whether the state machine is halfway to being hung, or was so a moment ago.
-  [[nodiscard]] bool is_faltering() const { return node.now() < faltering_until_; }
+  [[nodiscard]] bool is_nearly_hung() const { return node.now() < faltering_until_; }
 
  private:
   // Changes whenever the machine finishes something other than a batch.

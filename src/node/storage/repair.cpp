@@ -62,7 +62,7 @@ Result<FoundLog> open_log(LogStore& store) {
   if (corrected) return FoundLog{std::move(*corrected), {}, {}, std::move(recovered.error())};
   if (corrected.error().code == ErrorCode::io) return std::unexpected(std::move(corrected.error()));
   auto rest = store.open_damaged();
-  if (!rest) return std::unexpected(lost_for_good(std::move(recovered.error())));
+  if (!rest) return std::unexpected(unrecoverable_error(std::move(recovered.error())));
   return FoundLog{std::move(*rest), std::move(recovered.error()), {}};
 }
 
@@ -74,7 +74,7 @@ Result<void> give_up_damaged(FoundLog& found, const std::vector<SnapshotInfo>& s
       return each.base.position.term <= log.hard_state.term;
     });
     auto base = newest == snapshots.rend() ? base_after_genesis(notes) : newest->base;
-    if (!base) return std::unexpected(lost_for_good(*found.damage));
+    if (!base) return std::unexpected(unrecoverable_error(*found.damage));
     found.new_base = std::move(*base);
     return {};
   }
@@ -95,7 +95,7 @@ Result<void> apply_recovery_state(FoundLog& found, const Notes& notes, NodeId se
   log.longest_promise = notes.recovery_state.longest_promise;
   if (found.new_base && !log.longest_promise) log.longest_promise = found.new_base->configuration->settings.lease;
   if (was_alone(found, notes, self)) {
-    if (found.damage) return std::unexpected(lost_for_good(*found.damage));
+    if (found.damage) return std::unexpected(unrecoverable_error(*found.damage));
     log.doubt = {};  // no other node could resolve the doubt
   }
   if (log.last == Index() && !found.damage) log.doubt = {};  // the node's very first write was interrupted
@@ -115,7 +115,7 @@ std::vector<Index> take_replaceable(FoundLog& found) {
   return damaged;
 }
 
-Error lost_for_good(Error damage) {
+Error unrecoverable_error(Error damage) {
   damage.message += "; treat this node's data as lost (docs/guide/troubleshooting.md)";
   return damage;
 }

@@ -49,6 +49,6 @@ Result<void> apply_recovery_state(FoundLog& found, const Notes& notes, NodeId se
 [[nodiscard]] std::vector<Index> take_replaceable(FoundLog& found);
 
 // The error for a node that cannot be repaired by its peers.
-[[nodiscard]] Error lost_for_good(Error damage);
+[[nodiscard]] Error unrecoverable_error(Error damage);
 
 }  // namespace keel

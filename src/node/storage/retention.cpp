@@ -70,7 +70,7 @@ void Retention::forget_compacted() {
 
 // The earliest base after which the entries up to `last` fit the bound. Between two marks, entries count as equally
 // large.
-Index Retention::first_affordable(Index last, std::uint64_t max_bytes) const {
+Index Retention::earliest_base_within(Index last, std::uint64_t max_bytes) const {
   const auto after = [this](auto is_before) {
     const auto found = std::ranges::partition_point(marks_, is_before);
     return std::pair(*std::prev(found), found == marks_.end() ? last_ : *found);
@@ -84,7 +84,7 @@ Index Retention::first_affordable(Index last, std::uint64_t max_bytes) const {
 }
 
 // Every configuration that the log keeps is in memory too, so less of the log is held for the machine than for a named
-// consumer. Two marks cover the error of `first_affordable`.
+// consumer. Two marks cover the error of `earliest_base_within`.
 Retention::Need Retention::need_of_machine() const {
   const Index machine = applier.machine_index();
   if (!stack.may_be_on_disk || machine == Index() || machine < raft.log().base().index) return {};
@@ -94,7 +94,7 @@ Retention::Need Retention::need_of_machine() const {
 
 Index Retention::base_for(const Need& need, Index wanted) const {
   if (!need.first || *need.first > wanted || need.max_bytes == 0) return wanted;
-  return std::max({need.first->previous(), first_affordable(wanted, need.max_bytes), raft.log().base().index});
+  return std::max({need.first->previous(), earliest_base_within(wanted, need.max_bytes), raft.log().base().index});
 }
 
 LogBase Retention::limit(const LogBase& wanted, const Need& of_peers) const {

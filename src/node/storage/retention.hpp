@@ -56,7 +56,7 @@ class Retention : private RetentionNeeds {
   void begin_at(Index index, WallTime time);
   void forget_compacted();
   [[nodiscard]] Need need_of_machine() const;
-  [[nodiscard]] Index first_affordable(Index last, std::uint64_t max_bytes) const;
+  [[nodiscard]] Index earliest_base_within(Index last, std::uint64_t max_bytes) const;
   [[nodiscard]] Index base_for(const Need& need, Index wanted) const;
 
   Configurations configurations_;  // from the first mark to `last_`

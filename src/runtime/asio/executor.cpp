@@ -28,7 +28,7 @@ std::chrono::steady_clock::time_point to_steady(Instant when) {
 Instant read_clock() { return Instant(std::chrono::steady_clock::now().time_since_epoch()); }
 
 // Expires when the calling thread ends.
-std::weak_ptr<const void> this_threads_life() {
+std::weak_ptr<const void> thread_lifetime_token() {
   thread_local const std::shared_ptr<const void> life = std::make_shared<char>();
   return life;
 }
@@ -78,7 +78,7 @@ class AsioExecutor::Tasks : public std::enable_shared_from_this<Tasks> {
       if (closed_) return;
       if (runner_ != std::this_thread::get_id()) {
         runner_ = std::this_thread::get_id();
-        runner_life_ = this_threads_life();
+        runner_life_ = thread_lifetime_token();
       }
       if (done_ == round_.size()) {  // otherwise a task threw, and the rest of its round runs first
         round_.clear();
@@ -150,7 +150,7 @@ class AsioExecutor::Timers : public std::enable_shared_from_this<Timers> {
     if (!timer_) return;
     armed_.reset();
     running_ = true;
-    const EndOfRing end{*this};
+    const RearmGuard end{*this};
     const Instant now = read_clock();
     const std::uint64_t limit = heap_.added();  // timers that these tasks add must wait, so that sockets get their turn
     while (auto task = heap_.take_due(now, limit)) {
@@ -158,9 +158,9 @@ class AsioExecutor::Timers : public std::enable_shared_from_this<Timers> {
     }
   }
 
-  struct EndOfRing {
+  struct RearmGuard {
     Timers& timers;
-    ~EndOfRing() {
+    ~RearmGuard() {
       timers.running_ = false;
       timers.arm();
     }

@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "runtime/machine/catching.hpp"
+#include "runtime/machine/frees_space_cache.hpp"
 #include "runtime/machine/lane.hpp"
-#include "runtime/machine/late_answers.hpp"
 #include "runtime/port/thread.hpp"
 #include "runtime/port/thread_executor.hpp"
 
@@ -383,7 +383,7 @@ class ThreadedMachine::Impl {
   Known known_;
   std::shared_ptr<SnapshotSource> restoring_;
   std::atomic<std::size_t> announced_bytes_ = 0;
-  LateAnswers late_answers_;
+  FreesSpaceCache late_answers_;
   Work work_;
   std::unique_ptr<ThreadExecutor> thread_;  // null with a given executor
   Executor& worker_;

@@ -23,7 +23,7 @@ class Resolver {
 };
 
 // For `Resolver::wait_for`: longer than any name server is waited for.
-inline constexpr Duration whole_lookup = std::chrono::hours(1);
+inline constexpr Duration max_lookup_wait = std::chrono::hours(1);
 
 // Accepts connections until it is destroyed, which is allowed inside its callbacks.
 class Listener {

@@ -32,7 +32,7 @@ class Blocking {
     Blocking made(std::move(wire));
     if (context == nullptr) return made;
     made.session_ = context->begin({.host = host, .now = system_time()});
-    if (auto done = made.shake_hands(deadline); !done) return std::unexpected(done.error());
+    if (auto done = made.run_handshake(deadline); !done) return std::unexpected(done.error());
     if (auto good = check_server(*context, *made.session_->certificate(), true, {}); !good)
       return std::unexpected(good.error());
     return made;
@@ -67,7 +67,7 @@ class Blocking {
  private:
   explicit Blocking(Wire wire) : wire_(std::move(wire)) {}
 
-  Result<void> shake_hands(Deadline deadline) {
+  Result<void> run_handshake(Deadline deadline) {
     for (bool is_first = true;; is_first = false) {
       const auto is_complete = session_->handshake(unread_, unsent_);
       auto sent = send(deadline);  // also after a failure, so that the server gets the alert

@@ -133,7 +133,7 @@ TlsStream::TlsStream(Executor& executor, std::unique_ptr<net::Stream> inner, std
 TlsStream::~TlsStream() {
   executor_.cancel(read_timer_);
   executor_.cancel(write_timer_);
-  say_goodbye();
+  send_close_notify();
 }
 
 void TlsStream::on_handshake(Result<Established> established, const Check& check) {
@@ -274,14 +274,14 @@ void TlsStream::run_soon(TimerId& timer, Task task) {
 
 // Sends close_notify if there is room. Without it the other side still sees the end of the stream, and Keel's protocols
 // know where messages end.
-void TlsStream::say_goodbye() {
+void TlsStream::send_close_notify() {
   if (std::exchange(has_ended_, true) || session_ == nullptr || !records_.empty()) return;
   session_->end_writing(unsent_);
   (void)send(ByteView(unsent_).subspan(sent_));
 }
 
 void TlsStream::end_writing() {
-  say_goodbye();
+  send_close_notify();
   inner_->end_writing();
 }
 
@@ -303,7 +303,8 @@ Result<void> check_server(const Context& context, const net::Certificate& certif
   return fail(ErrorCode::denied, fmt::format("its certificate names {}, and a server must be a node", server.text()));
 }
 
-std::unique_ptr<net::Stream> dial(Executor& executor, std::unique_ptr<net::Stream> stream, const Dialling& dialling) {
+std::unique_ptr<net::Stream> dial(Executor& executor, std::unique_ptr<net::Stream> stream,
+                                  const DialOptions& dialling) {
   const auto check = [dialling](const net::Certificate& certificate) {
     return check_server(*dialling.context, certificate, !dialling.host.empty(), dialling.cluster);
   };

@@ -104,7 +104,7 @@ class TlsStream final : public net::Stream {
   std::size_t decrypt(ByteView& in, std::span<std::byte> into);
   Result<void> encrypt(std::span<const ByteView> pieces, std::vector<std::byte>& out);
   Result<std::size_t> send(ByteView bytes);
-  void say_goodbye();
+  void send_close_notify();
   void run_soon(TimerId& timer, Task task);
 
   Executor& executor_;
@@ -131,7 +131,7 @@ class TlsStream final : public net::Stream {
                                         const std::string& wanted);
 
 // How a client or a joining node authenticates a server.
-struct Dialling {
+struct DialOptions {
   std::shared_ptr<const Context> context;
   std::shared_ptr<net::Worker> worker;
   // Empty for a node: it ignores host names, and requires a node's certificate.
@@ -139,6 +139,6 @@ struct Dialling {
   std::string cluster;  // empty: the cluster in this side's certificate
 };
 [[nodiscard]] std::unique_ptr<net::Stream> dial(Executor& executor, std::unique_ptr<net::Stream> stream,
-                                                const Dialling& dialling);
+                                                const DialOptions& dialling);
 
 }  // namespace keel::tls

@@ -15,7 +15,7 @@ namespace keel {
 namespace {
 
 constexpr std::chrono::minutes between_fallback_warnings{10};
-constexpr std::size_t max_remembered_guests = 16;
+constexpr std::size_t max_remembered_non_members = 16;
 
 bool is_same_certificate(const tls::Context& one, const tls::Context& other) {
   return one.files().certificate.text == other.files().certificate.text;
@@ -75,7 +75,7 @@ void OlderCertificates::not_renewed(NodeId peer, const Trust& trust) {
 
 void OlderCertificates::review(const Trust& trust) {
   // A link may come up before this node has learned that its peer is a member.
-  if (peers_.size() > trust.configuration.members.size() + max_remembered_guests)
+  if (peers_.size() > trust.configuration.members.size() + max_remembered_non_members)
     std::erase_if(peers_, [&](const auto& each) { return trust.configuration.find(each.first) == nullptr; });
   for (auto& [id, peer] : peers_) {
     if (trust.configuration.find(id) == nullptr) peer.is_behind = false;

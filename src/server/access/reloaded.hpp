@@ -16,8 +16,8 @@ template <class Value>
 class Reloaded {
  public:
   static constexpr Duration interval = std::chrono::seconds(1);
-  static constexpr Duration second_look = std::chrono::milliseconds(100);
-  static constexpr Duration between_complaints = std::chrono::minutes(1);
+  static constexpr Duration reread_delay = std::chrono::milliseconds(100);
+  static constexpr Duration error_report_interval = std::chrono::minutes(1);
 
   struct Parts {
     Executor& executor;
@@ -60,7 +60,7 @@ class Reloaded {
   void take(Result<Value> result) {
     const bool is_stable = result ? seen_ && *seen_ == *result : !seen_;
     seen_ = std::move(result);
-    wait(is_stable ? interval : second_look);
+    wait(is_stable ? interval : reread_delay);
     if (!is_stable) return;
     if (!seen_) return complain(seen_.error());
     if (const auto taken = parts_.offer(*seen_); !taken) return complain(taken.error());
@@ -70,7 +70,7 @@ class Reloaded {
 
   void complain(const Error& why) {
     const Instant now = parts_.executor.now();
-    if (failure_ && (*failure_ == why || now < complained_at_ + between_complaints)) return;
+    if (failure_ && (*failure_ == why || now < complained_at_ + error_report_interval)) return;
     failure_ = why;
     complained_at_ = now;
     parts_.failed(why);

@@ -17,7 +17,7 @@ namespace {
 // A revocation that reaches further into the future has its time from a certificate, and is not meant for later ones.
 constexpr std::chrono::seconds skew_between_members{10};
 // A certificate that first appears this long after the time in a removal is new, and this node has lagged.
-constexpr std::chrono::minutes slowest_remover{10};
+constexpr std::chrono::minutes max_removal_delay{10};
 
 }  // namespace
 
@@ -53,7 +53,7 @@ void SeenCertificates::list_changed(const AccessList& before, const AccessList& 
     if (seen.issued <= seen.at && !is_removed) continue;
     const WallTime until = revoked_until(after, user);
     if (until == revoked_until(before, user) || until > now + skew_between_members) continue;
-    const WallTime existed_at = is_removed ? seen.at - slowest_remover : seen.at;
+    const WallTime existed_at = is_removed ? seen.at - max_removal_delay : seen.at;
     if (existed_at <= until && until < seen.issued) missed_[user] = seen.issued;
   }
 }

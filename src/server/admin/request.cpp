@@ -113,7 +113,7 @@ AdminAnswer refuse(unsigned status, std::string_view why, std::optional<ErrorCod
 }
 
 // RFC 6750 and RFC 7617.
-Presented presented_in(const AdminRequest& request) {
+HttpCredentials http_credentials_in(const AdminRequest& request) {
   std::string_view value = request.authorization;
   const std::string_view scheme = take_item(value, ' ');
   if (same_word(scheme, "Bearer")) return {.token = std::string(value)};

@@ -47,12 +47,12 @@ struct AdminAnswer {
 [[nodiscard]] AdminAnswer refuse(unsigned status, std::string_view why, std::optional<ErrorCode> code = {});
 
 // What the header Authorization has: a token (Bearer), or a user and a password (Basic).
-struct Presented {
+struct HttpCredentials {
   std::string token = {};
   std::optional<std::string> user = {};  // empty if the header is malformed
   std::string password = {};
 };
-[[nodiscard]] Presented presented_in(const AdminRequest& request);
+[[nodiscard]] HttpCredentials http_credentials_in(const AdminRequest& request);
 // The value of the Authorization header for a user and a password.
 [[nodiscard]] std::string basic_authorization(std::string_view user, std::string_view password);
 

@@ -84,7 +84,7 @@ Result<void> check_address_is_free(const Invitation& invitation, NodeId id, cons
 net::Protect protect_blocking(Executor& executor, std::shared_ptr<const tls::Context> context,
                               const std::string& host) {
   if (context == nullptr) return {};
-  const tls::Dialling dialling{
+  const tls::DialOptions dialling{
       std::move(context), std::make_shared<net::Worker>(executor, net::Worker::Kind::at_once), host, {}};
   return [&executor, dialling](std::unique_ptr<net::Stream> stream) {
     return tls::dial(executor, std::move(stream), dialling);
@@ -95,7 +95,7 @@ Result<AdminReply> call_admin(Platform& waiting, const AdminTarget& port, std::s
                               std::optional<std::string_view> change, Duration timeout) {
   net::Network& network = waiting.network();
   // A slow name server does not count against the timeout. The call finds the result, and reports any error.
-  if (const auto server = address_of(port.address)) (void)network.resolver().wait_for(*server, net::whole_lookup);
+  if (const auto server = address_of(port.address)) (void)network.resolver().wait_for(*server, net::max_lookup_wait);
   std::optional<AdminCall> call;
   return wait_for<AdminReply>(waiting.runner(), [&](Completion<AdminReply> done) {
     call.emplace(network, port, target, change, timeout, std::move(done));

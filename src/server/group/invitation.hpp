@@ -40,7 +40,7 @@ struct Invitation {
 // Error: `exists` if a member with another id has this address.
 [[nodiscard]] Result<void> check_address_is_free(const Invitation& invitation, NodeId id, const std::string& address);
 
-// For a caller that blocks; empty if `context` is null. `host` as in tls::Dialling.
+// Returns TLS for a caller that blocks, or nothing if `context` is null. For `host`, see tls::DialOptions.
 [[nodiscard]] net::Protect protect_blocking(Executor& executor, std::shared_ptr<const tls::Context> context,
                                             const std::string& host);
 

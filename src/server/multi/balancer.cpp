@@ -22,7 +22,7 @@ std::uint64_t Balancer::expected_leads(const PeerState& peer) const {
   return peer.leads + (peer.arriving * links_.peers().size());
 }
 
-bool Balancer::takes_more(const PeerState& peer, std::uint64_t own) const {
+bool Balancer::accepts_leadership(const PeerState& peer, std::uint64_t own) const {
   if (!peer.is_up || peer.is_draining) return false;
   if (is_draining_) return true;
   if (peer.is_on_probation) return false;
@@ -41,7 +41,7 @@ NodeId Balancer::successor_in(const Raft& raft, std::uint64_t own) const {
   NodeId successor = nobody;
   for (const Progress& peer : leader.peers) {
     const auto host = links_.peers().find(peer.id);
-    if (host == links_.peers().end() || !takes_more(host->second, own)) continue;
+    if (host == links_.peers().end() || !accepts_leadership(host->second, own)) continue;
     const bool answers = raft.now() < peer.last_heard + raft.options().election_timeout / 2;
     if (!raft.cluster().can_lead(peer.id) || !peer.is_fit || !answers || peer.match < raft.commit()) continue;
     if (best == nullptr || order(host->second) < order(*best)) {
@@ -59,17 +59,18 @@ void Balancer::tick(std::uint64_t on_other_loops, bool is_draining) {
     return group == nullptr || !group->leads() || !std::get<Leader>(group->raft()->role_state()).transfer;
   });
   std::uint64_t own = led_.size() - std::min(led_.size(), leaving_.size()) + on_other_loops;
-  if (std::ranges::none_of(links_.peers(), [&](const auto& peer) { return takes_more(peer.second, own); })) return;
+  if (std::ranges::none_of(links_.peers(), [&](const auto& peer) { return accepts_leadership(peer.second, own); }))
+    return;
   std::size_t left = is_draining_ ? transfers_per_tick_of_drain : transfers_per_tick;
   for (std::size_t looks = std::min(led_.size(), 4 * left); looks > 0 && left > 0; --looks) {
-    const auto next = led_.upper_bound(looked_until_);
-    looked_until_ = next == led_.end() ? *led_.begin() : *next;
-    const HostedGroup* const group = find_in(groups_, looked_until_);
+    const auto next = led_.upper_bound(scan_cursor_);
+    scan_cursor_ = next == led_.end() ? *led_.begin() : *next;
+    const HostedGroup* const group = find_in(groups_, scan_cursor_);
     const NodeId successor = group != nullptr && group->leads() ? successor_in(*group->raft(), own) : nobody;
     if (successor == nobody) continue;
     group->node()->transfer_leadership(successor, {});
     links_.count_transfer(successor);
-    leaving_.insert(looked_until_);
+    leaving_.insert(scan_cursor_);
     --own;
     --left;
   }

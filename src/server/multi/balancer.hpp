@@ -72,7 +72,7 @@ class Balancer {
 
  private:
   [[nodiscard]] std::uint64_t expected_leads(const PeerState& peer) const;
-  [[nodiscard]] bool takes_more(const PeerState& peer, std::uint64_t own) const;
+  [[nodiscard]] bool accepts_leadership(const PeerState& peer, std::uint64_t own) const;
   [[nodiscard]] NodeId successor_in(const Raft& raft, std::uint64_t own) const;
 
   const HostedGroups& groups_;
@@ -80,7 +80,7 @@ class Balancer {
   std::set<GroupId> led_;
   std::set<GroupId> leaving_;  // the groups in `led_` whose leadership is being transferred
   std::atomic<std::size_t> leads_ = 0;
-  GroupId looked_until_;
+  GroupId scan_cursor_;
   bool is_draining_ = false;
 };
 

@@ -85,7 +85,7 @@ Error of_shared_log(Error error, const std::filesystem::path& directory) {
 }
 
 // Waiting until the log is durable appends a batch to it.
-void MarkKeeper::open_log(Incarnation incarnation, Completion<void> done) {
+void LogMarkWriter::open_log(Incarnation incarnation, Completion<void> done) {
   auto found = shared::read_mark(directory_, cluster_);
   if (!found) return done(std::unexpected(std::move(found).error()));
   mark_ = std::move(*found);
@@ -102,7 +102,7 @@ void MarkKeeper::open_log(Incarnation incarnation, Completion<void> done) {
   log_.open(std::move(advance), mark_.trailer);
 }
 
-Result<void> MarkKeeper::check_log_id() const {
+Result<void> LogMarkWriter::check_log_id() const {
   const auto own = log_.groups().find(catalogue_group);
   const std::uint64_t id = own == log_.groups().end() ? 0 : ByteReader(own->second.label()).take<std::uint64_t>();
   if (mark_.log_id == 0 || mark_.log_id == id) return {};
@@ -110,7 +110,7 @@ Result<void> MarkKeeper::check_log_id() const {
 }
 
 // Overwrites the mark in place if possible, so that a host can restart on a full disk.
-Result<void> MarkKeeper::write_first() {
+Result<void> LogMarkWriter::write_first() {
   const bool is_new = mark_.reached == Index();
   mark_ = log_.mark(mark_.log_id, incarnation_);
   const std::vector<std::byte> bytes = encode(mark_, cluster_);
@@ -121,7 +121,7 @@ Result<void> MarkKeeper::write_first() {
   return is_new ? Result<void>() : directory_.write_now(*file_, 0, bytes);
 }
 
-void MarkKeeper::tick(std::uint64_t log_id) {
+void LogMarkWriter::tick(std::uint64_t log_id) {
   if (file_ == nullptr || is_writing_) return;
   shared::LogMark next = log_.mark(log_id, incarnation_);
   const Instant now = log_.executor().now();

@@ -23,12 +23,12 @@ namespace keel::multi {
 
 // Opens the shared log, and keeps its mark up to date. No completion of the disk may run after this object is
 // destroyed.
-class MarkKeeper {
+class LogMarkWriter {
  public:
   static constexpr Duration interval = std::chrono::seconds(1);
 
   // `failed` gets the error of a write that `tick` has begun.
-  MarkKeeper(Disk& directory, ClusterId cluster, shared::SharedLog& log, std::function<void(const Error&)> failed)
+  LogMarkWriter(Disk& directory, ClusterId cluster, shared::SharedLog& log, std::function<void(const Error&)> failed)
       : directory_(directory), cluster_(cluster), log_(log), failed_(std::move(failed)) {}
 
   // As SharedLog::open. Afterwards, every earlier copy of the log ends before the mark. `incarnation` is the

@@ -5,11 +5,11 @@
 namespace keel::multi {
 namespace {
 
-class SourceAcross final : public SnapshotSource {
+class BridgedSource final : public SnapshotSource {
  public:
   using Piece = std::vector<std::byte>;
 
-  SourceAcross(Bridge& bridge, std::weak_ptr<SnapshotSource> source) : bridge_(bridge), source_(std::move(source)) {}
+  BridgedSource(Bridge& bridge, std::weak_ptr<SnapshotSource> source) : bridge_(bridge), source_(std::move(source)) {}
 
   void read(std::size_t max_bytes, Completion<Piece> done) override {
     *waiting_ = std::move(done);
@@ -50,8 +50,8 @@ void GroupStores::close() {
   snapshots.close();
 }
 
-std::unique_ptr<SnapshotSource> source_across(Bridge& bridge, std::weak_ptr<SnapshotSource> source) {
-  return std::make_unique<SourceAcross>(bridge, std::move(source));
+std::unique_ptr<SnapshotSource> make_bridged_source(Bridge& bridge, std::weak_ptr<SnapshotSource> source) {
+  return std::make_unique<BridgedSource>(bridge, std::move(source));
 }
 
 BridgedLog::BridgedLog(Bridge& bridge, LogGauge& gauge, std::shared_ptr<GroupStores> stores)
@@ -120,7 +120,7 @@ void BridgedSnapshots::save(LogBase base, std::unique_ptr<SnapshotSource> source
     source_.reset();
     done(std::move(result));
   });
-  on_host([base = std::move(base), source = source_across(bridge_, source_), saved = std::move(saved)](
+  on_host([base = std::move(base), source = make_bridged_source(bridge_, source_), saved = std::move(saved)](
               SnapshotStore& store) mutable { store.save(std::move(base), std::move(source), std::move(saved)); });
 }
 

@@ -58,7 +58,7 @@ class HeldCompletions {
 
 // Returns a source for the host's executor that reads `source` on the loop. The owner of `source` can end the reading
 // by destroying it.
-[[nodiscard]] std::unique_ptr<SnapshotSource> source_across(Bridge& bridge, std::weak_ptr<SnapshotSource> source);
+[[nodiscard]] std::unique_ptr<SnapshotSource> make_bridged_source(Bridge& bridge, std::weak_ptr<SnapshotSource> source);
 
 // Forwards a replica's log calls to its GroupStores on the host's executor. Lives on the loop.
 class BridgedLog final : public LogStore {

@@ -198,7 +198,7 @@ void ChangeDriver::confirm_removals() {
 void ChangeDriver::drive(const Listing& listing) {
   const GroupId id = listing.origin.group;
   if (listing.is_unborn) report_birth(listing);
-  if (listing.is_unborn && listing.origin.parent != GroupId()) abandon_if_hopeless(listing);
+  if (listing.is_unborn && listing.origin.parent != GroupId()) abort_split_if_overdue(listing);
   const auto group = needs_.reconciler.find(id);
   if (group == nullptr || !group->seems_to_lead()) return;
   if (listing.child != GroupId()) append_split(*needs_.catalogue.find(listing.child));
@@ -288,7 +288,7 @@ void ChangeDriver::append_split(const Listing& child) {
       });
 }
 
-void ChangeDriver::abandon_if_hopeless(const Listing& child) {
+void ChangeDriver::abort_split_if_overdue(const Listing& child) {
   const Origin& origin = child.origin;
   const bool has_paused = !child.born_on.empty() || needs_.catalogue.state().refused_on.contains(origin.group);
   if (!may_abandon_splits(needs_.format) || needs_.reconciler.find(origin.parent) == nullptr) return;

@@ -56,7 +56,7 @@ class ChangeDriver {
   void change_members(const Goal& goal, Term term, const Listing& listing);
   [[nodiscard]] Hosts unready_in(const Listing& listing) const;
   void append_split(const Listing& child);
-  void abandon_if_hopeless(const Listing& child);
+  void abort_split_if_overdue(const Listing& child);
   void report_birth(const Listing& child);
   void report_import(const Goal& goal, const Request& born, const Origin& origin);
 

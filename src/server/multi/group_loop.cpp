@@ -162,13 +162,13 @@ bool GroupLoop::has_disk_space_for(const SnapshotOffer& offer, const HostedGroup
 bool GroupLoop::has_room_for(const SnapshotOffer& offer, GroupId id) {
   if (offer.bytes <= shared::SharedLog::max_carrier_bytes || receiving_.contains(id)) return true;
   for (auto each = receiving_.begin(); each != receiving_.end();)
-    each = keeps_place(each->first, each->second) ? std::next(each) : receiving_.erase(each);
+    each = keeps_transfer_slot(each->first, each->second) ? std::next(each) : receiving_.erase(each);
   return receiving_.size() < max_receiving && receiving_.emplace(id, Transfer{0, shared_.executor.now()}).second;
 }
 
 // A transfer without progress loses its slot: the sender may be dead, and the group may have no leader to end the
 // transfer.
-bool GroupLoop::keeps_place(GroupId id, Transfer& transfer) const {
+bool GroupLoop::keeps_transfer_slot(GroupId id, Transfer& transfer) const {
   const HostedGroup* const group = find_in(groups_, id);
   if (group == nullptr || group->raft() == nullptr) return false;
   const NodeStatus status = group->node()->status();
@@ -210,7 +210,7 @@ void GroupLoop::ask_to_split(GroupId parent, const Origin& child, Completion<Spl
 void GroupLoop::deliver(GroupId parent, const Origin& child, const Birth& birth,
                         Result<std::unique_ptr<SnapshotSource>> state, Completion<SplitOutcome> done) {
   Completion<SplitOutcome> resume = hold(parent, std::move(done));
-  if (state) state = source_across(bridge_, deliveries_.at(parent)->state = std::move(*state));
+  if (state) state = make_bridged_source(bridge_, deliveries_.at(parent)->state = std::move(*state));
   AppliedSplit split{groups_.at(parent)->label().since, child, birth, std::move(state)};
   bridge_.to_host.send([&owner = owner_, split = std::move(split), resume = std::move(resume)]() mutable {
     owner.on_split(std::move(split), std::move(resume));

@@ -112,7 +112,7 @@ class GroupLoop final : private HostedGroup::Listener {
 
   [[nodiscard]] bool has_disk_space_for(const SnapshotOffer& offer, const HostedGroup& group) const;
   [[nodiscard]] bool has_room_for(const SnapshotOffer& offer, GroupId id);
-  [[nodiscard]] bool keeps_place(GroupId id, Transfer& transfer) const;
+  [[nodiscard]] bool keeps_transfer_slot(GroupId id, Transfer& transfer) const;
   [[nodiscard]] Completion<SplitOutcome> hold(GroupId parent, Completion<SplitOutcome> done);
   void trim_caches();
   [[nodiscard]] Quiescence::Space space() const;

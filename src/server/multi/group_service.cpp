@@ -9,7 +9,7 @@ client::Answer refusal_for(std::uint64_t id, Error why) {
   return {.id = id, .error = why.code, .body = std::move(why.message)};
 }
 
-client::Answer host_is_away(std::uint64_t id) {
+client::Answer not_running_answer(std::uint64_t id) {
   return refusal_for(id, {ErrorCode::stopping, "this host is starting or closing"});
 }
 
@@ -21,7 +21,7 @@ void GroupService::handle(client::Request request, Reply reply) {
   if (request.group == GroupId())
     return reply(
         refusal_for(id, {ErrorCode::invalid, "this server is a keel::Host: name a group, with Client::group"}));
-  if (host_ == nullptr) return reply(host_is_away(id));
+  if (host_ == nullptr) return reply(not_running_answer(id));
   const GroupId group = request.group;
   const Duration timeout = request.timeout;
   host_->loops.ask<client::Answer>(
@@ -31,21 +31,21 @@ void GroupService::handle(client::Request request, Reply reply) {
       },
       [this, id, group, timeout, reply = std::move(reply)](Result<client::Answer> answer) mutable {
         if (answer) return reply(std::move(*answer));
-        if (answer.error().code == ErrorCode::not_found) return send_elsewhere(id, group, timeout, std::move(reply));
+        if (answer.error().code == ErrorCode::not_found) return redirect_client(id, group, timeout, std::move(reply));
         reply(refusal_for(id, std::move(answer).error()));
       });
 }
 
 // This copy of the catalogue may lag, so a group that it has never listed is reported as missing only after a
 // linearizable read.
-void GroupService::send_elsewhere(std::uint64_t id, GroupId group, Duration timeout, Reply reply) {
-  if (host_ == nullptr) return reply(host_is_away(id));
+void GroupService::redirect_client(std::uint64_t id, GroupId group, Duration timeout, Reply reply) {
+  if (host_ == nullptr) return reply(not_running_answer(id));
   if (host_->catalogue.find(group) != nullptr || host_->catalogue.state().removed.contains(group))
     return reply(hint_for(id, group));
   host_->catalogue_calls.read(
       {.timeout = std::min(timeout / 2, host_->options.election_timeout)},
       [this, id, group, reply = std::move(reply)](const Result<ReadPoint>& fresh) mutable {
-        if (host_ == nullptr) return reply(host_is_away(id));
+        if (host_ == nullptr) return reply(not_running_answer(id));
         reply(fresh ? hint_for(id, group)
                     : refusal_for(id, {ErrorCode::no_leader,
                                        fmt::format("group {} is not known here, and the catalogue has no leader",

@@ -11,7 +11,7 @@ ReplicaState GroupStatusView::state_of(const HostedGroup& group) const {
   return loops_.is_stalled(group.id()) ? ReplicaState{.problem = Loops::stall_error()} : group.published();
 }
 
-NodeId GroupStatusView::absentee_in(const Listing& listing) const {
+NodeId GroupStatusView::first_down_voter(const Listing& listing) const {
   const auto found = std::ranges::find_if(listing.voters, [this](NodeId host) { return !is_up(host); });
   return found == listing.voters.end() ? nobody : *found;
 }
@@ -34,7 +34,7 @@ GroupStatus GroupStatusView::status_of(const Listing& listing, const std::option
       .info = listing.origin.info(), .voters = {}, .is_changing = listing.is_changing(), .is_here = here.has_value()};
   for (const NodeId host : listing.voters)
     status.voters.push_back(host.value());
-  if (!here && is_deserted(listing)) {
+  if (!here && has_no_voter_up(listing)) {
     status.problem = Error{ErrorCode::no_leader,
                            is_removed(listing.voters.front())
                                ? "its host was removed: keep the directory, and add that host again with POST /members"
@@ -45,7 +45,7 @@ GroupStatus GroupStatusView::status_of(const Listing& listing, const std::option
   status.is_asleep = here->is_asleep;
   status.last = reconciler_.last_entry_of(listing.origin.group);
   status.problem = here->problem;
-  if (const NodeId host = absentee_in(listing); !status.problem && host != nobody)
+  if (const NodeId host = first_down_voter(listing); !status.problem && host != nobody)
     status.problem =
         Error{ErrorCode::no_quorum, fmt::format("host {} is down, so one failure less is tolerated", host.value())};
   return status;
@@ -77,7 +77,7 @@ std::vector<GroupStatus> GroupStatusView::page(const GroupQuery& query) const {
   const auto is_wanted = [&](const Listing& listing, const std::optional<ReplicaState>& here) {
     if (query.only == GroupFilter::all) return true;
     if (query.only != GroupFilter::unhealthy) return here && (query.only == GroupFilter::here || here->leads);
-    return here ? here->problem || absentee_in(listing) != nobody : is_deserted(listing);
+    return here ? here->problem || first_down_voter(listing) != nobody : has_no_voter_up(listing);
   };
   for_each_after(GroupId(query.after), [&](const Listing& listing, const std::optional<ReplicaState>& here) {
     if (page.size() == std::min(query.limit, max_listed)) return false;
@@ -105,8 +105,8 @@ GroupStatusView::Troubles GroupStatusView::troubles(std::size_t limit) const {
   std::array<std::uint64_t, 3> counts{};
   std::array<std::vector<GroupStatus>, 3> ranks;
   for_each_after(GroupId(), [&](const Listing& listing, const std::optional<ReplicaState>& here) {
-    if (!here && !is_deserted(listing)) return true;
-    const std::size_t rank = !here || here->problem ? 0 : absentee_in(listing) != nobody ? 1 : 2;
+    if (!here && !has_no_voter_up(listing)) return true;
+    const std::size_t rank = !here || here->problem ? 0 : first_down_voter(listing) != nobody ? 1 : 2;
     if ((rank < 2 || listing.is_changing()) && ++counts.at(rank) <= limit)
       ranks.at(rank).push_back(status_of(listing, here));
     return true;

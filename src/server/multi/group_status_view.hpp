@@ -37,10 +37,10 @@ class GroupStatusView {
   [[nodiscard]] bool is_up(NodeId host) const { return links_.is_up(host) && !is_removed(host); }
   [[nodiscard]] std::size_t voters_up(const Listing& listing) const;
   [[nodiscard]] std::size_t voters_with_replica(const Listing& listing) const;
-  [[nodiscard]] bool is_deserted(const Listing& listing) const { return voters_up(listing) == 0; }
+  [[nodiscard]] bool has_no_voter_up(const Listing& listing) const { return voters_up(listing) == 0; }
   [[nodiscard]] ReplicaState state_of(const HostedGroup& group) const;
   // The first voter whose host is down.
-  [[nodiscard]] NodeId absentee_in(const Listing& listing) const;
+  [[nodiscard]] NodeId first_down_voter(const Listing& listing) const;
   [[nodiscard]] GroupStatus status_of(const Listing& listing, const std::optional<ReplicaState>& here) const;
 
   const Catalogue& catalogue_;

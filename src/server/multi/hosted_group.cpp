@@ -201,7 +201,7 @@ ReplicaState HostedGroup::published() const {
 
 // One founder campaigns as soon as it has met a majority. The group's id selects that founder, which spreads the
 // leaders over the hosts.
-void HostedGroup::hurry_first_election() {
+void HostedGroup::expedite_first_election() {
   const Raft* const raft = this->raft();
   if (raft == nullptr || !label_.is_founder() || raft->leader() != nobody) return;
   const Hosts& founders = label_.origin.founders;

@@ -102,7 +102,7 @@ class HostedGroup final : private Observer {
   // Call this when the replica has woken.
   void unpublish();
   // Shortens the first election of a new group. Call it now and then while the replica is awake.
-  void hurry_first_election();
+  void expedite_first_election();
   // A leader raises its group to this format level. Call it now and then while the replica is awake.
   void raise_format(std::uint32_t level);
   // Lets the node find this damage, so that it gets a copy from a peer or saves its state again.

@@ -180,11 +180,11 @@ void Imports::save(Jobs::iterator job, const Listing* listing, std::shared_ptr<I
                        {ErrorCode::conflict, "this host has lost its disk since the import began: import again"});
     return end(job);
   }
-  reconciler_.bear(origin, listing->birth, std::make_unique<Source>(worker_, std::move(state)),
-                   [this, job, origin](const Result<void>& saved) {
-                     if (!saved) management_.refuse(origin, saved.error());
-                     end(job);
-                   });
+  reconciler_.save_initial_state(origin, listing->birth, std::make_unique<Source>(worker_, std::move(state)),
+                                 [this, job, origin](const Result<void>& saved) {
+                                   if (!saved) management_.refuse(origin, saved.error());
+                                   end(job);
+                                 });
 }
 
 void Imports::end(Jobs::iterator job) {

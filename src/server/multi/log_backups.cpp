@@ -48,7 +48,7 @@ void LogBackups::end(Result<BackupInMemory> result) {
   if (!done_) return;
   if (!result) return std::exchange(done_, nullptr)(std::unexpected(std::move(result).error()));
   made_ = std::move(*result);
-  keep_for_a_while();
+  extend_expiry();
   std::exchange(done_, nullptr)(made_.info);
 }
 
@@ -60,11 +60,11 @@ std::vector<std::byte> LogBackups::read(std::uint64_t offset) {
   const ByteView rest = ByteView(made_.state).subspan(std::min<std::uint64_t>(offset, made_.state.size()));
   const ByteView part = rest.first(std::min(rest.size(), backup_piece_bytes));
   std::vector piece(part.begin(), part.end());
-  part.size() == rest.size() ? forget() : keep_for_a_while();
+  part.size() == rest.size() ? forget() : extend_expiry();
   return piece;
 }
 
-void LogBackups::keep_for_a_while() {
+void LogBackups::extend_expiry() {
   Executor& executor = log_.executor();
   executor.cancel(expiry_);
   expiry_ = executor.at(executor.now() + patience, [this] { forget(); });

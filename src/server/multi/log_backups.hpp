@@ -29,7 +29,7 @@ class LogBackups {
   [[nodiscard]] Result<void> check(GroupId group) const;
   void replay(GroupId group, LogCopy copy);
   void end(Result<BackupInMemory> result);
-  void keep_for_a_while();
+  void extend_expiry();
   void forget();
 
   const HostOptions& options_;

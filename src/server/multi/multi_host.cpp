@@ -114,7 +114,7 @@ void MultiHost::open(Completion<void> done) {
   log_ = std::make_shared<shared::SharedLog>(disk_.emplace(core_.disk(), std::string(prefix_of_shared_log)), executor_,
                                              log, LogIdentity{cluster, GroupId(), NodeId(options_.id)}, failed);
   log_->cache().allow_bytes(budget_.caches);
-  mark_ = std::make_unique<MarkKeeper>(core_.disk(), cluster, *log_, failed);
+  mark_ = std::make_unique<LogMarkWriter>(core_.disk(), cluster, *log_, failed);
   opened_ = std::move(done);
   mark_->open_log(core_.group().node().status().directory, [this, cluster](Result<void> opened) {
     report_damage();
@@ -146,7 +146,7 @@ Result<void> MultiHost::start(ClusterId cluster) {
 void MultiHost::tick() {
   next_tick_ = executor_.at(executor_.now() + options_.heartbeat_interval, [this] { tick(); });
   links_.tick(core_.group().node().raft().configurations().current()->members, options_.election_timeout);
-  log_->look_at_space();
+  log_->update_space();
   watch_space();
   report_damage();
   mark_->tick(parts_->reconciler.log_id());
@@ -225,10 +225,10 @@ Capacity MultiHost::capacity() const {
 }
 
 void MultiHost::beat() {
-  beaten_capacity_ = capacity();
-  beaten_followed_ = parts_->reconciler.followed();
-  links_.beat({.leads = Beat::leads_with(beaten_capacity_, parts_->loops.leads()),
-               .followed = beaten_followed_,
+  reported_capacity_ = capacity();
+  reported_followed_ = parts_->reconciler.followed();
+  links_.beat({.leads = Beat::leads_with(reported_capacity_, parts_->loops.leads()),
+               .followed = reported_followed_,
                .is_draining = is_draining()},
               log_->gauge().free_bytes());
 }
@@ -242,7 +242,7 @@ void MultiHost::follow_soon() {
     if (is_running_) format_.follow(core_.group().node().raft());
     if (is_running_) parts_->reconciler.run();
     if (is_running_) parts_->driver.run();
-    if (is_running_ && parts_->reconciler.followed() != beaten_followed_) beat();
+    if (is_running_ && parts_->reconciler.followed() != reported_followed_) beat();
     if (is_running_) parts_->imports.run();
     if (is_running_) parts_->management.run();
   });
@@ -261,7 +261,7 @@ void MultiHost::stop_if_catalogue_differs() {
 void MultiHost::on_group_message(PeerMessage&& message) {
   if (is_nearly_full_) {
     watch_space();
-    if (capacity() > beaten_capacity_) beat();
+    if (capacity() > reported_capacity_) beat();
   }
   const bool must_wait = log_->waiting_bytes() > budget_.incoming && std::holds_alternative<Message>(message.body) &&
                          weight_of(message) > least_append_bytes;

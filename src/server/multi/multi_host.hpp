@@ -110,7 +110,7 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   HostCore core_;
   std::optional<PrefixedDisk> disk_;
   std::shared_ptr<shared::SharedLog> log_;
-  std::unique_ptr<MarkKeeper> mark_;
+  std::unique_ptr<LogMarkWriter> mark_;
   HostsFormat format_;
   Admission admission_{max_calls, budget_.calls};
   std::unique_ptr<HostParts> parts_;
@@ -118,8 +118,8 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   TimerId next_tick_;
   Index watched_index_;             // the catalogue's index at the last tick
   std::int64_t lagging_ticks_ = 0;  // ticks for which the catalogue was stuck here, but not on other hosts
-  Index beaten_followed_;
-  Capacity beaten_capacity_ = Capacity::all;
+  Index reported_followed_;
+  Capacity reported_capacity_ = Capacity::all;
   bool is_nearly_full_ = false;  // at the last tick: the space may be gone before the next one
   std::atomic<bool> is_running_ = false;
   bool is_posted_ = false;

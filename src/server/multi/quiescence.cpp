@@ -8,7 +8,7 @@ namespace {
 // A group that is busy, or stuck, must not keep the others waiting forever. But one that is only slow shows that some
 // host is overloaded, and more groups would make that worse.
 constexpr int longest_settling_ticks = 200;
-constexpr int ticks_without_hope = 10;  // a tick with new entries, or without a quorum, counts as this many ticks
+constexpr int penalty_ticks = 10;  // a tick with new entries, or without a quorum, counts as this many ticks
 constexpr int ticks_to_trust_space = 10;
 constexpr int ticks_to_find_leader = 10;
 constexpr std::uint64_t short_replay = 256;  // entries
@@ -38,7 +38,7 @@ void Quiescence::after_message(const HostedGroup& group) {
 // A leader answers a restarted replica at once. If none has, then probably all hosts have restarted, and each batch of
 // groups would wait for an election timeout. So the last leader asks for pre-votes at every other tick, unless it has
 // much to replay.
-void Quiescence::recall_leaders() {
+void Quiescence::campaign_after_restart() {
   std::erase_if(restarted_, [this](const auto& each) {
     const Raft* const raft = groups_.at(each.first)->raft();
     return raft == nullptr || raft->leader() != nobody || each.second == ticks_to_find_leader;
@@ -54,7 +54,7 @@ void Quiescence::recall_leaders() {
 }
 
 void Quiescence::tick() {
-  recall_leaders();
+  campaign_after_restart();
   for (const GroupId id : retries_.tick(links_.peers()))
     alarms_.try_emplace(id, Alarm::check);
   load_ = 0;
@@ -66,13 +66,12 @@ void Quiescence::tick() {
       ++each;
       continue;
     }
-    group.hurry_first_election();
+    group.expedite_first_election();
     break_tie(group, seen);
     const LogPosition last = raft->log().last();
     const bool has_grown = std::exchange(seen.last, last.index) != last.index;
     if (has_grown || !may_sleep(group) || !sleep(group)) {
-      seen.ticks_to_settle =
-          std::max(seen.ticks_to_settle - (has_grown || !has_quorum(*raft) ? ticks_without_hope : 1), 0);
+      seen.ticks_to_settle = std::max(seen.ticks_to_settle - (has_grown || !has_quorum(*raft) ? penalty_ticks : 1), 0);
       if (seen.ticks_to_settle > 0) load_ += seen.load;
       ++each;
       continue;

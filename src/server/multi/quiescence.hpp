@@ -126,7 +126,7 @@ class Quiescence {
   bool sleep_as_follower(HostedGroup& group, NodeId leader, LogPosition last);
   void schedule_retry(const HostedGroup& group);
   void begin_settling(GroupId group);
-  void recall_leaders();
+  void campaign_after_restart();
   void break_tie(HostedGroup& group, Awake& seen);
   bool sleep(HostedGroup& group);
   void woken(GroupId id);

@@ -348,7 +348,7 @@ void ReplicaReconciler::deliver(AppliedSplit split, Completion<SplitOutcome> don
   };
   if (!split.state) return await(std::unexpected(split.state.error()));
   const bool is_founder = std::ranges::binary_search(child.founders, needs_.self) && split.parent_since < child.created;
-  is_founder ? bear(child, split.birth, std::move(*split.state), std::move(await)) : await({});
+  is_founder ? save_initial_state(child, split.birth, std::move(*split.state), std::move(await)) : await({});
 }
 
 std::optional<Birth> ReplicaReconciler::birth_of(const Origin& origin) const {
@@ -382,8 +382,8 @@ std::optional<Index> ReplicaReconciler::first_split_without_child(GroupId parent
   return first;
 }
 
-void ReplicaReconciler::bear(const Origin& origin, const Birth& birth, std::unique_ptr<SnapshotSource> state,
-                             Completion<void> done) {
+void ReplicaReconciler::save_initial_state(const Origin& origin, const Birth& birth,
+                                           std::unique_ptr<SnapshotSource> state, Completion<void> done) {
   if (is_stopped_) return done(fail(ErrorCode::stopping, "this host is closed"));
   const std::optional<Label> known = label_of(origin.group);
   if (known && known->origin != origin && is_salvaged(*known, log_, needs_.cluster))

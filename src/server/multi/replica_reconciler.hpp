@@ -121,7 +121,8 @@ class ReplicaReconciler {
   [[nodiscard]] std::optional<Index> first_split_without_child(GroupId parent) const;
   [[nodiscard]] const OpenSplits& splits() const { return splits_; }
   // Gives the first replica of a group its state, unless it has or had one. `done` may run at once.
-  void bear(const Origin& origin, const Birth& birth, std::unique_ptr<SnapshotSource> state, Completion<void> done);
+  void save_initial_state(const Origin& origin, const Birth& birth, std::unique_ptr<SnapshotSource> state,
+                          Completion<void> done);
 
  private:
   struct Replica {

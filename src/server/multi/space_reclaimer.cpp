@@ -21,7 +21,7 @@ Duration time_to_write(std::uint64_t bytes) {
 }
 
 // The log before the newest snapshot is dropped only with the next snapshot, however large its commands were.
-bool keeps_burst(const HostedGroup& group, const std::vector<SnapshotInfo>& stored, std::uint64_t share_of_log) {
+bool retains_large_log(const HostedGroup& group, const std::vector<SnapshotInfo>& stored, std::uint64_t share_of_log) {
   if (stored.empty() || group.raft()->log().base().index >= stored.back().base.position.index) return false;
   return group.node()->status().log.bytes > 4 * std::max({share_of_log, least_log_bytes, largest_of(stored)});
 }
@@ -41,9 +41,9 @@ bool keeps_entries_of_full_peer(const HostedGroup& group, Index snapshot) {
 // One snapshot per tick, because a state machine may block the loop while it saves.
 void SpaceReclaimer::tick(std::uint64_t share_of_log, bool is_nearly_full) {
   for (std::size_t looks = std::min(groups_.size(), looks_per_tick); looks > 0; --looks) {
-    auto next = groups_.upper_bound(looked_until_);
+    auto next = groups_.upper_bound(scan_cursor_);
     if (next == groups_.end()) next = groups_.begin();
-    looked_until_ = next->first;
+    scan_cursor_ = next->first;
     if (is_due(*next->second, share_of_log, is_nearly_full)) return reclaim(*next->second);
   }
 }
@@ -53,7 +53,7 @@ bool SpaceReclaimer::is_due(const HostedGroup& group, std::uint64_t share_of_log
   const std::uint64_t small_bytes = is_nearly_full ? 1u << 10 : std::max(share_of_log / 8, least_log_bytes);
   const std::vector<SnapshotInfo> stored = group.node()->snapshots();
   // A snapshot that was kept for a reader pins the log after it, and is dropped only when another snapshot is saved.
-  const bool has_extra = stored.size() > 2 || keeps_burst(group, stored, share_of_log) ||
+  const bool has_extra = stored.size() > 2 || retains_large_log(group, stored, share_of_log) ||
                          (!stored.empty() && keeps_entries_of_full_peer(group, stored.back().base.position.index));
   if (largest_of(stored) <= small_bytes && !has_extra) {
     remove(group.id());

@@ -46,7 +46,7 @@ class SpaceReclaimer {
   const HostedGroups& groups_;
   const Executor& executor_;
   std::map<GroupId, Wait> waits_;  // only of groups with large snapshots
-  GroupId looked_until_;
+  GroupId scan_cursor_;
   Instant paid_at_ = Instant::min();  // when the rate has made up for the snapshots so far
 };
 

@@ -159,11 +159,11 @@ std::unique_ptr<SnapshotSource> with_split_head(Index last_split, std::unique_pt
 }  // namespace
 
 // Presents the child's state as a snapshot to the SessionMachine above, so that the child gets the session table too.
-class ChildOrSelf final : public ForwardingMachine {
+class SnapshotOverride final : public ForwardingMachine {
  public:
   using ForwardingMachine::ForwardingMachine;
 
-  void hand_in(std::unique_ptr<SnapshotSource> child) { child_ = std::move(child); }
+  void set_next_snapshot(std::unique_ptr<SnapshotSource> child) { child_ = std::move(child); }
   [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
   Result<std::unique_ptr<SnapshotSource>> snapshot() override {
     if (child_ != nullptr) return std::move(child_);
@@ -181,7 +181,7 @@ struct SplitMachine::Stack {
   std::unique_ptr<StateMachine> own;
   StallWatch watch;
   CheckpointMachine checkpoints{watch};
-  ChildOrSelf source{checkpoints};
+  SnapshotOverride source{checkpoints};
   std::optional<SessionMachine> sessions = {};
 
   StateMachine& top() { return sessions ? static_cast<StateMachine&>(*sessions) : source; }
@@ -313,7 +313,7 @@ void SplitMachine::call_split(const std::shared_ptr<Batch>& batch, const Origin&
     return made;
   });
   if (state) {
-    stack_->source.hand_in(std::move(*state));
+    stack_->source.set_next_snapshot(std::move(*state));
     state = with_split_head(Index(), inner().snapshot().value());
   } else {
     attempt.result = std::unexpected(state.error());

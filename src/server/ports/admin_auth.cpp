@@ -17,7 +17,7 @@ AdminAnswer refuse_as_denied(unsigned status, std::string_view why) { return ref
 // No password is hashed for a caller who is refused anyway. In a cluster without users, a password is meant for a
 // proxy.
 void AdminAuth::admit(const AdminRequest& request, Need need, Then then) {
-  Presented presented = presented_in(request);
+  HttpCredentials presented = http_credentials_in(request);
   Login login{.proof = request.proof, .from = request.from, .token = std::move(presented.token)};
   const bool signs_in = presented.user && !guard_.access().users.empty();
   if (!signs_in || need.role == UserRole::none || !guard_.identify(login, rules_))
@@ -90,7 +90,7 @@ AdminAnswer AdminAuth::deny(const AdminRequest& request, const Caller& caller, c
 
 // RFC 6750, section 3. There is no challenge for a password: a browser would keep it, and send it unasked.
 AdminAnswer AdminAuth::demand_credentials(const AdminRequest& request, const std::string& why) {
-  const bool has_tried_token = !presented_in(request).token.empty();
+  const bool has_tried_token = !http_credentials_in(request).token.empty();
   std::string text = why == wrong_token ? "the token is wrong: send the one in this node's token file" : why;
   if (text.empty() && request.proof.certificate) {
     text = names_nobody(*request.proof.certificate);

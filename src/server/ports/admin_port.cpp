@@ -65,7 +65,7 @@ AdminAnswer answer_to(const Error& error) {
   return {.status = status_of(error.code), .body = json.text() + "\n"};
 }
 
-Completion<bool> telling_change(HttpServer::Answer answer) {
+Completion<bool> answer_with_changed(HttpServer::Answer answer) {
   return [answer = std::move(answer)](const Result<bool>& changed) mutable {
     answer(changed ? AdminAnswer{.body = JsonObject().add("changed", *changed).text() + "\n"}
                    : answer_to(changed.error()));
@@ -208,7 +208,7 @@ void Admin::serve(const Route* route, const AdminRequest& request, const AdminAu
       parts_.guard.audit().change(
           fmt::format("{} at {} asks for {}{}", who_is(caller), caller.address, route->path, audit_text_of(request)));
     if (route->edit != nullptr)
-      return (access_routes_.*route->edit)(request.body, admitted.permit, telling_change(std::move(answer)));
+      return (access_routes_.*route->edit)(request.body, admitted.permit, answer_with_changed(std::move(answer)));
     return (this->*route->command)(request, std::move(answer));
   }
   if (route->shows_groups && parts_.groups != nullptr && request.method == Method::get) {

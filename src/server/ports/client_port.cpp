@@ -114,7 +114,7 @@ class ClientPort::Connection final : public client::FrameConnection {
   [[nodiscard]] bool serves_groups() const { return port_.parts_.responder != nullptr; }
   [[nodiscard]] bool may_lose_access() const { return may_be_shut_out(login_, port_.rules_, port_.parts_.guard); }
   void announce_history();
-  [[nodiscard]] const char* why_not_its_history() const;
+  [[nodiscard]] const char* history_mismatch_reason() const;
   void answer(Pending request, client::Answer answer);
 
   ClientPort& port_;
@@ -219,7 +219,7 @@ void ClientPort::Connection::announce_history() {
 }
 
 // Null if the client's requests are meant for this node's history.
-const char* ClientPort::Connection::why_not_its_history() const {
+const char* ClientPort::Connection::history_mismatch_reason() const {
   if (wanted_history_ == 0) return nullptr;
   const std::uint64_t own = port_.parts_.node.history().id.number;
   if (own == wanted_history_) return nullptr;
@@ -296,7 +296,7 @@ void ClientPort::Connection::serve(client::Request request, Pending pending) {
   if (port_.is_closing_ && request.kind != client::RequestKind::ping)
     return answer(pending, {.id = request.id, .error = ErrorCode::stopping, .body = "this replica is closing"});
   if (auto allowed = authorize(request); !allowed) return refuse(ErrorCode::denied, allowed.error().message);
-  if (const char* why = why_not_its_history(); why != nullptr && request.kind != client::RequestKind::ping)
+  if (const char* why = history_mismatch_reason(); why != nullptr && request.kind != client::RequestKind::ping)
     return refuse(ErrorCode::no_leader, why);
   if (request.group != GroupId() && !serves_groups())
     return refuse(ErrorCode::invalid, "this server is no keel::Host, and has no groups");
@@ -382,7 +382,7 @@ void ClientPort::stop() {
 // Unauthenticated connections cannot keep others out: the oldest of them is closed to make room.
 void ClientPort::add(std::unique_ptr<net::Stream> stream) {
   const auto is_stranger = [](const auto& connection) { return !connection->is_known(); };
-  if (std::ranges::count_if(connections_, is_stranger) >= static_cast<std::ptrdiff_t>(max_strangers)) {
+  if (std::ranges::count_if(connections_, is_stranger) >= static_cast<std::ptrdiff_t>(max_unauthenticated)) {
     const auto oldest = std::ranges::find_if(connections_, is_stranger);
     (*oldest)->close();
     connections_.erase(oldest);

@@ -14,7 +14,7 @@ namespace keel {
 // Serves clients: their connections, and what each of them may use. Lives on the replica's thread.
 class ClientPort {
  public:
-  static constexpr std::size_t max_strangers = 64;  // connections that have not introduced themselves yet
+  static constexpr std::size_t max_unauthenticated = 64;  // connections that have not introduced themselves yet
 
   // The replica's parts, which must outlive this object.
   struct Parts {

@@ -14,7 +14,7 @@ Result<GuardedAddress> guard_address(Platform& platform, Guard& guard, const std
                                      const std::string& token_file, const PortNames& names) {
   const auto parsed = net::Address::parse_typed(listen, names.scheme);
   if (!parsed) return cannot_listen(listen, names, parsed.error().message);
-  const auto found = platform.network().resolver().wait_for(*parsed, net::whole_lookup);
+  const auto found = platform.network().resolver().wait_for(*parsed, net::max_lookup_wait);
   if (!found) return cannot_listen(listen, names, found.error().message);
   const bool is_local = found->front().is_loopback();
   if (token_file.empty() && !is_local && !guard.has_tls()) {

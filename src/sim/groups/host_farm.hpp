@@ -82,7 +82,7 @@ class HostFarm : public SimCluster {
   HostFarm& operator=(const HostFarm&) = delete;
 
   [[nodiscard]] static std::string address_of(std::uint64_t id);
-  [[nodiscard]] Surroundings& surroundings() { return surroundings_; }
+  [[nodiscard]] SimEnvironment& surroundings() { return surroundings_; }
 
   // Adds and starts the first servers.
   [[nodiscard]] Result<void> try_found(std::uint64_t size, const Tune& change = {});

@@ -38,12 +38,12 @@ struct TraceFile {
   std::deque<TimedLine> lines;
   std::string title;
   std::string failure;
-  bool on_the_wall = false;
+  bool has_wall_time = false;
   bool ended = false;  // the trace is complete
 };
 
 // Adds the crash that a killed process could not record.
-void break_off(TraceFile& source) {
+void add_crash_event(TraceFile& source) {
   const std::int64_t at = source.lines.back().at;
   const std::int64_t node = source.lines.back().fields.number("node");
   const auto add = [&](const char* kind) -> TraceLine& {
@@ -83,11 +83,11 @@ class TraceFileReader {
     if (kind.empty() || (!begun_ && kind != "begin")) {
       ++report_.unreadable;
     } else if (kind == "begin") {
-      if (begun_ && !ended_ && !source_.lines.empty()) break_off(source_);
+      if (begun_ && !ended_ && !source_.lines.empty()) add_crash_event(source_);
       begun_ = true;
       ended_ = false;
       base_ = fields.number("wall");
-      source_.on_the_wall = base_ != 0;
+      source_.has_wall_time = base_ != 0;
       source_.title = fields.text("title");
     } else if (kind == "end") {
       ended_ = true;
@@ -200,14 +200,14 @@ class Merger {
 };
 
 // A running server records events at every heartbeat. So a server whose trace ends long before the others was killed.
-void break_off_the_silent(std::vector<TraceFile>& sources) {
+void add_crashes_of_silent_servers(std::vector<TraceFile>& sources) {
   std::int64_t newest = 0;
   for (const TraceFile& source : sources)
     newest = std::max(newest, source.lines.empty() ? 0 : source.lines.back().at);
   for (TraceFile& source : sources) {
-    if (source.on_the_wall && !source.ended && !source.lines.empty() &&
+    if (source.has_wall_time && !source.ended && !source.lines.empty() &&
         newest - source.lines.back().at > longest_silence) {
-      break_off(source);
+      add_crash_event(source);
     }
   }
 }
@@ -238,7 +238,7 @@ Result<MergedTrace> merge_traces(std::span<const std::string> files, std::FILE* 
   bool walls = false;
   for (const std::string& path : files) {
     KEEL_ASSIGN(auto source, reader.read(path));
-    walls = walls || source.on_the_wall;
+    walls = walls || source.has_wall_time;
     title += (title.empty() ? "" : ", ") + source.title;
     if (failure.empty()) failure = source.failure;
     sources.push_back(std::move(source));
@@ -249,7 +249,7 @@ Result<MergedTrace> merge_traces(std::span<const std::string> files, std::FILE* 
     writer->finish(failure);
     return report;
   }
-  break_off_the_silent(sources);
+  add_crashes_of_silent_servers(sources);
   Merger merger(std::move(sources), out, report);
   if (walls) title += ", from " + wall_text(merger.begin());
   const auto writer = make_trace_writer(out, format, title);

@@ -40,7 +40,7 @@ void end_mistake(Operator& admin, Server& stray, Server& member, bool may_be_los
 }
 
 // Stops a member. Returns whether the other members could remove or replace it.
-bool take_out(Operator& admin, Server& member) {
+bool stop_member(Operator& admin, Server& member) {
   const bool is_spare = admin.has_spare();
   if (is_spare) admin.wait_until_spare(member);
   admin.stop(member);
@@ -83,7 +83,7 @@ bool start_empty_directory(Operator& admin) {
   Start start = admin.random().pick(std::array{Start::existing, Start::automatic, Start::new_cluster});
   if (is_sole && (start == Start::new_cluster || admin.members().size() == 1)) start = Start::existing;
   if (is_sole && start == Start::automatic) admin.calm_down();
-  const bool is_spare = take_out(admin, *member);
+  const bool is_spare = stop_member(admin, *member);
   Server& empty = admin.new_server(member->host(), without_data(admin, *member, start), Purpose::stray);
   admin.switch_on(empty);
   admin.expect_never_ready(empty);
@@ -97,7 +97,7 @@ bool found_second_cluster(Operator& admin) {
   if (member == nullptr || admin.founders().size() > 1 || !admin.has_spare()) return false;
   Site& site = admin.site();
   admin.calm_down();
-  take_out(admin, *member);
+  stop_member(admin, *member);
   const Start start = admin.random().chance(0.5) ? Start::automatic : Start::new_cluster;
   Server& second =
       site.add_server(site.add_ledger(Ledger(site.journal())), member->host(), without_data(admin, *member, start));
@@ -121,7 +121,7 @@ bool put_back_old_copy(Operator& admin) {
   Server& copy = copy_of(admin, member, member.host());
   admin.restart(member);
   admin.site().run_for(2 * admin.site().election_timeout());
-  take_out(admin, member);
+  stop_member(admin, member);
   for (std::uint64_t starts = admin.random().between(1, 3); starts > 0; --starts) {
     admin.switch_on(copy);
     admin.expect_never_ready(copy);

@@ -30,7 +30,7 @@ enum class Purpose : std::uint8_t {
 class Server final : private Observer {
  public:
   struct Parts {
-    Surroundings& surroundings;
+    SimEnvironment& surroundings;
     Journal& journal;
     Ledger& ledger;
     const Schedule& schedule;

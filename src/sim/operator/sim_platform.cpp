@@ -34,7 +34,7 @@ void SimThread::run_first() {
   schedule();
 }
 
-Computer::Computer(Surroundings& around, std::string address, Random drawn, DiskTiming timing)
+Computer::Computer(SimEnvironment& around, std::string address, Random drawn, DiskTiming timing)
     : surroundings(around),
       host(std::move(address)),
       random(drawn),

@@ -51,7 +51,7 @@ class SimThread final : public Executor {
 inline constexpr std::string_view simulated_token = "token-of-the-simulator";
 
 // What simulated computers share.
-struct Surroundings {
+struct SimEnvironment {
   Timeline& timeline;
   net::MemoryFabric& fabric;
   RunUntil run;             // lets time pass while a process blocks
@@ -61,9 +61,9 @@ struct Surroundings {
 
 // What a simulated computer keeps when its process ends. It has one data directory, whatever its name.
 struct Computer {
-  Computer(Surroundings& around, std::string address, Random drawn, DiskTiming timing = {});
+  Computer(SimEnvironment& around, std::string address, Random drawn, DiskTiming timing = {});
 
-  Surroundings& surroundings;
+  SimEnvironment& surroundings;
   std::string host;  // a numeric IP address
   Random random;
   Clock clock;
@@ -142,7 +142,7 @@ class SimCluster {
   Clock wires_clock_{timeline_, Instant(), WallTime()};
   SimExecutor wires_{timeline_, wires_clock_, 0};
   net::MemoryFabric fabric_;
-  Surroundings surroundings_;
+  SimEnvironment surroundings_;
 };
 
 }  // namespace keel::sim

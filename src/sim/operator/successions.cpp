@@ -21,13 +21,13 @@ namespace {
 
 // A client and its consumer that keep running while their cluster is restored or recovered under its name. The operator
 // drives them, so every call lets time pass.
-class LastingClient {
+class LongLivedClient {
  public:
   // The client knows the current members and `later_hosts`, where the next cluster will run.
-  LastingClient(Operator& admin, const std::vector<std::string>& later_hosts);
-  ~LastingClient();
-  LastingClient(const LastingClient&) = delete;
-  LastingClient& operator=(const LastingClient&) = delete;
+  LongLivedClient(Operator& admin, const std::vector<std::string>& later_hosts);
+  ~LongLivedClient();
+  LongLivedClient(const LongLivedClient&) = delete;
+  LongLivedClient& operator=(const LongLivedClient&) = delete;
 
   // Submits a command to the operator's cluster, and follows the log up to that command. If the cluster is new and
   // lacks a command that the consumer has received, the consumer must be told.
@@ -75,7 +75,7 @@ FollowOptions lasting_follow_options() {
   return {.wait = std::chrono::milliseconds(200), .timeout = 4 * lasting_timeout};
 }
 
-LastingClient::LastingClient(Operator& admin, const std::vector<std::string>& later_hosts)
+LongLivedClient::LongLivedClient(Operator& admin, const std::vector<std::string>& later_hosts)
     : admin_(admin),
       platform_(admin.site().add_computer()),
       connector_(platform_.network(), lasting_options(admin, later_hosts),
@@ -84,25 +84,25 @@ LastingClient::LastingClient(Operator& admin, const std::vector<std::string>& la
           platform_.executor(), [this] { return std::make_unique<client::RemoteSource>(connector_); })),
       consumer_(hub_->follow(Index(1), lasting_follow_options())) {}
 
-LastingClient::~LastingClient() {
+LongLivedClient::~LongLivedClient() {
   hub_->stop();
   connector_.close();
   platform_.executor().drop();
 }
 
-Result<FollowedBatch> LastingClient::next_batch() {
+Result<FollowedBatch> LongLivedClient::next_batch() {
   return wait_at<FollowedBatch>(admin_.site(),
                                 [&](Completion<FollowedBatch> done) { consumer_.next(std::move(done)); });
 }
 
-bool LastingClient::can_read(Duration timeout) {
+bool LongLivedClient::can_read(Duration timeout) {
   const auto read = [&](Completion<client::Answer> done) {
     connector_.call({.kind = client::RequestKind::read}, timeout, std::move(done));
   };
   return wait_at<client::Answer>(admin_.site(), read).has_value();
 }
 
-void LastingClient::write_and_follow() {
+void LongLivedClient::write_and_follow() {
   Result<Applied> applied;
   admin_.until("the lasting client has had a command applied", [&] {
     applied = admin_.users().submit_through(connector_, admin_.ledger(), lasting_timeout);
@@ -114,7 +114,7 @@ void LastingClient::write_and_follow() {
   });
 }
 
-void LastingClient::follow_once() {
+void LongLivedClient::follow_once() {
   Ledger& ledger = admin_.ledger();
   const Result<FollowedBatch> batch = next_batch();
   if (!batch && batch.error().code != ErrorCode::compacted) return;
@@ -134,13 +134,13 @@ void LastingClient::follow_once() {
   if (!batch->empty()) last_ = batch->back().index;
 }
 
-void LastingClient::begin_again(const Error& why) {
+void LongLivedClient::begin_again(const Error& why) {
   last_.reset();
   next_ = Index(why.first_available);
   consumer_ = hub_->follow(next_, lasting_follow_options());
 }
 
-void LastingClient::expect_no_service() {
+void LongLivedClient::expect_no_service() {
   Site& site = admin_.site();
   const bool is_served = admin_.users().submit_through(connector_, admin_.ledger(), lasting_timeout) ||
                          can_read(lasting_timeout) || next_batch();
@@ -148,7 +148,7 @@ void LastingClient::expect_no_service() {
   site.journal().count("clients: kept from an old cluster");
 }
 
-void LastingClient::expect_no_service_for(Duration timeout) {
+void LongLivedClient::expect_no_service_for(Duration timeout) {
   if (can_read(timeout)) admin_.site().fail("history", "a client has left its cluster for one that was founded empty");
   admin_.site().journal().count("clients: kept from an empty cluster");
 }
@@ -259,7 +259,7 @@ class Succession {
   const bool keeps_name_;
   FencingOptions fencing_;
   std::vector<std::string> hosts_;
-  std::optional<LastingClient> client_;
+  std::optional<LongLivedClient> client_;
   std::optional<Ledger> start_;  // what every new cluster begins with
 };
 

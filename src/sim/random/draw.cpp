@@ -110,9 +110,9 @@ Fault draw_kinds(const Profile& profile, Random& random) {
   return how < 4 || any == Fault::none ? one : any;
 }
 
-class StormDrawer {
+class FaultGenerator {
  public:
-  StormDrawer(const Schedule& schedule, const Profile& profile, Random random)
+  FaultGenerator(const Schedule& schedule, const Profile& profile, Random random)
       : schedule_(schedule), nodes_(schedule.world.nodes), random_(random) {
     const Fault on = draw_kinds(profile, random_);
     rotten_ = random_.between(1, nodes_);
@@ -156,40 +156,40 @@ class StormDrawer {
     FaultKind kind;
     Fault needs;
     unsigned weight;
-    void (StormDrawer::*draw)();
+    void (FaultGenerator::*draw)();
   };
   static const std::vector<Kind>& kinds() {
     static const std::vector<Kind> all = {
-        {FaultKind::weather, Fault::weather, 3, &StormDrawer::weather},
-        {FaultKind::bad_link, Fault::weather, 2, &StormDrawer::bad_link},
-        {FaultKind::isolate, Fault::partitions, 3, &StormDrawer::isolate},
-        {FaultKind::split, Fault::partitions, 2, &StormDrawer::split},
-        {FaultKind::cut_pair, Fault::partitions, 2, &StormDrawer::cut_pairs},
-        {FaultKind::one_way, Fault::partitions, 2, &StormDrawer::one_way},
-        {FaultKind::crash, Fault::crashes, 4, &StormDrawer::crash},
-        {FaultKind::crash_all, Fault::crashes, 1, &StormDrawer::crash_all},
-        {FaultKind::pause, Fault::pauses, 2, &StormDrawer::pause},
-        {FaultKind::transfer, Fault::leadership, 1, &StormDrawer::transfer},
-        {FaultKind::step_down, Fault::leadership, 1, &StormDrawer::step_down},
-        {FaultKind::fire_timer, Fault::leadership, 1, &StormDrawer::fire_timer},
-        {FaultKind::slow_disk, Fault::slow_disks, 2, &StormDrawer::slow_disk},
-        {FaultKind::hang_disk, Fault::slow_disks, 1, &StormDrawer::hang_disk},
-        {FaultKind::break_disk, Fault::bad_disks, 2, &StormDrawer::break_disk},
-        {FaultKind::fill_disk, Fault::bad_disks, 1, &StormDrawer::fill_disk},
-        {FaultKind::rot, Fault::rot, 1, &StormDrawer::rot},
-        {FaultKind::lose_directory, Fault::losses, 1, &StormDrawer::lose_directory},
-        {FaultKind::old_copy, Fault::losses, 1, &StormDrawer::old_copy},
-        {FaultKind::lose_writes, Fault::losses, 1, &StormDrawer::lose_writes},
-        {FaultKind::clock_rate, Fault::clocks | Fault::leases, 2, &StormDrawer::clock_rate},
-        {FaultKind::clock_stop, Fault::clocks, 1, &StormDrawer::clock_stop},
-        {FaultKind::clock_jump, Fault::clocks, 1, &StormDrawer::clock_jump},
-        {FaultKind::change_members, Fault::members, 8, &StormDrawer::change_members},
-        {FaultKind::renew_disk, Fault::members, 3, &StormDrawer::renew_disk},
-        {FaultKind::stray_leader, Fault::losses, 1, &StormDrawer::stray_leader},
-        {FaultKind::cut_log, Fault::rot, 2, &StormDrawer::cut_log},
-        {FaultKind::lose_entries, Fault::weather, 1, &StormDrawer::lose_entries},
-        {FaultKind::change_settings, Fault::leadership, 1, &StormDrawer::change_settings},
-        {FaultKind::change_settings, Fault::leases, 4, &StormDrawer::change_settings},
+        {FaultKind::weather, Fault::weather, 3, &FaultGenerator::weather},
+        {FaultKind::bad_link, Fault::weather, 2, &FaultGenerator::bad_link},
+        {FaultKind::isolate, Fault::partitions, 3, &FaultGenerator::isolate},
+        {FaultKind::split, Fault::partitions, 2, &FaultGenerator::split},
+        {FaultKind::cut_pair, Fault::partitions, 2, &FaultGenerator::cut_pairs},
+        {FaultKind::one_way, Fault::partitions, 2, &FaultGenerator::one_way},
+        {FaultKind::crash, Fault::crashes, 4, &FaultGenerator::crash},
+        {FaultKind::crash_all, Fault::crashes, 1, &FaultGenerator::crash_all},
+        {FaultKind::pause, Fault::pauses, 2, &FaultGenerator::pause},
+        {FaultKind::transfer, Fault::leadership, 1, &FaultGenerator::transfer},
+        {FaultKind::step_down, Fault::leadership, 1, &FaultGenerator::step_down},
+        {FaultKind::fire_timer, Fault::leadership, 1, &FaultGenerator::fire_timer},
+        {FaultKind::slow_disk, Fault::slow_disks, 2, &FaultGenerator::slow_disk},
+        {FaultKind::hang_disk, Fault::slow_disks, 1, &FaultGenerator::hang_disk},
+        {FaultKind::break_disk, Fault::bad_disks, 2, &FaultGenerator::break_disk},
+        {FaultKind::fill_disk, Fault::bad_disks, 1, &FaultGenerator::fill_disk},
+        {FaultKind::rot, Fault::rot, 1, &FaultGenerator::rot},
+        {FaultKind::lose_directory, Fault::losses, 1, &FaultGenerator::lose_directory},
+        {FaultKind::old_copy, Fault::losses, 1, &FaultGenerator::old_copy},
+        {FaultKind::lose_writes, Fault::losses, 1, &FaultGenerator::lose_writes},
+        {FaultKind::clock_rate, Fault::clocks | Fault::leases, 2, &FaultGenerator::clock_rate},
+        {FaultKind::clock_stop, Fault::clocks, 1, &FaultGenerator::clock_stop},
+        {FaultKind::clock_jump, Fault::clocks, 1, &FaultGenerator::clock_jump},
+        {FaultKind::change_members, Fault::members, 8, &FaultGenerator::change_members},
+        {FaultKind::renew_disk, Fault::members, 3, &FaultGenerator::renew_disk},
+        {FaultKind::stray_leader, Fault::losses, 1, &FaultGenerator::stray_leader},
+        {FaultKind::cut_log, Fault::rot, 2, &FaultGenerator::cut_log},
+        {FaultKind::lose_entries, Fault::weather, 1, &FaultGenerator::lose_entries},
+        {FaultKind::change_settings, Fault::leadership, 1, &FaultGenerator::change_settings},
+        {FaultKind::change_settings, Fault::leases, 4, &FaultGenerator::change_settings},
     };
     return all;
   }
@@ -424,8 +424,8 @@ void draw_alarms(Schedule& schedule, Random random) {
 }
 
 // The behaviour of all clients in one run.
-struct ClientHabits {
-  ClientHabits(const Profile& profile, Random& random)
+struct ClientBehaviour {
+  ClientBehaviour(const Profile& profile, Random& random)
       : clients(static_cast<std::uint32_t>(random.between(2, 8))),
         keys(static_cast<std::uint32_t>(random.between(1, random.chance(0.2) ? 20 : 4))),
         hot(random.chance(0.3) ? 0.8 : 0),
@@ -454,9 +454,9 @@ struct ClientHabits {
   std::vector<ReadLevel> levels;  // of reads
 };
 
-class ClientDrawer {
+class OperationGenerator {
  public:
-  ClientDrawer(const ClientHabits& habits, std::size_t nodes, std::uint32_t client, Random random)
+  OperationGenerator(const ClientBehaviour& habits, std::size_t nodes, std::uint32_t client, Random random)
       : habits_(habits), nodes_(nodes), random_(random), levels_(random.fork(1)) {
     operation_.client = client;
     operation_.node = NodeId(random_.between(1, nodes_));
@@ -496,7 +496,7 @@ class ClientDrawer {
     operation_.size = large ? static_cast<std::uint32_t>(random_.between(1000, habits_.largest)) : 0;
   }
 
-  const ClientHabits& habits_;
+  const ClientBehaviour& habits_;
   std::size_t nodes_;
   Random random_;
   Random levels_;
@@ -515,12 +515,12 @@ Schedule draw_schedule(std::uint64_t seed, const Profile& profile) {
   schedule.storm = storm_time;
   schedule.sessions = profile.all_reads;
   schedule.automatic_start = random.fork(4).chance(0.5);
-  schedule.faults = StormDrawer(schedule, profile, random.fork(2)).draw();
+  schedule.faults = FaultGenerator(schedule, profile, random.fork(2)).draw();
   draw_alarms(schedule, random.fork(5));
   Random clients = random.fork(3);
-  const ClientHabits habits(profile, clients);
+  const ClientBehaviour habits(profile, clients);
   for (std::uint32_t i = 1; i <= habits.clients; ++i) {
-    ClientDrawer(habits, schedule.world.nodes, i, clients.fork(i))
+    OperationGenerator(habits, schedule.world.nodes, i, clients.fork(i))
         .draw(storm_time + recovery_bound + peace_time, schedule.operations);
   }
   std::ranges::sort(schedule.operations, {},

@@ -15,7 +15,7 @@ constexpr int lone_starts = 4;                   // how often an older copy star
 constexpr Duration between_lone_starts = 300ms;  // all lone starts must fit into `until_noticed`
 constexpr Duration between_looks_at_logs = 50ms;
 // A polling interval short enough to act before lost entries are resent.
-constexpr Duration before_it_is_sent_again = 500us;
+constexpr Duration loss_poll_interval = 500us;
 constexpr Duration between_restarts = 400ms;
 constexpr Duration longest_wait_for_a_leader = 5s;
 
@@ -27,7 +27,7 @@ std::optional<Notes> Losses::notes_of(NodeId node) const {
 }
 
 bool Losses::may_lose(NodeId node) const {
-  const bool in_order = letting_in_ == nobody && !reverted_;  // one node at a time
+  const bool in_order = readmitting_ == nobody && !reverted_;  // one node at a time
   return in_order && storm_.can_spare(node) && world_.is_up(node) && !storm_.has_failed(node) &&
          !world_.disk(node).files().empty();
 }
@@ -152,7 +152,7 @@ bool Losses::votes_again(NodeId node) const {
 void Losses::watch_reverted() {
   const NodeId node = reverted_->node;
   const LostEntries missing = world_.checks().lost_entries(node);
-  if (reverted_->wall && missing != LostEntries::unnoticed) open_wall();
+  if (reverted_->wall && missing != LostEntries::unnoticed) end_isolation();
   if (missing == LostEntries::none && votes_again(node)) {
     lost_.erase(node);
     reverted_.reset();
@@ -165,12 +165,12 @@ void Losses::watch_reverted() {
     reverted_.reset();
     return wait_for_the_others(node);
   }
-  storm_.later(reverted_->wall ? before_it_is_sent_again : between_looks_at_logs, [this] { watch_reverted(); });
+  storm_.later(reverted_->wall ? loss_poll_interval : between_looks_at_logs, [this] { watch_reverted(); });
 }
 
 // Without the leader, the others may need the node's vote for an election while it still lacks entries. It must not
 // vote without them, not even after a restart.
-void Losses::open_wall() {
+void Losses::end_isolation() {
   world_.network().remove(*std::exchange(reverted_->wall, std::nullopt));
   const NodeId leader = reverted_->leader;
   if (!reverted_->leader_dies || !world_.is_up(leader)) return;
@@ -184,17 +184,17 @@ void Losses::open_wall() {
 // them restarts with `forget`; then the node starts with an empty directory.
 
 void Losses::wait_for_the_others(NodeId node) {
-  const bool is_alone = letting_in_ == nobody && lost_.size() == 1 && storm_.rotten_.empty() && storm_.cut_.empty();
-  if (!is_alone || !others_are_even(node)) {
+  const bool is_alone = readmitting_ == nobody && lost_.size() == 1 && storm_.rotten_.empty() && storm_.cut_.empty();
+  if (!is_alone || !others_are_caught_up(node)) {
     return storm_.later(between_looks_at_logs, [this, node] { wait_for_the_others(node); });
   }
-  letting_in_ = node;
+  readmitting_ = node;
   world_.crash(node);
   stopped_.insert(node);
   readmit();
 }
 
-bool Losses::others_are_even(NodeId node) const {
+bool Losses::others_are_caught_up(NodeId node) const {
   const NodeId leader = world_.leader();
   if (leader == nobody || leader == node) return false;
   const LogPosition last = world_.raft(leader).log().last();
@@ -207,7 +207,7 @@ bool Losses::others_are_even(NodeId node) const {
 }
 
 void Losses::readmit() {
-  const NodeId node = letting_in_;
+  const NodeId node = readmitting_;
   if (const NodeId peer = who_remembers(node); peer != nobody) {
     restart_to_forget(peer, node);
   } else if (stopped_.erase(node) > 0) {
@@ -223,7 +223,7 @@ void Losses::readmit() {
              is_named_everywhere(node)) {
     for (const NodeId each : world_.all())
       world_.options(each).forget.clear();
-    letting_in_ = nobody;
+    readmitting_ = nobody;
     lost_.erase(node);
     storm_.over(node, Trouble::storage_stalls);
     return storm_.count("nodes readmitted", node);

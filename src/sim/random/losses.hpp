@@ -62,10 +62,10 @@ class Losses {
   [[nodiscard]] bool leader_has_all_of(NodeId leader, NodeId node) const;
   void watch_reverted();
   [[nodiscard]] bool votes_again(NodeId node) const;
-  void open_wall();
+  void end_isolation();
 
   void wait_for_the_others(NodeId node);
-  [[nodiscard]] bool others_are_even(NodeId node) const;
+  [[nodiscard]] bool others_are_caught_up(NodeId node) const;
   void readmit();
   [[nodiscard]] NodeId who_remembers(NodeId node) const;
   [[nodiscard]] bool nobody_forgets() const;
@@ -77,7 +77,7 @@ class Losses {
   std::set<NodeId> lost_;
   std::set<NodeId> stopped_;  // nodes that stay down until they are readmitted
   std::optional<Reverted> reverted_;
-  NodeId letting_in_{};
+  NodeId readmitting_{};
 };
 
 }  // namespace keel::sim

@@ -37,7 +37,7 @@ class Shrinker {
   Result<Shrunk> shrink() {
     failure_ = run(best_);
     if (!failure_.failed) return fail(ErrorCode::invalid, "this schedule does not fail");
-    act_at_once();
+    remove_grain();
     while (!out_of_budget()) {
       const std::size_t before = size();
       drop_what_never_happened();
@@ -71,7 +71,7 @@ class Shrinker {
   }
 
   // Keeps the schedule and returns true if it fails by the same check.
-  bool try_out(Schedule schedule) {
+  bool keep_if_failing(Schedule schedule) {
     if (out_of_budget()) return false;
     RunReport report = run(schedule);
     if (!report.failed || report.check != failure_.check) return false;
@@ -89,7 +89,7 @@ class Shrinker {
     const bool in_storm = failure_.simulated < less.storm;
     if (in_storm) less.storm = (failure_.simulated / 1ms + 1) * Duration(1ms);
     if (in_storm || less.faults.size() < best_.faults.size() || less.operations.size() < best_.operations.size()) {
-      try_out(std::move(less));
+      keep_if_failing(std::move(less));
     }
   }
 
@@ -100,7 +100,7 @@ class Shrinker {
     for (const FaultKind kind : kinds) {
       Schedule less = best_;
       std::erase_if(less.faults, [kind](const PlannedFault& fault) { return fault.kind == kind; });
-      try_out(std::move(less));
+      keep_if_failing(std::move(less));
     }
   }
 
@@ -111,7 +111,7 @@ class Shrinker {
     for (const std::uint32_t client : clients) {
       Schedule less = best_;
       std::erase_if(less.operations, [client](const PlannedOperation& each) { return each.client == client; });
-      try_out(std::move(less));
+      keep_if_failing(std::move(less));
     }
   }
 
@@ -122,14 +122,14 @@ class Shrinker {
       for (std::size_t from = 0; from < (best_.*parts).size() && !out_of_budget();) {
         Schedule less = best_;
         less.*parts = without(best_.*parts, from, chunk);
-        if (!try_out(std::move(less))) from += chunk;
+        if (!keep_if_failing(std::move(less))) from += chunk;
       }
     }
   }
 
   void drop_nodes() {
     for (std::size_t nodes = 1; nodes < best_.world.nodes; ++nodes) {
-      if (try_out(with_nodes(best_, nodes))) return;
+      if (keep_if_failing(with_nodes(best_, nodes))) return;
     }
   }
 
@@ -146,7 +146,7 @@ class Shrinker {
       for (PlannedOperation& operation : less.operations)
         operation.at -= whole;
       less.storm -= whole;
-      if (try_out(std::move(less))) return;
+      if (keep_if_failing(std::move(less))) return;
     }
   }
   void end_earlier() {
@@ -158,17 +158,17 @@ class Shrinker {
     for (const Duration storm : {Duration(0), last, last + Duration(1s), best_.storm / 2}) {
       Schedule less = best_;
       less.storm = storm / 1us * Duration(1us);
-      if (less.storm + 100ms < best_.storm && try_out(std::move(less))) return;
+      if (less.storm + 100ms < best_.storm && keep_if_failing(std::move(less))) return;
     }
   }
 
   // Removes the grain, because turns with one input are easier to follow. This is tried first, while many faults can
   // still cause the failure.
-  void act_at_once() {
+  void remove_grain() {
     if (best_.world.grain == Duration(0)) return;
     Schedule less = best_;
     less.world.grain = {};
-    try_out(std::move(less));
+    keep_if_failing(std::move(less));
   }
 
   // Removes parameters of the remaining faults and operations.
@@ -178,12 +178,12 @@ class Shrinker {
            {&PlannedFault::loss, &PlannedFault::duplicate, &PlannedFault::reorder, &PlannedFault::spike,
             &PlannedFault::hint, &PlannedFault::slower, &PlannedFault::bandwidth}) {
         Schedule less = best_;
-        if (std::exchange(less.faults[i].*part, 0) != 0) try_out(std::move(less));
+        if (std::exchange(less.faults[i].*part, 0) != 0) keep_if_failing(std::move(less));
       }
     }
     for (std::size_t i = 0; i < best_.operations.size() && best_.operations.size() <= few; ++i) {
       Schedule less = best_;
-      if (std::exchange(less.operations[i].size, 0u) != 0) try_out(std::move(less));
+      if (std::exchange(less.operations[i].size, 0u) != 0) keep_if_failing(std::move(less));
     }
   }
 

@@ -42,17 +42,21 @@ const std::array<Storm::Begin, fault_kinds>& Storm::beginnings() {
 }
 
 Storm::Storm(World& world, const Schedule& schedule)
-    : world_(world), schedule_(schedule), fair_(schedule.world.link), losses_(world, *this), members_(world, *this) {}
+    : world_(world),
+      schedule_(schedule),
+      healthy_link_(schedule.world.link),
+      losses_(world, *this),
+      members_(world, *this) {}
 
 void Storm::start() {
-  raging_ = true;
+  is_injecting_ = true;
   next();
 }
 
 void Storm::next() {
   if (begun_ == schedule_.faults.size()) return;
   world_.timeline().post(0, SimTime(schedule_.faults[begun_].at), [this] {
-    if (!raging_) return;
+    if (!is_injecting_) return;
     const PlannedFault& fault = schedule_.faults[begun_++];
     const NodeId leader = fault.leader ? world_.leader() : nobody;
     const NodeId node = leader == nobody ? fault.node : leader;
@@ -65,7 +69,7 @@ void Storm::next() {
 // Nothing that was planned during the storm happens after `calm`.
 void Storm::later(Duration after, std::function<void()> what) {
   world_.timeline().post(0, world_.now() + after, [this, what = std::move(what)] {
-    if (raging_) what();
+    if (is_injecting_) what();
   });
 }
 
@@ -86,7 +90,7 @@ void Storm::over(NodeId node, Trouble trouble) {
 // The network.
 
 Link Storm::changed(const PlannedFault& fault) const {
-  Link link = fair_;
+  Link link = healthy_link_;
   link.loss = probability(fault.loss);
   link.duplicate = probability(fault.duplicate);
   link.reorder = probability(fault.reorder);
@@ -120,14 +124,14 @@ void Storm::raise_alarms(const PlannedFault& fault, NodeId node) {
 void Storm::weather(const PlannedFault& fault, NodeId) {
   world_.network().set_links(changed(fault));
   note(describe(fault));
-  later(fault.lasts, [this] { world_.network().set_links(fair_); });
+  later(fault.lasts, [this] { world_.network().set_links(healthy_link_); });
 }
 
 void Storm::bad_link(const PlannedFault& fault, NodeId node) {
   if (fault.other == nobody || fault.other == node) return;
   world_.network().set_link(node, fault.other, changed(fault));
   count("bad links");
-  later(fault.lasts, [this, node, other = fault.other] { world_.network().set_link(node, other, fair_); });
+  later(fault.lasts, [this, node, other = fault.other] { world_.network().set_link(node, other, healthy_link_); });
 }
 
 void Storm::heal_later(const PlannedFault& fault) {
@@ -529,12 +533,12 @@ void Storm::expect_rot() {
 }
 
 void Storm::calm() {
-  raging_ = false;
+  is_injecting_ = false;
   losses_.end();
   for (const RuleId rule : std::exchange(black_holes_, {}))
     world_.network().remove(rule);
   members_.calm();
-  world_.network().set_links(fair_);
+  world_.network().set_links(healthy_link_);
   world_.network().heal();
   for (const NodeId node : world_.all()) {
     world_.set_clock_rate(node, Clock::true_rate);

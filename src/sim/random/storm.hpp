@@ -110,9 +110,9 @@ class Storm {
   World& world_;
   const Schedule& schedule_;
   std::size_t begun_ = 0;
-  bool raging_ = false;
+  bool is_injecting_ = false;
   bool is_rotten_everywhere_ = false;
-  Link fair_;
+  Link healthy_link_;
   std::set<NodeId> damaged_;  // nodes with flipped bits, which may be found at any later time
   std::set<NodeId> rotten_;   // damaged nodes that cannot repair themselves without their peers
   std::set<NodeId> cut_;      // nodes whose logs have lost their ends, until they are repaired

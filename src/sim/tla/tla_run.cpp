@@ -36,7 +36,7 @@ class TlaRun {
         tla_(draw_world(seed, random_.fork(1)), random_.fork(2).between(100us, 8ms)),
         world_(tla_.world()),
         lines_(lines) {
-    fair_ = world_.network().link(1, std::min<std::size_t>(2, world_.size()));
+    healthy_link_ = world_.network().link(1, std::min<std::size_t>(2, world_.size()));
     pace_ = random_.between(100ms, 1s);
     thinking_ = random_.between(5ms, 100ms);
   }
@@ -110,12 +110,12 @@ class TlaRun {
   }
   // All link faults except duplication.
   void weather() {
-    Link link = fair_;
+    Link link = healthy_link_;
     if (random_.chance(0.6)) link.loss = 0.2;
     if (random_.chance(0.6)) link.reorder = 0.3;
     if (random_.chance(0.6)) link.max_latency *= static_cast<Duration::rep>(random_.between(2, 20));
     world_.network().set_links(link);
-    later(100ms, 2s, [this] { world_.network().set_links(fair_); });
+    later(100ms, 2s, [this] { world_.network().set_links(healthy_link_); });
   }
   void transfer() {
     const NodeId to = any();
@@ -132,7 +132,7 @@ class TlaRun {
   TlaWorld tla_;
   World& world_;
   std::size_t lines_;
-  Link fair_;
+  Link healthy_link_;
   Duration pace_{};      // mean time between faults
   Duration thinking_{};  // mean time between commands
 };

@@ -182,7 +182,7 @@ std::string plain(std::string_view text) {
 }
 
 // Omits sender and receiver from the message's text, because the arrow shows them.
-std::string without_way(const PeerMessage& message) {
+std::string without_endpoints(const PeerMessage& message) {
   std::string text = short_form(message);
   const std::string way = fmt::format(" {}→{}", message.from.value(), message.to.value());
   if (const std::size_t at = text.find(way); at != std::string::npos) text.erase(at, way.size());
@@ -208,7 +208,7 @@ std::string MermaidTrace::over_all() const {
 void MermaidTrace::message(const TraceEvent& event, std::string_view arrow) {
   const std::string why = event.text.empty() ? "" : " (" + std::string(event.text) + ")";
   add(fmt::format("n{}{}n{}: {}{}", event.message->from.value(), arrow, event.message->to.value(),
-                  plain(without_way(*event.message)), plain(why)));
+                  plain(without_endpoints(*event.message)), plain(why)));
 }
 
 void MermaidTrace::state(const NodeView& now) {
@@ -228,7 +228,7 @@ void MermaidTrace::state(const NodeView& now) {
 
 // Connections are cut and restored in groups: one note per moment, where both directions of a pair count as one.
 void MermaidTrace::cut(const TraceEvent& event) {
-  if (!changed_.empty() && (event.name != change_ || event.at != changed_at_)) tell_cuts();
+  if (!changed_.empty() && (event.name != change_ || event.at != changed_at_)) flush_cuts();
   if (event.name == "cut" && cuts_.empty()) add(std::string(shade));
   change_ = event.name;
   changed_at_ = event.at;
@@ -237,12 +237,12 @@ void MermaidTrace::cut(const TraceEvent& event) {
   if (event.name == "cut") {
     cuts_.insert(way);
   } else if (cuts_.erase(way) > 0 && cuts_.empty()) {
-    tell_cuts();
+    flush_cuts();
     add("end");
   }
 }
 
-void MermaidTrace::tell_cuts() {
+void MermaidTrace::flush_cuts() {
   if (changed_.empty()) return;
   std::string text;
   const auto has = [this](NodeId from, NodeId to) {
@@ -258,7 +258,7 @@ void MermaidTrace::tell_cuts() {
 }
 
 void MermaidTrace::on_trace(const TraceEvent& event) {
-  if (event.other == nobody) tell_cuts();
+  if (event.other == nobody) flush_cuts();
   switch (event.kind) {
     case TraceKind::delivered: return message(event, "->>");
     case TraceKind::lost: return message(event, "--x");
@@ -279,7 +279,7 @@ void MermaidTrace::on_trace(const TraceEvent& event) {
 }
 
 void MermaidTrace::finish(std::string_view failure) {
-  tell_cuts();
+  flush_cuts();
   write_line(file_, "sequenceDiagram");
   if (!title_.empty()) write_line(file_, "title " + plain(title_));
   for (const NodeView& node : nodes_)

@@ -51,7 +51,7 @@ class MermaidTrace final : public TraceWriter {
   void message(const TraceEvent& event, std::string_view arrow);
   void state(const NodeView& now);
   void cut(const TraceEvent& event);
-  void tell_cuts();
+  void flush_cuts();
   [[nodiscard]] std::string over_all() const;
 
   std::FILE* file_;

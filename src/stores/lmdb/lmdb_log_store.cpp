@@ -232,7 +232,7 @@ void LmdbDatabase::replace_by_copy() {
     std::filesystem::permissions(copy_path(), old.permissions(), failed);
   std::filesystem::rename(copy_path(), real_path_, failed);
   const Descriptor directory(::open(real_path_.parent_path().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  check(failed ? failed.value() : until_done([&] { return ::fsync(directory.number); }));
+  check(failed ? failed.value() : retry_on_eintr([&] { return ::fsync(directory.number); }));
   file_ = std::move(copy_);
 }
 

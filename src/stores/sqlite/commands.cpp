@@ -146,7 +146,7 @@ CommandTraces SqliteCommands::execute_guarded(const Command& command, const Exec
   if (db_.ok()) result.reply = execute(command);
   errors_.look();
   const bool was_refused = errors_.last_error() == SQLITE_AUTH;
-  const bool went_on = errors_.went_on();
+  const bool ran_after_rollback = errors_.ran_after_rollback();
   db_.reset_statements_but_blobs();
   errors_.look();
   errors_.leave();
@@ -167,7 +167,7 @@ CommandTraces SqliteCommands::execute_guarded(const Command& command, const Exec
                      db_.name(), command.index.value())});
   }
   if (!result.reply && was_refused && !traces.refusal.empty()) result.reply.error().message += ": " + traces.refusal;
-  if (went_on || (result.reply && (result.lost_transaction || traces.abandons_migration)))
+  if (ran_after_rollback || (result.reply && (result.lost_transaction || traces.abandons_migration)))
     result.reply = fail(ErrorCode::failed, "a statement rolled back the command");
   if (!statements_.refusal().empty()) {
     result.reply = fail(ErrorCode::failed, statements_.refusal());

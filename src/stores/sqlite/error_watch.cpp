@@ -100,7 +100,8 @@ void ErrorWatch::note(int code) {
     case SQLITE_INTERNAL: is_local = true; break;
     default: break;
   }
-  seen_.went_on = seen_.went_on || (seen_.is_cut_off && (code & 0xff) != SQLITE_CONSTRAINT && code != SQLITE_FULL);
+  seen_.ran_after_rollback =
+      seen_.ran_after_rollback || (seen_.is_cut_off && (code & 0xff) != SQLITE_CONSTRAINT && code != SQLITE_FULL);
   seen_.last_error = code;
   if (is_local && seen_.local_failure == SQLITE_OK)
     seen_.local_failure = code == SQLITE_IOERR_NOMEM ? SQLITE_NOMEM : code;

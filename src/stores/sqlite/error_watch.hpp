@@ -39,7 +39,7 @@ class ErrorWatch {
   [[nodiscard]] bool is_cut_off() const { return seen_.is_cut_off; }
   // Whether the command has tried a statement after a rollback. The error of such a statement can differ between
   // replicas.
-  [[nodiscard]] bool went_on() const { return seen_.went_on; }
+  [[nodiscard]] bool ran_after_rollback() const { return seen_.ran_after_rollback; }
   // After SQLITE_CORRUPT, SQLite refuses all writes until the transaction ends.
   [[nodiscard]] bool is_read_only() const { return seen_.is_read_only; }
 
@@ -49,7 +49,7 @@ class ErrorWatch {
     int last_error = SQLITE_OK;
     bool explains_rollback = false;
     bool is_cut_off = false;
-    bool went_on = false;
+    bool ran_after_rollback = false;
     bool is_read_only = false;
     bool expects_damage = false;
   };

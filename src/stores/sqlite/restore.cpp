@@ -155,7 +155,7 @@ Result<void> SqliteRestore::end() {
 Result<void> SqliteRestore::drop_state() {
   KEEL_TRY(begin());
   staging_.emplace(StagingDatabase::file_beside(file_), page_size_);
-  auto emptied = replace_by_nothing();
+  auto emptied = replace_with_empty();
   clear();
   commands_.refresh();
   return emptied;
@@ -163,14 +163,14 @@ Result<void> SqliteRestore::drop_state() {
 
 // Replaces the state by an empty database. Dropping the old tables would need the application's modules, and would
 // leave SQLite's own tables.
-Result<void> SqliteRestore::replace_by_nothing() {
+Result<void> SqliteRestore::replace_with_empty() {
   auto emptied = replace({}, {});
   if (emptied) commands_.pragmas().set({});
   return emptied;
 }
 
 Result<void> SqliteRestore::begin_statements() {
-  KEEL_TRY(replace_by_nothing());
+  KEEL_TRY(replace_with_empty());
   use_disk(true);
   statements_.emplace(db_, commands_.pragmas().ignores_checks());
   return db_.status();

@@ -60,7 +60,7 @@ class SqliteRestore {
   Result<void> drop_state();
 
  private:
-  Result<void> replace_by_nothing();
+  Result<void> replace_with_empty();
   Result<void> begin_statements();
   Result<void> take_pages(ByteView record);
   Result<void> replace(const PageSnapshotHead& head, std::span<const SchemaObject> objects);

@@ -17,7 +17,7 @@ bool is_one_of(const char* name, std::initializer_list<const char*> names) {
   return std::ranges::any_of(names, [name](const char* each) { return is_same_name(name, each); });
 }
 
-bool shows_this_replica(const char* table) {
+bool is_replica_local(const char* table) {
   return is_one_of(table,
                    {"dbstat", "sqlite_dbpage", "sqlite_dbdata", "sqlite_dbptr", "sqlite_stmt", "sqlite_memstat"});
 }
@@ -154,7 +154,7 @@ int CommandRules::function(const char* name) const {
 }
 
 int CommandRules::read(const char* table, const char* column) {
-  if (is_keel_table(table) || shows_this_replica(table))
+  if (is_keel_table(table) || is_replica_local(table))
     return refuse(fmt::format("{} differs between replicas: read it with SqliteStore::reader", table));
   // SQLITE_IGNORE makes `rootpage` read as NULL. With auto_vacuum, DROP TABLE needs the number.
   const bool is_page = is_same_name(column, "rootpage") && name_starts_with(table, "sqlite_");
@@ -171,7 +171,7 @@ int CommandRules::change(int action, const char* first, const char* second, cons
       if (name_starts_with(first, "sqlite_stat")) traces_.changes_statistics = true;
       return SQLITE_OK;
     case SQLITE_CREATE_VTABLE:
-      if (shows_this_replica(second) || is_one_of(second, {"bytecode", "tables_used"}))
+      if (is_replica_local(second) || is_one_of(second, {"bytecode", "tables_used"}))
         return refuse(fmt::format("{} differs between replicas: read it with SqliteStore::reader", second));
       break;
     case SQLITE_CREATE_TABLE:

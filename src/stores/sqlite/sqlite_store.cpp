@@ -91,9 +91,9 @@ constexpr std::size_t appended_at_once = 16;
 
 // Passes a snapshot's records to SqliteRestore. This class has no state that uses the connection, because any thread
 // may destroy it.
-class RecordsToRestore final : public Load {
+class SqliteLoad final : public Load {
  public:
-  explicit RecordsToRestore(SqliteRestore& restore) : restore_(restore) {}
+  explicit SqliteLoad(SqliteRestore& restore) : restore_(restore) {}
   Result<void> begin() override { return restore_.begin(); }
   Result<void> end() override {
     const Result<void> whole = Load::end();
@@ -285,7 +285,7 @@ std::unique_ptr<Dump> SqliteDatabase::dump() {
   return std::make_unique<PageDump>(options_.file, commands_.pragmas().changes());
 }
 
-std::unique_ptr<Load> SqliteDatabase::load_snapshot() { return std::make_unique<RecordsToRestore>(restore_); }
+std::unique_ptr<Load> SqliteDatabase::load_snapshot() { return std::make_unique<SqliteLoad>(restore_); }
 std::unique_ptr<Digester> SqliteDatabase::digester() { return std::make_unique<SqliteDigester>(options_.file); }
 
 SqliteStore::SqliteStore(SqliteOptions options) : DatabaseStore(options.versions), options_(std::move(options)) {}

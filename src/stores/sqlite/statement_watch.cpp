@@ -17,17 +17,17 @@ bool is_part_of_name(char c) {
 
 }  // namespace
 
-bool SqlWord::is(std::string_view word) const {
+bool SqlToken::is(std::string_view word) const {
   return kind != Kind::quoted && text.size() == word.size() &&
          sqlite3_strnicmp(text.data(), word.data(), static_cast<int>(word.size())) == 0;
 }
 
-SqlWord SqlWords::next() {
+SqlToken SqlTokenizer::next() {
   while (!rest_.empty()) {
     const char first = rest_.front();
     if (is_part_of_name(first)) {
       const auto size = std::ranges::find_if_not(rest_, is_part_of_name) - rest_.begin();
-      return {SqlWord::Kind::bare, take(static_cast<std::size_t>(size))};
+      return {SqlToken::Kind::bare, take(static_cast<std::size_t>(size))};
     }
     if (rest_.starts_with("--") || rest_.starts_with("/*")) {
       skip_through(take(2) == "--" ? "\n" : "*/");
@@ -35,26 +35,26 @@ SqlWord SqlWords::next() {
     }
     const std::string_view sign = take(1);
     if (first == '"' || first == '`' || first == '[')
-      return {SqlWord::Kind::quoted, take_quoted(first == '[' ? ']' : first)};
+      return {SqlToken::Kind::quoted, take_quoted(first == '[' ? ']' : first)};
     if (first == '\'') take_quoted(first);
-    if (static_cast<unsigned char>(first) > ' ') return {SqlWord::Kind::other, sign};
+    if (static_cast<unsigned char>(first) > ' ') return {SqlToken::Kind::other, sign};
   }
   return {};
 }
 
-std::string_view SqlWords::take(std::size_t size) {
+std::string_view SqlTokenizer::take(std::size_t size) {
   const std::string_view taken = rest_.substr(0, size);
   rest_.remove_prefix(taken.size());
   return taken;
 }
 
-void SqlWords::skip_through(std::string_view end) {
+void SqlTokenizer::skip_through(std::string_view end) {
   take(rest_.find(end));
   take(end.size());
 }
 
 // A doubled quote does not end the text, and stays doubled.
-std::string_view SqlWords::take_quoted(char end) {
+std::string_view SqlTokenizer::take_quoted(char end) {
   std::size_t size = rest_.find(end);
   while (end != ']' && size != std::string_view::npos && rest_.substr(size + 1).starts_with(end))
     size = rest_.find(end, size + 2);
@@ -67,11 +67,11 @@ namespace {
 
 // A CHECK with LIKE counts too if it follows a generated column.
 bool defines_stored_like(std::string_view sql) {
-  SqlWords words(sql);
-  SqlWord word = words.next();
+  SqlTokenizer words(sql);
+  SqlToken word = words.next();
   if (!word.is("CREATE") && !word.is("ALTER")) return false;
   bool is_stored = false;
-  for (SqlWord before; word.kind != SqlWord::Kind::none; before = word, word = words.next()) {
+  for (SqlToken before; word.kind != SqlToken::Kind::none; before = word, word = words.next()) {
     if (word.is("SELECT") || word.is("BEGIN")) break;
     is_stored = is_stored || word.is("INDEX") || (before.is("AS") && word.is("("));
     if (is_stored && word.is("LIKE")) return true;
@@ -80,35 +80,35 @@ bool defines_stored_like(std::string_view sql) {
 }
 
 bool uses_like(std::string_view sql) {
-  SqlWords words(sql);
-  SqlWord word = words.next();
-  while (word.kind != SqlWord::Kind::none && !word.is("LIKE"))
+  SqlTokenizer words(sql);
+  SqlToken word = words.next();
+  while (word.kind != SqlToken::Kind::none && !word.is("LIKE"))
     word = words.next();
   return word.is("LIKE");
 }
 
 bool creates_virtual_table(std::string_view sql) {
-  SqlWords words(sql);
+  SqlTokenizer words(sql);
   return words.next().is("CREATE") && words.next().is("VIRTUAL");
 }
 
 // Excludes the statements that a module runs when it connects, because modules connect at different times on each
 // replica.
 bool may_use_virtual_table(std::string_view sql) {
-  return !SqlWords(sql).next().is("PRAGMA") && !sql.contains("'main'.");
+  return !SqlTokenizer(sql).next().is("PRAGMA") && !sql.contains("'main'.");
 }
 
 // The last name before this keyword, which is read too. Empty if the keyword is missing.
-std::string name_before(std::string_view keyword, SqlWords& words) {
-  for (SqlWord word = words.next(), before; word.kind != SqlWord::Kind::none; before = word, word = words.next()) {
-    if (word.kind == SqlWord::Kind::bare && word.is(keyword) && !before.is("TABLE")) return std::string(before.text);
+std::string name_before(std::string_view keyword, SqlTokenizer& words) {
+  for (SqlToken word = words.next(), before; word.kind != SqlToken::Kind::none; before = word, word = words.next()) {
+    if (word.kind == SqlToken::Kind::bare && word.is(keyword) && !before.is("TABLE")) return std::string(before.text);
   }
   return {};
 }
 
 // The shadow tables to which this statement gives a name.
 std::vector<ShadowTable> new_shadow_tables(std::string_view sql, std::span<const ShadowTable> known) {
-  SqlWords words(sql);
+  SqlTokenizer words(sql);
   if (creates_virtual_table(sql)) {
     const std::string name = name_before("USING", words);
     return shadow_tables(name, std::string(words.next().text), sql);
@@ -126,9 +126,9 @@ std::vector<ShadowTable> new_shadow_tables(std::string_view sql, std::span<const
 }
 
 bool creates_trigger_or_view(std::string_view sql) {
-  SqlWords words(sql);
+  SqlTokenizer words(sql);
   if (!words.next().is("CREATE")) return false;
-  SqlWord kind = words.next();
+  SqlToken kind = words.next();
   if (kind.is("TEMP") || kind.is("TEMPORARY")) kind = words.next();
   return kind.is("TRIGGER") || kind.is("VIEW");
 }
@@ -137,9 +137,9 @@ enum class TableUse : std::uint8_t { none, read, write };
 
 // What a statement does with a name after these words, the last of which comes first. SQLite's modules name their
 // tables with a quoted schema before them, which gives `none`.
-TableUse use_after(const std::array<SqlWord, 4>& before) {
-  const std::size_t at = before[0].is(".") && before[1].kind == SqlWord::Kind::bare ? 2 : 0;
-  const SqlWord& verb = before.at(at);
+TableUse use_after(const std::array<SqlToken, 4>& before) {
+  const std::size_t at = before[0].is(".") && before[1].kind == SqlToken::Kind::bare ? 2 : 0;
+  const SqlToken& verb = before.at(at);
   if (verb.is("FROM") || verb.is("JOIN")) return before.at(at + 1).is("DELETE") ? TableUse::write : TableUse::read;
   const bool writes =
       verb.is("INTO") || verb.is("UPDATE") || verb.is("TABLE") || verb.is("EXISTS") || verb.is("ON") ||
@@ -198,11 +198,11 @@ void StatementWatch::note_definition(std::string_view sql) {
 }
 
 void StatementWatch::check_tables(std::string_view sql, std::span<const ShadowTable> tables) {
-  SqlWords words(sql);
-  std::array<SqlWord, 4> before{};
-  for (SqlWord word = words.next(), after; word.kind != SqlWord::Kind::none; word = after) {
+  SqlTokenizer words(sql);
+  std::array<SqlToken, 4> before{};
+  for (SqlToken word = words.next(), after; word.kind != SqlToken::Kind::none; word = after) {
     after = words.next();
-    const SqlWord name{SqlWord::Kind::bare, word.text};
+    const SqlToken name{SqlToken::Kind::bare, word.text};
     const auto table = std::ranges::find_if(tables, [&name](const auto& each) { return name.is(each.name); });
     const bool is_table = word.is_name() && table != tables.end() && !after.is(".");
     const TableUse use = is_table ? use_after(before) : TableUse::none;

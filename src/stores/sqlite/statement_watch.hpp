@@ -13,7 +13,7 @@
 namespace keel {
 
 // A token of SQL.
-struct SqlWord {
+struct SqlToken {
   enum class Kind : std::uint8_t { none, bare, quoted, other };
   Kind kind = Kind::none;
   std::string_view text = {};  // a quoted name has no quotes here; a string has only its opening quote
@@ -24,11 +24,11 @@ struct SqlWord {
 };
 
 // Splits SQL into tokens, without spaces and comments. It takes any bytes.
-class SqlWords {
+class SqlTokenizer {
  public:
-  explicit SqlWords(std::string_view sql) : rest_(sql) {}
+  explicit SqlTokenizer(std::string_view sql) : rest_(sql) {}
   // Returns a token of kind `none` at the end of the SQL.
-  [[nodiscard]] SqlWord next();
+  [[nodiscard]] SqlToken next();
 
  private:
   std::string_view take(std::size_t size);

@@ -141,7 +141,7 @@ TEST(Reference, GivesTheLimitsThatTheCodeHas) {
       {"pending calls of a `Client`", {"src/client/pending_calls.hpp", "max_pending_calls"}},
       {"pending commands and queries of a `Client`, together", {"src/client/pending_calls.hpp", "max_pending_bytes"}},
       {"requests of one client connection at a time", {"src/client/protocol.hpp", "max_requests"}},
-      {"client connections before their hello", {"src/server/ports/client_port.hpp", "max_strangers"}},
+      {"client connections before their hello", {"src/server/ports/client_port.hpp", "max_unauthenticated"}},
       {"admin connections", {"src/server/admin/http_server.hpp", "max_connections"}},
       {"header of an admin request", {"src/server/admin/http_server.hpp", "max_header_bytes"}},
       {"body of an admin request", {"src/server/admin/http_server.hpp", "max_body_bytes"}},

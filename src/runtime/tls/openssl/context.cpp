@@ -35,7 +35,7 @@ std::string key_kind(const EVP_PKEY* key) {
                      has_curve ? std::string(curve.data()) : std::to_string(EVP_PKEY_get_bits(key)));
 }
 
-Result<void> shake_hands_in_memory(Session& client, Session& server) {
+Result<void> run_handshake_in_memory(Session& client, Session& server) {
   constexpr int most_flights = 6;  // with a HelloRetryRequest
   std::vector<std::byte> sent;
   for (int flight = 0; flight < most_flights; ++flight) {
@@ -157,8 +157,8 @@ class OpensslContext final : public Context {
 
   // Both sides show the certificate and sign with its key, so one handshake tries both directions.
   [[nodiscard]] Result<void> try_handshake(bool serves, WallTime now) const {
-    const auto tried = shake_hands_in_memory(*begin({.now = now, .expects_client = !serves}),
-                                             *begin({.is_server = true, .needs_certificate = true, .now = now}));
+    const auto tried = run_handshake_in_memory(*begin({.now = now, .expects_client = !serves}),
+                                               *begin({.is_server = true, .needs_certificate = true, .now = now}));
     if (tried) return {};
     return bad_file(
         files_.certificate,

@@ -161,7 +161,7 @@ void TcpHub::report_unreachable(NodeId peer) {
 }
 
 // A peer that still has a connection to this node is running, at an address that this node does not know or cannot use.
-void TcpHub::nobody_listens(NodeId peer) {
+void TcpHub::on_connection_refused(NodeId peer) {
   executor_.post([weak = weak_from_this(), peer] {
     const auto self = weak.lock();
     if (self != nullptr && self->connection_from(peer) == nullptr)
@@ -229,7 +229,7 @@ TcpStats TcpHub::stats() const {
 
 namespace {
 
-std::string said_of(const wire::Hello& hello) {
+std::string describe_cluster_of(const wire::Hello& hello) {
   return fmt::format("cluster '{}' ({:016x})", hello.cluster_name, hello.cluster.value());
 }
 
@@ -322,7 +322,7 @@ Result<void> TcpHub::check(const wire::Hello& theirs, NodeId expected) const {
           (advice.empty() ? "" : "; " + advice);
     }
     return fail(ErrorCode::wrong_cluster, fmt::format("node {} belongs to {}, but node {} to {}: {}", they,
-                                                      said_of(theirs), we, said_of(ours), why));
+                                                      describe_cluster_of(theirs), we, describe_cluster_of(ours), why));
   }
   if (theirs.expects != nobody && theirs.expects != ours.node) {
     return fail(ErrorCode::wrong_node,

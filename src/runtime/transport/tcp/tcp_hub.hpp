@@ -100,7 +100,7 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
     if (bulk_written_) bulk_written_();
   }
   // The peer's machine has refused a connection.
-  void nobody_listens(NodeId peer);
+  void on_connection_refused(NodeId peer);
 
   // For accepted connections.
 

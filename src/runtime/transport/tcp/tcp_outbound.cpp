@@ -85,7 +85,7 @@ void TcpOutbound::unreadable(const Error& error) {
 }
 
 void TcpOutbound::on_lost(const Error& why) {
-  if (why.code == ErrorCode::not_found && !link_.bulk()) hub_.nobody_listens(link_.peer().id());
+  if (why.code == ErrorCode::not_found && !link_.bulk()) hub_.on_connection_refused(link_.peer().id());
   if (is_answered_ || (why.code != ErrorCode::denied && why.code != ErrorCode::unsupported)) return lost(why.message);
   link_.tls_failed(why);
   link_.certificate_refused(refused_in_handshake(why, has_written_));

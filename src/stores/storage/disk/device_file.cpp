@@ -62,7 +62,7 @@ bool is_ext4_or_xfs(int number) {
 int lock_file(int number, int command, short type) {
   struct flock whole{};
   whole.l_type = type;
-  return until_done([&] { return ::fcntl(number, command, &whole); });
+  return retry_on_eintr([&] { return ::fcntl(number, command, &whole); });
 }
 
 }  // namespace
@@ -73,7 +73,7 @@ DeviceFile::DeviceFile(int number) : descriptor_(number), is_ext4_or_xfs_(is_ext
 
 // Some file systems accept O_DIRECT but fail the first transfer with EINVAL. Turns the flag off then, so that the call
 // can be repeated.
-bool DeviceFile::may_try_through_cache() const {
+bool DeviceFile::fall_back_to_page_cache() const {
   if (errno != EINVAL) return false;
   const int flags = ::fcntl(number(), F_GETFL);
   const bool may = flags >= 0 && (flags & O_DIRECT) != 0 && ::fcntl(number(), F_SETFL, flags & ~O_DIRECT) == 0;
@@ -85,20 +85,20 @@ bool DeviceFile::may_try_through_cache() const {
 ssize_t DeviceFile::read(std::byte* at, std::size_t size, std::uint64_t offset) const {
   const auto call = [&] { return ::pread(number(), at, size, static_cast<off_t>(offset)); };
   const ssize_t result = call();
-  return result < 0 && may_try_through_cache() ? call() : result;
+  return result < 0 && fall_back_to_page_cache() ? call() : result;
 }
 
 ssize_t DeviceFile::write(const std::byte* at, std::size_t size, std::uint64_t offset) const {
   const auto call = [&] { return ::pwrite(number(), at, size, static_cast<off_t>(offset)); };
   const ssize_t result = call();
-  return result < 0 && may_try_through_cache() ? call() : result;
+  return result < 0 && fall_back_to_page_cache() ? call() : result;
 }
 
 ssize_t DeviceFile::write_durably(const std::byte* at, std::size_t size, std::uint64_t offset) const {
   const iovec piece{const_cast<std::byte*>(at), size};
   const auto call = [&] { return ::pwritev2(number(), &piece, 1, static_cast<off_t>(offset), RWF_DSYNC); };
   const ssize_t result = call();
-  if (result < 0 && may_try_through_cache()) return call();
+  if (result < 0 && fall_back_to_page_cache()) return call();
   if (result >= 0 || errno != EOPNOTSUPP) return result;
   const ssize_t written = write(at, size, offset);  // the kernel does not support RWF_DSYNC
   return written < 0 || ::fdatasync(number()) == 0 ? written : -1;
@@ -134,22 +134,22 @@ int read_bytes(const DeviceFile& file, Staging& staging, std::span<std::byte> in
 int write_zeros(const DeviceFile& file, std::uint64_t size, const std::atomic<bool>& stopping) {
   KEEL_ASSERT(size % block_bytes == 0, "a file's size is a multiple of the block size");
   const auto reserve = [&] { return ::fallocate(file.number(), 0, 0, static_cast<off_t>(size)); };
-  if (const int reason = until_done(reserve); reason != 0 && reason != EOPNOTSUPP) return reason;
+  if (const int reason = retry_on_eintr(reserve); reason != 0 && reason != EOPNOTSUPP) return reason;
   Staging zeros;
   std::fill_n(zeros.hold(size), std::min<std::uint64_t>(size, Staging::size), std::byte{});
   for (std::uint64_t at = 0; at < size; at += Staging::size) {
     if (stopping.load(std::memory_order_relaxed)) return ECANCELED;
     const auto step = static_cast<std::size_t>(std::min<std::uint64_t>(size - at, Staging::size));
     if (const int reason = write_blocks(file, zeros, step, at); reason != 0) return reason;
-    if (const int reason = until_done([&] { return ::fdatasync(file.number()); }); reason != 0) return reason;
+    if (const int reason = retry_on_eintr([&] { return ::fdatasync(file.number()); }); reason != 0) return reason;
   }
-  return until_done([&] { return ::fsync(file.number()); });
+  return retry_on_eintr([&] { return ::fsync(file.number()); });
 }
 
 int reserve_zeros(const DeviceFile& file, std::uint64_t size, const std::atomic<bool>& stopping) {
-  const int reason = until_done([&] { return ::fallocate(file.number(), 0, 0, static_cast<off_t>(size)); });
+  const int reason = retry_on_eintr([&] { return ::fallocate(file.number(), 0, 0, static_cast<off_t>(size)); });
   if (reason == EOPNOTSUPP) return write_zeros(file, size, stopping);
-  return reason != 0 ? reason : until_done([&] { return ::fsync(file.number()); });
+  return reason != 0 ? reason : retry_on_eintr([&] { return ::fsync(file.number()); });
 }
 
 int write_contents(const DeviceFile& file, std::span<const DiskBuffer> contents, Staging& staging,
@@ -169,9 +169,9 @@ int write_contents(const DeviceFile& file, std::span<const DiskBuffer> contents,
     std::fill(staging.data() + filled, staging.data() + up(filled), std::byte{});
     if (const int reason = put(up(filled)); reason != 0) return reason;
     const auto cut = [&] { return ::ftruncate(file.number(), static_cast<off_t>(size)); };
-    if (const int reason = until_done(cut); reason != 0) return reason;
+    if (const int reason = retry_on_eintr(cut); reason != 0) return reason;
   }
-  return until_done([&] { return ::fsync(file.number()); });
+  return retry_on_eintr([&] { return ::fsync(file.number()); });
 }
 
 int BlockWriter::write(const std::shared_ptr<DeviceFile>& file, std::span<const DiskBuffer> buffers,

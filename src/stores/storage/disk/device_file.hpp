@@ -45,7 +45,7 @@ class DeviceFile {
   void wait_until_unmarked() const;
 
  private:
-  [[nodiscard]] bool may_try_through_cache() const;
+  [[nodiscard]] bool fall_back_to_page_cache() const;
 
   const Descriptor descriptor_;
   const bool is_ext4_or_xfs_;

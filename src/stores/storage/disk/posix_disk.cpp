@@ -79,7 +79,7 @@ Result<BlockPtr> read_block(const DeviceFile& file, Staging& staging, std::strin
 int sync_directory(const std::filesystem::path& path) {
   const Descriptor directory(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (directory.number < 0) return errno;
-  return until_done([&] { return ::fsync(directory.number); });
+  return retry_on_eintr([&] { return ::fsync(directory.number); });
 }
 
 }  // namespace
@@ -92,7 +92,7 @@ struct PosixDisk::Directory {
     return ::openat(descriptor.number, name.c_str(), flags | O_CLOEXEC, 0600);
   }
   [[nodiscard]] int sync() const {
-    return until_done([&] { return ::fsync(descriptor.number); });
+    return retry_on_eintr([&] { return ::fsync(descriptor.number); });
   }
   [[nodiscard]] int unlink(const std::string& name) const {
     return ::unlinkat(descriptor.number, name.c_str(), 0) < 0 ? errno : 0;
@@ -123,7 +123,7 @@ struct PosixDisk::Directory {
       const Descriptor file(open(temporary, O_RDWR | O_CREAT | O_TRUNC));
       if (file.number < 0) return errno;
       if (const int reason = write_bytes(file.number, contents, 0); reason != 0) return reason;
-      if (const int reason = until_done([&] { return ::fsync(file.number); }); reason != 0) return reason;
+      if (const int reason = retry_on_eintr([&] { return ::fsync(file.number); }); reason != 0) return reason;
     }
     if (const int reason = rename(temporary, name); reason != 0) return reason;
     return sync();
@@ -315,7 +315,7 @@ Result<void> PosixDisk::lock() {
       std::make_unique<Descriptor>(directory_->open(std::string(lock_name), shared ? O_RDONLY : O_RDWR | O_CREAT));
   if (file->number < 0 && shared && errno == ENOENT) return {};  // a copy without this file, which nobody writes to
   if (file->number < 0) return failed("open", lock_name, errno);
-  const int reason = until_done([&] { return ::flock(file->number, (shared ? LOCK_SH : LOCK_EX) | LOCK_NB); });
+  const int reason = retry_on_eintr([&] { return ::flock(file->number, (shared ? LOCK_SH : LOCK_EX) | LOCK_NB); });
   if (reason == EWOULDBLOCK) {
     return fail(ErrorCode::locked, fmt::format("directory {} is in use by another process; stop that process, or "
                                                "use another directory",
@@ -379,7 +379,7 @@ Result<std::uint64_t> PosixDisk::free_bytes_now() { return directory_->free_byte
 
 Result<void> PosixDisk::sync_now(File& file) {
   const int number = mine(file).device()->number();
-  const int reason = until_done([&] { return ::fsync(number); });
+  const int reason = retry_on_eintr([&] { return ::fsync(number); });
   if (reason == 0) (void)::posix_fadvise(number, 0, 0, POSIX_FADV_DONTNEED);
   return result_of("sync", file.name(), reason);
 }

@@ -103,7 +103,7 @@ inline int rename_to_new(int directory, const std::string& from, const std::stri
 
 // Repeats `call()` while it is interrupted. It returns a negative value and sets errno when it fails.
 template <class Call>
-int until_done(Call call) {
+int retry_on_eintr(Call call) {
   while (call() < 0) {
     if (errno != EINTR) return errno;
   }

@@ -8,9 +8,9 @@ namespace keel {
 namespace {
 
 // A file of the underlying disk, or a file that was replaced in memory.
-class ShownFile final : public File {
+class ReadOnlyFile final : public File {
  public:
-  ShownFile(std::string name, std::unique_ptr<File> file, const std::vector<std::byte>* contents)
+  ReadOnlyFile(std::string name, std::unique_ptr<File> file, const std::vector<std::byte>* contents)
       : name_(std::move(name)), file_(std::move(file)), contents_(contents) {}
   [[nodiscard]] const std::string& name() const override { return name_; }
   [[nodiscard]] File& file() const {
@@ -25,7 +25,7 @@ class ShownFile final : public File {
   const std::vector<std::byte>* contents_;  // null unless the file was replaced in memory
 };
 
-const ShownFile& shown(const File& file) { return static_cast<const ShownFile&>(file); }
+const ReadOnlyFile& shown(const File& file) { return static_cast<const ReadOnlyFile&>(file); }
 
 }  // namespace
 
@@ -34,10 +34,10 @@ Result<std::vector<std::string>> ReadOnlyDisk::list() { return disk_.list(); }
 
 Result<std::unique_ptr<File>> ReadOnlyDisk::open(std::string_view name) {
   if (const auto found = replaced_.find(name); found != replaced_.end())
-    return std::make_unique<ShownFile>(found->first, nullptr, &found->second);
+    return std::make_unique<ReadOnlyFile>(found->first, nullptr, &found->second);
   auto file = disk_.open(name);
   if (!file) return file;
-  return std::make_unique<ShownFile>(std::string(name), std::move(*file), nullptr);
+  return std::make_unique<ReadOnlyFile>(std::string(name), std::move(*file), nullptr);
 }
 
 Result<std::uint64_t> ReadOnlyDisk::size(File& file) {

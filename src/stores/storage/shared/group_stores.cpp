@@ -89,7 +89,7 @@ void GroupLog::read_more(std::unique_ptr<Reading> reading) {
   const Place first = run->place;
   IndexRange carriers{first.carrier, first.carrier};
   std::size_t bytes = first.bytes;
-  const bool is_alone = reading->is_careful || first.bytes <= SmallCarriers::max_carrier_bytes;
+  const bool is_alone = reading->is_careful || first.bytes <= SmallCarrierCache::max_carrier_bytes;
   while (!is_alone && reading->bytes + bytes < std::min(reading->max_bytes, read_at_once) &&
          run->entries.last < reading->wanted.last) {
     run = group_.run_with(run->entries.last.next());
@@ -139,7 +139,7 @@ void GroupLog::rescue(std::unique_ptr<Reading> reading, const PlacedRun& run) {
                                         reading = std::move(reading)](const Result<std::vector<Entry>>& found) mutable {
     if (!*is_open) return;
     if (!found && found.error().code != ErrorCode::compacted) return answer_later(std::move(reading), found.error());
-    if (found) log_.carry_again(id_, run.entries.first, run.place.carrier, found->front().payload.bytes());
+    if (found) log_.rewrite_run(id_, run.entries.first, run.place.carrier, found->front().payload.bytes());
     took(std::move(reading), std::vector<Entry>());
   });
 }

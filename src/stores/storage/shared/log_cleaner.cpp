@@ -82,7 +82,7 @@ void LogCleaner::report_loss(const Load& load) {
 void LogCleaner::copy(Index carrier, const Load& load, ByteView bytes) {
   if (load.snapshot == Index()) {
     written_ += bytes.size();
-    return log_.carry_again(load.group, Index(load.position), carrier, bytes);
+    return log_.rewrite_run(load.group, Index(load.position), carrier, bytes);
   }
   const PlacedPiece* piece = log_.groups().at(load.group).piece_with(load.snapshot, load.position);
   if (piece == nullptr || piece->place.carrier != carrier) return;

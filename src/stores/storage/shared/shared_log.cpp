@@ -167,7 +167,7 @@ void SharedLog::carry(std::span<const Entry> entries, Change& change) {
   }
 }
 
-void SharedLog::carry_again(GroupId group, Index first, Index carrier, ByteView bytes) {
+void SharedLog::rewrite_run(GroupId group, Index first, Index carrier, ByteView bytes) {
   const StoredGroup& stored = groups_.at(group);
   const PlacedRun* const run = stored.run_with(std::max(first, stored.entries().first));
   if (run == nullptr || run->place.carrier != carrier) return;
@@ -255,7 +255,7 @@ void SharedLog::written(const Result<void>& result) {
   }
   if (!is_open_) return;
   write_soon();
-  look_at_space();
+  update_space();
 }
 
 // The batches stay, so that reads still find their carriers.
@@ -299,7 +299,7 @@ void SharedLog::read(IndexRange carriers, std::size_t max_bytes, Completion<std:
 }
 
 void SharedLog::read(const Place& place, Completion<std::vector<Entry>> done) {
-  if (place.bytes > SmallCarriers::max_carrier_bytes || !is_in_log(place.carrier))
+  if (place.bytes > SmallCarrierCache::max_carrier_bytes || !is_in_log(place.carrier))
     return read({place.carrier, place.carrier}, place.bytes, std::move(done));
   small_.read(place.carrier, guarded([this, place, done = std::move(done)](Result<std::vector<Entry>> found) mutable {
                 restore_if_damaged(place.carrier, std::move(found), std::move(done));
@@ -322,7 +322,7 @@ std::uint64_t SharedLog::unreserved_bytes() const {
   return left - std::min(left, gauge_.reserved());
 }
 
-void SharedLog::look_at_space() {
+void SharedLog::update_space() {
   update_gauge();
   clean_if_due();
 }
@@ -343,7 +343,7 @@ void SharedLog::cleaned(Index until, const Result<void>& result) {
   WriteBatch compaction;
   compaction.compact_to = base_at(until);
   log_.write(std::move(compaction),
-             guarded([this](const Result<void>& done) { done ? look_at_space() : fail_all(done.error()); }));
+             guarded([this](const Result<void>& done) { done ? update_space() : fail_all(done.error()); }));
 }
 
 }  // namespace keel::shared

@@ -8,7 +8,7 @@
 #include "keel/storage/write_ahead_log.hpp"
 #include "stores/storage/shared/log_mark.hpp"
 #include "stores/storage/shared/shared_replay.hpp"
-#include "stores/storage/shared/small_carriers.hpp"
+#include "stores/storage/shared/small_carrier_cache.hpp"
 #include "stores/storage/shared/space_budget.hpp"
 
 namespace keel {
@@ -76,7 +76,7 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   // Writes again what the group still has of the run in this carrier, which began with entry `first`. `bytes` are the
   // carrier's, and may be damaged: entries that they lack count as lost from now on, until GroupLog::replace brings
   // them back.
-  void carry_again(GroupId group, Index first, Index carrier, ByteView bytes);
+  void rewrite_run(GroupId group, Index first, Index carrier, ByteView bytes);
   // `done` runs when the change is durable, unless `is_wanted` is false by then. Both may be empty. An error is final.
   void change(const Change& change, Completion<void> done, std::shared_ptr<const bool> is_wanted = {});
   // `done` runs when all changes so far are durable.
@@ -87,7 +87,7 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   // Reads one carrier. A small carrier may come from the cache. The error `compacted` means that the cleaner has moved
   // its live data.
   void read(const Place& place, Completion<std::vector<Entry>> done);
-  [[nodiscard]] SmallCarriers& cache() { return small_; }
+  [[nodiscard]] SmallCarrierCache& cache() { return small_; }
   // Reads a carrier without checking its payload: see DamagedEntry::read.
   void read_damaged(Index carrier, Completion<std::vector<Entry>> done);
 
@@ -102,7 +102,7 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   [[nodiscard]] LogGauge& gauge() { return gauge_; }
   // Updates the gauge, and cleans if that is due. Each write does this. Call it now and then too, because other
   // programs take and free space.
-  void look_at_space();
+  void update_space();
   // The number of reads that wait for the disk, which serves one at a time.
   [[nodiscard]] std::size_t reads_waiting() const { return reads_waiting_ + small_.reads_waiting(); }
   // The size of the carriers that wait for the write in progress.
@@ -163,7 +163,7 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   std::deque<Batch> waiting_;  // only the last batch may be open, which means that its head has no index yet
   std::uint64_t waiting_bytes_ = 0;
   std::vector<Waiter> writing_;
-  SmallCarriers small_{log_, executor_};
+  SmallCarrierCache small_{log_, executor_};
   std::shared_ptr<LogCleaner> cleaner_;
   std::vector<Loss> losses_;
   std::optional<Error> failure_;

@@ -4,7 +4,7 @@
 #include <functional>
 
 #include "keel/port/log_store.hpp"
-#include "stores/storage/shared/small_carriers.hpp"
+#include "stores/storage/shared/small_carrier_cache.hpp"
 #include "stores/storage/shared/stored_group.hpp"
 
 namespace keel::shared {
@@ -52,7 +52,7 @@ struct Replayed {
 // keeps the carriers, which the groups read next. `restore` is called once if there is damage, and may repair the
 // damage.
 // Errors: `corrupt` if both copies of a head are damaged, `wrong_version`, `io`.
-void replay(LogStore& log, IndexRange entries, std::uint64_t stretch_bytes, SmallCarriers& small,
+void replay(LogStore& log, IndexRange entries, std::uint64_t stretch_bytes, SmallCarrierCache& small,
             std::function<Result<void>()> restore, Completion<Replayed> done);
 
 }  // namespace keel::shared

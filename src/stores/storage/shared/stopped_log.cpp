@@ -17,7 +17,7 @@ std::string with_file_name(std::string_view message) {
 Result<Recovered> StoppedLog::open(SealedSegments sealed) {
   KEEL_ASSIGN(auto mark, read_mark(directory_, owner_.cluster));
   mark_ = std::move(mark);
-  KEEL_TRY(check_files_are_there());
+  KEEL_TRY(check_files_exist());
   KEEL_TRY(restored_.restore(sealed, mark_.trailer));
   auto log = recover_log(restored_, owner_);
   if (!log && log.error().code == ErrorCode::corrupt && correct_flipped_bits(restored_).value_or(0) > 0)
@@ -33,7 +33,7 @@ Result<Recovered> StoppedLog::open(SealedSegments sealed) {
 }
 
 // Release 0.3 wrote no mark. But a first start makes the files of both logs before the catalogue has a second entry.
-Result<void> StoppedLog::check_files_are_there() {
+Result<void> StoppedLog::check_files_exist() {
   KEEL_ASSIGN(const auto has_files, has_log_files(files_));
   if (has_files) return {};
   if (mark_.reached == Index()) {

@@ -29,7 +29,7 @@ class StoppedLog {
   [[nodiscard]] ParityDisk& disk() { return restored_; }
 
  private:
-  [[nodiscard]] Result<void> check_files_are_there();
+  [[nodiscard]] Result<void> check_files_exist();
 
   const LogIdentity owner_;
   ReadOnlyDisk directory_;

@@ -148,11 +148,11 @@ Result<void> SnapshotFileWriter::finish(const SnapshotInfo& info, const LogIdent
   out.put(std::uint64_t{end.size()});
   out.put(backup_magic);
   int reason = append(state.file->number, end, info.bytes);
-  if (reason == 0) reason = until_done([&] { return ::fsync(state.file->number); });
+  if (reason == 0) reason = retry_on_eintr([&] { return ::fsync(state.file->number); });
   if (reason != 0) return file_error("write", state.path.string() + ".part", reason);
   reason = rename_to_new(state.directory->number, state.part_name, state.name);
   if (reason == 0) state.is_ours = false;
-  if (reason == 0) reason = until_done([&] { return ::fsync(state.directory->number); });
+  if (reason == 0) reason = retry_on_eintr([&] { return ::fsync(state.directory->number); });
   if (reason != 0) return file_error("create", state.path, reason);
   return {};
 }

@@ -136,7 +136,7 @@ bool SegmentPool::may_make() {
   if (wanted_->needed || (!spares_.empty() && wanted_->size == options_.segment_bytes)) return true;
   const bool bounded = wanted_->size > options_.max_log_bytes || allocated_ > options_.max_log_bytes - wanted_->size;
   starved_ = bounded || wanted_->size > free_;
-  if (!bounded && starved_) look_again_later();
+  if (!bounded && starved_) schedule_space_check();
   return !starved_;
 }
 
@@ -151,11 +151,11 @@ void SegmentPool::make() {
       if (renamed) return pool.write_header(file, size, true);
       pool.orphan_files_.push_back(file->name());
       pool.allocated_ -= size;
-      pool.fail_making(renamed.error());
+      pool.handle_create_error(renamed.error());
     }));
   }
   auto done = guarded([size = wanted_->size](SegmentPool& pool, Result<std::unique_ptr<File>> made) {
-    if (!made) return pool.fail_making(made.error());
+    if (!made) return pool.handle_create_error(made.error());
     pool.allocated_ += size;
     pool.free_ -= std::min(pool.free_, size);
     pool.write_header(std::move(*made), size, false);
@@ -176,7 +176,7 @@ void SegmentPool::write_header(const std::shared_ptr<File>& file, std::uint64_t 
   working_ = true;
   disk_.write_sync(*file, 0, {{header.bytes(), header}},
                    guarded([segment = std::move(segment)](SegmentPool& pool, Result<void> written) mutable {
-                     if (!written) return pool.fail_making(written.error());
+                     if (!written) return pool.handle_create_error(written.error());
                      pool.starved_ = false;
                      pool.ready_ = std::move(segment);
                      const bool enough = pool.wanted_ && pool.ready_->header.size >= pool.wanted_->size;
@@ -200,7 +200,7 @@ void SegmentPool::remove(const std::string& name, std::uint64_t size) {
                }));
 }
 
-void SegmentPool::fail_making(const Error& error) {
+void SegmentPool::handle_create_error(const Error& error) {
   if (error.code == ErrorCode::exists) {  // created by an earlier log on this disk that has been closed since
     orphan_files_.push_back(segment_name(wanted_->sequence));
     return work();
@@ -210,7 +210,7 @@ void SegmentPool::fail_making(const Error& error) {
   if (!may_wait) {  // a full disk keeps its error code: the log can be opened again once there is space
     return told_(fail(error.code == ErrorCode::overloaded ? error.code : ErrorCode::io, error.message));
   }
-  look_again_later();
+  schedule_space_check();
 }
 
 // Checks the free space, then continues.
@@ -226,10 +226,10 @@ void SegmentPool::look_again() {
 // check.
 void SegmentPool::see(std::uint64_t free) {
   free_ = free;
-  if (free_ < low_space + options_.segment_bytes) look_again_later();
+  if (free_ < low_space + options_.segment_bytes) schedule_space_check();
 }
 
-void SegmentPool::look_again_later() {
+void SegmentPool::schedule_space_check() {
   executor_.cancel(retry_);
   retry_ = executor_.at(executor_.now() + retry_after, [self = weak_from_this()] {
     const auto pool = self.lock();

@@ -62,10 +62,10 @@ class SegmentPool : public std::enable_shared_from_this<SegmentPool> {
   void make();
   void write_header(const std::shared_ptr<File>& file, std::uint64_t size, bool recycled);
   void remove(const std::string& name, std::uint64_t size);
-  void fail_making(const Error& error);
+  void handle_create_error(const Error& error);
   void look_again();
   void see(std::uint64_t free);
-  void look_again_later();
+  void schedule_space_check();
   template <class F>
   auto guarded(F f);
 

@@ -15,7 +15,7 @@ std::byte mask_of(std::size_t bit) { return std::byte{1} << bit % 8; }
 
 // Flips the one bit that makes the bytes intact, and returns its number.
 template <class IsIntact>
-std::optional<std::size_t> flip_back(std::vector<std::byte>& bytes, IsIntact is_intact) {
+std::optional<std::size_t> correct_one_bit(std::vector<std::byte>& bytes, IsIntact is_intact) {
   for (std::size_t bit = 0; bytes.size() <= largest_searched && bit < 8 * bytes.size(); ++bit) {
     bytes[bit / 8] ^= mask_of(bit);
     if (is_intact(ByteView(bytes))) return bit;
@@ -68,7 +68,7 @@ class BitCorrector {
     constexpr std::uint64_t block = 4096;  // a block is written as a whole
     KEEL_ASSIGN(const auto found, reader_.at(offset, size));
     std::vector<std::byte> bytes(found.begin(), found.end());
-    const auto bit = is_intact(ByteView(bytes)) ? std::nullopt : flip_back(bytes, is_intact);
+    const auto bit = is_intact(ByteView(bytes)) ? std::nullopt : correct_one_bit(bytes, is_intact);
     if (!bit) return bytes;
     const std::uint64_t at = offset + *bit / 8;
     auto around = disk_.read_now(file_, at / block * block, block);
@@ -101,7 +101,7 @@ Result<std::size_t> correct_segment(Disk& disk, const std::string& name) {
 std::optional<RecordExtent> corrected_extent(ByteView bytes, std::uint64_t salt) {
   if (const auto extent = record_extent(bytes, salt); extent || bytes.size() < record_fixed) return extent;
   std::vector<std::byte> fixed(bytes.begin(), bytes.begin() + record_fixed);
-  flip_back(fixed, [salt](ByteView tried) { return record_extent(tried, salt).has_value(); });
+  correct_one_bit(fixed, [salt](ByteView tried) { return record_extent(tried, salt).has_value(); });
   return record_extent(fixed, salt);
 }
 

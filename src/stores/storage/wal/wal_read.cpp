@@ -76,7 +76,7 @@ class WriteAheadLog::Log::Reading : public std::enable_shared_from_this<Reading>
       if (at_.index > range_.last) return end({});
       if (at_.index == until_ && !follow()) return;
       if (obstacle_) {
-        if (!pass_obstacle()) return;
+        if (!skip_damaged_frame()) return;
       } else if (at_.offset == at_.frames_end) {
         if (!next_record()) return;
       } else if (!take_entry()) {
@@ -198,7 +198,7 @@ class WriteAheadLog::Log::Reading : public std::enable_shared_from_this<Reading>
   // A damaged frame header before the first entry hides where the next frame begins. The record's head has the frame's
   // size, and is found by walking from the segment's start, one record per call. A search for the next header could be
   // misled by the bytes of a command.
-  bool pass_obstacle() {
+  bool skip_damaged_frame() {
     if (!have(record_fixed)) return false;
     const auto extent = corrected_extent(rest(), salt_);
     if (!extent) return damaged("damaged record head");

@@ -41,7 +41,7 @@ class Recovery {
   Result<RecoveredLog> run() {
     using Step = Result<void> (Recovery::*)();
     for (const Step step : {&Recovery::read_votes, &Recovery::find_segments, &Recovery::find_tail, &Recovery::walk_back,
-                            &Recovery::replay, &Recovery::load_configurations, &Recovery::doubt_end,
+                            &Recovery::replay, &Recovery::load_configurations, &Recovery::judge_tail_end,
                             &Recovery::rewrite_end, &Recovery::read_notes, &Recovery::settle_vote}) {
       KEEL_TRY((this->*step)());
     }
@@ -404,7 +404,7 @@ class Recovery {
     return {};
   }
 
-  Result<void> doubt_end() {
+  Result<void> judge_tail_end() {
     if (tail_ == 0) return {};
     const Found& tail = found_.at(tail_);
     const ScannedRecord* const last = tail.scan->records.empty() ? nullptr : &tail.scan->records.back();

@@ -29,7 +29,7 @@ class Scanner {
       scan.end += record.head.size();
       scan.records.push_back(std::move(record));
     }
-    KEEL_TRY(look_behind(scan));
+    KEEL_TRY(find_torn_tail(scan));
     KEEL_TRY(judge_end(scan));
     return scan;
   }
@@ -71,14 +71,14 @@ class Scanner {
   // Looks for parts of a torn write after the last record. Records start at multiples of 8 with the salt. A torn record
   // may have lost the sector with its salt and kept the rest; if a new record were written there and torn in turn, the
   // old one could become valid again. So anything but zeros near the end counts.
-  Result<void> look_behind(Scan& scan) {
+  Result<void> find_torn_tail(Scan& scan) {
     constexpr std::size_t step = 64u << 10;
     constexpr std::uint64_t block = 4096;  // no disk has larger sectors
     KEEL_ASSIGN(const auto near, reader_.at(scan.end, static_cast<std::size_t>(2 * block - scan.end % block)));
     scan.torn_tail = !is_zero(near);
     for (std::uint64_t at = scan.end; at < reader_.size(); at += step) {
       KEEL_ASSIGN(auto bytes, reader_.at(at, step));
-      const std::vector<std::uint64_t> found = look_through(bytes, at, scan);
+      const std::vector<std::uint64_t> found = find_salts(bytes, at, scan);
       for (const std::uint64_t place : found) {
         KEEL_ASSIGN(auto&& head, head_at(place));
         if (head && head->synced <= place) scan.synced = std::max<std::uint64_t>(scan.synced, head->synced);
@@ -89,7 +89,7 @@ class Scanner {
 
   // Returns the offsets of all salts. In a file created from zeros, any other non-zero word belongs to this segment,
   // too. In a recycled file only a salt proves that.
-  [[nodiscard]] std::vector<std::uint64_t> look_through(ByteView bytes, std::uint64_t offset, Scan& scan) const {
+  [[nodiscard]] std::vector<std::uint64_t> find_salts(ByteView bytes, std::uint64_t offset, Scan& scan) const {
     std::vector<std::uint64_t> salts;
     for (std::size_t i = 0; i + 8 <= bytes.size(); i += 8) {
       const auto word = wire::load<std::uint64_t>(bytes.data() + i);
@@ -117,15 +117,15 @@ class Scanner {
   Result<void> judge_end(Scan& scan) {
     if (header_.recycled) return note_torn_record(scan);
     if (!scan.records.empty() && !scan.records.back().damaged.empty()) {
-      KEEL_ASSIGN(const auto full, is_there_in_full(scan.records.back().offset));
+      KEEL_ASSIGN(const auto full, has_all_sectors(scan.records.back().offset));
       if (full) scan.synced = std::max(scan.synced, scan.end);
     }
-    KEEL_ASSIGN(const auto full, is_there_in_full(scan.end));
+    KEEL_ASSIGN(const auto full, has_all_sectors(scan.end));
     if (full) scan.synced = std::max(scan.synced, scan.end + 1);
     return {};
   }
 
-  // Notes a torn record whose salt is damaged, which `look_behind` cannot find.
+  // Notes a torn record whose salt is damaged, which `find_torn_tail` cannot find.
   Result<void> note_torn_record(Scan& scan) {
     KEEL_ASSIGN(const auto bytes, reader_.at(scan.end, record_fixed));
     if (!record_extent(bytes, header_.salt)) return {};
@@ -135,7 +135,7 @@ class Scanner {
   }
 
   // Whether a record was written at `offset` and none of its sectors is missing.
-  Result<bool> is_there_in_full(std::uint64_t offset) {
+  Result<bool> has_all_sectors(std::uint64_t offset) {
     auto bytes = reader_.at(offset, record_fixed);
     if (!bytes) return std::unexpected(std::move(bytes.error()));
     const auto extent = record_extent(*bytes, header_.salt);

@@ -140,12 +140,12 @@ TEST(Expiry, KeysDieByTheLogsTime) {
 // More keys may expire at once than one command removes. Reads and writes treat the rest as expired.
 TEST(Expiry, WhatIsNotYetRemovedIsDeadToo) {
   Machine machine;
-  constexpr std::size_t count = 3 * KvStore::dead_removed_at_once;
+  constexpr std::size_t count = 3 * KvStore::expired_removed_at_once;
   for (std::size_t i = 0; i < count; ++i)
     machine.run("set k" + std::to_string(i) + " v px 10");
   machine.now += 10;
   machine.run("set other x");
-  EXPECT_EQ(machine->store().keys().size(), count + 1 - KvStore::dead_removed_at_once);
+  EXPECT_EQ(machine->store().keys().size(), count + 1 - KvStore::expired_removed_at_once);
   EXPECT_EQ(machine.run("dbsize"), "1");
   EXPECT_EQ(machine.run("keys *"), "[\"other\"]");
   EXPECT_EQ(machine.run("scan 0 count 1000"), "[\"0\" [\"other\"]]");

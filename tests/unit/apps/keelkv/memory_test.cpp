@@ -189,12 +189,12 @@ TEST(Memory, DeadKeysAreRemovedSomeAtATime) {
   machine.now += 10;
   machine.max_memory = 1;
   EXPECT_EQ(machine.run("set k v"), out_of_memory);
-  EXPECT_EQ(machine->store().expiring(), 20'000u - KvStore::dead_removed_at_once - (1u << 14));
+  EXPECT_EQ(machine->store().expiring(), 20'000u - KvStore::expired_removed_at_once - (1u << 14));
 }
 
 TEST(Memory, AMachineWithLessThanTheDataNeedsSaysSo) {
   Machine machine;
-  machine->stop_beyond(10 * mb);
+  machine->set_hard_memory_limit(10 * mb);
   EXPECT_EQ(machine.run("setrange a 8000000 x"), "8000001");
   std::string entry;
   encode_command(Words{"setrange", "b", "8000000", "x"}, entry);
@@ -221,7 +221,7 @@ class SlowExecutor final : public Executor {
 TEST(KvMachine, LetsOthersRunWhileABatchTakesLong) {
   SlowExecutor executor;
   KvMachine machine;
-  machine.take_breaks(executor);
+  machine.enable_yielding(executor);
   std::string entry;
   encode_command(Words{"incr", "n"}, entry);
   std::vector<Command> commands;
@@ -389,7 +389,7 @@ TEST_F(MemoryBound, CountsLongerNames) {
 
 TEST_F(MemoryBound, ExpiredKeysMakeRoomForALongerName) {
   const auto client = connect();
-  constexpr std::size_t keys = 4 * KvStore::dead_removed_at_once;
+  constexpr std::size_t keys = 4 * KvStore::expired_removed_at_once;
   for (std::size_t i = 0; i <= keys; ++i) {
     if (i == keys) replica_.log_time += std::chrono::seconds(1);
     client->send(i == keys ? "SET a 1\r\n" : "SET k" + std::to_string(i) + " v PX 10\r\n");

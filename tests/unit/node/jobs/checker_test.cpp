@@ -116,7 +116,7 @@ TEST_F(CheckerTest, AtItsDeadlineACallerGetsTheDigestsThatHaveArrived) {
 TEST_F(CheckerTest, ABoundedNumberOfCallersWait) {
   start();
   raise_level();
-  for (std::size_t i = 0; i <= Verifiers::max_callers; ++i)
+  for (std::size_t i = 0; i <= VerifyCallers::max_callers; ++i)
     checker().verify(1s, caller.take());
   settle();
   EXPECT_TRUE(caller.failed(ErrorCode::overloaded));

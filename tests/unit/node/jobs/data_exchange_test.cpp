@@ -99,7 +99,7 @@ TEST_F(DataExchangeTest, AsksTheLeaderLastAndNoMemberThatIsLeaving) {
 
 TEST_F(DataExchangeTest, AnAnswerToNoReadIsIgnored) {
   ask();
-  exchange().handle_part(NodeId(2), GateCensus::announcement());
+  exchange().handle_part(NodeId(2), GatedPeers::announcement());
   EXPECT_TRUE(caller.none());
 }
 

@@ -305,16 +305,16 @@ TEST_F(DataGateTest, OnlyUncommittedEntriesWithoutDataBlockTheOthers) {
   begin(6, 4);
   user_gate.lack(5, 5);
   check_log();
-  EXPECT_TRUE(gate().blocks_the_others());
+  EXPECT_TRUE(gate().blocks_followers());
   commit(5);
-  EXPECT_FALSE(gate().blocks_the_others());
+  EXPECT_FALSE(gate().blocks_followers());
 }
 
 TEST_F(DataGateTest, ANodeThatIsAloneBlocksNobody) {
   start({.last = 6, .applied = 4, .members = 1, .has_gate = true});
   user_gate.lack(5, 5);
   check_log();
-  EXPECT_FALSE(gate().blocks_the_others());
+  EXPECT_FALSE(gate().blocks_followers());
 }
 
 TEST_F(DataGateTest, ACommandEndsAtItsOwnDeadlineAndLateDataChangesNothing) {
@@ -358,8 +358,8 @@ TEST_F(DataGateTest, AnAnnouncementHoldsUntilThePeerRestarts) {
   start();
   gate().observe(from(2, DataPart{.tag = 9, .bytes = {}}));
   EXPECT_TRUE(gate().gated_voter() == nobody);
-  gate().observe(from(9, GateCensus::announcement()));
-  gate().observe(from(2, GateCensus::announcement()));
+  gate().observe(from(9, GatedPeers::announcement()));
+  gate().observe(from(2, GatedPeers::announcement()));
   PeerMessage later = from(2);
   gate().observe(later);
   EXPECT_TRUE(gate().check_command(EntryKind::command));

@@ -11,7 +11,7 @@ TEST_F(EntryRepairTest, WithoutDamageNothingIsAskedForTakenOrGivenUp) {
   EntryRepair repair;
   EXPECT_FALSE(repair.is_time_to_ask(raft()));
   pass(1min);
-  EXPECT_FALSE(repair.is_in_vain(raft()));
+  EXPECT_FALSE(repair.should_give_up_on_copy(raft()));
   EXPECT_FALSE(repair.take_copy(Index()));
 }
 

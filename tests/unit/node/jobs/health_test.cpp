@@ -47,7 +47,7 @@ TEST_F(HealthTest, ANodeWithoutASnapshotStoreLacksNoSnapshot) {
 
 TEST_F(HealthTest, ALearnerNeedsNoGate) {
   start();
-  jobs().gate.observe(from(2, GateCensus::announcement()));
+  jobs().gate.observe(from(2, GatedPeers::announcement()));
   configure([](Configuration& next) { next.members[0].role = MemberRole::learner; });
   EXPECT_TRUE(jobs().health.fitness() == Fitness::fit);
 }
@@ -92,7 +92,7 @@ TEST_F(HealthTest, ALeaderIsNotReadyWhileItWouldRefuseACommand) {
   jobs().space.check_free_bytes();
   EXPECT_FALSE(is_ready());
   log.space.free_bytes = options.min_free_bytes;
-  jobs().gate.observe(from(2, GateCensus::announcement()));
+  jobs().gate.observe(from(2, GatedPeers::announcement()));
   settle();
   EXPECT_FALSE(is_ready());
   PeerMessage restarted = from(2);

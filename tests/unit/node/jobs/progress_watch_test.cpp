@@ -22,7 +22,7 @@ class ProgressWatchTest : public JobTest {
 TEST_F(ProgressWatchTest, AFollowerFaltersBeforeItHangsAndAfterwards) {
   begin_batch();
   watch_for(9s);
-  EXPECT_TRUE(watch().is_faltering());
+  EXPECT_TRUE(watch().is_nearly_hung());
   EXPECT_FALSE(watch().is_hung());
   watch_for(1s);
   EXPECT_TRUE(jobs().health.fitness() == Fitness::broken);
@@ -42,7 +42,7 @@ TEST_F(ProgressWatchTest, ATimeInWhichTheNodeDidNotRunIsNoStall) {
   begin_batch();
   pass(1min);
   run(watch());
-  EXPECT_FALSE(watch().is_faltering());
+  EXPECT_FALSE(watch().is_nearly_hung());
 }
 
 TEST_F(ProgressWatchTest, ALongDigestThatBlocksNothingIsNoStall) {
@@ -50,7 +50,7 @@ TEST_F(ProgressWatchTest, ALongDigestThatBlocksNothingIsNoStall) {
   jobs().digester.begin(Index(1), 1, true);
   run(watch());
   watch_for(1min);
-  EXPECT_FALSE(watch().is_faltering());
+  EXPECT_FALSE(watch().is_nearly_hung());
 }
 
 }  // namespace

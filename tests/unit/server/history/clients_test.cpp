@@ -474,7 +474,7 @@ class LookalikeCommand : public testing::Test {
     return {Index(7), Term(3), WallTime(1s), EntryKind::command, payload.bytes(), {}, std::move(payload)};
   }
   static bool is_taken_for_own(std::string_view text, const HistoryRecord& next) {
-    client::ConsumerPast past;
+    client::ConsumerCheckpoint past;
     past.got(command("own"));
     client::LogPart part;
     part.commands.push_back(command(text));

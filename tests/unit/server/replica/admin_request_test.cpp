@@ -98,13 +98,13 @@ TEST(AdminRequest, AKnownSenderMayUseAnyNameButNoOtherSite) {
 }
 
 TEST(AdminRequest, FindsATokenOrAPassword) {
-  const auto presented = [](std::string header) { return presented_in({.authorization = std::move(header)}); };
+  const auto presented = [](std::string header) { return http_credentials_in({.authorization = std::move(header)}); };
   EXPECT_EQ(presented("bEARER " + secret).token, secret);
   for (const std::string& other : {secret, std::string("Bearer"), "Basic " + secret, "Digest " + secret})
     EXPECT_EQ(presented(other).token, "") << other;
   EXPECT_EQ(basic_authorization("Aladdin", "open sesame"), "Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ==");  // RFC 7617
   for (const char* password : {"", "a", "a:b", "\xff\xfe\x01 "}) {
-    const Presented both = presented(basic_authorization("alice", password));
+    const HttpCredentials both = presented(basic_authorization("alice", password));
     EXPECT_EQ(both.user, "alice");
     EXPECT_EQ(both.password, password);
   }

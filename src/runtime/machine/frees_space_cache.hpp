@@ -12,7 +12,7 @@ namespace keel {
 
 // Remembers which commands free space, for a machine whose thread was busy when the node asked. The command is refused
 // then, and finds the answer here when it is repeated. Safe from any thread.
-class LateAnswers {
+class FreesSpaceCache {
  public:
   // Whether the thread should be asked about this command. If so, `answered` must follow.
   [[nodiscard]] bool begin_question(ByteView command) {

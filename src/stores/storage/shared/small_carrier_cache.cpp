@@ -1,4 +1,4 @@
-#include "stores/storage/shared/small_carriers.hpp"
+#include "stores/storage/shared/small_carrier_cache.hpp"
 
 #include <iterator>
 #include <ranges>
@@ -8,7 +8,7 @@
 
 namespace keel::shared {
 
-void SmallCarriers::keep(std::span<const Entry> entries) {
+void SmallCarrierCache::keep(std::span<const Entry> entries) {
   if (entries.empty()) return;
   const auto kept_of = [](const Entry& entry) {
     return entry.kind == carrier_kind && entry.payload.size() <= max_carrier_bytes ? entry.payload.bytes() : ByteView();
@@ -30,25 +30,25 @@ void SmallCarriers::keep(std::span<const Entry> entries) {
   if (expiry_ == TimerId()) expiry_ = executor_.at(executor_.now() + lifetime, [this] { expire(); });
 }
 
-void SmallCarriers::forget(Parts::iterator part) {
+void SmallCarrierCache::forget(Parts::iterator part) {
   bytes_ -= part->second->cost();
   by_use_.erase(part->second);
   parts_.erase(part);
 }
 
-void SmallCarriers::forget_from(Index first) {
+void SmallCarrierCache::forget_from(Index first) {
   while (!parts_.empty() && parts_.rbegin()->first + parts_.rbegin()->second->ends.size() > first)
     forget(std::prev(parts_.end()));
 }
 
-void SmallCarriers::expire() {
+void SmallCarrierCache::expire() {
   expiry_ = TimerId();
   if (std::exchange(was_used_, false)) expiry_ = executor_.at(executor_.now() + lifetime, [this] { expire(); });
   while (expiry_ == TimerId() && !parts_.empty())
     forget(parts_.begin());
 }
 
-ByteView SmallCarriers::find(Index carrier) {
+ByteView SmallCarrierCache::find(Index carrier) {
   const auto after = parts_.upper_bound(carrier);
   if (after == parts_.begin()) return {};
   const auto part = std::prev(after)->second;
@@ -61,7 +61,7 @@ ByteView SmallCarriers::find(Index carrier) {
   return ByteView(part->bytes).subspan(begin, part->ends[place] - begin);
 }
 
-void SmallCarriers::read(Index carrier, Completion<std::vector<Entry>> done) {
+void SmallCarrierCache::read(Index carrier, Completion<std::vector<Entry>> done) {
   if (const ByteView found = find(carrier); !found.empty()) {
     Entry entry{carrier, Term(), carrier_kind, Payload::copy_of(found)};
     return executor_.post([entry = std::move(entry), done = std::move(done)]() mutable { done(std::vector{entry}); });
@@ -71,7 +71,7 @@ void SmallCarriers::read(Index carrier, Completion<std::vector<Entry>> done) {
 }
 
 // After the last wanted carrier, reading wraps around to the first, so that every reader gets its turn.
-void SmallCarriers::read_next() {
+void SmallCarrierCache::read_next() {
   if (waiting_.empty() || std::exchange(is_reading_, true)) return;
   const auto ahead = waiting_.upper_bound(read_until_);
   const Index first = (ahead == waiting_.end() ? waiting_.begin() : ahead)->first;
@@ -84,7 +84,7 @@ void SmallCarriers::read_next() {
 // A completion may close or destroy this object, so each runs in a task of its own. The next read is chosen after those
 // tasks, when their groups have asked for more: otherwise the read would serve other groups, and each set of groups
 // would go through the log by itself.
-void SmallCarriers::took(Index first, const Result<std::vector<Entry>>& entries) {
+void SmallCarrierCache::took(Index first, const Result<std::vector<Entry>>& entries) {
   read_until_ = entries ? entries->back().index : first;
   if (entries) keep(*entries);
   for (auto each = waiting_.lower_bound(first); each != waiting_.end() && each->first <= read_until_;) {

@@ -20,7 +20,7 @@ class LeaderLineTest : public testing::Test {
   }
 
   keel::test::TestExecutor executor_;
-  LeaderLine line_{executor_};
+  LeaderWaitQueue line_{executor_};
   std::string said_;
 };
 

@@ -16,17 +16,17 @@ namespace keel::shared {
 // When many groups write in turns, each carrier has one small entry, and its neighbours belong to other groups. Groups
 // that replay or lag would need a read of the disk for each entry. They need the same part of the log at about the same
 // time, though. So one read at a time goes through the log in order, and serves all that wait for a carrier in it.
-class SmallCarriers {
+class SmallCarrierCache {
  public:
   static constexpr std::size_t max_carrier_bytes = 8u << 10;
   static constexpr std::size_t read_at_once = 256u << 10;
   // The cache is emptied when no carrier was read from it for this long.
   static constexpr Duration lifetime = std::chrono::minutes(1);
 
-  SmallCarriers(LogStore& log, Executor& executor) : log_(log), executor_(executor) {}
-  ~SmallCarriers() { close(); }
-  SmallCarriers(const SmallCarriers&) = delete;
-  SmallCarriers& operator=(const SmallCarriers&) = delete;
+  SmallCarrierCache(LogStore& log, Executor& executor) : log_(log), executor_(executor) {}
+  ~SmallCarrierCache() { close(); }
+  SmallCarrierCache(const SmallCarrierCache&) = delete;
+  SmallCarrierCache& operator=(const SmallCarrierCache&) = delete;
 
   // Raises the cache's size limit, which is never below 64 MiB.
   void allow_bytes(std::size_t bytes) { max_bytes_ = std::max(max_bytes_, bytes); }
