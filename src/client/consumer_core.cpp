@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/timeout.hpp"
 #include "core/wire/checksum.hpp"
 #include "keel/raft/log.hpp"
 #include "node/identity/history_rank.hpp"
@@ -71,14 +72,13 @@ Error other_history_error(const HistoryRecord& next, HistoryId own, Index positi
 
 namespace {
 
-constexpr Duration longest_option = std::chrono::hours(24 * 365);  // so that no sum overflows
 constexpr Duration retry_pause = std::chrono::milliseconds(20);
 // The watchdog fires this long after the deadline, because a source's own error is more informative.
 constexpr Duration watchdog_delay = std::chrono::milliseconds(100);
 
 FollowOptions within_bounds(FollowOptions options) {
   for (Duration* time : {&options.wait, &options.timeout, &options.linger})
-    *time = std::min(*time, longest_option);
+    *time = std::min(*time, longest_timeout);
   options.max_bytes = std::min(options.max_bytes, max_batch_bytes);
   return options;
 }

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "client/pending_calls.hpp"
+#include "core/base/timeout.hpp"
 
 namespace keel::client {
 namespace {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "client/protocol.hpp"
+#include "core/base/timeout.hpp"
 #include "keel/port/executor.hpp"
 #include "keel/raft/random.hpp"
 #include "runtime/machine/session_numbers.hpp"
@@ -123,7 +124,7 @@ class PendingCalls {
   Call& add(Request request, Duration timeout, Completion<Answer> done, Expire expire) {
     const std::uint64_t id = request.id = ++last_id_;
     bytes_ += request.body.size();
-    const Instant deadline = executor_.now() + std::clamp(timeout, Duration(), longest_timeout);
+    const Instant deadline = executor_.now() + bounded_timeout(timeout);
     const TimerId timer = executor_.at(deadline, [id, expire] { expire(id); });
     return calls_.emplace(id, Call{PendingCall{std::move(request), deadline, timer, std::move(done)}}).first->second;
   }

@@ -94,8 +94,6 @@ inline constexpr std::size_t max_requests = 1000;
 inline constexpr std::size_t max_consumer_requests = 2;  // unanswered per connection; more are refused
 inline constexpr std::size_t max_batch_overhead = 64;   // beyond `max_body_bytes`, for a batch with the largest command
 inline constexpr std::size_t max_overhead_bytes = 128;  // of a frame, besides texts and body
-inline constexpr Duration longest_timeout =
-    std::chrono::hours(24 * 365);  // longer ones are shortened, so that no sum overflows
 
 // Splits a stream of bytes into frames.
 class FrameReader : public net::Framer {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/base/byte_text.hpp"
+#include "core/base/timeout.hpp"
 #include "keel/port/session_machine.hpp"
 #include "runtime/machine/stack.hpp"
 
@@ -105,7 +106,7 @@ void Service::submit(const Request& request, Reply reply) {
     return reply(refusal(request.id, {ErrorCode::invalid, why}));
   }
   SubmitOptions options{.kind = opens_or_closes ? EntryKind::session : EntryKind::command,
-                        .timeout = std::min(request.timeout, longest_timeout),
+                        .timeout = bounded_timeout(request.timeout),
                         .session = request.session,
                         .sequence = request.sequence};
   // A leader's port has judged the command by its own access list, so the command must not reach a later leader.
@@ -124,13 +125,12 @@ void Service::read(Request request, Reply reply) {
     const std::string options = request.group == GroupId() ? "ClientPortOptions" : "HostOptions";
     return reply(refusal(request.id, {ErrorCode::invalid, "this server answers no reads: " + options + "::answer"}));
   }
-  node_.read(
-      {.level = request.level, .max_age = request.max_age, .timeout = std::min(request.timeout, longest_timeout)},
-      [this, id = request.id, query = std::move(request.body),
-       reply = std::move(reply)](const Result<Index>& ready) mutable {
-        if (!ready) return reply(refusal(id, ready.error()));
-        run_query({*ready, node_.log_time()}, id, std::move(query), std::move(reply));
-      });
+  node_.read({.level = request.level, .max_age = request.max_age, .timeout = bounded_timeout(request.timeout)},
+             [this, id = request.id, query = std::move(request.body),
+              reply = std::move(reply)](const Result<Index>& ready) mutable {
+               if (!ready) return reply(refusal(id, ready.error()));
+               run_query({*ready, node_.log_time()}, id, std::move(query), std::move(reply));
+             });
 }
 
 void Service::run_query(ReadPoint point, std::uint64_t id, std::string query, Reply reply) {
@@ -144,7 +144,7 @@ void Service::run_query(ReadPoint point, std::uint64_t id, std::string query, Re
 void Service::serve_consumer(const Request& request, Reply reply) {
   const auto asked = decode_follow_request(request.body);
   if (!asked) return reply(refusal(request.id, {ErrorCode::invalid, asked.error().message}));
-  const Duration timeout = std::min(request.timeout, longest_timeout);
+  const Duration timeout = bounded_timeout(request.timeout);
   auto send = [this, id = request.id, reply = std::move(reply)](Result<std::string> body) mutable {
     reply(answer_of(id, std::move(body)));
   };

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "core/base/timeout.hpp"
 #include "keel/base/assert.hpp"
 #include "node/impl.hpp"
 
@@ -24,7 +25,7 @@ void answer_stopped(Executor& executor, Completion<T> done) {
 // The timeout and the deadline of a call as one deadline.
 std::optional<Instant> earliest_end(const auto& options, const Executor& executor) {
   if (!options.timeout) return options.deadline;
-  const Instant end = executor.now() + *options.timeout;
+  const Instant end = executor.now() + bounded_timeout(*options.timeout);
   return options.deadline ? std::min(*options.deadline, end) : end;
 }
 

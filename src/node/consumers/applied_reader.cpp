@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/timeout.hpp"
 #include "keel/raft/configuration.hpp"
 #include "keel/wire/envelope.hpp"
 
@@ -43,12 +44,6 @@ Index Executed::first_with_known_skips() const {
   return skipped_.size() < max_skipped_entries ? Index(1) : skipped_.front();
 }
 
-namespace {
-
-constexpr Duration longest_wait_for_entries = std::chrono::hours(24 * 365);  // so that no sum overflows
-
-}  // namespace
-
 void AppliedReader::read(Index from, std::size_t max_bytes, Duration wait, Completion<AppliedEntries> done) {
   if (!node.runs()) return node.refuse(std::move(done), node.failed_error());
   if (state.is_broken()) return node.refuse(std::move(done), state.why_stopped());
@@ -57,8 +52,8 @@ void AppliedReader::read(Index from, std::size_t max_bytes, Duration wait, Compl
         std::move(done),
         {ErrorCode::overloaded, fmt::format("{} consumers already wait on this node; try again later", max_calls)});
   }
-  calls_.push_back({std::max(from, Index(1)), std::min(max_bytes, bytes_per_turn),
-                    node.now() + std::clamp(wait, Duration(), longest_wait_for_entries), std::move(done)});
+  calls_.push_back({std::max(from, Index(1)), std::min(max_bytes, bytes_per_turn), node.now() + bounded_timeout(wait),
+                    std::move(done)});
   next_look_ = node.now();
   node.wake();
 }

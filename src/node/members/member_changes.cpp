@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/timeout.hpp"
 #include "core/raft/access_list.hpp"
 
 namespace keel {
@@ -104,7 +105,7 @@ void MemberChanges::change(std::vector<MemberChange> changes, ChangeOptions chan
   MembershipChange next{.changes = std::move(changes),
                         .cluster = change.cluster,
                         .expected = change.expected,
-                        .deadline = node.now() + change.timeout,
+                        .deadline = node.now() + bounded_timeout(change.timeout),
                         .done = {},
                         .began = node.now()};
   note_promoted(raft, next);

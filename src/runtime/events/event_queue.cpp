@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/timeout.hpp"
+
 namespace keel {
 
 EventQueue::EventQueue(EventMask wanted, std::size_t capacity)
@@ -22,9 +24,8 @@ void EventQueue::on_event(const Event& event) {
 }
 
 std::optional<QueuedEvent> EventQueue::take(Duration timeout) {
-  constexpr Duration longest = std::chrono::hours(24 * 365);  // so that no sum overflows
   std::unique_lock lock(mutex_);
-  changed_.wait_for(lock, std::min(timeout, longest), [this] { return !waiting_.empty() || ended_; });
+  changed_.wait_for(lock, bounded_timeout(timeout), [this] { return !waiting_.empty() || ended_; });
   if (waiting_.empty()) return std::nullopt;
   QueuedEvent next = std::move(waiting_.front());
   waiting_.pop_front();

@@ -7,6 +7,7 @@
 
 #include "core/base/byte_text.hpp"
 #include "core/base/text.hpp"
+#include "core/base/timeout.hpp"
 #include "core/base/words.hpp"
 #include "runtime/net/connection.hpp"
 #include "server/admin/http_reader.hpp"
@@ -18,7 +19,6 @@ namespace {
 
 constexpr std::size_t max_reply_bytes = 16u << 20;
 constexpr Duration lookup_pause = std::chrono::milliseconds(5);
-constexpr Duration longest_call = std::chrono::hours(24 * 365);  // so that no sum overflows
 
 std::string host_and_port(const AdminAddress& admin) {
   return (admin.host.contains(':') ? "[" + admin.host + "]" : admin.host) + ":" + admin.port;
@@ -110,7 +110,7 @@ AdminCall::AdminCall(net::Network& network, const AdminTarget& port, std::string
       request_(request_text(port.address, target, change)),
       done_(std::move(done)) {
   connect_after(Duration());
-  deadline_.after(std::min(timeout, longest_call), [this] { finish(fail(ErrorCode::timed_out, "no reply in time")); });
+  deadline_.after(bounded_timeout(timeout), [this] { finish(fail(ErrorCode::timed_out, "no reply in time")); });
 }
 
 void AdminCall::connect_after(Duration pause) {

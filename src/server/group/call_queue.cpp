@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "core/base/byte_text.hpp"
+#include "core/base/timeout.hpp"
 #include "core/base/try.hpp"
 #include "keel/port/call_options.hpp"
 #include "keel/port/session_machine.hpp"
@@ -13,8 +14,6 @@
 
 namespace keel {
 namespace {
-
-constexpr Duration longest_timeout = std::chrono::hours(24 * 365);  // so that no sum overflows
 
 bool is_retryable(ErrorCode code) {
   return code == ErrorCode::no_leader || code == ErrorCode::not_leader || code == ErrorCode::overloaded ||
@@ -308,9 +307,7 @@ void CallQueue::wait_for_room(Completion<void> done) {
   });
 }
 
-Instant CallQueue::deadline_after(Duration timeout) const {
-  return executor_.now() + std::clamp(timeout, Duration(), longest_timeout);
-}
+Instant CallQueue::deadline_after(Duration timeout) const { return executor_.now() + bounded_timeout(timeout); }
 
 void CallQueue::submit(std::string command, Duration timeout, Completion<Applied> done) {
   if (!admit(command.size(), done)) return;
@@ -390,9 +387,7 @@ void CallQueue::change_members(std::vector<MemberChange> changes, ChangeOptions 
 }
 
 void CallQueue::verify(Duration timeout, Completion<StateCheck> done) {
-  post([this, timeout, done = std::move(done)]() mutable {
-    node_->verify(std::clamp(timeout, Duration(), longest_timeout), std::move(done));
-  });
+  post([this, timeout, done = std::move(done)]() mutable { node_->verify(bounded_timeout(timeout), std::move(done)); });
 }
 
 void CallQueue::status(Completion<NodeStatus> done) {

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/timeout.hpp"
 #include "core/base/try.hpp"
 #include "keel/port/simple_machine.hpp"
 #include "keel/port/snapshot_source.hpp"
@@ -116,7 +117,7 @@ void Imports::add(NewGroup group, std::filesystem::path path, const FencingOptio
                   Completion<void> done) {
   if (waiting_.size() >= Management::max_waiting)
     return done(fail(ErrorCode::overloaded, "too many imports wait for their turn; try again later"));
-  const Instant deadline = executor_.now() + std::clamp<Duration>(timeout, Duration(), std::chrono::years(1));
+  const Instant deadline = executor_.now() + bounded_timeout(timeout);
   waiting_.push_back({std::move(group), std::move(path), fencing, deadline, std::move(done)});
   run();
 }

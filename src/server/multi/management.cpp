@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "core/base/timeout.hpp"
 #include "core/base/try.hpp"
 
 namespace keel::multi {
@@ -50,9 +51,7 @@ std::string why_unfinished(const Request& request, const Catalogue& catalogue) {
 
 }  // namespace
 
-Instant Management::deadline_after(Duration timeout) const {
-  return needs_.executor.now() + std::clamp<Duration>(timeout, Duration(), std::chrono::years(1));
-}
+Instant Management::deadline_after(Duration timeout) const { return needs_.executor.now() + bounded_timeout(timeout); }
 
 Request Management::request_for(NewGroup group) const {
   Hosts voters;

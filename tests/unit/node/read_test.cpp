@@ -169,5 +169,18 @@ TEST(Reads, TimedOutReadsLeakNothing) {  // hazard: H57
   EXPECT_EQ(reads.batches(), 0u);
 }
 
+TEST(Timeouts, TheLongestOneMeansThatACallWaits) {
+  TestCluster cluster(3);
+  cluster.elect(1);
+  const auto write = cluster.submit(1, "x", {.timeout = Duration::max()});
+  const auto change = cluster.change(1, {{.id = NodeId(3), .role = MemberRole::learner}}, {.timeout = Duration::max()});
+  bool has_read = false;
+  cluster.node(2).read({.timeout = Duration::max()}, [&](const Result<Index>& read) { has_read = read.has_value(); });
+  cluster.executor.advance(1s);
+  EXPECT_TRUE(write->ok()) << write->text();
+  EXPECT_TRUE(change->ok()) << change->text();
+  EXPECT_TRUE(has_read);
+}
+
 }  // namespace
 }  // namespace keel::test
