@@ -75,9 +75,30 @@ Completion<bool> answer_with_changed(HttpServer::Answer answer) {
 // The request's details for the audit log, without any password.
 std::string audit_text_of(const AdminRequest& request) {
   if (request.path() != "/users") {
-    const auto body = CommandBody::parse(
-        request.body, {"changes", "settings", "expected", "to", "node", "user", "issued_until_ms", "undo", "require",
-                       "id", "voters", "data", "from", "file", "above", "keep_position", "group", "timeout_ms"});
+    const auto body = CommandBody::parse(request.body, {"changes",
+                                                        "settings",
+                                                        "expected",
+                                                        "to",
+                                                        "node",
+                                                        "user",
+                                                        "issued_until_ms",
+                                                        "undo",
+                                                        "require",
+                                                        "id",
+                                                        "voters",
+                                                        "data",
+                                                        "from",
+                                                        "file",
+                                                        "above",
+                                                        "above_term",
+                                                        "keep_position",
+                                                        "group",
+                                                        "timeout_ms",
+                                                        "force",
+                                                        "local",
+                                                        "without_gate_data",
+                                                        "whole_log",
+                                                        "last_index"});
     return body ? " " + request.body : "";
   }
   const auto body = CommandBody::parse(request.body, {"name", "role", "password", "enabled", "remove", "force"});

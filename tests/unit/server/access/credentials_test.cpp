@@ -297,5 +297,15 @@ TEST_F(Credentials, RefusalsAreLoggedAtABoundedRateAndHideNoChange) {
                                 Not(HasSubstr("\nforged"))));
 }
 
+TEST_F(Credentials, TheAuditLogShowsForcedRevocationsAndLocalBackups) {
+  found(1);
+  Server& server = servers_[0];
+  for (const auto& [path, body] :
+       {std::pair("/revoke", R"({"node":7,"force":true})"), {"/backup", R"({"local":true})"}}) {
+    ask(server, with_token, path, body);
+    EXPECT_THAT(server.log, HasSubstr(fmt::format("asks for {} {}", path, body)));
+  }
+}
+
 }  // namespace
 }  // namespace keel::test
