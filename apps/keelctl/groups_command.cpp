@@ -245,6 +245,8 @@ int import_group(const GroupsFlags& flags) {
   body.add("file", flags.file)
       .add("above", flags.fencing.above.value())
       .add("keep_position", flags.fencing.keep_position);
+  // Older hosts refuse this field, so it is sent only if it is needed.
+  if (flags.fencing.above_term != keel::Term()) body.add("above_term", flags.fencing.above_term.value());
   return change_groups(flags, "import", body, fmt::format("imported group {}", flags.id));
 }
 

@@ -155,11 +155,11 @@ Result<GroupChange> parse_group_change(std::string_view path, std::string_view b
     return in.finish({.kind = create, .group = in.new_group()});
   }
   if (path == "/groups/import") {
-    GroupFields in(body, {"id", "voters", "data", "file", "above", "keep_position", "timeout_ms"});
+    GroupFields in(body, {"id", "voters", "data", "file", "above", "above_term", "keep_position", "timeout_ms"});
     return in.finish({.kind = import_backup,
                       .group = in.new_group(),
                       .file = in.text(in.required("file")),
-                      .fencing = {Index(in.number("above")), in.flag("keep_position")}});
+                      .fencing = {Index(in.number("above")), in.flag("keep_position"), Term(in.number("above_term"))}});
   }
   if (path == "/groups/move") {
     GroupFields in(body, {"id", "from", "to", "timeout_ms"});

@@ -170,5 +170,13 @@ TEST(CommandBody, ReadsTexts) {
     EXPECT_FALSE(text(bad)) << bad;
 }
 
+TEST(GroupImportBody, CarriesBothFencingBounds) {
+  const auto change =
+      parse_group_change("/groups/import", R"({"id":7,"voters":"1","file":"f","above":5,"above_term":9})");
+  ASSERT_TRUE(change) << change.error().message;
+  EXPECT_EQ(change->fencing.above, Index(5));
+  EXPECT_EQ(change->fencing.above_term, Term(9));
+}
+
 }  // namespace
 }  // namespace keel
