@@ -74,8 +74,8 @@ void RespParser::next() {
   status_ = Status::incomplete;
   counted_ = false;
   position_ = 0;
-  if (pieces_.capacity() > kept_arguments) pieces_ = {};
-  if (args_.capacity() > kept_arguments) args_ = {};
+  if (pieces_.capacity() > kept_arguments) std::vector<Piece>().swap(pieces_);
+  if (args_.capacity() > kept_arguments) std::vector<std::string_view>().swap(args_);
   if (unquoted_.capacity() > kept_arguments) release(unquoted_);
   pieces_.clear();
   args_.clear();

@@ -121,11 +121,21 @@ bool read_slot(std::string_view text, std::int64_t& slot, RespWriter& reply) {
 
 // Looks at all keys.
 template <class Found>
-void for_each_key_in(KvView& view, std::int64_t slot, Found found) {
+bool for_each_key_in(KvView& view, std::int64_t slot, RespWriter& reply, Found found) {
+  // The scan draws on the budget for patterns, which bounds a whole transaction and affects only replies.
+  constexpr std::uint64_t steps_per_key = 8;
+  GlobSteps& budget = view.pattern_steps();
   for (std::size_t i = 0; i < view.keys().size(); ++i) {
     const auto& entry = view.keys().at(i);
-    if (slot_of(entry.first) == slot && view.sees(entry)) found(entry.first);
+    const std::string_view key = entry.first;
+    budget.allow_for(key);
+    if (!budget.take(steps_per_key + key.size())) {
+      reply.error("ERR the transaction scans too many keys; split it");
+      return false;
+    }
+    if (slot_of(key) == slot && view.sees(entry)) found(key);
   }
+  return true;
 }
 
 void count_keys_in_slot(KvView& view, Args args, RespWriter& reply) {
@@ -133,8 +143,7 @@ void count_keys_in_slot(KvView& view, Args args, RespWriter& reply) {
   if (!read_slot(args[2], slot, reply)) return;
   if (slot < 0 || slot >= key_slots) return reply.error("ERR Invalid slot");
   std::int64_t count = 0;
-  for_each_key_in(view, slot, [&](std::string_view) { ++count; });
-  reply.integer(count);
+  if (for_each_key_in(view, slot, reply, [&](std::string_view) { ++count; })) reply.integer(count);
 }
 
 void get_keys_in_slot(KvView& view, Args args, RespWriter& reply) {
@@ -143,9 +152,10 @@ void get_keys_in_slot(KvView& view, Args args, RespWriter& reply) {
   if (!read_slot(args[2], slot, reply) || !read_slot(args[3], most, reply)) return;
   if (slot < 0 || slot >= key_slots || most < 0) return reply.error("ERR Invalid slot or number of keys");
   std::vector<std::string_view> found;
-  for_each_key_in(view, slot, [&](std::string_view key) {
+  const auto collect = [&](std::string_view key) {
     if (std::cmp_less(found.size(), most)) found.push_back(key);
-  });
+  };
+  if (!for_each_key_in(view, slot, reply, collect)) return;
   reply.array(found.size());
   for (const std::string_view key : found)
     reply.bulk(key);

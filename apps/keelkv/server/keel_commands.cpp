@@ -141,7 +141,7 @@ void read_level(KvConnection& connection, Args args, RespWriter& reply) {
   const auto named =
       std::ranges::find_if(names, [&](const Name& one) { return equal_ignoring_case(one.name, args[2]); });
   const auto age = parse_duration(args[2]);
-  if (named == std::end(names) && !age)
+  if (args.size() > 3 || (named == std::end(names) && !age))
     return reply.error("ERR expected linearizable, lease, local, or the greatest age of the data, such as 5s");
   reads = age ? ReadOptions{.level = ReadLevel::bounded, .max_age = *age} : ReadOptions{.level = named->level};
   reply.ok();

@@ -124,6 +124,17 @@ TEST(TransactionWork, OfWhatItMakesItselfIsBoundedToo) {
   EXPECT_THAT(reply, HasSubstr("-ERR not executed: the transaction takes too much work; split it"));
 }
 
+TEST(TransactionWork, OfScansForASlotIsBoundedAndLeavesWritesAlone) {
+  Machine machine;
+  machine.run("set {foo}" + std::string(1'000'000, 'x') + " v");
+  std::vector<std::string> lines(200, "cluster countkeysinslot 12182");
+  lines.emplace_back("set k v");
+  const std::string reply = machine.apply_transaction(lines);
+  EXPECT_THAT(reply, StartsWith("[1 1"));
+  EXPECT_THAT(reply, HasSubstr("-ERR the transaction scans too many keys"));
+  EXPECT_EQ(machine.run("exists k"), "1");
+}
+
 struct Heavy {
   std::string_view line;
   std::size_t times;

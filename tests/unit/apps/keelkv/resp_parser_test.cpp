@@ -135,5 +135,15 @@ TEST(RespParser, StaysBrokenUntilTheRequestIsForgotten) {
   EXPECT_EQ(parser.parse("*1\r\n$4\r\nPING\r\n"), Status::broken);
 }
 
+TEST(RespParser, FreesTheArgumentsOfALargeRequest) {
+  std::string request = "*100000\r\n";
+  for (int i = 0; i < 100'000; ++i)
+    request += "$1\r\nx\r\n";
+  RespParser parser({});
+  ASSERT_EQ(parser.parse(request), Status::complete);
+  parser.next();
+  EXPECT_LT(parser.memory(), 1000u);
+}
+
 }  // namespace
 }  // namespace keelkv

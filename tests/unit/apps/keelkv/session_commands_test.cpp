@@ -256,8 +256,8 @@ TEST_F(SessionCommands, KeelShowsThisReplicaWithoutAskingOthers) {
 
 TEST_F(SessionCommands, KeelReadChoosesHowFreshReadsAre) {
   expect("KEEL READ", "$12\r\nlinearizable\r\n");
-  expect("KEEL READ yesterday",
-         "-ERR expected linearizable, lease, local, or the greatest age of the data, such as 5s\r\n");
+  for (const char* wrong : {"KEEL READ yesterday", "KEEL READ local 5s"})
+    expect(wrong, "-ERR expected linearizable, lease, local, or the greatest age of the data, such as 5s\r\n");
   const auto read_with = [&](const std::string& level) {
     expect("KEEL READ " + level, "+OK\r\n");
     client_->send("GET k\r\n");
