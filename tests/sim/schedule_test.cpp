@@ -49,6 +49,9 @@ TEST(ScheduleText, SaysWhatIsWrongAndWhere) {
   EXPECT_EQ(error("nodes many"), "schedule, line 4: invalid value 'many'");
   EXPECT_EQ(error("nodes 10"), "schedule: 10 nodes: expected 1 to 9");
   EXPECT_EQ(error("fault 1.000000s flood all for 1.000000s"), "schedule, line 4: unknown fault 'flood'");
+  EXPECT_EQ(error("founders 4"), "schedule: more founders than the 3 nodes");
+  EXPECT_EQ(error("fault 1.000000s isolate all for 1.000000s"),
+            "schedule: this fault needs a node: 1.000000s isolate all for 1.000000s");
   EXPECT_EQ(error("fault soon crash node1 for 1.000000s"), "schedule, line 4: invalid value 'soon'");
   EXPECT_EQ(error("fault 1.000000s crash node4 for 1.000000s"),
             "schedule: no such node: 1.000000s crash node4 for 1.000000s");

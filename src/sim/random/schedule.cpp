@@ -352,7 +352,11 @@ class Parser {
     const std::size_t nodes = schedule_.world.nodes;
     const auto outside = [nodes](NodeId node) { return node.value() > nodes; };
     if (nodes < 1 || nodes > most_nodes) wrong_ = fmt::format("{} nodes: expected 1 to {}", nodes, most_nodes);
+    if (schedule_.world.founders > nodes) wrong_ = fmt::format("more founders than the {} nodes", nodes);
     for (const PlannedFault& fault : schedule_.faults) {
+      const bool hits_all =
+          fault.kind == FaultKind::weather || fault.kind == FaultKind::split || fault.kind == FaultKind::crash_all;
+      if (fault.node == nobody && !hits_all) wrong_ = "this fault needs a node: " + describe(fault);
       if (outside(fault.node) || outside(fault.other)) wrong_ = "no such node: " + describe(fault);
     }
     for (const PlannedOperation& operation : schedule_.operations) {

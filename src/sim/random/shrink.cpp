@@ -11,6 +11,7 @@ using namespace std::chrono_literals;
 // Removes the faults of removed nodes, and sends their operations to others.
 Schedule with_nodes(Schedule schedule, std::size_t nodes) {
   schedule.world.nodes = nodes;
+  schedule.world.founders = std::min(schedule.world.founders, nodes);
   const std::uint64_t there = (std::uint64_t{1} << nodes) - 1;
   const auto gone = [nodes](NodeId node) { return node.value() > nodes; };
   std::erase_if(schedule.faults, [&](const PlannedFault& fault) { return gone(fault.node) || gone(fault.other); });
