@@ -16,8 +16,6 @@
 namespace keelkv {
 namespace {
 
-class KvConnection;
-
 // Checks a user's password and answers the current request, perhaps later; the connection's next requests wait for
 // that. If the password is right, the connection becomes that user's, and `welcome` writes the reply. Failures are
 // counted and logged without the password.

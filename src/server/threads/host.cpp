@@ -68,7 +68,7 @@ class HostThread final : public ServerThreads {
   void release_server(Task then) override {
     platform().executor().post([this, then = std::move(then)]() mutable { host_.release(std::move(then)); });
   }
-  EventLog& log() override { return host_.log(); }
+  const EventLog& log() override { return host_.log(); }
 
   multi::MultiHost host_;
 };

@@ -90,7 +90,7 @@ class Replica::Core final : public ServerThreads {
   void begin_closing() override { close_later({}); }
   void stop_server() override { host_.stop(); }
   void release_server(Task then) override;
-  EventLog& log() override { return host_.log(); }
+  const EventLog& log() override { return host_.log(); }
 
   TcpTransport* transport_ = nullptr;  // owned by `host_`
   HostCore host_;

@@ -58,7 +58,7 @@ class ServerThreads : public std::enable_shared_from_this<ServerThreads> {
   virtual void stop_server() = 0;
   // Runs `then` on the main loop, after the callbacks that were posted before, which may still use a state machine.
   virtual void release_server(Task then) = 0;
-  virtual EventLog& log() = 0;
+  virtual const EventLog& log() = 0;
 
   void run_on_new_thread(AsioExecutor& executor);
   void log_error(std::string_view line);
