@@ -486,6 +486,8 @@ void WriteAheadLog::Log::fail_log(const Error& error) {
     std::ranges::move(group.dones, std::back_inserter(dones));
   }
   queue_.clear();
+  if (replacement_) dones.push_back(std::move(replacement_->done));
+  replacement_.reset();
   pool_->close();
   for (auto& done : dones) {
     if (closed_) return;

@@ -239,5 +239,23 @@ INSTANTIATE_TEST_SUITE_P(Each, WalFailure,
                          testing::Values(DiskOp::write, DiskOp::sync, DiskOp::create, DiskOp::rename, DiskOp::remove,
                                          DiskOp::replace, DiskOp::open, DiskOp::read));
 
+TEST(WalReplace, EndsIfTheWriteBeforeItFails) {
+  for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+    SimMedia media(seed);
+    WalLife life(media, 1u << 20);
+    ASSERT_TRUE(life.open());
+    ASSERT_TRUE(life.write(conformance::append(Index(1), Index(2), Term(1))));
+    const auto stored = life.read(Index(1), Index(1));
+    ASSERT_TRUE(stored);
+    media.fail_all(DiskOp::sync, true);
+    std::optional<Result<void>> replaced;
+    life.log->replace(stored->front(), [&](Result<void> result) { replaced = std::move(result); });
+    EXPECT_FALSE(life.write(conformance::append(Index(3), Index(3), Term(1))));
+    life.executor.run_until([&] { return replaced.has_value(); }, std::chrono::seconds(0));
+    ASSERT_TRUE(replaced) << "seed " << seed;
+    EXPECT_FALSE(*replaced);
+  }
+}
+
 }  // namespace
 }  // namespace keel
