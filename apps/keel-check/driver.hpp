@@ -11,10 +11,11 @@
 
 namespace keel::check {
 
-// Rules for a single node, beside those of keel/raft/invariants.hpp. Each returns the broken rule as a sentence.
-
 // "node 2"
 [[nodiscard]] std::string node_text(const Replica& replica);
+
+// The `judge_` functions are the rules for a single node, beside those of keel/raft/invariants.hpp. Each returns the
+// broken rule as a sentence.
 
 // A timer that has expired must have had its effect.
 [[nodiscard]] std::optional<std::string> judge_timer(Kind kind, const Raft& raft);

@@ -1,5 +1,5 @@
 // keelctl members shows the members of a running cluster; remove, promote, demote, move and priority change them. New
-// members add themselves: keelkv --join.
+// members add themselves: keelkv --join. keelctl transfer changes the leader.
 #include <algorithm>
 
 #include <fmt/format.h>

@@ -10,7 +10,7 @@
 
 namespace keelctl {
 
-// The flags of the commands that make a new cluster.
+// The fencing flags of the commands that make a new cluster.
 void add_fencing_flags(CLI::App& command, keel::FencingOptions& fencing);
 
 // Prints the index and term after which a cluster made from `source` continues, and the flag that the next restore
@@ -18,7 +18,6 @@ void add_fencing_flags(CLI::App& command, keel::FencingOptions& fencing);
 void explain_fencing(keel::LogPosition source, const keel::FencingOptions& fencing);
 
 // keelkv's flags for TLS, for the commands that make a node's directory.
-
 struct NodeTlsFlags {
   std::string directory;
   std::string mode;  // empty if --tls-mode was not given

@@ -1,4 +1,5 @@
-// Checks the arguments of keel.h, and converts them. Each function throws a Refusal that has the argument's `name`.
+// Checks the arguments of keel.h, and converts them. Each function throws a Refusal for an invalid argument, with the
+// argument's `name` if the function takes one.
 #pragma once
 
 #include <cstddef>
@@ -56,9 +57,7 @@ template <class Struct>
   return known;
 }
 
-// Converts the options of keel.h to their C++ form, except for the callbacks. Each function throws a Refusal for an
-// invalid option.
-
+// Converts the options of keel.h to their C++ form, except for the callbacks. Throws a Refusal for an invalid option.
 [[nodiscard]] ReplicaOptions options_of(const keel_replica_options& given);
 [[nodiscard]] ClientOptions options_of(const keel_client_options& given);
 [[nodiscard]] FollowOptions options_of(const keel_follow_options& given);

@@ -1,4 +1,4 @@
-// The life of a client's calls, whichever server they go to.
+// The life of a client's calls, whichever server they go to, and the rules for sending a call again.
 #pragma once
 
 #include <algorithm>
@@ -12,8 +12,6 @@
 #include "runtime/machine/session_numbers.hpp"
 
 namespace keel::client {
-
-// When a client sends a call again.
 
 // After this time a repeatable call is sent again, most likely to another server, because the first server may be cut
 // off.

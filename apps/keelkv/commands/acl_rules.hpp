@@ -16,7 +16,8 @@
 
 namespace keelkv {
 
-// What a user needs for a command: its categories, and how it uses its keys. Both are those of Redis.
+// A user's rules are checked against a command's categories, and against how the command uses its keys. Both are those
+// of Redis.
 
 using Categories = std::uint32_t;  // one bit for each of `category_names`
 

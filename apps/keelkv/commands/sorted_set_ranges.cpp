@@ -1,4 +1,4 @@
-// Commands on ranges of sorted sets.
+// Ranges of sorted sets: parsing their bounds, finding their ranks, and the commands on them.
 #include "keelkv/commands/sorted_set_ranges.hpp"
 
 #include <string>

@@ -1,4 +1,4 @@
-// The ACL command table, and the subcommands that show users and what they may do.
+// The ACL command table, and the subcommands that change and show users and what they may do.
 #include <unistd.h>
 
 #include <algorithm>
@@ -23,7 +23,7 @@
 namespace keelkv {
 namespace {
 
-// ACL SETUSER and ACL DELUSER. Each is answered when the cluster has the change.
+// ACL SETUSER and ACL DELUSER are answered when the cluster has the change.
 
 constexpr int max_edit_attempts = 8;
 

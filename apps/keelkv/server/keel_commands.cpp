@@ -1,4 +1,5 @@
-// KEEL: this node's own state. No subcommand asks another node, so that a demo or a test can inspect each replica.
+// KEEL: this node's own state, and backups. Only BACKUP asks another node, so that a demo or a test can inspect each
+// replica.
 #include <algorithm>
 #include <string>
 #include <utility>

@@ -95,7 +95,7 @@ class KvConnection final : public boost::intrusive_ref_counter<KvConnection, boo
 
   [[nodiscard]] std::size_t accounted() const { return accounted_; }  // memory that the server has counted
   bool is_touched = false;                                            // owned by the server
-  WriteTurn write_turn;                                               // owned by the write line
+  WriteTurn write_turn;                                               // owned by the WriteAdmissionQueue
   [[nodiscard]] std::size_t input_bytes() const { return input_.readable().size(); }
   [[nodiscard]] std::size_t output_bytes() const { return output_.size() - sent_; }
   [[nodiscard]] std::size_t memory() const {

@@ -1,4 +1,4 @@
-// How a client's bytes become commands, and how their replies keep their order.
+// How a client's bytes become commands, how reads and writes run, and how their replies keep their order.
 #include <algorithm>
 #include <utility>
 
@@ -110,8 +110,8 @@ bool KvConnection::close_for_http() {
   return false;
 }
 
-// Only a write that waits for nothing else may stay in the write line. A connection that first waits for its own client
-// to read, for example, might wait forever and block all others.
+// Only a write that waits for nothing else may stay in the WriteAdmissionQueue. A connection that first waits for its
+// own client to read, for example, might wait forever and block all others.
 bool KvConnection::wait(Waiting what) {
   waiting_ = what;
   if (what != Waiting::for_window) server_.write_line().leave(write_turn);

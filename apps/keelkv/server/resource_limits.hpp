@@ -7,8 +7,9 @@
 
 namespace keelkv {
 
-// Clients must never use up the descriptor that the log's next segment needs: the node would stop as if its disk had
-// failed. So descriptors are reserved for peers and the log, and clients share the rest.
+// Limits on open files and on memory. Clients must never use up the descriptor that the log's next segment needs: the
+// node would stop as if its disk had failed. So descriptors are reserved for peers and the log, and clients share the
+// rest.
 
 // Raises the soft limit of open files to the hard limit.
 void raise_descriptor_limit();

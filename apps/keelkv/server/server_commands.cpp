@@ -1,4 +1,4 @@
-// CONFIG and INFO.
+// CONFIG, INFO, and the commands for snapshots.
 #include <algorithm>
 #include <expected>
 #include <map>

@@ -1,4 +1,5 @@
-// One row for each event of the protocol. They are in this layer because keel::raft prints its events by itself.
+// The types that describe an event, and one row for each event of the protocol. The rows are in this layer because
+// keel::raft prints its events by itself.
 #pragma once
 
 #include <string>
@@ -10,7 +11,7 @@
 
 namespace keel {
 
-// All that Keel says about one type of event. The protocol's rows are in raft/event_rows.hpp, the node's in
+// A row is all that Keel says about one type of event. The protocol's rows are below, the node's in
 // events/node_rows.hpp.
 
 struct EventKind {

@@ -52,7 +52,7 @@ inline constexpr std::uint16_t flag_long_envelope = 1;  // session, sequence, or
          load<std::uint8_t>(header + at_kind) == static_cast<std::uint8_t>(entry.kind);
 }
 
-// Layout: u64 wall time [u64 session, u64 sequence, u64 origin node, u64 origin tag].
+// Layout of an envelope: u64 wall time [u64 session, u64 sequence, u64 origin node, u64 origin tag].
 
 [[nodiscard]] inline bool is_long(const Envelope& envelope) {
   return (envelope.session | envelope.sequence | envelope.origin.value() | envelope.origin_tag) != 0;

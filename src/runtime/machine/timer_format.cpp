@@ -12,9 +12,9 @@
 
 namespace keel {
 
-// Head: u64 magic, u64 size of the body, u64 checksum (XXH3-64) of these two. Body: u32 size of the PassedOver, its
-// bytes, and each timer in the order of their times: u64 time, u64 index, u16 size of the id, u32 size of the data, the
-// id, the data.
+// Timers in a snapshot. Head: u64 magic, u64 size of the body, u64 checksum (XXH3-64) of these two. Body: u32 size of
+// the PassedOver, its bytes, and each timer in the order of their times: u64 time, u64 index, u16 size of the id, u32
+// size of the data, the id, the data.
 //
 // The timers come before the state machine's bytes, but only if there are any. A snapshot reads them while they change,
 // without a copy.

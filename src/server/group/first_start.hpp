@@ -1,9 +1,11 @@
 // What a restore or a recovery leaves to the first start, because only the program has the log store and the state
 // machine. Files in the data directory say how far that is (docs/guide/backup-and-recovery.md):
 //
-//   unstarted    the log is a write-ahead log that no node has used. It moves into the store from `make_log`, if there is one
+//   unstarted    the log is a write-ahead log that no node has used. It moves into the store from `make_log`,
+//                if there is one
 //   moved-log    it has moved: a log store without data is the wrong one
-//   next-index   the log has entries of the old cluster. They are applied, and the state continues at this index: see replay.hpp
+//   next-index   the log has entries of the old cluster. They are applied, and the state continues at this index:
+//                see replay.hpp
 #pragma once
 
 #include <memory>

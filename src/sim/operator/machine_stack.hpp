@@ -21,7 +21,8 @@
 
 namespace keel::sim {
 
-// The simulator's own state machine for whole replicas: its commands, and its two stores that are not databases.
+// The simulator's own state machine for whole replicas: its commands, its two stores that are not databases, and the
+// stack of wrappers around a store.
 
 // Executes "KEY+=TEXT", or a timer. The key's new value, which is also the reply, is a hash of the old value and the
 // command. So each reply shows whether all earlier commands of that key were applied once and in order, and the state

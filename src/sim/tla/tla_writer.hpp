@@ -40,8 +40,8 @@ struct TlaState {
 // Derives the trace lines from each input of a node and its state before and after. What a node does by itself (a
 // timer) is noticed at the next input.
 //
-// Two things are adapted to the specification. The genesis is committed from the beginning, so no commit index is below
-// 1. An append request that starts below its receiver's commit index is written without the entries up to there,
+// Two things are adapted to the specification. The genesis is committed from the beginning, so no commit index is
+// below 1. An append request that starts below its receiver's commit index is written without the entries up to there,
 // because the specification's follower ignores them.
 class TlaWriter {
  public:

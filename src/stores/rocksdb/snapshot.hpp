@@ -1,6 +1,5 @@
 // A snapshot of the application's column families: keys and values, ordered by family and key.
-// docs/internals/formats-storage.md
-// describes the bytes.
+// docs/internals/formats-storage.md describes the bytes.
 #pragma once
 
 #include <functional>

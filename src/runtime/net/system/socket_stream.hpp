@@ -16,8 +16,8 @@ namespace keel::net {
 // Limits how much of a bulk connection's data is in flight. On a slow link all connections share one queue; TCP would
 // fill it with megabytes, and heartbeats would wait for them. The queue shows as a longer round trip. So the socket's
 // send buffer begins small, grows while there is more to send and a full buffer arrives quickly, and shrinks when the
-// round trip has grown by more than `most_delay`. Example: 200 kB are in flight and the round trip is 400 ms; it was 20
-// ms at best, and `most_delay` is 80 ms. The buffer becomes 200 kB × (20 + 80) / 400 = 50 kB.
+// round trip has grown by more than `most_delay`. Example: 200 kB are in flight and the round trip is 400 ms; it was
+// 20 ms at best, and `most_delay` is 80 ms. The buffer becomes 200 kB × (20 + 80) / 400 = 50 kB.
 class SendLimit {
  public:
   explicit SendLimit(Duration most_delay) : most_delay_(most_delay) {}

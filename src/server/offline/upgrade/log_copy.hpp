@@ -16,8 +16,7 @@
 
 namespace keel {
 
-// The log that an upgrade copies, and the two places where it can come from.
-
+// The log that an upgrade copies. It comes from a directory of 0.1, or from one that was converted before.
 struct OldLog {
   DirectoryIdentity owner;
   bool has_identity = false;

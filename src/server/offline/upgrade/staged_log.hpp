@@ -57,8 +57,8 @@ class StagedDisk final : public Disk {
   const std::shared_ptr<void> running_ = std::make_shared<bool>();  // each operation holds a copy
 };
 
-// Puts a staged log in the place of the old one. The file `vote` records how far that is, because every release reads
-// it before anything else of a log, and refuses it while it has a format that the release does not know.
+// An exchange puts a staged log in the place of the old one. The file `vote` records how far that is, because every
+// release reads it before anything else of a log, and refuses it while it has a format that the release does not know.
 //
 //   `vote` has       the log is                                  the next call
 //   ---------------  ------------------------------------------  ------------------------------

@@ -1,4 +1,4 @@
-// Faults that destroy no data.
+// Faults that destroy no data, both brief and lasting.
 #include <algorithm>
 #include <array>
 
@@ -101,8 +101,8 @@ void change_host_priority(HostsScene& scene, std::uint64_t id) {
   scene.site.host(id).core().group().calls().change_members({change}, {}, [](const Result<Index>&) {});
 }
 
-// One host has a fault that nobody repairs. The others are a majority of every group, so all work must go on without
-// that host.
+// Lasting faults: one host has a fault that nobody repairs. The others are a majority of every group, so all work must
+// go on without that host.
 
 namespace {
 

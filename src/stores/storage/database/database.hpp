@@ -20,8 +20,8 @@
 
 namespace keel {
 
-// A snapshot of a database: a sequence of records, each after its size. docs/internals/formats-storage.md describes the
-// bytes.
+// Dump writes a snapshot of a database, and Load reads it: a sequence of records, each after its size.
+// docs/internals/formats-storage.md describes the bytes.
 
 // Writes a snapshot in pieces. It shows the state at its construction, whatever is committed meanwhile.
 class Dump {

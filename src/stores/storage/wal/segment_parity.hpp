@@ -1,5 +1,5 @@
-// The parity of a segment's header and records. Think of them as rows of eight sectors, so that a row is a block of 4
-// KiB. For each column there is the XOR of its sectors, and the sum of their checksums. If one sector of a column is
+// The parity of a segment's header and records. Think of them as rows of eight sectors, so that a row is a block of
+// 4 KiB. For each column there is the XOR of its sectors, and the sum of their checksums. If one sector of a column is
 // damaged, the XOR shows which bits have changed, and the sum shows where: it fits again only if those bits are flipped
 // in the right sector.
 #pragma once

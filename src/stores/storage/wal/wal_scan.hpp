@@ -45,9 +45,8 @@ struct Scan {
 };
 
 // `chain`: checksum of the record head before this segment's first; without it, the first record's own value is
-// trusted.
-// Errors: `io`, `corrupt` (the file is shorter than its header says), `wrong_version` (an intact head or frame that
-// this build cannot read).
+// trusted. Errors: `io`, `corrupt` (the file is shorter than its header says), `wrong_version` (an intact head or frame
+// that this build cannot read).
 Result<Scan> scan_segment(Disk& disk, File& file, const SegmentHeader& header, std::optional<std::uint64_t> chain);
 
 // What is known about the place where the last records of a log seem to end.
