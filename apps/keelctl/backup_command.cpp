@@ -1,5 +1,5 @@
 // keelctl backup: copies the state of a running node into one file, through the admin port of any program, or through
-// the client port of keelkv (keelkv/server/keel_commands.cpp).
+// the client port of keelkv (keelkv/server/backup.hpp).
 #include <algorithm>
 #include <charconv>
 #include <tuple>

@@ -7,6 +7,7 @@
 #include "replay/accepted.hpp"
 #include "server/admin/backup_offer.hpp"
 #include "server/admin/command_body.hpp"
+#include "server/admin/group_change.hpp"
 #include "server/admin/request.hpp"
 #include "server/group/invitation.hpp"
 

@@ -4,7 +4,7 @@
 
 #include "keel/base/assert.hpp"
 #include "replay/accepted.hpp"
-#include "stores/storage/compat/peer_book.hpp"
+#include "stores/storage/compat/peer_files.hpp"
 #include "stores/storage/fields.hpp"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

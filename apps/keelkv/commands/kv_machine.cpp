@@ -95,8 +95,8 @@ std::uint32_t KvMachine::version_needed_for(ByteView command) const {
 
 // Frees the keys that FLUSHALL or a restore has cleared, in steps if there is an executor.
 void KvMachine::free_cleared_keys() {
-  auto remains = store_.take_cleared_keys();
-  if (remains != nullptr && executor_ != nullptr) free_in_steps(std::move(remains), *executor_);
+  auto cleared = store_.take_cleared_keys();
+  if (cleared != nullptr && executor_ != nullptr) free_in_steps(std::move(cleared), *executor_);
 }
 
 // Decodes a few commands at a time, so that the keys they need are prefetched before they are looked up.

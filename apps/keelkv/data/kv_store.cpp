@@ -22,11 +22,11 @@ bool ClearedKeys::free_some(std::size_t most) {
   return !expiries.empty() || !keys.empty();
 }
 
-void free_in_steps(std::unique_ptr<ClearedKeys> remains, Executor& executor) {
-  executor.post([remains = std::move(remains), &executor]() mutable {
+void free_in_steps(std::unique_ptr<ClearedKeys> cleared, Executor& executor) {
+  executor.post([cleared = std::move(cleared), &executor]() mutable {
     const Instant end = executor.now() + freeing_turn;
-    while (remains->free_some(freed_at_once)) {
-      if (executor.now() >= end) return free_in_steps(std::move(remains), executor);
+    while (cleared->free_some(freed_at_once)) {
+      if (executor.now() >= end) return free_in_steps(std::move(cleared), executor);
     }
   });
 }
@@ -189,11 +189,11 @@ void KvStore::drop(std::uint64_t key_hash, Entry& entry) {
 }
 
 void KvStore::clear() {
-  auto remains = std::make_unique<ClearedKeys>();
-  remains->expiries.swap(expiries_);
-  remains->keys = keys_.clear();
+  auto cleared = std::make_unique<ClearedKeys>();
+  cleared->expiries.swap(expiries_);
+  cleared->keys = keys_.clear();
   // After an earlier `clear` in the same batch there are only a few new keys, which are freed at once.
-  if (remains_ == nullptr) remains_ = std::move(remains);
+  if (cleared_ == nullptr) cleared_ = std::move(cleared);
   cleared_ = index_;
   hash_ = 0;
   contents_ = 0;

@@ -29,9 +29,9 @@ struct ClearedKeys {
   bool free_some(std::size_t most);
 };
 
-// Frees `remains` in tasks of a few milliseconds each. Only a collection with very many elements, which is freed as a
+// Frees `cleared` in tasks of a few milliseconds each. Only a collection with very many elements, which is freed as a
 // whole, takes longer. The executor must outlive the tasks.
-void free_in_steps(std::unique_ptr<ClearedKeys> remains, Executor& executor);
+void free_in_steps(std::unique_ptr<ClearedKeys> cleared, Executor& executor);
 
 // The keys and their values. Everything here depends only on the log, including its time, so that all nodes do the
 // same.
@@ -85,7 +85,7 @@ class KvStore {
   void erase(Entry& entry);
   void clear();
   // What `clear` has removed but not freed. Null if there is nothing.
-  [[nodiscard]] std::unique_ptr<ClearedKeys> take_cleared_keys() { return std::move(remains_); }
+  [[nodiscard]] std::unique_ptr<ClearedKeys> take_cleared_keys() { return std::move(cleared_); }
   // A different number at each call. It depends only on the log, like everything else here.
   [[nodiscard]] std::uint64_t random() { return mix(random_++); }
 
@@ -135,7 +135,7 @@ class KvStore {
   std::uint64_t random_ = 0;
   std::size_t may_remove_ = 0;  // expired keys that may still be removed for the current entry
   bool uses_rules_of_0_1_ = false;
-  std::unique_ptr<ClearedKeys> remains_;
+  std::unique_ptr<ClearedKeys> cleared_;
   std::uint64_t hash_ = 0;
   std::uint64_t contents_ = 0;  // bytes of keys and values in memory
   // For each hash slot, the index at which a key was last removed. Empty until the first removal.

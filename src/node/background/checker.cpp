@@ -17,7 +17,7 @@ void Checker::run() {
   if (std::exchange(has_heard_leader_, false) && state.differs() && raft.role() == RoleName::follower)
     raft.delay_campaign(node.now() + campaign_delay * raft.options().election_timeout);
   if (has_level_two(raft)) exchange_reports();
-  if (!verifiers_.empty()) answer_verifiers();
+  if (!verify_callers_.empty()) answer_verifiers();
   if (!node.runs() || !has_level_two(raft) || raft.role() != RoleName::leader || !needs_check()) return;
   const auto position = proposer.propose(EntryKind::check, Payload::with_size(0), {}, std::nullopt);
   if (position) return schedule_.appended(*position, node.now());
@@ -27,10 +27,10 @@ void Checker::run() {
 }
 
 std::optional<Instant> Checker::next_deadline() const {
-  if (!has_level_two(raft)) return verifiers_.next_deadline();
+  if (!has_level_two(raft)) return verify_callers_.next_deadline();
   // A sleeping node sets no deadline for reports, because reports to a member that is down would be repeated forever.
   std::optional<Instant> next =
-      raft.is_asleep() ? std::nullopt : earliest(reports.next_deadline(), verifiers_.next_deadline());
+      raft.is_asleep() ? std::nullopt : earliest(reports.next_deadline(), verify_callers_.next_deadline());
   if (waits_until_) next = earliest(next, node.if_ahead(*waits_until_));
   if (raft.role() != RoleName::leader) return next;
   for (const Instant moment : {schedule_.regular_at(), schedule_.retry_at(), patience_ends_at()})
@@ -72,7 +72,7 @@ void Checker::note_own_verdict() {
 }
 
 MachineFacts Checker::own_facts() const {
-  const Index wanted = std::max(verifiers_.wanted_after(), last_skipped_);
+  const Index wanted = std::max(verify_callers_.wanted_after(), last_skipped_);
   return {.version = versions.own(),
           .is_applying = !state.is_broken() && versions.held_at() == Index() && !progress.is_hung(),
           .check = own_digest_,
@@ -158,25 +158,25 @@ void Checker::verify(Duration timeout, Completion<StateCheck> done) {
     refused = Error{ErrorCode::wrong_version,
                     "members compare their states from format level 2 on: raise it with `keelctl settings "
                     "format_level=2` once all run this release"};
-  } else if (verifiers_.is_full()) {
+  } else if (verify_callers_.is_full()) {
     refused = Error{ErrorCode::overloaded, "too many callers wait for a check; try again later"};
   }
   if (refused) return node.refuse(std::move(done), std::move(*refused));
-  const Index after = std::max({raft.commit(), results_.newest(), verifiers_.wanted_after(), Index(1)});
-  verifiers_.add({after, node.now() + std::min(timeout, Duration::max() / 4), std::move(done)});
+  const Index after = std::max({raft.commit(), results_.newest(), verify_callers_.wanted_after(), Index(1)});
+  verify_callers_.add({after, node.now() + std::min(timeout, Duration::max() / 4), std::move(done)});
 }
 
 void Checker::answer_verifiers() {
-  verifiers_.answer(node.completions(),
-                    [this](const VerifyCallers::Caller& caller) -> std::optional<Result<StateCheck>> {
-                      const Index index = results_.first_after(caller.after);
-                      const bool is_late = node.now() >= caller.deadline;
-                      if (index != Index() && (is_late || results_.is_settled(index, checked_members())))
-                        return results_.judge(index, checked_members());
-                      if (!is_late) return std::nullopt;
-                      return Result<StateCheck>(
-                          fail(ErrorCode::timed_out, "no member has finished a check in time: is there a leader?"));
-                    });
+  verify_callers_.answer(
+      node.completions(), [this](const VerifyCallers::Caller& caller) -> std::optional<Result<StateCheck>> {
+        const Index index = results_.first_after(caller.after);
+        const bool is_late = node.now() >= caller.deadline;
+        if (index != Index() && (is_late || results_.is_settled(index, checked_members())))
+          return results_.judge(index, checked_members());
+        if (!is_late) return std::nullopt;
+        return Result<StateCheck>(
+            fail(ErrorCode::timed_out, "no member has finished a check in time: is there a leader?"));
+      });
 }
 
 }  // namespace keel

@@ -136,8 +136,8 @@ class Checker : private CheckerNeeds {
   void heard_leader() { has_heard_leader_ = true; }
   // For Node::verify.
   void verify(Duration timeout, Completion<StateCheck> done);
-  [[nodiscard]] bool has_callers() const { return !verifiers_.empty(); }
-  void end_all(const Error& why) { verifiers_.end_all(why, node.completions()); }
+  [[nodiscard]] bool has_callers() const { return !verify_callers_.empty(); }
+  void end_all(const Error& why) { verify_callers_.end_all(why, node.completions()); }
   // The latest check for which no more digests are expected.
   [[nodiscard]] std::optional<StateCheck> latest() const { return results_.latest(checked_members()); }
 
@@ -162,7 +162,7 @@ class Checker : private CheckerNeeds {
 
   CheckSchedule schedule_{options.check_interval, node.now()};
   CheckResults results_;
-  VerifyCallers verifiers_;
+  VerifyCallers verify_callers_;
   std::shared_ptr<const Configuration> reported_to_;  // the configuration whose members get this node's reports
   DigestAt own_digest_;                               // at the latest check that this node has digested
   Index last_skipped_;

@@ -123,7 +123,7 @@ bool DataGate::may_apply(const Entry& entry) {
 // Cuts an append request before its first entry without data, and holds back the rest. Returns whether Raft gets the
 // message now.
 bool DataGate::pass(Message& message) {
-  if (std::holds_alternative<VoteRequest>(message.body)) census_.announce_soon();
+  if (std::holds_alternative<VoteRequest>(message.body)) gated_peers_.announce_soon();
   auto* const request = std::get_if<AppendRequest>(&message.body);
   if (user_gate == nullptr || request == nullptr || message.term < raft.term()) return true;
   held_.drop_before(message.term);
@@ -196,7 +196,7 @@ void DataGate::run() {
 
 std::optional<Instant> DataGate::next_deadline() const {
   if (user_gate == nullptr) return std::nullopt;
-  std::optional<Instant> next = census_.next_announcement();
+  std::optional<Instant> next = gated_peers_.next_announcement();
   for (const auto& [position, each] : missing_) {
     if (!each.asked) next = earliest(next, each.next_try);
   }
@@ -207,14 +207,16 @@ std::optional<Instant> DataGate::next_deadline() const {
 
 // The gate is announced often enough for a member that has just started to know of the gate before it can be elected.
 void DataGate::announce_gate() {
-  if (!census_.take_announcement(node.now(), raft.options().election_timeout / 2)) return;
+  if (!gated_peers_.take_announcement(node.now(), raft.options().election_timeout / 2)) return;
   for (const Member& member : raft.configurations().current()->members) {
     if (member.id != options.raft.id) messenger.send(member.id, GatedPeers::announcement());
   }
 }
 
 // On a node without a gate: a voter that has one. Otherwise `nobody`.
-NodeId DataGate::gated_voter() const { return user_gate == nullptr ? census_.gated_voter(raft.cluster()) : nobody; }
+NodeId DataGate::gated_voter() const {
+  return user_gate == nullptr ? gated_peers_.gated_voter(raft.cluster()) : nobody;
+}
 
 // Why this leader must not append an entry of this kind: see GatedPeers.
 std::optional<Error> DataGate::check_command(EntryKind kind) const {

@@ -118,7 +118,7 @@ class DataGate : private DataGateNeeds {
   void end_all(const Error& why);
 
   // Call this for every message of a peer.
-  void observe(const PeerMessage& message) { census_.observe(message); }
+  void observe(const PeerMessage& message) { gated_peers_.observe(message); }
   bool pass(Message& message);
   void leader_changed() { held_.drop_before(raft.term()); }
   // Whether the entry's data is here. If not, the data is fetched, and `Applier::data_arrived` follows.
@@ -165,7 +165,7 @@ class DataGate : private DataGateNeeds {
   void end_proposal(std::uint64_t number, Result<void> fetched);
 
   Release release_;
-  GatedPeers census_;
+  GatedPeers gated_peers_;
   HeldAppends held_;
   std::map<LogPosition, Missing> missing_;
   std::map<std::uint64_t, Proposal> proposals_;

@@ -11,8 +11,6 @@
 #include "keel/base/error.hpp"
 #include "keel/base/ids.hpp"
 #include "keel/base/time.hpp"
-#include "keel/replica/fencing.hpp"
-#include "keel/replica/groups.hpp"
 
 namespace keel {
 
@@ -38,20 +36,5 @@ class CommandBody {
  private:
   std::map<std::string, std::variant<std::uint64_t, std::string, bool>, std::less<>> fields_;
 };
-
-// What a POST to a path below /groups/ asks for. Each kind uses some of the members.
-struct GroupChange {
-  enum class Kind : std::uint8_t { create, move, remove, drain, import_backup };
-
-  Kind kind = Kind::drain;
-  NewGroup group = {};
-  GroupMove move = {};
-  std::string file = {};
-  FencingOptions fencing = {};
-  Duration timeout{};
-};
-
-// Error: `invalid`, with what was expected.
-[[nodiscard]] Result<GroupChange> parse_group_change(std::string_view path, std::string_view body);
 
 }  // namespace keel

@@ -8,7 +8,7 @@
 #include "core/base/text.hpp"
 #include "core/base/words.hpp"
 #include "keel/base/json.hpp"
-#include "server/admin/command_body.hpp"
+#include "server/admin/group_change.hpp"
 
 namespace keel::multi {
 namespace {

@@ -22,7 +22,7 @@ std::string when(const Interval& interval) {
 bool overlap(const Interval& a, const Interval& b) { return a.called < b.returned && b.called < a.returned; }
 
 // The operation and all concurrent ones, in the order of their calls.
-std::string surroundings(std::vector<RegisterOperation> history, const RegisterOperation& stuck) {
+std::string environment(std::vector<RegisterOperation> history, const RegisterOperation& stuck) {
   std::ranges::sort(history, {}, [](const RegisterOperation& o) { return o.interval.called; });
   std::string text;
   for (const RegisterOperation& operation : history) {
@@ -70,7 +70,7 @@ Result<void> check_key(const std::string& key, const std::vector<RegisterOperati
       return fail(ErrorCode::invalid, "the history of key '" + key +
                                           "' is not linearizable: no order puts this one among " +
                                           std::to_string(history.size()) +
-                                          " operations:" + surroundings(history, history[result.stuck_at]) + hinted);
+                                          " operations:" + environment(history, history[result.stuck_at]) + hinted);
     case Verdict::gave_up: break;
   }
   return fail(ErrorCode::overloaded, "the history of key '" + key + "' (" + std::to_string(history.size()) +

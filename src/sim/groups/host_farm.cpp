@@ -56,7 +56,7 @@ Result<void> HostFarm::try_found(std::uint64_t size, const Tune& change) {
 
 HostFarm::Server& HostFarm::add_server() {
   const std::uint64_t id = servers_.size() + 1;
-  Server& server = servers_.emplace_back(Computer(surroundings_, address_of(id), Random(seed_ * 100 + id)));
+  Server& server = servers_.emplace_back(Computer(environment_, address_of(id), Random(seed_ * 100 + id)));
   server.options = {.cluster = "shop", .id = id, .hosts = {{id, address_of(id) + ":7101"}}, .directory = "data"};
   server.options.admin = {.listen = address_of(id) + ":9101", .token_file = "token"};
   server.options.log_bytes = 0;  // so that short runs have snapshots, and clean the log

@@ -15,7 +15,7 @@ namespace keel::sim {
 class LaggingLoop final : public Executor {
  public:
   explicit LaggingLoop(Computer& computer)
-      : inner_(computer.surroundings.timeline, computer.clock, ++computer.surroundings.last_owner),
+      : inner_(computer.environment.timeline, computer.clock, ++computer.environment.last_owner),
         random_(computer.random.next()) {}
   ~LaggingLoop() override { drop(); }
   LaggingLoop(const LaggingLoop&) = delete;
@@ -82,7 +82,7 @@ class HostFarm : public SimCluster {
   HostFarm& operator=(const HostFarm&) = delete;
 
   [[nodiscard]] static std::string address_of(std::uint64_t id);
-  [[nodiscard]] SimEnvironment& surroundings() { return surroundings_; }
+  [[nodiscard]] SimEnvironment& environment() { return environment_; }
 
   // Adds and starts the first servers.
   [[nodiscard]] Result<void> try_found(std::uint64_t size, const Tune& change = {});

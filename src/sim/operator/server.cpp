@@ -73,7 +73,7 @@ struct Server::Process {
                        .random = Random(server.computer_.random.next()),
                        .executed = [&server](const Command& command) { server.executed(command); }}),
         watched(std::make_unique<TransparentMachine>(stack.outermost()), std::move(watcher)),
-        slow(watched, nullptr, server.parts_.surroundings.timeline, platform.executor().owner(),
+        slow(watched, nullptr, server.parts_.environment.timeline, platform.executor().owner(),
              server.parts_.schedule.world.machine_latency, Random(server.computer_.random.next()), counts),
         reporting(slow, recipe.is_durable() ? &server.unanswered_ : nullptr,
                   [&server](Index index) { server.starts_at(index); }) {}
@@ -104,7 +104,7 @@ struct Server::Process {
 
 Server::Server(Parts parts, std::string host, Random random, ReplicaOptions options)
     : parts_(parts),
-      computer_(parts.surroundings, std::move(host), random,
+      computer_(parts.environment, std::move(host), random,
                 {.write_min = parts.schedule.world.sync_latency,
                  .write_max = parts.schedule.world.sync_latency + parts.schedule.world.sync_jitter}),
       options_(std::move(options)) {
@@ -169,7 +169,7 @@ void Server::hang_machine(bool on) {
 
 void Server::supervise_program() {
   if (process_ == nullptr) {
-    if (parts_.surroundings.timeline.now() >= start_at_) start();
+    if (parts_.environment.timeline.now() >= start_at_) start();
   } else if (process_->is_closed) {
     end("has ended", {});
   } else if (!process_->platform.has_power()) {
@@ -273,7 +273,7 @@ void Server::end(std::string_view how, Duration down) {
   parts_.journal.note(TraceKind::life, id(), "stop", fmt::format("{} {}", name_, how));
   if (process_->is_closing) is_on_ = false;
   process_.reset();
-  Timeline& timeline = parts_.surroundings.timeline;
+  Timeline& timeline = parts_.environment.timeline;
   start_at_ = timeline.now() + down;
   timeline.post(0, start_at_, [] {});  // wakes the supervisor, which runs after each task
   trace_state();

@@ -30,7 +30,7 @@ enum class Purpose : std::uint8_t {
 class Server final : private Observer {
  public:
   struct Parts {
-    SimEnvironment& surroundings;
+    SimEnvironment& environment;
     Journal& journal;
     Ledger& ledger;
     const Schedule& schedule;
@@ -74,7 +74,7 @@ class Server final : private Observer {
   void slow_down_machine(Duration per_command) { command_time_ = per_command; }
   // From now on the node may report damaged snapshots.
   void expect_damage() { is_damaged_ = true; }
-  void start_soon() { start_at_ = parts_.surroundings.timeline.now(); }
+  void start_soon() { start_at_ = parts_.environment.timeline.now(); }
 
   // Starts or ends the program as needed. Call this between two tasks. May block.
   void supervise() {

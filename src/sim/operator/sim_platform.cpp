@@ -35,7 +35,7 @@ void SimThread::run_first() {
 }
 
 Computer::Computer(SimEnvironment& around, std::string address, Random drawn, DiskTiming timing)
-    : surroundings(around),
+    : environment(around),
       host(std::move(address)),
       random(drawn),
       clock(around.timeline, Instant(random.between(std::chrono::hours(1), std::chrono::hours(1000))),
@@ -45,12 +45,12 @@ Computer::Computer(SimEnvironment& around, std::string address, Random drawn, Di
 
 SimPlatform::SimPlatform(Computer& computer)
     : computer_(computer),
-      executor_(computer.surroundings.timeline, computer.clock, ++computer.surroundings.last_owner),
-      network_(computer.surroundings.fabric, executor_, computer.host) {}
+      executor_(computer.environment.timeline, computer.clock, ++computer.environment.last_owner),
+      network_(computer.environment.fabric, executor_, computer.host) {}
 
 void SimPlatform::cut_power() {
   if (disk_ != nullptr) disk_->crash();
-  computer_.boot = ++computer_.surroundings.boots;
+  computer_.boot = ++computer_.environment.boots;
 }
 
 Result<std::unique_ptr<Disk>> SimPlatform::open_directory(const std::filesystem::path& /*directory*/) {
@@ -70,7 +70,7 @@ void SimPlatform::empty_directory(const std::filesystem::path& /*directory*/) {
 
 RunUntil SimPlatform::runner() {
   return [this](const std::function<bool()>& ended) {
-    computer_.surroundings.run([&] { return !has_power() || ended(); });
+    computer_.environment.run([&] { return !has_power() || ended(); });
   };
 }
 

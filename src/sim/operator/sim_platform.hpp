@@ -63,12 +63,12 @@ struct SimEnvironment {
 struct Computer {
   Computer(SimEnvironment& around, std::string address, Random drawn, DiskTiming timing = {});
 
-  SimEnvironment& surroundings;
+  SimEnvironment& environment;
   std::string host;  // a numeric IP address
   Random random;
   Clock clock;
   SimMedia media;
-  std::uint64_t boot = ++surroundings.boots;
+  std::uint64_t boot = ++environment.boots;
   std::vector<std::string> tokens{std::string(simulated_token)};  // the contents of every token file
 };
 
@@ -114,8 +114,8 @@ class SimCluster {
   // A process that blocks, and `await`, give up after `longest_block`.
   explicit SimCluster(net::MemoryFabric::Options network = {}, Duration longest_block = std::chrono::minutes(10))
       : fabric_(wires_, network),
-        surroundings_{timeline_, fabric_,
-                      [this, longest_block](const std::function<bool()>& ended) { run_until(ended, longest_block); }} {}
+        environment_{timeline_, fabric_,
+                     [this, longest_block](const std::function<bool()>& ended) { run_until(ended, longest_block); }} {}
   SimCluster(const SimCluster&) = delete;
   SimCluster& operator=(const SimCluster&) = delete;
 
@@ -132,7 +132,7 @@ class SimCluster {
   // Gives `begin` a Completion<T>, and lets time pass until that is called.
   template <class T, class Begin>
   Result<T> await(Begin begin) {
-    return wait_for<T>(surroundings_.run, begin);
+    return wait_for<T>(environment_.run, begin);
   }
 
  protected:
@@ -142,7 +142,7 @@ class SimCluster {
   Clock wires_clock_{timeline_, Instant(), WallTime()};
   SimExecutor wires_{timeline_, wires_clock_, 0};
   net::MemoryFabric fabric_;
-  SimEnvironment surroundings_;
+  SimEnvironment environment_;
 };
 
 }  // namespace keel::sim

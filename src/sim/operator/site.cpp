@@ -12,13 +12,13 @@ Site::Site(const Schedule& schedule, const RunOptions& options)
       fabric_(wires_, {.delay = schedule.world.link.min_latency}) {}
 
 Server& Site::add_server(Ledger& ledger, std::string host, ReplicaOptions options) {
-  return servers_.emplace_back(Server::Parts{surroundings_, journal_, ledger, schedule_, recipe_}, std::move(host),
+  return servers_.emplace_back(Server::Parts{environment_, journal_, ledger, schedule_, recipe_}, std::move(host),
                                new_random(), std::move(options));
 }
 
 Computer& Site::add_computer() {
   hosts_.push_back(fmt::format("10.1.0.{}", computers_.size() + 1));
-  return computers_.emplace_back(surroundings_, hosts_.back(), new_random());
+  return computers_.emplace_back(environment_, hosts_.back(), new_random());
 }
 
 std::string Site::new_host() {

@@ -61,7 +61,7 @@ class Site {
   Clock clock_{timeline_, Instant(), WallTime()};
   SimExecutor wires_{timeline_, clock_, 0};
   net::MemoryFabric fabric_;
-  SimEnvironment surroundings_{timeline_, fabric_, [this](const std::function<bool()>& ended) { block(ended); }};
+  SimEnvironment environment_{timeline_, fabric_, [this](const std::function<bool()>& ended) { block(ended); }};
   std::vector<std::string> hosts_;
   std::map<std::pair<std::string, std::string>, int> cuts_;  // how many active faults cut each link
   std::deque<Ledger> ledgers_;

@@ -411,7 +411,7 @@ bool recover_survivor(Operator& admin) {
   if (falls_behind) succession.use_cluster();
 
   // The tool reads a copy of the disk on a separate computer, which faults do not reach.
-  Computer bench(survivor.computer().surroundings, survivor.host(), site.new_random());
+  Computer bench(survivor.computer().environment, survivor.host(), site.new_random());
   bench.media = survivor.computer().media.copy(admin.random().next());
   {  // the tool closes the survivor's database before the old cluster returns
     SimPlatform reader(bench);

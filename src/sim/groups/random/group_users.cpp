@@ -13,7 +13,7 @@ void GroupUsers::start() {
   std::vector<std::string> addresses;
   for (const std::uint64_t id : site_.all_hosts())
     addresses.push_back(site_.server(id).options.clients.listen);
-  client_.emplace(Computer(site_.surroundings(), HostFarm::address_of(200), random_.fork(1)), addresses,
+  client_.emplace(Computer(site_.environment(), HostFarm::address_of(200), random_.fork(1)), addresses,
                   site_.shape().has_sessions);
   for (int caller = 0; caller < 3; ++caller)
     call_soon();

@@ -13,7 +13,7 @@ HostSite::HostSite(std::uint64_t seed, const HostsShape& shape, const RunOptions
     : HostFarm(seed, [this](HostOptions& each) { complete(each); }),
       shape_(shape),
       random_(Random(seed).fork(1)),
-      journal_(surroundings().timeline, options) {}
+      journal_(environment().timeline, options) {}
 
 void HostSite::switch_off() {
   kill_all();

@@ -86,9 +86,9 @@ class HostSite : public HostFarm {
   Random random_;
   Journal journal_;
   KeyLedger ledger_{journal_};
-  Clock clock_{surroundings().timeline, Instant(), WallTime()};
+  Clock clock_{environment().timeline, Instant(), WallTime()};
   // Runs the tasks of `machine_threads_`.
-  SimExecutor executor_{surroundings().timeline, clock_, ++surroundings().last_owner};
+  SimExecutor executor_{environment().timeline, clock_, ++environment().last_owner};
   std::deque<SimThread> machine_threads_;
   std::pair<std::uint64_t, std::set<std::uint64_t>> refusal_;
   std::pair<std::uint64_t, std::uint64_t> broken_;

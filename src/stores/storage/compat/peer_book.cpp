@@ -10,7 +10,7 @@
 
 #include "core/base/try.hpp"
 #include "keel/storage/admission.hpp"
-#include "stores/storage/compat/peer_book.hpp"
+#include "stores/storage/compat/peer_files.hpp"
 #include "stores/storage/fields.hpp"
 
 namespace keel {

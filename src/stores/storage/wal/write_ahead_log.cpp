@@ -7,7 +7,7 @@
 
 #include "core/base/try.hpp"
 #include "keel/base/assert.hpp"
-#include "stores/storage/compat/peer_book.hpp"
+#include "stores/storage/compat/peer_files.hpp"
 #include "stores/storage/fields.hpp"
 #include "stores/storage/log_base.hpp"
 #include "stores/storage/wal/wal_correct.hpp"

@@ -76,7 +76,7 @@ class UsersOfHosts : public testing::Test, protected VirtualHosts {
   TlsMode mode_ = TlsMode::required;
   std::optional<ErrorCode> last_refusal_;
   TemporaryDirectory folder_;
-  sim::Computer office_{surroundings(), "10.1.0.1", sim::Random(1)};
+  sim::Computer office_{environment(), "10.1.0.1", sim::Random(1)};
   const Authority authority_{"shop", wall_now()};
 };
 

@@ -92,7 +92,7 @@ class VirtualCluster : public testing::Test, public sim::SimCluster {
   // A machine with an empty disk, and its own directory of certificates.
   Server& add_server(std::uint64_t id, std::size_t founders) {
     const std::string host = fmt::format("10.0.0.{}", servers_.size() + 1);
-    Server& server = servers_.emplace_back(sim::Computer(surroundings_, host, sim::Random(servers_.size() + 1)));
+    Server& server = servers_.emplace_back(sim::Computer(environment_, host, sim::Random(servers_.size() + 1)));
     ReplicaOptions& options = server.options;
     options = {.cluster = "shop", .id = id, .members = {{id, host + ":7101"}}, .directory = "data"};
     for (std::uint64_t each = 1; each <= founders; ++each)
@@ -214,7 +214,7 @@ class VirtualCluster : public testing::Test, public sim::SimCluster {
   bool have_sessions_ = false;  // the founders
   TemporaryDirectory folder_;
   const std::filesystem::path tools_ = folder_.path() / "tools";
-  sim::Computer operator_{surroundings_, "10.1.0.1", sim::Random(99)};
+  sim::Computer operator_{environment_, "10.1.0.1", sim::Random(99)};
   const Authority authority_{"shop", now() - std::chrono::days(30)};
   std::deque<Server> servers_;
 };

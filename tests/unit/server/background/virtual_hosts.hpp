@@ -79,7 +79,7 @@ class Hosts : public testing::Test, public sim::SimCluster {
   void found(std::uint64_t size) {
     for (std::uint64_t id = 1; id <= size; ++id) {
       Server& server =
-          servers_.emplace_back(sim::Computer(surroundings_, fmt::format("10.0.0.{}", id), sim::Random(id)));
+          servers_.emplace_back(sim::Computer(environment_, fmt::format("10.0.0.{}", id), sim::Random(id)));
       server.options = {.cluster = "shop", .id = id, .members = {}, .directory = "data"};
       for (std::uint64_t each = 1; each <= size; ++each)
         server.options.members[each] = fmt::format("10.0.0.{}:7101", each);

@@ -75,14 +75,14 @@ class Deployment {
   void start_all(Start how);
   Result<SavedState> read_backup(const Result<BackupInfo>& saved, const ReadPiece& read);
   [[nodiscard]] std::vector<std::string> client_ports();
-  sim::Computer client_computer() { return {farm_.surroundings(), sim::HostFarm::address_of(200), sim::Random(200)}; }
+  sim::Computer client_computer() { return {farm_.environment(), sim::HostFarm::address_of(200), sim::Random(200)}; }
 
  private:
   void complete(HostOptions& options, const Layout& layout);
 
   std::string log_;
   sim::HostFarm farm_;
-  sim::Computer threads_computer_{farm_.surroundings(), sim::HostFarm::address_of(201), sim::Random(201)};
+  sim::Computer threads_computer_{farm_.environment(), sim::HostFarm::address_of(201), sim::Random(201)};
   std::deque<sim::SimThread> threads_;
   sim::SimPlatform threads_platform_{threads_computer_};
 };

@@ -111,7 +111,7 @@ class ReplicaDeployment final : public Deployment {
     sim::SimPlatform tool(farm().server(1).computer);
     sim::SimMedia media = survivor.copy(1);
     sim::SimDisk disk(tool.executor(), media);
-    SurvivorData data(disk, tool.executor(), farm().surroundings().run);
+    SurvivorData data(disk, tool.executor(), farm().environment().run);
     must(data.open({}));
     if (!data.info().problems.empty()) throw std::runtime_error("damaged: " + data.info().problems.front());
     must(recover_directory(tool, options_of(1), data, {}, {}));

@@ -191,7 +191,7 @@ class Histories : public testing::TestWithParam<std::uint16_t>, public sim::SimC
   // An empty directory. Without `founders`, it joins.
   Server& add_server(std::uint64_t id, const std::vector<std::uint64_t>& founders) {
     const std::string host = host_of(id);
-    Server& server = servers_.emplace_back(sim::Computer(surroundings_, host, sim::Random(random_.next())));
+    Server& server = servers_.emplace_back(sim::Computer(environment_, host, sim::Random(random_.next())));
     ReplicaOptions& options = server.options;
     options = {.cluster = "shop", .id = id, .members = {{id, host + ":7101"}}, .directory = "data"};
     for (const std::uint64_t each : founders)
@@ -320,7 +320,7 @@ class Histories : public testing::TestWithParam<std::uint16_t>, public sim::SimC
   sim::Random random_{49};
 
  private:
-  sim::Computer users_computer_{surroundings_, "10.1.0.1", sim::Random(99)};
+  sim::Computer users_computer_{environment_, "10.1.0.1", sim::Random(99)};
   std::deque<Server> servers_;
   std::deque<Caller> callers_;
 };

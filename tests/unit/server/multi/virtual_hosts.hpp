@@ -44,12 +44,12 @@ class VirtualHosts : public sim::HostFarm {
     for (std::uint64_t id = 1; id <= size(); ++id)
       addresses.push_back(server(id).options.clients.listen);
     const std::uint64_t id = 200 + remotes_.size();
-    return remotes_.emplace_back(sim::Computer(surroundings(), address_of(id), sim::Random(seed_ + id)), addresses,
+    return remotes_.emplace_back(sim::Computer(environment(), address_of(id), sim::Random(seed_ + id)), addresses,
                                  exactly_once);
   }
   // The status and the body of the reply.
   std::string ask(std::uint64_t id, std::string_view target, std::optional<std::string_view> body = {}) {
-    sim::Computer computer(surroundings(), address_of(199), sim::Random(seed_));
+    sim::Computer computer(environment(), address_of(199), sim::Random(seed_));
     sim::SimPlatform platform(computer);
     const auto reply =
         call_admin(platform, {{address_of(id), "9101", std::string(sim::simulated_token)}}, target, body, 2min);

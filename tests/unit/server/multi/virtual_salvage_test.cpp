@@ -32,7 +32,7 @@ class HostSalvage : public BackupTest {
   }
   sim::SimMedia& media(std::uint64_t id = 1) { return server(id).computer.media; }
   void with_copy_of(std::uint64_t id, const std::function<void(StoppedHost&)>& use) {
-    sim::Computer other(surroundings(), address_of(99), sim::Random(1));
+    sim::Computer other(environment(), address_of(99), sim::Random(1));
     const MediaFiles files = files_of(media(id));
     replace_files(other.media, files);
     sim::SimPlatform platform(other);

@@ -6,6 +6,7 @@
 
 #include "keel/base/secret.hpp"
 #include "server/admin/command_body.hpp"
+#include "server/admin/group_change.hpp"
 #include "server/admin/request.hpp"
 #include "temporary_directory.hpp"
 
