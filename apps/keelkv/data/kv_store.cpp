@@ -193,7 +193,7 @@ void KvStore::clear() {
   cleared->expiries.swap(expiries_);
   cleared->keys = keys_.clear();
   // After an earlier `clear` in the same batch there are only a few new keys, which are freed at once.
-  if (cleared_ == nullptr) cleared_ = std::move(cleared);
+  if (cleared_keys_ == nullptr) cleared_keys_ = std::move(cleared);
   cleared_ = index_;
   hash_ = 0;
   contents_ = 0;

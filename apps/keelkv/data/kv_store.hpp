@@ -85,7 +85,7 @@ class KvStore {
   void erase(Entry& entry);
   void clear();
   // What `clear` has removed but not freed. Null if there is nothing.
-  [[nodiscard]] std::unique_ptr<ClearedKeys> take_cleared_keys() { return std::move(cleared_); }
+  [[nodiscard]] std::unique_ptr<ClearedKeys> take_cleared_keys() { return std::move(cleared_keys_); }
   // A different number at each call. It depends only on the log, like everything else here.
   [[nodiscard]] std::uint64_t random() { return mix(random_++); }
 
@@ -135,7 +135,7 @@ class KvStore {
   std::uint64_t random_ = 0;
   std::size_t may_remove_ = 0;  // expired keys that may still be removed for the current entry
   bool uses_rules_of_0_1_ = false;
-  std::unique_ptr<ClearedKeys> cleared_;
+  std::unique_ptr<ClearedKeys> cleared_keys_;
   std::uint64_t hash_ = 0;
   std::uint64_t contents_ = 0;  // bytes of keys and values in memory
   // For each hash slot, the index at which a key was last removed. Empty until the first removal.
