@@ -69,6 +69,7 @@ class HostThread final : public ServerThreads {
     platform().executor().post([this, then = std::move(then)]() mutable { host_.release(std::move(then)); });
   }
   const EventLog& log() override { return host_.log(); }
+  [[nodiscard]] bool is_shared_by_tasks() const override { return true; }  // through their Group
 
   multi::MultiHost host_;
 };

@@ -91,6 +91,7 @@ class Replica::Core final : public ServerThreads {
   void stop_server() override { host_.stop(); }
   void release_server(Task then) override;
   const EventLog& log() override { return host_.log(); }
+  [[nodiscard]] bool is_shared_by_tasks() const override { return false; }
 
   TcpTransport* transport_ = nullptr;  // owned by `host_`
   HostCore host_;

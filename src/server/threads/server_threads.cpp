@@ -111,7 +111,7 @@ void ServerThreads::end() {
 
 // Leader tasks may use the server until they return, and then post a report to the loop.
 void ServerThreads::end_leader_threads() {
-  if (!leader_threads_->was_used()) return;
+  if (!leader_threads_->was_used() || (is_shared_by_tasks() && leader_threads_->is_in_a_task())) return;
   // If nobody runs the loop, the calls of the tasks must fail instead of waiting.
   if (is_on_main_loop()) platform_.executor().close();
   leader_threads_->wait();

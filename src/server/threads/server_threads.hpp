@@ -59,6 +59,8 @@ class ServerThreads : public std::enable_shared_from_this<ServerThreads> {
   // Runs `then` on the main loop, after the callbacks that were posted before, which may still use a state machine.
   virtual void release_server(Task then) = 0;
   virtual const EventLog& log() = 0;
+  // Whether leader tasks keep the server alive themselves. A task that ends the server then need not wait for the others.
+  [[nodiscard]] virtual bool is_shared_by_tasks() const = 0;
 
   void run_on_new_thread(AsioExecutor& executor);
   void log_error(std::string_view line);

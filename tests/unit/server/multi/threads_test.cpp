@@ -2,6 +2,7 @@
 #include <array>
 #include <fstream>
 #include <future>
+#include <latch>
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>
@@ -234,6 +235,25 @@ TEST_P(RealHosts, ATaskRunsWhileItsGroupIsLedHereAndEndsWithTheReplicaOrTheHost)
   EXPECT_EQ(second.wait_for(Duration()), std::future_status::timeout);
   host.close();
   EXPECT_EQ(second.wait_for(Duration()), std::future_status::ready);
+}
+
+TEST_P(RealHosts, ALeaderTaskMayDestroyTheHostWhileAnotherWaitsForIt) {
+  std::optional<Host> host = Host::open(options_of(1, 1)).value();
+  ASSERT_TRUE(host->create_group({.id = 7, .voters = {1}}, patient).get());
+  const Group group = host->group(7).value();
+  std::latch started(1);
+  std::latch destroyed(1);
+  const LeaderTask waiting = group.while_leading([&](const std::stop_token&, const Leadership&) {
+    started.count_down();
+    destroyed.wait();
+  });
+  started.wait();
+  const LeaderTask destroying = group.while_leading([&](const std::stop_token&, const Leadership&) {
+    host.reset();
+    destroyed.count_down();
+  });
+  destroyed.wait();
+  EXPECT_EQ(group.submit("a").get().error().code, ErrorCode::stopping);
 }
 
 TEST_P(RealHosts, AGroupsMachineMayHaveAThreadOfItsOwn) {
