@@ -6,10 +6,15 @@
 
 namespace keel {
 
+void PeerFormats::heard(NodeId member, std::uint16_t newest) {
+  const Member* const listed = raft.configurations().current()->find(member);
+  formats_[member] = {newest, listed == nullptr ? Index() : listed->added};
+}
+
 std::uint16_t PeerFormats::common() const {
   std::uint16_t level = std::min(options.newest_format, newest_format);
-  for (const auto& [id, newest] : formats_)
-    level = std::min(level, newest);
+  for (const auto& [id, report] : formats_)
+    level = std::min(level, report.newest);
   return level;
 }
 
@@ -24,10 +29,10 @@ Result<void> PeerFormats::check(std::uint32_t level) const {
   for (const NodeId id : raft.cluster().members()) {
     const auto heard = formats_.find(id);
     if (id == options.raft.id || level == 1) continue;
-    if (heard == formats_.end()) {
+    if (heard == formats_.end() || heard->second.added != raft.configurations().current()->find(id)->added) {
       return fail(ErrorCode::wrong_version, fmt::format("node {} has not said yet which formats it reads", id.value()));
     }
-    if (heard->second < level) return too_old(id, heard->second);
+    if (heard->second.newest < level) return too_old(id, heard->second.newest);
   }
   return {};
 }

@@ -16,17 +16,22 @@ struct PeerFormatsNeeds {
 // The newest format level that each member can read, as far as this node has heard.
 class PeerFormats : private PeerFormatsNeeds {
  public:
+  struct Report {
+    std::uint16_t newest = 0;
+    Index added;  // Member::added at the time. A later holder of the same id may run an older release.
+  };
+
   explicit PeerFormats(const PeerFormatsNeeds& needs) : PeerFormatsNeeds(needs) {}
 
-  void heard(NodeId member, std::uint16_t newest) { formats_[member] = newest; }
-  [[nodiscard]] const std::map<NodeId, std::uint16_t>& by_member() const { return formats_; }
+  void heard(NodeId member, std::uint16_t newest);
+  [[nodiscard]] const std::map<NodeId, Report>& by_member() const { return formats_; }
   // The highest format level that this node and all members heard so far can read.
   [[nodiscard]] std::uint16_t common() const;
   // Error: `wrong_version`.
   [[nodiscard]] Result<void> check(std::uint32_t level) const;
 
  private:
-  std::map<NodeId, std::uint16_t> formats_;
+  std::map<NodeId, Report> formats_;
 };
 
 }  // namespace keel

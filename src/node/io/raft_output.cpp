@@ -57,8 +57,11 @@ void RaftOutput::handle(Output& out, const Route* route) {
   if (out.write) start_write(*out.write);
   if (!node.runs()) return;
   if (out.members != nullptr) {
+    for (const NodeId peer : membership.leaving_with(*out.members)) {
+      hand_over.forget_peer(peer);
+      clock.forget_member(peer);
+    }
     membership.changed(out.members);
-    hand_over.members_changed(*out.members);
     follow_settings();
   }
   for (const Fetch& wanted : out.fetch)

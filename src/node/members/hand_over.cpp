@@ -133,11 +133,6 @@ void HandOver::became_leader() {
   loading_since_.reset();
 }
 
-// A member that is removed may return with the same id, but with another disk and state machine.
-void HandOver::members_changed(const Configuration& members) {
-  std::erase_if(peer_fitness_, [&](const auto& report) { return members.find(report.first) == nullptr; });
-}
-
 // A hand-over is retried only after a while, because nothing can be appended during a transfer.
 void HandOver::hand_over_if_unfit() {
   if (raft.role() != RoleName::leader || node.now() < next_hand_over_) return;

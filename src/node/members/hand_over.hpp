@@ -76,11 +76,11 @@ class HandOver : private HandOverNeeds {
 
   // Raft's events.
   void became_leader();
-  void members_changed(const Configuration& members);
   void leader_changed(NodeId leader) { transfers_.leader_changed(leader, node.completions()); }
   void transfer_ended(const TransferEnded& event) { transfers_.ended(event, node.now(), node.completions()); }
 
   void peer_reported(NodeId peer, Fitness fitness) { peer_fitness_[peer] = fitness; }
+  void forget_peer(NodeId peer) { peer_fitness_.erase(peer); }
   // What the current members have reported since this node became leader.
   [[nodiscard]] const std::map<NodeId, Fitness>& peer_fitness() const { return peer_fitness_; }
 

@@ -79,6 +79,15 @@ void Membership::changed(std::shared_ptr<const Configuration> in_force) {
   warn_of_options();
 }
 
+std::vector<NodeId> Membership::leaving_with(const Configuration& next) const {
+  std::vector<NodeId> leaving;
+  for (const Member& member : known_members()) {
+    const Member* const same_id = next.find(member.id);
+    if (same_id == nullptr || same_id->added != member.added) leaving.push_back(member.id);
+  }
+  return leaving;
+}
+
 void Membership::set_contacts(std::vector<Member> members) {
   contacts_ = std::move(members);
   node.guard([this] { connect_members(); });

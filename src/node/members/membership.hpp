@@ -36,6 +36,8 @@ class Membership : private MembershipNeeds {
   void start();
   void run();
   [[nodiscard]] std::optional<Instant> next_deadline() const;
+  // The members that `next` removes or replaces. Their ids may return, but what they have reported no longer holds.
+  [[nodiscard]] std::vector<NodeId> leaving_with(const Configuration& next) const;
   void changed(std::shared_ptr<const Configuration> in_force);
   // See NodeOptions::contacts.
   void set_contacts(std::vector<Member> members);

@@ -90,6 +90,10 @@ std::vector<ClockDiffers> LogClock::take_changes(const Cluster& cluster) {
   check(self_, executor_.wall_now() - median);
   for (const auto& [member, started] : clock_at_start_)
     check(member, started + uptime() - median);
+  for (const NodeId whose : std::set(differing_)) {
+    const bool has_left = whose != self_ && whose != nobody && !clock_at_start_.contains(whose);
+    if (has_left) check(whose, {});
+  }
   check(nobody, std::max(last_ - median, WallTime::duration{}));
   return changes;
 }

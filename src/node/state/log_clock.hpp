@@ -42,6 +42,7 @@ class LogClock {
   void observe(WallTime time) { last_ = std::max(last_, time); }
   // Takes a member's clock, as it has just reported it.
   void set_member_clock(NodeId member, WallTime clock);
+  void forget_member(NodeId member) { clock_at_start_.erase(member); }
   // The time for new entries. It does not change within a turn.
   [[nodiscard]] WallTime stamp(const Cluster& cluster);
   void end_turn() { now_.reset(); }
@@ -61,8 +62,8 @@ class LogClock {
   WallTime last_{};              // the time of the last entry that has a time
   std::optional<WallTime> now_;  // this turn's stamp
   bool known_ = false;
-  std::map<NodeId, WallTime>
-      clock_at_start_;          // what each member's clock showed when this node's monotonic clock was at 0
+  // What each member's clock showed when this node's monotonic clock was at 0.
+  std::map<NodeId, WallTime> clock_at_start_;
   std::set<NodeId> differing_;  // as last reported by `take_changes`; `nobody` stands for the log's time
 };
 

@@ -25,7 +25,12 @@ void MachineReports::set_members(const Configuration& configuration, NodeId self
   for (auto& [id, peer] : peers_)
     peer.is_member = false;
   for (const Member& member : configuration.members) {
-    if (member.id != self) peers_[member.id].is_member = true;
+    if (member.id == self) continue;
+    Peer& peer = peers_[member.id];
+    // A report from before this membership may come from an earlier holder of the id, so the member is asked again.
+    if (peer.added != member.added && peer.directory != member.directory) peer = Peer();
+    peer.added = member.added;
+    peer.is_member = true;
   }
   if (!keep_others) std::erase_if(peers_, [](const auto& each) { return !each.second.is_member; });
   next_ = Instant();

@@ -45,6 +45,7 @@ class MachineReports {
     std::uint32_t start = 0;   // the peer's Run::count when it sent `facts`
     std::uint64_t number = 0;  // the number of the report with `facts`
     MachineFacts facts;
+    Index added;  // Member::added, when the peer was last listed as a member
     bool is_member = false;
     bool has_ours = false;
     bool wants_answer = false;

@@ -191,8 +191,8 @@ void LogRepair::replace_entries() {
 
 // Peers of version 0.2 are not asked, because they would pass the request to its gate.
 void LogRepair::ask_for_entry(Index index) {
-  for (const auto& [peer, newest] : formats.by_member()) {
-    if (newest < format_with_directories) {
+  for (const auto& [peer, report] : formats.by_member()) {
+    if (report.newest < format_with_directories) {
       if (peer == raft.leader()) damaged_.peer_lacks(true, false);
       continue;
     }

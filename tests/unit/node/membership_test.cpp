@@ -255,5 +255,22 @@ TEST(SharedSettings, DecideWhenAForwardedCommandIsRepeated) {
   EXPECT_TRUE(command->ok()) << command->text();
 }
 
+TEST(ReturningId, InheritsNeitherFitnessNorFormats) {
+  TestCluster cluster(3, [](NodeOptions& options) { options.founding_format = 2; });
+  cluster.elect(1);
+  const auto change = [&](std::vector<MemberChange> changes, const ChangeOptions& options = {}) {
+    auto ended = cluster.change(1, std::move(changes), options);
+    cluster.executor.advance(1s);
+    return ended;
+  };
+  cluster.executor.advance(1s);
+  ASSERT_TRUE(cluster.node(1).status().peer_fitness.contains(NodeId(3)));
+  cluster.crash(3);
+  ASSERT_TRUE(change({{NodeId(3), MemberRole::none}})->ok());
+  ASSERT_TRUE(change({{NodeId(3), MemberRole::learner, "10.0.0.3:7100"}})->ok());
+  EXPECT_FALSE(cluster.node(1).status().peer_fitness.contains(NodeId(3)));
+  EXPECT_EQ(change({}, {.cluster = {.format_level = 3}})->code(), ErrorCode::wrong_version);
+}
+
 }  // namespace
 }  // namespace keel::test

@@ -94,5 +94,13 @@ TEST_F(LogClockTest, TheLogsTimeIsReportedOnlyIfItIsAhead) {
   EXPECT_EQ(clock.take_changes(raft().cluster()).size(), 1u);
 }
 
+TEST_F(LogClockTest, TheWarningAboutAClockEndsWhenItsMemberLeaves) {
+  clock.set_member_clock(NodeId(2), executor.wall_now() + 5h);
+  ASSERT_EQ(clock.take_changes(raft().cluster()).size(), 1u);
+  clock.forget_member(NodeId(2));
+  EXPECT_EQ(clock.take_changes(raft().cluster()).size(), 1u);
+  EXPECT_TRUE(clock.take_changes(raft().cluster()).empty());
+}
+
 }  // namespace
 }  // namespace keel::test

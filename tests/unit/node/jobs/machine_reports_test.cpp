@@ -136,5 +136,18 @@ TEST_F(MachineReportsTest, AnAnswerDoesNotCountTowardsAMembersSilence) {
   EXPECT_TRUE(reports.is_silent(NodeId(2)));
 }
 
+TEST_F(MachineReportsTest, ALateReportOfARemovedMemberDoesNotCountForItsSuccessor) {
+  set_members({1});
+  receive({.number = 1, .facts = {.version = 2}});
+  Configuration again;
+  again.members = {{.id = NodeId(1)}, {.id = NodeId(2), .added = Index(9)}};
+  reports.set_members(again, NodeId(1), false);
+  EXPECT_EQ(reports.of(again.members[1]), nullptr);
+  EXPECT_EQ(due(), 1u);
+  receive({.number = 1}, 1, 21);
+  reports.set_members(again, NodeId(1), false);
+  EXPECT_NE(reports.of(again.members[1]), nullptr);
+}
+
 }  // namespace
 }  // namespace keel::test
