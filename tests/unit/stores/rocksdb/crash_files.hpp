@@ -11,11 +11,22 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <thread>
 #include <utility>
 
 #include "store_crashes.hpp"
 
 namespace keel::test {
+
+// RocksDB sleeps for a second after each failed flush, and a crash test makes many of them fail.
+class EnvWithoutSleep final : public rocksdb::EnvWrapper {
+ public:
+  explicit EnvWithoutSleep(const std::shared_ptr<rocksdb::FileSystem>& files)
+      : EnvWrapper(rocksdb::NewCompositeEnv(files)) {
+    file_system_ = files;
+  }
+  void SleepForMicroseconds(int /*micros*/) override { std::this_thread::yield(); }
+};
 
 // Counts the operations that change a file or directory. From the chosen one on, all of them fail, as if the process had
 // ended there; the first of them still writes a half of its bytes. Created, renamed and deleted files stay so.
@@ -24,8 +35,8 @@ class CrashFiles final : public rocksdb::FileSystemWrapper {
   static CrashFiles& get() { return *shared(); }
   // For RocksdbOptions::configure.
   static void use(rocksdb::Options& options) {
-    static const std::unique_ptr<rocksdb::Env> env = rocksdb::NewCompositeEnv(shared());
-    options.env = env.get();
+    static EnvWithoutSleep env(shared());
+    options.env = &env;
     // Faster starts: files of this size are allocated, and so many threads begun.
     options.write_buffer_size = 64 << 10;
     options.max_file_opening_threads = 1;
