@@ -21,7 +21,9 @@ SpaceBudget::Copies LogCleaner::plan() {
     if (place.carrier == Index() || place.carrier > until_) return;
     loads_.emplace(place.carrier, load);
     copies.bytes += place.bytes + carrier_overhead;
-    copies.gaps += log_.budget().gap_before(place.bytes);
+    const std::uint64_t gap = log_.budget().gap_before(place.bytes);
+    copies.gaps += gap;
+    copies.large += gap == 0 ? 0 : 1;
   };
   for (const auto& [id, group] : log_.groups()) {
     if (group.summarized_at() <= until_) summarized_.push_back(id);

@@ -87,8 +87,12 @@ bool SpaceBudget::wants_cleaning(std::uint64_t left, const Contents& log) {
 bool SpaceBudget::allows_copying(std::uint64_t left, const Copies& copies) {
   // `left` includes the end of each segment, which has the trailer, and stays empty where the next batch does not fit.
   constexpr std::uint64_t trailer = parity_bytes + trailer_bytes;
-  const std::uint64_t ends = (copies.bytes + segment_ - 1) / segment_;
-  const std::uint64_t usual_gaps = ends * std::min(copies.bytes, segment_ / 8);
+  const std::uint64_t packed = (copies.bytes + segment_ - 1) / segment_;
+  const std::uint64_t usual_gaps = packed * std::min(copies.bytes, segment_ / 8);
+  // Gaps need further segments, with gaps of their own. Eight carriers of 28 KiB need eight segments of 64 KiB, not
+  // four, because two of them and a trailer do not fit into one.
+  const std::uint64_t least_filling = std::max<std::uint64_t>(without(segment_, trailer + largest_carrier_), 1);
+  const std::uint64_t ends = std::max(packed, std::min(copies.large, (copies.bytes / least_filling) + 1));
   const std::uint64_t gaps = std::min(usual_gaps + copies.gaps, std::max(usual_gaps, ends * largest_carrier_));
   const std::uint64_t needed = copies.bytes + gaps + ((ends + 1) * trailer) + (segment_ / 16);
   needed_to_copy_ = left < needed ? needed : 0;

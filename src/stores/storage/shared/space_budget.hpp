@@ -51,7 +51,8 @@ class SpaceBudget {
   [[nodiscard]] bool wants_cleaning(std::uint64_t left, const Contents& log);
   struct Copies {
     std::uint64_t bytes = 0;
-    std::uint64_t gaps = 0;  // the sum of `gap_before` for all carriers
+    std::uint64_t gaps = 0;   // the sum of `gap_before` for all carriers
+    std::uint64_t large = 0;  // the number of large carriers
   };
   // The bytes that a large carrier may leave empty at the end of a segment, because the carrier goes into the next
   // segment.

@@ -373,6 +373,31 @@ TEST(SharedLog, AFullDiskIsFreedWithoutNewSpace) {
       shared.wait<std::vector<Entry>>([&](auto done) { kept.read({Index(1), last}, 1u << 20, std::move(done)); }));
 }
 
+TEST(SharedLog, CopiesOfLargeEntriesNeverOverfillTheDisk) {
+  for (const std::size_t entry_bytes : {17'000, 19'000, 28'000, 33'000, 45'000}) {
+    for (std::uint64_t capacity = 700'000; capacity < 1'600'000; capacity += 25'000) {
+      SCOPED_TRACE(testing::Message() << "entries of " << entry_bytes << " bytes on a disk of " << capacity);
+      SharedDisk shared;
+      shared.media.set_capacity(capacity);
+      ASSERT_TRUE(shared.open());
+      shared.log->begin_group(GroupId(1), {});
+      shared.log->begin_group(GroupId(2), {});
+      shared::GroupLog kept(*shared.log, GroupId(1));
+      shared::GroupLog removed(*shared.log, GroupId(2));
+      const auto write = [&](shared::GroupLog& log, const WriteBatch& batch) {
+        return shared.wait<void>([&](Completion<void> done) { log.write(batch, std::move(done)); });
+      };
+      ASSERT_TRUE(write(kept, conformance::append(Index(1), Index(8), Term(1), entry_bytes)));
+      const std::uint64_t reserve = shared::SpaceBudget::min_free_bytes(64u << 10);
+      for (Index last(1); last <= Index(30) && kept.stats().free_bytes > reserve; ++last)
+        ASSERT_TRUE(write(removed, conformance::append(last, last, Term(1), 4000)));
+      shared.log->begin_group(GroupId(2), {});
+      shared.executor->advance(std::chrono::seconds(10));
+      ASSERT_TRUE(write(kept, conformance::append(Index(9), Index(9), Term(1), 10)));
+    }
+  }
+}
+
 TEST(SpaceBudget, ALargeCarrierLeavesOneGapHoweverManySegmentsItFills) {
   constexpr std::uint64_t segment = 1u << 20;
   shared::SpaceBudget budget(segment);
