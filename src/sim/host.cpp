@@ -96,8 +96,8 @@ void Host::make_stores() {
                                       [&world, id](const Recovered& rest) { world.checks_.opened_damaged(id, rest); },
                                       [&world, id](const WriteBatch& batch) { world.on_write(id, batch); },
                                       [this] {
-                                        bootstrapped_ = true;
                                         world_.on_durable(id_);
+                                        if (world_.checks_.durable(id_).last() > Index()) bootstrapped_ = true;
                                       }});
   snapshots_ = std::make_unique<WatchedSnapshots>(
       make_snapshots(), world_.options_.snapshot_piece_bytes,
@@ -106,8 +106,8 @@ void Host::make_stores() {
                                 [&world, id](Index index) { world.checks_.drops(id, index); }});
 }
 
-// A node with an empty log bootstraps or joins. If its log has been durable before, the contents were lost, and the
-// node does neither.
+// A node with an empty log bootstraps or joins. If its log has had a durable entry before, the contents were lost, and
+// the node does neither. Notes alone do not count, because a joining node writes them before its first entry.
 Result<std::unique_ptr<Node>> Host::start_node() {
   Transport& network = world_.network_.transport(id_);
   if (world_.options_.make_transport) transport_ = world_.options_.make_transport(id_, network, executor_);

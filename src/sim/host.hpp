@@ -66,6 +66,11 @@ class Host final : private Observer {
     machine_image_ = {};
     bootstrapped_ = !media_.files().empty();
   }
+  // Inserts a disk that has lost nothing. If its log is empty, the node's first start on it was interrupted.
+  void swap_disk(SimMedia media) {
+    replace_disk(std::move(media));
+    bootstrapped_ = false;
+  }
   void renew_disk();
   [[nodiscard]] NodeOptions& options() { return options_; }
   [[nodiscard]] Owner owner() const { return executor_.owner(); }
@@ -96,7 +101,7 @@ class Host final : private Observer {
   std::shared_ptr<SnapshotImage> snapshot_image_;
   MachineImage machine_image_;
   MachineCounts machine_counts_;
-  bool bootstrapped_ = false;  // the node's log has been durable before
+  bool bootstrapped_ = false;  // the node's log has had a durable entry
   bool joins_ = false;         // at its first start the node joins a cluster instead of founding one
   bool paused_ = false;
   bool failed_ = false;

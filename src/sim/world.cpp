@@ -193,7 +193,7 @@ void World::renew_disk(NodeArg node) {
 SimMedia World::swap_disk(NodeArg node, SimMedia media) {
   if (is_up(node)) fail("script", fmt::format("node {} is up: stop it before swapping its disk", node.id.value()));
   SimMedia before = disk(node).copy(random_.next());
-  host(node).replace_disk(std::move(media));
+  host(node).swap_disk(std::move(media));
   checks_.disk_swapped(node.id);
   return before;
 }

@@ -32,6 +32,24 @@ TEST(World, TellsNobodyWhenItEnds) {
   EXPECT_EQ(told, 0);
 }
 
+TEST(World, RepeatsAJoinThatACrashHasInterruptedAfterTheNotes) {
+  int empty_logs = 0;
+  for (std::uint64_t seed = 1; seed <= 8; ++seed) {
+    World world({.nodes = 2, .seed = seed, .log = LogKind::write_ahead});
+    const NodeId joiner(2);
+    world.crash(joiner);
+    world.renew_disk(joiner);
+    world.restart(joiner);
+    while (world.checks().durable(joiner).notes.empty())
+      ASSERT_TRUE(world.step());
+    world.crash(joiner);
+    const Result<void> started = world.try_restart(joiner);
+    ASSERT_TRUE(started) << started.error().message;
+    empty_logs += world.checks().durable(joiner).last() == Index() ? 1 : 0;
+  }
+  EXPECT_GT(empty_logs, 0) << "the first entry survived every crash";
+}
+
 // The inputs that one node receives at the same time.
 struct ArrivalTimes final : TraceSink {
   void on_trace(const TraceEvent& event) override {
