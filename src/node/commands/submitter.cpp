@@ -21,11 +21,6 @@ Error reserved_kind(EntryKind kind) {
                       static_cast<unsigned>(EntryKind::session), static_cast<unsigned>(EntryKind::application))};
 }
 
-Forwards::Restrictions restrictions_in(const Raft& raft) {
-  const AccessList& access = raft.configurations().current()->access;
-  return {.has_users = !access.users.empty(), .requires_tls = access.requires_tls};
-}
-
 }  // namespace
 
 void Submitter::submit(ByteView bytes, SubmitOptions submitted, Completion<Applied> done) {
@@ -140,7 +135,7 @@ void Submitter::forward(ByteView bytes, SubmitOptions submitted, Completion<Appl
                            .request = std::move(request),
                            .bytes = bytes.size(),
                            .directory = metadata.directory_of(leader),
-                           .judged_under = restrictions_in(raft)},
+                           .judged_under = AccessRestrictions(raft.configurations().current()->access)},
                           node.now());
   messenger.send_next_turn(leader, std::move(request));
   node.wake();
@@ -162,12 +157,8 @@ void Submitter::run() {
   const Instant now = node.now();
   commands_.expire(now, node.completions());
   forwards_.expire(now, node.completions());
-  for (Forwards::Resend& again : forwards_.unconfirmed(now)) {
-    // Do not resend if the access list has become stricter: the leader would assume that the command was checked
-    // against the new list. The first request may have arrived, so the outcome stays unknown.
-    if (restrictions_in(raft).exceed(again.judged_under)) continue;
+  for (Forwards::Resend& again : forwards_.unconfirmed(now))
     messenger.send_next_turn(again.leader, std::move(again.request));
-  }
 }
 
 std::optional<Instant> Submitter::next_deadline() const {

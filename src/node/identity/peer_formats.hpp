@@ -25,6 +25,11 @@ class PeerFormats : private PeerFormatsNeeds {
 
   void heard(NodeId member, std::uint16_t newest);
   [[nodiscard]] const std::map<NodeId, Report>& by_member() const { return formats_; }
+  // False if the member has not been heard yet.
+  [[nodiscard]] bool reads(NodeId member, std::uint32_t level) const {
+    const auto heard = formats_.find(member);
+    return heard != formats_.end() && heard->second.newest >= level;
+  }
   // The highest format level that this node and all members heard so far can read.
   [[nodiscard]] std::uint16_t common() const;
   // Error: `wrong_version`.

@@ -8,6 +8,7 @@
 
 #include "core/base/timeout.hpp"
 #include "core/raft/access_list.hpp"
+#include "node/state/forwards.hpp"
 
 namespace keel {
 namespace {
@@ -60,13 +61,6 @@ bool awaits_report(const Raft& raft, const MembershipChange& change) {
   const std::span<const NodeId> voters = raft.cluster().incoming();
   const auto staying = std::ranges::count_if(voters, stays);
   return staying < std::ssize(voters) && doubtful > 0 && 2 * doubtful >= staying + std::ssize(change.promoted);
-}
-
-// Followers confirm their access list before they forward, unless they know no users or run an earlier release. Only
-// then must the leader refuse those that lag, which also refuses callers whom the change does not concern.
-bool may_go_unnoticed(const Configuration& current, const AccessList& next) {
-  if (current.format_level < format_with_histories) return true;
-  return (current.access.users.empty() && !next.users.empty()) || (!current.access.requires_tls && next.requires_tls);
 }
 
 Error another_change() {
@@ -152,7 +146,13 @@ ClusterChange MemberChanges::with_revocations(const MembershipChange& change, co
   return cluster;
 }
 
-bool MemberChanges::lacks_access_list(NodeId peer) const {
+// The peer's progress says little about an earlier message, because an acknowledgement can overtake a command. But it is
+// all that release 0.3 tells, and that release never confirms its list.
+bool MemberChanges::is_judged_by_old_list(NodeId peer, std::uint64_t tag) const {
+  if (formats.reads(peer, format_with_histories)) {
+    const Configuration& committed = *raft.configurations().at(std::max(raft.commit(), Index(1)));
+    return !AccessRestrictions(committed.access).are_all_in(tag);
+  }
   const auto* leader = std::get_if<Leader>(&raft.role_state());
   if (leader == nullptr || last_access_change_.term != raft.term()) return false;
   const LogPosition needed = is_changing(raft) ? completed_access_change_ : last_access_change_;
@@ -235,15 +235,13 @@ ChangeEnd MemberChanges::propose_step(MembershipChange& change) {
     return std::nullopt;
   }
   if (learners.empty() && is_wanted && !is_changing(raft) && awaits_report(raft, change)) return std::nullopt;
-  const bool is_needed_to_forward =
-      change.cluster.access && may_go_unnoticed(*raft.configurations().current(), *change.cluster.access);
   const auto proposed =
       learners.empty() ? raft.change_members(change.changes, change.expected, with_revocations(change, known), known)
                        : raft.change_members(learners, change.expected, {}, known);
   if (proposed) {
     change.step = *proposed;
     change.is_last_step = learners.empty();
-    if (change.is_last_step && is_needed_to_forward) last_access_change_ = *proposed;
+    if (change.is_last_step && change.cluster.access) last_access_change_ = *proposed;
     for (const MemberChange& learner : learners)
       change.added.push_back(learner.id);
     return std::nullopt;

@@ -50,9 +50,9 @@ class MemberChanges : private MemberChangesNeeds {
   void run();
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   void end_all(const Error& why);
-  // Whether the peer lacks a change of the access list that this leader has completed, and that a peer must have before
-  // it forwards commands.
-  [[nodiscard]] bool lacks_access_list(NodeId peer) const;
+  // On a leader: whether the peer has admitted the forwarded command with this tag before it knew of a committed change
+  // of the access list, and without confirming its list.
+  [[nodiscard]] bool is_judged_by_old_list(NodeId peer, std::uint64_t tag) const;
 
  private:
   [[nodiscard]] std::vector<MemberChange> new_learners(const MembershipChange& change) const;
@@ -64,7 +64,7 @@ class MemberChanges : private MemberChangesNeeds {
   void remove_added_learners(const MembershipChange& change);
 
   std::list<MembershipChange> changes_;  // oldest first
-  LogPosition last_access_change_;       // this node's last proposed access change that peers need before they forward
+  LogPosition last_access_change_;       // the last change of the access list that this node has proposed
   LogPosition completed_access_change_;  // the latest value of `last_access_change_` that is complete
 };
 

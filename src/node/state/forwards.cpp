@@ -10,7 +10,7 @@ Forwards::Forwards(std::uint64_t drawn, Duration patience)
     : patience_(patience), next_tag_((drawn << forward_count_bits) + 1) {}
 
 ForwardRequest Forwards::add(Waiting command, Instant now) {
-  const std::uint64_t tag = command.request.tag = next_tag_++;
+  const std::uint64_t tag = command.request.tag = command.judged_under.put_into(next_tag_++);
   deadlines_.add(command.deadline, tag);
   repetitions_.add(now + patience_, {tag, patience_});
   bytes_ += command.bytes;
@@ -24,7 +24,7 @@ std::vector<Forwards::Resend> Forwards::unconfirmed(Instant now) {
   repetitions_.expire(now, [&](const Repetition& due) {
     const auto at = waiting_.find(due.tag);
     if (at == waiting_.end() || at->second.confirmed) return false;
-    requests.push_back({at->second.leader, at->second.request, at->second.judged_under});
+    requests.push_back({at->second.leader, at->second.request});
     next.push_back({due.tag, 2 * due.after});
     return true;
   });

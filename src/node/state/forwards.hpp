@@ -4,17 +4,36 @@
 #include <optional>
 #include <vector>
 
+#include "keel/raft/access.hpp"
 #include "keel/wire/peer_message.hpp"
 #include "node/state/completion_queue.hpp"
 #include "node/state/deadlines.hpp"
 
 namespace keel {
 
-// A tag identifies one forwarded command of a node. Its upper bits are drawn at each start, its lower bits count up. So
-// a node never takes a reply to an earlier start's command for a reply to one of its own, even if its directory was
-// lost in between.
-inline constexpr unsigned forward_run_bits = 24;
-inline constexpr unsigned forward_count_bits = 64 - forward_run_bits;
+// A tag identifies one forwarded command of a node. Its two highest bits are the AccessRestrictions, the next 24 are
+// drawn at each start, and the others count up. So a node never takes a reply to an earlier start's command for a reply
+// to one of its own, even if its directory was lost in between.
+inline constexpr unsigned forward_count_bits = 38;
+
+// The parts of the access list that lock out callers once they are set. A follower that lacks them does not confirm its
+// list before it forwards those callers' commands. So each tag records which of them its sender knew, and the leader
+// compares that with its own list. Release 0.3 draws these bits at random, and ignores them.
+class AccessRestrictions {
+ public:
+  AccessRestrictions() = default;
+  explicit AccessRestrictions(const AccessList& access)
+      : bits_((access.users.empty() ? 0 : has_users) | (access.requires_tls ? requires_tls : 0)) {}
+
+  [[nodiscard]] std::uint64_t put_into(std::uint64_t tag) const { return (tag & ~(has_users | requires_tls)) | bits_; }
+  [[nodiscard]] bool are_all_in(std::uint64_t tag) const { return (tag & bits_) == bits_; }
+
+ private:
+  static constexpr std::uint64_t has_users = std::uint64_t{1} << 63;
+  static constexpr std::uint64_t requires_tls = std::uint64_t{1} << 62;
+
+  std::uint64_t bits_ = 0;
+};
 
 // The commands that this node has forwarded to a leader for its own callers. Each is pinned to the term of that leader:
 // no other node may append it, nor the same node in another term. So an applied entry of a later term proves that a
@@ -24,16 +43,6 @@ inline constexpr unsigned forward_count_bits = 64 - forward_run_bits;
 // (SeenForwards).
 class Forwards {
  public:
-  // The parts of the access list that lock out callers once they are set. A follower that lacks them does not confirm
-  // its list before it forwards those callers' commands.
-  struct Restrictions {
-    bool has_users = false;
-    bool requires_tls = false;
-
-    [[nodiscard]] bool exceed(Restrictions earlier) const {
-      return (has_users && !earlier.has_users) || (requires_tls && !earlier.requires_tls);
-    }
-  };
   struct Waiting {
     NodeId leader;
     Term term;
@@ -45,12 +54,11 @@ class Forwards {
     std::size_t bytes = 0;   // size of the command
     bool confirmed = false;
     Incarnation directory = {};  // the leader's directory when the command was first sent
-    Restrictions judged_under = {};
+    AccessRestrictions judged_under = {};
   };
   struct Resend {
     NodeId leader;
     ForwardRequest request;
-    Restrictions judged_under;
   };
 
   // `drawn` is a random number that is different at each start. The first repetition of a request follows after
@@ -85,7 +93,7 @@ class Forwards {
   void end_all(const Error& why, CompletionQueue& completions);
 
  private:
-  using Map = std::map<std::uint64_t, Waiting>;  // ascending tags, which is the order of submission
+  using Map = std::map<std::uint64_t, Waiting>;  // by tag
   void complete(Map::iterator at, Result<Applied> result, CompletionQueue& completions);
   void erase(Map::iterator at);
   void confirm(Waiting& command);

@@ -37,7 +37,9 @@ Result<std::unique_ptr<Guard>> Guard::open(const ReplicaOptions& options, Platfo
   return guard;
 }
 
-Result<void> Guard::follow(std::shared_ptr<const Configuration> configuration, std::string cluster) {
+Result<void> Guard::follow(std::shared_ptr<const Configuration> configuration, std::string cluster,
+                           std::function<bool()> is_list_current) {
+  is_list_current_ = std::move(is_list_current);
   configuration_ = std::move(configuration);
   cluster_ = std::move(cluster);
   if (!has_tls() && access().requires_tls) {
@@ -139,7 +141,7 @@ Result<Caller> Guard::identify(const Login& login, const PortRules& rules) {
   if (const auto& certificate = login.proof.certificate; certificate && has_tls()) {
     const tls::Identity holder = context()->identities().of(*certificate);
     if (!holder.user.empty() && !holder.is_foreign_to(cluster_))
-      seen_.note(holder.user, certificate->issued, executor_.wall_now());
+      seen_.note(holder.user, certificate->issued, executor_.wall_now(), is_list_current_ && is_list_current_());
     if (caller && seen_.was_missed(holder.user, certificate->issued))
       return fail(ErrorCode::denied,
                   fmt::format("this certificate of {} is revoked: it needs a new one", holder.text()));

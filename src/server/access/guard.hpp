@@ -32,9 +32,10 @@ class Guard final : public Observer {
   Guard(const Guard&) = delete;
   Guard& operator=(const Guard&) = delete;
 
-  // Starts to use the node's configuration; add this object to the node's observers. Error: `invalid` if the
-  // configuration requires TLS, and this node has none.
-  Result<void> follow(std::shared_ptr<const Configuration> configuration, std::string cluster);
+  // Starts to use the node's configuration; add this object to the node's observers. `is_list_current` says whether the
+  // node has caught up with a leader. Error: `invalid` if the configuration requires TLS, and this node has none.
+  Result<void> follow(std::shared_ptr<const Configuration> configuration, std::string cluster,
+                      std::function<bool()> is_list_current = {});
   void stop();
 
   [[nodiscard]] bool has_tls() const { return certificates_ != nullptr; }
@@ -105,6 +106,7 @@ class Guard final : public Observer {
   const TlsMode mode_;
   const std::function<bool(const AccessRequest&)> authorize_;
   std::string cluster_;
+  std::function<bool()> is_list_current_;
   std::shared_ptr<const Configuration> configuration_ = std::make_shared<Configuration>();
   std::uint64_t list_version_ = 0;
   SeenCertificates seen_;

@@ -17,7 +17,8 @@ class SeenCertificates {
  public:
   static constexpr std::size_t max_users = 4096;
 
-  void note(const std::string& user, WallTime issued, WallTime now);
+  // `is_list_current`: this node is in touch with a leader and has caught up, so it knows of earlier removals.
+  void note(const std::string& user, WallTime issued, WallTime now, bool is_list_current);
   // The time for a revocation of all certificates that the user has now.
   [[nodiscard]] WallTime revoke_until(const std::string& user, WallTime now) const;
   [[nodiscard]] std::set<std::string> users() const;
@@ -31,6 +32,8 @@ class SeenCertificates {
   struct Seen {
     WallTime issued;
     WallTime at;  // when this node first saw the certificate
+    // Otherwise the certificate may be newer than a removal that this node has yet to learn of.
+    bool was_list_current = false;
   };
 
   std::map<std::string, Seen> newest_;

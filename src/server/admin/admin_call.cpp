@@ -80,7 +80,8 @@ class AdminCall::Exchange final : public net::Connection {
   }
   // A reply without a length ends with its stream.
   void on_lost(const Error& why) override {
-    if (why.code == ErrorCode::denied || why.code == ErrorCode::unsupported) return call_.finish(std::unexpected(why));
+    if (why.code == ErrorCode::unsupported) return call_.on_missing_tls(why);
+    if (why.code == ErrorCode::denied) return call_.finish(std::unexpected(why));
     const bool has_ended = net::is_end_of_stream(why);
     if (is_sent_ && !first_byte_)
       return call_.finish(fail(has_ended ? ErrorCode::corrupt : ErrorCode::io, other_kind_of_port(first_byte_)));
@@ -107,6 +108,7 @@ AdminCall::AdminCall(net::Network& network, const AdminTarget& port, std::string
     : network_(network),
       address_(checked_address(port.address, target)),
       protect_(port.protect),
+      is_tls_optional_(port.is_tls_optional),
       request_(request_text(port.address, target, change)),
       done_(std::move(done)) {
   connect_after(Duration());
@@ -124,6 +126,13 @@ void AdminCall::connect() {
   auto stream = network_.connect(std::move(**found));
   exchange_ = std::make_shared<Exchange>(*this, protect_ ? protect_(std::move(stream)) : std::move(stream));
   exchange_->start();
+}
+
+void AdminCall::on_missing_tls(const Error& why) {
+  if (!is_tls_optional_ || !protect_) return finish(std::unexpected(why));
+  protect_ = nullptr;
+  exchange_->close();
+  connect_after(Duration());
 }
 
 void AdminCall::finish(Result<AdminReply> reply) {

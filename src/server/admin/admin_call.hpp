@@ -19,6 +19,7 @@ namespace keel {
 struct AdminTarget {
   AdminAddress address;
   net::Protect protect = {};
+  bool is_tls_optional = false;  // the request is sent in plain text if the handshake shows that the port has no TLS
 };
 
 // One request to an admin port, on an event loop: what `ask_admin` does without waiting. If this object is destroyed
@@ -36,12 +37,14 @@ class AdminCall {
 
   void connect_after(Duration pause);
   void connect();
+  void on_missing_tls(const Error& why);
   void finish(Result<AdminReply> reply);
   void cancel();
 
   net::Network& network_;
   const Result<net::Address> address_;
-  const net::Protect protect_;
+  net::Protect protect_;
+  const bool is_tls_optional_;
   const std::string request_;
   Completion<AdminReply> done_;
   ScopedTimer deadline_{network_.executor()};

@@ -63,8 +63,7 @@ Result<std::vector<AdminTarget>> ports_to_join(Platform& platform, const Replica
   for (const std::string& text : options.join_through) {
     KEEL_ASSIGN(auto address, net::Address::parse_typed(text, "http"));
     const AdminAddress port{.host = std::move(address.host), .port = std::to_string(address.port), .token = token};
-    ports.push_back({port, protect});
-    if (protect && options.tls.mode == TlsMode::optional) ports.push_back({port});
+    ports.push_back({port, protect, options.tls.mode == TlsMode::optional});
   }
   return ports;
 }
@@ -126,7 +125,7 @@ Result<Invitation> ask_for_invitation(Platform& platform, const ReplicaOptions& 
       is_denied =
           is_denied || (reply ? is_refused_with(*reply, ErrorCode::denied) : reply.error().code == ErrorCode::denied);
       may_pass = may_pass || (reply && (reply->status == 409 || reply->status == 503));
-      why += fmt::format("; {}: {}", options.join_through[i * options.join_through.size() / ports.size()],
+      why += fmt::format("; {}: {}", options.join_through[i],
                          !reply                 ? reply.error().message
                          : reply->status == 200 ? invitation.error().message
                                                 : refusal_in(*reply));

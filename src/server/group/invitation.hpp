@@ -27,8 +27,7 @@ struct Invitation {
   static Result<Invitation> parse(std::string_view json);
 };
 
-// The admin ports in ReplicaOptions::join_through, with the token in AdminOptions::token_file. While TLS is optional,
-// each comes twice: with `protect`, and without. Error: `invalid`.
+// The admin ports in ReplicaOptions::join_through, with the token in AdminOptions::token_file. Error: `invalid`.
 [[nodiscard]] Result<std::vector<AdminTarget>> ports_to_join(Platform& platform, const ReplicaOptions& options,
                                                              const net::Protect& protect);
 

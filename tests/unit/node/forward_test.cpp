@@ -320,6 +320,33 @@ TEST(Forward, RequestsOfNonMembersAreRejected) {
   EXPECT_EQ(cluster.node(1).status().rejected[static_cast<std::size_t>(RejectReason::non_member)], 1u);
 }
 
+// Commands and acknowledgements travel on different connections.
+TEST(Forward, ACommandFromBeforeARestrictionIsRefusedAlthoughItsSenderHasCaughtUp) {
+  for (const AccessList& access : {AccessList{.users = {{.name = "ann"}}}, AccessList{.requires_tls = true}}) {
+    TestCluster cluster(3, [](NodeOptions& options) { options.start = Start::automatic; });
+    cluster.elect(1);
+    cluster.run();
+    std::optional<PeerMessage> delayed;
+    cluster.network.lose = [&](const PeerMessage& message) {
+      if (is_forward(message)) delayed = message;
+      return is_forward(message);
+    };
+    const auto early = cluster.submit(2, "early");
+    const auto changed = cluster.change(1, {}, {.cluster = {.access = access}});
+    cluster.run();
+    ASSERT_TRUE(changed->ok()) << changed->text();
+    ASSERT_EQ(cluster.node(2).status().members->access, access);
+    ASSERT_TRUE(delayed);
+    cluster.network.lose = [](const PeerMessage&) { return false; };
+    cluster.receive(1, *delayed);
+    const auto late = cluster.submit(2, "late");
+    cluster.run();
+    EXPECT_EQ(early->code(), ErrorCode::no_leader);
+    EXPECT_TRUE(late->ok()) << late->text();
+    EXPECT_EQ(cluster.machine(1).commands().size(), 1u);
+  }
+}
+
 TEST(Forward, LeadersRefusalReachesTheCaller) {
   TestCluster cluster(3);
   cluster.elect(1);

@@ -114,6 +114,16 @@ TEST_F(Lifted, ANodeJoinsAnOnlyVoterThatHasGivenUpTls) {
   EXPECT_TRUE(gets_ready(node(2))) << logs();
 }
 
+TEST_F(Lifted, AJoiningNodeSendsNoPlainTextToAPortWithTlsThatRefusesIt) {
+  found(3);
+  Server& twin = add_server(3, 0);
+  twin.options.tls.mode = TlsMode::optional;
+  const auto started = try_start(twin);
+  ASSERT_FALSE(started);
+  EXPECT_EQ(started.error().code, ErrorCode::exists);
+  EXPECT_THAT(started.error().message + logs(), Not(HasSubstr("plain text")));
+}
+
 TEST_F(Lifted, AJoiningNodeRefusesRevokedAndPlainPeersBeforeItHasTheLog) {
   found(3);
   const net::Proof leaked = proof_of(node(3));

@@ -48,7 +48,7 @@ TEST_F(OldList, ALeaderRefusesAFollowerThatLacksTheFirstUser) {
   EXPECT_TRUE(forwards_without("second")) << "a follower that knows of users confirms its list itself";
 }
 
-TEST_F(OldList, AtLevelTwoALeaderRefusesAFollowerThatLacksAnyUser) {
+TEST_F(OldList, ALeaderRefusesAFollowerOfAnEarlierReleaseThatLacksAnyUser) {
   found(3, [](ReplicaOptions& options) {
     options.tune = [tune = options.tune](ReplicaSettings& settings) {
       tune(settings);
@@ -211,7 +211,7 @@ TEST_F(OldList, ACommandThatALeaderHasJudgedDoesNotReachItsSuccessor) {
   EXPECT_FALSE(is_applied("late"));
 }
 
-TEST_F(OldList, ALostCommandIsNotSentAgainOnceTheFirstUserHasArrived) {
+TEST_F(OldList, ALostCommandIsRefusedIfItIsSentAgainAfterTheFirstUser) {
   found(3);
   Server& follower = with_role(RoleName::follower);
   for (const std::string user : {"first", "second"}) {

@@ -267,6 +267,24 @@ TEST_F(Revoking, ANodeWhoseClockIsBehindRemovesAListedUserWhomAnotherHasSeen) {
   EXPECT_TRUE(lets_in(servers_[1], certified("ann")));
 }
 
+TEST_F(Revoking, ANodeThatHasMissedARemovalSparesTheUsersNewCertificate) {
+  found(3);
+  command(servers_[0], "/users", R"({"name":"ann","role":"read"})");
+  run_for(1s);
+  Server& returning = servers_[2];
+  close(returning);
+  remove(servers_[0], "ann");
+  run_for(5s);
+  const Who ann = certified("ann");
+  isolate(returning);
+  start(returning);
+  ASSERT_TRUE(lets_in(returning, ann));
+  heal_after(0s);
+  settle();
+  for (const Server& server : servers_)
+    EXPECT_TRUE(lets_in(server, ann));
+}
+
 TEST_F(Revoking, TheRoleNoneReplacesRulesWithoutForce) {
   found(1);
   edit([](AccessList& access) { put_user(access, {.name = "ann", .role = UserRole::read, .rules = "+get"}); });
