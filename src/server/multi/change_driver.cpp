@@ -72,7 +72,8 @@ struct MemberStep {
 // The next short step towards the listed voters, for a leader. It is an error while the leader must wait, so that
 // nothing is held while a learner catches up. `unready`: hosts that cannot be added yet.
 //
-// A member whose replica was lost is removed first, because its replacement has the same id. Then learners are added
+// A member whose replica was lost is removed first, because its replacement has the same id. If that would leave fewer
+// voters than the group's minimum, the removal waits until another replica has got its vote. Then learners are added
 // and removed, and last the voters. A voter that leaves waits only for the target of its move, because a replica that
 // is being rebuilt may never catch up. The target needs a working state machine too, because the replica that it
 // replaces is deleted.
@@ -86,12 +87,14 @@ Result<MemberStep> next_step(const Listing& listing, const Hosts& unready, const
   std::vector<MemberChange> learners;
   std::vector<MemberChange> voters;
   Hosts awaited;
+  std::size_t voters_left = raft.cluster().incoming().size();
   for (const NodeId host : listing.voters) {
     const Member wanted = member_on(host, listing.holders.at(host));
     const Member* const member = now.find(host);
     const bool is_ready = !std::ranges::binary_search(unready, host);
     if (member != nullptr && member->data != wanted.data) {
-      lost.push_back({.id = host, .role = MemberRole::none});
+      const bool is_needed = raft.cluster().is_voter(host) && voters_left-- <= raft.genesis()->min_election_voters;
+      is_needed ? awaited.push_back(host) : lost.push_back({.id = host, .role = MemberRole::none});
     } else if (member == nullptr && is_ready) {
       learners.push_back({.id = host, .role = MemberRole::learner, .address = wanted.address, .data = wanted.data});
     } else if (member == nullptr || member->role != MemberRole::voter) {

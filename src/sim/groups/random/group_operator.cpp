@@ -81,7 +81,9 @@ GroupOperator::Pending GroupOperator::begin(std::string_view kind, const std::st
 GroupOperator::Pending GroupOperator::create() {
   if (site_.size() == 5 && random_.chance(0.2)) return create_on(site_.all_hosts());
   const std::uint64_t first = site_.any_host();
-  return create_on({first, first % site_.size() + 1, (first + 1) % site_.size() + 1});
+  std::vector<std::uint64_t> voters{first, first % site_.size() + 1, (first + 1) % site_.size() + 1};
+  if (site_.size() > 3 && random_.chance(0.1)) voters.push_back((first + 2) % site_.size() + 1);
+  return create_on(std::move(voters));
 }
 
 GroupOperator::Pending GroupOperator::create_on(std::vector<std::uint64_t> voters) {

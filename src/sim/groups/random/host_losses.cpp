@@ -180,6 +180,36 @@ void replace_host_disk(HostsScene& scene) {
   }
 }
 
+// One host dies while its replicas are being rebuilt, and another gets an empty disk before it returns. Groups of three
+// would not survive that, but a group of four does if it has dropped the first lost replica.
+void lose_disk_during_rebuild(HostsScene& scene) {
+  HostSite& site = scene.site;
+  std::vector<std::uint64_t> hosts = site.all_hosts();
+  std::ranges::rotate(hosts, hosts.begin() + static_cast<std::ptrdiff_t>(scene.random.below(hosts.size())));
+  const std::uint64_t first = hosts[0];
+  const std::uint64_t second = hosts[1];
+  for (const KeyRange& group : scene.admin.groups()) {
+    if (group.voters.size() < 5 && std::ranges::count(group.voters, first) > 0)
+      scene.admin.must_succeed("a removal", scene.admin.remove(group));
+  }
+  const std::uint64_t id = scene.admin.next_id();
+  scene.admin.must_succeed("creating a group", scene.admin.create_on({hosts.begin(), hosts.begin() + 4}));
+  scene.admin.settle();
+  site.pass_up_to(1s);
+  join_with_empty_disk(site, first);
+  const auto has_dropped_first = [&](std::uint64_t host) {
+    const Raft& raft = *site.replica(host, id)->raft();
+    const Member* const member = raft.configurations().current()->find(NodeId(first));
+    return member == nullptr || member->data != raft.genesis()->configuration.find(NodeId(first))->data;
+  };
+  if (!site.run_until([&] { return has_dropped_first(hosts[2]) && has_dropped_first(hosts[3]); }))
+    site.fail("recovery", "a group keeps the member whose disk was lost");
+  site.pass_up_to(scene.random.chance(0.5) ? 5ms : 300ms);
+  site.crash(first);
+  join_with_empty_disk(site, second);
+  site.pass_up_to(3s);
+}
+
 // The old machine boots after it was replaced. Either the old machine or its replacement has a new address.
 void boot_replaced_host(HostsScene& scene) {
   HostSite& site = scene.site;

@@ -40,6 +40,7 @@ void damage_entries_everywhere(HostsScene& scene);
 void zero_host_sector(HostsScene& scene);
 void lose_host_files(HostsScene& scene);
 void replace_host_disk(HostsScene& scene);
+void lose_disk_during_rebuild(HostsScene& scene);
 void boot_replaced_host(HostsScene& scene);
 
 // Incidents that require certain changes to succeed, and therefore begin when the hosts have settled.

@@ -39,6 +39,7 @@ constexpr auto incidents = std::to_array<Incident>({{"flipped bits", flip_any_bi
                                                     {"zeroed sector", zero_host_sector},
                                                     {"lost files", lose_host_files},
                                                     {"lost disk", replace_host_disk},
+                                                    {"lost disk during a rebuild", lose_disk_during_rebuild, 5},
                                                     {"replaced machine boots", boot_replaced_host},
                                                     {"move to a dead host", cancel_move_to_dead_host, 4},
                                                     {"split without a majority", split_without_majority, 5},

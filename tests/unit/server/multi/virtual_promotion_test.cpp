@@ -46,6 +46,32 @@ TEST_P(GroupPromotion, AnImportGoesOnBesideAVoterThatFillsUp) {
   EXPECT_TRUE(move(9, {4, 2}));
 }
 
+TEST_P(GroupPromotion, ComesBeforeTheRemovalOfALostReplicaThatTheMinimumOfVotersNeeds) {
+  server(4).computer.media.heal();
+  ASSERT_TRUE(create({2, {1, 2, 3, 4}}));
+  ASSERT_EQ(add(1, 2, "a"), "1");
+  const auto voters = [&] { return replica(1, 2)->raft()->cluster().incoming().size(); };
+  const auto replace_disk = [&](std::uint64_t id) {
+    kill(id);
+    run_for(3s);
+    join(id);
+  };
+  // The new replica on host 4 cannot start, and so gets no vote, until the disk of host 3 is replaced too.
+  server(4).options.make_machine = [](const GroupInfo&) -> std::unique_ptr<StateMachine> { return nullptr; };
+  replace_disk(4);
+  ASSERT_TRUE(run_until([&] { return voters() == 3; }));
+  run_for(5s);
+  replace_disk(3);
+  run_for(10s);
+  ASSERT_EQ(voters(), 3u);
+  server(4).options.make_machine = server(1).options.make_machine;
+  start(4);
+  run_for(20s);
+  EXPECT_EQ(voters(), 4u);
+  EXPECT_EQ(get(3, 2, "a"), "1");
+  EXPECT_EQ(get(4, 2, "a"), "1");
+}
+
 TEST_P(GroupPromotion, WaitsForACommandThatArrivesAfterItWasRequested) {
   on(1).move(GroupId(1), {1, 4}, 1s, [](const Result<void>&) {});
   ASSERT_TRUE(await_learner(1));
