@@ -51,9 +51,10 @@ int report_shared_log(StoppedHost& host, const std::string& directory) {
     ++affected;
   }
   const bool is_well = problems.empty() && affected == 0;
-  say_line(
-      fmt::format("shared log of host {}: {} groups found: {}", host.identity().node.value(), host.groups().size(),
-                  is_well ? "no damage" : fmt::format("problems: {}, groups affected: {}", problems.size(), affected)));
+  const std::string damage = fmt::format("problems: {}, groups affected: {}{}", problems.size(), affected,
+                                         host.survey().can_start() ? "" : ", and any that were lost without a trace");
+  say_line(fmt::format("shared log of host {}: {} groups found: {}", host.identity().node.value(), host.groups().size(),
+                       is_well ? "no damage" : damage));
   return is_well ? 0 : found_problem;
 }
 

@@ -33,6 +33,12 @@ void StackSurvey::report_database(DurableMachine& database) {
   if (StackSurvey* const survey = current_survey()) survey->database_ = &database;
 }
 
+void StackSurvey::report_thread() {
+  if (StackSurvey* const survey = current_survey()) survey->found_thread_ = true;
+}
+
+bool StackSurvey::has_thread() { return current_survey() != nullptr && current_survey()->found_thread_; }
+
 DurableMachine* StackSurvey::database() { return current_survey() == nullptr ? nullptr : current_survey()->database_; }
 
 // A ThreadedMachine derives from DurableMachine whatever it wraps.

@@ -30,6 +30,9 @@ class StackSurvey {
 
   static void report_sessions();
   static void report_database(DurableMachine& database);
+  static void report_thread();
+  // Whether a ThreadedMachine has reported to the current survey so far.
+  [[nodiscard]] static bool has_thread();
   // The database that has reported to the current survey; null if none has so far.
   [[nodiscard]] static DurableMachine* database();
 
@@ -38,6 +41,7 @@ class StackSurvey {
  private:
   StackSurvey* const outer_;
   bool found_sessions_ = false;
+  bool found_thread_ = false;
   DurableMachine* database_ = nullptr;
 };
 

@@ -12,6 +12,7 @@
 #include "runtime/machine/catching.hpp"
 #include "runtime/machine/frees_space_cache.hpp"
 #include "runtime/machine/lane.hpp"
+#include "runtime/machine/stack.hpp"
 #include "runtime/port/thread.hpp"
 #include "runtime/port/thread_executor.hpp"
 
@@ -103,6 +104,7 @@ class ThreadedMachine::Impl {
 
   Index applied() {
     if (lane_ == nullptr) throw std::logic_error(without_node().error().message);
+    StackSurvey::report_thread();
     const Index index = inner_.applied();
     // The probe is deferred, because `values` may still be called on this thread.
     known_.must_probe = !stays_;

@@ -23,6 +23,13 @@ bool has_caught_up(NodeId host, const Raft& raft) {
   return peer != peers.end() && peer->match >= raft.configurations().changed_at();
 }
 
+// Raft promotes only a learner that has had the whole log within an election timeout.
+bool keeps_up(NodeId host, const Raft& raft) {
+  const Progress& peer = *std::ranges::find(std::get<Leader>(raft.role_state()).peers, host, &Progress::id);
+  return peer.match == raft.log().last().index ||
+         (peer.synced_at && raft.now() < *peer.synced_at + raft.options().election_timeout);
+}
+
 // A learner reports that it is loading until it has applied the entry that added it.
 bool has_working_machine(NodeId host, const Node& leader) {
   const std::map<NodeId, Fitness> reports = leader.status().peer_fitness;
@@ -39,8 +46,7 @@ bool may_miss_promotion(NodeId host, bool is_target, const Node& leader) {
   const Raft& raft = leader.raft();
   const Progress& peer = *std::ranges::find(std::get<Leader>(raft.role_state()).peers, host, &Progress::id);
   const bool is_spare = !is_target && raft.cluster().incoming().size() % 2 == 0;
-  const bool keeps_up = peer.synced_at && raft.now() < *peer.synced_at + raft.options().election_timeout;
-  return peer.match < raft.log().last().index && (!is_spare || !keeps_up);
+  return peer.match < raft.log().last().index && !is_spare;
 }
 
 bool all_replicas_serve(const ReplicaReconciler& reconciler) {
@@ -99,11 +105,15 @@ Result<MemberStep> next_step(const Listing& listing, const Hosts& unready, const
       learners.push_back({.id = host, .role = MemberRole::learner, .address = wanted.address, .data = wanted.data});
     } else if (member == nullptr || member->role != MemberRole::voter) {
       const bool is_target = listing.is_moving() && host == listing.moved_to;
-      const bool may_vote = is_ready && has_caught_up(host, raft) && (!is_target || has_working_machine(host, node)) &&
+      const bool may_vote = is_ready && has_caught_up(host, raft) && keeps_up(host, raft) &&
+                            (!is_target || has_working_machine(host, node)) &&
                             !may_miss_promotion(host, is_target, node);
       may_vote ? voters.push_back({.id = host, .role = MemberRole::voter}) : awaited.push_back(host);
     }
   }
+  // Raft refuses a step as a whole, so the target's promotion must not depend on another learner.
+  const auto target = std::ranges::find(voters, listing.moved_to, &MemberChange::id);
+  if (listing.is_moving() && target != voters.end() && raft.cluster().incoming().size() > 1) voters = {*target};
   const bool awaits_target = std::ranges::binary_search(awaited, listing.moved_to);
   for (const Member& member : now.members) {
     const bool is_learner = member.role == MemberRole::learner;

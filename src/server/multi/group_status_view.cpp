@@ -45,9 +45,12 @@ GroupStatus GroupStatusView::status_of(const Listing& listing, const std::option
   status.is_asleep = here->is_asleep;
   status.last = reconciler_.last_entry_of(listing.origin.group);
   status.problem = here->problem;
-  if (const NodeId host = first_down_voter(listing); !status.problem && host != nobody)
-    status.problem =
-        Error{ErrorCode::no_quorum, fmt::format("host {} is down, so one failure less is tolerated", host.value())};
+  if (const NodeId host = first_down_voter(listing); !status.problem && host != nobody) {
+    const std::string effect = listing.is_moving() && host == listing.moved_to
+                                   ? fmt::format("the move from host {} waits", listing.moved_from.value())
+                                   : "one failure less is tolerated";
+    status.problem = Error{ErrorCode::no_quorum, fmt::format("host {} is down, so {}", host.value(), effect)};
+  }
   return status;
 }
 

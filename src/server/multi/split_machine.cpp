@@ -221,6 +221,19 @@ SplitMachine::~SplitMachine() = default;
 
 const StateMachine& SplitMachine::own() const { return *stack_->own; }
 
+Index SplitMachine::applied() {
+  const Index index = inner().applied();
+  has_thread_ = has_thread_ || StackSurvey::has_thread();
+  return index;
+}
+
+// `split` runs on the group's loop, where it would race with the queries on a machine's own thread. A split that is in
+// the log already must still have its earlier result, so only new ones are refused for that.
+Result<void> SplitMachine::check_new_split() const {
+  if (has_thread_) return fail(ErrorCode::unsupported, "a state machine with a ThreadedMachine cannot be split");
+  return check_splittable();
+}
+
 Result<void> SplitMachine::check_splittable() const {
   if (dynamic_cast<const Splittable*>(&own()) == nullptr)
     return fail(ErrorCode::unsupported,

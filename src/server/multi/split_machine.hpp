@@ -51,8 +51,8 @@ class SplitMachine final : public ForwardingMachine {
   SplitMachine& operator=(const SplitMachine&) = delete;
 
   [[nodiscard]] const StateMachine& own() const;
-  // Error: `unsupported`.
-  [[nodiscard]] Result<void> check_splittable() const;
+  // Whether a split may be requested. Error: `unsupported`.
+  [[nodiscard]] Result<void> check_new_split() const;
   // Origin::created of the last child.
   [[nodiscard]] Index last_split() const { return last_split_; }
   // The last entry since the start that may have changed the state (`changed_at`), that may have made the state smaller
@@ -61,6 +61,7 @@ class SplitMachine final : public ForwardingMachine {
   [[nodiscard]] Index shrunk_at() const { return shrunk_at_; }
   [[nodiscard]] Index split_at() const { return split_at_; }
 
+  Index applied() override;
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
   [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
@@ -84,6 +85,7 @@ class SplitMachine final : public ForwardingMachine {
   };
 
   SplitMachine(std::unique_ptr<Stack> stack, GroupId group, SplitListener& split_listener);
+  [[nodiscard]] Result<void> check_splittable() const;
   void resume(const std::shared_ptr<Batch>& batch);
   void note_changes(std::span<const Command> commands);
   template <class Call>
@@ -103,6 +105,7 @@ class SplitMachine final : public ForwardingMachine {
   Index split_at_;
   bool is_splitting_ = false;  // the state may be rolled back, so no query may see it
   bool is_stopped_ = false;
+  bool has_thread_ = false;  // a ThreadedMachine is somewhere inside
   std::vector<HeldQuery> held_queries_;
 };
 

@@ -261,8 +261,11 @@ TEST_P(RealHosts, AGroupsMachineMayHaveAThreadOfItsOwn) {
     Counters counters;
     ThreadedMachine threaded{counters};
   };
-  struct OnThread final : Parts, ForwardingMachine {
+  struct OnThread final : Parts, ForwardingMachine, Splittable {
     OnThread() : ForwardingMachine(threaded) {}
+    Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo&) override {
+      return fail(ErrorCode::failed, "`split` was called beside the machine's thread");
+    }
   };
   HostOptions options = options_of(1, 1);
   options.make_machine = [](const GroupInfo&) { return std::make_unique<OnThread>(); };

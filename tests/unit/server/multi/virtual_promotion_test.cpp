@@ -101,6 +101,36 @@ TEST_P(GroupPromotion, ARebuiltReplicaOnASlowAndNearlyFullDiskNeedsNoPauseInTheL
   EXPECT_FALSE(host(1).parts().catalogue.find(GroupId(2))->is_changing());
 }
 
+TEST_P(GroupPromotion, AMoveUnderLoadDoesNotWaitForASlowReplicaThatIsBeingRebuilt) {
+  server(4).computer.media.heal();
+  ASSERT_TRUE(create({2, {1, 2, 3}}));
+  const auto load = [&](const auto& has_ended) {
+    for (int count = 0; count < 1200 && !has_ended(); ++count) {
+      begin_add(2, 2, "a", 3s, [](const Result<std::string>&) {});
+      run_for(50ms);
+    }
+    return has_ended();
+  };
+  const auto is_learner = [&] {
+    const Member* const member = replica(2, 2)->raft()->configurations().current()->find(NodeId(3));
+    return member != nullptr && member->role == MemberRole::learner;
+  };
+  kill(3);
+  run_for(3s);
+  join(3);
+  ASSERT_TRUE(run_until(is_learner));
+  server(3).computer.media.slow_down(700ms);
+  ASSERT_TRUE(load([&] {
+    const auto learner = replica(3, 2);
+    return learner != nullptr && learner->raft() != nullptr && learner->raft()->log().stable() > Index(40);
+  }));
+  std::optional<Result<void>> moved;
+  on(2).move(GroupId(2), {1, 4}, 15s, [&](Result<void> result) { moved = std::move(result); });
+  ASSERT_TRUE(load([&] { return moved.has_value(); }));
+  EXPECT_TRUE(*moved) << moved->error().message;
+  EXPECT_TRUE(is_learner());
+}
+
 TEST_P(GroupPromotion, AMoveKeepsItsSourceWhileItsTargetDropsCommands) {
   ASSERT_TRUE(create({2, {1, 2, 3}}));
   on(1).move(GroupId(2), {3, 4}, 1s, [](const Result<void>&) {});
