@@ -10,6 +10,7 @@
 #include "keelkv/server/kv_connection.hpp"
 #include "keelkv/server/kv_server.hpp"
 #include "keelkv/server/outcome.hpp"
+#include "server/ports/port_access.hpp"
 
 namespace keelkv {
 namespace {
@@ -93,8 +94,9 @@ bool KvConnection::needs_newer_list(const CommandSpec& command) const {
   if (!enters_log(command))
     return state == ListState::incomplete && !is_confirmed && !transaction_.is_open() && reads_or_administers(command);
   if (is_confirmed) return state == ListState::leaderless;
-  return state != ListState::follows || session_.credentials.login.is_revocable() ||
-         !server_.users().guard().access().users.empty();
+  const Guard& guard = server_.users().guard();
+  return state != ListState::follows || may_be_shut_out(session_.credentials.login, {}, guard) ||
+         !guard.access().users.empty();
 }
 
 // One confirmation of the access list covers all requests that have arrived completely. They are authorized again when

@@ -84,7 +84,7 @@ void NodeReplica::confirm_list(Instant deadline, Completion<Index> done) {
   read({.deadline = deadline},
        [this, deadline, term = node_.raft().term(), done = std::move(done)](Result<Index> result) mutable {
          if (result) {
-           is_list_confirmed_ = term == node_.raft().term();
+           confirmed_term_ = term;
            return done(std::move(result));
          }
          const ErrorCode code = result.error().code;
@@ -100,12 +100,14 @@ void NodeReplica::confirm_list(Instant deadline, Completion<Index> done) {
 ListState NodeReplica::list_state() const {
   if (has_incomplete_list(node_)) return ListState::incomplete;
   if (must_wait()) return ListState::leaderless;
-  if (node_.raft().role() == RoleName::leader) return ListState::leads;
-  return is_list_confirmed_ ? ListState::follows : ListState::unconfirmed;
+  const Raft& raft = node_.raft();
+  if (raft.role() == RoleName::leader) return ListState::leads;
+  // Asks Raft, as forwarding does. Events, and so the Guard's list, follow only at the end of the node's next turn.
+  const bool has_users = !raft.configurations().current()->access.users.empty();
+  return confirmed_term_ == raft.term() && !has_users ? ListState::follows : ListState::unconfirmed;
 }
 
 void NodeReplica::on_event(const Event& event) {
-  if (std::get_if<LeaderChanged>(std::get_if<RaftEvent>(&event.what)) != nullptr) is_list_confirmed_ = false;
   if (std::holds_alternative<SnapshotSaved>(event.what)) {
     saves_ = {.count = saves_.count + 1, .last = executor_.wall_now()};
   } else if (std::holds_alternative<SnapshotFailed>(event.what)) {

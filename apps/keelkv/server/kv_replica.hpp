@@ -58,9 +58,9 @@ struct KvSaves {
 enum class ListState : std::uint8_t {
   incomplete,   // see `has_incomplete_list`
   leaderless,   // a write would wait, and the list may change meanwhile
-  unconfirmed,  // no read has been confirmed by the current leader
-  // The current leader has confirmed a read. That leader refuses this node's writes while this node lacks the first
-  // user.
+  unconfirmed,  // a write must wait for a confirmation
+  // The leader of this term has confirmed a read, and this node's log has no users. Each forwarded write says so, and
+  // the leader refuses it once there is a user.
   follows,
   leads,  // this node's entries are committed only if no other leader has changed the list
 };
@@ -127,8 +127,8 @@ class NodeReplica final : public KvReplica, Observer {
   const Executor& executor_;
   KvSaves saves_;
   LeaderWaitQueue line_;
-  bool is_list_confirmed_ = false;  // since the leader last changed
-  bool may_find_leader_ = true;     // false once this node has failed, stopped or left the cluster
+  Term confirmed_term_;          // in which the last successful `confirm_list` began
+  bool may_find_leader_ = true;  // false once this node has failed, stopped or left the cluster
 };
 
 }  // namespace keelkv

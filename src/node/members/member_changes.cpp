@@ -150,8 +150,10 @@ ClusterChange MemberChanges::with_revocations(const MembershipChange& change, co
 // all that release 0.3 tells, and that release never confirms its list.
 bool MemberChanges::is_judged_by_old_list(NodeId peer, std::uint64_t tag) const {
   if (formats.reads(peer, format_with_histories)) {
-    const Configuration& committed = *raft.configurations().at(std::max(raft.commit(), Index(1)));
-    return !AccessRestrictions(committed.access).are_all_in(tag);
+    // While a restriction is being set or lifted, the sender may know either list.
+    const Configurations& known = raft.configurations();
+    return !AccessRestrictions(known.at(std::max(raft.commit(), Index(1)))->access).are_all_in(tag) &&
+           !AccessRestrictions(known.current()->access).are_all_in(tag);
   }
   const auto* leader = std::get_if<Leader>(&raft.role_state());
   if (leader == nullptr || last_access_change_.term != raft.term()) return false;

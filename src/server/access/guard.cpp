@@ -37,9 +37,8 @@ Result<std::unique_ptr<Guard>> Guard::open(const ReplicaOptions& options, Platfo
   return guard;
 }
 
-Result<void> Guard::follow(std::shared_ptr<const Configuration> configuration, std::string cluster,
-                           std::function<bool()> is_list_current) {
-  is_list_current_ = std::move(is_list_current);
+Result<void> Guard::follow(std::shared_ptr<const Configuration> configuration, std::string cluster, Confirm confirm) {
+  confirm_ = std::move(confirm);
   configuration_ = std::move(configuration);
   cluster_ = std::move(cluster);
   if (!has_tls() && access().requires_tls) {
@@ -136,12 +135,19 @@ Result<const PortRules*> Guard::rules_for(const std::string& token_file, UserRol
   return &added.rules;
 }
 
+// Only the removal of a listed user depends on the confirmation. The caller does not wait for it.
+void Guard::note_certificate(const std::string& user, WallTime issued) {
+  seen_.note(user, issued, executor_.wall_now());
+  const WallTime newest = seen_.revoke_until(user, WallTime());
+  if (!confirm_ || is_stopped_ || access().find(user) == nullptr || !seen_.begin_confirmation(user)) return;
+  confirm_([this, user, newest](const Result<Index>& read) { seen_.end_confirmation(user, newest, read.has_value()); });
+}
+
 Result<Caller> Guard::identify(const Login& login, const PortRules& rules) {
   auto caller = caller_of(login, rules, trust());
   if (const auto& certificate = login.proof.certificate; certificate && has_tls()) {
     const tls::Identity holder = context()->identities().of(*certificate);
-    if (!holder.user.empty() && !holder.is_foreign_to(cluster_))
-      seen_.note(holder.user, certificate->issued, executor_.wall_now(), is_list_current_ && is_list_current_());
+    if (!holder.user.empty() && !holder.is_foreign_to(cluster_)) note_certificate(holder.user, certificate->issued);
     if (caller && seen_.was_missed(holder.user, certificate->issued))
       return fail(ErrorCode::denied,
                   fmt::format("this certificate of {} is revoked: it needs a new one", holder.text()));

@@ -25,6 +25,7 @@ class Guard final : public Observer {
  public:
   // The subscriber's callback is no longer called once its Subscription is dropped.
   using Subscription = std::shared_ptr<std::function<void()>>;
+  using Confirm = std::function<void(Completion<Index>)>;
 
   // Errors: `invalid`, `unsupported`, for the person who chose the options. Reads the files, so it blocks.
   static Result<std::unique_ptr<Guard>> open(const ReplicaOptions& options, Platform& platform, const EventLog& log);
@@ -32,10 +33,9 @@ class Guard final : public Observer {
   Guard(const Guard&) = delete;
   Guard& operator=(const Guard&) = delete;
 
-  // Starts to use the node's configuration; add this object to the node's observers. `is_list_current` says whether the
-  // node has caught up with a leader. Error: `invalid` if the configuration requires TLS, and this node has none.
-  Result<void> follow(std::shared_ptr<const Configuration> configuration, std::string cluster,
-                      std::function<bool()> is_list_current = {});
+  // Starts to use the node's configuration; add this object to the node's observers. `confirm` completes once the node
+  // has the leader's list. Error: `invalid` if the configuration requires TLS, and this node has none.
+  Result<void> follow(std::shared_ptr<const Configuration> configuration, std::string cluster, Confirm confirm = {});
   void stop();
 
   [[nodiscard]] bool has_tls() const { return certificates_ != nullptr; }
@@ -98,6 +98,7 @@ class Guard final : public Observer {
 
   Guard(const ReplicaOptions& options, Platform& platform, const EventLog& log);
   [[nodiscard]] bool requires_tls_by(const AccessList& list) const;
+  void note_certificate(const std::string& user, WallTime issued);
   void watch_time();
   void notify_soon();
 
@@ -106,7 +107,7 @@ class Guard final : public Observer {
   const TlsMode mode_;
   const std::function<bool(const AccessRequest&)> authorize_;
   std::string cluster_;
-  std::function<bool()> is_list_current_;
+  Confirm confirm_;
   std::shared_ptr<const Configuration> configuration_ = std::make_shared<Configuration>();
   std::uint64_t list_version_ = 0;
   SeenCertificates seen_;

@@ -21,14 +21,26 @@ constexpr std::chrono::minutes max_removal_delay{10};
 
 }  // namespace
 
-void SeenCertificates::note(const std::string& user, WallTime issued, WallTime now, bool is_list_current) {
+void SeenCertificates::note(const std::string& user, WallTime issued, WallTime now) {
   if (newest_.size() == max_users && !newest_.contains(user)) {
     const auto past = std::ranges::find_if(newest_, [&](const auto& each) { return each.second.issued <= now; });
     newest_.erase(past == newest_.end() ? newest_.begin() : past);
   }
   Seen& seen = newest_.try_emplace(user, Seen{issued, now}).first->second;
   if (issued > seen.issued) seen = {issued, now};
-  if (issued == seen.issued && is_list_current) seen.was_list_current = true;
+}
+
+bool SeenCertificates::begin_confirmation(const std::string& user) {
+  Confirmation& confirmation = newest_.at(user).confirmation;
+  if (confirmation != Confirmation::none) return false;
+  confirmation = Confirmation::in_progress;
+  return true;
+}
+
+void SeenCertificates::end_confirmation(const std::string& user, WallTime issued, bool has_worked) {
+  const auto seen = newest_.find(user);
+  if (seen != newest_.end() && seen->second.issued == issued)
+    seen->second.confirmation = has_worked ? Confirmation::done : Confirmation::none;
 }
 
 WallTime SeenCertificates::revoke_until(const std::string& user, WallTime now) const {
@@ -49,8 +61,8 @@ void SeenCertificates::list_changed(const AccessList& before, const AccessList& 
   });
   for (const auto& [user, seen] : newest_) {
     // Unlike a revocation, a removal means all certificates, even if the clock of the node that made it is behind.
-    const bool is_removed = seen.was_list_current && before.find(user) != nullptr && after.find(user) == nullptr &&
-                            !is_parked(*before.find(user));
+    const bool is_removed = seen.confirmation == Confirmation::done && before.find(user) != nullptr &&
+                            after.find(user) == nullptr && !is_parked(*before.find(user));
     if (seen.issued <= seen.at && !is_removed) continue;
     const WallTime until = revoked_until(after, user);
     if (until == revoked_until(before, user) || until > now + skew_between_members) continue;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <set>
 #include <string>
@@ -17,8 +18,12 @@ class SeenCertificates {
  public:
   static constexpr std::size_t max_users = 4096;
 
-  // `is_list_current`: this node is in touch with a leader and has caught up, so it knows of earlier removals.
-  void note(const std::string& user, WallTime issued, WallTime now, bool is_list_current);
+  void note(const std::string& user, WallTime issued, WallTime now);
+  // A lagging node may see a certificate that is newer than a removal which it has yet to learn of. Once the node has
+  // confirmed its list, any further removal is later than the certificate. `begin_confirmation` returns false if the
+  // user's certificate needs no confirmation, or has one in progress.
+  [[nodiscard]] bool begin_confirmation(const std::string& user);
+  void end_confirmation(const std::string& user, WallTime issued, bool has_worked);
   // The time for a revocation of all certificates that the user has now.
   [[nodiscard]] WallTime revoke_until(const std::string& user, WallTime now) const;
   [[nodiscard]] std::set<std::string> users() const;
@@ -29,11 +34,11 @@ class SeenCertificates {
   [[nodiscard]] bool was_missed(const std::string& user, WallTime issued) const;
 
  private:
+  enum class Confirmation : std::uint8_t { none, in_progress, done };
   struct Seen {
     WallTime issued;
     WallTime at;  // when this node first saw the certificate
-    // Otherwise the certificate may be newer than a removal that this node has yet to learn of.
-    bool was_list_current = false;
+    Confirmation confirmation = Confirmation::none;
   };
 
   std::map<std::string, Seen> newest_;

@@ -62,7 +62,7 @@ class AdminCall::Exchange final : public net::Connection {
   }
 
   void start() {
-    write_all(as_bytes(call_.request_), [this] {
+    write_all(as_bytes(call_.missing_tls_ ? call_.probe_ : call_.request_), [this] {
       is_sent_ = true;
       receive();
     });
@@ -93,7 +93,7 @@ class AdminCall::Exchange final : public net::Connection {
   }
   void finish(const boost::beast::error_code& error) {
     if (error) return call_.finish(fail(ErrorCode::corrupt, "not an admin port: " + error.message()));
-    call_.finish(AdminReply{parser_.get().result_int(), std::move(parser_.get().body())});
+    call_.on_reply(AdminReply{parser_.get().result_int(), std::move(parser_.get().body())});
   }
 
   AdminCall& call_;
@@ -108,7 +108,7 @@ AdminCall::AdminCall(net::Network& network, const AdminTarget& port, std::string
     : network_(network),
       address_(checked_address(port.address, target)),
       protect_(port.protect),
-      is_tls_optional_(port.is_tls_optional),
+      probe_(port.is_tls_optional ? request_text({port.address.host, port.address.port}, "/health", {}) : ""),
       request_(request_text(port.address, target, change)),
       done_(std::move(done)) {
   connect_after(Duration());
@@ -128,9 +128,23 @@ void AdminCall::connect() {
   exchange_->start();
 }
 
+// A balancer without a backend looks like a port without TLS too, so this is no reason yet to send credentials.
 void AdminCall::on_missing_tls(const Error& why) {
-  if (!is_tls_optional_ || !protect_) return finish(std::unexpected(why));
+  if (probe_.empty() || !protect_) return finish(std::unexpected(why));
   protect_ = nullptr;
+  missing_tls_ = why;
+  start_over();
+}
+
+// A port that requires TLS answers plain text with status 400.
+void AdminCall::on_reply(AdminReply reply) {
+  if (!missing_tls_) return finish(std::move(reply));
+  if (reply.status == 400) return finish(std::unexpected(*missing_tls_));
+  missing_tls_.reset();
+  start_over();
+}
+
+void AdminCall::start_over() {
   exchange_->close();
   connect_after(Duration());
 }

@@ -19,7 +19,8 @@ namespace keel {
 struct AdminTarget {
   AdminAddress address;
   net::Protect protect = {};
-  bool is_tls_optional = false;  // the request is sent in plain text if the handshake shows that the port has no TLS
+  // The request is sent in plain text if the port answers no handshake, but does answer a health check in plain text.
+  bool is_tls_optional = false;
 };
 
 // One request to an admin port, on an event loop: what `ask_admin` does without waiting. If this object is destroyed
@@ -38,13 +39,16 @@ class AdminCall {
   void connect_after(Duration pause);
   void connect();
   void on_missing_tls(const Error& why);
+  void on_reply(AdminReply reply);
+  void start_over();
   void finish(Result<AdminReply> reply);
   void cancel();
 
   net::Network& network_;
   const Result<net::Address> address_;
   net::Protect protect_;
-  const bool is_tls_optional_;
+  const std::string probe_;           // a request without credentials; empty if TLS is not optional
+  std::optional<Error> missing_tls_;  // set while the probe is in progress
   const std::string request_;
   Completion<AdminReply> done_;
   ScopedTimer deadline_{network_.executor()};

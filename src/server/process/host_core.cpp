@@ -34,7 +34,10 @@ Result<void> HostCore::open(ReplicaOptions options, StateMachine& machine) {
     return StallWatch::Timeouts{in_force.options().heartbeat_interval, in_force.options().election_timeout};
   });
   leader_work_.serve(node);
-  KEEL_TRY(guard_->follow(node.status().members, options.cluster, [&node] { return !node.status().not_ready; }));
+  const auto confirm = [&node](Completion<Index> done) {
+    node.read({.timeout = 2 * node.raft().options().election_timeout}, std::move(done));
+  };
+  KEEL_TRY(guard_->follow(node.status().members, options.cluster, confirm));
   node.add_observer(*guard_);
   if (peer_access_) peer_access_->watch(*peers_.hub);
   prefer_changed_addresses(options.members);

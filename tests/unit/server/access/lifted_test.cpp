@@ -1,4 +1,7 @@
 // Nodes that lag or join, and meet a restriction on peers that the cluster has lifted since.
+#include <array>
+
+#include "core/base/byte_text.hpp"
 #include "revoking_cluster.hpp"
 
 namespace keel::test {
@@ -122,6 +125,27 @@ TEST_F(Lifted, AJoiningNodeSendsNoPlainTextToAPortWithTlsThatRefusesIt) {
   ASSERT_FALSE(started);
   EXPECT_EQ(started.error().code, ErrorCode::exists);
   EXPECT_THAT(started.error().message + logs(), Not(HasSubstr("plain text")));
+}
+
+TEST_F(Lifted, AJoiningNodeSendsNoTokenAfterAHandshakeThatWasOnlyCutOff) {
+  sim::SimPlatform balancer(operator_);
+  std::vector<std::unique_ptr<net::Stream>> streams;
+  std::string received;
+  const auto listener = balancer.network().listen(
+      {operator_.host, 9101}, {[&](std::unique_ptr<net::Stream> stream) {
+        streams.push_back(std::move(stream));
+        streams.back()->when_readable([&, number = streams.size() - 1] {
+          std::array<std::byte, 4096> bytes{};
+          received += as_text(std::span(bytes).first(streams[number]->read(bytes).value_or(0)));
+          balancer.executor().post([&, number] { streams[number].reset(); });
+        });
+      }});
+  ASSERT_TRUE(listener);
+  Server& added = add_server(2, 0);
+  added.options.tls.mode = TlsMode::optional;
+  added.options.join_through = {operator_.host + ":9101"};
+  EXPECT_FALSE(try_start(added));
+  EXPECT_THAT(received, AllOf(HasSubstr("GET /health"), Not(HasSubstr(with_token.token))));
 }
 
 TEST_F(Lifted, AJoiningNodeRefusesRevokedAndPlainPeersBeforeItHasTheLog) {

@@ -70,6 +70,22 @@ TEST_P(RedisPort, AWriteThatALeaderHasJudgedDoesNotReachItsSuccessor) {
   EXPECT_FALSE(was_written("late"));
 }
 
+// A request can be read after an append and before the node's turn. Its forward would then claim to know the user.
+TEST_P(RedisPort, AFollowerConfirmsAWriteAsSoonAsItsLogHasTheFirstUser) {
+  found(3);
+  Server& follower = with_role(RoleName::follower);
+  keelkv::NodeReplica& replica = port_of(follower).replica;
+  const Instant deadline = follower.process->platform.executor().now() + 5s;
+  ASSERT_TRUE(await<Index>([&](auto done) { replica.confirm_list(deadline, std::move(done)); }));
+  ASSERT_EQ(replica.list_state(), keelkv::ListState::follows);
+  with_role(RoleName::leader).process->host.editor().change_user({.name = "ann", .role = UserRole::read}, 5s, [](auto) {
+  });
+  ASSERT_TRUE(run_until([&] { return !access_of(follower).users.empty(); }));
+  ASSERT_TRUE(follower.process->host.guard().access().users.empty());
+  EXPECT_EQ(replica.list_state(), keelkv::ListState::unconfirmed);
+  run_for(1s);
+}
+
 TEST_P(RedisPort, TheDefaultUserIsEnabledWithoutARole) {
   found(1);
   port_of(servers_[0]);

@@ -260,6 +260,7 @@ TEST_F(Revoking, ANodeWhoseClockIsBehindRemovesAListedUserWhomAnotherHasSeen) {
   const Who ann = certified("ann");
   command(servers_[1], "/users", R"({"name":"ann","role":"read"})");
   ASSERT_TRUE(lets_in(servers_[1], ann));
+  run_for(10ms);
   edit([&](AccessList& access) { remove_user(access, "ann", now() - 2min); });
   run_for(200ms);
   for (const Server& server : servers_)
@@ -271,16 +272,15 @@ TEST_F(Revoking, ANodeThatHasMissedARemovalSparesTheUsersNewCertificate) {
   found(3);
   command(servers_[0], "/users", R"({"name":"ann","role":"read"})");
   run_for(1s);
-  Server& returning = servers_[2];
-  close(returning);
-  remove(servers_[0], "ann");
-  run_for(5s);
+  Server& lagging = with_role(RoleName::follower);
+  deafen(lagging);
+  remove(with_role(RoleName::leader), "ann");
+  run_for(100ms);
   const Who ann = certified("ann");
-  isolate(returning);
-  start(returning);
-  ASSERT_TRUE(lets_in(returning, ann));
+  ASSERT_FALSE(status_of(lagging).not_ready);
+  ASSERT_TRUE(lets_in(lagging, ann));
   heal_after(0s);
-  settle();
+  run_for(3s);
   for (const Server& server : servers_)
     EXPECT_TRUE(lets_in(server, ann));
 }
