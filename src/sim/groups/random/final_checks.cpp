@@ -55,9 +55,14 @@ std::string why_too_large(HostSite& site, std::uint64_t id) {
   for (const auto& group : site.replicas_on(id))
     allowed += (64u << 10) + 8 * range_in(group->machine().own()).stored_bytes();
   std::uint64_t used = 0;
-  for (const std::string& name : site.disk(id).files())
-    used += name.starts_with(prefix_of_shared_log) ? site.disk(id).size(name) : 0;
-  return used <= allowed ? "" : fmt::format("the groups of host {} take {} bytes, not {} at most,", id, used, allowed);
+  std::string files;
+  for (const std::string& name : site.disk(id).files()) {
+    if (!name.starts_with(prefix_of_shared_log)) continue;
+    used += site.disk(id).size(name);
+    files += fmt::format(" {} {},", name, site.disk(id).size(name));
+  }
+  if (used <= allowed) return {};
+  return fmt::format("the groups of host {} take {} bytes, not {} at most:{}", id, used, allowed, files);
 }
 
 // Adds up the highest term of each group and of the catalogue.

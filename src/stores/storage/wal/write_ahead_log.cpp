@@ -219,7 +219,10 @@ void WriteAheadLog::Log::pump() {
   const Segment* const segment = active();
   if (segment == nullptr || segment->sealed || segment->torn_tail) return rotate(group);
   plan(group, segment);
-  if (size_with_record(*segment) > segment->header.size) return rotate(group);
+  const std::uint64_t needed = size_with_record(*segment);
+  // A segment that was enlarged for one record takes no other in its last page, which would keep it from being dropped.
+  const bool is_enlarged = segment->header.size > options_.segment_bytes && segment->records_end != segment_prefix;
+  if (needed + (is_enlarged ? page : 0) > segment->header.size) return rotate(group);
   write_record();
 }
 

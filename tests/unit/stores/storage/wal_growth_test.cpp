@@ -57,6 +57,21 @@ TEST(WalGrowth, WhatIsPromisedFitsOnADiskOfAnySize) {
   }
 }
 
+TEST(WalGrowth, ASegmentThatWasEnlargedForOneEntryIsDroppedWithIt) {
+  for (const std::size_t bytes : {200'000, 201'000, 202'000, 203'000}) {
+    sim::SimMedia media(1);
+    test::WalLife life(media, 48u << 10);
+    ASSERT_TRUE(life.open());
+    ASSERT_TRUE(life.write(conformance::append(Index(1), Index(1), Term(1), bytes)));
+    ASSERT_TRUE(life.write(conformance::append(Index(2), Index(2), Term(1))));
+    WriteBatch compact;
+    compact.compact_to = conformance::base(Term(1), Index(1));
+    ASSERT_TRUE(life.write(std::move(compact)));
+    life.executor.advance(std::chrono::seconds(1));
+    EXPECT_THAT(kibibytes_of_segments(media), testing::Each(testing::Le(48u))) << bytes;
+  }
+}
+
 TEST(WalGrowth, TheFirstSizeMustBeWholePages) {
   sim::SimMedia media(1);
   test::WalLife life(media);
