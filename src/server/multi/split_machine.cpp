@@ -227,7 +227,7 @@ Index SplitMachine::applied() {
   return index;
 }
 
-// `split` runs on the group's loop, where it would race with the queries on a machine's own thread. A split that is in
+// `split` runs on the group's loop, but a ThreadedMachine's state belongs to its own thread. A split that is in
 // the log already must still have its earlier result, so only new ones are refused for that.
 Result<void> SplitMachine::check_new_split() const {
   if (has_thread_) return fail(ErrorCode::unsupported, "a state machine with a ThreadedMachine cannot be split");
@@ -302,7 +302,8 @@ void SplitMachine::split(const std::shared_ptr<Batch>& batch, const Command& com
   inner().use_format_level(command.format_level);
   const Birth birth{{command.term, command.index}, command.time(), command.version};
   const auto call = [this, batch, origin = *child, birth] {
-    guarded(batch, [&] { call_split(batch, origin, birth); });
+    after_queries(batch, birth,
+                  [this, batch, origin, birth] { guarded(batch, [&] { call_split(batch, origin, birth); }); });
   };
   split_listener_.ask_to_split(group_, *child,
                                [this, batch, call, index = command.index](const Result<SplitOutcome>& known) {
@@ -311,11 +312,19 @@ void SplitMachine::split(const std::shared_ptr<Batch>& batch, const Command& com
                                });
 }
 
+// Holds new queries, and lets those finish that are on the machine's thread. Another host may have accepted the split
+// for a machine without a thread.
+void SplitMachine::after_queries(const std::shared_ptr<Batch>& batch, const Birth& birth, Task then) {
+  is_splitting_ = true;
+  if (!has_thread_) return then();
+  const ReadPoint point{birth.position.index.previous(), birth.time};
+  guarded(batch, [&] { inner().run_read_query(point, [](ReadPoint) {}, std::move(then)); });
+}
+
 // A machine that throws has refused too, but may have changed its state. Below format level 3 it fails instead, because
 // one refusal would delete a child that hosts of version 0.3 may be serving.
 void SplitMachine::call_split(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth) {
   using State = Result<std::unique_ptr<SnapshotSource>>;
-  is_splitting_ = true;
   Attempt attempt{.index = birth.position.index};
   State state = call_machine<std::unique_ptr<SnapshotSource>>([&]() -> State {
     KEEL_TRY(check_splittable());

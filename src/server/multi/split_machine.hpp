@@ -91,6 +91,7 @@ class SplitMachine final : public ForwardingMachine {
   template <class Call>
   void guarded(const std::shared_ptr<Batch>& batch, Call call);
   void split(const std::shared_ptr<Batch>& batch, const Command& command);
+  void after_queries(const std::shared_ptr<Batch>& batch, const Birth& birth, Task then);
   void call_split(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth);
   void end_split(const std::shared_ptr<Batch>& batch, const Attempt& own, SplitOutcome outcome);
   void resume_after(const std::shared_ptr<Batch>& batch, Index split);

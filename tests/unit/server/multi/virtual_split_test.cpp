@@ -2,6 +2,7 @@
 #include <set>
 
 #include "keel/port/forwarding_machine.hpp"
+#include "keel/port/threaded_machine.hpp"
 #include "virtual_hosts.hpp"
 
 namespace keel::test {
@@ -27,6 +28,34 @@ class FlakyCounters final : public ForwardingMachine, public Splittable {
   const std::function<bool()> fails_;
 };
 
+struct ThreadedCountersParts {
+  explicit ThreadedCountersParts(Executor& thread) : threaded(counters, thread) {}
+  Counters counters;
+  ThreadedMachine threaded;
+};
+
+// Counters on a thread of their own, which report how many queries are on that thread at each split.
+class ThreadedCounters final : ThreadedCountersParts, public ForwardingMachine, public Splittable {
+ public:
+  ThreadedCounters(Executor& thread, std::vector<int>& queries_at_splits)
+      : ThreadedCountersParts(thread), ForwardingMachine(threaded), queries_at_splits_(queries_at_splits) {}
+  void run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) override {
+    ++queries_;
+    inner().run_read_query(point, std::move(query), [this, then = std::move(then)]() mutable {
+      --queries_;
+      then();
+    });
+  }
+  Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& info) override {
+    queries_at_splits_.push_back(queries_);
+    return counters.split(info);
+  }
+
+ private:
+  std::vector<int>& queries_at_splits_;
+  int queries_ = 0;
+};
+
 class DisputedSplit : public HostsTest {
  protected:
   void begin() {
@@ -43,6 +72,27 @@ class DisputedSplit : public HostsTest {
   std::set<std::uint64_t> failing_;
 };
 INSTANTIATE_TEST_SUITE_P(Threads, DisputedSplit, one_thread_and_three);
+
+TEST_P(DisputedSplit, WaitsForTheQueriesOfAMachineThatHasAThreadOnOnlyOneHost) {
+  begin();
+  sim::Computer computer(environment(), address_of(150), sim::Random(1));
+  sim::SimPlatform platform(computer);
+  sim::SimThread thread(platform.executor(), 200us, sim::Random(1));
+  std::vector<int> queries_at_splits;
+  server(3).options.make_machine = [&](const GroupInfo&) {
+    return std::make_unique<ThreadedCounters>(thread, queries_at_splits);
+  };
+  start(3);
+  run_for(5s);
+  on(1).split(GroupId(1), {2, "m"}, 20s, [](const Result<void>&) {});
+  for (int count = 0; count < 20'000 && queries_at_splits.empty(); ++count) {
+    replica(3, 1)->calls().value()->query({.level = ReadLevel::local}, [](ReadPoint) {}, [](const Result<void>&) {});
+    run_for(100us);
+  }
+  run_for(1s);
+  EXPECT_THAT(queries_at_splits, testing::ElementsAre(0));
+  kill_all();
+}
 
 TEST_P(DisputedSplit, OneMachineThatRefusesStopsOnlyItsOwnReplica) {
   begin();
