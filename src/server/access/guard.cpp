@@ -135,11 +135,11 @@ Result<const PortRules*> Guard::rules_for(const std::string& token_file, UserRol
   return &added.rules;
 }
 
-// Only the removal of a listed user depends on the confirmation. The caller does not wait for it.
+// The caller does not wait for the confirmation. One that fails is repeated when the certificate is next shown.
 void Guard::note_certificate(const std::string& user, WallTime issued) {
   seen_.note(user, issued, executor_.wall_now());
   const WallTime newest = seen_.revoke_until(user, WallTime());
-  if (!confirm_ || is_stopped_ || access().find(user) == nullptr || !seen_.begin_confirmation(user)) return;
+  if (!confirm_ || is_stopped_ || !seen_.begin_confirmation(user)) return;
   confirm_([this, user, newest](const Result<Index>& read) { seen_.end_confirmation(user, newest, read.has_value()); });
 }
 

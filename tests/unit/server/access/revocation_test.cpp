@@ -258,9 +258,8 @@ TEST(Revocations, AtLevelTwoThoseOfNodesAreNotMerged) {
 TEST_F(Revoking, ANodeWhoseClockIsBehindRemovesAListedUserWhomAnotherHasSeen) {
   found(3);
   const Who ann = certified("ann");
-  command(servers_[1], "/users", R"({"name":"ann","role":"read"})");
   ASSERT_TRUE(lets_in(servers_[1], ann));
-  run_for(10ms);
+  command(servers_[1], "/users", R"({"name":"ann","role":"read"})");
   edit([&](AccessList& access) { remove_user(access, "ann", now() - 2min); });
   run_for(200ms);
   for (const Server& server : servers_)
