@@ -8,13 +8,14 @@
 namespace keel {
 
 bool Raft::is_idle() const {
-  return commit_ == log_.last().index && !doubt_ && !lacks_entries() && has_nothing_in_progress();
+  return commit_ == log_.last().index && !doubt_ && !lacks_entries() && !cluster().joint() && has_nothing_in_progress();
 }
 
+// The log of a lagging follower may end in a joint configuration that its leader has long left.
 bool Raft::has_nothing_in_progress() const {
   const Index last = log_.last().index;
   if (writes_.has_pending() || writes_.current_since()) return false;
-  if (cluster().joint() || fallback_.is_on()) return false;
+  if ((cluster().joint() && role() == RoleName::leader) || fallback_.is_on()) return false;
   if (const auto* leader = std::get_if<Leader>(&role_))
     return applied_ == last && leader->ready && !leader->transfer && leader->reads.empty() && !leader->is_cut_off;
   const auto* follower = std::get_if<Follower>(&role_);

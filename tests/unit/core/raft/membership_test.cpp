@@ -330,6 +330,20 @@ TEST(Membership, RemovedNodeLeadsIfOnlyRemovedNodesHaveItsRemoval) {
   EXPECT_EQ(voters(group, 1), (std::vector<std::uint64_t>{1}));
 }
 
+TEST(Membership, OnlyALaggingFollowerSleepsInAJointConfiguration) {
+  Group group(4);
+  group.elect(1);
+  ASSERT_TRUE(group.change(1, {{.id = NodeId(4), .role = learner}}));
+  group.settle([](const Message& message) { return is<AppendReply>(message); });
+  for (const std::uint64_t id : {1, 2}) {
+    ASSERT_TRUE(is_joint(group, id));
+    group.raft(id).sleep();
+    EXPECT_FALSE(group.raft(id).is_asleep());
+    group.raft(id).sleep_while_lagging();
+    EXPECT_EQ(group.raft(id).is_asleep(), id == 2);
+  }
+}
+
 // scenario: M-07  hazard: H24
 TEST(Membership, NewLeaderCompletesChange) {
   Group group(4);
