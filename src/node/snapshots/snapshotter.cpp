@@ -50,6 +50,7 @@ void Snapshotter::run() {
   if (!needs_snapshot()) return;
   // A snapshot does not contain the founding. A cluster that is restored from an earlier one would stay at level 1.
   if (!founding.is_ahead_of_machine()) return save_snapshot();
+  room.failed_otherwise();  // the snapshot now waits for entries, so they must not wait for the snapshot
   if (raft.leader() == nobody) end_all({ErrorCode::no_leader, "the cluster is being founded; try again"});
 }
 

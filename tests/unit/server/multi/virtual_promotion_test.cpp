@@ -72,6 +72,40 @@ TEST_P(GroupPromotion, ComesBeforeTheRemovalOfALostReplicaThatTheMinimumOfVoters
   EXPECT_EQ(get(4, 2, "a"), "1");
 }
 
+TEST_P(GroupPromotion, AReplicaThatReturnsToAFoundersHostIsLoadingWhileItJoins) {
+  server(4).computer.media.heal();
+  ASSERT_TRUE(create({2, {1, 2, 4}}));
+  for (int count = 0; count < 12; ++count)
+    ASSERT_THAT(add(1, 2, "0" + std::string(500'000, ' ')), testing::MatchesRegex("[0-9]+"));
+  ASSERT_TRUE(move(2, {4, 3}));
+  run_for(3s);
+  server(4).computer.media.slow_down(200ms);
+  on(1).move(GroupId(2), {3, 4}, 1min, [](const Result<void>&) {});
+  const auto reports = [&] {
+    const std::uint64_t leader = leader_of(2);
+    return leader == 0 ? std::map<NodeId, Fitness>() : replica(leader, 2)->node()->status().peer_fitness;
+  };
+  ASSERT_TRUE(run_until([&] { return reports().contains(NodeId(4)); }));
+  ASSERT_TRUE(replica(4, 2)->node()->status().is_joining);
+  EXPECT_EQ(reports().at(NodeId(4)), Fitness::loading);
+}
+
+TEST_P(GroupPromotion, AHostWhoseDiskWasFullWhenItJoinedGetsItsVoteOnceThereIsSpace) {
+  kill(3);
+  run_for(3s);
+  join(3);
+  const Node& joiner = host(3).core().group().node();
+  ASSERT_TRUE(run_until([&] { return joiner.raft().log().stable() == Index(1); }));
+  sim::SimMedia& disk = server(3).computer.media;
+  disk.set_capacity(disk.used_bytes() + 16'000);
+  run_for(3s);
+  ASSERT_EQ(joiner.raft().log().last().index, Index(1));
+  disk.heal();
+  run_for(20s);
+  EXPECT_FALSE(joiner.status().is_joining);
+  EXPECT_TRUE(host(1).core().group().node().raft().cluster().is_voter(NodeId(3)));
+}
+
 TEST_P(GroupPromotion, WaitsForACommandThatArrivesAfterItWasRequested) {
   on(1).move(GroupId(1), {1, 4}, 1s, [](const Result<void>&) {});
   ASSERT_TRUE(await_learner(1));
@@ -124,8 +158,14 @@ TEST_P(GroupPromotion, AMoveUnderLoadDoesNotWaitForASlowReplicaThatIsBeingRebuil
     const auto learner = replica(3, 2);
     return learner != nullptr && learner->raft() != nullptr && learner->raft()->log().stable() > Index(40);
   }));
+  // The target starts only when the slow learner knows of it, so that both could be promoted in one step.
+  server(4).options.make_machine = [](const GroupInfo&) -> std::unique_ptr<StateMachine> { return nullptr; };
+  start(4);
   std::optional<Result<void>> moved;
-  on(2).move(GroupId(2), {1, 4}, 15s, [&](Result<void> result) { moved = std::move(result); });
+  on(2).move(GroupId(2), {1, 4}, 30s, [&](Result<void> result) { moved = std::move(result); });
+  ASSERT_TRUE(load([&, until = now() + 10s] { return now() >= until; }));
+  server(4).options.make_machine = server(1).options.make_machine;
+  start(4);
   ASSERT_TRUE(load([&] { return moved.has_value(); }));
   EXPECT_TRUE(*moved) << moved->error().message;
   EXPECT_TRUE(is_learner());
