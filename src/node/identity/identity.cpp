@@ -43,10 +43,11 @@ void Identity::begin_introductions() {
 
 // A transport may lose an introduction, and followers send each other nothing else until an election, which is too late
 // to learn which peers to refuse. So the introduction is repeated until each member has shown that it knows this start:
-// soon at first, because members that start together may not be connected yet.
+// soon at first, because members that start together may not be connected yet. A sleeping node repeats nothing: its
+// followers would take the question for a restart, and wake.
 void Identity::run() {
   const Instant now = node.now();
-  if (!introduction_due_ || now < *introduction_due_) return;
+  if (const auto due = next_deadline(); !due || now < *due) return;
   introduction_due_.reset();
   for (const NodeId peer : raft.cluster().members()) {
     if (peer == options.raft.id || knows_us_.contains(peer)) continue;

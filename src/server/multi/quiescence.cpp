@@ -68,6 +68,7 @@ void Quiescence::tick() {
     }
     group.expedite_first_election();
     break_tie(group, seen);
+    wake_silent_leader(group, seen);
     const LogPosition last = raft->log().last();
     const bool has_grown = std::exchange(seen.last, last.index) != last.index;
     if (has_grown || !may_sleep(group) || !sleep(group)) {
@@ -104,6 +105,14 @@ void Quiescence::break_tie(HostedGroup& group, Awake& seen) {
   }
   const auto goes_first = [&](NodeId voter) { return voter < links_.self() && links_.is_up(voter); };
   if (seen.tied_ticks++ >= 2 * std::ranges::count_if(voters, goes_first)) group.node()->expire(Timer::election);
+}
+
+// A follower's pre-vote wakes a leader that sleeps without it. But a learner sends none, and a follower that lags may
+// not know that the leader is a member.
+void Quiescence::wake_silent_leader(const HostedGroup& group, Awake& seen) {
+  const NodeId former = std::exchange(seen.leader, group.raft()->leader());
+  if (seen.leader == nobody && former != nobody && former != links_.self() && links_.is_up(former))
+    links_.tell_to_wake(former, group.id());
 }
 
 bool Quiescence::has_quorum(const Raft& raft) const {

@@ -68,7 +68,7 @@ class CatchUpRetries {
 // Puts idle groups to sleep, and wakes those that Raft::sleep asks to be woken.
 //
 // A leader sleeps at once, and only notifies its followers. A follower that misses the note, or cannot sleep, wakes the
-// leader again, at the latest by its pre-vote. So a lost note costs a few messages, and no note needs an answer.
+// leader again, at the latest after an election timeout. So a lost note costs a few messages, and no note needs an answer.
 class Quiescence {
  public:
   // No more groups are started or woken for an election while this many have not gone back to sleep. Otherwise their
@@ -113,6 +113,7 @@ class Quiescence {
 
   struct Awake {
     Index last;               // the replica's last log index at the previous tick
+    NodeId leader;            // the leader that it knew then
     int tied_ticks = 0;       // ticks since the group's election has ended without a winner
     int ticks_to_settle = 0;  // remaining ticks for which the group counts towards `max_settling`
     std::size_t load = load_of_election;
@@ -128,6 +129,7 @@ class Quiescence {
   void begin_settling(GroupId group);
   void campaign_after_restart();
   void break_tie(HostedGroup& group, Awake& seen);
+  void wake_silent_leader(const HostedGroup& group, Awake& seen);
   bool sleep(HostedGroup& group);
   void woken(GroupId id);
   void ring(GroupId id, Alarm alarm);

@@ -123,22 +123,29 @@ void damage_entries_everywhere(HostsScene& scene) {
       if (!scene.random.chance(0.5) || !damaged.insert(each->first).second) continue;
       flip_bit_at(scene.site, id, each->second);
       flip_bit_at(scene.site, id, {each->second.file, each->second.offset + block_bytes});
+      scene.beyond_parity.emplace(id, each->second.file);
       --left;
     }
   }
 }
 
+// Parity restores one block of each file. So a start may be refused if the file has older damage, and must then succeed
+// once the sector is back.
 void zero_host_sector(HostsScene& scene) {
   const std::uint64_t id = scene.site.any_host();
   scene.site.crash(id);
   SimMedia& disk = scene.site.disk(id);
   const DiskPlace place = any_place(disk, scene.random);
-  std::vector<std::byte> bytes = disk.contents(place.file);
+  const std::vector<std::byte> before = disk.contents(place.file);
+  std::vector<std::byte> bytes = before;
   const std::size_t size = scene.random.chance(0.5) ? sector_bytes : block_bytes;
   const std::size_t first = place.offset / size * size;
   std::ranges::fill(std::span(bytes).subspan(first, std::min(size, bytes.size() - first)), std::byte{0});
   disk.put(place.file, bytes);
   scene.site.tell(id, fmt::format("{} bytes become zeros at byte {} of {}", size, first, place.file));
+  if (!scene.beyond_parity.contains({id, place.file}) || scene.site.try_start(id)) return;
+  scene.site.tell(id, "is refused, and gets its sector back");
+  disk.put(place.file, before);
 }
 
 // If the host starts without the files, it must recover by itself. A refused start must not cause further damage.

@@ -11,6 +11,7 @@ struct HostsScene {
   GroupOperator& admin;
   GroupUsers& users;
   Random& random = site.random();
+  std::set<std::pair<std::uint64_t, std::string>> beyond_parity = {};  // hosts and files that got two damaged blocks
 };
 
 void join_with_empty_disk(HostSite& site, std::uint64_t id);

@@ -68,6 +68,28 @@ TEST_P(FullFollower, SleepsAndIsNotReadyUntilTheSnapshotFitsAlsoAfterARestart) {
   EXPECT_EQ(add(3, 1, "a"), "2");
 }
 
+TEST_P(FullFollower, SleepsAlthoughItDoesNotKnowItsLeaderAsAMember) {
+  begin(4, 0);
+  restart_with_free_bytes(3, 8 * segment);
+  for (const char letter : {'b', 'c', 'd'})
+    ASSERT_EQ(add(1, 1, std::string(6 * segment, letter)), "1");
+  ASSERT_TRUE(move(1, {1, 4}));
+  ASSERT_TRUE(poll_until([&] { return leader_of(1) != 0; }));
+  replica(leader_of(1), 1)->node()->transfer_leadership(NodeId(4), [](const Result<void>&) {});
+  run_for(1min);
+  const Raft& follower = *replica(3, 1)->raft();
+  ASSERT_EQ(leader_of(1), 4u);
+  ASSERT_FALSE(follower.cluster().is_member(NodeId(4)));
+  ASSERT_TRUE(poll_until([&] { return follower.is_asleep(); }, 5s));
+
+  // Neither a turn of the sleeping leader nor a lost note leaves the follower awake.
+  replica(4, 1)->node()->expire(Timer::election);
+  EXPECT_FALSE(run_until([&] { return !follower.is_asleep(); }, 100ms));
+  replica(3, 1)->node()->wake();
+  ASSERT_FALSE(follower.is_asleep());
+  EXPECT_TRUE(poll_until([&] { return follower.is_asleep(); }, 5s));
+}
+
 TEST_P(FullFollower, AnIdleGroupDropsALargeCommandBeforeAnyDiskIsFull) {
   begin(3, 0);
   ASSERT_EQ(add(1, 1, "b" + std::string(6 * segment, ' ')), "1");
