@@ -48,7 +48,8 @@ class TcpTransport;
 //   Result<int> price = replica->read([&] { return machine.price(); }).get();
 //
 // Every call is safe from any thread and works on any member, leader or not. `submit` and `read` either return a
-// future, or take a callback or any other Asio completion token (`co_await replica.submit(..., use_awaitable)`).
+// future, or take a callback after their options. With keel/replica.hpp they take any Asio completion token
+// (`co_await replica.submit(..., use_awaitable)`).
 // Callbacks run on the replica's thread, so they must not block; never wait for a future there.
 //
 // The state machine also runs on the replica's thread, unless it is inside a ThreadedMachine. It must outlive the replica.
