@@ -391,7 +391,7 @@ endif()
 
 if(NOT KEEL_SANITIZE)
   add_test(NAME without_boost COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/install/without-boost" "${CMAKE_CXX_COMPILER}"
-                                      "${PROJECT_SOURCE_DIR}/include")
+                                      "${PROJECT_SOURCE_DIR}/include" "${PROJECT_BINARY_DIR}/generated/include")
   add_test(NAME draw_order COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/sim/draw_order.py" "${PROJECT_SOURCE_DIR}")
   add_test(NAME c_abi COMMAND /usr/bin/python3 -B "${CMAKE_CURRENT_SOURCE_DIR}/c/abi.py" "$<TARGET_FILE:keel_c>")
   add_test(NAME python COMMAND /usr/bin/python3 -B -X dev -m unittest discover -s "${CMAKE_CURRENT_SOURCE_DIR}/python"

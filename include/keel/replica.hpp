@@ -16,14 +16,18 @@
 
 namespace keel {
 
-inline Result<Replica> Replica::open(ReplicaOptions options, StateMachine& machine, boost::asio::io_context& loop) {
-  return open_on(&loop, std::move(options), machine);
-}
+// Lets keel/replica/lite.hpp pass an event loop around without naming Asio's types.
+struct ReplicaLoop {
+  boost::asio::io_context& context;
+};
+
+// For Replica::open, which finds this function through the namespace of its options.
+inline ReplicaLoop replica_loop(const ReplicaOptions&, boost::asio::io_context& loop) { return {loop}; }
 
 // Lets the calls of a Replica take any completion token.
 template <class T, class Target, class Begin, class Token>
-auto start_replica_call(boost::asio::io_context& loop, std::shared_ptr<Target> target, Begin begin, Token&& token) {
-  return start_call<T>(loop.get_executor(), std::move(target), std::move(begin), std::forward<Token>(token));
+auto start_replica_call(const ReplicaLoop& loop, std::shared_ptr<Target> target, Begin begin, Token&& token) {
+  return start_call<T>(loop.context.get_executor(), std::move(target), std::move(begin), std::forward<Token>(token));
 }
 
 }  // namespace keel

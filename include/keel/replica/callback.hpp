@@ -8,20 +8,24 @@
 
 #include "keel/port/completion.hpp"
 
-namespace boost::asio {
-class io_context;
-}
+// A program that uses Boost must use Keel's version, because the linker merges the inline functions of both.
+#ifdef BOOST_VERSION
+#include "keel/asio/boost_version.hpp"
+#endif
 
 namespace keel {
 
+// Refers to the event loop of a replica. keel/replica.hpp defines it.
+struct ReplicaLoop;
+
 // Returns a function that posts one task to `loop`, which does not run out of work until then.
-[[nodiscard]] Completion<Task> post_later(boost::asio::io_context& loop);
+[[nodiscard]] Completion<Task> post_later(const ReplicaLoop& loop);
 
 // Calls `begin` with a completion that posts the callback to `loop`. An empty function is not called.
 // keel/replica.hpp adds a better match for all of Asio's tokens. It must do the same for a plain callback, because one program
 // may use both headers.
 template <class T, class Loop, class Target, class Begin, class Token>
-void start_replica_call(Loop& loop, std::shared_ptr<Target> target, Begin begin, Token&& token) {
+void start_replica_call(const Loop& loop, std::shared_ptr<Target> target, Begin begin, Token&& token) {
   using Callback = std::decay_t<Token>;
   // Argument-dependent lookup finds `get_associated_executor` only for Asio's own types.
   constexpr bool needs_asio =

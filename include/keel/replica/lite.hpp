@@ -66,11 +66,16 @@ class Replica {
   // is full), `not_found` (no replica in `join_through` helped; or the only member has no data, and may not found a
   // cluster), `exists` (one with this id runs, or another member has this address), `unsupported` (no TLS in this build), and those of Node::start.
   static Result<Replica> open(ReplicaOptions options, StateMachine& machine);
-  // Starts a replica on your own event loop, which must be run by one thread and outlive the replica. Call it on that
-  // thread, or before the loop runs. If you stop the loop, join its thread before you destroy the replica.
-  // The first start after `recover_replica` runs the loop until the old log is applied, so it must come before the loop runs.
-  // keel/replica.hpp defines this function, because that header checks the version of Boost.
-  static inline Result<Replica> open(ReplicaOptions options, StateMachine& machine, boost::asio::io_context& loop);
+  // Starts a replica on your own `boost::asio::io_context`, which must be run by one thread and outlive the replica.
+  // Call it on that thread, or before the loop runs. If you stop the loop, join its thread before you destroy the
+  // replica. The first start after `recover_replica` runs the loop until the old log is applied, so it must come before
+  // the loop runs.
+  template <class Loop>
+  static Result<Replica> open(ReplicaOptions options, StateMachine& machine, Loop&& loop) {
+    static_assert(requires { replica_loop(options, loop); }, "pass an io_context, and include <keel/replica.hpp>");
+    const auto callers = replica_loop(options, loop);
+    return open_on(&callers, std::move(options), machine);
+  }
 
   Replica(Replica&&) noexcept = default;
   Replica& operator=(Replica&& other) noexcept;
@@ -281,7 +286,7 @@ class Replica {
   friend HostCore& host_of(const Replica& replica);
 
   explicit Replica(std::shared_ptr<Core> core);
-  static Result<Replica> open_on(boost::asio::io_context* loop, ReplicaOptions options, StateMachine& machine);
+  static Result<Replica> open_on(const ReplicaLoop* loop, ReplicaOptions options, StateMachine& machine);
 
   static void begin_submit(Core& core, std::string command, CallOptions options, Completion<Applied> done);
   static void begin_submit(OpenSession& session, std::string command, CallOptions options, Completion<Applied> done);
@@ -292,8 +297,8 @@ class Replica {
   static void begin_read(Core& core, const ReadOptions& options, std::move_only_function<void(ReadPoint)> query,
                          Completion<void> done);
   static void begin_backup(Core& core, std::filesystem::path path, BackupOptions options, Completion<BackupInfo> done);
-  static boost::asio::io_context& loop_of(const Core& core);
-  static boost::asio::io_context& loop_of(const OpenSession& session);
+  static const ReplicaLoop& loop_of(const Core& core);
+  static const ReplicaLoop& loop_of(const OpenSession& session);
 
   template <class Query>
   static decltype(auto) ask(Query& query, const ReadPoint& point) {

@@ -72,6 +72,7 @@ class Replica::Core final : public ServerThreads {
 
   // These functions are safe from any thread.
   [[nodiscard]] CallQueue& calls() { return host_.group().calls(); }
+  [[nodiscard]] const ReplicaLoop& callback_loop() const { return callback_loop_; }
   void post(Task task) { calls().post(std::move(task)); }
   [[nodiscard]] std::shared_ptr<LeaderThread> while_leading(LeaderFunction task) {
     return leader_threads().add(std::move(task), platform().executor(), host_.leader_work());
@@ -93,6 +94,7 @@ class Replica::Core final : public ServerThreads {
   const EventLog& log() override { return host_.log(); }
   [[nodiscard]] bool is_shared_by_tasks() const override { return false; }
 
+  const ReplicaLoop callback_loop_{loop()};
   TcpTransport* transport_ = nullptr;  // owned by `host_`
   HostCore host_;
 };
@@ -136,17 +138,17 @@ void Replica::Core::release_server(Task then) {
     boost::asio::post(loop(), [self = std::move(self), then = std::move(then)]() mutable { then(); });
 }
 
-Completion<Task> post_later(boost::asio::io_context& loop) {
-  return completion_of<Task>(loop.get_executor(), [](Result<Task> task) { (*task)(); });
+Completion<Task> post_later(const ReplicaLoop& loop) {
+  return completion_of<Task>(loop.context.get_executor(), [](Result<Task> task) { (*task)(); });
 }
 
 Result<Replica> Replica::open(ReplicaOptions options, StateMachine& machine) {
   return open_on(nullptr, std::move(options), machine);
 }
 
-Result<Replica> Replica::open_on(boost::asio::io_context* loop, ReplicaOptions options, StateMachine& machine) {
+Result<Replica> Replica::open_on(const ReplicaLoop* loop, ReplicaOptions options, StateMachine& machine) {
   try {
-    auto core = std::make_shared<Core>(loop);
+    auto core = std::make_shared<Core>(loop == nullptr ? nullptr : &loop->context);
     KEEL_TRY(core->open(std::move(options), machine));
     return Replica(std::move(core));
   } catch (const std::exception& thrown) {  // for example, no file descriptor or no thread is available
@@ -210,8 +212,8 @@ void Replica::begin_session(Core& core, CallOptions options, Completion<Session>
       });
 }
 
-boost::asio::io_context& Replica::loop_of(const Core& core) { return core.loop(); }
-boost::asio::io_context& Replica::loop_of(const OpenSession& session) { return loop_of(*session.core); }
+const ReplicaLoop& Replica::loop_of(const Core& core) { return core.callback_loop(); }
+const ReplicaLoop& Replica::loop_of(const OpenSession& session) { return loop_of(*session.core); }
 
 std::future<Result<Index>> Replica::change_members(std::vector<MemberChange> changes, ChangeOptions options) {
   auto [done, future] = make_future<Index>();

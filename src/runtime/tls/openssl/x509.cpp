@@ -227,7 +227,7 @@ net::Certificate describe(X509_STORE_CTX* check) {
   return first;
 }
 
-int find_best_issuer(X509** issuer, X509_STORE_CTX* check, X509* certificate) {
+int find_best_issuer(X509** issuer, X509_STORE_CTX* check, CallbackCertificate* certificate) {
   const int found = X509_STORE_CTX_get1_issuer(issuer, check, certificate);
   if (found != 1) return found;
   const WallTime now{std::chrono::seconds(X509_VERIFY_PARAM_get_time(X509_STORE_CTX_get0_param(check)))};

@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <vector>
 
 #include "runtime/tls/context.hpp"
@@ -46,9 +47,11 @@ void use_openssl();
 [[nodiscard]] net::Certificate describe(X509_STORE_CTX* check);
 // The trust anchor: the certificate in ca.crt that has made the check pass.
 [[nodiscard]] X509* anchor_of(X509_STORE_CTX* check);
+// OpenSSL 4 passes constant certificates to callbacks, and OpenSSL 3 does not accept them.
+using CallbackCertificate = std::conditional_t<OPENSSL_VERSION_MAJOR >= 4, const X509, X509>;
 // For X509_STORE_set_get_issuer. Among authorities of one name, OpenSSL takes the first that is valid, even if it has
 // another key or its renewal follows. This takes the one that has signed and stays valid longest.
-int find_best_issuer(X509** issuer, X509_STORE_CTX* check, X509* certificate);
+int find_best_issuer(X509** issuer, X509_STORE_CTX* check, CallbackCertificate* certificate);
 
 // For OpenSSL's verify callback, after a failed check: whether only the clocks differ a little.
 [[nodiscard]] bool is_tolerable(X509_STORE_CTX* check, WallTime now);
