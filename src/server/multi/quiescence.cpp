@@ -239,10 +239,10 @@ void Quiescence::on_lost_messages(NodeId host) {
 void Quiescence::on_host_gone(NodeId host) {
   for (const auto& [id, group] : groups_) {
     const Raft* const raft = group->raft();
-    if (raft == nullptr || !raft->cluster().is_member(host)) continue;
-    if (raft->leader() == host) {
+    if (raft == nullptr) continue;
+    if (raft->leader() == host) {  // a follower that lags may not know its leader as a member
       raft->is_asleep() ? void(alarms_[id] = Alarm::leader_is_gone) : ring(id, Alarm::leader_is_gone);
-    } else if (group->leads() && !has_quorum(*raft)) {
+    } else if (group->leads() && raft->cluster().is_member(host) && !has_quorum(*raft)) {
       alarms_.try_emplace(id, Alarm::check);
     }
   }

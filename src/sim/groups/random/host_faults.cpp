@@ -139,6 +139,32 @@ class WorkBesideFault {
     for (const std::string& key : group.keys)
       write(group, {KeyWrite::Kind::erase, key});
   }
+  // The full host misses a move, and sleeps under a leader that it may not know as a member. That leader dies, and the
+  // group needs the full host once it has some space again. No call reaches the full host, because that would wake it.
+  void lose_leader(std::uint64_t full) {
+    const auto groups = admin_.groups();
+    const auto group = std::ranges::find_if(groups, [&](const KeyRange& each) {
+      return each.voters.size() == 3 && std::ranges::count(each.voters, full) > 0;
+    });
+    if (group == groups.end()) return;
+    const std::vector<std::uint64_t> others = healthy(group->voters);
+    std::uint64_t lost = others.front();
+    if (const std::uint64_t to = admin_.host_outside(*group); to != 0) {
+      admin_.must_succeed("a move beside a full host", admin_.move(*group, {lost, to}));
+      lost = to;
+    }
+    scene_.users.set_paused(true);
+    site_.pass(3s);
+    if (const std::uint64_t leader = site_.leader_of(group->info.id); leader != 0)
+      site_.replica(leader, group->info.id)->node()->transfer_leadership(NodeId(lost), [](const Result<void>&) {});
+    site_.pass_up_to(10s);
+    site_.crash(lost);
+    site_.pass_up_to(3s);
+    site_.tell(full, "gets some space");
+    site_.disk(full).set_capacity(site_.disk(full).used_bytes() + (10u << 20));
+    write({group->info, {others.back()}, group->keys}, {.key = group->info.data});
+    scene_.users.set_paused(false);
+  }
 
  private:
   [[nodiscard]] std::vector<std::uint64_t> healthy(std::vector<std::uint64_t> hosts) const {
@@ -269,6 +295,7 @@ void work_beside_small_disk(HostsScene& scene) {
   work.run();
   if (scene.random.chance(0.2)) site.require("recovery", "a start on a full disk", site.try_start(id));
   if (scene.random.chance(0.4)) rest_without_calls(scene, id);
+  if (scene.random.chance(0.3)) return work.lose_leader(id);
   scene.users.set_paused(scene.random.chance(0.5));
   if (scene.random.chance(0.3)) {
     site.tell(id, "gets a larger disk");

@@ -21,6 +21,20 @@ class FullFollower : public HostsTest {
     disk.set_capacity(disk.used_bytes() + bytes);
     start(id);
   }
+  // Host 3 has no space for the group's state, misses a move to host 4, and sleeps while that host leads.
+  void sleep_under_unknown_leader() {
+    begin(4, 0);
+    restart_with_free_bytes(3, 8 * segment);
+    for (const char letter : {'b', 'c', 'd'})
+      ASSERT_EQ(add(1, 1, std::string(6 * segment, letter)), "1");
+    ASSERT_TRUE(move(1, {1, 4}));
+    ASSERT_TRUE(poll_until([&] { return leader_of(1) != 0; }));
+    replica(leader_of(1), 1)->node()->transfer_leadership(NodeId(4), [](const Result<void>&) {});
+    run_for(1min);
+    ASSERT_EQ(leader_of(1), 4u);
+    ASSERT_FALSE(replica(3, 1)->raft()->cluster().is_member(NodeId(4)));
+    ASSERT_TRUE(poll_until([&] { return replica(3, 1)->raft()->is_asleep(); }, 5s));
+  }
 };
 INSTANTIATE_TEST_SUITE_P(Threads, FullFollower, testing::Values(std::size_t{1}));
 
@@ -69,18 +83,8 @@ TEST_P(FullFollower, SleepsAndIsNotReadyUntilTheSnapshotFitsAlsoAfterARestart) {
 }
 
 TEST_P(FullFollower, SleepsAlthoughItDoesNotKnowItsLeaderAsAMember) {
-  begin(4, 0);
-  restart_with_free_bytes(3, 8 * segment);
-  for (const char letter : {'b', 'c', 'd'})
-    ASSERT_EQ(add(1, 1, std::string(6 * segment, letter)), "1");
-  ASSERT_TRUE(move(1, {1, 4}));
-  ASSERT_TRUE(poll_until([&] { return leader_of(1) != 0; }));
-  replica(leader_of(1), 1)->node()->transfer_leadership(NodeId(4), [](const Result<void>&) {});
-  run_for(1min);
+  ASSERT_NO_FATAL_FAILURE(sleep_under_unknown_leader());
   const Raft& follower = *replica(3, 1)->raft();
-  ASSERT_EQ(leader_of(1), 4u);
-  ASSERT_FALSE(follower.cluster().is_member(NodeId(4)));
-  ASSERT_TRUE(poll_until([&] { return follower.is_asleep(); }, 5s));
 
   // Neither a turn of the sleeping leader nor a lost note leaves the follower awake.
   replica(4, 1)->node()->expire(Timer::election);
@@ -88,6 +92,15 @@ TEST_P(FullFollower, SleepsAlthoughItDoesNotKnowItsLeaderAsAMember) {
   replica(3, 1)->node()->wake();
   ASSERT_FALSE(follower.is_asleep());
   EXPECT_TRUE(poll_until([&] { return follower.is_asleep(); }, 5s));
+}
+
+TEST_P(FullFollower, NoticesTheDeathOfALeaderThatItDoesNotKnowAsAMember) {
+  ASSERT_NO_FATAL_FAILURE(sleep_under_unknown_leader());
+  kill(4);
+  run_for(10s);
+  sim::SimMedia& disk = server(3).computer.media;
+  disk.set_capacity(disk.used_bytes() + (48 * segment));
+  EXPECT_EQ(add(2, 1, "a", 1min), "1");
 }
 
 TEST_P(FullFollower, AnIdleGroupDropsALargeCommandBeforeAnyDiskIsFull) {
