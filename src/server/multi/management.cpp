@@ -144,7 +144,7 @@ void Management::split(GroupId group, GroupSplit split, Duration timeout, Comple
   if (is_stopped_) return done(host_is_closed());
   asking_.emplace(++last_question_, Call{std::move(request), deadline_after(timeout), std::move(done)});
   needs_.loops.ask<void>(
-      group, [](HostedGroup& parent, Completion<void> checked) { checked(parent.machine().check_new_split()); },
+      group, [](HostedGroup& parent, Completion<void> checked) { checked(parent.machine().check_splittable()); },
       [this, question = last_question_](Result<void> able) {
         const auto call = asking_.extract(question);
         if (call) able ? check_and_submit(std::move(call.mapped())) : call.mapped().done(std::move(able));

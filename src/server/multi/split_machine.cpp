@@ -29,6 +29,8 @@ class CheckpointMachine final : public ForwardingMachine {
  public:
   using ForwardingMachine::ForwardingMachine;
 
+  // Calls `then` as soon as no snapshot or digest is in progress.
+  void after_readers(Task then);
   // Call this between two commands, and apply nothing until `then`. If the machine gives no snapshot, only `roll_back`
   // says so.
   void take_checkpoint(Task then);
@@ -54,6 +56,7 @@ class CheckpointMachine final : public ForwardingMachine {
 
   Executor* executor_ = nullptr;
   std::shared_ptr<Checkpoint> checkpoint_;
+  std::shared_ptr<Task> waiting_;  // for the readers to end
   // Shared with each snapshot and digest in progress. A machine has one source at a time, and a restore would spoil a
   // digest.
   const std::shared_ptr<void> readers_ = std::make_shared<bool>();
@@ -94,19 +97,21 @@ void CheckpointMachine::use_node_executor(Executor* executor) {
   inner().use_node_executor(executor);
 }
 
+void CheckpointMachine::after_readers(Task then) {
+  if (executor_ == nullptr) return;
+  if (readers_.use_count() == 1) return then();
+  waiting_ = std::make_shared<Task>(std::move(then));
+  executor_->at(executor_->now() + wait_for_readers, [this, weak = std::weak_ptr(waiting_)] {
+    if (!weak.expired()) after_readers(std::move(*std::exchange(waiting_, nullptr)));
+  });
+}
+
 void CheckpointMachine::take_checkpoint(Task then) {
   checkpoint_ = std::make_shared<Checkpoint>(Checkpoint{std::move(then)});
-  begin_reading();
+  after_readers([this] { begin_reading(); });
 }
 
 void CheckpointMachine::begin_reading() {
-  if (executor_ == nullptr) return;
-  if (readers_.use_count() > 1) {
-    executor_->at(executor_->now() + wait_for_readers, [this, weak = std::weak_ptr(checkpoint_)] {
-      if (!weak.expired()) begin_reading();
-    });
-    return;
-  }
   auto source = call_machine<std::unique_ptr<SnapshotSource>>([this] { return inner().snapshot(); });
   if (!source) return end_reading(std::unexpected(source.error()));
   checkpoint_->source = std::move(*source);
@@ -227,11 +232,14 @@ Index SplitMachine::applied() {
   return index;
 }
 
-// `split` runs on the group's loop, but a ThreadedMachine's state belongs to its own thread. A split that is in
-// the log already must still have its earlier result, so only new ones are refused for that.
-Result<void> SplitMachine::check_new_split() const {
-  if (has_thread_) return fail(ErrorCode::unsupported, "a state machine with a ThreadedMachine cannot be split");
-  return check_splittable();
+// A ThreadedMachine answers with the digest after its last batch, and does not know of the split.
+std::optional<StateDigest> SplitMachine::quick_digest() const {
+  return has_thread_ && split_at_ != Index() && split_at_ == changed_at_ ? std::nullopt : inner().quick_digest();
+}
+
+// A ThreadedMachine would ask on its thread, beside the split.
+bool SplitMachine::frees_space(ByteView command) const {
+  return !(has_thread_ && is_splitting_) && inner().frees_space(command);
 }
 
 Result<void> SplitMachine::check_splittable() const {
@@ -302,8 +310,8 @@ void SplitMachine::split(const std::shared_ptr<Batch>& batch, const Command& com
   inner().use_format_level(command.format_level);
   const Birth birth{{command.term, command.index}, command.time(), command.version};
   const auto call = [this, batch, origin = *child, birth] {
-    after_queries(batch, birth,
-                  [this, batch, origin, birth] { guarded(batch, [&] { call_split(batch, origin, birth); }); });
+    after_other_calls(batch, birth,
+                      [this, batch, origin, birth] { guarded(batch, [&] { call_split(batch, origin, birth); }); });
   };
   split_listener_.ask_to_split(group_, *child,
                                [this, batch, call, index = command.index](const Result<SplitOutcome>& known) {
@@ -312,13 +320,15 @@ void SplitMachine::split(const std::shared_ptr<Batch>& batch, const Command& com
                                });
 }
 
-// Holds new queries, and lets those finish that are on the machine's thread. Another host may have accepted the split
-// for a machine without a thread.
-void SplitMachine::after_queries(const std::shared_ptr<Batch>& batch, const Birth& birth, Task then) {
+// Holds new queries. `split` runs on the group's loop, so it also waits for everything that reads the state on a
+// machine's own thread: snapshots and digests, and then an empty query, which that thread runs after all earlier calls.
+void SplitMachine::after_other_calls(const std::shared_ptr<Batch>& batch, const Birth& birth, Task then) {
   is_splitting_ = true;
   if (!has_thread_) return then();
   const ReadPoint point{birth.position.index.previous(), birth.time};
-  guarded(batch, [&] { inner().run_read_query(point, [](ReadPoint) {}, std::move(then)); });
+  stack_->checkpoints.after_readers([this, batch, point, then = std::move(then)]() mutable {
+    guarded(batch, [&] { inner().run_read_query(point, [](ReadPoint) {}, std::move(then)); });
+  });
 }
 
 // A machine that throws has refused too, but may have changed its state. Below format level 3 it fails instead, because

@@ -51,8 +51,8 @@ class SplitMachine final : public ForwardingMachine {
   SplitMachine& operator=(const SplitMachine&) = delete;
 
   [[nodiscard]] const StateMachine& own() const;
-  // Whether a split may be requested. Error: `unsupported`.
-  [[nodiscard]] Result<void> check_new_split() const;
+  // Error: `unsupported`.
+  [[nodiscard]] Result<void> check_splittable() const;
   // Origin::created of the last child.
   [[nodiscard]] Index last_split() const { return last_split_; }
   // The last entry since the start that may have changed the state (`changed_at`), that may have made the state smaller
@@ -66,6 +66,8 @@ class SplitMachine final : public ForwardingMachine {
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
   [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
+  [[nodiscard]] std::optional<StateDigest> quick_digest() const override;
+  [[nodiscard]] bool frees_space(ByteView command) const override;
   void run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) override;
   void use_node_executor(Executor* executor) override;
 
@@ -85,13 +87,12 @@ class SplitMachine final : public ForwardingMachine {
   };
 
   SplitMachine(std::unique_ptr<Stack> stack, GroupId group, SplitListener& split_listener);
-  [[nodiscard]] Result<void> check_splittable() const;
   void resume(const std::shared_ptr<Batch>& batch);
   void note_changes(std::span<const Command> commands);
   template <class Call>
   void guarded(const std::shared_ptr<Batch>& batch, Call call);
   void split(const std::shared_ptr<Batch>& batch, const Command& command);
-  void after_queries(const std::shared_ptr<Batch>& batch, const Birth& birth, Task then);
+  void after_other_calls(const std::shared_ptr<Batch>& batch, const Birth& birth, Task then);
   void call_split(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth);
   void end_split(const std::shared_ptr<Batch>& batch, const Attempt& own, SplitOutcome outcome);
   void resume_after(const std::shared_ptr<Batch>& batch, Index split);

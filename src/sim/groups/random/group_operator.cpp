@@ -37,8 +37,7 @@ std::optional<KeyRange> GroupOperator::any_group() {
 }
 
 bool GroupOperator::can_split(const KeyRange& group) {
-  return group.keys.size() >= 4 && !site_.is_threaded(group.info) &&
-         !site_.ledger().key(group.keys.back()).may_be_removed;
+  return group.keys.size() >= 4 && !site_.ledger().key(group.keys.back()).may_be_removed;
 }
 
 KeyRange GroupOperator::splittable_group() {
@@ -126,7 +125,7 @@ void GroupOperator::begin_any_change() {
     create();
   } else if (target != 0 && random_.chance(0.6)) {
     move(*group, {random_.pick(group->voters), target}, 5s);
-  } else if (group->keys.size() > 1 && !site_.is_threaded(group->info)) {
+  } else if (group->keys.size() > 1) {
     split(*group, 5s);
   }
 }

@@ -48,6 +48,7 @@ std::unique_ptr<StateMachine> HostSite::make_machine(std::uint64_t id, const Gro
   hooks.refuses_split = [this, id](const GroupInfo& child) {
     return child.id == refusal_.first && refusal_.second.contains(id);
   };
+  hooks.has_digest = is_threaded(group);
   if (is_threaded(group)) return make_threaded_range(std::move(hooks), machine_thread(id));
   return std::make_unique<RangeMachine>(std::move(hooks));
 }

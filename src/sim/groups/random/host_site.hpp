@@ -54,7 +54,6 @@ class HostSite : public HostFarm {
   std::vector<std::shared_ptr<multi::HostedGroup>> replicas_on(std::uint64_t id);
   // The thread that all threaded machines of this host share.
   SimThread& machine_thread(std::uint64_t id) { return machine_threads_.at(id - 1); }
-  [[nodiscard]] bool is_threaded(const GroupInfo& group) const;
   // The machines that this host makes for this group from now on fail. Replaces the earlier choice.
   void break_machines(std::uint64_t host, std::uint64_t group) { broken_ = {host, group}; }
   // The machines on `hosts` refuse the split that creates group `child`. Replaces the earlier refusal.
@@ -76,6 +75,7 @@ class HostSite : public HostFarm {
 
  private:
   void complete(HostOptions& options);
+  [[nodiscard]] bool is_threaded(const GroupInfo& group) const;
   std::unique_ptr<StateMachine> make_machine(std::uint64_t id, const GroupInfo& group);
   void on_line(std::uint64_t id, const LogLine& line);
   std::string why_unsettled(std::uint64_t id);

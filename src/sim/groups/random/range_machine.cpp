@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "core/wire/checksum.hpp"
 #include "keel/port/snapshot_source.hpp"
 
 namespace keel::sim {
@@ -18,9 +19,10 @@ struct ThreadedRangeParts {
   ThreadedMachine threaded;
 };
 
-struct ThreadedRange final : ThreadedRangeParts, ForwardingMachine {
+struct ThreadedRange final : ThreadedRangeParts, ForwardingMachine, Splittable {
   ThreadedRange(RangeMachine::Hooks hooks, Executor& thread)
       : ThreadedRangeParts(std::move(hooks), thread), ForwardingMachine(threaded) {}
+  Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& info) override { return range.split(info); }
 };
 
 }  // namespace
@@ -80,6 +82,12 @@ std::optional<std::string> RangeMachine::save() const {
   std::string state = summary() + "\n";
   state.append(stored_bytes(), '.');
   return state;
+}
+
+std::optional<StateDigest> RangeMachine::quick_digest() const {
+  if (!hooks_.has_digest) return std::nullopt;
+  const std::string state = summary();
+  return StateDigest{.value = wire::checksum_of(std::as_bytes(std::span(state)))};
 }
 
 bool RangeMachine::load(std::string_view state) {

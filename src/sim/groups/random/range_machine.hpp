@@ -39,12 +39,14 @@ class RangeMachine final : public SimpleMachine, public Splittable {
     std::function<void(Index, const KeyWrite&, const Reply&)> executed = {};
     std::function<bool(const GroupInfo&)> refuses_split = {};
     bool is_broken = false;  // the machine can neither apply commands nor load a snapshot
+    bool has_digest = false;
   };
   explicit RangeMachine(Hooks hooks) : hooks_(std::move(hooks)) {}
 
   Reply execute(const Command& command) override;
   [[nodiscard]] bool frees_space(ByteView command) const override;
   [[nodiscard]] std::optional<std::string> save() const override;
+  [[nodiscard]] std::optional<StateDigest> quick_digest() const override;
   bool load(std::string_view state) override;
   Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& info) override;
 
@@ -60,7 +62,7 @@ class RangeMachine final : public SimpleMachine, public Splittable {
   std::map<std::string, Value> values_;
 };
 
-// A RangeMachine in a ThreadedMachine, which cannot be split. `thread` must outlive it.
+// A RangeMachine in a ThreadedMachine. `thread` must outlive it.
 [[nodiscard]] std::unique_ptr<StateMachine> make_threaded_range(RangeMachine::Hooks hooks, Executor& thread);
 // `machine` must be a RangeMachine, or come from `make_threaded_range`.
 [[nodiscard]] const RangeMachine& range_in(const StateMachine& machine);

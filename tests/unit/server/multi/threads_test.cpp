@@ -263,9 +263,7 @@ TEST_P(RealHosts, AGroupsMachineMayHaveAThreadOfItsOwn) {
   };
   struct OnThread final : Parts, ForwardingMachine, Splittable {
     OnThread() : ForwardingMachine(threaded) {}
-    Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo&) override {
-      return fail(ErrorCode::failed, "`split` was called beside the machine's thread");
-    }
+    Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& info) override { return counters.split(info); }
   };
   HostOptions options = options_of(1, 1);
   options.make_machine = [](const GroupInfo&) { return std::make_unique<OnThread>(); };
@@ -277,7 +275,10 @@ TEST_P(RealHosts, AGroupsMachineMayHaveAThreadOfItsOwn) {
     EXPECT_EQ(group.read<OnThread>([](const OnThread& own) { return own.counters.get("a"); }).get(),
               std::to_string(count));
     EXPECT_TRUE(group.backup(folder_.path() / fmt::format("backup-{}", count)).get());
-    EXPECT_EQ(group.split({.child = 2, .data = "m"}).get().error().code, ErrorCode::unsupported);
+    const std::string first_key = count == 1 ? "t" : "m";
+    ASSERT_TRUE(group.submit(first_key, patient).get());
+    ASSERT_TRUE(group.split({.child = 1u + count, .data = first_key}).get());
+    EXPECT_EQ(host.group(1u + count).value().submit(first_key, patient).get().value().reply, "2");
   }
 }
 

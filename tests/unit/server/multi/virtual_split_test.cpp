@@ -28,13 +28,36 @@ class FlakyCounters final : public ForwardingMachine, public Splittable {
   const std::function<bool()> fails_;
 };
 
+// Counters with a digest, which know whether a snapshot of them is being read.
+class WatchedCounters final : public ForwardingMachine {
+ public:
+  explicit WatchedCounters(Counters& counters) : ForwardingMachine(counters), counters_(counters) {}
+  [[nodiscard]] std::optional<StateDigest> quick_digest() const override {
+    return StateDigest{.value = std::hash<std::string>()(counters_.save().value_or(""))};
+  }
+  // Gives one byte at a time, which takes a while.
+  Result<std::unique_ptr<SnapshotSource>> snapshot() override {
+    return make_snapshot_source([rest = counters_.save().value_or(""), reader = readers_]() mutable {
+      std::string next = rest.substr(0, 1);
+      rest.erase(0, 1);
+      return next;
+    });
+  }
+  [[nodiscard]] int readers() const { return static_cast<int>(readers_.use_count()) - 1; }
+
+ private:
+  Counters& counters_;
+  const std::shared_ptr<bool> readers_ = std::make_shared<bool>();
+};
+
 struct ThreadedCountersParts {
-  explicit ThreadedCountersParts(Executor& thread) : threaded(counters, thread) {}
+  explicit ThreadedCountersParts(Executor& thread) : threaded(watched, thread) {}
   Counters counters;
+  WatchedCounters watched{counters};
   ThreadedMachine threaded;
 };
 
-// Counters on a thread of their own, which report how many queries are on that thread at each split.
+// Counters on a thread of their own, which report how many queries and snapshots are on that thread at each split.
 class ThreadedCounters final : ThreadedCountersParts, public ForwardingMachine, public Splittable {
  public:
   ThreadedCounters(Executor& thread, std::vector<int>& queries_at_splits)
@@ -47,9 +70,10 @@ class ThreadedCounters final : ThreadedCountersParts, public ForwardingMachine, 
     });
   }
   Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& info) override {
-    queries_at_splits_.push_back(queries_);
+    queries_at_splits_.push_back(queries_ + watched.readers());
     return counters.split(info);
   }
+  [[nodiscard]] std::optional<StateDigest> digest_now() const { return watched.quick_digest(); }
 
  private:
   std::vector<int>& queries_at_splits_;
@@ -92,6 +116,53 @@ TEST_P(DisputedSplit, WaitsForTheQueriesOfAMachineThatHasAThreadOnOnlyOneHost) {
   run_for(1s);
   EXPECT_THAT(queries_at_splits, testing::ElementsAre(0));
   kill_all();
+}
+
+class ThreadedSplit : public HostsTest {
+ protected:
+  void SetUp() override {
+    found(3, [this](HostOptions& options) {
+      options.make_machine = [this](const GroupInfo&) {
+        return std::make_unique<ThreadedCounters>(thread_, calls_at_splits_);
+      };
+    });
+    create_many(1);
+    for (char key = 'a'; key <= 'z'; ++key)
+      ASSERT_EQ(add(1, 1, std::string(1, key)), "1");
+  }
+  void TearDown() override {
+    kill_all();
+    HostsTest::TearDown();
+  }
+
+  std::vector<int> calls_at_splits_;
+
+ private:
+  sim::Computer computer_{environment(), address_of(150), sim::Random(1)};
+  sim::SimPlatform platform_{computer_};
+  sim::SimThread thread_{platform_.executor(), 200us, sim::Random(1)};
+};
+INSTANTIATE_TEST_SUITE_P(Threads, ThreadedSplit, testing::Values(std::size_t{1}));
+
+TEST_P(ThreadedSplit, WaitsForASnapshotAlsoIfTheOutcomeIsKnown) {
+  set_isolated(3, true);
+  ASSERT_TRUE(split(1, {2, "m"}));
+  server(3).computer.media.slow_down(300ms);
+  set_isolated(3, false);
+  ASSERT_TRUE(run_until([&] { return host(3).parts().catalogue.find(GroupId(2)) != nullptr; }));
+  replica(3, 1)->node()->take_snapshot([](const Result<Index>&) {});
+  ASSERT_TRUE(run_until([&] { return calls_at_splits_.size() == 3; }));
+  EXPECT_THAT(calls_at_splits_, testing::Each(0));
+}
+
+TEST_P(ThreadedSplit, LeavesNoOutdatedDigestForTheNextSnapshot) {
+  ASSERT_TRUE(split(1, {2, "m"}));
+  run_for(1s);
+  const StateMachine& machine = replica(1, 1)->machine();
+  const auto& own = dynamic_cast<const ThreadedCounters&>(replica(1, 1)->machine().own());
+  EXPECT_THAT(machine.quick_digest(), testing::AnyOf(std::nullopt, own.digest_now()));
+  ASSERT_EQ(add(1, 1, "a"), "2");
+  EXPECT_EQ(machine.quick_digest(), own.digest_now());
 }
 
 TEST_P(DisputedSplit, OneMachineThatRefusesStopsOnlyItsOwnReplica) {
