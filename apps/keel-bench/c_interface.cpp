@@ -170,7 +170,7 @@ class CCluster {
 // Commands per second.
 template <class Cluster>
 double rate_of(Cluster& cluster, std::size_t in_flight, double seconds, std::string_view command) {
-  value_of(go_on());
+  value_of(check_interrupt());
   cluster.find_leader();
   const auto began = std::chrono::steady_clock::now();
   const auto elapsed = [&] { return std::chrono::duration<double>(std::chrono::steady_clock::now() - began).count(); };

@@ -51,7 +51,7 @@ class Writers {
     }
     while (Clock::now() < now + 30s) {
       std::this_thread::sleep_for(5ms);
-      if (auto on = go_on(); !on) return std::unexpected(on.error());
+      if (auto on = check_interrupt(); !on) return std::unexpected(on.error());
       const std::lock_guard lock(mutex_);
       if (over_) return longest_;
     }

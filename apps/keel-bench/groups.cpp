@@ -58,7 +58,7 @@ std::size_t keep_in_flight(const Submit& submit, std::size_t in_flight,
     seen = answered;
   }
   if (failure) throw std::runtime_error(failure->message);
-  value_or_throw(go_on());
+  value_or_throw(check_interrupt());
   return sent;
 }
 
@@ -141,7 +141,7 @@ class GroupBench {
   // Until all groups sleep, and no leadership moves.
   void settle() {
     for (int quiet = 0; quiet < 10; std::this_thread::sleep_for(40ms)) {
-      value_or_throw(go_on());
+      value_or_throw(check_interrupt());
       quiet = value_or_throw(host_.groups({.limit = 0}).get()).awake == 0 ? quiet + 1 : 0;
     }
   }

@@ -19,7 +19,7 @@ void end_on_signals() {
     sigaction(signal, &action, nullptr);
 }
 
-keel::Result<void> go_on() {
+keel::Result<void> check_interrupt() {
   if (came != 0) return keel::fail(keel::ErrorCode::stopping, "interrupted");
   return {};
 }

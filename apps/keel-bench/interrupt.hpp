@@ -4,10 +4,10 @@
 
 namespace bench {
 
-// Catches SIGINT, SIGTERM, SIGHUP and SIGPIPE. From then on they only make `go_on` fail, so that servers are stopped
-// and directories removed.
+// Catches SIGINT, SIGTERM, SIGHUP and SIGPIPE. From then on they only make `check_interrupt` fail, so that servers
+// are stopped and directories removed.
 void end_on_signals();
 // Call this regularly in long operations. Errors: `stopping` after a signal.
-[[nodiscard]] keel::Result<void> go_on();
+[[nodiscard]] keel::Result<void> check_interrupt();
 
 }  // namespace bench

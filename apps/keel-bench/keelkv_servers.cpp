@@ -79,7 +79,7 @@ std::vector<pid_t> KeelkvServers::processes() const {
 
 Result<std::size_t> KeelkvServers::find_leader() {
   for (const auto deadline = std::chrono::steady_clock::now() + 30s; std::chrono::steady_clock::now() < deadline;) {
-    if (auto on = go_on(); !on) return std::unexpected(on.error());
+    if (auto on = check_interrupt(); !on) return std::unexpected(on.error());
     if (const auto leader = has_tls_ ? leader_through_tls() : demo::Nodes::leader_of(nodes_->look()))
       return leader_ = *leader;
     std::this_thread::sleep_for(20ms);

@@ -23,7 +23,7 @@
 namespace {
 
 void end_if_interrupted() {
-  if (auto on = bench::go_on(); !on) throw std::runtime_error(on.error().message);
+  if (auto on = bench::check_interrupt(); !on) throw std::runtime_error(on.error().message);
 }
 
 }  // namespace

@@ -202,7 +202,7 @@ int run(Which which, const PeerOptions& options) {
   const Machine machine = look_at_machine();
   Report report;
   if (auto measured = measure_all(which, options, report); !measured) {
-    const auto on = go_on();  // a signal makes other calls fail, too; report the interrupt instead
+    const auto on = check_interrupt();  // a signal makes other calls fail, too; report the interrupt instead
     fmt::print(stderr, "keel-bench: {}\n", (on ? measured : on).error().message);
     return 1;
   }

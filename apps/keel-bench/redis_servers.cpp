@@ -40,7 +40,7 @@ class RedisServers final : public Servers {
     const std::string log = (folder_ / "redis.log").string();
     if (auto launched = child_.launch(command, log); !launched) return launched;
     for (const auto deadline = std::chrono::steady_clock::now() + 20s; std::chrono::steady_clock::now() < deadline;) {
-      if (auto on = go_on(); !on) return on;
+      if (auto on = check_interrupt(); !on) return on;
       keelkv::RespClient client;
       if (client.connect(demo::localhost, port_, 500ms)) {
         const auto pong = client.call({"PING"}, 500ms);

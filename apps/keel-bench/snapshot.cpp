@@ -97,7 +97,7 @@ class LoadedServers {
     const auto began = Clock::now();
     if (auto started = servers_.start_again(node); !started) return std::unexpected(started.error());
     while (Clock::now() < began + longest_step) {
-      if (auto on = go_on(); !on) return std::unexpected(on.error());
+      if (auto on = check_interrupt(); !on) return std::unexpected(on.error());
       const auto loading = field(node, "loading");
       const auto applied = field(node, "raft_applied");
       if (!loading || !applied) return std::unexpected((loading ? applied : loading).error());
@@ -117,7 +117,7 @@ class LoadedServers {
     }
     if (auto found = find_leader(); !found) return std::unexpected(found.error());
     for (const auto writer = servers_.writer_to(leader()); !writer->put("restarted", "yes", 10s);) {  // LOADING
-      if (auto on = go_on(); !on) return std::unexpected(on.error());
+      if (auto on = check_interrupt(); !on) return std::unexpected(on.error());
       if (Clock::now() > began + longest_step) return keel::fail(ErrorCode::timed_out, "no write after the restart");
       std::this_thread::sleep_for(10ms);
     }
