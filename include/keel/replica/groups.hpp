@@ -45,8 +45,9 @@ class Splittable {
   // If the machines disagree, the result of the majority counts. A machine that has split in vain is restored from a snapshot that was
   // taken just before, and one that has refused in vain fails until its host restarts. From format level 3 on, an exception is a
   // refusal too.
-  // It runs on the group's thread, also if the machine wraps a ThreadedMachine. Keel's calls on that machine's thread have
-  // then ended, but tasks that the machine has posted there itself may still run.
+  // It runs on the group's thread, also if the machine wraps a ThreadedMachine. Queries and snapshots on that machine's
+  // thread have then ended. Tasks that the machine has posted there itself may still run, such as the steps of the
+  // `compute_digest` that follows each start.
   virtual Result<std::unique_ptr<SnapshotSource>> split(const GroupInfo& child) = 0;
 };
 

@@ -37,7 +37,17 @@ class CheckpointMachine final : public ForwardingMachine {
   // `roll_back` and `drop_checkpoint` both consume the checkpoint. `index` is the last entry before the checkpoint.
   void roll_back(Index index, Completion<void> done);
   void drop_checkpoint() { checkpoint_.reset(); }
+  // A ThreadedMachine answers with the digest after its last batch, and does not know of a split. After this call there
+  // is no quick digest until the next batch reaches the machine. Entries that only concern sessions do not reach it.
+  void hide_digest() { is_digest_hidden_ = true; }
 
+  void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override {
+    is_digest_hidden_ = false;
+    inner().apply(commands, up_to, std::move(done));
+  }
+  [[nodiscard]] std::optional<StateDigest> quick_digest() const override {
+    return is_digest_hidden_ ? std::nullopt : inner().quick_digest();
+  }
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
   void compute_digest(Completion<StateDigest> done) override;
   void use_node_executor(Executor* executor) override;
@@ -56,6 +66,7 @@ class CheckpointMachine final : public ForwardingMachine {
 
   Executor* executor_ = nullptr;
   std::shared_ptr<Checkpoint> checkpoint_;
+  bool is_digest_hidden_ = false;
   std::shared_ptr<Task> waiting_;  // for the readers to end
   // Shared with each snapshot and digest in progress. A machine has one source at a time, and a restore would spoil a
   // digest.
@@ -232,11 +243,6 @@ Index SplitMachine::applied() {
   return index;
 }
 
-// A ThreadedMachine answers with the digest after its last batch, and does not know of the split.
-std::optional<StateDigest> SplitMachine::quick_digest() const {
-  return has_thread_ && split_at_ != Index() && split_at_ == changed_at_ ? std::nullopt : inner().quick_digest();
-}
-
 // A ThreadedMachine would ask on its thread, beside the split.
 bool SplitMachine::frees_space(ByteView command) const {
   return !(has_thread_ && is_splitting_) && inner().frees_space(command);
@@ -336,6 +342,7 @@ void SplitMachine::after_other_calls(const std::shared_ptr<Batch>& batch, const 
 void SplitMachine::call_split(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth) {
   using State = Result<std::unique_ptr<SnapshotSource>>;
   Attempt attempt{.index = birth.position.index};
+  if (has_thread_) stack_->checkpoints.hide_digest();
   State state = call_machine<std::unique_ptr<SnapshotSource>>([&]() -> State {
     KEEL_TRY(check_splittable());
     State made = dynamic_cast<Splittable&>(*stack_->own).split(child.info());

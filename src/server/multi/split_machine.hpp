@@ -66,7 +66,6 @@ class SplitMachine final : public ForwardingMachine {
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
   [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
   void restore(std::unique_ptr<SnapshotSource> source, Index index, Completion<void> done) override;
-  [[nodiscard]] std::optional<StateDigest> quick_digest() const override;
   [[nodiscard]] bool frees_space(ByteView command) const override;
   void run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) override;
   void use_node_executor(Executor* executor) override;

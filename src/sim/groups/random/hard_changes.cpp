@@ -81,6 +81,20 @@ void cancel_move_to_filling_disk(HostsScene& scene, const KeyRange& group, std::
   site.journal().count("abandoned: moves to a disk that fills up");
 }
 
+// A replica must load the snapshots that it has taken when only sessions have changed since a split.
+void restart_after_sessions(HostsScene& scene, const KeyRange& group) {
+  HostSite& site = scene.site;
+  const std::uint64_t id = scene.random.pick(group.voters);
+  for (int count = 0; count < 2; ++count) {
+    const auto replica = site.replica(id, group.info.id);
+    (void)site.wait<std::shared_ptr<CallQueue::Session>>(
+        [&](auto done) { replica->calls().value()->open_session(5s, std::move(done)); });
+    (void)site.wait<Index>([&](Completion<Index> done) { replica->node()->take_snapshot(std::move(done)); });
+  }
+  site.crash(id);
+  site.revive(id);
+}
+
 }  // namespace
 
 void cancel_move_to_dead_host(HostsScene& scene) {
@@ -151,7 +165,10 @@ void shrink_state(HostsScene& scene) {
   write_to_each_key(scene, group, KeyWrite::Kind::store, 600'000 / group.keys.size());
   if (scene.random.chance(0.5)) return write_to_each_key(scene, group, KeyWrite::Kind::erase);
   const KeyRange child{{scene.admin.next_id()}, group.voters, {group.keys.begin() + 1, group.keys.end()}};
+  scene.users.set_paused(scene.site.shape().has_sessions);
   scene.admin.must_succeed("a split", scene.admin.split({group.info, group.voters, {group.keys[0], group.keys[1]}}));
+  if (scene.site.shape().has_sessions) restart_after_sessions(scene, group);
+  scene.users.set_paused(false);
   scene.admin.must_succeed("removing a group", scene.admin.remove(child));
 }
 

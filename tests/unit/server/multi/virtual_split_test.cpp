@@ -73,7 +73,6 @@ class ThreadedCounters final : ThreadedCountersParts, public ForwardingMachine, 
     queries_at_splits_.push_back(queries_ + watched.readers());
     return counters.split(info);
   }
-  [[nodiscard]] std::optional<StateDigest> digest_now() const { return watched.quick_digest(); }
 
  private:
   std::vector<int>& queries_at_splits_;
@@ -122,6 +121,7 @@ class ThreadedSplit : public HostsTest {
  protected:
   void SetUp() override {
     found(3, [this](HostOptions& options) {
+      options.sessions.emplace();
       options.make_machine = [this](const GroupInfo&) {
         return std::make_unique<ThreadedCounters>(thread_, calls_at_splits_);
       };
@@ -157,12 +157,15 @@ TEST_P(ThreadedSplit, WaitsForASnapshotAlsoIfTheOutcomeIsKnown) {
 
 TEST_P(ThreadedSplit, LeavesNoOutdatedDigestForTheNextSnapshot) {
   ASSERT_TRUE(split(1, {2, "m"}));
-  run_for(1s);
-  const StateMachine& machine = replica(1, 1)->machine();
-  const auto& own = dynamic_cast<const ThreadedCounters&>(replica(1, 1)->machine().own());
-  EXPECT_THAT(machine.quick_digest(), testing::AnyOf(std::nullopt, own.digest_now()));
-  ASSERT_EQ(add(1, 1, "a"), "2");
-  EXPECT_EQ(machine.quick_digest(), own.digest_now());
+  for (int count = 0; count < 2; ++count) {
+    ASSERT_TRUE(wait<std::shared_ptr<CallQueue::Session>>(
+        [&](auto done) { replica(1, 1)->calls().value()->open_session(10s, std::move(done)); }));
+    ASSERT_TRUE(wait<Index>([&](auto done) { replica(1, 1)->node()->take_snapshot(std::move(done)); }));
+  }
+  start(1);
+  EXPECT_EQ(add(1, 1, "a"), "2");
+  EXPECT_THAT(log, testing::Not(testing::HasSubstr("digest")));
+  EXPECT_TRUE(replica(1, 1)->machine().quick_digest());
 }
 
 TEST_P(DisputedSplit, OneMachineThatRefusesStopsOnlyItsOwnReplica) {
