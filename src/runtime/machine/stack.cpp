@@ -33,11 +33,9 @@ void StackSurvey::report_database(DurableMachine& database) {
   if (StackSurvey* const survey = current_survey()) survey->database_ = &database;
 }
 
-void StackSurvey::report_thread() {
-  if (StackSurvey* const survey = current_survey()) survey->found_thread_ = true;
+void StackSurvey::report_thread(OutdatedFlag flag) {
+  if (StackSurvey* const survey = current_survey()) survey->threads_.push_back(std::move(flag));
 }
-
-bool StackSurvey::has_thread() { return current_survey() != nullptr && current_survey()->found_thread_; }
 
 DurableMachine* StackSurvey::database() { return current_survey() == nullptr ? nullptr : current_survey()->database_; }
 

@@ -1,6 +1,11 @@
 // What a state machine is made of. A wrapper that derives from StateMachine itself hides the parts inside it, but it
-// must pass on `applied`. So Keel's own parts report themselves during that call.
+// must pass on `applied`. So Keel's own parts report themselves during that call. A ThreadedMachine does so during
+// `use_node_executor`, without which it cannot work at all.
 #pragma once
+
+#include <atomic>
+#include <memory>
+#include <vector>
 
 #include "keel/port/durable_machine.hpp"
 #include "keel/port/state_machine.hpp"
@@ -20,6 +25,10 @@ struct MachineStack {
       false;  // a DatabaseStore, which never reports index 0 for a state that the log could be applied to twice
 };
 
+// Whoever changes the state inside a ThreadedMachine without passing through it sets this flag. The ThreadedMachine
+// then gives no quick digest until its next batch or restore, because the one that it has kept is outdated.
+using OutdatedFlag = std::shared_ptr<std::atomic<bool>>;
+
 // Collects the reports on this thread while it exists. Without one, reports are ignored.
 class StackSurvey {
  public:
@@ -30,18 +39,18 @@ class StackSurvey {
 
   static void report_sessions();
   static void report_database(DurableMachine& database);
-  static void report_thread();
-  // Whether a ThreadedMachine has reported to the current survey so far.
-  [[nodiscard]] static bool has_thread();
+  static void report_thread(OutdatedFlag flag);
   // The database that has reported to the current survey; null if none has so far.
   [[nodiscard]] static DurableMachine* database();
 
   [[nodiscard]] bool found_sessions() const { return found_sessions_; }
+  // One for each ThreadedMachine that has reported.
+  [[nodiscard]] const std::vector<OutdatedFlag>& threads() const { return threads_; }
 
  private:
   StackSurvey* const outer_;
   bool found_sessions_ = false;
-  bool found_thread_ = false;
+  std::vector<OutdatedFlag> threads_;
   DurableMachine* database_ = nullptr;
 };
 

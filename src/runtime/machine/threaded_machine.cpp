@@ -95,6 +95,7 @@ class ThreadedMachine::Impl {
       old->close();  // last, because the callers of reads may destroy this object
     }
     if (executor == nullptr) return;
+    StackSurvey::report_thread(is_digest_outdated_);
     work_ = {};
     announced_bytes_ = 0;
     late_answers_.clear();
@@ -104,7 +105,6 @@ class ThreadedMachine::Impl {
 
   Index applied() {
     if (lane_ == nullptr) throw std::logic_error(without_node().error().message);
-    StackSurvey::report_thread();
     const Index index = inner_.applied();
     // The probe is deferred, because `values` may still be called on this thread.
     known_.must_probe = !stays_;
@@ -218,7 +218,8 @@ class ThreadedMachine::Impl {
   }
 
   [[nodiscard]] std::optional<StateDigest> quick_digest() const {
-    return stays_ || lane_ == nullptr ? inner_.quick_digest() : known_.quick_digest;
+    if (stays_ || lane_ == nullptr) return inner_.quick_digest();
+    return *is_digest_outdated_ ? std::nullopt : known_.quick_digest;
   }
 
   void compute_digest(Completion<StateDigest> done) {
@@ -270,6 +271,7 @@ class ThreadedMachine::Impl {
     probe();
     ++known_.changes;
     known_.quick_digest.reset();
+    *is_digest_outdated_ = false;
     auto ending = [this, lane = lane_, note, done = std::move(done)](Result<T> result) mutable {
       work_.abort = nullptr;
       const std::optional<StateDigest> digest = note(result);
@@ -383,6 +385,7 @@ class ThreadedMachine::Impl {
   mutable std::mutex lane_mutex_;  // for changing `lane_`, and for reading it elsewhere than on the node's executor
   std::shared_ptr<Lane> lane_;     // null without a node
   Known known_;
+  const OutdatedFlag is_digest_outdated_ = std::make_shared<std::atomic<bool>>(false);
   std::shared_ptr<SnapshotSource> restoring_;
   std::atomic<std::size_t> announced_bytes_ = 0;
   FreesSpaceCache late_answers_;

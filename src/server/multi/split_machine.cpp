@@ -15,7 +15,6 @@
 #include "keel/port/forwarding_machine.hpp"
 #include "keel/port/snapshot_source.hpp"
 #include "node/state/call_machine.hpp"
-#include "runtime/machine/stack.hpp"
 #include "runtime/port/snapshot_beginning.hpp"
 #include "server/group/stall_watch.hpp"
 #include "stores/storage/snapshot/source_piece.hpp"
@@ -37,17 +36,7 @@ class CheckpointMachine final : public ForwardingMachine {
   // `roll_back` and `drop_checkpoint` both consume the checkpoint. `index` is the last entry before the checkpoint.
   void roll_back(Index index, Completion<void> done);
   void drop_checkpoint() { checkpoint_.reset(); }
-  // A ThreadedMachine answers with the digest after its last batch, and does not know of a split. After this call there
-  // is no quick digest until the next batch reaches the machine. Entries that only concern sessions do not reach it.
-  void hide_digest() { is_digest_hidden_ = true; }
 
-  void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override {
-    is_digest_hidden_ = false;
-    inner().apply(commands, up_to, std::move(done));
-  }
-  [[nodiscard]] std::optional<StateDigest> quick_digest() const override {
-    return is_digest_hidden_ ? std::nullopt : inner().quick_digest();
-  }
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
   void compute_digest(Completion<StateDigest> done) override;
   void use_node_executor(Executor* executor) override;
@@ -66,7 +55,6 @@ class CheckpointMachine final : public ForwardingMachine {
 
   Executor* executor_ = nullptr;
   std::shared_ptr<Checkpoint> checkpoint_;
-  bool is_digest_hidden_ = false;
   std::shared_ptr<Task> waiting_;  // for the readers to end
   // Shared with each snapshot and digest in progress. A machine has one source at a time, and a restore would spoil a
   // digest.
@@ -237,15 +225,9 @@ SplitMachine::~SplitMachine() = default;
 
 const StateMachine& SplitMachine::own() const { return *stack_->own; }
 
-Index SplitMachine::applied() {
-  const Index index = inner().applied();
-  has_thread_ = has_thread_ || StackSurvey::has_thread();
-  return index;
-}
-
 // A ThreadedMachine would ask on its thread, beside the split.
 bool SplitMachine::frees_space(ByteView command) const {
-  return !(has_thread_ && is_splitting_) && inner().frees_space(command);
+  return (threads_.empty() || !is_splitting_) && inner().frees_space(command);
 }
 
 Result<void> SplitMachine::check_splittable() const {
@@ -330,7 +312,7 @@ void SplitMachine::split(const std::shared_ptr<Batch>& batch, const Command& com
 // machine's own thread: snapshots and digests, and then an empty query, which that thread runs after all earlier calls.
 void SplitMachine::after_other_calls(const std::shared_ptr<Batch>& batch, const Birth& birth, Task then) {
   is_splitting_ = true;
-  if (!has_thread_) return then();
+  if (threads_.empty()) return then();
   const ReadPoint point{birth.position.index.previous(), birth.time};
   stack_->checkpoints.after_readers([this, batch, point, then = std::move(then)]() mutable {
     guarded(batch, [&] { inner().run_read_query(point, [](ReadPoint) {}, std::move(then)); });
@@ -342,7 +324,8 @@ void SplitMachine::after_other_calls(const std::shared_ptr<Batch>& batch, const 
 void SplitMachine::call_split(const std::shared_ptr<Batch>& batch, const Origin& child, const Birth& birth) {
   using State = Result<std::unique_ptr<SnapshotSource>>;
   Attempt attempt{.index = birth.position.index};
-  if (has_thread_) stack_->checkpoints.hide_digest();
+  for (const OutdatedFlag& is_digest_outdated : threads_)
+    *is_digest_outdated = true;
   State state = call_machine<std::unique_ptr<SnapshotSource>>([&]() -> State {
     KEEL_TRY(check_splittable());
     State made = dynamic_cast<Splittable&>(*stack_->own).split(child.info());
@@ -402,8 +385,13 @@ void SplitMachine::run_read_query(ReadPoint point, std::move_only_function<void(
 
 void SplitMachine::use_node_executor(Executor* executor) {
   is_stopped_ = executor == nullptr;
+  if (is_stopped_) {
+    inner().use_node_executor(nullptr);
+    return (void)std::exchange(held_queries_, {});
+  }
+  StackSurvey survey;  // NOLINT(misc-const-correctness): the reports change it
   inner().use_node_executor(executor);
-  if (is_stopped_) (void)std::exchange(held_queries_, {});
+  threads_ = survey.threads();
 }
 
 Result<std::unique_ptr<SnapshotSource>> SplitMachine::snapshot() {

@@ -5,6 +5,7 @@
 
 #include "keel/port/executor.hpp"
 #include "keel/port/forwarding_machine.hpp"
+#include "runtime/machine/stack.hpp"
 #include "server/multi/records.hpp"
 
 namespace keel::multi {
@@ -61,7 +62,6 @@ class SplitMachine final : public ForwardingMachine {
   [[nodiscard]] Index shrunk_at() const { return shrunk_at_; }
   [[nodiscard]] Index split_at() const { return split_at_; }
 
-  Index applied() override;
   void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override;
   Result<std::unique_ptr<SnapshotSource>> snapshot() override;
   [[nodiscard]] bool takes_timer_batches() const override { return inner().takes_timer_batches(); }
@@ -106,7 +106,7 @@ class SplitMachine final : public ForwardingMachine {
   Index split_at_;
   bool is_splitting_ = false;  // the state may be rolled back, so no query may see it
   bool is_stopped_ = false;
-  bool has_thread_ = false;  // a ThreadedMachine is somewhere inside
+  std::vector<OutdatedFlag> threads_;  // of each ThreadedMachine that is somewhere inside
   std::vector<HeldQuery> held_queries_;
 };
 

@@ -62,6 +62,12 @@ class ThreadedCounters final : ThreadedCountersParts, public ForwardingMachine, 
  public:
   ThreadedCounters(Executor& thread, std::vector<int>& queries_at_splits)
       : ThreadedCountersParts(thread), ForwardingMachine(threaded), queries_at_splits_(queries_at_splits) {}
+  // Like some wrappers, this one answers a few calls itself.
+  Index applied() override { return {}; }
+  void apply(std::span<Command> commands, Index up_to, Completion<Replies> done) override {
+    if (commands.size() == 1 && commands.front().text() == "!") return done(Replies(1, "malformed"));
+    inner().apply(commands, up_to, std::move(done));
+  }
   void run_read_query(ReadPoint point, std::move_only_function<void(ReadPoint)> query, Task then) override {
     ++queries_;
     inner().run_read_query(point, std::move(query), [this, then = std::move(then)]() mutable {
@@ -158,6 +164,7 @@ TEST_P(ThreadedSplit, WaitsForASnapshotAlsoIfTheOutcomeIsKnown) {
 TEST_P(ThreadedSplit, LeavesNoOutdatedDigestForTheNextSnapshot) {
   ASSERT_TRUE(split(1, {2, "m"}));
   for (int count = 0; count < 2; ++count) {
+    ASSERT_EQ(add(1, 1, "!"), "malformed");
     ASSERT_TRUE(wait<std::shared_ptr<CallQueue::Session>>(
         [&](auto done) { replica(1, 1)->calls().value()->open_session(10s, std::move(done)); }));
     ASSERT_TRUE(wait<Index>([&](auto done) { replica(1, 1)->node()->take_snapshot(std::move(done)); }));
