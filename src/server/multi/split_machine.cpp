@@ -295,6 +295,7 @@ void SplitMachine::split(const std::shared_ptr<Batch>& batch, const Command& com
   if (!child) return end_part(batch, std::unexpected(child.error()));
   if (child->created <= last_split_) return end_part(batch, Replies(1));
   last_split_ = child->created;
+  split_time_ = command.time();
   inner().use_format_level(command.format_level);
   const Birth birth{{command.term, command.index}, command.time(), command.version};
   const auto call = [this, batch, origin = *child, birth] {
@@ -310,12 +311,20 @@ void SplitMachine::split(const std::shared_ptr<Batch>& batch, const Command& com
 
 // Holds new queries. `split` runs on the group's loop, so it also waits for everything that reads the state on a
 // machine's own thread: snapshots and digests, and then an empty query, which that thread runs after all earlier calls.
+// A thread that has failed between two batches skips the query. Its state may be half changed, and must not be split.
 void SplitMachine::after_other_calls(const std::shared_ptr<Batch>& batch, const Birth& birth, Task then) {
   is_splitting_ = true;
   if (threads_.empty()) return then();
   const ReadPoint point{birth.position.index.previous(), birth.time};
-  stack_->checkpoints.after_readers([this, batch, point, then = std::move(then)]() mutable {
-    guarded(batch, [&] { inner().run_read_query(point, [](ReadPoint) {}, std::move(then)); });
+  const auto has_run = std::make_shared<bool>(false);
+  Task checked = [this, batch, has_run, then = std::move(then)]() mutable {
+    if (is_stopped_) return;
+    if (*has_run) return then();
+    end_part(batch, fail(ErrorCode::failed, "the state machine's thread has failed before a split"));
+  };
+  stack_->checkpoints.after_readers([this, batch, point, has_run, checked = std::move(checked)]() mutable {
+    guarded(batch,
+            [&] { inner().run_read_query(point, [has_run](ReadPoint) { *has_run = true; }, std::move(checked)); });
   });
 }
 
@@ -372,7 +381,7 @@ void SplitMachine::resume_after(const std::shared_ptr<Batch>& batch, Index split
   split_at_ = split;
   is_splitting_ = false;
   for (HeldQuery& held : std::exchange(held_queries_, {})) {
-    held.point.applied = std::max(held.point.applied, split);
+    held.point = {std::max(held.point.applied, split), std::max(held.point.time, split_time_)};
     if (!is_stopped_) inner().run_read_query(held.point, std::move(held.query), std::move(held.then));
   }
   if (!is_stopped_) end_part(batch, Replies(1));

@@ -104,6 +104,7 @@ class SplitMachine final : public ForwardingMachine {
   Index changed_at_;
   Index shrunk_at_;
   Index split_at_;
+  WallTime split_time_;        // of the entry of the last split that has begun
   bool is_splitting_ = false;  // the state may be rolled back, so no query may see it
   bool is_stopped_ = false;
   std::vector<OutdatedFlag> threads_;  // of each ThreadedMachine that is somewhere inside

@@ -43,10 +43,16 @@ class WatchedCounters final : public ForwardingMachine {
       return next;
     });
   }
+  void use_format_level(std::uint32_t) override {
+    if (will_fail_) throw std::runtime_error("half done");
+  }
+  // The machine then throws between two batches.
+  void fail_soon() const { will_fail_ = true; }
   [[nodiscard]] int readers() const { return static_cast<int>(readers_.use_count()) - 1; }
 
  private:
   Counters& counters_;
+  mutable bool will_fail_ = false;
   const std::shared_ptr<bool> readers_ = std::make_shared<bool>();
 };
 
@@ -79,6 +85,7 @@ class ThreadedCounters final : ThreadedCountersParts, public ForwardingMachine, 
     queries_at_splits_.push_back(queries_ + watched.readers());
     return counters.split(info);
   }
+  void fail_soon() const { watched.fail_soon(); }
 
  private:
   std::vector<int>& queries_at_splits_;
@@ -173,6 +180,20 @@ TEST_P(ThreadedSplit, LeavesNoOutdatedDigestForTheNextSnapshot) {
   EXPECT_EQ(add(1, 1, "a"), "2");
   EXPECT_THAT(log, testing::Not(testing::HasSubstr("digest")));
   EXPECT_TRUE(replica(1, 1)->machine().quick_digest());
+}
+
+TEST_P(ThreadedSplit, LeavesOutAMachineWhoseThreadHasFailed) {
+  const std::uint64_t odd = (leader_of(1) % 3) + 1;
+  run_for(1s);
+  dynamic_cast<const ThreadedCounters&>(replica(odd, 1)->machine().own()).fail_soon();
+  ASSERT_TRUE(split(1, {2, "m"}, leader_of(1)));
+  run_for(1s);
+  EXPECT_EQ(calls_at_splits_.size(), 2u);
+  EXPECT_THAT(log, testing::HasSubstr("thread has failed before a split"));
+  start(odd);
+  run_for(5s);
+  EXPECT_EQ(add(odd, 1, "a"), "2");
+  EXPECT_EQ(add(odd, 2, "z"), "2");
 }
 
 TEST_P(DisputedSplit, OneMachineThatRefusesStopsOnlyItsOwnReplica) {
