@@ -98,7 +98,8 @@ constexpr Duration longest_gathering = std::chrono::milliseconds(10);
 
 // Used on the worker.
 struct TakenSource {
-  Result<std::unique_ptr<SnapshotSource>> source;
+  const std::optional<Error>& failure;  // of the machine
+  Result<std::unique_ptr<SnapshotSource>> source = {};
   bool has_ended = false;
 };
 
@@ -117,6 +118,7 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
     const auto taken = taken_.lock();
     if (taken == nullptr) return;
     if (!taken->source) return answer(std::unexpected(taken->source.error()));
+    if (taken->failure) return answer(std::unexpected(*taken->failure));
     const Instant now = worker_.now();
     if (!begun_) begun_ = now;
     if (taken->has_ended || bytes_.size() >= max_bytes_ || now - *begun_ >= longest_gathering)
@@ -218,8 +220,8 @@ class NodesSource final : public SnapshotSource {
 
 std::unique_ptr<SnapshotSource> source_on_worker(
     std::shared_ptr<Lane> lane, const Executor& worker,
-    std::move_only_function<Result<std::unique_ptr<SnapshotSource>>()> take) {
-  auto taken = std::make_shared<TakenSource>();
+    std::move_only_function<Result<std::unique_ptr<SnapshotSource>>()> take, const std::optional<Error>& failure) {
+  auto taken = std::make_shared<TakenSource>(TakenSource{failure});
   lane->call([taken, take = std::move(take)]() mutable {
     const auto asked = catching([&] { taken->source = take(); });
     if (!asked) taken->source = std::unexpected(asked.error());

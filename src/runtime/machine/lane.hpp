@@ -80,10 +80,11 @@ class Lane : public std::enable_shared_from_this<Lane> {
 // Snapshots that cross a Lane, in both directions.
 
 // Returns a source for the node. `take` creates the underlying source on the worker, after the earlier calls; that
-// source is also read and destroyed on the worker. If `take` fails, the first read fails.
+// source is also read and destroyed on the worker. If `take` fails, the first read fails. So does each read once the
+// machine's `failure` is set, which is only used on the worker.
 [[nodiscard]] std::unique_ptr<SnapshotSource> source_on_worker(
     std::shared_ptr<Lane> lane, const Executor& worker,
-    std::move_only_function<Result<std::unique_ptr<SnapshotSource>>()> take);
+    std::move_only_function<Result<std::unique_ptr<SnapshotSource>>()> take, const std::optional<Error>& failure);
 
 // Returns a source for the worker, which reads `source` on the node's executor, where its owner keeps it. A machine
 // restores itself in the completions of its reads; `failed` gets their exceptions.

@@ -72,7 +72,8 @@ class ThreadedMachine::Impl {
         stays_(dynamic_cast<detail::HasOwnThread*>(inner.durable_part()) != nullptr),
         thread_(given != nullptr ? nullptr : std::make_unique<ThreadExecutor>([this](Task& task) {
           const MachineThread mark;
-          if (auto ran = catching(task); !ran) abort_from_task(std::move(ran).error());
+          const std::scoped_lock busy(task_mutex_);
+          if (auto ran = catching(task); !ran) abort_from_task(ran.error());
         })),
         worker_(given != nullptr ? *given : *thread_) {}
   ~Impl() {
@@ -88,6 +89,7 @@ class ThreadedMachine::Impl {
     if (const auto old = lane_) {
       old->halt();
       set_lane(nullptr);
+      work_.end_digest = nullptr;
       known_.quick_digest.reset();
       known_.has_snapshots = true;
       restoring_.reset();
@@ -170,13 +172,14 @@ class ThreadedMachine::Impl {
     if (stays_) return inner_.snapshot();
     if (lane_ == nullptr) return without_node();
     if (!known_.has_snapshots) return fail(ErrorCode::unsupported, "this state machine has no snapshots");
-    return source_on_worker(lane_, worker_, [this, lane = lane_]() -> Result<std::unique_ptr<SnapshotSource>> {
+    auto take = [this, lane = lane_]() -> Result<std::unique_ptr<SnapshotSource>> {
       if (work_.failure) return std::unexpected(*work_.failure);
       auto source = inner_.snapshot();
       if (!source && source.error().code == ErrorCode::unsupported)
         lane->answer([this] { known_.has_snapshots = false; });
       return source;
-    });
+    };
+    return source_on_worker(lane_, worker_, std::move(take), work_.failure);
   }
 
   void appended(std::span<Command> commands, IndexRange range) {
@@ -201,7 +204,9 @@ class ThreadedMachine::Impl {
   [[nodiscard]] bool frees_space(ByteView command) {
     const auto ask = [&] { return inner_.frees_space(command); };
     if (stays_ || lane_ == nullptr) return ask();
-    if (const std::optional<bool> answer = lane_->if_idle(ask)) return *answer;
+    if (const std::unique_lock idle(task_mutex_, std::try_to_lock); idle) {
+      if (const std::optional<bool> answer = lane_->if_idle(ask)) return *answer;
+    }
     if (late_answers_.take(command)) return true;
     if (!late_answers_.begin_question(command)) return false;
     lane_->call([this, copy = std::vector(command.begin(), command.end())] {
@@ -259,9 +264,10 @@ class ThreadedMachine::Impl {
     Index reached;
     ReadPoint last_command{};
     std::optional<Error> failure;
-    std::function<void(Error)> abort;  // ends the batch or restore that is outstanding
+    std::function<void(Error)> abort;                     // ends the batch or restore that is outstanding
+    std::optional<Error> thrown;                          // by a task, while that batch or restore was outstanding
+    std::function<void(Result<StateDigest>)> end_digest;  // set while a digest is being computed
     Instant next_digest = Instant::min();
-    bool is_digesting = false;
   };
 
   // Runs a batch or a restore, during which all other calls wait. `start` may complete on any thread. Then `note` gets
@@ -274,6 +280,7 @@ class ThreadedMachine::Impl {
     *is_digest_outdated_ = false;
     auto ending = [this, lane = lane_, note, done = std::move(done)](Result<T> result) mutable {
       work_.abort = nullptr;
+      if (auto thrown = std::exchange(work_.thrown, std::nullopt); thrown && result) result = std::unexpected(*thrown);
       const std::optional<StateDigest> digest = note(result);
       lane->answer([this, digest, result = std::move(result), done = std::move(done)]() mutable {
         known_.quick_digest = digest;
@@ -310,14 +317,14 @@ class ThreadedMachine::Impl {
     if (work_.abort) work_.abort(std::move(why));
   }
 
-  // A task that the machine has posted itself has thrown, so what it was doing never ends.
-  void abort_from_task(Error why) {
+  // A task that the machine has posted itself has thrown, so what it was doing never ends. The failure is recorded at
+  // once, because a task that is already queued may complete the batch as if nothing had happened.
+  void abort_from_task(const Error& why) {
     const std::scoped_lock lock(lane_mutex_);
     if (lane_ == nullptr) return;
-    lane_->resume([this, why = std::move(why)] {
-      if (!work_.abort) work_.failure = why;
-      abort(why);
-    });
+    (work_.abort ? work_.thrown : work_.failure) = why;
+    abort(why);
+    if (work_.end_digest) work_.end_digest(std::unexpected(why));
   }
 
   void set_lane(std::shared_ptr<Lane> lane) {
@@ -346,16 +353,17 @@ class ThreadedMachine::Impl {
   }
 
   void ask_for_digest(const std::shared_ptr<Lane>& lane, Completion<StateDigest> done) {
-    const bool was_digesting = std::exchange(work_.is_digesting, true);
+    const bool was_digesting = work_.end_digest != nullptr;
     const auto end = first_result<StateDigest>(
         lane, &Lane::resume, [this, lane, was_digesting, done = std::move(done)](Result<StateDigest> digest) mutable {
-          if (!was_digesting) work_.is_digesting = false;
+          if (!was_digesting) work_.end_digest = nullptr;
           lane->answer([this, digest = std::move(digest), done = std::move(done)]() mutable {
             known_.has_digest = digest || digest.error().code != ErrorCode::unsupported;
             done(std::move(digest));
           });
         });
     if (was_digesting) return end(fail(ErrorCode::overloaded, "the state machine still computes an earlier digest"));
+    work_.end_digest = end;
     if (work_.failure) return end(std::unexpected(*work_.failure));
     if (const auto asked = catching([&] { inner_.compute_digest(end); }); !asked) end(std::unexpected(asked.error()));
   }
@@ -390,6 +398,7 @@ class ThreadedMachine::Impl {
   std::atomic<std::size_t> announced_bytes_ = 0;
   FreesSpaceCache late_answers_;
   Work work_;
+  std::mutex task_mutex_;  // held during each task on `thread_`, also those that the machine has posted itself
   std::unique_ptr<ThreadExecutor> thread_;  // null with a given executor
   Executor& worker_;
 };

@@ -155,6 +155,64 @@ TEST_F(OwnThread, AnAsynchronousMachineUsesItsTimersAndMayThrowThere) {
   EXPECT_THAT(replica.status().get()->failure.value().message, testing::HasSubstr("bad luck"));
 }
 
+// Works in tasks that it posts itself.
+struct PostingMachine final : StateMachine {
+  Index applied() override { return {}; }
+  void apply(std::span<Command> commands, Index, Completion<Replies> done) override {
+    if (!commands.empty() && commands[0].text() == "bad") executor->post([] { throw std::runtime_error("bad luck"); });
+    executor->post([size = commands.size(), done = std::move(done)]() mutable { done(Replies(size, "done")); });
+  }
+  // The second read of a snapshot follows a task that throws.
+  Result<std::unique_ptr<SnapshotSource>> snapshot() override {
+    return make_snapshot_source([this, is_first = true]() mutable {
+      if (!std::exchange(is_first, false)) return std::string();
+      executor->post([] { throw std::runtime_error("bad luck"); });
+      return std::string("state");
+    });
+  }
+  [[nodiscard]] bool frees_space(ByteView) const override { return true; }
+  Executor* executor = nullptr;
+};
+
+class OwnTasks : public OwnThread {
+ protected:
+  OwnTasks() { posting_.executor = &threaded_.executor(); }
+
+  PostingMachine posting_;
+  ThreadedMachine threaded_{posting_};
+};
+
+TEST_F(OwnTasks, AnExceptionFailsTheBatchAlthoughTheNextTaskCompletesIt) {
+  Replica replica = open(threaded_);
+  EXPECT_EQ(replica.submit("good", patient).get().value().reply, "done");
+  EXPECT_FALSE(replica.submit("bad", patient).get());
+  EXPECT_THAT(replica.status().get()->failure.value().message, testing::HasSubstr("bad luck"));
+}
+
+TEST_F(OwnTasks, AnExceptionFailsTheSnapshotThatIsBeingRead) {
+  Replica replica = open(threaded_);
+  ASSERT_TRUE(replica.submit("good", patient).get());
+  auto [done, saved] = make_future<Index>();
+  replica.post([&] { replica.node().take_snapshot(std::move(done)); });
+  const Result<Index> result = saved.get();
+  ASSERT_FALSE(result);
+  EXPECT_THAT(result.error().message, testing::HasSubstr("bad luck"));
+}
+
+TEST_F(OwnTasks, NobodyAsksWhetherACommandFreesSpaceMeanwhile) {
+  Replica replica = open(threaded_);
+  ASSERT_TRUE(replica.submit("good", patient).get());
+  Signal has_begun;
+  Signal may_end;
+  threaded_.executor().post([&] { has_begun.raise(), may_end.wait(); });
+  has_begun.wait();
+  std::promise<bool> answer;
+  replica.post([&] { answer.set_value(threaded_.frees_space({})); });
+  EXPECT_FALSE(answer.get_future().get());
+  may_end.raise();
+  EXPECT_TRUE(replica.submit("good", patient).get());
+}
+
 void wait_for_stop(const std::stop_token& stop) {
   Signal stopped;
   const std::stop_callback callback(stop, [&] { stopped.raise(); });
