@@ -98,7 +98,7 @@ constexpr Duration longest_gathering = std::chrono::milliseconds(10);
 
 // Used on the worker.
 struct TakenSource {
-  const std::optional<Error>& failure;  // of the machine
+  WorkerFailure& machine;
   Result<std::unique_ptr<SnapshotSource>> source = {};
   bool has_ended = false;
 };
@@ -118,11 +118,14 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
     const auto taken = taken_.lock();
     if (taken == nullptr) return;
     if (!taken->source) return answer(std::unexpected(taken->source.error()));
-    if (taken->failure) return answer(std::unexpected(*taken->failure));
+    if (taken->machine.failure) return answer(std::unexpected(*taken->machine.failure));
     const Instant now = worker_.now();
     if (!begun_) begun_ = now;
     if (taken->has_ended || bytes_.size() >= max_bytes_ || now - *begun_ >= longest_gathering)
       return answer(std::move(bytes_));
+    taken->machine.abort_read = [self = shared_from_this(), number = reads_](Error why) {
+      if (number == self->reads_) self->take(std::unexpected(std::move(why)));
+    };
     const auto asked = catching([&] {
       (*taken->source)
           ->read(max_bytes_ - bytes_.size(), [self = shared_from_this(), number = reads_](Result<Piece> piece) {
@@ -137,8 +140,10 @@ class Gathering : public std::enable_shared_from_this<Gathering> {
  private:
   void take(Result<Piece> piece) {
     ++reads_;
+    const auto taken = taken_.lock();
+    if (taken != nullptr) taken->machine.abort_read = nullptr;
     if (!piece) return answer(std::move(piece));
-    if (const auto taken = taken_.lock()) taken->has_ended = piece->empty();
+    if (taken != nullptr) taken->has_ended = piece->empty();
     if (bytes_.empty()) {
       bytes_ = std::move(*piece);
     } else {
@@ -220,8 +225,8 @@ class NodesSource final : public SnapshotSource {
 
 std::unique_ptr<SnapshotSource> source_on_worker(
     std::shared_ptr<Lane> lane, const Executor& worker,
-    std::move_only_function<Result<std::unique_ptr<SnapshotSource>>()> take, const std::optional<Error>& failure) {
-  auto taken = std::make_shared<TakenSource>(TakenSource{failure});
+    std::move_only_function<Result<std::unique_ptr<SnapshotSource>>()> take, WorkerFailure& machine) {
+  auto taken = std::make_shared<TakenSource>(TakenSource{machine});
   lane->call([taken, take = std::move(take)]() mutable {
     const auto asked = catching([&] { taken->source = take(); });
     if (!asked) taken->source = std::unexpected(asked.error());

@@ -79,12 +79,17 @@ class Lane : public std::enable_shared_from_this<Lane> {
 
 // Snapshots that cross a Lane, in both directions.
 
+// How a failure of the machine reaches a snapshot that is being read. Used on the worker.
+struct WorkerFailure {
+  std::optional<Error> failure;           // once this is set, each read fails
+  std::function<void(Error)> abort_read;  // ends the read that is outstanding
+};
+
 // Returns a source for the node. `take` creates the underlying source on the worker, after the earlier calls; that
-// source is also read and destroyed on the worker. If `take` fails, the first read fails. So does each read once the
-// machine's `failure` is set, which is only used on the worker.
+// source is also read and destroyed on the worker. If `take` fails, the first read fails.
 [[nodiscard]] std::unique_ptr<SnapshotSource> source_on_worker(
     std::shared_ptr<Lane> lane, const Executor& worker,
-    std::move_only_function<Result<std::unique_ptr<SnapshotSource>>()> take, const std::optional<Error>& failure);
+    std::move_only_function<Result<std::unique_ptr<SnapshotSource>>()> take, WorkerFailure& machine);
 
 // Returns a source for the worker, which reads `source` on the node's executor, where its owner keeps it. A machine
 // restores itself in the completions of its reads; `failed` gets their exceptions.

@@ -12,6 +12,7 @@
 #include "runtime/machine/catching.hpp"
 #include "runtime/machine/frees_space_cache.hpp"
 #include "runtime/machine/lane.hpp"
+#include "runtime/machine/machine_executor.hpp"
 #include "runtime/machine/stack.hpp"
 #include "runtime/port/thread.hpp"
 #include "runtime/port/thread_executor.hpp"
@@ -70,6 +71,7 @@ class ThreadedMachine::Impl {
       : inner_(inner),
         durable_(dynamic_cast<DurableMachine*>(&inner)),
         stays_(dynamic_cast<detail::HasOwnThread*>(inner.durable_part()) != nullptr),
+        has_thread_(given == nullptr),
         thread_(given != nullptr ? nullptr : std::make_unique<ThreadExecutor>([this](Task& task) {
           const MachineThread mark;
           const std::scoped_lock busy(task_mutex_);
@@ -83,13 +85,16 @@ class ThreadedMachine::Impl {
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
 
-  [[nodiscard]] Executor& worker() const { return worker_; }
+  // For the inner machine. The exceptions of tasks on a given executor go to its owner.
+  [[nodiscard]] Executor& worker() { return has_thread_ ? own_tasks_ : worker_; }
 
   void use_node_executor(Executor* executor) {
     if (const auto old = lane_) {
       old->halt();
       set_lane(nullptr);
       work_.end_digest = nullptr;
+      work_.abort_read = nullptr;
+      own_tasks_.resume();
       known_.quick_digest.reset();
       known_.has_snapshots = true;
       restoring_.reset();
@@ -102,7 +107,7 @@ class ThreadedMachine::Impl {
     announced_bytes_ = 0;
     late_answers_.clear();
     set_lane(std::make_shared<Lane>(*executor, worker_));
-    inner_.use_node_executor(stays_ ? executor : &worker_);
+    inner_.use_node_executor(stays_ ? executor : &worker());
   }
 
   Index applied() {
@@ -179,7 +184,7 @@ class ThreadedMachine::Impl {
         lane->answer([this] { known_.has_snapshots = false; });
       return source;
     };
-    return source_on_worker(lane_, worker_, std::move(take), work_.failure);
+    return source_on_worker(lane_, worker_, std::move(take), work_);
   }
 
   void appended(std::span<Command> commands, IndexRange range) {
@@ -260,10 +265,9 @@ class ThreadedMachine::Impl {
     bool must_probe = false;
   };
   // Used on the worker.
-  struct Work {
+  struct Work : WorkerFailure {
     Index reached;
     ReadPoint last_command{};
-    std::optional<Error> failure;
     std::function<void(Error)> abort;                     // ends the batch or restore that is outstanding
     std::optional<Error> thrown;                          // by a task, while that batch or restore was outstanding
     std::function<void(Result<StateDigest>)> end_digest;  // set while a digest is being computed
@@ -290,6 +294,7 @@ class ThreadedMachine::Impl {
     lane_->begin([this, lane = lane_, start = std::move(start), ending = std::move(ending)]() mutable {
       const auto end = first_result<T>(lane, &Lane::end, std::move(ending));
       if (work_.failure) return end(std::unexpected(*work_.failure));
+      own_tasks_.resume();  // after a restore that has thrown
       work_.abort = [end](Error why) { end(std::unexpected(std::move(why))); };
       Task call = [start = std::move(start), end]() mutable {
         if (const auto called = catching([&] { start(end); }); !called) end(std::unexpected(called.error()));
@@ -318,13 +323,15 @@ class ThreadedMachine::Impl {
   }
 
   // A task that the machine has posted itself has thrown, so what it was doing never ends. The failure is recorded at
-  // once, because a task that is already queued may complete the batch as if nothing had happened.
+  // once, because the batch may already have been completed as if nothing had happened.
   void abort_from_task(const Error& why) {
     const std::scoped_lock lock(lane_mutex_);
     if (lane_ == nullptr) return;
     (work_.abort ? work_.thrown : work_.failure) = why;
+    own_tasks_.drop_tasks();
     abort(why);
     if (work_.end_digest) work_.end_digest(std::unexpected(why));
+    if (work_.abort_read) std::exchange(work_.abort_read, nullptr)(why);
   }
 
   void set_lane(std::shared_ptr<Lane> lane) {
@@ -399,8 +406,10 @@ class ThreadedMachine::Impl {
   FreesSpaceCache late_answers_;
   Work work_;
   std::mutex task_mutex_;  // held during each task on `thread_`, also those that the machine has posted itself
+  const bool has_thread_;
   std::unique_ptr<ThreadExecutor> thread_;  // null with a given executor
   Executor& worker_;
+  MachineExecutor own_tasks_{worker_};
 };
 
 ThreadedMachine::ThreadedMachine(StateMachine& inner, Executor* executor)

@@ -160,18 +160,28 @@ struct PostingMachine final : StateMachine {
   Index applied() override { return {}; }
   void apply(std::span<Command> commands, Index, Completion<Replies> done) override {
     if (!commands.empty() && commands[0].text() == "bad") executor->post([] { throw std::runtime_error("bad luck"); });
-    executor->post([size = commands.size(), done = std::move(done)]() mutable { done(Replies(size, "done")); });
-  }
-  // The second read of a snapshot follows a task that throws.
-  Result<std::unique_ptr<SnapshotSource>> snapshot() override {
-    return make_snapshot_source([this, is_first = true]() mutable {
-      if (!std::exchange(is_first, false)) return std::string();
-      executor->post([] { throw std::runtime_error("bad luck"); });
-      return std::string("state");
+    const bool is_bad = !commands.empty() && commands[0].text() == "bad";
+    executor->post([this, is_bad, size = commands.size(), done = std::move(done)]() mutable {
+      if (is_bad) has_stored_bad_batch = true;
+      done(Replies(size, "done"));
     });
+  }
+  // A task throws during each read of a snapshot. It may be the task that should answer the read.
+  Result<std::unique_ptr<SnapshotSource>> snapshot() override {
+    struct Source final : SnapshotSource {
+      explicit Source(const PostingMachine& owner) : machine(owner) {}
+      void read(std::size_t, Completion<std::vector<std::byte>> done) override {
+        machine.executor->post([] { throw std::runtime_error("bad luck"); });
+        if (machine.answers_reads) done(std::vector<std::byte>());
+      }
+      const PostingMachine& machine;
+    };
+    return std::make_unique<Source>(*this);
   }
   [[nodiscard]] bool frees_space(ByteView) const override { return true; }
   Executor* executor = nullptr;
+  bool answers_reads = true;
+  bool has_stored_bad_batch = false;
 };
 
 class OwnTasks : public OwnThread {
@@ -182,21 +192,25 @@ class OwnTasks : public OwnThread {
   ThreadedMachine threaded_{posting_};
 };
 
-TEST_F(OwnTasks, AnExceptionFailsTheBatchAlthoughTheNextTaskCompletesIt) {
+TEST_F(OwnTasks, AnExceptionFailsTheBatchAndStopsTheNextTask) {
   Replica replica = open(threaded_);
   EXPECT_EQ(replica.submit("good", patient).get().value().reply, "done");
   EXPECT_FALSE(replica.submit("bad", patient).get());
   EXPECT_THAT(replica.status().get()->failure.value().message, testing::HasSubstr("bad luck"));
+  EXPECT_FALSE(posting_.has_stored_bad_batch);
 }
 
 TEST_F(OwnTasks, AnExceptionFailsTheSnapshotThatIsBeingRead) {
-  Replica replica = open(threaded_);
-  ASSERT_TRUE(replica.submit("good", patient).get());
-  auto [done, saved] = make_future<Index>();
-  replica.post([&] { replica.node().take_snapshot(std::move(done)); });
-  const Result<Index> result = saved.get();
-  ASSERT_FALSE(result);
-  EXPECT_THAT(result.error().message, testing::HasSubstr("bad luck"));
+  for (const bool answers_reads : {true, false}) {
+    posting_.answers_reads = answers_reads;
+    Replica replica = open(threaded_);
+    ASSERT_TRUE(replica.submit("good", patient).get());
+    auto [done, saved] = make_future<Index>();
+    replica.post([&] { replica.node().take_snapshot(std::move(done)); });
+    const Result<Index> result = saved.get();
+    ASSERT_FALSE(result);
+    EXPECT_THAT(result.error().message, testing::HasSubstr("bad luck"));
+  }
 }
 
 TEST_F(OwnTasks, NobodyAsksWhetherACommandFreesSpaceMeanwhile) {
