@@ -30,7 +30,7 @@ class MachineExecutor final : public Executor {
  private:
   Task unless_dropped(Task task) {
     return [this, added_in = generation_.load(), task = std::move(task)]() mutable {
-      if (added_in % 2 == 0 && added_in == generation_) task();
+      if (task && added_in % 2 == 0 && added_in == generation_) task();
     };
   }
 

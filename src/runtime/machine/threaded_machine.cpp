@@ -94,7 +94,6 @@ class ThreadedMachine::Impl {
       set_lane(nullptr);
       work_.end_digest = nullptr;
       work_.abort_read = nullptr;
-      own_tasks_.resume();
       known_.quick_digest.reset();
       known_.has_snapshots = true;
       restoring_.reset();
@@ -103,6 +102,7 @@ class ThreadedMachine::Impl {
     }
     if (executor == nullptr) return;
     StackSurvey::report_thread(is_digest_outdated_);
+    own_tasks_.resume();
     work_ = {};
     announced_bytes_ = 0;
     late_answers_.clear();
@@ -325,10 +325,10 @@ class ThreadedMachine::Impl {
   // A task that the machine has posted itself has thrown, so what it was doing never ends. The failure is recorded at
   // once, because the batch may already have been completed as if nothing had happened.
   void abort_from_task(const Error& why) {
+    own_tasks_.drop_tasks();
     const std::scoped_lock lock(lane_mutex_);
     if (lane_ == nullptr) return;
     (work_.abort ? work_.thrown : work_.failure) = why;
-    own_tasks_.drop_tasks();
     abort(why);
     if (work_.end_digest) work_.end_digest(std::unexpected(why));
     if (work_.abort_read) std::exchange(work_.abort_read, nullptr)(why);
