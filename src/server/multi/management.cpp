@@ -6,6 +6,7 @@
 
 #include "core/base/timeout.hpp"
 #include "core/base/try.hpp"
+#include "keel/port/call_options.hpp"
 
 namespace keel::multi {
 namespace {

@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "keel/wire/codec.hpp"
+
 namespace keel {
 
 TcpInbound::TcpInbound(TcpHub& hub, std::unique_ptr<net::Stream> accepted)
