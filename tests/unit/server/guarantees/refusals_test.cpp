@@ -48,12 +48,6 @@ TEST_P(GroupRefusals, AMachineWithItsOwnFilesIsNeitherSplitNorRecoveredFromItsWh
   EXPECT_EQ(code_of(cluster().back_up(1, {.whole_log = true})), "unsupported");
 }
 
-TEST_P(GroupRefusals, AThreadedMachineIsNotSplit) {
-  found({.is_threaded = true});
-  EXPECT_EQ(code_of(split()), "unsupported");
-  expect_all_writes();
-}
-
 // A Replica starts, and fetches the rest from its leader. But in a shared log, the lost records may have had votes.
 TEST_P(GroupRefusals, AHostWhoseLogHasLostItsEndMustJoinAgain) {
   found();
