@@ -9,7 +9,7 @@
 #include "keel/port/completion.hpp"
 
 // A program that uses Boost must use Keel's version, because the linker merges the inline functions of both.
-#ifdef BOOST_VERSION
+#if defined(BOOST_VERSION) && __has_include("keel/asio/boost_version.hpp")
 #include "keel/asio/boost_version.hpp"
 #endif
 
