@@ -23,6 +23,7 @@ struct ReplicaLoop {
 
 // For Replica::open, which finds this function through the namespace of its options.
 inline ReplicaLoop replica_loop(const ReplicaOptions&, boost::asio::io_context& loop) { return {loop}; }
+inline ReplicaLoop replica_loop(const ReplicaOptions&, const ReplicaLoop& loop) { return loop; }
 
 // Lets the calls of a Replica take any completion token.
 template <class T, class Target, class Begin, class Token>

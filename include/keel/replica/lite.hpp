@@ -70,9 +70,11 @@ class Replica {
   // Call it on that thread, or before the loop runs. If you stop the loop, join its thread before you destroy the
   // replica. The first start after `recover_replica` runs the loop until the old log is applied, so it must come before
   // the loop runs.
-  template <class Loop>
+  template <class Loop = ReplicaLoop>  // the default is for an argument in braces
   static Result<Replica> open(ReplicaOptions options, StateMachine& machine, Loop&& loop) {
-    static_assert(requires { replica_loop(options, loop); }, "pass an io_context, and include <keel/replica.hpp>");
+    static_assert(
+        requires { replica_loop(options, std::forward<Loop>(loop)); },
+        "pass an io_context, and include <keel/replica.hpp>");
     const auto callers = replica_loop(options, loop);
     return open_on(&callers, std::move(options), machine);
   }
