@@ -10,5 +10,6 @@ void add_check_bench(CLI::App& app);
 void add_c_bench(CLI::App& app);
 void add_groups_bench(CLI::App& app);
 void add_group_server(CLI::App& app);  // a process of that one
+void add_counts_bench(CLI::App& app);
 void add_sim_bench(CLI::App& app);
 void add_peer_benches(CLI::App& app);

@@ -2,14 +2,17 @@
 
 #include <unistd.h>
 
+#include <condition_variable>
 #include <fstream>
 #include <iterator>
+#include <mutex>
 #include <thread>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include "keel-bench/bench.hpp"
+#include "keel-bench/interrupt.hpp"
 
 namespace bench::groups {
 namespace {
@@ -20,6 +23,8 @@ std::map<std::uint64_t, std::string> addresses_at(const std::vector<int>& ports)
     addresses.emplace(addresses.size() + 1, fmt::format("127.0.0.1:{}", port));
   return addresses;
 }
+
+keel::AdminOptions admin_at(int port) { return {.listen = port == 0 ? "" : fmt::format("127.0.0.1:{}", port)}; }
 
 void wait_until_healthy(const keel::Host& host) {
   for (;; std::this_thread::sleep_for(std::chrono::milliseconds(100))) {
@@ -34,24 +39,51 @@ long entries_in(const std::filesystem::path& directory) {
 
 }  // namespace
 
+std::size_t keep_in_flight(const Submit& submit, std::size_t in_flight,
+                           const std::function<bool(std::size_t sent)>& goes_on) {
+  std::mutex mutex;
+  std::condition_variable changed;
+  std::size_t answered = 0;
+  std::optional<keel::Error> failure;
+  const auto count = [&](const keel::Result<keel::Applied>& result) {
+    const std::scoped_lock lock(mutex);
+    ++answered;
+    if (!result) failure = result.error();
+    changed.notify_one();
+  };
+  std::size_t sent = 0;
+  for (std::size_t seen = 0; seen < sent || goes_on(sent);) {
+    for (; sent < seen + in_flight && goes_on(sent); ++sent)
+      submit(count);
+    std::unique_lock lock(mutex);
+    changed.wait(lock, [&] { return answered > seen || answered == sent; });
+    seen = answered;
+  }
+  if (failure) throw std::runtime_error(failure->message);
+  value_or_throw(check_interrupt());
+  return sent;
+}
+
 keel::Host Seat::open_host() const {
-  return value_or_throw(
-      keel::Host::open({.cluster = "bench",
-                        .id = id,
-                        .hosts = addresses_at(ports),
-                        .directory = fmt::format("{}/{}", folder, id),
-                        .make_machine = [](const keel::GroupInfo&) { return std::make_unique<Stateless>(); },
-                        .start = keel::Start::new_cluster,
-                        .threads = threads}));
+  keel::HostOptions options{.cluster = "bench",
+                            .id = id,
+                            .hosts = addresses_at(ports),
+                            .directory = fmt::format("{}/{}", folder, id),
+                            .make_machine = [](const keel::GroupInfo&) { return std::make_unique<Stateless>(); },
+                            .start = keel::Start::new_cluster,
+                            .threads = threads};
+  options.admin = admin_at(admin_port);
+  return value_or_throw(keel::Host::open(std::move(options)));
 }
 
 keel::Replica Seat::open_replica(Stateless& machine) const {
-  return value_or_throw(keel::Replica::open({.cluster = "bench",
-                                             .id = id,
-                                             .members = addresses_at(ports),
-                                             .directory = fmt::format("{}/{}", folder, id),
-                                             .start = keel::Start::new_cluster},
-                                            machine));
+  keel::ReplicaOptions options{.cluster = "bench",
+                               .id = id,
+                               .members = addresses_at(ports),
+                               .directory = fmt::format("{}/{}", folder, id),
+                               .start = keel::Start::new_cluster};
+  options.admin = admin_at(admin_port);
+  return value_or_throw(keel::Replica::open(std::move(options), machine));
 }
 
 OtherServers::OtherServers(const std::string& parent, bool are_replicas, std::size_t threads)

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <array>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -26,12 +27,21 @@ T value_or_throw(keel::Result<T> result) {
   return std::move(result).value();
 }
 
+inline constexpr keel::CallOptions patient{.timeout = std::chrono::minutes(2)};
+
+using Submit = std::function<void(keel::Completion<keel::Applied>)>;
+
+// Keeps so many commands in flight while `goes_on` says so, and returns how many were answered.
+std::size_t keep_in_flight(const Submit& submit, std::size_t in_flight,
+                           const std::function<bool(std::size_t sent)>& goes_on);
+
 // One of three servers on loopback.
 struct Seat {
   std::uint64_t id = 1;
   std::vector<int> ports;
   std::string folder;
   std::size_t threads = 1;
+  int admin_port = 0;  // 0: none
 
   [[nodiscard]] keel::Host open_host() const;
   [[nodiscard]] keel::Replica open_replica(Stateless& machine) const;

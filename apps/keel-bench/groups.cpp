@@ -1,8 +1,6 @@
 // Measures three hosts with many groups against their aims. This process is host 1, and makes all calls.
 #include <atomic>
-#include <condition_variable>
 #include <functional>
-#include <mutex>
 #include <thread>
 
 #include <fmt/format.h>
@@ -16,10 +14,7 @@ namespace bench::groups {
 namespace {
 
 using namespace std::chrono_literals;
-using Submit = std::function<void(keel::Completion<keel::Applied>)>;
 using Groups = std::vector<keel::Group>;
-
-constexpr keel::CallOptions patient{.timeout = 2min};
 
 struct GroupOptions {
   std::uint64_t groups = 10'000;
@@ -34,32 +29,6 @@ double seconds_of(const std::function<void()>& work) {
   const auto began = std::chrono::steady_clock::now();
   work();
   return std::chrono::duration<double>(std::chrono::steady_clock::now() - began).count();
-}
-
-// Keeps so many commands in flight while `goes_on` says so, and returns how many were answered.
-std::size_t keep_in_flight(const Submit& submit, std::size_t in_flight,
-                           const std::function<bool(std::size_t sent)>& goes_on) {
-  std::mutex mutex;
-  std::condition_variable changed;
-  std::size_t answered = 0;
-  std::optional<keel::Error> failure;
-  const auto count = [&](const keel::Result<keel::Applied>& result) {
-    const std::scoped_lock lock(mutex);
-    ++answered;
-    if (!result) failure = result.error();
-    changed.notify_one();
-  };
-  std::size_t sent = 0;
-  for (std::size_t seen = 0; seen < sent || goes_on(sent);) {
-    for (; sent < seen + in_flight && goes_on(sent); ++sent)
-      submit(count);
-    std::unique_lock lock(mutex);
-    changed.wait(lock, [&] { return answered > seen || answered == sent; });
-    seen = answered;
-  }
-  if (failure) throw std::runtime_error(failure->message);
-  value_or_throw(check_interrupt());
-  return sent;
 }
 
 class GroupBench {

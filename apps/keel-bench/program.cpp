@@ -20,6 +20,7 @@ int run_program(int argc, char** argv) {
   add_c_bench(app);
   add_groups_bench(app);
   add_group_server(app);
+  add_counts_bench(app);
   add_sim_bench(app);
   add_peer_benches(app);
   try {

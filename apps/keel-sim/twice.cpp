@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include "node/state/steady_state.hpp"
+
 namespace keel::sim {
 namespace {
 
@@ -27,13 +29,15 @@ RunTwice run_twice(const Runner& run, RunOptions options) {
   options.sink = &first;
   RunReport report = run(options);
   options.sink = &second;
+  const SteadyState::Disabled with_all_jobs;
   const RunReport again = run(options);
   const bool alike = first.digest() == second.digest() && again.digest == report.digest && again.text == report.text;
   if (!alike) {
     report.failed = true;
     report.check = differing;
     report.text = fmt::format(
-        "two runs of the same seed differ: traces of {} and {} lines, digests {:016x} and {:016x}; "
+        "two runs of the same seed differ, the second without steady turns: traces of {} and {} lines, digests {:016x} "
+        "and {:016x}; "
         "run digests {:016x} and {:016x} after {} and {} steps",
         first.lines(), second.lines(), first.digest(), second.digest(), report.digest, again.digest, report.steps,
         again.steps);

@@ -19,7 +19,8 @@ struct RunTwice {
 // Runs one schedule or seed.
 using Runner = std::function<RunReport(const RunOptions&)>;
 
-// Runs twice and compares the traces by length and hash.
+// Runs twice and compares the traces by length and hash. In the second run, nodes run every job in every turn: see
+// SteadyState.
 [[nodiscard]] RunTwice run_twice(const Runner& run, RunOptions options);
 
 }  // namespace keel::sim

@@ -14,16 +14,54 @@ auto in_order(auto& jobs) {
                   jobs.reader, jobs.identity, jobs.machine_history);
 }
 
+template <class Job>
+concept SkippedWhenSteady = requires(const Job& job) { job.is_steady(); };
+
+template <class Job>
+void run_job(Job& job, Runtime& node) {
+  if constexpr (SkippedWhenSteady<Job>) {
+    if (node.steady().holds()) {
+      if constexpr (requires { job.run_steady(); }) job.run_steady();
+      return;
+    }
+  }
+  if (node.runs()) job.run();
+}
+
+template <class Job>
+bool is_steady(const Job& job) {
+  if constexpr (SkippedWhenSteady<Job>) return job.is_steady();
+  return true;
+}
+
 std::optional<Instant> deadline_of(const auto& job) {
   if constexpr (requires { job.next_deadline(); }) return job.next_deadline();
   return std::nullopt;
+}
+
+// The earliest deadline of the jobs that a steady node skips, or of the others.
+template <bool are_skipped>
+std::optional<Instant> earliest_of(const Jobs& jobs) {
+  std::optional<Instant> next;
+  const auto add = [&next]<class Job>(const Job& job) {
+    if constexpr (SkippedWhenSteady<Job> == are_skipped) next = earliest(next, deadline_of(job));
+  };
+  std::apply([&](const auto&... job) { (add(job), ...); }, in_order(jobs));
+  return next;
+}
+
+// Whether the node follows or leads, and has applied all that it began with and the configuration in force.
+bool has_settled(Runtime& node, Index applied) {
+  const Raft& raft = node.raft();
+  if (raft.leader() == nobody || raft.is_asleep() || raft.is_stalled() || raft.cluster().joint()) return false;
+  return applied >= std::max(raft.configurations().current_index(), node.last_index_at_start());
 }
 
 }  // namespace
 
 // Any job may fail the node.
 void Jobs::run() {
-  std::apply([this](auto&... job) { ((node.runs() ? job.run() : void()), ...); }, in_order(*this));
+  std::apply([this](auto&... job) { (run_job(job, node), ...); }, in_order(*this));
   catch_up.update(node.raft());
 }
 
@@ -35,16 +73,25 @@ void Jobs::run_between_batches() {
 }
 
 std::optional<Instant> Jobs::next_deadline() const {
-  std::optional<Instant> next;
-  std::apply([&](const auto&... job) { ((next = earliest(next, deadline_of(job))), ...); }, in_order(*this));
-  return next;
+  return earliest(node.steady().holds() ? node.steady().deadline() : deadline_of_skipped(), earliest_of<false>(*this));
+}
+
+std::optional<Instant> Jobs::deadline_of_skipped() const { return earliest_of<true>(*this); }
+
+bool Jobs::are_steady() {
+  if (!has_settled(node, applier.position()) || applier.is_applying() || outbox.is_paused()) return false;
+  if (!clock.known() || !founding.is_final() || state.is_broken() || !restorer.has_state()) return false;
+  if (space.is_full() || space.drops_entries() || metadata.peers().has_successors()) return false;
+  return std::apply([](const auto&... job) { return (is_steady(job) && ...); }, in_order(*this));
 }
 
 bool Jobs::have_more() const {
   return applier.has_more() || node.raft().has_output() || reader.has_new() || messenger.has_queued();
 }
 
+// A follower that still replays its log must stay awake until its leader has heard of that.
 bool Jobs::are_idle() const {
+  if (applier.position() < std::min(node.last_index_at_start(), node.raft().commit())) return false;
   return submitter.waiting() == 0 && !member_changes.next_deadline() && !change_forwarder.next_deadline() &&
          !checker.has_callers() && !progress.is_hung() && !state.is_broken() && restorer.has_state() &&
          !snapshot_set.is_receiving() && !repair.unreadable_from() && !outbox.is_paused() &&

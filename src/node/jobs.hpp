@@ -42,7 +42,14 @@ struct Jobs {
   }
 
   // Lets each job do its work for this turn, after Raft's output was carried out.
+  // A steady node skips each job that has `is_steady`, or calls its `run_steady` if it has one.
   void run();
+  // Whether routine input can give none of those jobs work before its deadline: see SteadyState.
+  [[nodiscard]] bool are_steady();
+  // The part of that answer which routine work can change. Call it in each steady turn, after applying.
+  [[nodiscard]] bool stay_steady() { return !applier.is_applying() && space.has_reserve(); }
+  // The earliest deadline of the jobs that a steady node skips.
+  [[nodiscard]] std::optional<Instant> deadline_of_skipped() const;
   // Runs the jobs that need an idle state machine. Call this before a batch begins: under load, the machine is idle
   // only between two batches.
   void run_between_batches();

@@ -1,16 +1,43 @@
 #include "node/impl.hpp"
 
 namespace keel {
+namespace {
 
-void Node::Impl::wake() {
+void prefetch(const void* begin, std::size_t bytes) {
+  constexpr std::size_t cache_line = 64;
+  for (std::size_t offset = 0; offset < bytes; offset += cache_line)
+    __builtin_prefetch(static_cast<const char*>(begin) + offset);
+}
+
+}  // namespace
+
+// Among a thousand busy nodes, each waits for memory more than it computes. So the parts that a steady turn uses are
+// loaded while the other node has its turn.
+void Node::Impl::before_input() {
+  if (turns_ == nullptr || in_turn_ || !turns_->would_run_newest(this)) return;
+  prefetch(this, sizeof(Runtime) - sizeof(NodeOptions));
+  const auto load = [](const auto&... part) { (prefetch(&part, sizeof part), ...); };
+  load(pump_posted_, jobs_.outbox, jobs_.applier, jobs_.messenger, jobs_.space, jobs_.timer_trigger, jobs_.machine_feed,
+       jobs_.output, jobs_.inbox);
+  turns_->run_newest(this);
+}
+
+void Node::Impl::request_turn() {
   if (pump_posted_ || in_turn_ || state() == NodeState::stopped) return;
   pump_posted_ = true;
+  if (turns_ != nullptr) return turns_->add(*this);
   executor().post([this, weak = alive()] {
     const auto self = weak.lock();
     if (self == nullptr) return;
-    pump_posted_ = false;
-    pump();
+    take_turn(false);
   });
+}
+
+// A TurnQueue does not keep the node alive meanwhile, because a host destroys no node from inside a callback.
+void Node::Impl::take_turn(bool follows_input) {
+  pump_posted_ = false;
+  if (!follows_input) forget_time();  // time may have passed since the turn's first input
+  pump();
 }
 
 // Commands submitted from inside completions are handled in a second turn at once. They are sent together with the
@@ -18,10 +45,15 @@ void Node::Impl::wake() {
 void Node::Impl::pump() {
   if (state() == NodeState::stopped) return;
   run_turn();
-  if (runs() && raft().has_output()) run_turn();
-  guard([this] { jobs_.outbox.flush(); });
+  if (runs() && raft().has_output()) {
+    forget_time();
+    run_turn();
+  }
+  guard_routine([this] { jobs_.outbox.flush(); });
   forget_time();
-  if (!completions().empty() || !events().empty() || (runs() && jobs_.have_more())) wake();
+  if (!completions().empty() || !events().empty() || (runs() && jobs_.have_more())) request_turn();
+  if (!steady().holds() && steady().may_begin() && runs() && jobs_.are_steady())
+    steady().begin(jobs_.deadline_of_skipped());
   arm_timer();
   if (woken_ && !raft().is_asleep()) std::exchange(woken_, nullptr)();
 }
@@ -38,6 +70,8 @@ bool Node::Impl::sleep(Task woken, std::optional<Index> missing) {
   jobs_.applier.release_memory();
   completions().release_memory();
   events().release_memory();
+  steady().release_memory();
+  jobs_.outbox.release_memory();
   cancel_timer();
   wake();
   return true;
@@ -45,17 +79,17 @@ bool Node::Impl::sleep(Task woken, std::optional<Index> missing) {
 
 void Node::Impl::run_turn() {
   in_turn_ = true;
-  guard([this] { do_work(); });
+  guard_routine([this] { do_work(); });
+  set_time_of_jobs(std::nullopt);
   in_turn_ = false;
   jobs_.end_turn();
   events().deliver();
   completions().run();
-  guard([this] { jobs_.restorer.restore_if_due(); });
+  if (!steady().holds()) guard_routine([this] { jobs_.restorer.restore_if_due(); });
 }
 
 void Node::Impl::do_work() {
-  forget_time();
-  update_time();  // time may have passed since the turn's first input
+  if (steady().holds() && raft().now() >= steady().deadline().value_or(Instant::max())) steady().end();
   jobs_.outbox.release();
   jobs_.messenger.send_queued();
   if (!runs()) return;
@@ -63,12 +97,20 @@ void Node::Impl::do_work() {
   jobs_.reader.ask_raft();
   do {
     jobs_.output.carry_out();
-    if (runs()) jobs_.run_between_batches();
-    if (runs()) jobs_.machine_history.tell_machine();
+    if (runs() && !steady().holds()) jobs_.run_between_batches();
+    if (runs() && !steady().holds()) jobs_.machine_history.tell_machine();
     if (runs()) jobs_.machine_feed.apply();
   } while (runs() && raft().has_output());
-  jobs_.run();
+  run_jobs();
   if (runs() && raft().is_asleep() && jobs_.progress.is_hung()) raft().wake();  // the peers must learn of the hang
+}
+
+// Applying may have taken long. The jobs of a steady turn need no exact time: they only look for expired calls.
+void Node::Impl::run_jobs() {
+  if (steady().holds() && !jobs_.stay_steady()) steady().end();
+  set_time_of_jobs(steady().holds() ? raft().now() : executor().now());
+  jobs_.run();
+  set_time_of_jobs(std::nullopt);
 }
 
 // Arms a single timer for the earliest deadline. A timer that is already armed for an earlier time is kept: its turn
@@ -79,8 +121,9 @@ void Node::Impl::arm_timer() {
   if (!next || (timer_ != TimerId() && timer_at_ <= *next)) return;
   cancel_timer();
   timer_at_ = *next;
-  timer_ = executor().at(*next, while_running([this] {
+  timer_ = executor().at(*next, routine_while_running([this] {
     timer_ = TimerId();
+    forget_time();
     pump();
   }));
 }

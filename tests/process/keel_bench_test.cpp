@@ -62,6 +62,14 @@ TEST_F(KeelBench, ComparesTlsWithPlainText) {
   EXPECT_TRUE(std::filesystem::is_empty(data()));
 }
 
+TEST_F(KeelBench, CountsTheCostsOfACommand) {
+  ChildProcess bench({KEEL_APP_KEEL_BENCH, "counts", "--groups", "3", "--in-flight", "2", "--commands", "50",
+                      "--no-instructions", "--folder", data()});
+  EXPECT_EQ(bench.wait(soon()), std::optional(0)) << bench.err().text();
+  EXPECT_THAT(all_of(bench.out()), ContainsRegex("3 groups, 2 in flight +-( +[1-9][0-9.]+){3}"));
+  EXPECT_TRUE(std::filesystem::is_empty(data()));
+}
+
 TEST_F(KeelBench, MeasuresKeelkvAndWritesTableJsonAndPicture) {
   auto words = command("kv");
   words.insert(words.end(), {"--clients", "1,8", "--pipeline", "4", "--against",

@@ -24,7 +24,7 @@ Completion<T> completion_of(const boost::asio::io_context::executor_type& loop, 
   }
   auto target = boost::asio::prefer(boost::asio::get_associated_executor(handler, loop),
                                     boost::asio::execution::outstanding_work.tracked);
-  return [target, handler = std::move(handler)](Result<T> result) mutable {
+  return [target = std::move(target), handler = std::move(handler)](Result<T>&& result) mutable {
     const auto last_use = std::move(target);  // releases the outstanding work, so that the loop can end
     boost::asio::post(last_use, [handler = std::move(handler), result = std::move(result)]() mutable {
       std::move(handler)(std::move(result));

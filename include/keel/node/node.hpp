@@ -134,7 +134,8 @@ struct NodeStatus {
   return leader.last > peer.match ? leader.last - peer.match : 0;
 }
 
-// What a node knows when it decides whether to take a snapshot. It asks after each batch of commands that it has applied.
+// What a node knows when it decides whether to take a snapshot. It asks after each batch of commands that it has applied, and
+// otherwise about once per heartbeat interval.
 struct SnapshotSituation {
   std::uint64_t log_bytes = 0;       // of the entries applied since the newest snapshot
   std::uint64_t snapshot_bytes = 0;  // size of the newest snapshot; 0: there is none
@@ -398,6 +399,7 @@ class Node final : private TransportReceiver {
   }
 
  private:
+  friend class SharedNode;
   struct Impl;
   explicit Node(std::shared_ptr<Impl> impl);
   struct FirstStart {

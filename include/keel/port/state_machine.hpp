@@ -208,6 +208,8 @@ class StateMachine {
   // The commands that a SessionMachine has not applied; null without one.
   [[nodiscard]] virtual const PassedOver* commands_passed_over() const { return nullptr; }
   // A node's executor, before the node calls anything else; null when it has stopped, and nothing may be posted there any more.
+  // A task that the machine posts there must catch its own exceptions, and pass them to the call's `done`. An event loop only logs
+  // them, so the node would wait for that call forever, or take half-applied commands for applied.
   virtual void use_node_executor(Executor* executor) { (void)executor; }
   // Runs `query` where the state may be read, with the point that the state has reached there, which is `point` or later. Then
   // runs `then` on the node's executor. Neither throws.

@@ -167,6 +167,12 @@ class Raft {
   // The same for a follower that cannot catch up for now. It need not know that its entries are committed.
   void sleep_while_lagging();
   void wake();
+  // While this is set, followers learn that a command is committed with the next append or heartbeat, as without
+  // RaftOptions::eager_commit. They still hear at once of entries of other kinds, and of those that their reads wait for. It ends
+  // with the leadership, and does nothing on other nodes.
+  void defer_commit_notices(bool defers);
+  // The commits of the entries that the log has now are announced at once, because a follower waits for one of them.
+  void hasten_commit_notices();
   // Drops applied entries from the cache until it has at most `bytes`.
   void trim_cache(std::size_t bytes) { log_.evict(applied_, bytes); }
   // Acts as if this timer had expired, whether it is armed or not. For tests.

@@ -107,6 +107,8 @@ struct Leader {
   std::size_t uncommitted_bytes = 0;
   // How often a peer lost entries that it had acknowledged, or was forgotten; only the invariant checks read it.
   std::uint64_t losses = 0;
+  bool defers_notices = false;  // see Raft::defer_commit_notices
+  Index prompt_until = {};      // the commits up to this entry are announced at once all the same
   bool operator==(const Leader&) const = default;
 
   [[nodiscard]] Progress* find(NodeId id);

@@ -444,7 +444,12 @@ std::optional<Instant> Raft::next_deadline() const {
     sooner(leader->heartbeat_due);
     if (leader->gathered) sooner(leader->gathered->until);
     if (leader->transfer) sooner(leader->transfer->deadline);
-    if (const auto due = quorum_deadline(*leader)) sooner(*due);
+    // Usually the next heartbeat is due before any peer has been silent for long.
+    const bool hears_all = leader->peers.size() + 1 >= cluster().members().size() &&
+                           std::ranges::all_of(leader->peers, [&](const Progress& peer) {
+                             return peer.last_heard + options_.election_timeout >= leader->heartbeat_due;
+                           });
+    if (const auto due = hears_all ? std::nullopt : quorum_deadline(*leader)) sooner(*due);
   } else {
     sooner(election_due_);
   }

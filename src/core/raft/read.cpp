@@ -62,6 +62,7 @@ void Raft::complete_reads(Leader& leader) {
     if (read.from == nobody) {
       out_.reads_ready.push_back({read.id, read.index});
     } else {
+      leader.prompt_until = std::max(leader.prompt_until, read.index);
       send_now(read.from, ReadIndexReply{.context = read.context, .confirmed = true, .index = read.index});
     }
     leader.reads.pop_front();

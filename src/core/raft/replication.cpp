@@ -57,7 +57,9 @@ void Raft::gather_last_entry(Leader& leader, std::size_t bytes) {
 
 void Raft::append(EntryKind kind, Payload payload) {
   Entry entry{log_.last().index.next(), hard_state_.term, kind, std::move(payload)};
-  std::get<Leader>(role_).uncommitted_bytes += Log::cost(entry);
+  auto& leader = std::get<Leader>(role_);
+  leader.uncommitted_bytes += Log::cost(entry);
+  if (kind != EntryKind::command && kind < EntryKind::application) leader.prompt_until = entry.index;
   emit(EntriesAppended{{entry.index, entry.index}, hard_state_.term});
   writes_.append(entry);
   log_.append(std::move(entry));
@@ -277,12 +279,27 @@ void Raft::release_uncommitted_bytes(Leader& leader, Index ready) {
   }
 }
 
+void Raft::defer_commit_notices(bool defers) {
+  auto* leader = std::get_if<Leader>(&role_);
+  if (leader == nullptr) return;
+  leader->defers_notices = defers;
+  has_input_ = has_input_ || !defers;
+}
+
+void Raft::hasten_commit_notices() {
+  auto* leader = std::get_if<Leader>(&role_);
+  if (leader == nullptr) return;
+  leader->prompt_until = log_.last().index;
+  has_input_ = true;
+}
+
 // Without eager notices followers learn the commit index from the next append or heartbeat.
 void Raft::send_commit_notices(Leader& leader) {
   if (!options_.eager_commit) return;
   for (Progress& peer : leader.peers) {
     const Index commit = std::min(commit_, peer.match);
     if (peer.state != ReplicationState::pipeline || commit <= peer.commit_sent) continue;
+    if (leader.defers_notices && peer.commit_sent >= leader.prompt_until) continue;
     peer.commit_sent = commit;
     send_now(peer.id, Heartbeat{.commit = commit, .match = match_position(peer)});
   }

@@ -96,18 +96,26 @@ void Checker::repeat_report(NodeId member) {
     messenger.send(member, *report);
 }
 
-bool Checker::needs_check() {
-  if (node.now() < schedule_.retry_at()) return false;
-  const Index last = std::max(results_.newest(), schedule_.appended_in(raft.term()));
+// Whether a check is due, or a member asks for one, if the log ends here.
+bool Checker::is_check_wanted(Index log_end) const {
+  const Index last = last_check();
   const Configuration& configuration = *raft.configurations().current();
-  const bool is_regular =
-      schedule_.is_due(node.now()) && raft.log().last().index > last && configuration.members.size() > 1;
-  const auto asks = [&](const Member& member) {
+  if (schedule_.is_due(node.now()) && log_end > last && configuration.members.size() > 1) return true;
+  return std::ranges::any_of(configuration.members, [&](const Member& member) {
     const MachineFacts* facts = reports.of(member);
     return facts != nullptr && facts->wants_check_after != Index() && facts->wants_check_after >= last &&
-           facts->wants_check_after <= raft.log().last().index;
-  };
-  if (!is_regular && std::ranges::none_of(configuration.members, asks)) return false;
+           facts->wants_check_after <= log_end;
+  });
+}
+
+bool Checker::is_steady() const {
+  if (!verify_callers_.empty() || waits_until_) return false;
+  return raft.role() != RoleName::leader || !has_level_two(raft) || !is_check_wanted(unknown_end.index);
+}
+
+bool Checker::needs_check() {
+  if (node.now() < schedule_.retry_at() || !is_check_wanted(raft.log().last().index)) return false;
+  const Index last = last_check();
   if (digester.is_busy() || space.free_bytes_for_commands() < options.min_free_bytes) return false;
   return last != schedule_.appended_in(raft.term()) || last == Index() ||
          results_.is_settled(last, checked_members()) || node.now() >= patience_ends_at();

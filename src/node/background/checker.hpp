@@ -128,6 +128,7 @@ class Checker : private CheckerNeeds {
   explicit Checker(const CheckerNeeds& needs) : CheckerNeeds(needs) {}
 
   void run();
+  [[nodiscard]] bool is_steady() const;
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   void handle_report(NodeId from, const Sender& sender, const MachineReport& report);
   // Sends this node's report again if the member has not confirmed it. A member drops reports until it has met this
@@ -157,6 +158,8 @@ class Checker : private CheckerNeeds {
   void exchange_reports();
   void note_own_verdict();
   [[nodiscard]] MachineFacts own_facts() const;
+  [[nodiscard]] Index last_check() const { return std::max(results_.newest(), schedule_.appended_in(raft.term())); }
+  [[nodiscard]] bool is_check_wanted(Index log_end) const;
   bool needs_check();
   void answer_verifiers();
 

@@ -31,6 +31,7 @@ class Scrubber : private ScrubberNeeds {
   // Call this before the first turn.
   void start();
   void run();
+  [[nodiscard]] static bool is_steady() { return true; }
   // Empty while a piece is being read.
   [[nodiscard]] std::optional<Instant> next_deadline() const;
 

@@ -49,6 +49,7 @@ void ForwardServer::append(NodeId from, const ForwardRequest& request, const Res
   };
   const auto position = attempt();
   ForwardReply reply{.tag = request.tag, .position = position.value_or(LogPosition{})};
+  if (position) node.raft().hasten_commit_notices();
   if (!position) {
     // Before a restart this node may have led the expected term and appended the command. Then it cannot tell the
     // outcome.

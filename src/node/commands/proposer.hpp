@@ -104,6 +104,7 @@ class Proposer : private ProposerNeeds {
   // `resume` submits the command again.
   void await_founding(std::size_t bytes, Task resume);
   void run();
+  [[nodiscard]] bool is_steady() const { return founding_queue_.empty(); }
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   // Submits all waiting commands again.
   void release_all() { founding_queue_.release(); }

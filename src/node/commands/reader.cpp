@@ -113,7 +113,7 @@ void Reads::end_all(const Error& why, CompletionQueue& completions) {
 }
 
 void Reader::read(const ReadOptions& wanted, Completion<Index> done) {
-  node.wake();
+  node.request_turn();
   std::optional<Error> refused;
   if (!node.runs()) {
     refused = node.failed_error();
@@ -142,7 +142,7 @@ void Reader::read(const ReadOptions& wanted, Completion<Index> done) {
 std::optional<Index> Reader::known_index(const ReadOptions& wanted) const {
   switch (wanted.level) {
     case ReadLevel::linearizable: break;
-    case ReadLevel::lease: return raft.lease_index(node.now());
+    case ReadLevel::lease: return raft.lease_index(node.executor().now());
     case ReadLevel::bounded: return reads_.known_since(node.now() - wanted.max_age);
     case ReadLevel::local: return Index(0);
   }
@@ -165,6 +165,7 @@ void Reader::handle_ready(const ReadReady& ready) {
 }
 
 void Reader::run() {
+  if (reads_.size() == 0 && !reads_.next_deadline()) return;
   if (reads_.size() > 0) progress.query_may_follow();
   if (const auto hung = health.why_hung()) end_all(*hung);
   if (restorer.has_state() && !applier.is_recalling()) reads_.applied(applier.applied(), node.completions());

@@ -48,11 +48,11 @@ void Submitter::submit_own(ByteView bytes, SubmitOptions submitted, Completion<A
   }
   if (refused) return node.refuse(std::move(done), std::move(*refused));
   bool must_fetch = false;
-  node.guard([&] { must_fetch = gate.must_fetch_for(submitted.kind, bytes); });
+  if (!node.steady().holds()) node.guard_routine([&] { must_fetch = gate.must_fetch_for(submitted.kind, bytes); });
   if (must_fetch && node.runs())
     return node.guard([&] { submit_with_data(bytes, std::move(submitted), std::move(done)); });
   std::optional<Result<LogPosition>> proposed;
-  node.feed([&] {
+  node.feed_routine([&] {
     if (auto no_space = space.check_command(submitted.kind, bytes)) {
       proposed = std::unexpected(std::move(*no_space));
     } else if (node.runs()) {
@@ -138,7 +138,7 @@ void Submitter::forward(ByteView bytes, SubmitOptions submitted, Completion<Appl
                            .judged_under = AccessRestrictions(raft.configurations().current()->access)},
                           node.now());
   messenger.send_next_turn(leader, std::move(request));
-  node.wake();
+  node.request_turn();
 }
 
 void Submitter::handle_reply(NodeId from, Incarnation directory, const ForwardReply& reply) {
@@ -155,14 +155,11 @@ Instant Submitter::default_deadline() const { return node.now() + forward_patien
 
 void Submitter::run() {
   const Instant now = node.now();
+  if (now < next_deadline().value_or(Instant::max())) return;
   commands_.expire(now, node.completions());
   forwards_.expire(now, node.completions());
   for (Forwards::Resend& again : forwards_.unconfirmed(now))
     messenger.send_next_turn(again.leader, std::move(again.request));
-}
-
-std::optional<Instant> Submitter::next_deadline() const {
-  return earliest(commands_.next_deadline(), forwards_.next_deadline());
 }
 
 Context Submitter::context_of(const Entry& entry, const Envelope& envelope) {
@@ -176,7 +173,7 @@ void Submitter::applied(LogPosition position, const Envelope* envelope, Reply* r
   } else {
     commands_.applied(position, reply, node.completions());
   }
-  forwards_.term_applied(position, node.completions());
+  if (forwards_.size() > 0) forwards_.term_applied(position, node.completions());
 }
 
 void Submitter::end_all(const Error& unsent, const Error& unknown) {

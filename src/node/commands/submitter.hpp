@@ -41,7 +41,10 @@ class Submitter : private SubmitterNeeds {
   [[nodiscard]] std::optional<Error> check(ByteView bytes, const SubmitOptions& submitted) const;
   void handle_reply(NodeId from, Incarnation directory, const ForwardReply& reply);
   void run();
-  [[nodiscard]] std::optional<Instant> next_deadline() const;
+  [[nodiscard]] std::optional<Instant> next_deadline() const {
+    if (forwards_.size() == 0) return commands_.next_deadline();
+    return earliest(commands_.next_deadline(), forwards_.next_deadline());
+  }
   void follow_settings() { forwards_.set_patience(raft.options().election_timeout); }
   [[nodiscard]] std::size_t waiting() const { return commands_.size() + forwards_.size() + gate.waiting(); }
   // The deadline for a command that has none of its own, and now begins to wait for another node.

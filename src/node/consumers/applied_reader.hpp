@@ -65,7 +65,10 @@ class AppliedReader : private AppliedReaderNeeds {
 
   void read(Index from, std::size_t max_bytes, Duration wait, Completion<AppliedEntries> done);
   void run();
+  [[nodiscard]] bool is_steady() const { return calls_.empty(); }
   [[nodiscard]] std::optional<Instant> next_deadline() const { return next_look_; }
+  // Whether a call waits, or has been made since this was last asked.
+  [[nodiscard]] bool take_activity() { return std::exchange(was_called_, false) || !calls_.empty(); }
   void end_all(const Error& why);
 
  private:
@@ -97,6 +100,7 @@ class AppliedReader : private AppliedReaderNeeds {
   std::optional<Instant> next_look_;
   Index looked_at_;
   bool was_hung_ = false;
+  bool was_called_ = false;
 };
 
 }  // namespace keel

@@ -38,10 +38,14 @@ void HoldRequests::hold(std::string consumer, Index from, Duration timeout, Comp
 
 // Appends the table again after a snapshot was sent. From format level 3 on this is not needed, because the snapshot's
 // offer carries the table.
-void HoldRequests::run() {
+bool HoldRequests::is_table_due() const {
   const Index latest = holds.latest_entry();
-  if (latest == Index() || latest > snapshot_set.newest_sent() || raft.role() != RoleName::leader) return;
-  if (raft.configurations().current()->format_level >= format_with_histories) return;
+  if (latest == Index() || latest > snapshot_set.newest_sent() || raft.role() != RoleName::leader) return false;
+  return raft.configurations().current()->format_level < format_with_histories;
+}
+
+void HoldRequests::run() {
+  if (!is_table_due()) return;
   const std::vector<std::byte> no_change = encode_hold_table({});
   if (space.check_command(EntryKind::hold, no_change)) return;
   // If the proposal is refused, a later turn retries.

@@ -30,6 +30,10 @@ class HoldRequests : private HoldRequestsNeeds {
   // For Node::hold_log.
   void hold(std::string consumer, Index from, Duration timeout, Completion<void> done);
   void run();
+  [[nodiscard]] bool is_steady() const { return !is_table_due(); }
+
+ private:
+  [[nodiscard]] bool is_table_due() const;
 };
 
 }  // namespace keel

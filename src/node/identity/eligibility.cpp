@@ -43,6 +43,12 @@ void Eligibility::start() {
   began_joining_ = metadata.notes().joining;
 }
 
+// A promise from before a restart, or of a longer lease, runs out without a deadline.
+bool Eligibility::is_steady() const {
+  if (is_failing_ || raft.doubt() || raft.lacks_entries() || metadata.notes().joining) return false;
+  return !metadata.notes().recovery_state.doubt && raft.longest_promise() == raft.options().lease;
+}
+
 void Eligibility::run() {
   while (auto warning = raft.take_warning())
     node.record(OptionsWarning{std::move(*warning)});

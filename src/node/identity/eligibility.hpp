@@ -33,6 +33,7 @@ class Eligibility : private EligibilityNeeds {
   void start();
   // Runs once per turn, after Raft's writes were handed to the store.
   void run();
+  [[nodiscard]] bool is_steady() const;
   void joined_log(const JoinedLog& event);
 
   // The sender of the message does not accept this directory.

@@ -102,6 +102,11 @@ std::uint32_t Founding::level_to_record() const {
   return founded > raft.configurations().current()->format_level ? founded : 0;
 }
 
+bool Founding::is_final() const {
+  const std::uint64_t founding = metadata.notes().founding;
+  return founding != 0 && !is_provisional(founding) && !is_in_progress();
+}
+
 // A founder with an older release may have been heard only after the first leader drew the founding.
 std::uint32_t Founding::founded_level() const {
   return std::min<std::uint32_t>(level_of_founding(metadata.notes().founding), formats.common());

@@ -41,6 +41,8 @@ class Founding : private FoundingNeeds {
   // The level that the cluster was founded with, if the configuration does not have it yet; otherwise 0.
   [[nodiscard]] std::uint32_t level_to_record() const;
   [[nodiscard]] bool is_in_progress() const;
+  // Whether this node knows the founding, and no entry or message can change it.
+  [[nodiscard]] bool is_final() const;
   // Whether the state that the machine has now is from before the cluster had the format level that it was founded
   // with.
   [[nodiscard]] bool is_ahead_of_machine() const;

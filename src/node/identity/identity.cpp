@@ -75,6 +75,7 @@ bool Identity::admits(const PeerMessage& message, const Route* route) {
   const bool is_early = raft.doubt() && protocol != nullptr && std::holds_alternative<Heartbeat>(protocol->body) &&
                         !peers.knows_us(message.sender);
   Peers::Verdict verdict = peers.judge(message);
+  if (verdict != Peers::Verdict::known) node.steady().end();
   // The sender may be a member whose proposal has lost. If it is of another history, its other messages show that.
   if (verdict == Peers::Verdict::other_founding && may_carry_proposal(message.body) &&
       have_same_source(message.sender.founding, metadata.notes().founding))

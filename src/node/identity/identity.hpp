@@ -35,6 +35,7 @@ class Identity : private IdentityNeeds {
   void introduce();
   void begin_introductions();
   void run();
+  [[nodiscard]] static bool is_steady() { return true; }
   // A member that returns introduces itself, so a sleeping node need not.
   [[nodiscard]] std::optional<Instant> next_deadline() const {
     return raft.is_asleep() ? std::nullopt : introduction_due_;

@@ -6,27 +6,45 @@
 
 namespace keel {
 
-void Messenger::send(NodeId to, Body body, const Route* route) { outbox.send(address(to, std::move(body)), route); }
+void Messenger::send(NodeId to, Body&& body, const Route* route) { outbox.send(address(to, std::move(body)), route); }
 
-void Messenger::send_after(WriteId after, NodeId to, Body body, const Route* route) {
+void Messenger::send(Message&& message, const Route* route) {
+  const Sender* const known = node.steady().sender_to(message.to);
+  if (known == nullptr) {
+    const NodeId to = message.to;
+    return send(to, std::move(message), route);
+  }
+  outbox.send({message.group, message.from, message.to, std::move(message), *known}, route);
+}
+
+void Messenger::send_after(WriteId after, NodeId to, Body&& body, const Route* route) {
   outbox.send_after(after, address(to, std::move(body)), route);
 }
 
-void Messenger::send_next_turn(NodeId to, Body body) { queued_.push_back(address(to, std::move(body))); }
+void Messenger::send_next_turn(NodeId to, Body&& body) { queued_.push_back(address(to, std::move(body))); }
 
 void Messenger::send_queued() {
+  if (queued_.empty()) return;
   for (PeerMessage& message : std::exchange(queued_, {}))  // the transport may submit more from inside `send`
     outbox.send(std::move(message), nullptr);
 }
 
-PeerMessage Messenger::address(NodeId to, Body body) {
+PeerMessage Messenger::address(NodeId to, Body&& body) {
+  const Sender* const known = node.steady().sender_to(to);
+  const RaftOptions& own = node.raft().options();
+  const Sender sender = known != nullptr ? *known : sender_to(to, body);
+  return {own.group, own.id, to, std::move(body), sender};
+}
+
+Sender Messenger::sender_to(NodeId to, const Body& body) {
   metadata.follow_directories();
   Sender sender = peers.sender_to(to);
   sender.newest_format = options.newest_format;
   sender.founding = metadata.notes().founding;
   if (const auto proposal = metadata.proposal(); proposal && may_carry_proposal(body))
     sender.founding = proposal->founding;
-  return {options.raft.group, options.raft.id, to, std::move(body), sender};
+  node.steady().remember_sender_to(to, sender);
+  return sender;
 }
 
 }  // namespace keel

@@ -23,18 +23,21 @@ class Messenger : private MessengerNeeds {
 
   using Body = decltype(PeerMessage::body);
 
-  void send(NodeId to, Body body, const Route* route = nullptr);
+  void send(NodeId to, Body&& body, const Route* route = nullptr);
+  // The same for a message of Raft, which names its receiver.
+  void send(Message&& message, const Route* route);
   // Sends the message once the write `after` is durable.
-  void send_after(WriteId after, NodeId to, Body body, const Route* route);
+  void send_after(WriteId after, NodeId to, Body&& body, const Route* route);
   // Queues a message that a user's call has caused, because the transport is never called from inside such a call.
-  void send_next_turn(NodeId to, Body body);
+  void send_next_turn(NodeId to, Body&& body);
   // Call this at the start of a turn.
   void send_queued();
   [[nodiscard]] bool has_queued() const { return !queued_.empty(); }
   void drop_queued() { queued_.clear(); }
 
  private:
-  [[nodiscard]] PeerMessage address(NodeId to, Body body);
+  [[nodiscard]] PeerMessage address(NodeId to, Body&& body);
+  [[nodiscard]] Sender sender_to(NodeId to, const Body& body);
 
   std::vector<PeerMessage> queued_;
 };

@@ -11,6 +11,7 @@ MetadataStore::MetadataStore(const MetadataStoreNeeds& needs, Notes notes)
 
 void MetadataStore::write(Task then) {
   if (!node.runs()) return;  // the calling job may have called user code that stopped the node
+  node.steady().end();
   WriteBatch batch;
   batch.notes = encode(peers_.notes());
   log.write(std::move(batch), node.completion([this, then = std::move(then)](Result<void> result) mutable {

@@ -8,7 +8,8 @@ namespace keel {
 
 void PeerFormats::heard(NodeId member, std::uint16_t newest) {
   const Member* const listed = raft.configurations().current()->find(member);
-  formats_[member] = {newest, listed == nullptr ? Index() : listed->added};
+  const Report report{newest, listed == nullptr ? Index() : listed->added};
+  if (std::exchange(formats_[member], report) != report) node.steady().end();
 }
 
 std::uint16_t PeerFormats::common() const {

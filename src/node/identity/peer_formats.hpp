@@ -19,6 +19,8 @@ class PeerFormats : private PeerFormatsNeeds {
   struct Report {
     std::uint16_t newest = 0;
     Index added;  // Member::added at the time. A later holder of the same id may run an older release.
+
+    bool operator==(const Report&) const = default;
   };
 
   explicit PeerFormats(const PeerFormatsNeeds& needs) : PeerFormatsNeeds(needs) {}

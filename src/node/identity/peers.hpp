@@ -117,6 +117,7 @@ class Peers {
   // The sender is not the directory that the configuration names, but knows a later configuration. Messages to its id
   // are for this sender now, until the named directory is heard, or `forget_successors`.
   void accept_successor(const PeerMessage& message) { successors_[message.from] = message.sender.incarnation; }
+  [[nodiscard]] bool has_successors() const { return !successors_.empty(); }
   [[nodiscard]] bool is_successor(const PeerMessage& message) const;
   void forget_successor(NodeId peer) { successors_.erase(peer); }
   void forget_successors() { successors_.clear(); }

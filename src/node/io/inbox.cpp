@@ -1,5 +1,6 @@
 #include "node/io/inbox.hpp"
 
+#include <algorithm>
 #include <array>
 #include <string_view>
 #include <utility>
@@ -24,15 +25,29 @@ std::string_view wire_name(const PeerMessage& message) {
   return names[message.body.index()];
 }
 
+// Whether a steady node can take this message and stay steady. If Raft finds anything unusual in it, Raft's output ends
+// the steady state.
+bool is_routine(const PeerMessage& message, const Raft& raft) {
+  const auto* protocol = std::get_if<Message>(&message.body);
+  if (protocol == nullptr)
+    return std::holds_alternative<ForwardRequest>(message.body) || std::holds_alternative<ForwardReply>(message.body);
+  if (protocol->term != raft.term()) return false;
+  if (const auto* append = std::get_if<AppendRequest>(&protocol->body))
+    return std::ranges::none_of(append->entries, is_for_raft, &Entry::kind);
+  return !std::holds_alternative<VoteRequest>(protocol->body) && !std::holds_alternative<VoteReply>(protocol->body) &&
+         !std::holds_alternative<TimeoutNow>(protocol->body);
+}
+
 }  // namespace
 
-void Inbox::receive(PeerMessage message, ReplyPath path) {
+void Inbox::receive(PeerMessage&& message, ReplyPath&& path) {
   if (!node.runs()) return;
+  if (path || !is_routine(message, raft)) node.steady().end();
   const std::optional<Route> route =
       path ? std::optional<Route>({message.from, std::make_shared<ReplyPath>(std::move(path))}) : std::nullopt;
   const Route* through = route ? &*route : nullptr;
   const NodeId from = message.from;
-  const bool ours = message.group == options.raft.group && message.to == options.raft.id;
+  const bool ours = message.group == raft.options().group && message.to == raft.options().id;
   if (!ours) return node.reject(from, wire_name(message), RejectReason::not_for_us);
   // The sender has restarted. A follower is told by the leader's heartbeats, unless it was the leader that has.
   const auto* introduction = std::get_if<Introduction>(&message.body);
@@ -49,15 +64,21 @@ void Inbox::receive(PeerMessage message, ReplyPath path) {
   const auto* heartbeat = protocol == nullptr ? nullptr : std::get_if<Heartbeat>(&protocol->body);
   if (heartbeat != nullptr && heartbeat->promise > Duration()) node.forget_time();
 
-  bool admitted = false;
-  node.guard([&] {
-    admitted = identity.admits(message, through);
-    if (admitted && from == raft.leader()) founding.learn_from_leader(message);
-  });
-  if (!admitted || !node.runs()) return;
+  if (!node.steady().has_admitted(from, message.sender) && !admit(message, through)) return;
   if (asks) node.guard([&] { checker.repeat_report(from); });
+  if (introduction == nullptr) node.feed_routine([&] { dispatch(message, through); });
+}
+
+bool Inbox::admit(const PeerMessage& message, const Route* route) {
+  bool admitted = false;
+  node.guard_routine([&] {
+    admitted = identity.admits(message, route);
+    if (admitted && message.from == raft.leader()) founding.learn_from_leader(message);
+  });
+  if (!admitted || !node.runs()) return false;
   gate.observe(message);
-  if (!std::holds_alternative<Introduction>(message.body)) node.feed([&] { dispatch(message, through); });
+  node.steady().remember_admitted(message.from, message.sender);
+  return true;
 }
 
 void Inbox::dispatch(PeerMessage& message, const Route* route) {
@@ -93,9 +114,12 @@ void Inbox::dispatch(PeerMessage& message, const Route* route) {
   }
 }
 
-void Inbox::receive_raft_message(Message message, const Route* route) {
-  if (std::holds_alternative<AppendRequest>(message.body) && repair.refuses_appends()) return;
-  if (!gate.pass(message) || !space.admits(message)) return;
+void Inbox::receive_raft_message(Message&& message, const Route* route) {
+  if (!node.steady().holds()) {  // a steady node repairs nothing, and has no gate
+    if (std::holds_alternative<AppendRequest>(message.body) && repair.refuses_appends()) return;
+    if (!gate.pass(message)) return;
+  }
+  if (!space.admits(message)) return;
   record_peer_report(message);
   // A promise begins now, even if this process was suspended during the turn.
   if (raft.options().lease > Duration()) raft.advance(node.now());
@@ -105,7 +129,9 @@ void Inbox::receive_raft_message(Message message, const Route* route) {
 
 // Records the clock and the fitness that a peer reports with its replies.
 void Inbox::record_peer_report(const Message& message) {
-  if (!raft.cluster().is_member(message.from)) return;
+  const bool has_report =
+      std::holds_alternative<VoteReply>(message.body) || std::holds_alternative<HeartbeatReply>(message.body);
+  if (!has_report || !raft.cluster().is_member(message.from)) return;
   if (const auto* vote = std::get_if<VoteReply>(&message.body)) {
     clock.set_member_clock(message.from, vote->clock);
   } else if (const auto* answer = std::get_if<HeartbeatReply>(&message.body)) {

@@ -41,7 +41,6 @@ struct InboxNeeds {
   Checker& checker;
   RaftOutput& output;
   Raft& raft = node.raft();
-  const NodeOptions& options = node.options();
 };
 
 // Passes each message of a peer to the job that it is for.
@@ -49,11 +48,12 @@ class Inbox : private InboxNeeds {
  public:
   explicit Inbox(const InboxNeeds& needs) : InboxNeeds(needs) {}
 
-  void receive(PeerMessage message, ReplyPath path);
+  void receive(PeerMessage&& message, ReplyPath&& path);
   // For a message that was admitted. `route` may be null.
-  void receive_raft_message(Message message, const Route* route);
+  void receive_raft_message(Message&& message, const Route* route);
 
  private:
+  [[nodiscard]] bool admit(const PeerMessage& message, const Route* route);
   void dispatch(PeerMessage& message, const Route* route);
   void record_peer_report(const Message& message);
 };

@@ -23,6 +23,7 @@ void MachineFeed::start(Index known) {
 }
 
 void MachineFeed::apply() {
+  if (node.steady().holds() && !applier.has_more()) return;
   applier.run(raft, node.alive());
   if (node.runs()) state.report_to_raft();
   if (node.runs()) record_stack();
@@ -110,6 +111,7 @@ Context MachineFeed::context_of(const Entry& entry, const Envelope& envelope) {
 // Updates the node's own state from an entry. Applied and recalled entries both pass through here, so they have the
 // same effect.
 void MachineFeed::learn(const Entry& entry, const Envelope* envelope) {
+  if (entry.kind != EntryKind::command && entry.kind < EntryKind::application) node.steady().end();
   state.applied(entry, envelope);
   if (const SnapshotInfo* snapshot = snapshot_set.find({entry.term, entry.index})) state.reached(snapshot->base);
   if (entry.index == founding_index) founding.learn(wire::envelope_of(entry.payload).origin_tag);

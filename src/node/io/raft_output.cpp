@@ -27,9 +27,10 @@ void RaftOutput::receive_through(const Route& route, Message message) {
 }
 
 void RaftOutput::handle(Output& out, const Route* route) {
+  if (out.members != nullptr || !out.send_snapshot.empty()) node.steady().end();
   for (RaftEvent& event : out.events) {
     if ((handled_events & (EventMask{1} << event.index())) == 0) {
-      node.record(std::move(event));
+      node.events().record(std::move(event));
     } else {
       node.record(event);
       handle_event(event);
@@ -41,10 +42,9 @@ void RaftOutput::handle(Output& out, const Route* route) {
   if (out.write) prepare_entries(out.write->batch.entries);
   if (out.write) machine_feed.announce(out.write->batch.entries);
   for (Message& message : out.send) {
-    const NodeId to = message.to;
-    if (has_uncommitted_join(to)) continue;
+    if (has_uncommitted_join(message.to)) continue;
     add_own_report(message);
-    messenger.send(to, std::move(message), route);
+    messenger.send(std::move(message), route);
   }
   for (HeldMessage& held : out.send_after_write) {
     const NodeId to = held.message.to;
@@ -68,7 +68,7 @@ void RaftOutput::handle(Output& out, const Route* route) {
     start_fetch(wanted);
   for (const ReadReady& ready : out.reads_ready)
     reader.handle_ready(ready);
-  founding.confirm();
+  if (!node.steady().holds()) founding.confirm();
   if (!out.apply.empty()) applier.extend(out.apply);
 }
 
@@ -77,6 +77,7 @@ void RaftOutput::handle(Output& out, const Route* route) {
 // each heartbeat. A voter that is being demoted still counts, and may look like a joiner to a leader that has
 // restarted, whose commit index is low.
 bool RaftOutput::has_uncommitted_join(NodeId peer) const {
+  if (node.steady().holds()) return false;
   const Configuration& members = *raft.configurations().current();
   if (!members.joint || raft.role() != RoleName::leader || raft.cluster().is_voter(peer)) return false;
   const Member* member = members.find(peer);
@@ -129,11 +130,11 @@ void RaftOutput::add_own_report(Message& message) {
 void RaftOutput::prepare_entries(std::vector<Entry>& entries) {
   if (entries.empty()) return;
   frame_entries(entries);
-  founding.observe(entries);
+  if (!node.steady().holds()) founding.observe(entries);
   const Entry& last = entries.back();
   submitter.issued({last.term, last.index});
   const bool leads = raft.role() == RoleName::leader;  // a leader knows the time of its own entries
-  if (leads) commit_times_.appended(entries.front().index, last.index, node.now());
+  if (leads) commit_times_.appended(entries.front().index, last.index, raft.now());
   for (const Entry& entry : entries) {
     // Every entry is observed, because the last one may have no time.
     if (!leads || entry.term != raft.term()) clock.observe(entry);
@@ -151,22 +152,28 @@ void RaftOutput::frame_entries(std::vector<Entry>& entries) {
       wire::set_envelope(entry.payload,
                          {.wall_time = clock.stamp(raft.cluster()), .origin_tag = founding.tag_of_entry(entry.index)});
     }
-    wire::frame(entry, node.cluster(), options.raft.group);
+    wire::frame(entry, node.cluster(), raft.options().group);
   }
 }
 
 void RaftOutput::start_write(Write& write) {
   if (write.batch.reset_to) restorer.log_reset_begins(write.id);
+  // This is Runtime::completion, made small enough to need no allocation. No write has the id 0.
   log.write(std::move(write.batch),
-            node.completion([this, id = write.id](Result<void> result) { write_finished(id, std::move(result)); }));
+            [weak = self_.of(*this, [this] { return node.alive(); }), id = write.id](Result<void>&& result) mutable {
+              const auto self = weak.lock();
+              if (self != nullptr && self->node.runs() && id != WriteId())
+                self->write_finished(std::exchange(id, {}), result);
+            });
 }
 
-void RaftOutput::write_finished(WriteId id, Result<void> result) {
+void RaftOutput::write_finished(WriteId id, const Result<void>& result) {
   if (!result) return node.store_failed(result.error());
-  node.feed([&] {
+  node.before_input();
+  node.feed_routine([&] {
     outbox.set_durable(id);
     raft.written(id);
-    restorer.written(id);
+    if (!node.steady().holds()) restorer.written(id);
   });
 }
 

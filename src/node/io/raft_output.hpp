@@ -22,6 +22,7 @@
 #include "node/state/log_clock.hpp"
 #include "node/state/outbox.hpp"
 #include "node/state/runtime.hpp"
+#include "node/state/weak_self.hpp"
 #include "node/storage/data_gate.hpp"
 #include "node/storage/log_repair.hpp"
 #include "node/storage/restorer.hpp"
@@ -95,7 +96,6 @@ struct RaftOutputNeeds {
   Reader& reader;
   MachineFeed& machine_feed;
   Raft& raft = node.raft();
-  const NodeOptions& options = node.options();
 };
 
 // Carries out Raft's output: its events, messages, writes and reads of the log, and the entries to apply.
@@ -122,9 +122,10 @@ class RaftOutput : private RaftOutputNeeds {
   void prepare_entries(std::vector<Entry>& entries);
   void frame_entries(std::vector<Entry>& entries);
   void start_write(Write& write);
-  void write_finished(WriteId id, Result<void> result);
+  void write_finished(WriteId id, const Result<void>& result);
   void start_fetch(const Fetch& wanted);
 
+  WeakSelf<RaftOutput> self_;
   Output output_;  // reused
   CommitTimes commit_times_;
 };

@@ -105,6 +105,7 @@ class ChangeForwarder : private ChangeForwarderNeeds {
   void forward(ChangeRequest request, Completion<Index> done);
   void handle_reply(NodeId from, Incarnation directory, const ChangeReply& reply);
   void run();
+  [[nodiscard]] static bool is_steady() { return true; }
   [[nodiscard]] std::optional<Instant> next_deadline() const { return waiting_.next_deadline(); }
   void end_all(const Error& why) { waiting_.end_all(why, node.completions()); }
   void follow_settings() { waiting_.set_patience(raft.options().election_timeout); }

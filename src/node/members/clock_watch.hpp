@@ -20,6 +20,7 @@ class ClockWatch : private ClockWatchNeeds {
 
   void became_leader();
   void run();
+  [[nodiscard]] static bool is_steady() { return true; }
   [[nodiscard]] std::optional<Instant> next_deadline() const;
 
  private:

@@ -138,7 +138,8 @@ void HandOver::hand_over_if_unfit() {
   if (raft.role() != RoleName::leader || node.now() < next_hand_over_) return;
   const Fitness own = health.fitness();
   if (own != Fitness::loading) loading_since_.reset();
-  if (own == Fitness::fit) return;
+  is_fit_ = own == Fitness::fit;
+  if (is_fit_) return;
   if (own == Fitness::loading) {  // a short replay takes less time than an election
     if (!loading_since_) loading_since_ = node.now();
     if (node.now() < *loading_since_ + raft.options().election_timeout) return;

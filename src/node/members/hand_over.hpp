@@ -70,6 +70,7 @@ class HandOver : private HandOverNeeds {
   void transfer(NodeId target, Completion<void> done);
   void hand_over_at_once();
   void run();
+  [[nodiscard]] bool is_steady() const { return raft.role() != RoleName::leader || is_fit_; }
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   void end_all(const Error& why) { transfers_.end_all(why, node.completions()); }
   void follow_settings() { transfers_.set_patience(2 * raft.options().election_timeout); }
@@ -91,6 +92,7 @@ class HandOver : private HandOverNeeds {
 
   Transfers transfers_{2 * options.raft.election_timeout};
   std::map<NodeId, Fitness> peer_fitness_;
+  bool is_fit_ = false;                   // when this node last looked as the leader
   bool asked_for_fitness_ = false;        // whether a heartbeat was sent early to get these reports
   std::optional<Instant> loading_since_;  // set while it leads but still applies the entries from before its start
   Instant next_hand_over_{};

@@ -48,6 +48,7 @@ class MemberChanges : private MemberChangesNeeds {
 
   void change(std::vector<MemberChange> changes, ChangeOptions change, Completion<Index> done);
   void run();
+  [[nodiscard]] bool is_steady() const { return changes_.empty(); }
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   void end_all(const Error& why);
   // On a leader: whether the peer has admitted the forwarded command with this tag before it knew of a committed change

@@ -113,14 +113,15 @@ Records Membership::records() {
 
 // If Raft is busy with another change, a later turn tries again.
 void Membership::write_records() {
+  has_due_records_ = false;
   if (raft.role() != RoleName::leader) return;
   const Configurations& known = raft.configurations();
   const bool may_begin = options.start || known.current()->format_level >= format_with_directories;
   if (!may_begin || known.current()->joint || raft.commit() < known.current_index()) return;
   const Records due = records();
-  if (due.format_level != 0 || !due.directories.empty() || due.machine_version != 0 || due.skipped != Index() ||
-      due.history.number != 0)
-    (void)raft.record(due);
+  has_due_records_ = due.format_level != 0 || !due.directories.empty() || due.machine_version != 0 ||
+                     due.skipped != Index() || due.history.number != 0;
+  if (has_due_records_) (void)raft.record(due);
 }
 
 void Membership::warn_of_options() {

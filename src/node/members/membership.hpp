@@ -35,6 +35,7 @@ class Membership : private MembershipNeeds {
   // Call this before the first turn.
   void start();
   void run();
+  [[nodiscard]] bool is_steady() const { return !has_due_records_; }
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   // The members that `next` removes or replaces. Their ids may return, but what they have reported no longer holds.
   [[nodiscard]] std::vector<NodeId> leaving_with(const Configuration& next) const;
@@ -61,8 +62,9 @@ class Membership : private MembershipNeeds {
   std::shared_ptr<const Configuration> in_force_;  // null until Raft has reported a configuration
   std::vector<FormerMember> former_members_;
   std::vector<Member> contacts_ = options.contacts;
-  bool was_joining_ = false;  // in the last turn
-  bool was_member_ = false;   // at the start, then in the last committed configuration
+  bool was_joining_ = false;      // in the last turn
+  bool was_member_ = false;       // at the start, then in the last committed configuration
+  bool has_due_records_ = false;  // the last turn has found something to record
   bool warned_of_options_ = false;
 };
 

@@ -68,6 +68,7 @@ class SnapshotReceiver : private SnapshotReceiverNeeds {
   void handle_offer(NodeId from, const SnapshotOffer& offer);
   void handle_part(NodeId from, const SnapshotPart& part);
   void run();
+  [[nodiscard]] bool is_steady() const { return arriving_ == nullptr; }
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   // The transfer in progress; null if no snapshot is being received.
   [[nodiscard]] const SnapshotTransfer* transfer() const { return arriving_.get(); }

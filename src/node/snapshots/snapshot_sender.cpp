@@ -61,16 +61,18 @@ void SnapshotSender::run() {
 }
 
 std::optional<Instant> SnapshotSender::next_deadline() const {
+  return earliest(requests_.next_deadline(), is_snapshot_needed() ? node.if_ahead(next_offer_) : std::nullopt);
+}
+
+bool SnapshotSender::is_snapshot_needed() const {
   const auto* leader = std::get_if<Leader>(&raft.role_state());
-  const bool offers =
-      leader != nullptr && std::ranges::count(leader->peers, ReplicationState::snapshot, &Progress::state) > 0;
-  return earliest(requests_.next_deadline(), offers ? node.if_ahead(next_offer_) : std::nullopt);
+  return leader != nullptr && std::ranges::count(leader->peers, ReplicationState::snapshot, &Progress::state) > 0;
 }
 
 void SnapshotSender::offer_snapshots() {
   const auto* leader = std::get_if<Leader>(&raft.role_state());
   const Instant now = node.now();
-  if (leader == nullptr || snapshot_set.stored().empty() || now < next_offer_ || state.differs()) return;
+  if (!is_snapshot_needed() || snapshot_set.stored().empty() || now < next_offer_ || state.differs()) return;
   if (raft.is_asleep()) return;  // whoever has put the node to sleep decides when to try again
   next_offer_ = now + raft.options().heartbeat_interval;
   for (const Progress& peer : leader->peers) {

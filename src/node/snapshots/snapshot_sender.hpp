@@ -78,9 +78,11 @@ class SnapshotSender : private SnapshotSenderNeeds {
 
   void handle_request(NodeId from, const SnapshotRequest& request);
   void run();
+  [[nodiscard]] bool is_steady() const { return !is_snapshot_needed(); }
   [[nodiscard]] std::optional<Instant> next_deadline() const;
 
  private:
+  [[nodiscard]] bool is_snapshot_needed() const;
   void offer_snapshots();
   [[nodiscard]] OfferedHolds holds_to_offer() const;
   void offer_on_request(NodeId peer, Index first_useful);

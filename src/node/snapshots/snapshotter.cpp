@@ -46,8 +46,24 @@ void Snapshotter::run() {
   answer_callers();
   fail_stuck_calls();
   if (!callers_.empty()) commit_applied();
+  save_if_due();
+}
+
+bool Snapshotter::is_steady() const {
+  if (store == nullptr) return true;
+  return callers_.empty() && !skipped_in_log_ && !room.wants_snapshot() && !room.wants_room() &&
+         snapshot_set.is_steady();
+}
+
+void Snapshotter::run_steady() {
+  if (!has_just_asked_policy() && store != nullptr && node.runs()) save_if_due();
+}
+
+void Snapshotter::save_if_due() {
   if (!snapshot_set.is_supported()) warn_of_growth();
   if (!needs_snapshot()) return;
+  node.steady().end();
+  ask_policy_again_ = {};
   // A snapshot does not contain the founding. A cluster that is restored from an earlier one would stay at level 1.
   if (!founding.is_ahead_of_machine()) return save_snapshot();
   room.failed_otherwise();  // the snapshot now waits for entries, so they must not wait for the snapshot
@@ -103,6 +119,18 @@ bool Snapshotter::needs_snapshot() {
   if (wanted_ > snapshot_set.newest() && applier.position() >= wanted_) return true;
   if (snapshot_set.stored().empty() && raft.log().base().index > Index()) return true;  // a peer may need one
   if (snapshot_set.is_unreadable(snapshot_set.newest())) return true;
+  if (has_just_asked_policy()) return false;
+  policy_asked_at_ = applier.position();
+  ask_policy_again_ = raft.now() + raft.options().heartbeat_interval / 2;
+  return ask_policy();
+}
+
+// Without new entries only the free space can change the answer, and a few looks per second notice that.
+bool Snapshotter::has_just_asked_policy() const {
+  return applier.position() == policy_asked_at_ && raft.now() < ask_policy_again_;
+}
+
+bool Snapshotter::ask_policy() {
   const bool is_first = snapshot_set.stored().empty();
   const WallTime last_taken = is_first ? state.log_time() : snapshot_set.stored().back().base.time;
   const SnapshotSituation now{.log_bytes = state.log_bytes(),

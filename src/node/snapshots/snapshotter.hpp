@@ -45,6 +45,8 @@ class Snapshotter : private SnapshotterNeeds {
   explicit Snapshotter(const SnapshotterNeeds& needs) : SnapshotterNeeds(needs) {}
 
   void run();
+  [[nodiscard]] bool is_steady() const;
+  void run_steady();
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   // Whether the last `run` found the machine applying a batch, which has ended since.
   [[nodiscard]] bool has_missed_turn() const { return found_busy_ && !applier.is_applying(); }
@@ -78,7 +80,10 @@ class Snapshotter : private SnapshotterNeeds {
   [[nodiscard]] bool keeps_for_consumers(Index damaged) const;
   void commit_applied();
   void warn_of_growth();
+  void save_if_due();
   bool needs_snapshot();
+  bool ask_policy();
+  [[nodiscard]] bool has_just_asked_policy() const;
   void save_snapshot();
   static Completion<Bytes> take_waiting(const std::weak_ptr<Reading>& weak);
   void snapshot_saved(const SnapshotInfo& saved);
@@ -94,6 +99,8 @@ class Snapshotter : private SnapshotterNeeds {
   std::optional<Index> skipped_in_log_;  // the latest skipped command, until a snapshot has replaced it
   Instant next_try_{};                   // the earliest retry after a failure
   Instant leader_first_until_{};         // until then the store is reserved for a snapshot from the leader
+  Index policy_asked_at_;                // the applier's position when the policy last said no
+  Instant ask_policy_again_{};           // at the same position
   bool found_busy_ = false;
   Instant next_space_report_{};
   std::optional<std::uint64_t> warned_at_bytes_;

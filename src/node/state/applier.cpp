@@ -184,17 +184,19 @@ void Applier::apply_batch(std::vector<Entry> entries, const std::weak_ptr<const 
   if (commands_.empty()) return finish_batch(Replies{});
   applying_ = true;
   try {
-    machine_.apply(commands_, batch_end(), [this, call, alive](Result<Replies> replies) {
-      if (alive.expired() || call != last_call_ || !busy_ || stopped_) return;
-      finish_batch(std::move(replies));
-      if (!running_) sink_->wake();
-    });
+    machine_.apply(commands_, batch_end(),
+                   [weak = self_.of(*this, [&] { return alive; }), call](Result<Replies>&& replies) {
+                     const auto self = weak.lock();
+                     if (self == nullptr || call != self->last_call_ || !self->busy_ || self->stopped_) return;
+                     self->finish_batch(std::move(replies));
+                     if (!self->running_) self->sink_->wake();
+                   });
   } catch (...) {
     fail_machine(machine_threw().error());
   }
 }
 
-void Applier::finish_batch(Result<Replies> replies) {
+void Applier::finish_batch(Result<Replies>&& replies) {
   applying_ = false;
   if (!replies) return fail_machine(std::move(replies).error());
   if (replies->size() != commands_.size()) {

@@ -7,6 +7,7 @@
 #include "keel/port/log_store.hpp"
 #include "keel/port/state_machine.hpp"
 #include "keel/raft/raft.hpp"
+#include "node/state/weak_self.hpp"
 
 namespace keel {
 
@@ -106,7 +107,7 @@ class Applier {
   void read_entries(const Raft& raft, const std::weak_ptr<const void>& alive);
   void recall(std::span<const Entry> entries);
   void apply_batch(std::vector<Entry> entries, const std::weak_ptr<const void>& alive);
-  void finish_batch(Result<Replies> replies);
+  void finish_batch(Result<Replies>&& replies);
   void cut_batch(std::vector<Entry>& entries);
   void follow(const Configuration& configuration);
   void fail_machine(Error error);
@@ -117,6 +118,7 @@ class Applier {
   Limits limits_;
   Limits left_this_turn_;
   ApplySink* sink_ = nullptr;
+  WeakSelf<Applier> self_;
   Index position_;
   Index target_;
   Index machine_start_;  // the state machine's last entry when this node started

@@ -2,14 +2,14 @@
 
 namespace keel {
 
-void CompletionQueue::run() {
+void CompletionQueue::run_queued() {
   if (next_ == running_.size()) {
     running_.clear();
     next_ = 0;
     running_.swap(queued_);
   }
   while (next_ < running_.size()) {
-    Item item = std::move(running_[next_++]);  // a nested `run` continues after this one
+    Item& item = running_[next_++];  // a nested `run` continues after this one
     try {
       std::visit([](auto& call) { call(); }, item);
     } catch (...) {

@@ -18,7 +18,7 @@ class CompletionQueue {
  public:
   template <class T>
   void add(Completion<T> done, Result<T> result) {
-    queued_.emplace_back(Answer<T>{std::move(done), std::move(result)});
+    queued_.emplace_back(std::in_place_type<Answer<T>>, std::move(done), std::move(result));
   }
   void add(AppendedCallback appended, LogPosition position) {
     queued_.emplace_back(Notice{std::move(appended), position});
@@ -27,7 +27,9 @@ class CompletionQueue {
 
   // Delivers what is queued now. What is queued meanwhile is delivered in the next turn; otherwise a caller that
   // retries after every error would block the event loop forever.
-  void run();
+  void run() {
+    if (!queued_.empty() || next_ < running_.size()) run_queued();
+  }
   // Delivers everything, including what a `run` further up the stack has not reached yet.
   void run_all();
 
@@ -42,19 +44,22 @@ class CompletionQueue {
   [[nodiscard]] std::uint64_t caught() const { return caught_; }
 
  private:
+  // Each item moves its parts out before the call, because a nested `run` may destroy the item.
   template <class T>
   struct Answer {
     Completion<T> done;
     Result<T> result;
-    void operator()() { done(std::move(result)); }
+    void operator()() { Completion<T>(std::move(done))(std::move(result)); }
   };
   struct Notice {
     AppendedCallback appended;
     LogPosition position;
-    void operator()() { appended(position); }
+    void operator()() { AppendedCallback(std::move(appended))(position); }
   };
   using Item = std::variant<Answer<Applied>, Answer<Index>, Answer<void>, Answer<StateCheck>,
                             Answer<std::vector<std::byte>>, Answer<AppliedEntries>, Notice>;
+
+  void run_queued();
 
   std::vector<Item> queued_;
   std::vector<Item> running_;

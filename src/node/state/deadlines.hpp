@@ -24,7 +24,7 @@ class Deadlines {
   template <class Alive>
   void removed(Alive alive) {
     --live_;
-    if (heap_.size() < 2 * live_ + slack) return;
+    if (live_ > 0 && heap_.size() < 2 * live_ + slack) return;
     std::erase_if(heap_, [&](const Item& item) { return !alive(item.key); });
     std::ranges::make_heap(heap_, later);
   }

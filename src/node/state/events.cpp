@@ -61,6 +61,7 @@ void Events::record(NodeEvent what) {
 }
 
 void Events::deliver() {
+  if (pending_.empty() && next_ == delivering_.size()) return;
   if (next_ == delivering_.size()) {
     delivering_.clear();
     next_ = 0;

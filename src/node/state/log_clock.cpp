@@ -4,6 +4,7 @@
 #include "node/state/log_clock.hpp"
 
 #include <algorithm>
+#include <array>
 
 #include "keel/wire/envelope.hpp"
 #include "node/state/once.hpp"
@@ -55,20 +56,25 @@ WallTime::duration LogClock::uptime() const {
   return std::chrono::duration_cast<WallTime::duration>(executor_.now().time_since_epoch());
 }
 
-WallTime LogClock::median_clock(const Cluster& cluster) const {
-  std::vector<WallTime> clocks{executor_.wall_now()};
+// `own` is this node's clock.
+WallTime LogClock::median_clock(const Cluster& cluster, WallTime own) const {
+  std::array<WallTime, max_members + 1> clocks;
+  auto* end = clocks.begin();
+  *end++ = own;
+  const WallTime::duration passed = clock_at_start_.empty() ? WallTime::duration() : uptime();
   for (const auto& [member, started] : clock_at_start_) {
-    if (member != self_ && cluster.is_voter(member)) clocks.push_back(started + uptime());
+    if (member != self_ && cluster.is_voter(member)) *end++ = started + passed;
   }
-  const auto median = clocks.begin() + static_cast<std::ptrdiff_t>((clocks.size() - 1) / 2);
-  std::ranges::nth_element(clocks, median);
+  auto* const median = clocks.begin() + (end - clocks.begin() - 1) / 2;
+  std::ranges::nth_element(clocks.begin(), median, end);
   return *median;
 }
 
 WallTime LogClock::stamp(const Cluster& cluster) {
   if (now_) return *now_;
-  const WallTime median = median_clock(cluster);
-  const WallTime clock = std::clamp(executor_.wall_now(), median - tolerance, median + tolerance);
+  const WallTime own = executor_.wall_now();
+  const WallTime median = median_clock(cluster, own);
+  const WallTime clock = std::clamp(own, median - tolerance, median + tolerance);
   const bool goes_back = may_go_back_ && last_ > median + tolerance;
   now_ = last_ = goes_back ? clock : std::max(last_, clock);
   return *now_;
@@ -76,7 +82,7 @@ WallTime LogClock::stamp(const Cluster& cluster) {
 
 std::vector<ClockDiffers> LogClock::take_changes(const Cluster& cluster) {
   std::vector<ClockDiffers> changes;
-  const WallTime median = median_clock(cluster);
+  const WallTime median = median_clock(cluster, executor_.wall_now());
   const auto check = [&](NodeId whose, WallTime::duration ahead) {
     const bool differs = ahead > tolerance || ahead < -tolerance;
     if (differs == differing_.contains(whose)) return;

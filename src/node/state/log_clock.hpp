@@ -53,7 +53,7 @@ class LogClock {
  private:
   void find_last_time(LogStore& log, IndexRange entries, int tries, const std::weak_ptr<const void>& alive);
   [[nodiscard]] WallTime::duration uptime() const;
-  [[nodiscard]] WallTime median_clock(const Cluster& cluster) const;
+  [[nodiscard]] WallTime median_clock(const Cluster& cluster, WallTime own) const;
 
   const Executor& executor_;
   const NodeId self_;

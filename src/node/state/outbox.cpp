@@ -11,39 +11,37 @@ std::shared_ptr<ReplyPath> Outbox::reply_path(const PeerMessage& message, const 
   return route != nullptr && message.to == route->to ? route->path : nullptr;
 }
 
-void Outbox::send(PeerMessage message, const Route* route) {
+void Outbox::send(PeerMessage&& message, const Route* route) {
   auto path = reply_path(message, route);
   if (path != nullptr) {
     replies_.push_back({WriteId(), std::move(message), std::move(path)});
   } else {
-    deliver({WriteId(), std::move(message), nullptr});
+    deliver(std::move(message), nullptr);
   }
 }
 
-void Outbox::send_after(WriteId after, PeerMessage message, const Route* route) {
+void Outbox::send_after(WriteId after, PeerMessage&& message, const Route* route) {
   auto path = reply_path(message, route);
   if (held_.size() == max_held) held_.pop_front();
-  const auto before =
-      std::find_if(held_.rbegin(), held_.rend(), [after](const Outgoing& each) { return each.after <= after; });
-  held_.insert(before.base(), {after, std::move(message), std::move(path)});
+  held_.push_back({after, std::move(message), std::move(path)});
+  for (std::size_t at = held_.size() - 1; at > 0 && held_[at - 1].after > after; --at)
+    std::swap(held_[at - 1], held_[at]);
 }
 
 void Outbox::set_durable(WriteId id) { durable_ = std::max(durable_, id); }
 
-void Outbox::release() {
-  while (!held_.empty() && held_.front().after <= durable_) {
-    Outgoing outgoing = std::move(held_.front());
-    held_.pop_front();
-    deliver(std::move(outgoing));
-  }
+void Outbox::release_first() {
+  Outgoing outgoing = std::move(held_.front());
+  held_.pop_front();
+  deliver(std::move(outgoing.message), outgoing.path);
 }
 
 void Outbox::flush() {
   release();
-  std::vector<Outgoing> replies;
-  replies.swap(replies_);
-  for (Outgoing& reply : replies)
-    deliver(std::move(reply));
+  if (!replies_.empty()) {
+    for (Outgoing& reply : std::exchange(replies_, {}))
+      deliver(std::move(reply.message), reply.path);
+  }
   flush_transport();
 }
 
@@ -65,18 +63,18 @@ void Outbox::guarded(Call call) {
   }
 }
 
-void Outbox::deliver(Outgoing outgoing) {
+void Outbox::deliver(PeerMessage&& message, const std::shared_ptr<ReplyPath>& path) {
   if (closed_) return;
   if (paused_) {
     if (kept_.size() == max_held) kept_.pop_front();
-    return kept_.push_back(std::move(outgoing)), void();
+    return kept_.push_back({WriteId(), std::move(message), path});
   }
   guarded([&] {
-    if (outgoing.path != nullptr) {
-      (*outgoing.path)(std::move(outgoing.message));
+    if (path != nullptr) {
+      (*path)(std::move(message));
     } else {
       unflushed_ = true;
-      transport_.send(std::move(outgoing.message));
+      transport_.send(std::move(message));
     }
   });
 }
@@ -88,7 +86,7 @@ void Outbox::set_members(GroupId group, std::span<const Member> members) {
 void Outbox::resume() {
   paused_ = false;
   for (Outgoing& outgoing : std::exchange(kept_, {}))
-    deliver(std::move(outgoing));
+    deliver(std::move(outgoing.message), outgoing.path);
 }
 
 void Outbox::close() {

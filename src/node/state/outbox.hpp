@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "keel/node/node.hpp"
+#include "keel/raft/ring.hpp"
 
 namespace keel {
 
@@ -23,13 +24,16 @@ class Outbox {
   explicit Outbox(Transport& transport) : transport_(transport) {}
 
   // `route` may be null.
-  void send(PeerMessage message, const Route* route);
+  void send(PeerMessage&& message, const Route* route);
   // Sends the message once the write `after` is durable.
-  void send_after(WriteId after, PeerMessage message, const Route* route);
+  void send_after(WriteId after, PeerMessage&& message, const Route* route);
   // All writes up to this one are durable: messages that waited for them may leave.
   void set_durable(WriteId id);
   // Sends the messages that may leave now.
-  void release();
+  void release() {
+    while (!held_.empty() && held_.front().after <= durable_)
+      release_first();
+  }
   // Sends the messages that may leave now, including those for reply paths, and then flushes the transport.
   void flush();
   void flush_transport();  // flushes the transport without releasing any message
@@ -41,6 +45,9 @@ class Outbox {
   void drop_waiting() { held_.clear(); }
   // Drops all waiting messages. Nothing is sent any more.
   void close();
+  void release_memory() {
+    if (held_.empty()) held_ = {};
+  }
   void set_members(GroupId group, std::span<const Member> members);
 
   // While a disk hangs, each heartbeat may add a reply that has to wait. Above this number the oldest is dropped. The
@@ -56,12 +63,13 @@ class Outbox {
     std::shared_ptr<ReplyPath> path;  // null: send through the transport
   };
   static std::shared_ptr<ReplyPath> reply_path(const PeerMessage& message, const Route* route);
-  void deliver(Outgoing outgoing);
+  void release_first();
+  void deliver(PeerMessage&& message, const std::shared_ptr<ReplyPath>& path);
   template <class Call>
   void guarded(Call call);
 
   Transport& transport_;
-  std::list<Outgoing> held_;       // ascending by `after`
+  Ring<Outgoing, 1> held_;         // ascending by `after`
   std::vector<Outgoing> replies_;  // for reply paths; sent at the end of the turn
   WriteId durable_;
   bool unflushed_ = false;  // something was sent since the transport was last flushed

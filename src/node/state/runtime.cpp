@@ -7,13 +7,13 @@
 namespace keel {
 
 Runtime::Runtime(NodeOptions options, Executor& executor, Raft raft)
-    : options_(std::move(options)),
-      executor_(executor),
+    : executor_(executor),
+      events_(executor),
       raft_(std::move(raft)),
       cluster_(raft_.genesis()->cluster_id()),
       term_at_start_(raft_.term()),
       last_index_at_start_(raft_.log().last().index),
-      events_(executor) {}
+      options_(std::move(options)) {}
 
 // Raft's time does not change within a turn. It is updated before the turn's first input; otherwise a message that
 // arrives after a long silence would seem to have arrived before it.

@@ -11,6 +11,7 @@
 #include "node/state/completion_queue.hpp"
 #include "node/state/events.hpp"
 #include "node/state/once.hpp"
+#include "node/state/steady_state.hpp"
 
 namespace keel {
 
@@ -40,12 +41,14 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
 
   [[nodiscard]] const NodeOptions& options() const { return options_; }
   [[nodiscard]] Executor& executor() const { return executor_; }
-  [[nodiscard]] Instant now() const { return executor_.now(); }
+  // The jobs of a turn share one reading of the clock. Elsewhere this reads the clock.
+  [[nodiscard]] Instant now() const { return time_of_jobs_ ? *time_of_jobs_ : executor_.now(); }
   // Returns `when` as a deadline, or nothing if it had passed when this turn began: then no further turn is needed.
   [[nodiscard]] std::optional<Instant> if_ahead(Instant when) const {
     return when > raft_.now() ? std::optional(when) : std::nullopt;
   }
   [[nodiscard]] Raft& raft() { return raft_; }
+  [[nodiscard]] SteadyState& steady() { return steady_; }
   [[nodiscard]] ClusterId cluster() const { return cluster_; }
   // This node may have led this term, or an earlier one, before it was restarted.
   [[nodiscard]] Term term_at_start() const { return term_at_start_; }
@@ -54,7 +57,10 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
   // Events and results are delivered after the turn's work.
   [[nodiscard]] Events& events() { return events_; }
   [[nodiscard]] CompletionQueue& completions() { return completions_; }
-  void record(NodeEvent what) { events_.record(std::move(what)); }
+  void record(NodeEvent what) {
+    steady_.end();
+    events_.record(std::move(what));
+  }
   void reject(NodeId from, std::string_view type, RejectReason reason);
   template <class T>
   void refuse(Completion<T> done, Error why) {
@@ -72,28 +78,55 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
     if (refusal_.first == peer) refusal_ = {};
   }
 
-  // There is work to do: runs a turn soon.
-  virtual void wake() = 0;
+  // There is work to do: runs a turn soon, with all jobs.
+  void wake() {
+    steady_.end();
+    request_turn();
+  }
   // Calls Raft, or code that carries out its output. An exception means that an invariant is violated: it fails the
   // node, never the process.
   template <class Input>
-  void guard(Input input);
+  void guard(Input input) {
+    steady_.end();
+    guard_routine(std::move(input));
+  }
   // Gives Raft one input. Its output is carried out when the turn's other inputs are in.
   template <class Input>
   void feed(Input input) {
+    request_turn();
     guard(std::move(input));
-    wake();
   }
   // The inputs of a turn share one reading of the clock. After this call, the next input reads it again.
   void forget_time() { is_time_known_ = false; }
   // A function that calls `call` only while the node runs, and keeps the node alive meanwhile.
   template <class Call>
   [[nodiscard]] auto while_running(Call call) {
+    return routine_while_running([this, call = std::move(call)]<class... Arguments>(Arguments&&... arguments) mutable {
+      steady_.end();
+      call(std::forward<Arguments>(arguments)...);
+    });
+  }
+
+  // These four are `wake`, `guard`, `feed` and `while_running` for routine work, which keeps the node steady.
+  virtual void request_turn() = 0;
+  template <class Input>
+  void guard_routine(Input input);
+  template <class Input>
+  void feed_routine(Input input) {
+    request_turn();
+    guard_routine(std::move(input));
+  }
+  template <class Call>
+  [[nodiscard]] auto routine_while_running(Call call) {
     return [weak = weak_from_this(), call = std::move(call)]<class... Arguments>(Arguments&&... arguments) mutable {
       const auto self = weak.lock();
       if (self != nullptr && self->runs()) call(std::forward<Arguments>(arguments)...);
     };
   }
+
+  // Call this before input that comes for many nodes in a row: see TurnQueue::run_newest.
+  virtual void before_input() {}
+
   // Wraps `call` as a completion for the pilot's parts: it runs at most once, and only while the node runs.
   template <class Call>
   [[nodiscard]] auto completion(Call call) {
@@ -113,29 +146,34 @@ class Runtime : public std::enable_shared_from_this<Runtime> {
 
  protected:
   void set_state(NodeState state) { state_ = state; }
-  void update_time();
+  // `now` returns this time until the next call. Empty: it reads the clock.
+  void set_time_of_jobs(std::optional<Instant> time) { time_of_jobs_ = time; }
 
  private:
+  void update_time();
   [[nodiscard]] virtual bool is_turn_due() const { return true; }
   virtual void end_work(const Error& why, ErrorCode waiting) = 0;
   virtual void hand_over_at_once() = 0;
 
-  const NodeOptions options_;
+  // Every turn uses the first members, and few use the last one: see Node::Impl::before_input.
+  NodeState state_ = NodeState::running;
+  bool is_time_known_ = false;  // Raft has been given the time of this turn
+  SteadyState steady_;
+  std::optional<Instant> time_of_jobs_;
   Executor& executor_;
+  CompletionQueue completions_;
+  Events events_;
   Raft raft_;
   const ClusterId cluster_;
   const Term term_at_start_;
   const Index last_index_at_start_;
-  CompletionQueue completions_;
-  Events events_;
-  NodeState state_ = NodeState::running;
   std::optional<Error> failure_;
   std::pair<NodeId, std::string> refusal_;
-  bool is_time_known_ = false;  // Raft has been given the time of this turn
+  const NodeOptions options_;
 };
 
 template <class Input>
-void Runtime::guard(Input input) {
+void Runtime::guard_routine(Input input) {
   if (!runs()) return;
   const bool knew_time = is_time_known_;
   try {

@@ -26,6 +26,7 @@ class DataExchange final : private DataExchangeNeeds, public GateHost {
   explicit DataExchange(const DataExchangeNeeds& needs);
 
   void run();
+  [[nodiscard]] static bool is_steady() { return true; }
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   void end_all(const Error& why);
   void handle_request(NodeId from, const DataRequest& request);

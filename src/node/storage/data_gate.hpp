@@ -114,6 +114,7 @@ class DataGate : private DataGateNeeds {
   // Call this before the first turn, with the index of the newest snapshot.
   [[nodiscard]] Result<void> start(GateHost& host, Index snapshot);
   void run();
+  [[nodiscard]] bool is_steady() const { return user_gate == nullptr; }
   [[nodiscard]] std::optional<Instant> next_deadline() const;
   void end_all(const Error& why);
 

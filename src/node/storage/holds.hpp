@@ -40,6 +40,7 @@ class Holds : private HoldsNeeds {
   void take(Index entry, HoldTable table);
   // Writes the notes, once for all entries of a turn.
   void run();
+  [[nodiscard]] bool is_steady() const { return !is_unwritten_; }
   // The entry with the latest table that this node has applied; 0: none.
   [[nodiscard]] Index applied_entry() const { return metadata.notes().holds_at; }
   // Runs `then` when the table of this entry, or a later one, is durable; at once if it is.

@@ -100,6 +100,7 @@ class LogRepair : private LogRepairNeeds {
   // Call this before the first turn. `damaged`: the entries that a peer's copy is to replace.
   void start(const std::vector<Index>& damaged, const std::optional<Error>& damage);
   void run();
+  [[nodiscard]] bool is_steady() const { return damaged_.empty() && !repairing_ && !unreadable_from_; }
   [[nodiscard]] std::optional<Instant> next_deadline() const { return damaged_.next_deadline(); }
 
   void begin(const std::optional<Error>& damage);

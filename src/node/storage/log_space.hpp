@@ -27,6 +27,7 @@ class LogSpace : private LogSpaceNeeds {
   [[nodiscard]] std::uint64_t free_bytes();
   // The free bytes without the space that is kept for a snapshot.
   [[nodiscard]] std::uint64_t free_bytes_for_commands() { return room.allowed(free_bytes()); }
+  [[nodiscard]] bool has_reserve() { return free_bytes() >= options.min_free_bytes; }
   void end_turn();
 
   // Why a leader must not append this command.

@@ -49,6 +49,7 @@ class MachineHistory : private MachineHistoryNeeds {
   explicit MachineHistory(const MachineHistoryNeeds& needs) : MachineHistoryNeeds(needs) {}
 
   void run();
+  [[nodiscard]] static bool is_steady() { return true; }
   // Call this before the machine gets commands.
   void tell_machine();
 

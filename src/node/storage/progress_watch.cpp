@@ -52,7 +52,9 @@ void ProgressWatch::measure(Instant now) {
 }
 
 void ProgressWatch::query_may_follow() {
-  if (bound_ > Duration() && !answers_at_once_ && !probe_at_) probe_at_ = node.now() + interval();
+  if (bound_ == Duration() || answers_at_once_ || probe_at_) return;
+  probe_at_ = node.now() + interval();
+  node.steady().end();
 }
 
 // A probe that is pending says nothing about the queries after it, so the next probe waits for it.

@@ -32,6 +32,7 @@ class ProgressWatch : private ProgressWatchNeeds {
   explicit ProgressWatch(const ProgressWatchNeeds& needs) : ProgressWatchNeeds(needs) {}
 
   void run();
+  [[nodiscard]] bool is_steady() const { return !look_at_ && !digester.is_busy() && !snapshot_set.is_saving(); }
   [[nodiscard]] std::optional<Instant> next_deadline() const { return earliest(look_at_, probe_at_); }
   // A caller was told that it may read the state.
   void query_may_follow();

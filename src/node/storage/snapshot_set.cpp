@@ -138,6 +138,10 @@ void SnapshotSet::compact_unheld() {
   has_held_entries_ = raft.log().base().index < oldest.position.index;
 }
 
+bool SnapshotSet::is_steady() const {
+  return !saving_ && obsolete_.empty() && (!has_held_entries_ || stored_.size() < kept_snapshots);
+}
+
 void SnapshotSet::compact_held() {
   if (has_held_entries_ && stored_.size() >= kept_snapshots && stored_.front().base.position.index <= state.reported())
     compact_unheld();

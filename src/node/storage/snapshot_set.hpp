@@ -99,6 +99,8 @@ class SnapshotSet : private SnapshotSetNeeds {
   void make_way_for(Index index);
   void remove_from_store(Index index);
   [[nodiscard]] bool is_being_removed(Index index) const { return dropping_.contains(index); }
+  // Whether nothing is being saved, and no compaction or removal waits for entries to be applied.
+  [[nodiscard]] bool is_steady() const;
   void retry_removal();
   [[nodiscard]] std::optional<Instant> next_removal() const;
 

@@ -90,6 +90,7 @@ bool Versions::may_apply(const Entry& entry) {
   const Configuration& current = *raft.configurations().current();
   if (current.machine_version > own_) return false;  // this node fails in this turn
   if (!reaches_machine(entry.kind) || !must_hold(entry.index)) return true;
+  node.steady().end();
   if (entry.index == applier.position().next()) held_at_ = entry.index;
   return false;
 }

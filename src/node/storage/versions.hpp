@@ -34,6 +34,7 @@ class Versions : private VersionsNeeds {
   Versions(const VersionsNeeds& needs, std::uint32_t own) : VersionsNeeds(needs), own_(own) {}
 
   void run();
+  [[nodiscard]] bool is_steady() const { return held_at_ == Index(); }
 
   // The version of this node's state machine.
   [[nodiscard]] std::uint32_t own() const { return own_; }

@@ -72,8 +72,9 @@ void CallBatcher::visit() {
     away_ = 0;
     is_waiting_ = is_urgent_ = has_newcomer_ = false;
   }
-  executor_.cancel(std::exchange(timer_, TimerId()));
+  if (timer_ != TimerId()) executor_.cancel(std::exchange(timer_, TimerId()));
   run_due();
+  if (after_batch_) after_batch_();
 }
 
 bool CallBatcher::keeps_waiting() {

@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <vector>
@@ -35,6 +36,8 @@ class CallBatcher : public std::enable_shared_from_this<CallBatcher> {
   // From any thread. Neither this task nor any before it waits.
   void add_urgent(Task task) { add(std::move(task), 0); }
 
+  // On the executor. `task` runs after each batch.
+  void after_each_batch(std::function<void()> task) { after_batch_ = std::move(task); }
   // On the executor. One of the commands has its result, and its caller is about to be told.
   void answered();
   // On the executor. From now on no task is held back.
@@ -67,6 +70,7 @@ class CallBatcher : public std::enable_shared_from_this<CallBatcher> {
   bool is_posted_ = false;  // a Visit is posted to the executor
 
   Ring<Task> due_;
+  std::function<void()> after_batch_;
   TimerId timer_;
   Instant wait_ends_{};
   Instant distrust_ends_{};

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <type_traits>
 
 #include <fmt/format.h>
 
@@ -60,16 +61,20 @@ class CallQueue::Call : public Retry {
     if (!is_hopeless_) why.message = "timed out; last error: " + why.message;
     return why;
   }
-  void answer_command(Completion<Applied>& done, Result<Applied> result) {
+  void answer_command(Completion<Applied>& done, Result<Applied>&& result) {
     queue_.batcher_->answered();
     answer(done, std::move(result));
   }
-  // Completes the call exactly once. A call that is destroyed without a result never reached the node.
+  // Completes the call exactly once.
   template <class T>
-  static void answer(Completion<T>& done, Result<T> result) {
+  static void answer(Completion<T>& done, std::type_identity_t<Result<T>>&& result) {
     if (done) std::exchange(done, nullptr)(std::move(result));
   }
-  static std::unexpected<Error> dropped() { return fail(ErrorCode::stopping, "this replica is closed"); }
+  // A call that is destroyed without a result never reached the node.
+  template <class T>
+  static void drop(Completion<T>& done) {
+    if (done) answer(done, fail(ErrorCode::stopping, "this replica is closed"));
+  }
 
  private:
   CallQueue& queue_;
@@ -83,11 +88,11 @@ class CallQueue::CommandCall final : public Call {
  public:
   CommandCall(CallQueue& queue, std::string command, Instant deadline, Completion<Applied> done)
       : Call(queue, command.size(), deadline), command_(std::move(command)), done_(std::move(done)) {}
-  ~CommandCall() override { answer<Applied>(done_, dropped()); }
+  ~CommandCall() override { drop(done_); }
 
   void again(std::unique_ptr<Retry> self) override {
     const ByteView bytes = as_bytes(command_);
-    node().submit(bytes, {.deadline = deadline()}, [this, self = std::move(self)](Result<Applied> result) mutable {
+    node().submit(bytes, {.deadline = deadline()}, [this, self = std::move(self)](Result<Applied>&& result) mutable {
       if (!result && (is_retryable(result.error().code) || has_expired(result.error().code))) {
         return refused(std::move(self), result.error());
       }
@@ -132,7 +137,7 @@ class CallQueue::SessionCall final : public Call {
         session_(std::move(session)),
         command_(std::move(command)),
         done_(std::move(done)) {}
-  ~SessionCall() override { answer<Applied>(done_, dropped()); }
+  ~SessionCall() override { drop(done_); }
 
   void again(std::unique_ptr<Retry> self) override {
     SubmitOptions options{.kind = EntryKind::session, .deadline = deadline()};
@@ -181,7 +186,7 @@ class CallQueue::ReadCall final : public Call {
  public:
   ReadCall(CallQueue& queue, const ReadOptions& options, Completion<ReadPoint> done)
       : Call(queue, 0, *options.deadline), options_(options), done_(std::move(done)) {}
-  ~ReadCall() override { answer<ReadPoint>(done_, dropped()); }
+  ~ReadCall() override { drop(done_); }
 
   void again(std::unique_ptr<Retry> self) override {
     node().read(options_, [this, self = std::move(self)](Result<Index> ready) mutable {
@@ -207,7 +212,7 @@ class CallQueue::QueryCall final : public Call {
   ~QueryCall() override {
     if (timer_ != TimerId()) queue().executor_.cancel(timer_);
     try {
-      answer<void>(done_, dropped());
+      drop(done_);
     } catch (...) {  // NOLINT(bugprone-empty-catch): the node, which is stopping, ignores those of its completions too
     }
   }
@@ -260,7 +265,7 @@ class CallQueue::MembersCall final : public Call {
   MembersCall(CallQueue& queue, std::vector<MemberChange> changes, const ChangeOptions& options, Instant deadline,
               Completion<Index> done)
       : Call(queue, 0, deadline), changes_(std::move(changes)), options_(options), done_(std::move(done)) {}
-  ~MembersCall() override { answer<Index>(done_, dropped()); }
+  ~MembersCall() override { drop(done_); }
 
   void again(std::unique_ptr<Retry> self) override {
     ChangeOptions change = options_;

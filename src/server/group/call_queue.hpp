@@ -29,6 +29,8 @@ class CallQueue {
   }
   // Before the first query.
   void run_queries_on(StateMachine& machine) { machine_ = &machine; }
+  // On the executor. `task` runs whenever calls that came together have been passed to the node.
+  void after_each_batch(std::function<void()> task) { batcher_->after_each_batch(std::move(task)); }
   [[nodiscard]] bool has_sessions() const { return has_sessions_; }
 
   // The following calls are safe from any thread. They are documented at keel::Replica.

@@ -21,18 +21,23 @@ GroupLoop::GroupLoop(const Common& common, Executor& executor, Bridge& bridge, s
           },
           options_.log_levels),
       links_(NodeId(options_.id), bridge.to_host, common.links),
-      shared_{executor,         options_, common.cluster, links_,      *this,
-              common.admission, bridge,   common.gauge,   peer_space_, log_} {}
+      turns_(executor),
+      shared_{executor, options_,     common.cluster, links_, *this, common.admission,
+              bridge,   common.gauge, peer_space_,    log_,   turns_},
+      notices_(links_, common.crowd) {}
 
 void GroupLoop::add(std::shared_ptr<HostedGroup> group) {
   const GroupId id = group->id();
   unstarted_.push_back(id);
+  by_id_.emplace(id.value(), group.get());
   groups_.emplace(id, std::move(group));
 }
 
 void GroupLoop::remove(GroupId id) {
   const auto removed = groups_.extract(id);
   if (!removed) return;
+  by_id_.erase(id.value());
+  notices_.remove(id);
   quiescence_.remove(id);
   removed.mapped()->stop({ErrorCode::not_found, fmt::format("group {} was removed from this host", id.value())});
   balancer_.set_leading(id, false);
@@ -52,8 +57,10 @@ void GroupLoop::start_waiting(std::size_t most) {
 }
 
 HostedGroup* GroupLoop::find_started(GroupId id) {
-  HostedGroup* const group = find_in(groups_, id);
-  if (group != nullptr) group->start();
+  const auto found = by_id_.find(id.value());
+  if (found == by_id_.end()) return nullptr;
+  HostedGroup* const group = found->second;
+  if (group->is_waiting()) group->start();
   return group;
 }
 
@@ -79,8 +86,9 @@ void GroupLoop::tick(Tick tick) {
   links_.set_peers(std::move(tick.peers));
   peer_space_.begin_tick();
   for (const GroupId id : quiescence_.awake()) {
-    HostedGroup& group = *groups_.at(id);
+    HostedGroup& group = *by_id_.at(id.value());
     group.raise_format(format_.level());
+    notices_.look(group);
     backlog_.look(group);
     if (!group.leads()) continue;
     peer_space_.count_backlog(*group.raft());
@@ -90,7 +98,8 @@ void GroupLoop::tick(Tick tick) {
   const bool is_nearly_full = space() != Quiescence::Space::to_lead || links_.has_full_peer();
   reclaimer_.tick(share_of_log(), is_nearly_full);
   quiescence_.set_space(space());
-  quiescence_.tick();
+  notices_.end_tick();
+  quiescence_.tick(notices_.is_crowded());
   if (tick.balances || tick.is_draining) balancer_.tick(tick.leads_on_other_loops, tick.is_draining);
   trim_caches();
 }
@@ -110,7 +119,7 @@ void GroupLoop::trim_caches() {
   std::vector<Node*> nodes;
   std::size_t bytes = 0;
   for (const GroupId id : quiescence_.awake()) {
-    const HostedGroup& group = *groups_.at(id);
+    const HostedGroup& group = *by_id_.at(id.value());
     if (group.raft() == nullptr) continue;
     nodes.push_back(group.node());
     bytes += group.raft()->log().cache_bytes();
@@ -134,12 +143,14 @@ GroupLoop::Totals GroupLoop::totals() const {
 
 void GroupLoop::on_group_message(PeerMessage&& message) {
   HostedGroup* const group = find_started(message.group);
-  if (group == nullptr || group->node() == nullptr) return;
+  if (group == nullptr || group->shared_node() == nullptr) return;
+  group->shared_node()->before_input();
+  if (group->shared_node() == nullptr) return;  // another group's callback has closed the host
   const auto* offer = std::get_if<SnapshotOffer>(&message.body);
   if (offer != nullptr) quiescence_.note_snapshot_offer(message.group);
   if (offer != nullptr && (!has_disk_space_for(*offer, *group) || !has_room_for(*offer, message.group))) return;
   quiescence_.before_message(*group, message);
-  group->node()->receive(std::move(message));
+  group->shared_node()->receive(std::move(message));
   quiescence_.after_message(*group);
   if (!unstarted_.empty() && quiescence_.has_room() && std::exchange(starts_between_ticks_, false))
     bridge_.to_host.send([&owner = owner_] { owner.on_room_for_starts(); });
@@ -175,6 +186,12 @@ bool GroupLoop::keeps_transfer_slot(GroupId id, Transfer& transfer) const {
   const Instant now = shared_.executor.now();
   if (status.snapshot_bytes_received != transfer.bytes) transfer = {status.snapshot_bytes_received, now};
   return status.snapshot_bytes_wanted != 0 && now < transfer.since + 2 * options_.election_timeout;
+}
+
+void GroupLoop::on_notes(NodeId host, const Beat& beat) {
+  for (const GroupId id : beat.wake)
+    notices_.on_wake_note(id);
+  quiescence_.on_notes(host, beat);
 }
 
 void GroupLoop::on_host_gone(NodeId host) {
@@ -271,6 +288,7 @@ void GroupLoop::release() {
     quiescence_.remove(id);
     group->release();
   }
+  by_id_.clear();
   groups_.clear();
   unpublished_.clear();
 }

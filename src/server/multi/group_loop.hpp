@@ -2,10 +2,12 @@
 
 #include <deque>
 #include <set>
+#include <unordered_map>
 
 #include "keel/raft/random.hpp"
 #include "server/multi/balancer.hpp"
 #include "server/multi/catalogue.hpp"
+#include "server/multi/commit_notices.hpp"
 #include "server/multi/copy_replay.hpp"
 #include "server/multi/quiescence.hpp"
 #include "server/multi/space_reclaimer.hpp"
@@ -53,6 +55,7 @@ class GroupLoop final : private HostedGroup::Listener {
     Admission& admission;
     LogGauge& gauge;
     const HostsFormat& format;
+    std::size_t crowd;  // see CommitNotices
   };
   // What the host sends to each loop once per heartbeat interval.
   struct Tick {
@@ -91,7 +94,7 @@ class GroupLoop final : private HostedGroup::Listener {
 
   // The host forwards the events of HostLinks::Listener to these functions.
   void on_group_message(PeerMessage&& message);
-  void on_notes(NodeId host, const Beat& beat) { quiescence_.on_notes(host, beat); }
+  void on_notes(NodeId host, const Beat& beat);
   void on_lost_messages(NodeId host) { quiescence_.on_lost_messages(host); }
   void on_dropped_queue(NodeId host, GroupId group) { links_.report_unreachable(group, host); }
   void on_capacity(NodeId host, Capacity capacity) { links_.set_capacity(host, capacity); }
@@ -137,8 +140,11 @@ class GroupLoop final : private HostedGroup::Listener {
   const EventLog log_;
   LoopLinks links_;
   PeerSpace peer_space_{links_, options_.threads, shared::SpaceBudget::min_free_bytes(options_.segment_bytes)};
+  TurnQueue turns_;
   const HostedGroup::Shared shared_;
   HostedGroups groups_;
+  std::unordered_map<std::uint64_t, HostedGroup*> by_id_;  // the same groups: each message needs one
+  CommitNotices notices_;
   Quiescence quiescence_{groups_, links_, shared::SpaceBudget::min_free_bytes(options_.segment_bytes)};
   Balancer balancer_{groups_, links_};
   SpaceReclaimer reclaimer_{groups_, shared_.executor};

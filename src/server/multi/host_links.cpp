@@ -142,7 +142,7 @@ void HostLinks::lapse() {
     ++peer.next.lapses;
 }
 
-void HostLinks::send(PeerMessage message) {
+void HostLinks::send(PeerMessage&& message) {
   if (connections_ == nullptr || is_cut_off_) return;
   ++sent_messages_;
   const bool waits =

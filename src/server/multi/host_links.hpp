@@ -133,7 +133,7 @@ class HostLinks final : public TransportReceiver {
   void count_transfer(NodeId host) { peers_[host].handed_at.push_back(executor_.now()); }
   [[nodiscard]] bool is_on_probation(const PeerHost& peer) const { return !peer.probation.is_over(executor_.now()); }
 
-  void send(PeerMessage message);
+  void send(PeerMessage&& message);
   // Sends the queued messages, after the turns of all groups that are ready now.
   void flush();
   // The number of messages sent to other hosts since the start, including beats.

@@ -76,6 +76,7 @@ void HostedGroup::start() {
   }
   calls_.serve(*node_, has_sessions(*machine_));
   calls_.run_queries_on(*machine_);
+  calls_.after_each_batch([&turns = shared_.turns] { turns.run_newest(); });
   state_ = State::running;
   shared_.listener.on_started(*this);
 }
@@ -112,6 +113,7 @@ Result<void> HostedGroup::start_node() {
   if (!node) return std::unexpected(std::move(node).error());
   node_ = std::move(*node);
   raft_ = &node_->raft();
+  shared_node_.emplace(*node_, shared_.turns);
   budgeted.serve(*raft_);
   return {};
 }
@@ -159,6 +161,7 @@ Result<void> HostedGroup::propose_split(const Origin& child) {
 }
 
 void HostedGroup::release() {
+  shared_node_.reset();
   node_.reset();
   service_.reset();
   bridged_snapshots_.reset();

@@ -7,6 +7,7 @@
 
 #include "client/consumer_core.hpp"
 #include "client/service.hpp"
+#include "node/shared_node.hpp"
 #include "server/group/call_queue.hpp"
 #include "server/group/leader_work.hpp"
 #include "server/multi/bridged_stores.hpp"
@@ -54,6 +55,7 @@ class HostedGroup final : private Observer {
     LogGauge& gauge;
     PeerSpace& peer_space;
     const EventLog& log;
+    TurnQueue& turns;
   };
 
   // Any thread may call the functions from here to `machine`.
@@ -91,6 +93,8 @@ class HostedGroup final : private Observer {
   [[nodiscard]] bool is_waiting() const { return state_ == State::waiting; }
   // Null unless the replica has started, and has not been stopped.
   [[nodiscard]] Node* node() const { return state_ == State::running ? node_.get() : nullptr; }
+  // Likewise.
+  [[nodiscard]] SharedNode* shared_node() { return state_ == State::running ? &*shared_node_ : nullptr; }
   // Null if the replica is not running, or its node has failed.
   [[nodiscard]] const Raft* raft() const { return node() == nullptr || has_failed_ ? nullptr : raft_; }
   [[nodiscard]] bool leads() const { return raft() != nullptr && raft()->role() == RoleName::leader; }
@@ -130,6 +134,8 @@ class HostedGroup final : private Observer {
   std::atomic<State> state_ = State::waiting;
   std::atomic<bool> seems_to_lead_ = false;
   bool has_failed_ = false;
+  const Raft* raft_ = nullptr;  // owned by `node_`
+  std::optional<SharedNode> shared_node_;
   bool is_published_ = true;  // what `publish` has returned, unless the state has changed since
   Instant next_raise_{};
   Index proposed_split_;  // Origin::created of the split whose entry is submitted and not yet applied
@@ -149,7 +155,6 @@ class HostedGroup final : private Observer {
   std::optional<BudgetedLog> log_;
   std::unique_ptr<client::Service> service_;  // null until a client comes
   std::unique_ptr<Node> node_;
-  const Raft* raft_ = nullptr;  // owned by `node_`
 };
 
 using HostedGroups = std::map<GroupId, std::shared_ptr<HostedGroup>>;

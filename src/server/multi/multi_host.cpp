@@ -128,7 +128,7 @@ void MultiHost::open(Completion<void> done) {
 Result<void> MultiHost::start(ClusterId cluster) {
   // NOLINTNEXTLINE(modernize-make-unique): it cannot pass braces on
   parts_.reset(new HostParts{platform_,
-                             {options_, cluster, links_, *this, admission_, log_->gauge(), format_},
+                             {options_, cluster, links_, *this, admission_, log_->gauge(), format_, crowd_},
                              executors_,
                              catalogue_,
                              core_.group(),

@@ -33,6 +33,8 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   MultiHost(const MultiHost&) = delete;
   MultiHost& operator=(const MultiHost&) = delete;
 
+  // For the simulator, whose hosts have few groups: see CommitNotices. Call it before `open`.
+  void set_crowd(std::size_t groups) { crowd_ = groups; }
   // Blocks like HostCore::open, and then reads the shared log on the executor. `done` may run at once. After an error,
   // call `stop`.
   void open(Completion<void> done);
@@ -112,6 +114,7 @@ class MultiHost final : private HostLinks::Listener, private GroupLoop::Owner {
   std::shared_ptr<shared::SharedLog> log_;
   std::unique_ptr<LogMarkWriter> mark_;
   HostsFormat format_;
+  std::size_t crowd_ = CommitNotices::usual_crowd;
   Admission admission_{max_calls, budget_.calls};
   std::unique_ptr<HostParts> parts_;
   Completion<void> opened_;  // set while the shared log is read

@@ -11,6 +11,7 @@ constexpr int longest_settling_ticks = 200;
 constexpr int penalty_ticks = 10;  // a tick with new entries, or without a quorum, counts as this many ticks
 constexpr int ticks_to_trust_space = 10;
 constexpr int ticks_to_find_leader = 10;
+constexpr int ticks_to_linger = 10;
 constexpr std::uint64_t short_replay = 256;  // entries
 
 }  // namespace
@@ -53,7 +54,7 @@ void Quiescence::campaign_after_restart() {
   }
 }
 
-void Quiescence::tick() {
+void Quiescence::tick(bool is_crowded) {
   campaign_after_restart();
   for (const GroupId id : retries_.tick(links_.peers()))
     alarms_.try_emplace(id, Alarm::check);
@@ -71,7 +72,9 @@ void Quiescence::tick() {
     wake_silent_leader(group, seen);
     const LogPosition last = raft->log().last();
     const bool has_grown = std::exchange(seen.last, last.index) != last.index;
-    if (has_grown || !may_sleep(group) || !sleep(group)) {
+    seen.idle_ticks = has_grown ? 0 : std::min(seen.idle_ticks + 1, ticks_to_linger);
+    const bool lingers = is_crowded && seen.ticks_to_settle == 0 && seen.idle_ticks < ticks_to_linger;
+    if (has_grown || lingers || !may_sleep(group) || !sleep(group)) {
       seen.ticks_to_settle = std::max(seen.ticks_to_settle - (has_grown || !has_quorum(*raft) ? penalty_ticks : 1), 0);
       if (seen.ticks_to_settle > 0) load_ += seen.load;
       ++each;

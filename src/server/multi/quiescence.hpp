@@ -93,8 +93,9 @@ class Quiescence {
   void note_snapshot_offer(GroupId group) { offered_.insert(group); }
   // Call before each `tick`.
   void set_space(Space space);
-  // Call once per heartbeat interval, before the beat.
-  void tick();
+  // Call once per heartbeat interval, before the beat. On a crowded loop, groups that were written stay awake for a
+  // while: they will probably be written again, and waking costs as much as a second of heartbeats.
+  void tick(bool is_crowded);
   // Whether another group may begin to elect now.
   [[nodiscard]] bool has_room() const { return load_ < max_settling * load_of_election; }
   [[nodiscard]] auto awake() const { return std::views::keys(awake_); }
@@ -115,6 +116,7 @@ class Quiescence {
     Index last;               // the replica's last log index at the previous tick
     NodeId leader;            // the leader that it knew then
     int tied_ticks = 0;       // ticks since the group's election has ended without a winner
+    int idle_ticks = 0;       // ticks since the log has last grown
     int ticks_to_settle = 0;  // remaining ticks for which the group counts towards `max_settling`
     std::size_t load = load_of_election;
   };

@@ -153,6 +153,9 @@ void add_peers(const NodeView& view, MetricsText& out) {
     out.counter("keel_peer_sent_bytes_total", "Bytes sent to this peer.", peer.sent_bytes, {{"peer", name}});
   });
   for_each([&](const TcpPeerStats& peer, const std::string& name) {
+    out.counter("keel_peer_sent_messages_total", "Messages sent to this peer.", peer.sent_messages, {{"peer", name}});
+  });
+  for_each([&](const TcpPeerStats& peer, const std::string& name) {
     out.counter("keel_peer_received_bytes_total", "Bytes received from this peer.", peer.received_bytes,
                 {{"peer", name}});
   });

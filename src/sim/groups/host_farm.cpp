@@ -79,6 +79,7 @@ Result<void> HostFarm::try_start(std::uint64_t id) {
   Server& each = server(id);
   each.process.reset();
   auto process = std::make_unique<Process>(each.computer, each.options);
+  process->host.set_crowd(crowd_);
   auto opened = wait<void>([&](Completion<void> done) { process->host.open(std::move(done)); });
   if (opened) each.process = std::move(process);
   return opened;

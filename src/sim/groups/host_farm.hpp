@@ -84,6 +84,8 @@ class HostFarm : public SimCluster {
   [[nodiscard]] static std::string address_of(std::uint64_t id);
   [[nodiscard]] SimEnvironment& environment() { return environment_; }
 
+  // For hosts that start from now on: so many busy groups make a loop crowded.
+  void set_crowd(std::size_t groups) { crowd_ = groups; }
   // Adds and starts the first servers.
   [[nodiscard]] Result<void> try_found(std::uint64_t size, const Tune& change = {});
   Server& add_server();
@@ -126,6 +128,7 @@ class HostFarm : public SimCluster {
  private:
   const std::uint64_t seed_;
   const Tune tune_;
+  std::size_t crowd_ = multi::CommitNotices::usual_crowd;
   std::deque<Server> servers_;
 };
 

@@ -134,8 +134,12 @@ void TcpHub::update_peers() {
 void TcpHub::enqueue(const PeerMessage& message) {
   if (stopped_) return;
   if (own_directory_ != message.sender.incarnation && identifies(message)) own_directory_ = message.sender.incarnation;
-  if (!peers_.contains(message.to)) add_guest(message.to);
-  if (const auto peer = peers_.find(message.to); peer != peers_.end()) return peer->second->send(message);
+  auto peer = peers_.find(message.to);
+  if (peer == peers_.end()) {
+    add_guest(message.to);
+    peer = peers_.find(message.to);
+  }
+  if (peer != peers_.end()) return peer->second->send(message);
   ++others_.dropped_messages;
   report_unreachable(message.to);
 }
@@ -177,7 +181,7 @@ void TcpHub::tell_receivers(void (TransportReceiver::*hint)(NodeId), NodeId peer
   if (other_groups_ != nullptr && !stopped_) (other_groups_->*hint)(peer);
 }
 
-void TcpHub::deliver(PeerMessage message) {
+void TcpHub::deliver(PeerMessage&& message) {
   const auto receiver = receivers_.find(message.group);
   if (receiver == receivers_.end()) {
     if (other_groups_ != nullptr) return other_groups_->on_message(std::move(message));

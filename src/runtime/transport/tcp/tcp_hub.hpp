@@ -116,7 +116,7 @@ class TcpHub final : public Transport, public std::enable_shared_from_this<TcpHu
   // Whether the sender leads a cluster of which this very directory is a member.
   [[nodiscard]] bool is_from_own_leader(const PeerMessage& message) const;
   // The receiver may stop the transport: check `is_closed` before going on.
-  void deliver(PeerMessage message);
+  void deliver(PeerMessage&& message);
 
  private:
   void accepted(std::unique_ptr<net::Stream> stream);

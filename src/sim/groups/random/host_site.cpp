@@ -13,7 +13,9 @@ HostSite::HostSite(std::uint64_t seed, const HostsShape& shape, const RunOptions
     : HostFarm(seed, [this](HostOptions& each) { complete(each); }),
       shape_(shape),
       random_(Random(seed).fork(1)),
-      journal_(environment().timeline, options) {}
+      journal_(environment().timeline, options) {
+  if (shape.is_crowded) set_crowd(1);
+}
 
 void HostSite::switch_off() {
   kill_all();

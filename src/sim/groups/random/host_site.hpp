@@ -16,6 +16,7 @@ struct HostsShape {
   bool has_sessions = false;
   bool has_consumers = false;
   bool has_threaded_machines = false;
+  bool is_crowded = false;  // one busy group counts as many
 };
 
 // The hosts of one random run, with its journal and ledger. Functions that let time pass throw Failed once a rule is

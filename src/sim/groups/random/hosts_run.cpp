@@ -67,6 +67,7 @@ struct HostsPlan {
       drawn_incidents.push_back(random.pick(incidents));
       shape.hosts = std::max(shape.hosts, drawn_incidents.back().min_hosts);
     }
+    shape.is_crowded = random.chance(0.4);
   }
   [[nodiscard]] bool has(decltype(HostFault::strike) fault) const {
     return std::ranges::count(faults, fault, &HostFault::strike) > 0;
@@ -115,6 +116,7 @@ class HostsRun {
     if (shape.has_sessions) announce(0, "seeds", "with sessions");
     if (shape.has_consumers) announce(0, "seeds", "with a consumer");
     if (shape.has_threaded_machines) announce(0, "seeds", "with threaded machines");
+    if (shape.is_crowded) announce(0, "seeds", "with crowded loops");
     site_.require("recovery", "founding the cluster", site_.try_found(shape.hosts));
     for (int count = random_.chance(0.05) ? 10 : 2; count > 0; --count)
       admin_.must_succeed("creating a group", admin_.create());

@@ -24,12 +24,16 @@ constexpr std::size_t cached_at_once = 64;  // carriers in one task
 }  // namespace
 
 void GroupLog::write(WriteBatch batch, Completion<void> done) {
-  Change change{.group = id_,
-                .hard_state = batch.hard_state,
-                .reset_to = std::move(batch.reset_to),
-                .truncate_from = batch.truncate_from,
-                .compact_to = std::move(batch.compact_to),
-                .notes = std::move(batch.notes)};
+  Change& change = log_.last_write();
+  change.group = id_;
+  change.terms.clear();
+  change.configurations.clear();
+  change.runs.clear();
+  change.hard_state = batch.hard_state;
+  change.reset_to = std::move(batch.reset_to);
+  change.truncate_from = batch.truncate_from;
+  change.compact_to = std::move(batch.compact_to);
+  change.notes = std::move(batch.notes);
   Index last = change.reset_to ? change.reset_to->position.index : group_.entries().last;
   if (change.truncate_from) last = std::min(last, change.truncate_from->previous());
   if (change.reset_to || change.truncate_from) ++rewrites_;
@@ -39,9 +43,9 @@ void GroupLog::write(WriteBatch batch, Completion<void> done) {
     const ByteView frame = entry.payload.frame();
     if (is_configuration(entry.kind)) change.configurations.push_back({entry.index, {frame.begin(), frame.end()}});
   }
-  if (!batch.entries.empty()) change.appended_until = last;
+  change.appended_until = batch.entries.empty() ? std::nullopt : std::optional(last);
   log_.carry(batch.entries, change);
-  log_.change(change, std::move(done), is_open_);
+  log_.change(group_, change, std::move(done), is_open_);
 }
 
 struct GroupLog::Reading {

@@ -12,7 +12,7 @@ namespace keel::shared {
 // One group's part of a shared log, which must outlive this object and have the group. An entry may have up to 8 MiB.
 class GroupLog final : public LogStore {
  public:
-  GroupLog(SharedLog& log, GroupId group) : log_(log), id_(group), group_(log.groups().at(group)) {}
+  GroupLog(SharedLog& log, GroupId group) : log_(log), id_(group), group_(log.stored(group)) {}
   ~GroupLog() override { close(); }
   GroupLog(const GroupLog&) = delete;
   GroupLog& operator=(const GroupLog&) = delete;
@@ -42,7 +42,7 @@ class GroupLog final : public LogStore {
 
   SharedLog& log_;
   const GroupId id_;
-  const StoredGroup& group_;
+  StoredGroup& group_;          // only the log changes it
   std::uint64_t rewrites_ = 0;  // counts truncations and resets
   const std::shared_ptr<bool> is_open_ = std::make_shared<bool>(true);
 };

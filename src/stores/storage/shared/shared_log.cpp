@@ -131,8 +131,11 @@ void SharedLog::relabel(GroupId group, std::vector<std::byte> label, Completion<
 }
 
 SharedLog::Batch& SharedLog::open_batch() {
-  if (waiting_.empty() || waiting_.back().head.at != Index()) waiting_.push_back({.head = {.first = next_, .at = {}}});
-  return waiting_.back();
+  if (!waiting_.empty() && waiting_.back().head.at == Index()) return waiting_.back();
+  Batch& batch = waiting_.emplace_back(Batch{.head = {.first = next_, .at = {}}});
+  batch.carriers.reserve(last_waiters_ + 2);
+  batch.waiters.reserve(last_waiters_);
+  return batch;
 }
 
 void SharedLog::seal() {
@@ -188,17 +191,21 @@ void SharedLog::rewrite_run(GroupId group, Index first, Index carrier, ByteView 
 
 void SharedLog::change(const Change& change, Completion<void> done, std::shared_ptr<const bool> is_wanted) {
   KEEL_ASSERT(change.is_summary || groups_.contains(change.group), "a group begins with its label");
+  this->change(groups_[change.group], change, std::move(done), std::move(is_wanted));
+}
+
+void SharedLog::change(StoredGroup& group, const Change& change, Completion<void> done,
+                       std::shared_ptr<const bool> is_wanted) {
   Batch& batch = open_batch();
   const std::size_t before = batch.changes.size();
   encode(change, batch.changes);
-  StoredGroup& group = groups_[change.group];
   const std::uint64_t was_live = group.live_bytes();
   group.apply(change, batch.head.first, batch.changes.size() - before);
   live_bytes_ = live_bytes_ - was_live + group.live_bytes();
   budget_.set_live_bytes(live_bytes_);
   budget_.note_freed(was_live - std::min(was_live, group.live_bytes()));
   budget_.follow_large_carriers(change, group);
-  if (!change.runs.empty() || !change.pieces.empty()) update_gauge();
+  if (!change.runs.empty() || !change.pieces.empty()) lower_gauge();
   batch.has_promise = batch.has_promise || change.hard_state || change.notes || change.label;
   if (done) batch.waiters.push_back({std::move(done), std::move(is_wanted)});
   // Small batches of the cleaner leave less of each segment empty.
@@ -228,6 +235,7 @@ void SharedLog::write_next() {
   waiting_bytes_ -= batch.bytes;
   is_writing_ = true;
   writing_ = std::move(batch.waiters);
+  last_waiters_ = writing_.size();
 
   const Index at = batch.head.at;
   writing_until_ = at;
@@ -244,6 +252,7 @@ void SharedLog::write_next() {
                if (!result || second.empty()) return written(result);
                log_.write(std::move(second), guarded([this](const Result<void>& confirmed) { written(confirmed); }));
              }));
+  left_in_log_.reset();
 }
 
 void SharedLog::written(const Result<void>& result) {
@@ -320,6 +329,17 @@ LogStats SharedLog::stats() const {
 std::uint64_t SharedLog::unreserved_bytes() const {
   const std::uint64_t left = bytes_left();
   return left - std::min(left, gauge_.reserved());
+}
+
+void SharedLog::update_gauge() {
+  left_in_log_.reset();
+  lower_gauge();
+}
+
+// The write-ahead log is asked once per batch, not for each change.
+void SharedLog::lower_gauge() {
+  if (!left_in_log_) left_in_log_ = budget_.left_in(log_.stats(), 0);
+  gauge_.set(budget_.free_bytes(*left_in_log_ - std::min(*left_in_log_, waiting_bytes_)));
 }
 
 void SharedLog::update_space() {

@@ -79,6 +79,11 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   void rewrite_run(GroupId group, Index first, Index carrier, ByteView bytes);
   // `done` runs when the change is durable, unless `is_wanted` is false by then. Both may be empty. An error is final.
   void change(const Change& change, Completion<void> done, std::shared_ptr<const bool> is_wanted = {});
+  // The same without looking up the group, which must be `stored(change.group)`.
+  void change(StoredGroup& group, const Change& change, Completion<void> done, std::shared_ptr<const bool> is_wanted);
+  [[nodiscard]] StoredGroup& stored(GroupId group) { return groups_.at(group); }
+  // For GroupLog::write alone, which overwrites its last change, so that the lists keep their memory.
+  [[nodiscard]] Change& last_write() { return last_write_; }
   // `done` runs when all changes so far are durable.
   void when_durable(Completion<void> done);
   // Reads carriers, and the heads between them, like LogStore::read. The error `compacted` means that the cleaner has
@@ -139,7 +144,8 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   void written(const Result<void>& result);
   [[nodiscard]] std::uint64_t bytes_left() const { return budget_.left_in(log_.stats(), waiting_bytes_); }
   [[nodiscard]] std::uint64_t unreserved_bytes() const;
-  void update_gauge() { gauge_.set(budget_.free_bytes(bytes_left())); }
+  void update_gauge();
+  void lower_gauge();
   void clean_if_due();
   void cleaned(Index until, const Result<void>& result);
   void fail_all(const Error& why);
@@ -157,12 +163,15 @@ class SharedLog : public std::enable_shared_from_this<SharedLog> {
   Stretches stretches_;
   SpaceBudget budget_{segment_bytes_};
   LogGauge gauge_;
-  std::uint64_t live_bytes_ = 0;  // the size of all that the groups still need
+  std::optional<std::uint64_t> left_in_log_;  // `bytes_left` without the waiting batches; empty after a write
+  std::uint64_t live_bytes_ = 0;              // the size of all that the groups still need
   std::size_t reads_waiting_ = 0;
   Index next_;                 // the first unused index of `log_`
   std::deque<Batch> waiting_;  // only the last batch may be open, which means that its head has no index yet
   std::uint64_t waiting_bytes_ = 0;
   std::vector<Waiter> writing_;
+  std::size_t last_waiters_ = 0;  // the size of the last batch that was written; the next one will be similar
+  Change last_write_;
   SmallCarrierCache small_{log_, executor_};
   std::shared_ptr<LogCleaner> cleaner_;
   std::vector<Loss> losses_;

@@ -73,9 +73,9 @@ TEST_F(CommandsTest, CommandsThatEndTogetherAreAnsweredInTheOrderOfTheLog) {
 
 TEST_F(CommandsTest, AnOldDeadlineDoesNothingAfterAllCommandsWereRemoved) {
   add(2, 5, Instant(1min));
-  apply_at(2, 5);
   for (std::uint64_t index = 6; index < 106; ++index)
     add(2, index, Instant(1s));
+  apply_at(2, 5);
   expire(1s);
   EXPECT_EQ(commands.items_held(), 1u);
   expire(1min);

@@ -50,7 +50,7 @@ class IdleRuntime final : public Runtime {
       : Runtime(std::move(options), executor, std::move(raft)), jobs_(*this, pilot, std::move(found)) {}
 
   [[nodiscard]] Jobs& jobs() { return jobs_; }
-  void wake() override { is_woken_ = true; }
+  void request_turn() override { is_woken_ = true; }
   // Whether a job has asked for a turn since the last call.
   bool take_wake() { return std::exchange(is_woken_, false); }
 

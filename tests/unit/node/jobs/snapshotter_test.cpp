@@ -389,8 +389,10 @@ TEST_F(SnapshotterTest, ASecondSnapshotIsSavedBeforeTheLogTakesItsSpace) {
   log.space = {.first = {}, .last = {}, .free_bytes = 200, .left = 0};
   EXPECT_FALSE(saves());
   log.space = {.first = {}, .last = {}, .free_bytes = 100, .left = 200};
+  pass(options.raft.heartbeat_interval);
   EXPECT_FALSE(saves());
   log.space.left = 199;
+  pass(options.raft.heartbeat_interval);
   EXPECT_TRUE(saves());
 }
 

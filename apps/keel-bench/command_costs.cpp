@@ -1,0 +1,269 @@
+// Counts what one command costs on three servers together. Timings on a shared machine hide a gain of a tenth, and these
+// counts do not. All three servers run in this process.
+#include <unistd.h>
+
+#include <array>
+#include <cstdlib>
+#include <deque>
+#include <fstream>
+#include <sstream>
+#include <thread>
+
+#include <fmt/format.h>
+
+#include "keel-bench/allocations.hpp"
+#include "keel-bench/bench.hpp"
+#include "keel-bench/clock.hpp"
+#include "keel-bench/group_hosts.hpp"
+#include "keel-bench/interrupt.hpp"
+#include "keel-bench/kernel_counters.hpp"
+#include "keel/replica/admin_client.hpp"
+
+#if __has_include(<valgrind/callgrind.h>)
+#include <valgrind/callgrind.h>
+#define KEEL_BENCH_HAS_CALLGRIND 1
+#else
+#define CALLGRIND_START_INSTRUMENTATION
+#define CALLGRIND_ZERO_STATS
+#define CALLGRIND_DUMP_STATS
+#define KEEL_BENCH_HAS_CALLGRIND 0
+#endif
+
+namespace bench::groups {
+namespace {
+
+using namespace std::chrono_literals;
+
+// Callgrind makes the program about this much slower, before it counts and while it does. The clocks are slowed down alike,
+// or heartbeats would become most of the work.
+constexpr int slowness_before_counting = 4;
+constexpr int slowness_while_counting = 60;
+
+struct Workload {
+  std::size_t groups = 0;  // 0: a Replica in place of each host
+  std::size_t in_flight = 1;
+  std::size_t commands = 0;
+
+  [[nodiscard]] std::string name() const {
+    return fmt::format("{}, {} in flight", groups == 0 ? "Replica" : fmt::format("{} groups", groups), in_flight);
+  }
+};
+constexpr std::array usual_workloads{Workload{0, 1, 1'000}, Workload{0, 64, 20'000}, Workload{1'000, 256, 10'000}};
+
+struct CountOptions {
+  Workload own;  // replaces the usual ones if it has commands
+  std::string folder;
+  std::string profile;
+  bool skips_instructions = false;
+  bool is_in_callgrind = false;
+};
+
+class ThreeServers {
+ public:
+  ThreeServers(const Workload& workload, const CountOptions& options)
+      : workload_(workload), folder_(value_or_throw(Folder::make(data_folder(options.folder)))) {
+    const std::vector<int> ports = value_or_throw(held_.take(3));
+    for (std::uint64_t id = 1; id <= 3; ++id) {
+      const Seat seat{id, ports, folder_.path(), 1, admin_ports_.at(id - 1)};
+      if (workload.groups == 0) {
+        replicas_.push_back(seat.open_replica(machines_.at(id - 1)));
+      } else {
+        hosts_.push_back(seat.open_host());
+      }
+    }
+    workload.groups == 0 ? find_leader() : create_groups();
+  }
+
+  void run(std::size_t commands) {
+    run_while([commands](std::size_t sent) { return sent < commands; });
+  }
+  void run_for(keel::Duration time) {
+    run_while([end = std::chrono::steady_clock::now() + time](std::size_t) {
+      return std::chrono::steady_clock::now() < end;
+    });
+  }
+
+  [[nodiscard]] double sent_messages() const {
+    double sum = 0;
+    for (const int port : admin_ports_) {
+      std::istringstream lines(value_or_throw(keel::ask_admin({"127.0.0.1", std::to_string(port)}, "/metrics")).body);
+      for (std::string line; std::getline(lines, line);) {
+        if (line.starts_with("keel_peer_sent_messages_total")) sum += std::stod(line.substr(line.rfind(' ')));
+      }
+    }
+    return sum;
+  }
+
+ private:
+  void run_while(const std::function<bool(std::size_t sent)>& goes_on) {
+    const auto submit = [this](keel::Completion<keel::Applied> done) {
+      if (leader_ != nullptr) return leader_->submit(command_, patient, std::move(done));
+      groups_[next_++ % groups_.size()].submit(command_, patient, std::move(done));
+    };
+    keep_in_flight(submit, workload_.in_flight, goes_on);
+  }
+
+  void find_leader() {
+    value_or_throw(replicas_.front().submit(command_, patient).get());
+    leader_ = &replicas_.at(value_or_throw(replicas_.front().status().get()).raft.leader.value() - 1);
+  }
+
+  // Each group gets its commands on the host that leads it.
+  void create_groups() {
+    std::vector<std::future<keel::Result<void>>> created;
+    for (std::uint64_t id = 1; id <= workload_.groups; ++id)
+      created.push_back(hosts_.front().create_group({.id = id, .voters = {1, 2, 3}}, patient));
+    for (auto& each : created)
+      value_or_throw(each.get());
+    while (!find_leaders()) {
+      value_or_throw(check_interrupt());
+      std::this_thread::sleep_for(100ms);
+    }
+  }
+
+  // False until all groups have a leader and sleep.
+  bool find_leaders() {
+    groups_.clear();
+    for (const keel::Host& host : hosts_) {
+      if (value_or_throw(host.groups({.limit = 0}).get()).awake > 0) return false;
+      const keel::GroupQuery led_here{.only = keel::GroupFilter::led_here, .limit = workload_.groups};
+      for (const keel::GroupStatus& each : value_or_throw(host.groups(led_here).get()).groups)
+        groups_.push_back(value_or_throw(host.group(each.info.id)));
+    }
+    return groups_.size() == workload_.groups;
+  }
+
+  const Workload workload_;
+  const std::string command_ = std::string(256, 'x');
+  Folder folder_;
+  demo::HeldPorts held_;
+  const std::vector<int> admin_ports_ = value_or_throw(held_.take(3));
+  std::array<Stateless, 3> machines_;
+  std::deque<keel::Replica> replicas_;
+  std::deque<keel::Host> hosts_;
+  keel::Replica* leader_ = nullptr;
+  std::vector<keel::Group> groups_;
+  std::size_t next_ = 0;
+};
+
+// Callgrind translates the code anew when it begins to count, so the warm-up follows that.
+[[noreturn]] void run_in_callgrind(const CountOptions& options) {
+  slow_down_clocks(slowness_before_counting);
+  ThreeServers servers(options.own, options);
+  servers.run_for(500ms);
+  slow_down_clocks(slowness_while_counting);
+  CALLGRIND_START_INSTRUMENTATION;
+  servers.run(options.own.commands / 4);
+  CALLGRIND_ZERO_STATS;
+  servers.run(options.own.commands);
+  CALLGRIND_DUMP_STATS;
+  std::_Exit(0);  // closing would take long, and the parent removes the directories
+}
+
+// Virtual machines seldom have hardware counters, so Callgrind runs this program again.
+keel::Result<double> count_instructions(const Workload& workload, const CountOptions& options) {
+  if (KEEL_BENCH_HAS_CALLGRIND == 0)
+    return keel::fail(keel::ErrorCode::unsupported, "install Valgrind, and build keel-bench again");
+  const Folder folder = value_or_throw(Folder::make(data_folder(options.folder)));
+  const std::string profile = folder.path() / "profile";
+  const std::string log = folder.path() / "log";
+  demo::Child child;
+  value_or_throw(
+      child.launch({"/usr/bin/env", "valgrind", "--tool=callgrind", "--instr-atstart=no", "--fair-sched=yes",
+                    "--callgrind-out-file=" + profile, built_program("keel-bench"), "counts", "--in-callgrind",
+                    fmt::format("--groups={}", workload.groups), fmt::format("--in-flight={}", workload.in_flight),
+                    fmt::format("--commands={}", workload.commands), "--folder=" + folder.path().string()},
+                   log));
+  for (; child.running(); std::this_thread::sleep_for(100ms))
+    value_or_throw(check_interrupt());
+  std::ifstream dump(profile + ".1");
+  for (std::string line; std::getline(dump, line);) {
+    if (!line.starts_with("totals:")) continue;
+    if (!options.profile.empty())
+      std::filesystem::copy_file(profile + ".1", options.profile, std::filesystem::copy_options::overwrite_existing);
+    return std::stod(line.substr(line.find(' ')));
+  }
+  std::ostringstream output;
+  output << std::ifstream(log).rdbuf();
+  return keel::fail(keel::ErrorCode::io, "Callgrind has written no profile: " + output.str());
+}
+
+struct Costs {
+  double allocations = 0;
+  double clock_readings = 0;
+  double messages = 0;
+  keel::Result<double> system_calls;
+};
+
+Costs count_natively(const Workload& workload, const CountOptions& options) {
+  ThreeServers servers(workload, options);
+  servers.run_for(1s);
+  const double messages = servers.sent_messages();
+  const auto kernel = KernelCounters::attach({getpid()});
+  const std::uint64_t allocated = allocations();
+  const std::uint64_t read = clock_readings();
+  servers.run(workload.commands);
+  Costs costs{
+      static_cast<double>(allocations() - allocated), static_cast<double>(clock_readings() - read), 0,
+      kernel ? keel::Result<double>(static_cast<double>(kernel->read().calls)) : std::unexpected(kernel.error())};
+  costs.messages = servers.sent_messages() - messages;
+  return costs;
+}
+
+void print_row(const Workload& workload, const CountOptions& options) {
+  const auto commands = static_cast<double>(workload.commands);
+  const auto cell = [commands](const keel::Result<double>& total, std::string_view what, int digits) {
+    if (!total) fmt::print(stderr, "cannot count {}: {}\n", what, total.error().message);
+    return total ? fmt::format("{:.{}f}", *total / commands, digits) : std::string("-");
+  };
+  const Costs costs = count_natively(workload, options);
+  const std::string instructions =
+      options.skips_instructions ? "-" : cell(count_instructions(workload, options), "instructions", 0);
+  fmt::print("{:<30}{:>13}{:>13.1f}{:>16.1f}{:>10.2f}{:>14}\n", workload.name(), instructions,
+             costs.allocations / commands, costs.clock_readings / commands, costs.messages / commands,
+             cell(costs.system_calls, "system calls", 2));
+}
+
+void count(const CountOptions& options) {
+  if (options.is_in_callgrind) run_in_callgrind(options);
+  fmt::print("{:<30}{:>13}{:>13}{:>16}{:>10}{:>14}\n", "per command, on three servers", "instructions", "allocations",
+             "clock readings", "messages", "system calls");
+  if (options.own.commands > 0) return print_row(options.own, options);
+  for (const Workload& workload : usual_workloads)
+    print_row(workload, options);
+}
+
+}  // namespace
+}  // namespace bench::groups
+
+void add_counts_bench(CLI::App& app) {
+  const auto options = std::make_shared<bench::groups::CountOptions>();
+  CLI::App* counts = app.add_subcommand(
+      "counts", "Instructions, allocations, clock readings, messages and system calls per command, on three servers");
+  CLI::Option* commands =
+      counts
+          ->add_option("--commands", options->own.commands, "Count this many commands of one load, not the usual three")
+          ->check(CLI::Range(1, 100'000'000));
+  counts->add_option("--groups", options->own.groups, "Busy groups of that load; 0: a Replica")
+      ->check(CLI::Range(0, 30'000))
+      ->needs(commands)
+      ->capture_default_str();
+  counts->add_option("--in-flight", options->own.in_flight, "Commands in flight in that load")
+      ->check(CLI::Range(1, 16'384))
+      ->needs(commands)
+      ->capture_default_str();
+  CLI::Option* skips =
+      counts->add_flag("--no-instructions", options->skips_instructions, "Skip the slow run under Callgrind");
+  counts->add_option("--profile", options->profile, "Keep Callgrind's profile of that load, for callgrind_annotate")
+      ->type_name("FILE")
+      ->needs(commands)
+      ->excludes(skips);
+  counts->add_option("--folder", options->folder, "Directory for the data, on a disk; default: a temporary directory")
+      ->type_name("DIR");
+  counts->add_flag("--in-callgrind", options->is_in_callgrind)->group("");
+  counts->callback([options] {
+    bench::end_on_signals();
+    std::setvbuf(stdout, nullptr, _IOLBF, 0);
+    bench::groups::count(*options);
+  });
+}

@@ -1,0 +1,28 @@
+#pragma once
+
+#include "keel/node/node.hpp"
+#include "node/state/turn_queue.hpp"
+
+namespace keel {
+
+// What a host does with a node that shares its executor with many others. A SharedNode refers to its node, which must
+// outlive it, and is used on that executor.
+class SharedNode {
+ public:
+  // From now on `turns` runs the node's turns.
+  SharedNode(Node& node, TurnQueue& turns);
+
+  // Takes the turn of the node that has had the last input, unless it is this one: see TurnQueue::run_newest.
+  void before_input();
+  // As Node::receive.
+  void receive(PeerMessage&& message);
+  // As Raft::defer_commit_notices.
+  void defer_commit_notices(bool defers);
+  // Whether a consumer waits for entries here, or has asked for some since the last call.
+  [[nodiscard]] bool take_consumer_activity();
+
+ private:
+  Node::Impl& impl_;
+};
+
+}  // namespace keel

@@ -1,0 +1,51 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+
+#include "server/multi/hosted_group.hpp"
+#include "server/multi/loop_links.hpp"
+
+namespace keel::multi {
+
+// Decides which leaders of a loop defer their commit notices (Raft::defer_commit_notices).
+//
+// A group with one command in flight sends each follower an append, and then a notice. With many such groups the notices
+// are a third of all messages. So on a crowded loop, a group whose log keeps growing leaves them to its next append or
+// heartbeat. After three ticks without new entries it sends them in any case.
+//
+// A follower with a consumer needs them at once. It tells its leader so with the note that wakes a group, at each tick
+// with new entries. Release 0.3 takes no harm from that note.
+class CommitNotices {
+ public:
+  // A loop is crowded if the logs of so many groups have grown in one tick.
+  static constexpr std::size_t usual_crowd = 32;
+
+  CommitNotices(LoopLinks& links, std::size_t crowd) : links_(links), crowd_(crowd) {}
+
+  // At each tick, call `look` for every group that is awake, and then `end_tick`.
+  void look(HostedGroup& group);
+  void end_tick();
+  [[nodiscard]] bool is_crowded() const { return is_crowded_; }
+
+  void on_wake_note(GroupId group);
+  void remove(GroupId group) { seen_.erase(group); }
+
+ private:
+  struct Seen {
+    Index last;                      // of the group's log
+    std::uint64_t tick = 0;          // of the last `look`
+    std::uint64_t defer_until = 0;   // a tick
+    std::uint64_t prompt_until = 0;  // a tick
+  };
+
+  LoopLinks& links_;
+  const std::size_t crowd_;
+  std::map<GroupId, Seen> seen_;  // the groups that were awake at the last tick
+  std::uint64_t tick_ = 0;
+  std::size_t grown_ = 0;  // in this tick
+  bool is_crowded_ = false;
+};
+
+}  // namespace keel::multi

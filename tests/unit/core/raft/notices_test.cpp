@@ -1,0 +1,65 @@
+// A leader that defers its commit notices.
+#include <gtest/gtest.h>
+
+#include "lone.hpp"
+
+namespace keel::test {
+namespace {
+
+class DeferredNotices : public testing::Test {
+ protected:
+  DeferredNotices() {
+    node.lead();
+    acknowledge();
+    node.raft->defer_commit_notices(true);
+  }
+
+  // Node 2 has the whole log. Returns the leader's messages.
+  std::vector<Message> acknowledge() {
+    node.turn();
+    return node.receive(2, node.raft->term().value(), holds(last().value()));
+  }
+  [[nodiscard]] Index last() const { return node.raft->log().last().index; }
+
+  Lone node{{}, HardState{Term(1), nobody}};
+};
+
+TEST_F(DeferredNotices, LeaveTheCommitToTheNextAppend) {
+  ASSERT_TRUE(node.propose("a"));
+  EXPECT_TRUE(all<Heartbeat>(acknowledge()).empty());
+  ASSERT_TRUE(node.propose("b"));
+  EXPECT_EQ(only<AppendRequest>(node.turn()).commit, last().previous());
+}
+
+TEST_F(DeferredNotices, AreSentWhenTheDeferralEnds) {
+  ASSERT_TRUE(node.propose("a"));
+  acknowledge();
+  node.raft->defer_commit_notices(false);
+  EXPECT_EQ(only<Heartbeat>(node.turn()).commit, last());
+}
+
+TEST_F(DeferredNotices, DoNotDelayEntriesOfOtherKinds) {
+  ASSERT_TRUE(node.raft->propose(EntryKind::split, Payload::copy_of({})));
+  EXPECT_EQ(only<Heartbeat>(acknowledge()).commit, last());
+}
+
+TEST_F(DeferredNotices, DoNotDelayAHastenedCommand) {
+  ASSERT_TRUE(node.propose("a"));
+  node.raft->hasten_commit_notices();
+  EXPECT_EQ(only<Heartbeat>(acknowledge()).commit, last());
+  ASSERT_TRUE(node.propose("b"));
+  EXPECT_TRUE(all<Heartbeat>(acknowledge()).empty());
+}
+
+TEST_F(DeferredNotices, DoNotDelayTheReadOfAFollowerThatLags) {
+  const std::uint64_t term = node.raft->term().value();
+  node.receive(3, term, holds(last().value()));
+  ASSERT_TRUE(node.propose("a"));
+  acknowledge();
+  const std::uint64_t round = all<Heartbeat>(node.receive(3, term, ReadIndexRequest{7})).at(0).round;
+  EXPECT_EQ(only<ReadIndexReply>(node.receive(3, term, HeartbeatReply{.round = round})).index, last());
+  EXPECT_EQ(only<Heartbeat>(node.receive(3, term, holds(last().value()))).commit, last());
+}
+
+}  // namespace
+}  // namespace keel::test

@@ -1,0 +1,79 @@
+// Loops with many busy groups. Here one busy group counts as many.
+#include "virtual_hosts.hpp"
+
+namespace keel::test {
+namespace {
+
+class CrowdedLoop : public HostsTest {
+ protected:
+  void begin(std::size_t crowd = 1) {
+    set_crowd(crowd);
+    found(3);
+    create_many(1);
+    leader = leader_of(1);
+    follower = (leader % 3) + 1;
+  }
+  void keep_writing(Duration time) {
+    for (const sim::SimTime end = now() + time; now() < end; run_for(20ms))
+      ASSERT_THAT(add(leader, 1, "a"), testing::MatchesRegex("[0-9]+"));
+  }
+  bool follower_has_applied_all() {
+    return replica(follower, 1)->raft()->last_applied() == replica(leader, 1)->raft()->log().last().index;
+  }
+  // Of ten commands: how many the follower has applied after 20 ms. A heartbeat may bring one or two.
+  int promptly_applied() {
+    int count = 0;
+    for (int command = 0; command < 10; ++command) {
+      keep_writing(1ms);
+      count += follower_has_applied_all() ? 1 : 0;
+    }
+    return count;
+  }
+  void consume() {
+    Node& node = *replica(follower, 1)->node();
+    node.read_applied(node.raft().last_applied().next(), 1024, 1s, [this](const Result<AppliedEntries>& part) {
+      if (part) consume();
+    });
+  }
+
+  std::uint64_t leader = 0;
+  std::uint64_t follower = 0;
+};
+
+TEST_P(CrowdedLoop, SendsNoCommitNoticesUntilTheWritesEnd) {
+  begin();
+  keep_writing(500ms);
+  EXPECT_LE(promptly_applied(), 2);
+  EXPECT_TRUE(run_until([this] { return follower_has_applied_all(); }, 300ms));
+  EXPECT_TRUE(poll_until([this] { return is_quiet(); }, 1s));
+}
+
+TEST_P(CrowdedLoop, IsNotOneWithFewBusyGroups) {
+  begin(2);
+  keep_writing(500ms);
+  EXPECT_EQ(promptly_applied(), 10);
+}
+
+TEST_P(CrowdedLoop, AnswersCallsOnAFollowerAtOnce) {
+  begin();
+  for (const bool writes : {true, false}) {
+    keep_writing(500ms);
+    const sim::SimTime began = now();
+    EXPECT_EQ(writes ? add(follower, 1, "b") : get(follower, 1, "b"), "1");
+    EXPECT_LT(now() - began, 5ms);
+  }
+}
+
+TEST_P(CrowdedLoop, KeepsTheConsumerOfAFollowerUpToDate) {
+  begin();
+  replica(follower, 1)->executor().post([this] { consume(); });
+  keep_writing(5s);
+  EXPECT_EQ(promptly_applied(), 10);
+  EXPECT_TRUE(poll_until([this] { return is_quiet(); }, 2s));
+  kill_all();
+}
+
+INSTANTIATE_TEST_SUITE_P(Threads, CrowdedLoop, one_thread_and_three);
+
+}  // namespace
+}  // namespace keel::test
