@@ -36,6 +36,15 @@ bool keeps_entries_of_full_peer(const HostedGroup& group, Index snapshot) {
          });
 }
 
+// A node drops what its newest snapshot has replaced when it finds the disk full, but it looks only when it has a turn.
+// Even a tiny snapshot may have replaced a large log.
+void ask_to_drop_replaced(const HostedGroup& group, const std::vector<SnapshotInfo>& stored) {
+  if (stored.empty()) return;
+  const Index newest = stored.back().base.position.index;
+  if (stored.size() > 1 || group.raft()->log().base().index < newest)
+    group.node()->read_snapshot(newest, stored.back().bytes, 1, {});
+}
+
 }  // namespace
 
 // One snapshot per tick, because a state machine may block the loop while it saves.
@@ -52,6 +61,7 @@ bool SpaceReclaimer::is_due(const HostedGroup& group, std::uint64_t share_of_log
   if (group.raft() == nullptr) return false;
   const std::uint64_t small_bytes = is_nearly_full ? 1u << 10 : std::max(share_of_log / 8, least_log_bytes);
   const std::vector<SnapshotInfo> stored = group.node()->snapshots();
+  if (is_nearly_full) ask_to_drop_replaced(group, stored);
   // A snapshot that was kept for a reader pins the log after it, and is dropped only when another snapshot is saved.
   const bool has_extra = stored.size() > 2 || retains_large_log(group, stored, share_of_log) ||
                          (!stored.empty() && keeps_entries_of_full_peer(group, stored.back().base.position.index));
@@ -60,9 +70,6 @@ bool SpaceReclaimer::is_due(const HostedGroup& group, std::uint64_t share_of_log
     return false;
   }
   const Index newest = stored.back().base.position.index;
-  // A node drops what its newest snapshot has replaced when it finds the disk full, but looks only when it has a turn.
-  if (is_nearly_full && (stored.size() > 1 || group.raft()->log().base().index < newest))
-    group.node()->read_snapshot(newest, stored.back().bytes, 1, {});
   const Index deletion = group.machine().shrunk_at();
   const bool has_shrunk = has_extra || deletion > newest || is_much_smaller(stored.back().bytes, largest_of(stored));
   const Instant now = executor_.now();

@@ -152,6 +152,19 @@ TEST_P(GroupSpace, ManyGroupsDoNotSpendTheSameSpace) {
   expect_that_deletions_free_the_disks(30);
 }
 
+// Their first snapshots are tiny, and they fall asleep at once.
+TEST_P(GroupSpace, GroupsThatWereEmptiedOnAFullDiskDropTheirLogsWithoutAnotherCommand) {
+  log_bytes_ = HostOptions().log_bytes;
+  begin(1, 30);
+  leave_free(1, 10 * segment);
+  burst(30);
+  const std::uint64_t full = log_bytes(1);
+  for (std::uint64_t group = 1; group <= 30; ++group)
+    ASSERT_EQ(add(1, group, "clear"), "done") << group;
+  run_for(30s);
+  EXPECT_LT(log_bytes(1), full - (2 * segment));
+}
+
 TEST_P(GroupSpace, ManyLeadersDoNotSpendTheSameSpaceOfTheirFollowers) {
   begin(3, 30);
   ASSERT_THAT(ask(1, "/members", R"({"changes": "1 priority=200"})"), testing::StartsWith("200"));
