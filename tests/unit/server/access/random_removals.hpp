@@ -56,6 +56,7 @@ class RandomRemovals : public RevokingCluster, public testing::WithParamInterfac
   // The id is the same in each round, so the list has older revocations of it.
   void remove_non_member() {
     removed_nodes_.push_back({true, std::make_shared<net::Certificate>(*certified_node(9).context->own())});
+    run_for(1ms);  // the clock of a server that was added later may be behind by less than this
     command(any_but(), "/members", R"({"changes":"9 none"})");
   }
 
