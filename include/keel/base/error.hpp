@@ -74,8 +74,8 @@ struct Error {
 template <class T>
 using Result = std::expected<T, Error>;
 
-// For `return fail(...)` in a function that returns a Result.
-[[nodiscard]] inline std::unexpected<Error> fail(ErrorCode code, std::string message) {
+// For `return fail(...)` in a function that returns a Result. The compiler moves such branches away from the usual path.
+[[nodiscard, gnu::cold]] inline std::unexpected<Error> fail(ErrorCode code, std::string message) {
   return std::unexpected(Error{code, std::move(message)});
 }
 

@@ -222,23 +222,30 @@ class Decoder {
   Decoder(Block& block, std::size_t offset, std::size_t size, ClusterId cluster)
       : block_(block), offset_(offset), bytes_(block.data() + offset, size), cluster_(cluster), reader_(bytes_) {}
 
-  Result<PeerMessage> message();
+  // `out` must be new. After an error it has parts of the message.
+  Result<void> message(PeerMessage& out);
 
  private:
   template <class Body>
-  Result<PeerMessage> with();
+  Result<void> with(PeerMessage& out);
   bool head_intact();
   Result<void> tail(AppendRequest& body);
   Result<void> tail(HasBytes auto& body);
+  // The message is built where it stays, because moving its nested variants costs more than decoding it.
   template <class Body>
-  [[nodiscard]] PeerMessage finish(Body body) const {
+  Body& begin_body(PeerMessage& out) const {
     if constexpr (std::constructible_from<MessageBody, Body>) {
-      return finish(Message{head_.group, head_.from, head_.to, head_.term, std::move(body)});
+      Message& raft = std::get<Message>(out.body);  // as constructed
+      raft.group = head_.group;
+      raft.from = head_.from;
+      raft.to = head_.to;
+      raft.term = head_.term;
+      return raft.body.emplace<Body>();
     } else {
-      return {head_.group, head_.from, head_.to, std::move(body), head_.sender};
+      return out.body.emplace<Body>();
     }
   }
-  [[nodiscard]] std::unexpected<Error> corrupt(std::string_view what) const {
+  [[nodiscard, gnu::cold]] std::unexpected<Error> corrupt(std::string_view what) const {
     return fail(ErrorCode::corrupt, fmt::format("message of type {}, {} bytes: {}", head_.type, bytes_.size(), what));
   }
 
@@ -252,7 +259,7 @@ class Decoder {
   std::uint64_t checksum_ = 0;
 };
 
-Result<PeerMessage> Decoder::message() {
+Result<void> Decoder::message(PeerMessage& out) {
   if (bytes_.size() > max_message_bytes) return corrupt("exceeds the maximum size");
   head_fields(reader_, head_);
   if (!reader_.ok()) return corrupt("truncated");
@@ -261,34 +268,38 @@ Result<PeerMessage> Decoder::message() {
                 fmt::format("message version {}, this build supports version {}", head_.version, message_version));
   }
   if (cluster_ == cluster_of_sender) cluster_ = head_.sender.cluster;
+  out.group = head_.group;
+  out.from = head_.from;
+  out.to = head_.to;
+  out.sender = head_.sender;
   switch (static_cast<Type>(head_.type)) {
-    case Type::vote_request: return with<VoteRequest>();
-    case Type::vote_reply: return with<VoteReply>();
-    case Type::append_request: return with<AppendRequest>();
-    case Type::append_reply: return with<AppendReply>();
-    case Type::heartbeat: return with<Heartbeat>();
-    case Type::heartbeat_reply: return with<HeartbeatReply>();
-    case Type::timeout_now: return with<TimeoutNow>();
-    case Type::read_index_request: return with<ReadIndexRequest>();
-    case Type::read_index_reply: return with<ReadIndexReply>();
-    case Type::forward_request: return with<ForwardRequest>();
-    case Type::forward_reply: return with<ForwardReply>();
-    case Type::introduction: return with<Introduction>();
-    case Type::snapshot_offer: return with<SnapshotOffer>();
-    case Type::snapshot_request: return with<SnapshotRequest>();
-    case Type::snapshot_part: return with<SnapshotPart>();
-    case Type::change_request: return with<ChangeRequest>();
-    case Type::change_reply: return with<ChangeReply>();
-    case Type::data_request: return with<DataRequest>();
-    case Type::data_part: return with<DataPart>();
-    case Type::machine_report: return with<MachineReport>();
+    case Type::vote_request: return with<VoteRequest>(out);
+    case Type::vote_reply: return with<VoteReply>(out);
+    case Type::append_request: return with<AppendRequest>(out);
+    case Type::append_reply: return with<AppendReply>(out);
+    case Type::heartbeat: return with<Heartbeat>(out);
+    case Type::heartbeat_reply: return with<HeartbeatReply>(out);
+    case Type::timeout_now: return with<TimeoutNow>(out);
+    case Type::read_index_request: return with<ReadIndexRequest>(out);
+    case Type::read_index_reply: return with<ReadIndexReply>(out);
+    case Type::forward_request: return with<ForwardRequest>(out);
+    case Type::forward_reply: return with<ForwardReply>(out);
+    case Type::introduction: return with<Introduction>(out);
+    case Type::snapshot_offer: return with<SnapshotOffer>(out);
+    case Type::snapshot_request: return with<SnapshotRequest>(out);
+    case Type::snapshot_part: return with<SnapshotPart>(out);
+    case Type::change_request: return with<ChangeRequest>(out);
+    case Type::change_reply: return with<ChangeReply>(out);
+    case Type::data_request: return with<DataRequest>(out);
+    case Type::data_part: return with<DataPart>(out);
+    case Type::machine_report: return with<MachineReport>(out);
   }
   return corrupt("unknown type");
 }
 
 template <class Body>
-Result<PeerMessage> Decoder::with() {
-  Body body;
+Result<void> Decoder::with(PeerMessage& out) {
+  Body& body = begin_body<Body>(out);
   fields(reader_, body);
   if constexpr (has_tail<Body>) reader_(tail_count_);
   if (!head_intact()) return corrupt("truncated, field out of range, or checksum mismatch");
@@ -298,7 +309,7 @@ Result<PeerMessage> Decoder::with() {
     KEEL_TRY(tail(body));
   }
   if (reader_.left() != 0) return corrupt("unexpected bytes after its end");
-  return finish(std::move(body));
+  return {};
 }
 
 bool Decoder::head_intact() {
@@ -357,7 +368,10 @@ Result<std::size_t> decode_length(ByteView bytes) {
 
 Result<PeerMessage> decode(Block& block, std::size_t offset, std::size_t size, ClusterId cluster) {
   KEEL_ASSERT(offset <= block.size() && size <= block.size() - offset, "the bytes to decode lie inside the block");
-  return Decoder(block, offset, size, cluster).message();
+  Result<PeerMessage> message(std::in_place);
+  if (auto decoded = Decoder(block, offset, size, cluster).message(*message); !decoded)
+    message = std::unexpected(std::move(decoded).error());
+  return message;
 }
 
 }  // namespace keel::wire
