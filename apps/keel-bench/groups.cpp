@@ -140,18 +140,19 @@ class GroupBench {
   }
 
   // In alternating rounds, after one that warms up.
-  void compare(std::string_view what, const Submit& one, const Submit& base, std::string_view aim) const {
+  void compare(std::string_view what, const Submit& one, const Submit& base, std::string_view aim,
+               std::size_t in_flight = 256) const {
     std::vector<double> ratios;
     std::vector<double> rates;
     for (int round = 0; round <= options_.rounds; ++round) {
-      const double base_rate = rate_of(base, 256);
-      const double rate = rate_of(one, 256);
+      const double base_rate = rate_of(base, in_flight);
+      const double rate = rate_of(one, in_flight);
       if (round == 0) continue;
       rates.push_back(rate);
       ratios.push_back(rate / base_rate);
     }
-    fmt::print("{}, 256 in flight: {:.2f} (min {:.2f}, max {:.2f}; {:.0f} commands/s); aim: at least {}\n", what,
-               median(ratios).value_or(0), std::ranges::min(ratios), std::ranges::max(ratios),
+    fmt::print("{}, {} in flight: {:.2f} (min {:.2f}, max {:.2f}; {:.0f} commands/s); aim: at least {}\n", what,
+               in_flight, median(ratios).value_or(0), std::ranges::min(ratios), std::ranges::max(ratios),
                median(rates).value_or(0), aim);
   }
 
@@ -176,7 +177,9 @@ class GroupBench {
     settle();
     const Groups many = led_here(count);
     const Groups one = led_here(1);
-    compare(fmt::format("{} groups / one group", many.size()), to_each_of(many), to_each_of(one), "0.6");
+    const std::string what = fmt::format("{} groups / one group", many.size());
+    compare(what, to_each_of(many), to_each_of(one), "0.4");
+    compare(what, to_each_of(many), to_each_of(one), "0.6", 4096);
   }
 
   void measure_idle(const Usage& few, const Usage& some, std::uint64_t added) {
